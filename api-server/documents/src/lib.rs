@@ -3,5 +3,6 @@
 //!
 //! Must not: call the cluster, or decide who may have a document.
 
+mod cache;
 pub mod pdf;
 pub mod tickets;

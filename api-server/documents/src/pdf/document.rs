@@ -1,28 +1,21 @@
-//! Builds the pages of a PDF file. Each font is embedded as a subset with only the glyphs that the pages use.
+//! Builds the pages of a PDF file. `subset.rs` embeds their fonts.
 
 use std::collections::BTreeMap;
-use std::io::Write as _;
 
 use api_base::i18n::Language;
 use bytes::Bytes;
 use flate2::Compression;
-use flate2::write::ZlibEncoder;
-use pdf_writer::types::{
-    CidFontType, FontFlags, StructRole, SystemInfo, TextRenderingMode, UnicodeCmap,
-};
+use pdf_writer::types::{StructRole, TextRenderingMode};
 use pdf_writer::writers::StructTreeRoot;
 use pdf_writer::{Content, Filter, Finish, Name, Pdf, Rect, Ref, Str, TextStr};
-use read_fonts::types::Tag;
-use read_fonts::{FontRef, TableProvider as _};
-use subsetter::GlyphRemapper;
 
 use super::fonts::{self, FaceNo, is_hidden};
+use super::subset::Subset;
 use super::typeset::{Glyph, Line, Typesetter};
+use super::{deflate, to_pdf_integer};
 
 /// Width of the outline that makes letters bold, as a fraction of the font size.
 const OUTLINE: f32 = 0.03;
-const IDENTITY: SystemInfo<'static> =
-    SystemInfo { registry: Str(b"Adobe"), ordering: Str(b"Identity"), supplement: 0 };
 const LOGO: Name<'static> = Name(b"Logo");
 
 /// An organiser's logo: a JPEG in RGB, and its size in pixels.
@@ -51,7 +44,7 @@ pub struct Document {
     width: f32,
     height: f32,
     setter: Typesetter,
-    used: BTreeMap<FaceNo, UsedGlyphs>,
+    used: BTreeMap<FaceNo, Subset>,
     done: Vec<Page>,
     page: Page,
     logo: Option<Logo>,
@@ -73,34 +66,6 @@ enum Part {
     Text,
     /// A picture, with a description for readers who can't see it.
     Picture(String),
-}
-
-/// The glyphs of a font that the document uses. Widths and source texts are indexed by a glyph's id in the subset.
-struct UsedGlyphs {
-    glyphs: GlyphRemapper,
-    widths: Vec<f32>,
-    texts: Vec<String>,
-}
-
-impl Default for UsedGlyphs {
-    fn default() -> Self {
-        // Glyph id 0 is `.notdef`, which stands for missing characters.
-        Self { glyphs: GlyphRemapper::new(), widths: vec![0.0], texts: vec![String::new()] }
-    }
-}
-
-impl UsedGlyphs {
-    /// Adds a glyph to the subset. Returns its id there, and whether that id maps back to exactly `text`.
-    fn add_glyph(&mut self, glyph: &Glyph, text: String) -> (u16, bool) {
-        let id = self.glyphs.remap(glyph.id);
-        let known = self.texts.get(usize::from(id));
-        let maps_to_text = !text.is_empty() && known.is_none_or(|known| *known == text);
-        if known.is_none() {
-            self.widths.push(fonts::face(glyph.face).advance(glyph.id));
-            self.texts.push(text);
-        }
-        (id, maps_to_text)
-    }
 }
 
 impl Document {
@@ -170,10 +135,10 @@ impl Document {
     pub fn write(&mut self, line: &Line, size: f32, grey: f32, (x, y): (f32, f32)) {
         let mut is_exact = true;
         let glyphs = line.glyphs.iter().map(|glyph| {
-            let used = self.used.entry(glyph.face).or_default();
+            let used = self.used.entry(glyph.face).or_insert_with(|| Subset::new(glyph.face));
             let text = line.text.get(glyph.text_range.clone()).unwrap_or("");
             let text: String = text.chars().filter(|it| !is_hidden(*it)).collect();
-            let (id, maps_to_text) = used.add_glyph(glyph, text);
+            let (id, maps_to_text) = used.add_glyph(glyph.id, text);
             is_exact &= maps_to_text;
             (glyph, id)
         });
@@ -221,8 +186,7 @@ impl Document {
         entry.finish();
         pdf.document_info(next.bump()).title(TextStr(title)).producer(TextStr("Rowlock"));
 
-        let fonts =
-            self.used.iter().map(|(no, used)| (*no, embed_font(&mut pdf, &mut next, *no, used)));
+        let fonts = self.used.into_iter().map(|(no, used)| (no, used.embed(&mut pdf, &mut next)));
         let fonts: Vec<(FaceNo, Ref)> = fonts.collect();
         let logo = self.logo.as_ref().map(|logo| embed_logo(&mut pdf, next.bump(), logo));
         let pages: Vec<Ref> = self.done.iter().map(|_| next.bump()).collect();
@@ -245,7 +209,9 @@ impl Document {
         for (index, (page, id)) in self.done.into_iter().zip(pages).enumerate() {
             let content = next.bump();
             pdf.page(id).parent(tree).contents(content).struct_parents(to_pdf_integer(index));
-            pdf.stream(content, &deflate(&page.content.finish())).filter(Filter::FlateDecode);
+            // The fastest level, since every purchase makes several documents.
+            let bytes = deflate(&page.content.finish(), Compression::fast());
+            pdf.stream(content, &bytes).filter(Filter::FlateDecode);
             let first = parts.len();
             for (index, part) in page.parts.iter().enumerate() {
                 let part_id = next.bump();
@@ -288,13 +254,6 @@ impl Document {
     }
 }
 
-/// Uses the fastest level, since every purchase makes several documents.
-fn deflate(bytes: &[u8]) -> Vec<u8> {
-    let mut encoder = ZlibEncoder::new(Vec::with_capacity(bytes.len() / 2), Compression::fast());
-    let written = encoder.write_all(bytes).and_then(|()| encoder.finish());
-    written.expect("writing to memory does not fail")
-}
-
 fn embed_logo(pdf: &mut Pdf, id: Ref, logo: &Logo) -> Ref {
     let side = |pixels: u32| i32::try_from(pixels).unwrap_or(i32::MAX);
     let mut image = pdf.image_xobject(id, &logo.jpeg);
@@ -302,10 +261,6 @@ fn embed_logo(pdf: &mut Pdf, id: Ref, logo: &Logo) -> Ref {
     image.width(side(logo.width)).height(side(logo.height)).bits_per_component(8);
     image.color_space().device_rgb();
     id
-}
-
-fn to_pdf_integer(count: usize) -> i32 {
-    i32::try_from(count).unwrap_or(i32::MAX)
 }
 
 fn font_name(no: FaceNo) -> String {
@@ -336,71 +291,6 @@ fn draw_glyphs(content: &mut Content, glyphs: &[(&Glyph, u16)]) -> f32 {
         items.show(Str(&text));
     }
     due
-}
-
-/// Embeds the subset of a font that the document uses, and returns its object reference.
-fn embed_font(pdf: &mut Pdf, next: &mut Ref, no: FaceNo, used: &UsedGlyphs) -> Ref {
-    const OURS: &str = "the fonts are our own, and tests embed each";
-    let face = fonts::face(no);
-    let [font, glyphs, descriptor, to_unicode, file] = [(); 5].map(|()| next.bump());
-    let bytes = subsetter::subset(face.bytes, 0, &used.glyphs).expect(OURS);
-    let cut = FontRef::new(&bytes).expect(OURS);
-    // For fonts with cubic outlines, PDF embeds only the `CFF` table.
-    let outlines = cut.table_data(Tag::new(b"CFF "));
-    let kind = if outlines.is_some() { CidFontType::Type0 } else { CidFontType::Type2 };
-    // PDF marks a font as a subset by a prefix of six capital letters in its name.
-    let character = |shift: usize| char::from(b'A' + u8::try_from(no / shift % 26).unwrap_or(0));
-    let name = format!("ROWL{}{}+{}", character(26), character(1), face.name);
-    let name = Name(name.as_bytes());
-
-    let mut of_text = pdf.type0_font(font);
-    of_text.base_font(name).encoding_predefined(Name(b"Identity-H"));
-    of_text.descendant_font(glyphs).to_unicode(to_unicode);
-    of_text.finish();
-    let mut of_glyphs = pdf.cid_font(glyphs);
-    of_glyphs.subtype(kind).base_font(name).system_info(IDENTITY).font_descriptor(descriptor);
-    if outlines.is_none() {
-        of_glyphs.cid_to_gid_map_predefined(Name(b"Identity"));
-    }
-    of_glyphs.widths().consecutive(0, used.widths.iter().map(|width| width * 1_000.0));
-    of_glyphs.finish();
-
-    let (head, line) = (face.font.head().expect(OURS), face.font.hhea().expect(OURS));
-    let length = |units: i16| face.units_to_em(units.into()) * 1_000.0;
-    let mut described = pdf.font_descriptor(descriptor);
-    described.name(name).flags(FontFlags::SYMBOLIC).italic_angle(0.0).stem_v(80.0);
-    described.bbox(Rect::new(
-        length(head.x_min()),
-        length(head.y_min()),
-        length(head.x_max()),
-        length(head.y_max()),
-    ));
-    let (ascent, descent) = (line.ascender().to_i16(), line.descender().to_i16());
-    described.ascent(length(ascent)).descent(length(descent)).cap_height(714.0);
-    match outlines {
-        Some(_) => described.font_file3(file),
-        None => described.font_file2(file),
-    };
-    described.finish();
-    match outlines {
-        Some(outlines) => {
-            pdf.stream(file, &deflate(outlines.as_bytes()))
-                .filter(Filter::FlateDecode)
-                .pair(Name(b"Subtype"), Name(b"CIDFontType0C"));
-        }
-        None => {
-            pdf.stream(file, &deflate(&bytes))
-                .filter(Filter::FlateDecode)
-                .pair(Name(b"Length1"), to_pdf_integer(bytes.len()));
-        }
-    }
-
-    let mut texts = UnicodeCmap::new(Name(b"Rowlock"), IDENTITY);
-    for (id, text) in (0_u16..).zip(&used.texts).filter(|(_, text)| !text.is_empty()) {
-        texts.pair_with_multiple(id, text.chars());
-    }
-    pdf.cmap(to_unicode, &texts.finish()).name(Name(b"Rowlock")).system_info(IDENTITY);
-    font
 }
 
 #[cfg(test)]

@@ -77,8 +77,9 @@ impl Face {
         }
     }
 
-    fn has_glyph(&self, character: char) -> bool {
-        self.characters.map_codepoint(character).is_some_and(|glyph| glyph != GlyphId::NOTDEF)
+    pub(super) fn glyph(&self, character: char) -> Option<u16> {
+        let glyph = self.characters.map_codepoint(character).filter(|it| *it != GlyphId::NOTDEF)?;
+        u16::try_from(glyph.to_u32()).ok()
     }
 
     pub(super) fn advance(&self, glyph: u16) -> f32 {
@@ -125,8 +126,8 @@ pub(super) fn face_of(character: char, bold: bool, before: Option<FaceNo>) -> Op
         return before;
     }
     let mut families = FACES.families.iter();
-    let its =
-        families.find(|(regular, _)| is_hidden(character) || face(*regular).has_glyph(character));
+    let its = families
+        .find(|(regular, _)| is_hidden(character) || face(*regular).glyph(character).is_some());
     its.map(|&(regular, its_bold)| if bold { its_bold } else { regular })
 }
 

@@ -1,7 +1,7 @@
 //! Documents as PDF, with text in every script that venues use.
 //!
 //! ```text
-//!   text --typeset.rs--> lines of glyphs --document.rs--> pages, and a font of those glyphs alone
+//!   text --typeset.rs--> lines of glyphs --document.rs--> pages, and subsets of their fonts
 //!                       '-- fonts.rs: api-server/documents/fonts
 //! ```
 //!
@@ -14,7 +14,23 @@
 
 mod document;
 mod fonts;
+mod subset;
 mod typeset;
+
+use std::io::Write as _;
+
+use flate2::Compression;
+use flate2::write::ZlibEncoder;
 
 pub use self::document::{Document, Logo};
 pub use self::typeset::Line;
+
+fn deflate(bytes: &[u8], level: Compression) -> Vec<u8> {
+    let mut encoder = ZlibEncoder::new(Vec::with_capacity(bytes.len() / 2), level);
+    let written = encoder.write_all(bytes).and_then(|()| encoder.finish());
+    written.expect("writing to memory does not fail")
+}
+
+fn to_pdf_integer(count: usize) -> i32 {
+    i32::try_from(count).unwrap_or(i32::MAX)
+}

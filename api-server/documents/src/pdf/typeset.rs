@@ -6,12 +6,24 @@
 
 use std::fmt::Write as _;
 use std::ops::Range;
+use std::sync::LazyLock;
 
 use harfrust::{BufferFlags, Direction, Script, ShapeOptions, ShapePlan, UnicodeBuffer};
 use icu_normalizer::ComposingNormalizerBorrowed;
 use unicode_bidi::{Level, ParagraphBidiInfo};
 
 use super::fonts::{self, FaceNo, is_hidden};
+use crate::cache::Cache;
+
+/// Lines take about 50 bytes for each character, so the cache has at most 13 MB.
+const CACHED_MAX: usize = 1_024;
+const CACHED_TEXT_BYTES_MAX: usize = 256;
+
+/// A text, whether it is bold, the bits of its measure, and its limit of lines.
+type Paragraph = (String, bool, u32, usize);
+
+/// The latest lines. The documents of an event have most of their text in common.
+static LINES: LazyLock<Cache<Paragraph, Vec<Line>>> = LazyLock::new(|| Cache::new(CACHED_MAX));
 
 /// A shaped glyph. Its lengths are fractions of the font size.
 #[derive(Clone, Debug)]
@@ -62,6 +74,14 @@ impl Typesetter {
         measure: f32,
         lines_max: usize,
     ) -> Vec<Line> {
+        if text.len() > CACHED_TEXT_BYTES_MAX {
+            return self.make_lines(text, bold, measure, lines_max);
+        }
+        let paragraph = (text.to_owned(), bold, measure.to_bits(), lines_max);
+        LINES.get(paragraph, |_| self.make_lines(text, bold, measure, lines_max))
+    }
+
+    fn make_lines(&mut self, text: &str, bold: bool, measure: f32, lines_max: usize) -> Vec<Line> {
         let text = to_printable(text);
         let bidi = ParagraphBidiInfo::new(&text, None);
         let runs = self.shape_runs(&text, &bidi.levels, bold);
@@ -81,7 +101,7 @@ impl Typesetter {
     fn ellipsise(&mut self, text: &str, bold: bool, measure: f32) -> Option<Line> {
         let mut kept = text.trim_end();
         loop {
-            let line = self.typeset(&format!("{kept}…"), bold, f32::INFINITY, 1).pop()?;
+            let line = self.make_lines(&format!("{kept}…"), bold, f32::INFINITY, 1).pop()?;
             if line.width <= measure || kept.is_empty() {
                 return Some(line);
             }
@@ -272,6 +292,15 @@ mod tests {
         assert_eq!(lines("", 5.0, 2), [""; 0]);
         let cut = lines(&"a ".repeat(80), 10.0, 3);
         assert_eq!((cut.len(), cut[2].ends_with('…')), (3, true), "{cut:?}");
+    }
+
+    #[test]
+    fn same_text_with_another_weight_measure_or_limit_gets_its_own_lines() {
+        let typeset = |bold, measure, lines_max| {
+            Typesetter::default().typeset("wide and narrow", bold, measure, lines_max)
+        };
+        assert!(typeset(false, 20.0, 3)[0].width < typeset(true, 20.0, 3)[0].width);
+        assert_eq!([typeset(true, 4.0, 3).len(), typeset(true, 4.0, 1).len()], [3, 1]);
     }
 
     #[test]

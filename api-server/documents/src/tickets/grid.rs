@@ -1,20 +1,19 @@
 //! A QR code as a grid of dark and light squares (modules), independent of the output format.
 
-use std::num::NonZeroUsize;
-use std::sync::{Arc, LazyLock, Mutex, PoisonError};
+use std::sync::{Arc, LazyLock};
 
 use fast_qr::qr::QRCodeError;
 use fast_qr::{ECL, Module, QRBuilder};
-use lru::LruCache;
+
+use crate::cache::Cache;
 
 /// Width of the quiet zone around the code, in squares. Scanners need it.
 pub(crate) const QUIET: usize = 4;
 /// Each takes about two kilobytes.
-const CACHED_MAX: NonZeroUsize = NonZeroUsize::new(4_096).expect("it is not zero");
+const CACHED_MAX: usize = 4_096;
 
 /// The latest grids, by their text. A purchase shows each code on its page, in its email and in two PDFs.
-static GRIDS: LazyLock<Mutex<LruCache<String, Arc<Grid>>>> =
-    LazyLock::new(|| Mutex::new(LruCache::new(CACHED_MAX)));
+static GRIDS: LazyLock<Cache<String, Arc<Grid>>> = LazyLock::new(|| Cache::new(CACHED_MAX));
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Grid {
@@ -25,13 +24,7 @@ pub(crate) struct Grid {
 
 impl Grid {
     pub(crate) fn of(text: &str) -> Result<Arc<Self>, QRCodeError> {
-        let cache = || GRIDS.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(grid) = cache().get(text) {
-            return Ok(Arc::clone(grid));
-        }
-        let grid = Arc::new(Self::encode(text)?);
-        cache().put(text.to_owned(), Arc::clone(&grid));
-        Ok(grid)
+        GRIDS.try_get(text.to_owned(), |text| Self::encode(text).map(Arc::new))
     }
 
     fn encode(text: &str) -> Result<Self, QRCodeError> {

@@ -29,15 +29,17 @@ use rowlock_proto::{EventId, TicketId};
 use serde_json::{Value, json};
 
 use self::grid::Grid;
+use crate::cache::Cache;
 
 const PREFIX: &str = "RWL1";
 const PREFIX_TRANSFERRED: &str = "RWL2";
 const PAYLOAD_BYTES: usize = 45;
 const VERSION_BYTES: usize = 4;
 const FLAG_TEST: u8 = 1;
+const CACHED_CODES_MAX: usize = 4_096;
 
 /// Contents of a ticket's code.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub struct Payload {
     pub ticket: TicketId,
     pub event: EventId,
@@ -58,6 +60,8 @@ pub struct Signer {
     public: Vec<(Kid, VerifyingKey)>,
     /// Keys of before a restore, whose secrets this server lacks.
     restored: RwLock<Vec<(Kid, VerifyingKey)>>,
+    /// The latest codes. A purchase needs each four times, and Ed25519 always gives the same signature.
+    codes: Cache<Payload, String>,
 }
 
 impl std::fmt::Debug for Signer {
@@ -75,7 +79,8 @@ impl Signer {
     pub fn with_older(key: SigningKey, older: &[SigningKey]) -> Self {
         let all = std::iter::once(&key).chain(older);
         let public = all.map(|it| (signing_keys::id(it), it.verifying_key())).collect();
-        Self { kid: signing_keys::id(&key), key, public, restored: RwLock::default() }
+        let codes = Cache::new(CACHED_CODES_MAX);
+        Self { kid: signing_keys::id(&key), key, public, restored: RwLock::default(), codes }
     }
 
     /// Replaces the keys that are accepted besides the configured ones.
@@ -91,6 +96,10 @@ impl Signer {
 
     /// Returns the signed code for `contents`, as the text of a QR code.
     pub fn code(&self, contents: &Payload) -> String {
+        self.codes.get(*contents, |contents| self.sign(contents))
+    }
+
+    fn sign(&self, contents: &Payload) -> String {
         let mut payload = Vec::with_capacity(PAYLOAD_BYTES + VERSION_BYTES);
         payload.extend_from_slice(&contents.ticket.to_bytes());
         payload.extend_from_slice(&contents.event.to_bytes());
