@@ -21,6 +21,8 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let descriptors = protox::compile(files, ["proto"])?;
     // Few calls have a trace. In the others, it takes only the room of a pointer.
     let mut builder = tonic_prost_build::configure().boxed(".rowlock.v1.Call.trace");
+    // It would be the largest answer, and make every other one as large.
+    builder = builder.boxed(".rowlock.v1.QueryReply.kind.booking_with_event");
     // `src/v1/rounded_share.rs` defines these, and says why.
     for name in ["Fee", "Promotion", "RefundPolicy", "RefundPolicySet"] {
         builder = builder.extern_path(format!(".rowlock.v1.{name}"), format!("crate::v1::{name}"));

@@ -15,6 +15,7 @@ use api_app::tickets::links::{self, LinkedTickets};
 use api_app::waiting::positions::Entrant;
 use api_base::problem::Problem;
 use api_base::query::Query;
+use rowlock_client::buyers::Order;
 use rowlock_client::organisations::Organisation;
 use rowlock_client::types::{Booking, Event, EventId, OrganisationId, VenueEntry};
 use rowlock_client::{Answered, subject};
@@ -47,16 +48,20 @@ macro_rules! audience {
 
 /// Defines audiences of authenticated callers who have a right to the resource that a parameter of the path names.
 /// A resource that is a booking says after `is` where its id is, since the path may have its reference instead.
-/// One whose routes take files says after `of` where its organisation is.
+/// One whose routes take files says after `of` where its organisation is. `order()` finds the order that `id` names.
 macro_rules! resource_audiences {
-    (|$app:ident, $id:ident, $caller:ident| $(
+    (|$app:ident, $id:ident, $caller:ident, $order:ident| $(
         #[doc = $doc:literal] $name:ident($parameter:ident $(is $($field:tt).+)?) $(of $($owner:ident).+)?
             -> $found:ty = $check:expr;
     )*) => {$(
         audience!(#[doc = $doc] pub $name: Required, |incoming| -> Result<(Call, $found), Problem> {
+            let read_order = incoming.read_order.take();
             let $app = &incoming.app;
             let $caller = incoming.credentials.require()?;
             let $id = incoming.parameter(stringify!($parameter));
+            let $order = move || Box::pin(find::order_of_request($app, $id, read_order));
+            // Only some resources are orders.
+            _ = &$order;
             let found = $check.await?;
             $(incoming.resolve_booking(found.$($field).+);)?
             $(incoming.charge_body_to(found.$($owner).+);)?
@@ -66,7 +71,7 @@ macro_rules! resource_audiences {
 }
 
 resource_audiences! {
-    |app, id, caller|
+    |app, id, caller, order|
 
     /// Any authenticated caller who can see the event.
     EventCustomer(eventId) -> Arc<Event> = access::cached_visible_event(app, id, Some(caller));
@@ -96,9 +101,10 @@ resource_audiences! {
     /// The owner of the booking, and managers of its event.
     OwnerOrManager(bookingId is order.value.id) -> OrderAccess = OrderAccess::find(app, id, caller, Permission::Manage);
     /// The owner of the booking, and managers of its event.
-    RefundReader(bookingId is value.id) -> Answered<Booking> = access::visible_booking(app, id, caller, Permission::Manage);
+    RefundReader(bookingId is value.id) -> Answered<Order> =
+        access::require_visible_order(app, order().await?, caller, Permission::Manage);
     /// The owner of the booking, holders of its tickets, and sellers and managers of its event.
-    BookingReader(bookingId is booking.value.id) -> VisibleOrder = VisibleOrder::find(app, id, caller);
+    BookingReader(bookingId is booking.value.id) -> VisibleOrder = VisibleOrder::of(app, order().await?, caller);
 
     // Shops. The router has replaced the key by its customer, if the route declares that.
     /// API keys of the event's organisation with the role seller or manager.
@@ -128,9 +134,10 @@ resource_audiences! {
 
     // Tickets.
     /// The buyer of the booking, and holders of its tickets. Sellers stand for the buyer of a desk sale.
-    BookingHolder(bookingId is order.id) -> Holding = Holding::find(app, id, caller);
+    BookingHolder(bookingId is order.id) -> Holding = Holding::of(app, order().await?, caller);
     /// The owner of the booking, and sellers and managers of its event.
-    ReceiptReader(bookingId is value.id) -> Answered<Booking> = access::visible_booking(app, id, caller, Permission::Sell);
+    ReceiptReader(bookingId is value.id) -> Answered<Order> =
+        access::require_visible_order(app, order().await?, caller, Permission::Sell);
     /// The holder of the ticket. Sellers stand for the buyer of a desk sale.
     TicketHolder(ticketId) -> NamedTicket = NamedTicket::find_held(app, id, caller);
     /// The holder of the ticket, or the user who sent it to its holder.

@@ -22,7 +22,7 @@ use crate::rules::{Keys, OrderLinks, Rules, SessionCheck};
 /// Checks the bearer token, and adds the resulting `Credentials` to the request. Returns the quota of a key that has
 /// its own. Fails only if it stays unknown whether the token is valid.
 pub async fn authenticate(incoming: &mut Incoming) -> Result<Option<KeyQuota>, Problem> {
-    let Incoming { app, parts, route, credentials, .. } = incoming;
+    let Incoming { app, parts, route, credentials, read_order, .. } = incoming;
     let mut own_quota = None;
     *credentials = match bearer_token(&parts.headers) {
         None => Credentials::Missing,
@@ -52,7 +52,12 @@ pub async fn authenticate(incoming: &mut Incoming) -> Result<Option<KeyQuota>, P
                     .get("idempotency-key")
                     .is_some_and(|key| key.len() >= orders::KEY_CHARS_MIN);
             match Box::pin(orders::authenticate_for(app, token, may_repeat)).await? {
-                Some(access) => check_order_token(&access, parts, &route.rules),
+                Some(access) => {
+                    let checked = check_order_token(&access, parts, &route.rules);
+                    // A change may first wait for a copy of itself, and must then see what that did.
+                    *read_order = parts.method.is_safe().then_some(access.order);
+                    checked
+                }
                 None => Credentials::Invalid("the booking token is invalid, or was replaced"),
             }
         }

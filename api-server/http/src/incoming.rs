@@ -12,6 +12,8 @@ use api_base::problem::Problem;
 use axum::extract::{ConnectInfo, FromRequestParts as _, RawPathParams};
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, HeaderName, Method};
+use rowlock_client::Answered;
+use rowlock_client::buyers::Order;
 use rowlock_client::types::OrganisationId;
 use rowlock_proto::{BookingId, ErrorCode, EventId, TicketId};
 
@@ -92,6 +94,8 @@ pub struct Incoming {
     pub route: &'static Declaration,
     pub parts: Parts,
     pub credentials: Credentials,
+    /// The order that was read to check the token of a request that only reads.
+    pub(crate) read_order: Option<Box<Answered<Order>>>,
     pub(crate) body: Unread,
     claim: Option<Arc<Claim>>,
     /// SHA-256 of the body, once it was read as JSON.
@@ -109,6 +113,7 @@ impl Incoming {
             route,
             parts,
             credentials,
+            read_order: None,
             body: Unread(body),
             claim: None,
             fingerprint: None,

@@ -56,6 +56,11 @@ fn guest_name(email: &str) -> String {
     format!("guest {:032x}", address_hash(email))
 }
 
+/// True if a command needs a later cluster version. Nodes of earlier releases can't even read it.
+fn is_too_new(error: &Error) -> bool {
+    matches!(error.code(), Some(ErrorCode::UpgradeNotFinalized | ErrorCode::Malformed))
+}
+
 impl Client {
     /// Like [`Self::user`], with the user's kind.
     pub async fn person(&self, user: UserId) -> Result<Answered<Person>, Error> {
@@ -78,8 +83,12 @@ impl Client {
             return Ok(Some(known));
         }
         let name = guest_name(email);
-        let kind = self.stores_kinds(&name).await?.then_some(UserKind::Guest);
-        match self.add_user(name, kind).await {
+        // Asking for the cluster version first would cost every guest's purchase a query.
+        let added = match self.add_user(name.clone(), Some(UserKind::Guest)).await {
+            Err(error) if is_too_new(&error) => self.add_user(name, None).await,
+            added => added,
+        };
+        match added {
             Err(error) if error.code() == Some(ErrorCode::UserNotFound) => Ok(None),
             added => added.map(Some),
         }
@@ -96,15 +105,12 @@ impl Client {
     ) -> Result<UserId, Error> {
         let address = key::normal_email(address);
         let name = format!("{ticket} {version} {:032x}", address_hash(&address));
-        if self.stores_kinds(&name).await? {
+        let shard = self.shard_of(key::email_slot(&name));
+        if self.cluster_version(shard).await? >= ClusterVersion::V3 {
             self.add_user(name, Some(UserKind::Friend { sender, address })).await
         } else {
             self.add_user(legacy::friend_name(ticket, version, sender, &address), None).await
         }
-    }
-
-    async fn stores_kinds(&self, name: &str) -> Result<bool, Error> {
-        Ok(self.cluster_version(self.shard_of(key::email_slot(name))).await? >= ClusterVersion::V3)
     }
 
     /// Returns the user with this name, and creates it if there was none. Without a kind, the name must tell it.

@@ -15,7 +15,7 @@ pub use crate::model::types::money::RefundPage;
 use crate::model::types::{Answered, Booking, BookingState, Event};
 use crate::transport::calls::commands;
 use crate::transport::client::Client;
-use crate::transport::wire::{IntoWire, UNEXPECTED, case, decode, done};
+use crate::transport::wire::{FromWire, IntoWire, Malformed, case, done};
 
 /// Number of the refund for a payment that came when its seats were gone: its booking has no other refund.
 pub const LATE_REFUND: u32 = 0;
@@ -47,6 +47,15 @@ pub struct EventDetails {
     pub desk_ends_ms: u64,
     /// True if the sale has ended, and [`Client::set_sale_end`] can reopen it.
     pub can_reopen: bool,
+}
+
+#[doc(hidden)]
+impl FromWire<v1::Event> for EventDetails {
+    fn from_wire(mut wire: v1::Event) -> Result<Self, Malformed> {
+        let cancellation = wire.cancellation.take().map(FromWire::from_wire).transpose()?;
+        let (desk_ends_ms, can_reopen) = (wire.desk_ends_ms, wire.can_reopen);
+        Ok(Self { event: Event::from_wire(wire)?, cancellation, desk_ends_ms, can_reopen })
+    }
 }
 
 impl Client {
@@ -164,15 +173,7 @@ impl Client {
     /// Returns an event, together with its pending cancellation and the end of its desk sale.
     pub async fn event_details(&self, event: EventId) -> Result<Answered<EventDetails>, Error> {
         let kind = Query::GetEvent(v1::GetEvent { event: event.into_wire() });
-        self.read(event.slot(), kind, |found| match found {
-            Found::Event(mut event) => {
-                let cancellation = event.cancellation.take().map(decode).transpose()?;
-                let (desk_ends_ms, can_reopen) = (event.desk_ends_ms, event.can_reopen);
-                Ok(EventDetails { event: decode(event)?, cancellation, desk_ends_ms, can_reopen })
-            }
-            _ => Err(UNEXPECTED),
-        })
-        .await
+        self.read(event.slot(), kind, case!(Found::Event)).await
     }
 
     /// Refunds of an event by booking, after number `after_seq` (0: from the first): what is owed, or

@@ -1,6 +1,5 @@
 //! Holds of named seats, the steps of their payment, and the queries of bookings.
 
-use bytes::Bytes;
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
@@ -94,7 +93,7 @@ impl Client {
 
     /// Returns a booking, also one that has ended.
     pub async fn booking(&self, id: BookingId) -> Result<Answered<Booking>, Error> {
-        let query = v1::GetBooking { booking: id.into_wire(), locator: 0 };
+        let query = v1::GetBooking { booking: id.into_wire(), ..v1::GetBooking::default() };
         self.read(id.slot(), Query::GetBooking(query), case!(Found::Booking)).await
     }
 
@@ -103,7 +102,7 @@ impl Client {
         &self,
         locator: BookingLocator,
     ) -> Result<Answered<Booking>, Error> {
-        let query = v1::GetBooking { booking: Bytes::new(), locator: locator.to_bits() };
+        let query = v1::GetBooking { locator: locator.to_bits(), ..v1::GetBooking::default() };
         self.read(locator.slot(), Query::GetBooking(query), case!(Found::Booking)).await
     }
 

@@ -2,7 +2,6 @@
 
 use std::ops::Deref;
 
-use bytes::Bytes;
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Ask;
 use rowlock_proto::v1::query_reply::Kind as Found;
@@ -10,13 +9,15 @@ use rowlock_proto::{BookingId, BookingLocator, EventId, UserId, v1};
 pub use rowlock_types::BuyerRules;
 pub use rowlock_types::access::{BookingAccess, Correction, Replacement, ReplacementCause};
 
+use crate::inventory::attributes::Attributes;
+use crate::inventory::life::EventDetails;
 use crate::model::error::Error;
 use crate::model::principal::Principal;
 use crate::model::types::{Answered, Booking, Buyer, Page};
 use crate::sales::ledger::Ledger;
 use crate::transport::calls::{commands, or_default_on_v1};
 use crate::transport::client::Client;
-use crate::transport::wire::{FromWire, IntoWire, Malformed, case, done};
+use crate::transport::wire::{FromWire, IntoWire, Malformed, UNEXPECTED, case, decode, done};
 
 /// Name in the change feed of the command that [`Client::correct_buyer`] sends.
 pub const CORRECT_COMMAND: &str = "correct-buyer";
@@ -31,6 +32,17 @@ pub struct Order {
     pub desk: bool,
     pub ledger: Box<Ledger>,
     pub access: Box<BookingAccess>,
+    /// Present only from [`Client::order_with_event`].
+    pub related: Option<Box<Related>>,
+}
+
+/// Data that was read together with an order, at the same revision.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct Related {
+    pub details: EventDetails,
+    /// The order's own attributes.
+    pub attributes: Attributes,
 }
 
 impl Deref for Order {
@@ -46,7 +58,8 @@ impl FromWire<v1::Booking> for Order {
     fn from_wire(mut wire: v1::Booking) -> Result<Self, Malformed> {
         let ledger = Box::new(Ledger::from_wire(wire.ledger.take())?);
         let access = FromWire::from_wire(wire.access.take())?;
-        Ok(Self { desk: wire.desk, ledger, access, booking: Booking::from_wire(wire)? })
+        let desk = wire.desk;
+        Ok(Self { booking: Booking::from_wire(wire)?, desk, ledger, access, related: None })
     }
 }
 
@@ -73,8 +86,26 @@ impl Client {
 
     /// Like [`Self::booking`].
     pub async fn order(&self, id: BookingId) -> Result<Answered<Order>, Error> {
-        let query = v1::GetBooking { booking: id.into_wire(), locator: 0 };
+        let query = v1::GetBooking { booking: id.into_wire(), ..v1::GetBooking::default() };
         self.read(id.slot(), Ask::GetBooking(query), case!(Found::Booking)).await
+    }
+
+    /// Like [`Self::order`], with its event and its attributes in [`Order::related`], which saves two queries. Nodes of
+    /// earlier releases leave them out.
+    pub async fn order_with_event(&self, id: BookingId) -> Result<Answered<Order>, Error> {
+        let query = v1::GetBooking { booking: id.into_wire(), locator: 0, with_event: true };
+        self.read(id.slot(), Ask::GetBooking(query), |found| match found {
+            Found::Booking(booking) => decode(booking),
+            Found::BookingWithEvent(all) => {
+                let v1::BookingWithEvent { booking, attributes, event } = *all;
+                let details = decode(event.ok_or(UNEXPECTED)?)?;
+                let attributes = decode(attributes.ok_or(UNEXPECTED)?)?;
+                let related = Some(Box::new(Related { details, attributes }));
+                Ok(Order { related, ..decode(booking.ok_or(UNEXPECTED)?)? })
+            }
+            _ => Err(UNEXPECTED),
+        })
+        .await
     }
 
     /// Like [`Self::booking_by_locator`].
@@ -82,7 +113,7 @@ impl Client {
         &self,
         locator: BookingLocator,
     ) -> Result<Answered<Order>, Error> {
-        let query = v1::GetBooking { booking: Bytes::new(), locator: locator.to_bits() };
+        let query = v1::GetBooking { locator: locator.to_bits(), ..v1::GetBooking::default() };
         self.read(locator.slot(), Ask::GetBooking(query), case!(Found::Booking)).await
     }
 

@@ -103,7 +103,7 @@ impl Client {
         &self,
         id: BookingId,
     ) -> Result<Answered<(Booking, Ledger)>, Error> {
-        let query = v1::GetBooking { booking: id.into_wire(), locator: 0 };
+        let query = v1::GetBooking { booking: id.into_wire(), ..v1::GetBooking::default() };
         self.read(id.slot(), Query::GetBooking(query), |found| match found {
             Found::Booking(booking) => with_ledger(booking),
             _ => Err(UNEXPECTED),

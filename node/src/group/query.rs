@@ -32,10 +32,10 @@ use rowlock_proto::{
 };
 use rowlock_raft_store::residency;
 use rowlock_raft_store::state_machine::StateHandle;
-use rowlock_types::attributes::Holder;
+use rowlock_types::attributes::{Attributes, Holder};
 use rowlock_types::imports::{BATCH_TICKETS_MAX, BarcodeHash, ImportedTicket, ROOM_TICKETS_MAX};
 use rowlock_types::requests::RequestId;
-use rowlock_types::{EventView, Refusal, Subject, field, malformed};
+use rowlock_types::{BookingView, EventView, Refusal, Subject, field, malformed};
 
 use super::cold_queue::Needs;
 
@@ -152,6 +152,12 @@ queries! {
     GetBooking if wire.booking.is_empty() =>
         BookingByLocator(locator: BookingLocator = BookingLocator::from_bits(wire.locator)), Booking(*locator),
         state(|it| it.booking_by_locator(locator).ok_or(BookingNotFound)) => Booking;
+    GetBooking if wire.with_event => BookingWithEvent(booking: BookingId), Booking(booking.locator()),
+        state(|it| {
+            let found = it.booking(booking).ok_or(BookingNotFound)?;
+            let event = it.event(found.event).ok_or(BookingNotFound)?;
+            Ok((found, it.attributes(booking.into()), event))
+        }) => BookingWithEvent(booking_with_event);
     GetBooking => Booking(booking: BookingId), Booking(booking.locator()),
         state(|it| it.booking(booking).ok_or(BookingNotFound)) => Booking;
     GetBookings => BookingsById(ids: Vec<BookingId> = bookings_of_one_event(wire.bookings)?),
@@ -461,6 +467,14 @@ fn bookings_of_one_event(wire: Vec<Bytes>) -> Result<Vec<BookingId>, Refusal> {
 
 fn seats(found: (Vec<u8>, EventView)) -> v1::Seats {
     v1::Seats { states: found.0.into(), event: Some(found.1.into_wire()) }
+}
+
+fn booking_with_event(found: (BookingView, Attributes, EventView)) -> Box<v1::BookingWithEvent> {
+    Box::new(v1::BookingWithEvent {
+        booking: Some(found.0.into_wire()),
+        attributes: Some(found.1.into_wire()),
+        event: Some(found.2.into_wire()),
+    })
 }
 
 /// Groups the seats by reason.

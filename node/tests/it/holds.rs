@@ -117,7 +117,7 @@ async fn p5_a_hold_ends_by_itself_and_never_early() {
     let held_for = held_for.unwrap();
     // The simulation and the fault suite check the upper bound.
     assert!(held_for.as_millis() >= 1000, "{held_for:?}");
-    let get = v1::GetBooking { booking: booking.booking, locator: 0 };
+    let get = v1::GetBooking { booking: booking.booking, ..v1::GetBooking::default() };
     let found = client.query(event.slot(), query::Kind::GetBooking(get)).await;
     let query_reply::Kind::Booking(found) = found else { panic!("{found:?}") };
     assert_eq!(found.state(), v1::BookingState::Expired);

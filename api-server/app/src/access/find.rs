@@ -45,6 +45,14 @@ pub async fn event_of(app: &App, booking: &Booking) -> Result<Event, Problem> {
     Ok(app.inventory.event(booking.event).await?.value)
 }
 
+/// Returns the event that was read with an order, or else reads it.
+pub async fn event_with(app: &App, order: &StoredOrder) -> Result<Event, Error> {
+    match &order.related {
+        Some(related) => Ok(related.details.event.clone()),
+        None => Ok(app.inventory.event(order.event).await?.value),
+    }
+}
+
 /// Returns the layout of an event's seats.
 pub async fn layout_of(app: &App, event: EventId) -> Result<Arc<Layout>, Problem> {
     // The map of an event never changes, so the cached event is sufficient.
@@ -86,9 +94,24 @@ pub async fn order(app: &App, id: &str) -> Result<Answered<StoredOrder>, Problem
     }
 }
 
-/// Like `order`, but asks a follower, whose answer is as current.
+/// Like `order`, for an audience. `read` is an order that this request has just read, and is returned if it has the id.
+/// The result usually has its event too.
+pub async fn order_of_request(
+    app: &App,
+    id: &str,
+    read: Option<Box<Answered<StoredOrder>>>,
+) -> Result<Answered<StoredOrder>, Problem> {
+    let Ok(booking) = id.parse::<BookingId>() else { return order(app, id).await };
+    match read.filter(|it| it.value.id == booking) {
+        Some(read) => Ok(*read),
+        None => optional(app.inventory.order_with_event(booking).await)?
+            .ok_or_else(Problem::booking_not_found),
+    }
+}
+
+/// Returns an order with its event from a follower, whose answer is as current as the leader's.
 pub async fn order_at_replica(app: &App, id: BookingId) -> Result<Answered<StoredOrder>, Error> {
-    app.replicas.order(id).await
+    app.replicas.order_with_event(id).await
 }
 
 /// Returns the booking of the ticket, without checking who owns it.

@@ -11,6 +11,7 @@ use rowlock_proto::ErrorCode;
 
 use crate::access::{Permission, booking_of_ticket, find, is_allowed_for_event, load};
 use crate::app::App;
+use crate::app::attributes::Attributes;
 use crate::identity::caller::Caller;
 /// Returns the user whose tickets of a booking the caller may use. That is the caller, except for a desk sale: all who
 /// may sell for its event stand for its clerk, and a clerk who may not stands for nobody.
@@ -38,6 +39,8 @@ pub struct Holding {
     pub at: Position,
     /// The order's event, if it was read with it.
     pub event: Option<Box<Event>>,
+    /// The order's attributes, if they were read with it.
+    pub attributes: Option<Attributes>,
 }
 
 impl Holding {
@@ -47,16 +50,12 @@ impl Holding {
         caller: &Caller,
     ) -> Result<Self, Problem> {
         let holder = holder(app, caller, &found.value).await?;
+        let attributes = found.value.related.as_ref().map(|it| it.attributes.clone());
         let (Answered { value: order, at }, event) = load::order_with_event(app, found).await?;
-        Ok(Self { order, holder, at, event })
+        Ok(Self { order, holder, at, event, attributes })
     }
 
-    /// Finds an order by its id or reference, for its buyer and for those who were given tickets of it.
-    pub async fn find(app: &App, id: &str, caller: &Caller) -> Result<Self, Problem> {
-        Self::of(app, find::order(app, id).await?, caller).await
-    }
-
-    /// Like [`Self::find`], for an order that was just read.
+    /// Opens an order that was just read, for its buyer and for those who were given tickets of it.
     pub async fn of(
         app: &App,
         found: Answered<StoredOrder>,

@@ -7,6 +7,7 @@ use api_domain::order::Order;
 use api_domain::owner::StoredOrder;
 use api_domain::places::places;
 use api_domain::ticket::Context;
+use rowlock_client::life::EventDetails;
 use rowlock_client::types::{Booking, BookingState, Event};
 use rowlock_client::{Answered, Error};
 
@@ -17,23 +18,29 @@ pub async fn order(app: &App, found: Answered<StoredOrder>) -> Result<Answered<O
     Ok(order_with_event(app, found).await?.0)
 }
 
-/// Like [`order`]. Returns the event too, if the order's tickets needed it.
+/// Like [`order`]. Returns the event too, if it was read with the order or its tickets needed it.
 pub async fn order_with_event(
     app: &App,
-    found: Answered<StoredOrder>,
+    mut found: Answered<StoredOrder>,
 ) -> Result<(Answered<Order>, Option<Box<Event>>), Error> {
-    let (context, event) = read(app, std::slice::from_ref(&found.value.booking)).await?;
+    let at = found.at;
+    let known = found.value.related.take().map(|it| Answered { value: it.details, at });
+    let (context, event) = read(app, std::slice::from_ref(&found.value.booking), known).await?;
     Ok((found.map(|stored| Order::new(stored, context)), event))
 }
 
 /// Returns the context of some bookings of one event. Holds have no tickets, and need no read.
 pub async fn context(app: &App, bookings: &[Booking]) -> Result<Context, Error> {
-    Ok(read(app, bookings).await?.0)
+    Ok(read(app, bookings, None).await?.0)
 }
 
-async fn read(app: &App, bookings: &[Booking]) -> Result<(Context, Option<Box<Event>>), Error> {
+async fn read(
+    app: &App,
+    bookings: &[Booking],
+    known: Option<Answered<EventDetails>>,
+) -> Result<(Context, Option<Box<Event>>), Error> {
     let Some(sold) = bookings.iter().find(|it| it.state == BookingState::Confirmed) else {
-        return Ok((Context::NONE, None));
+        return Ok((Context::NONE, known.map(|it| Box::new(it.value.event))));
     };
     // A ticket is stored only once something has happened to it, so most bookings need no read of visits.
     let changed: Vec<_> =
@@ -42,8 +49,10 @@ async fn read(app: &App, bookings: &[Booking]) -> Result<(Context, Option<Box<Ev
         bookings.iter().flat_map(places).map(|it| it.ticket_type).collect();
     types.remove("");
     let visits = Box::pin(app.inventory.visits(sold.event, &changed)).await?;
-    let Answered { value: (event, cancellation), at } =
-        Box::pin(app.inventory.event_with_cancellation(sold.event)).await?;
+    let Answered { value: EventDetails { event, cancellation, .. }, at } = match known {
+        Some(known) => known,
+        None => Box::pin(app.inventory.event_details(sold.event)).await?,
+    };
     let mut context = Context::new(&event, cancellation.is_some(), visits, time::now(at));
     if !types.is_empty() {
         let terms = Box::pin(app.inventory.terms(sold.event, 0, 0)).await?.value;

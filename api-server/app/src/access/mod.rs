@@ -283,18 +283,7 @@ pub async fn require_own_order(
     }
 }
 
-/// Returns the booking if the caller owns it or has the permission for its event. Use it only for reads.
-pub async fn visible_booking(
-    app: &App,
-    id: &str,
-    caller: &Caller,
-    permission: Permission,
-) -> Result<Answered<Booking>, Problem> {
-    let found = require_visible_order(app, find::order(app, id).await?, caller, permission).await?;
-    Ok(found.map(|order| order.booking))
-}
-
-/// Like `visible_booking`, for an order that was just read.
+/// Returns an order that was just read, if the caller owns it or has the permission for its event. Use it only for reads.
 pub async fn require_visible_order(
     app: &App,
     found: Answered<StoredOrder>,

@@ -55,11 +55,7 @@ pub struct VisibleOrder {
 }
 
 impl VisibleOrder {
-    pub async fn find(app: &App, id: &str, caller: &Caller) -> Result<Self, Problem> {
-        Self::of(app, find::order(app, id).await?, caller).await
-    }
-
-    pub(crate) async fn of(
+    pub async fn of(
         app: &App,
         found: Answered<StoredOrder>,
         caller: &Caller,

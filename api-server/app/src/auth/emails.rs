@@ -244,7 +244,7 @@ pub fn send_address_change(
         let event = app.cached_event(booking.event).await?;
         let (name, reference) = (&event.spec.name, booking.id.reference());
         let brand = app.brand(event.spec.organisation).await;
-        let email = language::order_language(&app, &event, &booking).await.sync_scope(|| {
+        let email = language::order_language(&app, &event, &booking, None).await.sync_scope(|| {
             let (subject, text) = if keeps_codes && buyer_email(&booking).is_some() {
                 let text = t!(
                     "The tickets for {0}, order {1}, now go to another address. Your link no longer works. If that \
@@ -301,7 +301,7 @@ pub(crate) fn send_recalled(app: &App, booking: &Booking, addresses: Vec<String>
             }
             let event = app.cached_event(booking.event).await?;
             let (name, brand) = (&event.spec.name, app.brand(event.spec.organisation).await);
-            let language = language::order_language(&app, &event, &booking).await;
+            let language = language::order_language(&app, &event, &booking, None).await;
             let email = language.sync_scope(|| {
                 let subject = t!("Your ticket was taken back: {0}", name);
                 let text = t!(

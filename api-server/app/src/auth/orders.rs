@@ -99,7 +99,7 @@ pub async fn authenticate_for(
     may_repeat_renewal: bool,
 ) -> Result<Option<GuestAccess>, Problem> {
     let Some(token) = OrderToken::parse(text) else { return Ok(None) };
-    let order = match app.inventory.order(token.booking).await {
+    let order = match app.inventory.order_with_event(token.booking).await {
         Ok(found) => Box::new(found),
         Err(Error::Refused(_)) => return Ok(None),
         Err(error) => return Err(error.into()),

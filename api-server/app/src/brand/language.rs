@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use api_base::i18n::Language;
-use rowlock_client::attributes::AttributePatch;
+use rowlock_client::attributes::{AttributePatch, Attributes};
 use rowlock_client::types::{Booking, Event};
 use rowlock_proto::RequestKey;
 use tokio::time::timeout;
@@ -23,8 +23,16 @@ async fn chosen_language(app: &App, event: &Event) -> Option<Language> {
     Language::parse(&found.ok()?.ok()??.language)
 }
 
-async fn purchase_language(app: &App, booking: &Booking) -> Option<Language> {
-    Language::parse(app.attributes_or_empty(booking.id).await.get(KEY)?)
+/// `known` are the booking's attributes, if they were read with it.
+async fn purchase_language(
+    app: &App,
+    booking: &Booking,
+    known: Option<&Attributes>,
+) -> Option<Language> {
+    match known {
+        Some(attributes) => Language::parse(attributes.get(KEY)?),
+        None => Language::parse(app.attributes_or_empty(booking.id).await.get(KEY)?),
+    }
 }
 
 /// Returns the language of emails about an event, whose recipients' language is unknown.
@@ -32,9 +40,14 @@ pub async fn email_language(app: &App, event: &Event) -> Language {
     chosen_language(app, event).await.unwrap_or_else(|| Language::of_venue(event))
 }
 
-/// Returns the language of emails and SMS about an order.
-pub async fn order_language(app: &App, event: &Event, booking: &Booking) -> Language {
-    match purchase_language(app, booking).await {
+/// Returns the language of emails and SMS about an order, whose attributes may be `known`.
+pub async fn order_language(
+    app: &App,
+    event: &Event,
+    booking: &Booking,
+    known: Option<&Attributes>,
+) -> Language {
+    match purchase_language(app, booking, known).await {
         Some(language) => language,
         None => email_language(app, event).await,
     }
@@ -42,8 +55,13 @@ pub async fn order_language(app: &App, event: &Event, booking: &Booking) -> Lang
 
 /// Returns the language of downloaded tickets. It is the current request's if neither the purchase nor the organisation
 /// has one.
-pub async fn print_language(app: &App, event: &Event, booking: &Booking) -> Language {
-    match purchase_language(app, booking).await {
+pub async fn print_language(
+    app: &App,
+    event: &Event,
+    booking: &Booking,
+    known: Option<&Attributes>,
+) -> Language {
+    match purchase_language(app, booking, known).await {
         Some(language) => language,
         None => chosen_language(app, event).await.unwrap_or_else(Language::current),
     }
@@ -61,7 +79,7 @@ pub(crate) async fn note_purchase(app: &App, event: &Event, booking: &Booking, k
 
 /// Gives an order the language of the one that it replaces. Call it before the sale.
 pub async fn carry_over(app: &App, old: &Booking, new: &Booking, key: RequestKey) {
-    if let Some(language) = purchase_language(app, old).await {
+    if let Some(language) = purchase_language(app, old, None).await {
         store(app, new, language, key).await;
     }
 }

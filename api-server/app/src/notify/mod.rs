@@ -54,7 +54,7 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use self::notice::{Notice, Queued, Written, read_order};
+use self::notice::{Notice, Queued, Written, attributes_of, read_order};
 use self::templates::Notification;
 use self::trigger::{Batch, PassedOver, Reschedule, Trigger};
 use crate::access::sold_by;
@@ -355,7 +355,7 @@ impl Notifier {
     ) -> Result<(), Error> {
         let wants_sms = self.app.inventory.account(user.id).await?.value.texts;
         let Some(number) = to_e164(&user.user.phone).filter(|_| wants_sms) else { return Ok(()) };
-        let language = order_language(&self.app, event, booking).await;
+        let language = order_language(&self.app, event, booking, attributes_of(booking)).await;
         let days = DaysByType::read(&self.app.inventory, booking).await?;
         let (order, base_url) = ((booking, event), &self.app.public_url);
         let notification = Notification::new(&self.app, trigger, order, user.id, base_url);

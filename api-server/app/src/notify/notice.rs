@@ -14,7 +14,9 @@ use super::templates::Notification;
 use super::ticket_change::{StoredUser, TicketChange};
 use super::trigger::{Reschedule, Trigger};
 use super::{none_if_missing, unavailable};
+use crate::access::find;
 use crate::app::App;
+use crate::app::attributes::Attributes;
 use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
 use crate::delivery::email_queue::{Job, Outcome, Priority};
@@ -138,7 +140,7 @@ impl Notice {
         let printer = printer.map_err(|problem| unavailable(problem.code().as_str()))?;
         let details = Box::pin(Details::read(app, (order, event), (trigger, by), &to)).await?;
         let bill = Bill::read(app, event, order, &printer.layout).await;
-        let language = order_language(app, event, order).await;
+        let language = order_language(app, event, order, attributes_of(order)).await;
         let (renderer, app, order) = (app, app.clone(), order.clone());
         let write = move || {
             let (order, base_url) = ((&order, &printer.event), &printer.brand.base_url);
@@ -175,8 +177,15 @@ pub(super) async fn read_order(
     app: &App,
     id: BookingId,
 ) -> Result<Option<(StoredOrder, Event)>, Error> {
-    let Some(order) = none_if_missing(app.inventory.order(id).await)? else { return Ok(None) };
-    Ok(none_if_missing(app.inventory.event(order.event).await)?.map(|event| (order, event)))
+    let Some(order) = none_if_missing(app.inventory.order_with_event(id).await)? else {
+        return Ok(None);
+    };
+    Ok(find::optional(find::event_with(app, &order).await)?.map(|event| (order, event)))
+}
+
+/// Returns an order's attributes, if they were read with it.
+pub(super) fn attributes_of(order: &StoredOrder) -> Option<&Attributes> {
+    order.related.as_ref().map(|it| &it.attributes)
 }
 
 #[cfg(test)]

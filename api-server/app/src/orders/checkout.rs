@@ -39,8 +39,7 @@ pub struct Checkout {
 }
 
 impl Checkout {
-    pub async fn read(app: &App, hold: &Booking) -> Result<Self, Problem> {
-        let event = app.inventory.event(hold.event).await?.value;
+    pub async fn read(app: &App, hold: &Booking, event: Event) -> Result<Self, Problem> {
         let found = app.inventory.terms_with_price_rules(event.id, 0, 0).await?;
         let (mut terms, rules) = found.value;
         remove_expired_types(&mut terms, time::now(found.at).ms());

@@ -20,6 +20,7 @@ use serde_json::json;
 use crate::access::find;
 use crate::access::holding::{Holding, NamedTicket};
 use crate::app::App;
+use crate::app::attributes::Attributes;
 use crate::brand::language::print_language;
 use crate::download::Download;
 use crate::tickets::links::LinkedTickets;
@@ -67,18 +68,26 @@ struct Job<'a> {
 
 impl<'a> Job<'a> {
     async fn read(app: &'a App, booking: &Booking) -> Result<Self, Problem> {
-        Self::of_event(app, booking, find::event_of(app, booking).await?).await
+        Self::new(app, booking, None, None).await
     }
 
     async fn of_holding(app: &'a App, holding: &Holding) -> Result<Self, Problem> {
-        match &holding.event {
-            Some(event) => Self::of_event(app, &holding.order, Event::clone(event)).await,
-            None => Self::read(app, &holding.order).await,
-        }
+        let Holding { order, event, attributes, .. } = holding;
+        Self::new(app, order, event.as_deref(), attributes.as_ref()).await
     }
 
-    async fn of_event(app: &'a App, booking: &Booking, event: Event) -> Result<Self, Problem> {
-        let language = Box::pin(print_language(app, &event, booking)).await;
+    /// Reads the booking's event and attributes, unless they are given.
+    async fn new(
+        app: &'a App,
+        booking: &Booking,
+        event: Option<&Event>,
+        attributes: Option<&Attributes>,
+    ) -> Result<Self, Problem> {
+        let event = match event {
+            Some(event) => event.clone(),
+            None => find::event_of(app, booking).await?,
+        };
+        let language = Box::pin(print_language(app, &event, booking, attributes)).await;
         let printer = Box::pin(Printer::read(app, event, booking.clone())).await?;
         Ok(Self { app, printer, language })
     }

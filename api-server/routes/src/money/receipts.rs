@@ -6,12 +6,12 @@ use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
+use api_domain::owner::StoredOrder;
 use api_http::path::BASE;
 use api_http::reply;
 use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::Answered;
-use rowlock_client::types::Booking;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -95,9 +95,9 @@ impl IssuedReceiptView {
         (status = 409, description = "booking-state-conflict: the booking is not sold, or this server has no name of a seller")))]
 pub(crate) async fn list(
     Call { app, .. }: Call,
-    found: Answered<Booking>,
+    found: Answered<StoredOrder>,
 ) -> Result<Response, Problem> {
-    let (all, id) = (receipts::of_booking(&app, &found).await?, found.value.id.to_string());
+    let (all, id) = (receipts::of_order(&app, &found).await?, found.value.id.to_string());
     let receipts = all.iter().map(|issued| IssuedReceiptView::of(&app, &id, issued)).collect();
     Ok(reply::json(StatusCode::OK, &IssuedReceiptsView { receipts }))
 }
@@ -118,8 +118,8 @@ pub(crate) async fn list(
         (status = 409, description = "booking-state-conflict: nothing was paid, or this server has no name of a seller")))]
 pub(crate) async fn download(
     Call { app, .. }: Call,
-    found: Answered<Booking>,
+    found: Answered<StoredOrder>,
     query: Query,
 ) -> Result<Response, Problem> {
-    receipts::download_of_booking(&app, &found.value, &query).await.map(reply::download)
+    receipts::download(&app, &found, &query).await.map(reply::download)
 }

@@ -6,11 +6,11 @@ use api_app::places::validate_places;
 use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_base::query::Query;
+use api_domain::owner::StoredOrder;
 use api_http::reply;
 use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::Answered;
-use rowlock_client::types::Booking;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -42,10 +42,10 @@ struct QuoteView {
         (status = 409, description = "booking-state-conflict, not-returnable, upgrade-not-finalized")))]
 pub(crate) async fn get(
     Call { app, .. }: Call,
-    booking: Answered<Booking>,
+    booking: Answered<StoredOrder>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let booking = booking.value;
+    let booking = booking.value.booking;
     let numbers = match query.get("places") {
         None => Vec::new(),
         Some(list) => {

@@ -28,7 +28,7 @@ use crate::site::notices;
 pub(crate) async fn render(
     app: &App,
     (visitor, caller): (&Visitor, &Caller),
-    booking: &Booking,
+    (booking, event): (&Booking, Event),
     feedback: Feedback<'_>,
 ) -> Result<Response, Problem> {
     let status = Notice::status_of(feedback.notice);
@@ -40,7 +40,7 @@ pub(crate) async fn render(
         Some(notice) => Feedback { notice: Some(notice), part: Part::Payment, ..feedback },
         None => feedback,
     };
-    let checkout = Checkout::read(app, booking).await?;
+    let checkout = Checkout::read(app, booking, event).await?;
     let Checkout { event, seller, .. } = &checkout;
     let order = render_order(visitor, booking, &checkout, feedback);
     let buyer_fields = buyer::fields(app, (visitor, caller), booking, feedback).await;

@@ -35,7 +35,7 @@ pub(crate) async fn set_ticket_types(app: App, order: BookingForm) -> Response {
 
 /// Stores the buyer's details without paying.
 pub(crate) async fn set_buyer(app: App, order: BookingForm) -> Response {
-    let BookingForm { booking, caller, form_data } = &order;
+    let BookingForm { booking, caller, form_data, .. } = &order;
     let saved = buyer::save(&app, caller, booking, form_data).await;
     let Ok(booking) = &saved else { return order.respond(Part::Buyer, saved) };
     let mut response = redirect(&order.path());

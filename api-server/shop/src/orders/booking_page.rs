@@ -29,17 +29,17 @@ pub(crate) async fn show(
     let (form, notice) = (flash.as_deref(), Notice::of_flash(flash.as_deref()));
     let (app, visitor, caller, notice) = (&app, &visitor, &caller, notice.as_ref());
     let feedback = Feedback { notice, part: form.map_or(Part::Page, |it| it.part), form };
+    let event = match event {
+        Some(event) => *event,
+        None => find::event_of(app, booking).await?,
+    };
     let mut page = match booking.state {
         BookingState::Confirmed | BookingState::RefundDue | BookingState::Refunded => {
-            let event = match event {
-                Some(event) => *event,
-                None => find::event_of(app, booking).await?,
-            };
             Box::pin(order_page::render(app, visitor, caller, (&found.value, event), notice))
                 .await?
         }
         BookingState::Held | BookingState::Paying | BookingState::Capturing => {
-            Box::pin(page::render(app, (visitor, caller), booking, feedback)).await?
+            Box::pin(page::render(app, (visitor, caller), (booking, event), feedback)).await?
         }
         BookingState::Released | BookingState::Expired => {
             Box::pin(lapsed::render(app, visitor, booking, notice)).await?

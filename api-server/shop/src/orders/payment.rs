@@ -26,7 +26,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use maud::html;
 use rowlock_client::key::normal_email;
-use rowlock_client::types::{Booking, BookingState};
+use rowlock_client::types::{Booking, BookingState, Event};
 use rowlock_proto::ErrorCode;
 
 use crate::checkout::{buyer, card_form, shown, ticket_types};
@@ -76,7 +76,7 @@ async fn complete_and_pay(app: &App, order: &mut BookingForm) -> Response {
             return refusal(app, order, part, problem).await;
         }
     }
-    let BookingForm { booking, caller, form_data } = &*order;
+    let BookingForm { booking, caller, form_data, .. } = &*order;
     let (booking, method) = (booking.id, form_data.get("method").to_owned());
     let request = form_data.request.for_choice(&method);
     let (user, amount) = (caller.user, form_data.find("total").map(Decimal::from_text));
@@ -121,7 +121,10 @@ async fn stale_form(app: &App, order: &BookingForm) -> Result<Option<Flash>, Pro
     let entered = form_data.find("email").filter(|it| !it.is_empty());
     let has_other_address =
         fixed.zip(entered).is_some_and(|(fixed, it)| normal_email(fixed) != normal_email(it));
-    let event = find::event_of(app, booking).await?;
+    let event = match &order.event {
+        Some(event) => Event::clone(event),
+        None => find::event_of(app, booking).await?,
+    };
     if !has_other_address && !shown::order(booking, &event).differs_from(form_data) {
         return Ok(None);
     }
@@ -145,7 +148,7 @@ fn changed_order(booking: &Booking) -> Flash {
 /// Applies the form's ticket types and buyer to the hold, and prepares its payment.
 async fn complete(app: &App, order: &mut BookingForm) -> Result<(), (Part, Problem)> {
     let call = order.call(app);
-    let BookingForm { booking, caller, form_data } = order;
+    let BookingForm { booking, caller, form_data, .. } = order;
     let types = form_data.get_all("type");
     if !types.is_empty() {
         let set = ticket_types::set(&call, booking, &types).await;

@@ -1,5 +1,7 @@
 //! Identifies the visitor of a page by cookies, and protects forms against CSRF.
 
+use std::time::{Duration, Instant};
+
 use api_app::access::find;
 use api_app::app::App;
 use api_app::auth::orders::{self, GuestAccess};
@@ -64,6 +66,9 @@ pub(crate) const SHOWN_TO: &str = "shown_to";
 /// Maximum fields per form. The largest form has one per standing area, and an event can have 1,000
 /// of those.
 const FIELDS_MAX: usize = 2_000;
+
+/// The order is read again if its form took longer than this to arrive.
+const ORDER_AGE_MAX: Duration = Duration::from_millis(100);
 
 /// Names and attributes of cookies.
 #[derive(Clone, Copy, Debug)]
@@ -286,10 +291,7 @@ impl Visitor {
         app: &App,
         id: &str,
     ) -> Result<Answered<StoredOrder>, Problem> {
-        match self.read_order.take().filter(|order| id.parse() == Ok(order.value.id)) {
-            Some(order) => Ok(*order),
-            None => find::order(app, id).await,
-        }
+        find::order_of_request(app, id, self.read_order.take()).await
     }
 
     /// Returns the path of the brand's list of events. It stays on this host name, which has the visitor's cookies.
@@ -514,8 +516,12 @@ impl SubmittedForm {
         Self::read(Visitor::of_embed(incoming, event).await?, incoming).await
     }
 
-    async fn read(visitor: Visitor, incoming: &mut Incoming) -> Result<Self, Problem> {
+    async fn read(mut visitor: Visitor, incoming: &mut Incoming) -> Result<Self, Problem> {
+        let began = Instant::now();
         let body = Upload::take(incoming).bytes().await?;
+        if began.elapsed() > ORDER_AGE_MAX {
+            visitor.read_order = None;
+        }
         if body.iter().filter(|byte| **byte == b'&').count() >= FIELDS_MAX {
             let detail = format!("the form has more than {FIELDS_MAX} fields");
             return Err(Problem::new(ErrorCode::TooLarge, detail));

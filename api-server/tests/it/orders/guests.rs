@@ -1,5 +1,7 @@
 //! People who buy without an account, and what strangers can't do with their addresses; buyers whom the desk sells to.
 
+use std::sync::atomic::Ordering;
+
 use serde_json::json;
 
 use crate::harness::{Server, cash};
@@ -46,6 +48,22 @@ async fn guest_buys_with_email_and_link_opens_only_that_booking() {
     http!(browser, GET opened => text counts {"data:image/png": 2}, has "Sign in", lacks "Sign out");
     http!(Browser::new(&server), GET opened => 303, header["location"] starts "/sign-in");
     http!(browser, GET "{link}x" => 404);
+}
+
+#[tokio::test]
+async fn guests_downloads_read_order_event_and_attributes_with_one_query() {
+    let (server, event, seats) = Server::with_seats().await;
+    let held = holds(&server, &event, &[&seats[0]], "bea@example.org", "").await;
+    pays(&server, &held).await;
+    let (token, faults) = (held.text_at("/orderToken"), &server.cluster.faults);
+    // This fills the caches.
+    http!(server, bearer(token) GET "/bookings/{held}/download" => 200);
+    for (is_earlier_release, expected) in [(false, 1), (true, 3)] {
+        faults.ignores_with_event.store(is_earlier_release, Ordering::SeqCst);
+        faults.orders_read.store(0, Ordering::SeqCst);
+        http!(server, bearer(token) GET "/bookings/{held}/download" => 200);
+        assert_eq!(faults.orders_read.load(Ordering::SeqCst), expected);
+    }
 }
 
 #[tokio::test]

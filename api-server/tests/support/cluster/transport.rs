@@ -36,6 +36,10 @@ pub(crate) struct Faults {
     pub(crate) listed: AtomicU64,
     /// Number of reads of the rules for an event's buyers.
     pub(crate) rules_read: AtomicU64,
+    /// Number of reads of a booking, an event or attributes.
+    pub(crate) orders_read: AtomicU64,
+    /// While set, a booking is read without its event, as by a node of an earlier release.
+    pub(crate) ignores_with_event: AtomicBool,
     /// Number of further event listings that panic.
     pub(crate) panics: AtomicU64,
     /// While set, everything is unavailable.
@@ -76,6 +80,8 @@ impl Default for Faults {
         Self {
             listed: AtomicU64::new(0),
             rules_read: AtomicU64::new(0),
+            orders_read: AtomicU64::new(0),
+            ignores_with_event: AtomicBool::new(false),
             panics: AtomicU64::new(0),
             down: AtomicBool::new(false),
             calls_left: AtomicU64::new(u64::MAX),
@@ -113,6 +119,10 @@ impl Faults {
                 }
                 Some(Query::GetBuyerRules(_)) => {
                     self.rules_read.fetch_add(1, Ordering::SeqCst);
+                    false
+                }
+                Some(Query::GetBooking(_) | Query::GetAttributes(_) | Query::GetEvent(_)) => {
+                    self.orders_read.fetch_add(1, Ordering::SeqCst);
                     false
                 }
                 Some(Query::GetOrganisation(_)) => self.organisations_down.load(Ordering::SeqCst),
@@ -230,7 +240,12 @@ impl FaultyTransport {
         }
     }
 
-    async fn forward(&self, call: v1::Call) -> Result<v1::Answer, Broken> {
+    async fn forward(&self, mut call: v1::Call) -> Result<v1::Answer, Broken> {
+        if let Some(Body::Query(v1::Query { kind: Some(Query::GetBooking(get)), .. })) =
+            &mut call.body
+        {
+            get.with_event &= !self.cluster.faults.ignores_with_event.load(Ordering::SeqCst);
+        }
         let Some(body) = &call.body else { return Err(Broken::Unsent) };
         if self.cluster.faults.prevents(body) {
             return Ok(unavailable());

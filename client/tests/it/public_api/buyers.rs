@@ -1,7 +1,7 @@
 //! Desk sales and the rules for buyers. `Order` may gain fields.
 
 use rowlock_client::buyers::{
-    self, BookingAccess, BuyerRules, Correction, Order, Replacement, ReplacementCause,
+    self, BookingAccess, BuyerRules, Correction, Order, Related, Replacement, ReplacementCause,
 };
 use rowlock_client::exchange::{ExchangeOrder, Exchanged};
 use rowlock_client::money::DirectSale;
@@ -12,16 +12,19 @@ use super::*;
 
 implements! {
     Order: [Data];
+    Related: [Data];
     BuyerRules: [Data, Copy, Default];
 }
 
 public_fields! {
-    Order { booking: Booking, desk: bool }
+    Order { booking: Booking, desk: bool, related: Option<Box<Related>> }
+    Related { details: rowlock_client::life::EventDetails, attributes: rowlock_client::attributes::Attributes }
     BuyerRules { accounts_only: bool, verified_only: bool }
 }
 
 functions! { Client:
     async order(it: &Client, id: BookingId) -> Answer<Order>;
+    async order_with_event(it: &Client, id: BookingId) -> Answer<Order>;
     async order_by_locator(it: &Client, locator: BookingLocator) -> Answer<Order>;
     async orders(it: &Client, event: EventId, after_seq: u32, limit: u32) -> Answer<Page<Order>>;
     async buyer_rules(it: &Client, event: EventId) -> Result<BuyerRules, Error>;

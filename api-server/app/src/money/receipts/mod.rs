@@ -94,13 +94,9 @@ fn number_key(subject: Subject, content: &Content) -> u32 {
 
 /// Returns all receipts of a booking, in the order of their subjects. Issues those that are due. A booking that
 /// was sold without money has none.
-pub async fn of_booking(app: &App, found: &Answered<Booking>) -> Result<Vec<Issued>, Problem> {
-    of_order(app, &app.inventory.order(found.value.id).await?).await
-}
-
-async fn of_order(app: &App, found: &Answered<StoredOrder>) -> Result<Vec<Issued>, Problem> {
+pub async fn of_order(app: &App, found: &Answered<StoredOrder>) -> Result<Vec<Issued>, Problem> {
     let StoredOrder { booking, ledger, .. } = &found.value;
-    let event = app.inventory.event(booking.event).await?.value;
+    let event = find::event_with(app, &found.value).await?;
     let due = content::due_receipts(booking, ledger);
     if due.is_empty() {
         return if booking.state.was_sold() { Ok(Vec::new()) } else { Err(nothing_paid_problem()) };
@@ -179,8 +175,8 @@ pub async fn note_refund(app: &App, before: &Booking, after: &Booking) {
 /// Stores the receipts that are due for a paid booking. Call it before an exchange into more expensive places, because
 /// afterwards the taxes can't be attributed to the individual payments.
 pub async fn store_due(app: &App, found: &Answered<Booking>) -> Result<(), Problem> {
-    let event = app.inventory.event(found.value.event).await?.value;
-    let found = &app.inventory.order(found.value.id).await?;
+    let found = &app.inventory.order_with_event(found.value.id).await?;
+    let event = find::event_with(app, &found.value).await?;
     let StoredOrder { booking, ledger, .. } = &found.value;
     let due =
         if has_seller(app, &event) { content::due_receipts(booking, ledger) } else { Vec::new() };
@@ -265,15 +261,6 @@ fn decode_notes(stored: &[Paper]) -> Notes {
 fn serde_problem(error: &serde_json::Error) -> Problem {
     tracing::error!(%error, "encoding or decoding a receipt failed");
     Problem::internal()
-}
-
-/// Like [`download`], for a booking whose ledger is not read yet.
-pub async fn download_of_booking(
-    app: &App,
-    booking: &Booking,
-    query: &Query,
-) -> Result<Download, Problem> {
-    download(app, &app.inventory.order(booking.id).await?, query).await
 }
 
 /// Returns the PDF that the query of a [`Subject::pdf_path`] names.
