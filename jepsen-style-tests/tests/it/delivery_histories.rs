@@ -24,6 +24,11 @@ fn op(op: Op) -> Call {
     done(Entry::Op { op, copies: 1 })
 }
 
+fn subscribe(types: &[&str], is_concurrent: bool) -> Call {
+    let types = types.iter().map(|&it| it.to_owned()).collect();
+    op(Op::Subscribe { endpoint: 0, types, is_concurrent })
+}
+
 fn order() -> Order {
     Order { booking: "b".to_owned(), buyer: "ann".to_owned(), by_shop: false }
 }
@@ -52,7 +57,7 @@ pub(crate) fn fault_log(faults: &[(Kind, u64)]) -> FaultLog {
 
 fn findings(faults: &[(Kind, u64)], doctor: fn(&mut Vec<Call>)) -> String {
     let mut calls = vec![
-        op(Op::Subscribe { endpoint: 0, types: Vec::new() }),
+        subscribe(&[], false),
         op(Op::Publish),
         op(Op::Pay(order())),
         webhook(0, |_| ()),
@@ -102,9 +107,7 @@ fn lost_unowed_reordered_or_badly_signed_webhook_is_rejected() {
     rejects("never arrived", |it| drop(it.remove(4)));
     rejects("never arrived", |it| it[4].end = End::Refused("500".to_owned()));
     rejects("not owed", |it| drop(it.remove(1)));
-    rejects("not owed", |it| {
-        it[0] = op(Op::Subscribe { endpoint: 0, types: vec!["event.published".to_owned()] })
-    });
+    rejects("not owed", |it| it[0] = subscribe(&["event.published"], false));
     rejects("overtaken", |it| it.swap(3, 4));
     rejects("another id", |it| it.push(webhook(2, |_| ())));
     rejects("the id for both", |it| it.push(webhook(1, |it| it.body.push(' '))));
@@ -118,6 +121,19 @@ fn lost_unowed_reordered_or_badly_signed_webhook_is_rejected() {
         )
     });
     rejects("Publish ended as", |it| it[1].end = End::Unknown);
+}
+
+#[test]
+fn concurrent_endpoint_is_owed_the_order_only_within_a_booking_or_the_event() {
+    let booking_first = findings(&[], |it| {
+        it[0] = subscribe(&[], true);
+        it.swap(3, 4);
+    });
+    assert_eq!(booking_first, "");
+    rejects("overtaken", |it| {
+        it[0] = subscribe(&[], true);
+        it.insert(1, op(Op::Pause));
+    });
 }
 
 #[test]

@@ -4,6 +4,7 @@
 //!
 //! - A message may come again, but only under the same id. A webhook message then has the same body too.
 //! - Apart from repeats, an endpoint gets an event's messages in order, and none before it has accepted the previous one.
+//!   If it asks for several at once, that holds within a booking, and among the messages about the event itself.
 //! - Each webhook message has a current timestamp, and a signature for each secret that preceded its operation.
 //! - A missing email that is written after its request's answer is undecided only if a server was killed in time to lose it.
 
@@ -121,6 +122,7 @@ struct Event<'a> {
 #[derive(Default)]
 struct Endpoint<'a> {
     types: &'a [String],
+    is_concurrent: bool,
     /// Each with the time of its acknowledgement.
     secrets: Vec<(u64, &'a str)>,
 }
@@ -129,6 +131,13 @@ impl Endpoint<'_> {
     fn wants(&self, kind: &str) -> bool {
         self.types.iter().any(|it| it == kind)
             || (self.types.is_empty() && !SHOP_TYPES.contains(&kind))
+    }
+
+    /// True if `later` must wait until `earlier` is accepted.
+    fn orders(&self, earlier: &Expected<'_>, later: &Expected<'_>) -> bool {
+        let topics = topic(&earlier.message).zip(topic(&later.message));
+        earlier.since_ns < later.since_ns
+            && (!self.is_concurrent || topics.is_some_and(|(one, other)| one == other))
     }
 
     fn verifies(&self, message: &Webhook, since_ns: u64) -> bool {
@@ -165,10 +174,14 @@ impl Event<'_> {
                 }
             };
             match (op, &call.end) {
-                (Op::Subscribe { endpoint, types }, End::Done(secret)) => {
+                (Op::Subscribe { endpoint, types, is_concurrent }, End::Done(secret)) => {
                     self.endpoints.insert(
                         *endpoint,
-                        Endpoint { types, secrets: vec![(call.end_ns, secret)] },
+                        Endpoint {
+                            types,
+                            is_concurrent: *is_concurrent,
+                            secrets: vec![(call.end_ns, secret)],
+                        },
                     );
                 }
                 (Op::Rotate { endpoint }, End::Done(secret)) => {
@@ -283,7 +296,9 @@ impl Event<'_> {
                 Some((place, _)) if *ids.entry(place).or_insert(&message.id) != &message.id => {
                     "has come under another id before"
                 }
-                Some((_, since_ns)) if open.values().any(|it| it.since_ns < since_ns) => {
+                Some((place, _))
+                    if open.values().any(|it| endpoint.orders(it, expected[place])) =>
+                {
                     "has overtaken an earlier message"
                 }
                 Some(_) => continue,
@@ -306,6 +321,12 @@ impl Event<'_> {
             self.violation(WEBHOOKS, it.since_ns, &what)
         }));
     }
+}
+
+/// Returns what a webhook message is about, if the model knows: the id of a booking, or the event.
+fn topic<'a>(message: &'a Message<'_>) -> Option<&'a str> {
+    let Message::Webhook { kind, data } = message else { return None };
+    data["bookingId"].as_str().or_else(|| kind.starts_with("event.").then_some("event"))
 }
 
 fn describes(message: &Message<'_>, body: &Value) -> bool {

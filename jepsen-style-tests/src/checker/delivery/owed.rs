@@ -37,6 +37,9 @@ pub enum Op {
     Subscribe {
         endpoint: usize,
         types: Vec<String>,
+        /// True if the endpoint asks for several messages at once.
+        #[serde(default)]
+        is_concurrent: bool,
     },
     Rotate {
         endpoint: usize,

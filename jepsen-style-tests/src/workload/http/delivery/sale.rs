@@ -21,6 +21,8 @@ const ORDERS: usize = 4;
 const HOLD_SECONDS: u64 = 900;
 /// An open attempt is reported after 30 seconds, for which the end of a run should not have to wait.
 const UNRESOLVED_AFTER: Duration = Duration::from_secs(30);
+/// Messages that the second endpoint takes at once.
+const CONCURRENCY: u8 = 4;
 
 struct Sale<'a> {
     caller: &'a mut Caller<Receivers>,
@@ -52,7 +54,7 @@ impl Sale<'_> {
     async fn run(mut self) -> Option<()> {
         self.caller.shared.state.services.foreign.add(self.event.parse().ok()?);
         let event = format!("/events/{}", self.event);
-        let first = self.subscribe(0, &[]).await?;
+        let first = self.subscribe(0, &[], 1).await?;
         self.post(Op::Publish, format!("{event}/publish"), Value::Null).await?;
         let map = self.prepare(self.by_staff(format!("GET {event}/seats"), Value::Null)).await?;
         self.seats = list(&map["seats"]).map(|it| text(&it["id"])).collect();
@@ -61,8 +63,8 @@ impl Sale<'_> {
         }
         self.sell().await;
         // The dispatcher knows the organisation by now, and must notice these changes.
-        self.subscribe(1, &[&SHOP_TYPES[..], &["booking.confirmed", "event.paused"]].concat())
-            .await?;
+        let types = [&SHOP_TYPES[..], &["booking.confirmed", "event.paused"]].concat();
+        self.subscribe(1, &types, CONCURRENCY).await?;
         self.post(Op::Rotate { endpoint: 0 }, format!("{first}/rotate-secret"), Value::Null)
             .await?;
         self.post(Op::Pause, format!("{event}/pause"), json!({"reason": "storm"})).await?;
@@ -115,10 +117,17 @@ impl Sale<'_> {
     }
 
     /// Returns the path of the new webhook.
-    async fn subscribe(&mut self, endpoint: usize, types: &[&str]) -> Option<String> {
+    async fn subscribe(
+        &mut self,
+        endpoint: usize,
+        types: &[&str],
+        concurrency: u8,
+    ) -> Option<String> {
         let path = format!("/organisations/{}/webhooks", self.organiser.id);
-        let body = json!({"url": self.caller.shared.state.urls[endpoint].get(), "types": types});
-        let op = Op::Subscribe { endpoint, types: types.iter().map(|&it| it.to_owned()).collect() };
+        let url = self.caller.shared.state.urls[endpoint].get();
+        let body = json!({"url": url, "types": types, "concurrency": concurrency});
+        let types = types.iter().map(|&it| it.to_owned()).collect();
+        let op = Op::Subscribe { endpoint, types, is_concurrent: concurrency > 1 };
         let made = self.post(op, path.clone(), body).await?;
         Some(format!("{path}/{}", text(&made["id"])))
     }
