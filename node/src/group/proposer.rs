@@ -2,7 +2,7 @@
 //!
 //! One entry is in flight at a time: while it is replicated and synced, the next batch forms. The cost of consensus is
 //! paid per entry, so load makes bigger batches instead of queues. With two entries in flight, each would get half of
-//! the commands, and they would share a sync: nothing is gained. `gather.rs` decides how long a batch waits for more.
+//! the commands, which gains at most 5 % (decision 0093). `gather.rs` decides how long a batch waits for more.
 
 use std::sync::Arc;
 use std::time::Duration;

@@ -15,6 +15,11 @@ use crate::base::metrics::gauge_value;
 
 /// The pause after a check is at least this many times its duration, so a large store is read a tenth of the time.
 const PAUSE_FACTOR: u32 = 9;
+/// A node that applies more changes than this in `LOAD_SAMPLE` is busy. A check would slow its sale by a fifth.
+const BUSY_CHANGES: u64 = 1_000;
+const LOAD_SAMPLE: Duration = Duration::from_secs(1);
+/// A busy node postpones a check by at most this many intervals.
+const POSTPONED_INTERVALS_MAX: u32 = 10;
 /// Longest sleep of a paced reader before it notices that it should end.
 const SLEEP_MAX: Duration = Duration::from_millis(50);
 /// Shards that an operator's check compares at once.
@@ -57,13 +62,35 @@ impl Checks {
     }
 }
 
+/// Waits for `pause`, and then for at most `more_max` while the count of `changes` shows that the node is busy.
+async fn pause_until_quiet(pause: Duration, more_max: Duration, changes: impl Fn() -> u64) {
+    let Some(before_sample) = pause.checked_sub(LOAD_SAMPLE) else { return };
+    let deadline = tokio::time::Instant::now() + pause + more_max;
+    tokio::time::sleep(before_sample).await;
+    loop {
+        let before = changes();
+        tokio::time::sleep(LOAD_SAMPLE).await;
+        let is_busy = changes().saturating_sub(before) > BUSY_CHANGES;
+        if !is_busy || tokio::time::Instant::now() >= deadline {
+            return;
+        }
+    }
+}
+
 impl Integrity {
     pub(super) async fn check_periodically(self: &Arc<Self>) {
         let interval = Duration::from_secs(self.parts.pace.check_interval_seconds);
         // Damage from before a restart may be gone, for instance with a write-ahead log.
         let mut pause = if self.findings().files.is_some() { Duration::ZERO } else { interval };
         loop {
-            tokio::time::sleep(pause).await;
+            let revisions = || {
+                self.parts
+                    .groups
+                    .iter()
+                    .map(|it| it.state().progress().revision)
+                    .fold(0, u64::wrapping_add)
+            };
+            pause_until_quiet(pause, interval * POSTPONED_INTERVALS_MAX, revisions).await;
             let began = Instant::now();
             if let Err(error) = self.check(Speed::Paced).await {
                 tracing::warn!(error = format!("{error:#}"), "the store could not be checked");
@@ -143,6 +170,20 @@ impl Integrity {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[tokio::test(start_paused = true)]
+    async fn check_waits_for_the_end_of_a_rush_but_not_for_ever() {
+        let (pause, more_max) = (Duration::from_secs(60), Duration::from_secs(600));
+        // Each case: changes a second, the second at which they end, and that of the check.
+        for (rate, until_s, expected_s) in
+            [(BUSY_CHANGES, 999, 60), (5_000, 30, 60), (5_000, 200, 201), (5_000, 999, 660)]
+        {
+            let began = tokio::time::Instant::now();
+            let changes = || began.elapsed().as_secs().min(until_s) * rate;
+            pause_until_quiet(pause, more_max, changes).await;
+            assert_eq!(began.elapsed().as_secs(), expected_s, "{rate} until {until_s}");
+        }
+    }
 
     #[test]
     fn readers_share_one_rate_and_save_up_nothing() {
