@@ -74,6 +74,7 @@ bench:
 	$(FLAGS) cargo test --release --locked $(COMPARISON) --quiet
 	$(FLAGS) bash scripts/previous-release
 	bash scripts/bench $(BENCH)
+	python3 scripts/bench-failover
 	bash scripts/bench-engine
 	python3 scripts/bench-backup
 

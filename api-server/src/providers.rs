@@ -2,6 +2,7 @@
 
 use std::path::Path;
 use std::sync::Arc;
+use std::time::Duration;
 
 use anyhow::Context;
 use api_base::secret::Secret;
@@ -57,7 +58,8 @@ fn build_provider(
         }
         PaymentProvider::Sandbox => {
             let ledger = config.sandbox_ledger.as_ref().context("read --sandbox-ledger")?;
-            Arc::new(Sandbox::open(ledger).context("open the sandbox ledger")?)
+            let sandbox = Sandbox::open(ledger).context("open the sandbox ledger")?;
+            Arc::new(sandbox.with_delay(Duration::from_millis(config.sandbox_delay_ms)))
         }
         PaymentProvider::Stripe => {
             let file = config.stripe_key_file.as_ref().context("read --stripe-key-file")?;

@@ -9,6 +9,7 @@ use std::fs::{File, OpenOptions};
 use std::io::{Read, Seek, SeekFrom, Write};
 use std::path::Path;
 use std::sync::{Arc, Mutex, PoisonError};
+use std::time::Duration;
 
 use api_base::secret::Secret;
 use serde::{Deserialize, Serialize};
@@ -25,7 +26,10 @@ pub(crate) const INTENT: &str = "pi_sandbox_";
 const PAGE: usize = 100;
 
 #[derive(Clone, Debug)]
-pub struct Sandbox(Arc<Mutex<Ledger>>);
+pub struct Sandbox {
+    ledger: Arc<Mutex<Ledger>>,
+    delay: Duration,
+}
 
 #[derive(Debug)]
 struct Ledger {
@@ -94,7 +98,7 @@ enum Line {
 impl Sandbox {
     pub fn open(path: &Path) -> std::io::Result<Self> {
         let file = OpenOptions::new().read(true).append(true).create(true).open(path)?;
-        Ok(Self(Arc::new(Mutex::new(Ledger {
+        let ledger = Ledger {
             file,
             read: 0,
             intents: HashMap::new(),
@@ -102,15 +106,25 @@ impl Sandbox {
             by_request: HashMap::new(),
             refunds: HashMap::new(),
             activity: Vec::new(),
-        }))))
+        };
+        Ok(Self { ledger: Arc::new(Mutex::new(ledger)), delay: Duration::ZERO })
+    }
+
+    /// Lets each call take this long, as that of a real provider does.
+    #[must_use]
+    pub fn with_delay(self, delay: Duration) -> Self {
+        Self { delay, ..self }
     }
 
     fn with_ledger<T: Send + 'static>(
         &self,
         job: impl FnOnce(&mut Ledger) -> Result<T, Error> + Send + 'static,
     ) -> Answer<'_, T> {
-        let ledger = Arc::clone(&self.0);
+        let ledger = Arc::clone(&self.ledger);
         Box::pin(async move {
+            if !self.delay.is_zero() {
+                tokio::time::sleep(self.delay).await;
+            }
             let work = tokio::task::spawn_blocking(move || {
                 let mut ledger = ledger.lock().unwrap_or_else(PoisonError::into_inner);
                 ledger.with_file_lock(job)

@@ -123,6 +123,10 @@ pub struct Config {
         required_if_eq_any([("payment", "sandbox"), ("payment_former", "sandbox")])
     )]
     pub sandbox_ledger: Option<PathBuf>,
+    /// Milliseconds that each call to the sandbox takes, for load tests.
+    #[arg(long, env = "ROWLOCK_API_SANDBOX_DELAY_MS", default_value_t = 0,
+        value_parser = clap::value_parser!(u64).range(..=5_000))]
+    pub sandbox_delay_ms: u64,
     /// File with Stripe's secret key.
     #[arg(
         long,

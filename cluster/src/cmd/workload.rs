@@ -25,9 +25,12 @@ fn purchase_text(summary: &purchase::Summary) -> String {
             [cost.cpu_us, cost.api_cpu_us, cost.bytes].map(|it| format!("{:.1}", it / 1e3));
         row![name, all, api, cost.commands, cost.entries, cost.queries, kb]
     });
+    let refunds = summary
+        .refunds_s
+        .map(|it| format!("\nall buyers were refunded {it} s after the cancellation"));
     format!(
         "{}\nEach figure is for one purchase.\n{} purchases, {} a second; {} failed, {} seats sold twice\n\
-         p99 of a hold {} ms, of a payment {} ms; emails {} ms late at the median, {} ms at most",
+         p99 of a hold {} ms, of a payment {} ms; emails {} ms late at the median, {} ms at most{}",
         table(&["STEP", "CPU MS", "OF THAT API", "COMMANDS", "ENTRIES", "QUERIES", "KB"], rows),
         summary.purchases,
         summary.purchases_per_s,
@@ -37,6 +40,7 @@ fn purchase_text(summary: &purchase::Summary) -> String {
         summary.payment_p99_ms,
         summary.email_lag_p50_ms,
         summary.email_lag_max_ms,
+        refunds.unwrap_or_default(),
     )
 }
 

@@ -10,11 +10,11 @@ fn purchases_are_measured_by_step_and_repeat_no_query() {
     let queries_max = [
         ("event-page", 3),
         ("map", 1),
-        ("hold", 3),
-        ("payment", 8),
-        ("order-page", 2),
-        ("ticket-pdf", 3),
-        ("receipt", 5),
+        ("hold", 2),
+        ("payment", 4),
+        ("order-page", 1),
+        ("ticket-pdf", 1),
+        ("receipt", 4),
         ("scans", 2),
     ];
     let steps = report["steps"].as_array().unwrap();
@@ -29,12 +29,13 @@ fn purchases_are_measured_by_step_and_repeat_no_query() {
 }
 
 #[test]
-fn purchases_at_a_rate_get_their_emails_through_a_slow_mail_server() {
+fn purchases_at_a_rate_get_their_emails_through_a_slow_mail_server_and_their_refunds() {
     let port = rowlock_testing::ports::reserve(1);
     let cluster = Playground::start(&format!("--nodes 1 --apis 1 --shards 1 --smtp-port {port}"));
-    let load = "workload purchase --rate 5 --seconds 1 --seats 100 --last-step payment";
+    let load = "workload purchase --rate 5 --seconds 1 --seats 100 --last-step payment --cancel";
     let report = cluster.json(&format!("{load} --smtp-port {port} --smtp-delay-ms 300"));
     assert_eq!([&report["purchases"], &report["failed"]], [5, 0]);
     assert!(report["email_lag_max_ms"].as_f64() > Some(0.0), "{report}");
+    assert!(report["refunds_s"].is_f64(), "{report}");
     assert_eq!(report["steps"].as_array().unwrap().len(), 0);
 }

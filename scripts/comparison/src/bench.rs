@@ -26,13 +26,15 @@ const MILLION_S: u64 = 35;
 const REPORT_S: u64 = 60;
 const PURCHASES_S: u64 = 25;
 const PEAK_S: u64 = 70;
+const REFUNDS_S: u64 = 80;
+const EARLIER_SALE_S: u64 = 20;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Seconds of a run.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=999))]
     seconds: u64,
-    /// Rounds of the parts `purchase`, `peak`, `local` and `delayed`.
+    /// Rounds of the parts `purchase`, `peak`, `refunds`, `local` and `delayed`.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=999))]
     rounds: u16,
     /// Parts (purchase to reports), designs (rowlock to redis) and loads to run, with commas. Of a kind that is not named,
@@ -145,11 +147,13 @@ fn expected_s(turns: &[Turn], seconds: u64, reports: &[&str]) -> u64 {
     let run = |turn: &Turn| match turn.part {
         Part::Purchase => PURCHASES_S,
         Part::Peak => PEAK_S,
+        Part::Refunds => REFUNDS_S,
         Part::Millions => MILLION_S,
         Part::Local | Part::Delayed | Part::Extras => seconds + OVERHEAD_S,
     };
     let runs: u64 = turns.iter().map(|turn| run(turn) * turn.loads.len() as u64).sum();
-    runs + REPORT_S * reports.len() as u64
+    let earlier_sales = turns.iter().filter_map(|turn| turn.part.earlier_sale()).count();
+    runs + EARLIER_SALE_S * earlier_sales as u64 + REPORT_S * reports.len() as u64
 }
 
 /// Notes the machine and the programs.
@@ -203,6 +207,9 @@ fn take_turn(site: &Site, turn: &Turn, began: u64, results: &Writer) -> anyhow::
         let links = proxy::delayed_connections() - before;
         anyhow::ensure!(links >= 2, "the proxy has recognised {links} connections of replicas");
         eprintln!("  {links} connections between replicas are delayed");
+    }
+    if let Some(arguments) = part.earlier_sale() {
+        servers::check(&servers.load(arguments)?).context(arguments)?;
     }
     for (done, load) in turn.loads.iter().enumerate() {
         if part == Part::Millions && memory_gib("MemAvailable")? < MILLION_GIB {

@@ -12,6 +12,8 @@ pub(crate) enum Part {
     Purchase,
     /// Paid bookings at the peak rate, with a slow mail server, in several rounds.
     Peak,
+    /// The refunds of a cancelled event, with a slow payment provider, in several rounds.
+    Refunds,
     /// All servers on loopback, in several rounds.
     Local,
     /// The same with a delay between replicas.
@@ -36,7 +38,16 @@ pub(crate) enum Design {
 
 impl Part {
     pub(crate) const fn has_purchases(self) -> bool {
-        matches!(self, Self::Purchase | Self::Peak)
+        matches!(self, Self::Purchase | Self::Peak | Self::Refunds)
+    }
+
+    /// Returns the arguments of a load that comes first, and is not measured. New servers would spare the first loads
+    /// the upkeep of their data, and leave it all to the one that follows.
+    pub(crate) const fn earlier_sale(self) -> Option<&'static str> {
+        match self {
+            Self::Local | Self::Delayed => Some("onsale --clients 256 --seconds 10"),
+            Self::Purchase | Self::Peak | Self::Refunds | Self::Millions | Self::Extras => None,
+        }
     }
 }
 
@@ -96,10 +107,13 @@ const PURCHASES: [Load; 3] = [
 ];
 /// 10,000 bookings a minute.
 const PEAK: Load = load("", "peak", "purchase --rate 167 --seconds 60 --last-step payment");
+const REFUNDS: Load =
+    load("", "1,000 refunds", "purchase --rate 50 --seconds 20 --last-step payment --cancel");
 
-const PARTS: [(&str, Part); 6] = [
+const PARTS: [(&str, Part); 7] = [
     ("purchase", Part::Purchase),
     ("peak", Part::Peak),
+    ("refunds", Part::Refunds),
     ("local", Part::Local),
     ("delayed", Part::Delayed),
     ("millions", Part::Millions),
@@ -153,14 +167,12 @@ impl Only<'_> {
         // These take long and have no counterpart in the other tables, so they run on request only.
         let previous = self.names("previous");
         let names_load = load_words().any(|word| self.names(word));
+        let names_part = PARTS.iter().any(|&(word, it)| it == part && self.names(word));
         let loads = match (part, design) {
-            (Part::Purchase | Part::Peak, _)
-                if names_load && !self.names("purchase") && !self.names("peak") =>
-            {
-                Vec::new()
-            }
+            _ if part.has_purchases() && names_load && !names_part => Vec::new(),
             (Part::Purchase, Design::Rowlock | Design::Previous) => return PURCHASES.to_vec(),
             (Part::Peak, Design::Rowlock) => return vec![PEAK],
+            (Part::Refunds, Design::Rowlock) => return vec![REFUNDS],
             (Part::Local, Design::Rowlock | Design::Previous) => [&COMPARED[..], &[HTTP]].concat(),
             (Part::Local | Part::Delayed, Design::Postgres)
             | (Part::Delayed, Design::Rowlock)
@@ -219,7 +231,7 @@ mod tests {
     #[test]
     fn compared_designs_take_turns_and_the_rest_runs_once() {
         use Design::{OneShard, Postgres, Previous, Redis, Rowlock};
-        use Part::{Delayed, Extras, Local, Millions, Peak, Purchase};
+        use Part::{Delayed, Extras, Local, Millions, Peak, Purchase, Refunds};
         let expected = [
             (Purchase, 1, Previous, 3),
             (Purchase, 1, Rowlock, 3),
@@ -227,6 +239,8 @@ mod tests {
             (Purchase, 2, Previous, 3),
             (Peak, 1, Rowlock, 1),
             (Peak, 2, Rowlock, 1),
+            (Refunds, 1, Rowlock, 1),
+            (Refunds, 2, Rowlock, 1),
             (Local, 1, Previous, 6),
             (Local, 1, Rowlock, 6),
             (Local, 1, Postgres, 5),

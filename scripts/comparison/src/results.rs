@@ -34,6 +34,7 @@ pub(crate) struct Purchases {
     pub(crate) hold_p99_ms: f64,
     pub(crate) payment_p99_ms: f64,
     pub(crate) email_lag_max_ms: f64,
+    pub(crate) refunds_s: Option<f64>,
 }
 
 /// The cost of one purchase, or of one of its steps.

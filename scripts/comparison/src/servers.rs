@@ -34,6 +34,7 @@ const SMTP: u16 = FRONT + PRIMARY + 1;
 pub(crate) const PORTS: u16 = SMTP + 1;
 /// At 200 ms for each email, the peak needs 34 connections.
 const SMTP_CONNECTIONS: &str = "64";
+const PROVIDER_DELAY_MS: &str = "500";
 
 /// Programs, folder and ports that all turns share.
 #[derive(Debug)]
@@ -117,6 +118,9 @@ impl Site {
             let mut start = self.rowctl(&programs.join("rowctl"));
             start.args(["playground", "--detach", "--shards", shards]).args(&smtp);
             start.env("ROWLOCK_API_SMTP_CONNECTIONS", SMTP_CONNECTIONS);
+            if part == Part::Refunds {
+                start.env("ROWLOCK_API_SANDBOX_DELAY_MS", PROVIDER_DELAY_MS);
+            }
             run(start.args(["--grpc-port", &port(NODES[0]), "--http-port", &port(API)]))?;
             std::thread::sleep(START_UP);
         } else {

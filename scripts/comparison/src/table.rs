@@ -61,7 +61,7 @@ fn markdown(lines: &[Line]) -> String {
                 ("Replicas behind the delaying proxy", figures(&runs) + &ratios(&runs))
             }
             Part::Millions => ("One on-sale, in which no hold ends", millions(&runs)),
-            Part::Purchase | Part::Peak => continue,
+            Part::Purchase | Part::Peak | Part::Refunds => continue,
             Part::Extras => ("Other designs and loads", figures(&runs)),
         };
         text += &format!("\n## {title}\n{tables}");

@@ -95,7 +95,7 @@ impl Args {
         }
         if self.purchase != purchase::Args::default() && self.kind != Kind::Purchase {
             usage!(
-                "--purchases, --seats, --last-step and --smtp-port apply only to the purchase workload"
+                "--purchases, --seats, --last-step, --smtp-port and --cancel apply only to the purchase workload"
             );
         }
         Ok(())

@@ -14,8 +14,8 @@ const COSTS: &str = "\
 |---|---|--:|--:|--:|--:|--:|--:|--:|
 ";
 const TIMES: &str = "\
-| load | design | purchases/s | hold p99 ms | payment p99 ms | latest email ms | failed |
-|---|---|--:|--:|--:|--:|--:|
+| load | design | purchases/s | hold p99 ms | payment p99 ms | latest email ms | failed | refunds s |
+|---|---|--:|--:|--:|--:|--:|--:|
 ";
 
 type Run = Measured<Purchases>;
@@ -34,7 +34,7 @@ pub(super) fn markdown(runs: &[&Run]) -> String {
             costs.extend(cost_rows(name, &load, |run| run.steps.get(index)));
         }
         costs.extend(cost_rows(&first.load, &load, |run| Some(&run.total)));
-        if first.part == Part::Peak || steps.len() > 1 {
+        if first.part != Part::Purchase || steps.len() > 1 {
             times.extend(groups(&load, |it| it.design).iter().map(|runs| time_row(runs)));
         }
     }
@@ -86,6 +86,7 @@ fn time_row(runs: &[&Run]) -> Vec<String> {
         of(|it| it.payment_p99_ms),
         of(|it| it.email_lag_max_ms),
         runs.iter().map(|it| it.run.failed).sum::<u64>().to_string(),
+        median(runs.iter().filter_map(|it| it.run.refunds_s)),
     ]
 }
 
@@ -111,6 +112,7 @@ mod tests {
             hold_p99_ms: 5.0,
             payment_p99_ms: 30.0,
             email_lag_max_ms: 400.0,
+            refunds_s: Some(41.0),
         };
         Measured { part: Part::Purchase, round: (7, round), load: "whole".to_owned(), design, run }
     }
@@ -132,7 +134,7 @@ mod tests {
             assert!(text.contains(&row), "{text}");
         }
         assert!(
-            text.contains("| whole | previous release | 100.0 | 5.0 | 30.0 | 400.0 | 0 |"),
+            text.contains("| whole | previous release | 100.0 | 5.0 | 30.0 | 400.0 | 0 | 41.0 |"),
             "{text}"
         );
     }

@@ -9,6 +9,7 @@ mod browser;
 mod buyer;
 mod cost;
 mod inbox;
+mod refunds;
 
 use std::time::Duration;
 
@@ -60,6 +61,9 @@ pub struct Args {
     /// Purchase: time that this mail server takes for each email [default: 200].
     #[arg(long, requires = "smtp_port", value_name = "MS", value_parser = clap::value_parser!(u64).range(..=10_000))]
     smtp_delay_ms: Option<u64>,
+    /// Purchase: cancel the events afterwards, and measure the time until all buyers are refunded.
+    #[arg(long)]
+    cancel: bool,
 }
 
 /// Result of the workload. All but `steps` is about the buyers who went at their own pace.
@@ -80,6 +84,9 @@ pub struct Summary {
     pub email_lag_p50_ms: f64,
     pub email_lag_max_ms: f64,
     pub double_sales: u64,
+    /// With `--cancel`, the time until all buyers of both groups were refunded.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub refunds_s: Option<f64>,
 }
 
 #[derive(Clone, Debug, Serialize)]
@@ -155,11 +162,23 @@ pub(crate) async fn run(
         Buyer::new(Browser::new(http.clone(), &api.http), event, seats, email)
     });
 
-    let measured = shop.measure(context, (&client, &events), buyers.collect(), (count, args.rate));
+    let buyers = buyers.collect();
+    let measured = async {
+        let (mut summary, is_clean) =
+            shop.measure(context, (&client, &events), buyers, (count, args.rate)).await?;
+        if own.cancel {
+            context.reporter.note("waiting for the refunds");
+            let took = refunds::cancel_and_wait(&client, &events).await?;
+            summary.refunds_s = Some((took.as_secs_f64() * 10.0).round() / 10.0);
+        }
+        anyhow::Ok((summary, is_clean))
+    };
     let measured =
         Signals::catch()?.cancel(Box::pin(measured)).await.context("interrupted").flatten();
+    let is_cancelled = own.cancel && measured.is_ok();
     let outcome = measured.and_then(|(summary, is_clean)| show(&summary).map(|()| is_clean));
     if !args.keep
+        && !is_cancelled
         && let Err(error) =
             setup::end(&client.with_call_timeout(Duration::from_secs(3)), &events).await
     {
@@ -247,6 +266,7 @@ impl Shop {
             email_lag_p50_ms,
             email_lag_max_ms,
             double_sales: found.double_sales,
+            refunds_s: None,
         };
         Ok((summary, failures.is_empty() && violations.is_empty()))
     }
