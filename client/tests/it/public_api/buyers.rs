@@ -18,7 +18,7 @@ implements! {
 
 public_fields! {
     Order { booking: Booking, desk: bool, related: Option<Box<Related>> }
-    Related { details: rowlock_client::life::EventDetails, attributes: rowlock_client::attributes::Attributes }
+    Related { details: life::EventDetails, attributes: rowlock_client::attributes::Attributes }
     BuyerRules { accounts_only: bool, verified_only: bool }
 }
 
