@@ -12,14 +12,21 @@ use super::*;
 
 implements! {
     Order: [Data];
-    Related: [Data];
     BuyerRules: [Data, Copy, Default];
 }
 
 public_fields! {
-    Order { booking: Booking, desk: bool, related: Option<Box<Related>> }
-    Related { details: life::EventDetails, attributes: rowlock_client::attributes::Attributes }
+    Order { booking: Booking, desk: bool }
     BuyerRules { accounts_only: bool, verified_only: bool }
+}
+
+implements! {
+    Related: [Data];
+}
+
+public_fields! {
+    Order { related: Option<Box<Related>> }
+    Related { details: life::EventDetails, attributes: rowlock_client::attributes::Attributes }
 }
 
 functions! { Client:
