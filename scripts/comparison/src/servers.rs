@@ -117,8 +117,10 @@ impl Site {
             // Each release starts its servers with the flags that they know.
             let mut start = self.rowctl(&programs.join("rowctl"));
             start.args(["playground", "--detach", "--shards", shards]).args(&smtp);
-            start.env("ROWLOCK_API_SMTP_CONNECTIONS", SMTP_CONNECTIONS);
-            if part == Part::Refunds {
+            // The previous release refuses variables that it does not know.
+            if part == Part::Peak {
+                start.env("ROWLOCK_API_SMTP_CONNECTIONS", SMTP_CONNECTIONS);
+            } else if part == Part::Refunds {
                 start.env("ROWLOCK_API_SANDBOX_DELAY_MS", PROVIDER_DELAY_MS);
             }
             run(start.args(["--grpc-port", &port(NODES[0]), "--http-port", &port(API)]))?;
