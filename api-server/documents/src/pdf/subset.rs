@@ -1,6 +1,6 @@
 //! Embeds a font in a PDF file, with only the glyphs that it needs.
 //!
-//! Cutting and compressing a font takes long, so the latest results are kept. For them to recur, the Latin subsets
+//! Subsetting and compressing a font is slow, so the latest results are kept. For them to recur, the Latin subsets
 //! always have all of ASCII: names, numbers and references then make no difference between two documents.
 
 use std::sync::{Arc, LazyLock};
@@ -142,7 +142,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn font_is_cut_once_for_all_ascii_texts_and_again_for_other_letters() {
+    fn subset_is_reused_for_ascii_texts_but_not_for_other_letters() {
         let written = |text: &str| {
             let no = fonts::face_of('a', false, None).unwrap();
             let mut subset = Subset::new(no);
