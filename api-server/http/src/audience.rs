@@ -48,18 +48,17 @@ macro_rules! audience {
 
 /// Defines audiences of authenticated callers who have a right to the resource that a parameter of the path names.
 /// A resource that is a booking says after `is` where its id is, since the path may have its reference instead.
-/// One whose routes take files says after `of` where its organisation is. `order()` finds the order that `id` names.
+/// One whose routes take files says after `of` where its organisation is. `order` is the one read for the token.
 macro_rules! resource_audiences {
     (|$app:ident, $id:ident, $caller:ident, $order:ident| $(
         #[doc = $doc:literal] $name:ident($parameter:ident $(is $($field:tt).+)?) $(of $($owner:ident).+)?
             -> $found:ty = $check:expr;
     )*) => {$(
         audience!(#[doc = $doc] pub $name: Required, |incoming| -> Result<(Call, $found), Problem> {
-            let read_order = incoming.read_order.take();
+            let $order = incoming.read_order.take();
             let $app = &incoming.app;
             let $caller = incoming.credentials.require()?;
             let $id = incoming.parameter(stringify!($parameter));
-            let $order = move || Box::pin(find::order_of_request($app, $id, read_order));
             // Only some resources are orders.
             _ = &$order;
             let found = $check.await?;
@@ -102,9 +101,10 @@ resource_audiences! {
     OwnerOrManager(bookingId is order.value.id) -> OrderAccess = OrderAccess::find(app, id, caller, Permission::Manage);
     /// The owner of the booking, and managers of its event.
     RefundReader(bookingId is value.id) -> Answered<Order> =
-        access::require_visible_order(app, order().await?, caller, Permission::Manage);
+        access::require_visible_order(app, Box::pin(find::order_of_request(app, id, order)).await?, caller, Permission::Manage);
     /// The owner of the booking, holders of its tickets, and sellers and managers of its event.
-    BookingReader(bookingId is booking.value.id) -> VisibleOrder = VisibleOrder::of(app, order().await?, caller);
+    BookingReader(bookingId is booking.value.id) -> VisibleOrder =
+        VisibleOrder::of(app, Box::pin(find::order_of_request(app, id, order)).await?, caller);
 
     // Shops. The router has replaced the key by its customer, if the route declares that.
     /// API keys of the event's organisation with the role seller or manager.
@@ -134,14 +134,15 @@ resource_audiences! {
 
     // Tickets.
     /// The buyer of the booking, and holders of its tickets. Sellers stand for the buyer of a desk sale.
-    BookingHolder(bookingId is order.id) -> Holding = Holding::of(app, order().await?, caller);
+    BookingHolder(bookingId is order.id) -> Holding =
+        Holding::of(app, Box::pin(find::order_of_request(app, id, order)).await?, caller);
     /// The owner of the booking, and sellers and managers of its event.
     ReceiptReader(bookingId is value.id) -> Answered<Order> =
-        access::require_visible_order(app, order().await?, caller, Permission::Sell);
+        access::require_visible_order(app, Box::pin(find::order_of_request(app, id, order)).await?, caller, Permission::Sell);
     /// The holder of the ticket. Sellers stand for the buyer of a desk sale.
-    TicketHolder(ticketId) -> NamedTicket = NamedTicket::find_held(app, id, caller);
+    TicketHolder(ticketId) -> NamedTicket = NamedTicket::find_held(app, id, caller, order);
     /// The holder of the ticket, or the user who sent it to its holder.
-    TicketSender(ticketId) -> NamedTicket = NamedTicket::find(app, id, caller);
+    TicketSender(ticketId) -> NamedTicket = NamedTicket::find(app, id, caller, order);
     /// Door staff and managers of the ticket's event.
     TicketDoor(ticketId) -> StaffTicket = StaffTicket::find(app, id, caller, Permission::Admit);
     /// Managers of the ticket's event.
@@ -176,8 +177,8 @@ audience! {
 audience! {
     /// Anyone who can see the event. Only its managers see a draft.
     pub EventViewer: Optional, |incoming| -> Result<(App, EventId), Problem> {
-        let found = access::visible_event(&incoming.app, incoming.parameter("eventId"), incoming.credentials.valid());
-        Ok((incoming.app.clone(), found.await?.value.id))
+        let found = access::cached_visible_event(&incoming.app, incoming.parameter("eventId"), incoming.credentials.valid());
+        Ok((incoming.app.clone(), found.await?.id))
     }
 }
 

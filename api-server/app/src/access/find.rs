@@ -94,12 +94,14 @@ pub async fn order(app: &App, id: &str) -> Result<Answered<StoredOrder>, Problem
     }
 }
 
-/// Like `order`, for an audience. `read` is an order that this request has just read, and is returned if it has the id.
-/// The result usually has its event too.
+/// An order that this request has just read, if there is one. It may be another than the one that is wanted.
+pub type ReadOrder = Option<Box<Answered<StoredOrder>>>;
+
+/// Like `order`, for an audience. Returns `read` if it has the id. The result usually has its event too.
 pub async fn order_of_request(
     app: &App,
     id: &str,
-    read: Option<Box<Answered<StoredOrder>>>,
+    read: ReadOrder,
 ) -> Result<Answered<StoredOrder>, Problem> {
     let Ok(booking) = id.parse::<BookingId>() else { return order(app, id).await };
     match read.filter(|it| it.value.id == booking) {

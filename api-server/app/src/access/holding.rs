@@ -88,17 +88,28 @@ pub struct NamedTicket {
 
 impl NamedTicket {
     /// Finds a ticket that the caller may have sent to somebody else. Only its use case can tell that.
-    pub async fn find(app: &App, id: &str, caller: &Caller) -> Result<Self, Problem> {
-        let id = id.parse().map_err(|_| Problem::ticket_not_found())?;
-        Ok(Self {
-            id,
-            holding: Holding::load(app, find::order_of_ticket(app, id).await?, caller).await?,
-        })
+    pub async fn find(
+        app: &App,
+        id: &str,
+        caller: &Caller,
+        read: find::ReadOrder,
+    ) -> Result<Self, Problem> {
+        let id: TicketId = id.parse().map_err(|_| Problem::ticket_not_found())?;
+        let found = match read.filter(|it| it.value.id.ticket(id.item()) == id) {
+            Some(read) => *read,
+            None => find::order_of_ticket(app, id).await?,
+        };
+        Ok(Self { id, holding: Holding::load(app, found, caller).await? })
     }
 
     /// Finds a ticket that the caller holds, or held until it was refunded.
-    pub async fn find_held(app: &App, id: &str, caller: &Caller) -> Result<Self, Problem> {
-        let found = Self::find(app, id, caller).await?;
+    pub async fn find_held(
+        app: &App,
+        id: &str,
+        caller: &Caller,
+        read: find::ReadOrder,
+    ) -> Result<Self, Problem> {
+        let found = Self::find(app, id, caller, read).await?;
         let holder = last_holder(&found.holding.order, found.id.item().into());
         if holder == found.holding.holder { Ok(found) } else { Err(Problem::ticket_not_found()) }
     }

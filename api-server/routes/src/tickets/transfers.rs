@@ -83,7 +83,7 @@ pub(crate) async fn create(
         (status = 409, description = "ticket-redeemed, ticket-void, ticket-replaced")))]
 pub(crate) async fn delete(call: Call, named: NamedTicket) -> Result<Response, Problem> {
     transfers::take_back(&call, &named).await?;
-    let now = NamedTicket::find_held(&call.app, &named.id.to_string(), &call.caller).await;
+    let now = NamedTicket::find_held(&call.app, &named.id.to_string(), &call.caller, None).await;
     details::get(call, now.map_err(Problem::after_side_effect)?)
         .await
         .map_err(Problem::after_side_effect)

@@ -33,8 +33,8 @@ async fn read_form(incoming: &mut Incoming) -> Result<(SubmittedForm, Caller), R
 audience! {
     /// The holder of the ticket, or the user who sent it to its holder.
     pub(crate) TicketVisitor: Optional, |incoming| -> Result<(Call, With<Visitor, NamedTicket>), Response> {
-        let (app, IdentifiedVisitor { visitor, caller }) = Identified::admit(incoming).await?;
-        let named = NamedTicket::find(&app, incoming.parameter("ticketId"), &caller).await?;
+        let (app, IdentifiedVisitor { mut visitor, caller }) = Identified::admit(incoming).await?;
+        let named = NamedTicket::find(&app, incoming.parameter("ticketId"), &caller, visitor.read_order.take()).await?;
         Ok((call_of(incoming, caller)?, With(visitor, named)))
     }
 }
@@ -42,8 +42,9 @@ audience! {
 audience! {
     /// The holder of the ticket, or the user who sent it to its holder, with a form.
     pub(crate) TicketForm: Optional, |incoming| -> Result<(Call, With<SubmittedForm, NamedTicket>), Response> {
-        let (form_data, caller) = read_form(incoming).await?;
-        let named = NamedTicket::find(&incoming.app, incoming.parameter("ticketId"), &caller).await?;
+        let (mut form_data, caller) = read_form(incoming).await?;
+        let read = form_data.visitor.read_order.take();
+        let named = NamedTicket::find(&incoming.app, incoming.parameter("ticketId"), &caller, read).await?;
         Ok((call_of(incoming, caller)?, With(form_data, named)))
     }
 }

@@ -5,11 +5,9 @@
 use api_app::access::find;
 use api_app::app::App;
 use api_app::brand::{self, READ_TIME_MAX};
-use api_domain::owner::StoredOrder;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
-use rowlock_client::Answered;
 use rowlock_client::types::OrganisationId;
 use tokio::time::timeout;
 
@@ -38,7 +36,7 @@ pub(crate) async fn in_query(app: &App, path: &str) -> Option<OrganisationId> {
 pub(crate) async fn at_path(
     app: &App,
     path: &str,
-    order: &mut Option<Box<Answered<StoredOrder>>>,
+    order: &mut find::ReadOrder,
 ) -> Option<Option<OrganisationId>> {
     let read = async {
         match segments(path)? {

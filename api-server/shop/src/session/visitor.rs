@@ -179,7 +179,7 @@ pub(crate) struct Visitor {
     /// A guest caller for each of `tokens` that applies to this page.
     orders: Vec<Caller>,
     /// The order that was read to identify the visitor or the shop. It says nothing about who may see it.
-    read_order: Option<Box<Answered<StoredOrder>>>,
+    pub(crate) read_order: find::ReadOrder,
     /// True if the visitor is signed in or has a booking. Such visitors get fresh reads, so that
     /// they see their own changes.
     pub(crate) needs_fresh_reads: bool,

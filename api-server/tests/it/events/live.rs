@@ -116,6 +116,19 @@ async fn viewer_gets_every_change_and_ends_with_current_state() {
 }
 
 #[tokio::test]
+async fn only_a_viewer_who_asks_for_it_gets_the_state_as_runs() {
+    let (server, event, seats) = Server::with_seats().await;
+    let url = server.serve().await;
+    http!(server, "alice" POST "/bookings" {"eventId": event, "seatIds": seats[1..3]} => 201);
+    let (path, rest) = (format!("/events/{event}/seats/stream"), seats.len() - 3);
+    let mut short = Stream::at(&format!("{url}/api/v1{path}?runLength=true"), "").await;
+    assert_eq!(short.message().await.2["seats"], format!("AR2A{rest}"));
+    let mut usual = Stream::open(&url, &event, "").await;
+    assert_eq!(usual.message().await.2["seats"], format!("ARR{}", "A".repeat(rest)));
+    http!(server, anyone GET "{path}?runLength=maybe" => 422);
+}
+
+#[tokio::test]
 async fn reconnecting_viewer_resumes_from_last_revision() {
     let server = Server::new();
     let url = server.serve().await;

@@ -67,6 +67,21 @@ async fn guests_downloads_read_order_event_and_attributes_with_one_query() {
 }
 
 #[tokio::test]
+async fn guests_ticket_is_read_with_the_query_that_checks_the_token() {
+    let (server, event, seats) = Server::with_seats().await;
+    let held = holds(&server, &event, &[&seats[0]], "bea@example.org", "").await;
+    pays(&server, &held).await;
+    let (token, faults) = (held.text_at("/orderToken"), &server.cluster.faults);
+    let order = http!(server, bearer(token) GET "/bookings/{held}" => 200);
+    let ticket = order.text_at("/tickets/0/ticketId");
+    // This fills the caches.
+    http!(server, bearer(token) GET "/tickets/{ticket}/download" => 200);
+    faults.orders_read.store(0, Ordering::SeqCst);
+    http!(server, bearer(token) GET "/tickets/{ticket}/download" => 200);
+    assert_eq!(faults.orders_read.load(Ordering::SeqCst), 1);
+}
+
+#[tokio::test]
 async fn guest_bookings_are_visible_only_to_owner_of_address() {
     let (server, event, seats) = Server::with_seats().await;
     let held = holds(&server, &event, &[&seats[0]], "bea@example.org", "").await;
