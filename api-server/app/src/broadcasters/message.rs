@@ -1,5 +1,6 @@
 //! Messages to viewers of a live seat map: the full state once, then the differences.
 
+use std::fmt::Write as _;
 use std::sync::Arc;
 
 use api_base::place_counts::places_left;
@@ -17,6 +18,15 @@ pub struct Message {
     pub kind: &'static str,
     /// The payload, as JSON.
     pub text: Arc<str>,
+}
+
+/// The way in which a full state lists its seats.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Encoding {
+    /// A letter for each seat: `AAAARS`.
+    Letters,
+    /// A letter that repeats is written once, with its count: `A4RS`. That is never longer.
+    RunLength,
 }
 
 /// The seats of an event at one revision.
@@ -55,15 +65,30 @@ impl Snapshot {
         Self { event: EventId(7), status: EventStatus::OnSale, states, areas: Vec::new() }
     }
 
-    pub fn full_state(&self, revision: u64) -> Value {
+    pub fn full_state(&self, revision: u64, encoding: Encoding) -> Value {
+        let seats = match encoding {
+            Encoding::Letters => String::from_utf8_lossy(&self.states),
+            Encoding::RunLength => self.runs().into(),
+        };
         json!({
             "type": "state",
             "eventId": self.event.to_string(),
             "revision": revision,
             "status": self.status,
-            "seats": String::from_utf8_lossy(&self.states),
+            "seats": seats,
             "areas": self.changed_areas(&[]),
         })
+    }
+
+    fn runs(&self) -> String {
+        let mut text = String::new();
+        for run in self.states.chunk_by(u8::eq) {
+            text.push(run[0].into());
+            if run.len() > 1 {
+                write!(text, "{}", run.len()).expect("writing to memory does not fail");
+            }
+        }
+        text
     }
 
     /// Returns the message that updates a viewer from the snapshot `before` to this one; `None` if they are equal.
@@ -106,6 +131,14 @@ mod tests {
     }
 
     #[test]
+    fn run_length_encoding_counts_only_letters_that_repeat() {
+        for (letters, runs) in [("", ""), ("ARSB", "ARSB"), ("AAAAAAAAAAAARSS", "A12RS2")] {
+            let state = Snapshot::from_states(letters).full_state(1, Encoding::RunLength);
+            assert_eq!(state["seats"], runs);
+        }
+    }
+
+    #[test]
     fn diff_contains_only_changes() {
         let before = snapshot("AARS", &[5, 9], EventStatus::OnSale);
         assert_eq!(before.diff_since(&before, 4), None);
@@ -119,7 +152,7 @@ mod tests {
             json!([{"id": AreaId::new(EventId(7), 1).to_string(), "available": 8}])
         );
         assert_eq!(value["status"], "SOLD_OUT");
-        let full = after.full_state(4);
+        let full = after.full_state(4, Encoding::Letters);
         assert_eq!((&full["seats"], &full["revision"]), (&json!("ARRA"), &json!(4)));
         assert_eq!(full["areas"].as_array().unwrap().len(), 2);
     }

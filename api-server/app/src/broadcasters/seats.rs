@@ -9,7 +9,7 @@ use rowlock_client::Client;
 use rowlock_client::types::EventId;
 use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 
-use super::message::{Message, Snapshot};
+use super::message::{Encoding, Message, Snapshot};
 
 /// Shortest time between two reads of the seats.
 pub(crate) const READ_INTERVAL_MIN: Duration = Duration::from_millis(200);
@@ -34,52 +34,53 @@ struct State {
     /// changes over time without a new revision.
     count: u64,
     snapshot: Snapshot,
-    full_message: OnceLock<Message>,
+    /// One for each encoding.
+    full_messages: [OnceLock<Message>; 2],
     /// Recent changes, oldest first, each with the revision that it applies to.
     changes: VecDeque<(u64, Message)>,
 }
 
 impl State {
-    fn full_message(&self) -> Message {
-        let message = self.full_message.get_or_init(|| Message {
+    fn full_message(&self, encoding: Encoding) -> Message {
+        let message = self.full_messages[encoding as usize].get_or_init(|| Message {
             revision: self.revision,
             kind: "state",
-            text: self.snapshot.full_state(self.revision).to_string().into(),
+            text: self.snapshot.full_state(self.revision, encoding).to_string().into(),
         });
         message.clone()
     }
 
     /// Returns the messages that update a viewer from revision `seen` to this state.
-    fn messages_since_revision(&self, seen: Option<u64>) -> Vec<Message> {
+    fn messages_since_revision(&self, seen: Option<u64>, encoding: Encoding) -> Vec<Message> {
         // Resume only from a revision that this broadcaster has published. A viewer at any other revision may have
         // seen a seat change that was undone since, and so needs the full state.
         let from = seen.and_then(|seen| self.changes.iter().position(|(from, _)| *from == seen));
         match from {
             Some(from) => self.changes.iter().skip(from).map(|(_, it)| it.clone()).collect(),
             None if seen == Some(self.revision) => Vec::new(),
-            None => vec![self.full_message()],
+            None => vec![self.full_message(encoding)],
         }
     }
 
     /// Returns the messages for a viewer who has received the first `count` changes.
-    fn messages_after_count(&self, count: u64) -> Vec<Message> {
+    fn messages_after_count(&self, count: u64, encoding: Encoding) -> Vec<Message> {
         let new = usize::try_from(self.count.saturating_sub(count)).unwrap_or(usize::MAX);
         match self.changes.len().checked_sub(new) {
             Some(old) => self.changes.iter().skip(old).map(|(_, it)| it.clone()).collect(),
-            None => vec![self.full_message()],
+            None => vec![self.full_message(encoding)],
         }
     }
 
     /// Returns the state to show after the seats were read again.
     fn advance(before: Option<&Self>, snapshot: Snapshot, read: u64) -> Self {
         let Some(before) = before else {
-            let (full_message, changes) = (OnceLock::new(), VecDeque::new());
+            let (full_messages, changes) = (Default::default(), VecDeque::new());
             return Self {
                 revision: read,
                 read_revision: read,
                 count: 0,
                 snapshot,
-                full_message,
+                full_messages,
                 changes,
             };
         };
@@ -92,7 +93,7 @@ impl State {
                     read_revision: read,
                     count,
                     snapshot,
-                    full_message: before.full_message.clone(),
+                    full_messages: before.full_messages.clone(),
                     changes,
                 }
             }
@@ -101,8 +102,15 @@ impl State {
                     changes.pop_front();
                 }
                 changes.push_back((before.revision, change));
-                let (count, full_message) = (before.count + 1, OnceLock::new());
-                Self { revision: read, read_revision: read, count, snapshot, full_message, changes }
+                let (count, full_messages) = (before.count + 1, Default::default());
+                Self {
+                    revision: read,
+                    read_revision: read,
+                    count,
+                    snapshot,
+                    full_messages,
+                    changes,
+                }
             }
         }
     }
@@ -124,12 +132,14 @@ impl SeatBroadcaster {
     pub fn subscribe(
         broadcaster: &Arc<Self>,
         seen: Option<u64>,
+        encoding: Encoding,
         permit: OwnedSemaphorePermit,
     ) -> Viewer {
         Viewer {
             broadcaster: Arc::clone(broadcaster),
             state: broadcaster.state.subscribe(),
             seen,
+            encoding,
             count: None,
             requested_refresh: false,
             outbox: VecDeque::new(),
@@ -161,6 +171,7 @@ pub struct Viewer {
     broadcaster: Arc<SeatBroadcaster>,
     state: watch::Receiver<Option<Arc<State>>>,
     seen: Option<u64>,
+    encoding: Encoding,
     /// Number of the broadcaster's changes that the viewer has received; `None` before the first message.
     count: Option<u64>,
     /// True once the broadcaster was asked to catch up with the revision that the viewer has seen.
@@ -189,8 +200,8 @@ impl Viewer {
                 }
                 Some(now) if self.count != Some(now.count) => {
                     self.outbox.extend(match self.count {
-                        Some(count) => now.messages_after_count(count),
-                        None => now.messages_since_revision(self.seen),
+                        Some(count) => now.messages_after_count(count, self.encoding),
+                        None => now.messages_since_revision(self.seen, self.encoding),
                     });
                     (self.seen, self.count) = (Some(now.revision), Some(now.count));
                     continue;
@@ -226,14 +237,17 @@ mod tests {
         let third = state_after_read(Some(&second), "AAA", 9);
         assert_eq!((same.revision, same.read_revision), (3, 5));
         assert_eq!(
-            kinds_and_revisions(&third.messages_since_revision(Some(3))),
+            kinds_and_revisions(&third.messages_since_revision(Some(3), Encoding::Letters)),
             [("change", 8), ("change", 9)]
         );
-        assert_eq!(kinds_and_revisions(&third.messages_since_revision(Some(8))), [("change", 9)]);
+        assert_eq!(
+            kinds_and_revisions(&third.messages_since_revision(Some(8), Encoding::Letters)),
+            [("change", 9)]
+        );
         // This broadcaster has shown nothing at revision 5, but another server may have.
         for seen in [None, Some(5), Some(1), Some(20)] {
             assert_eq!(
-                kinds_and_revisions(&third.messages_since_revision(seen)),
+                kinds_and_revisions(&third.messages_since_revision(seen, Encoding::Letters)),
                 [("state", 9)],
                 "{seen:?}"
             );
@@ -248,6 +262,7 @@ mod tests {
             SeatBroadcaster::subscribe(
                 &broadcaster,
                 seen,
+                Encoding::Letters,
                 Arc::clone(&permits).try_acquire_owned().unwrap(),
             )
         };
@@ -284,6 +299,9 @@ mod tests {
             now = state_after_read(Some(&now), states, read);
         }
         assert_eq!(now.changes.len(), HISTORY_MAX);
-        assert_eq!(kinds_and_revisions(&now.messages_since_revision(Some(2))), [("state", 599)]);
+        assert_eq!(
+            kinds_and_revisions(&now.messages_since_revision(Some(2), Encoding::Letters)),
+            [("state", 599)]
+        );
     }
 }

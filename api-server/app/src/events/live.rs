@@ -20,6 +20,7 @@ use tokio::time::Instant;
 
 use crate::app::App;
 use crate::app::supervisor::supervise;
+use crate::broadcasters::message::Encoding;
 use crate::broadcasters::seats::{self, SeatBroadcaster, Viewer};
 use crate::broadcasters::too_many_viewers;
 use crate::broadcasters::waiting_room::{self, RETRY_PAUSE, Waiter, WaitingRoomBroadcaster};
@@ -29,10 +30,16 @@ use crate::broadcasters::waiting_room::{self, RETRY_PAUSE, Waiter, WaitingRoomBr
 const POLL_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Subscribes to an event's seats; `seen` is the revision that the viewer has.
-pub fn subscribe_to_seats(app: &App, event: EventId, seen: Option<u64>) -> Result<Viewer, Problem> {
+pub fn subscribe_to_seats(
+    app: &App,
+    event: EventId,
+    seen: Option<u64>,
+    encoding: Encoding,
+) -> Result<Viewer, Problem> {
     let permit = app.broadcasters.acquire_viewer_permit()?;
-    let subscribe =
-        |broadcaster: &Arc<SeatBroadcaster>| SeatBroadcaster::subscribe(broadcaster, seen, permit);
+    let subscribe = |broadcaster: &Arc<SeatBroadcaster>| {
+        SeatBroadcaster::subscribe(broadcaster, seen, encoding, permit)
+    };
     let (viewer, new) = app
         .broadcasters
         .seats

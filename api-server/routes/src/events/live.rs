@@ -7,7 +7,7 @@ use std::time::Duration;
 use api_app::access::find;
 use api_app::access::max_age::MaxAge;
 use api_app::app::{App, Call};
-use api_app::broadcasters::message::{Message, Snapshot};
+use api_app::broadcasters::message::{Encoding, Message, Snapshot};
 use api_app::broadcasters::seats::Viewer;
 use api_app::events::live::subscribe_to_seats;
 use api_app::events::seats;
@@ -77,7 +77,7 @@ pub(crate) async fn state(
     let reads = MaxAge::CURRENT.reads(&app, find::event_id(&id)?);
     let found = &seats::find(&reads, caller.as_ref()).await?.seats;
     let now_ms = time::now(found.at).ms();
-    let view = Snapshot::of(&found.value, now_ms).full_state(found.at.revision);
+    let view = Snapshot::of(&found.value, now_ms).full_state(found.at.revision, Encoding::Letters);
     Ok(cache::apply(
         &headers,
         reply::json_at(StatusCode::OK, found.at, &view),
@@ -94,6 +94,7 @@ pub(crate) async fn state(
 /// is a revision: a client that reconnects with `Last-Event-ID` gets the changes since then, or `state` again.
 #[utoipa::path(get, path = "/events/{eventId}/seats/stream", tag = "events",
     params(("after" = Option<u64>, Query, description = "The last revision that the client has, instead of Last-Event-ID"),
+        ("runLength" = Option<bool>, Query, description = "In `state`, write a letter that repeats once, with its count: `A4RS` for `AAAARS`"),
         ("max" = Option<u64>, Query, description = "End the stream after so many messages"),
         ("Last-Event-ID" = Option<String>, Header, description = "Sent by browsers when they reconnect")),
     responses((status = 200, description = "The messages", body = String,
@@ -112,8 +113,12 @@ pub(crate) async fn stream(
         None => query.number("after")?,
     };
     let max = query.number::<usize>("max")?.unwrap_or(usize::MAX);
-    let viewer = subscribe_to_seats(&app, event, seen)?;
+    let viewer = subscribe_to_seats(&app, event, seen, encoding(&query)?)?;
     Ok(sse_response(viewer_messages(&app, viewer), max))
+}
+
+fn encoding(query: &Query) -> Result<Encoding, Problem> {
+    Ok(if query.flag("runLength")? { Encoding::RunLength } else { Encoding::Letters })
 }
 
 /// Sends at most `max` of the messages as server-sent events.
@@ -135,7 +140,8 @@ pub(crate) fn sse_response(messages: BoxStream<'static, Message>, max: usize) ->
 ///
 /// Sends the same messages as `GET /events/{eventId}/seats/stream`, each as a text frame.
 #[utoipa::path(get, path = "/events/{eventId}/seats/socket", tag = "events",
-    params(("after" = Option<u64>, Query, description = "The last revision that the client has")),
+    params(("after" = Option<u64>, Query, description = "The last revision that the client has"),
+        ("runLength" = Option<bool>, Query, description = "In `state`, write a letter that repeats once, with its count: `A4RS` for `AAAARS`")),
     responses((status = 101, description = "The messages follow"),
         (status = 400, description = "malformed: not a WebSocket handshake")))]
 pub(crate) async fn socket(
@@ -146,7 +152,7 @@ pub(crate) async fn socket(
 ) -> Result<Response, Problem> {
     let seen = query.number("after")?;
     let upgrade = upgrade.ok_or_else(not_a_websocket)?;
-    let viewer = subscribe_to_seats(&app, event, seen)?;
+    let viewer = subscribe_to_seats(&app, event, seen, encoding(&query)?)?;
     Ok(websocket_response(upgrade, viewer_messages(&app, viewer)))
 }
 

@@ -274,7 +274,7 @@ impl Sale {
         let limit = Some(spec.max_seats_per_user as usize).filter(|limit| *limit != 0);
         html! {
             div #map hidden data-map=(hall::path(event)) data-available=(PreEscaped(&available.bitmap))
-                data-live={ "/api/v1/events/" (event.id) "/seats/stream" } data-status=(self.status.as_str())
+                data-live={ "/api/v1/events/" (event.id) "/seats/stream?runLength=true" } data-status=(self.status.as_str())
                 data-prices=(dotted(&self.prices.all())) data-currency=(spec.currency)
                 data-adds-up[self.prices.adds_up()] data-quote={ "/api/v1/events/" (event.id) "/quote" }
                 data-chosen=(dotted(chosen)) data-own=(dotted(self.own.seats()))

@@ -24,6 +24,9 @@ export async function load(url) {
   return new Places({ ...others, sections: sections.map(({ name, rows }) => ({ name, rows: rows.map(row) })) });
 }
 
+/** Expands runs, such as `A4RS`. Servers of earlier releases send a letter for each seat, which stays as it is. */
+const letters = (runs) => runs.replace(/(\D)(\d+)/g, (_, letter, count) => letter.repeat(Number(count)));
+
 /**
  * Calls `changed({ seats, areas, status })` for each live change, with `seats` as pairs of index and letter. Browsers
  * allow few connections to one server, so there is none while the page is hidden, or `element` is out of view.
@@ -33,7 +36,7 @@ export function watch(url, { signal, element }, changed) {
   let isInView = true;
   const take = ({ data }) => {
     const { seats, areas = [], status } = JSON.parse(data);
-    changed({ seats: typeof seats === "string" ? [...seats].map((letter, seat) => [seat, letter]) : seats, areas, status });
+    changed({ seats: typeof seats === "string" ? [...letters(seats)].map((letter, seat) => [seat, letter]) : seats, areas, status });
   };
   // The browser restores a broken connection by itself, and reports the last event that it got.
   const look = () => {
