@@ -3,14 +3,20 @@
 use std::convert::Infallible;
 use std::hash::Hash;
 use std::num::NonZeroUsize;
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
 use lru::LruCache;
 
-/// Threads that miss the same key at once each compute its value, so that none waits for another.
-pub(crate) struct Cache<K, V>(Mutex<LruCache<K, V>>);
+/// A thread waits for a value that another is computing, since an order's page and email need theirs at the same time.
+/// So a computation must not use its own cache.
+pub(crate) struct Cache<K, V>(Mutex<LruCache<K, Arc<Mutex<Option<V>>>>>);
 
-impl<K: Hash + Eq, V: Clone> Cache<K, V> {
+/// A computation that panics leaves its entry empty, which is a valid state.
+fn lock<T>(mutex: &Mutex<T>) -> MutexGuard<'_, T> {
+    mutex.lock().unwrap_or_else(PoisonError::into_inner)
+}
+
+impl<K: Clone + Hash + Eq, V: Clone> Cache<K, V> {
     pub(crate) fn new(entries_max: usize) -> Self {
         Self(Mutex::new(LruCache::new(NonZeroUsize::new(entries_max).unwrap_or(NonZeroUsize::MIN))))
     }
@@ -26,19 +32,31 @@ impl<K: Hash + Eq, V: Clone> Cache<K, V> {
         key: K,
         compute: impl FnOnce(&K) -> Result<V, E>,
     ) -> Result<V, E> {
-        let entries = || self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(value) = entries().get(&key) {
-            return Ok(value.clone());
+        let entry = Arc::clone(lock(&self.0).get_or_insert_ref(&key, Arc::default));
+        let mut entry = lock(&entry);
+        match &*entry {
+            Some(value) => Ok(value.clone()),
+            None => Ok(entry.insert(compute(&key)?).clone()),
         }
-        let value = compute(&key)?;
-        entries().put(key, value.clone());
-        Ok(value)
     }
 }
 
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn value_that_is_being_computed_is_awaited_and_delays_no_other_key() {
+        let cache = &Cache::new(2);
+        std::thread::scope(|scope| {
+            let mut second = None;
+            let first = cache.get('a', |_| {
+                second = Some(scope.spawn(|| cache.get('a', |_| 2)));
+                scope.spawn(|| cache.get('b', |_| 1)).join().unwrap()
+            });
+            assert_eq!((first, second.unwrap().join().unwrap()), (1, 1));
+        });
+    }
 
     #[test]
     fn value_is_computed_again_only_after_an_error_or_its_eviction() {

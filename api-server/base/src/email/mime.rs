@@ -112,8 +112,7 @@ fn file_part(file: &Attachment) -> Result<SinglePart, Failure> {
 }
 
 fn body(text: &str, encoding: Encoding) -> Body {
-    let is_allowed = |character: &char| !character.is_control() || matches!(character, '\n' | '\t');
-    let text: String = text.chars().filter(is_allowed).collect();
+    let text = text.replace(|it: char| it.is_control() && !matches!(it, '\n' | '\t'), "");
     if encoding == Encoding::EightBit && text.lines().all(|line| line.len() <= LINE_BYTES_MAX) {
         let bytes = text.replace('\n', "\r\n").into_bytes();
         return Body::dangerous_pre_encoded(bytes, ContentTransferEncoding::EightBit);

@@ -137,11 +137,10 @@ impl Mailer for Spool {
             let (_, bytes) = mime::encode(&self.from, &email, Encoding::EightBit)?;
             let [part, whole] = ["part", "eml"].map(|it| self.directory.join(format!("{id}.{it}")));
             // Renamed when complete, so that the program that sends the emails never finds a partial file.
-            let written = async {
-                tokio::fs::write(&part, bytes).await?;
-                tokio::fs::rename(&part, &whole).await
-            };
-            written.await.map_err(|error| Fault::Unavailable.because(error))
+            let write =
+                move || std::fs::write(&part, bytes).and_then(|()| std::fs::rename(&part, &whole));
+            let written = tokio::task::spawn_blocking(write).await.map_err(std::io::Error::other);
+            written.flatten().map_err(|error| Fault::Unavailable.because(error))
         })
     }
 }

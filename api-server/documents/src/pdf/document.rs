@@ -4,22 +4,21 @@ use std::collections::BTreeMap;
 
 use api_base::i18n::Language;
 use bytes::Bytes;
-use flate2::Compression;
 use pdf_writer::types::{StructRole, TextRenderingMode};
 use pdf_writer::writers::StructTreeRoot;
 use pdf_writer::{Content, Filter, Finish, Name, Pdf, Rect, Ref, Str, TextStr};
 
-use super::fonts::{self, FaceNo, is_hidden};
+use super::fonts::{self, FaceNo};
 use super::subset::Subset;
-use super::typeset::{Glyph, Line, Typesetter};
-use super::{deflate, to_pdf_integer};
+use super::typeset::{Glyph, Line, typeset};
+use super::{compress, to_pdf_integer};
 
 /// Width of the outline that makes letters bold, as a fraction of the font size.
 const OUTLINE: f32 = 0.03;
 const LOGO: Name<'static> = Name(b"Logo");
 
 /// An organiser's logo: a JPEG in RGB, and its size in pixels.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, PartialEq, Eq, Hash)]
 pub struct Logo {
     pub jpeg: Bytes,
     pub width: u32,
@@ -43,7 +42,6 @@ impl Logo {
 pub struct Document {
     width: f32,
     height: f32,
-    setter: Typesetter,
     used: BTreeMap<FaceNo, Subset>,
     done: Vec<Page>,
     page: Page,
@@ -71,8 +69,14 @@ enum Part {
 impl Document {
     /// Returns a document with an empty first page.
     pub fn new(width: f32, height: f32) -> Self {
-        let (setter, used) = (Typesetter::default(), BTreeMap::new());
-        Self { width, height, setter, used, done: Vec::new(), page: Page::new(), logo: None }
+        Self {
+            width,
+            height,
+            used: BTreeMap::new(),
+            done: Vec::new(),
+            page: Page::new(),
+            logo: None,
+        }
     }
 
     /// Finishes the current page and starts a new one.
@@ -83,13 +87,13 @@ impl Document {
     /// Breaks text into lines of at most `measure` points. Text that needs more than `lines_max` lines is cut, and
     /// ends in `…`.
     pub fn layout_lines(
-        &mut self,
+        &self,
         text: &str,
         (size, bold): (f32, bool),
         measure: f32,
         lines_max: usize,
     ) -> Vec<Line> {
-        self.setter.typeset(text, bold, measure / size, lines_max)
+        typeset(text, bold, measure / size, lines_max)
     }
 
     /// Tags everything that the closure `write` outputs as one paragraph.
@@ -137,7 +141,6 @@ impl Document {
         let glyphs = line.glyphs.iter().map(|glyph| {
             let used = self.used.entry(glyph.face).or_insert_with(|| Subset::new(glyph.face));
             let text = line.text.get(glyph.text_range.clone()).unwrap_or("");
-            let text: String = text.chars().filter(|it| !is_hidden(*it)).collect();
             let (id, maps_to_text) = used.add_glyph(glyph.id, text);
             is_exact &= maps_to_text;
             (glyph, id)
@@ -209,8 +212,7 @@ impl Document {
         for (index, (page, id)) in self.done.into_iter().zip(pages).enumerate() {
             let content = next.bump();
             pdf.page(id).parent(tree).contents(content).struct_parents(to_pdf_integer(index));
-            // The fastest level, since every purchase makes several documents.
-            let bytes = deflate(&page.content.finish(), Compression::fast());
+            let bytes = compress::fast(&page.content.finish());
             pdf.stream(content, &bytes).filter(Filter::FlateDecode);
             let first = parts.len();
             for (index, part) in page.parts.iter().enumerate() {

@@ -12,24 +12,14 @@
 //! - Text that is copied, or read aloud, is the text that was given.
 //! - No line exceeds its maximum width, and truncated text ends in `…`.
 
+mod compress;
 mod document;
 mod fonts;
 mod subset;
 mod typeset;
 
-use std::io::Write as _;
-
-use flate2::Compression;
-use flate2::write::ZlibEncoder;
-
 pub use self::document::{Document, Logo};
 pub use self::typeset::Line;
-
-fn deflate(bytes: &[u8], level: Compression) -> Vec<u8> {
-    let mut encoder = ZlibEncoder::new(Vec::with_capacity(bytes.len() / 2), level);
-    let written = encoder.write_all(bytes).and_then(|()| encoder.finish());
-    written.expect("writing to memory does not fail")
-}
 
 fn to_pdf_integer(count: usize) -> i32 {
     i32::try_from(count).unwrap_or(i32::MAX)

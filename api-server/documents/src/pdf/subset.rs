@@ -3,17 +3,17 @@
 //! Subsetting and compressing a font is slow, so the latest results are kept. For them to recur, the Latin subsets
 //! always have all of ASCII: names, numbers and references then make no difference between two documents.
 
+use std::ops::Range;
 use std::sync::{Arc, LazyLock};
 
-use flate2::Compression;
 use pdf_writer::types::{CidFontType, FontFlags, SystemInfo, UnicodeCmap};
 use pdf_writer::{Chunk, Filter, Finish as _, Name, Pdf, Rect, Ref, Str};
 use read_fonts::types::Tag;
 use read_fonts::{FontRef, TableProvider as _};
 use subsetter::GlyphRemapper;
 
-use super::fonts::{self, FaceNo};
-use super::{deflate, to_pdf_integer};
+use super::fonts::{self, FaceNo, is_hidden};
+use super::{compress, to_pdf_integer};
 use crate::cache::Cache;
 
 const IDENTITY: SystemInfo<'static> =
@@ -24,41 +24,53 @@ const CACHED_MAX: usize = 128;
 /// The numbers of a font's objects in a file.
 type Objects = [Ref; 5];
 
+static INITIAL: LazyLock<Cache<FaceNo, Subset>> = LazyLock::new(|| Cache::new(CACHED_MAX));
 static EMBEDDED: LazyLock<Cache<(Subset, Objects), Arc<Chunk>>> =
     LazyLock::new(|| Cache::new(CACHED_MAX));
 
 /// The glyphs of a font that a document uses.
-#[derive(PartialEq, Eq, Hash)]
+#[derive(Clone, PartialEq, Eq, Hash)]
 pub(super) struct Subset {
     face: FaceNo,
     glyphs: GlyphRemapper,
-    /// The source text of each glyph, by its id in the subset.
-    texts: Vec<String>,
+    /// The source texts of all glyphs, and the range of each by its id in the subset.
+    texts: String,
+    ranges: Vec<Range<usize>>,
 }
 
 impl Subset {
     pub(super) fn new(no: FaceNo) -> Self {
+        INITIAL.get(no, |&no| Self::initial(no))
+    }
+
+    fn initial(no: FaceNo) -> Self {
         // Glyph id 0 is `.notdef`, which stands for missing characters.
-        let mut subset =
-            Self { face: no, glyphs: GlyphRemapper::new(), texts: vec![String::new()] };
+        let mut subset = Self {
+            face: no,
+            glyphs: GlyphRemapper::new(),
+            texts: String::new(),
+            ranges: vec![Range::default()],
+        };
         let face = fonts::face(no);
         if fonts::face_of('a', face.is_bold, None) == Some(no) {
             for (character, glyph) in (' '..='~').filter_map(|it| Some((it, face.glyph(it)?))) {
-                subset.add_glyph(glyph, character.into());
+                subset.add_glyph(glyph, &character.to_string());
             }
         }
         subset
     }
 
-    /// Adds a glyph. Returns its id in the subset, and whether that id maps back to exactly `text`.
-    pub(super) fn add_glyph(&mut self, glyph: u16, text: String) -> (u16, bool) {
+    /// Adds a glyph. Returns its id in the subset, and whether that id maps back to the visible part of `text`.
+    pub(super) fn add_glyph(&mut self, glyph: u16, text: &str) -> (u16, bool) {
         let id = self.glyphs.remap(glyph);
-        let known = self.texts.get(usize::from(id));
-        let maps_to_text = !text.is_empty() && known.is_none_or(|known| *known == text);
-        if known.is_none() {
-            self.texts.push(text);
+        let visible = text.chars().filter(|it| !is_hidden(*it));
+        if usize::from(id) == self.ranges.len() {
+            let start = self.texts.len();
+            self.texts.extend(visible.clone());
+            self.ranges.push(start..self.texts.len());
         }
-        (id, maps_to_text)
+        let known = &self.texts[self.ranges[usize::from(id)].clone()];
+        (id, !known.is_empty() && known.chars().eq(visible))
     }
 
     /// Writes the font's objects, and returns the reference to it.
@@ -118,20 +130,20 @@ fn write(used: &Subset, [font, glyphs, descriptor, to_unicode, file]: Objects) -
     described.finish();
     match outlines {
         Some(outlines) => {
-            pdf.stream(file, &deflate(outlines.as_bytes(), Compression::default()))
+            pdf.stream(file, &compress::small(outlines.as_bytes()))
                 .filter(Filter::FlateDecode)
                 .pair(Name(b"Subtype"), Name(b"CIDFontType0C"));
         }
         None => {
-            pdf.stream(file, &deflate(&bytes, Compression::default()))
+            pdf.stream(file, &compress::small(&bytes))
                 .filter(Filter::FlateDecode)
                 .pair(Name(b"Length1"), to_pdf_integer(bytes.len()));
         }
     }
 
     let mut texts = UnicodeCmap::new(Name(b"Rowlock"), IDENTITY);
-    for (id, text) in (0_u16..).zip(&used.texts).filter(|(_, text)| !text.is_empty()) {
-        texts.pair_with_multiple(id, text.chars());
+    for (id, range) in (0_u16..).zip(&used.ranges).filter(|(_, range)| range.start < range.end) {
+        texts.pair_with_multiple(id, used.texts[range.clone()].chars());
     }
     pdf.cmap(to_unicode, &texts.finish()).name(Name(b"Rowlock")).system_info(IDENTITY);
     pdf
@@ -148,7 +160,7 @@ mod tests {
             let mut subset = Subset::new(no);
             for character in text.chars() {
                 let glyph = fonts::face(no).glyph(character).unwrap();
-                assert!(subset.add_glyph(glyph, character.into()).1, "{character}");
+                assert!(subset.add_glyph(glyph, &character.to_string()).1, "{character}");
             }
             subset.written([1, 2, 3, 4, 5].map(Ref::new))
         };

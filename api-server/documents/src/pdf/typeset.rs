@@ -6,7 +6,7 @@
 
 use std::fmt::Write as _;
 use std::ops::Range;
-use std::sync::LazyLock;
+use std::sync::{Arc, LazyLock};
 
 use harfrust::{BufferFlags, Direction, Script, ShapeOptions, ShapePlan, UnicodeBuffer};
 use icu_normalizer::ComposingNormalizerBorrowed;
@@ -18,12 +18,20 @@ use crate::cache::Cache;
 /// Lines take about 50 bytes for each character, so the cache has at most 13 MB.
 const CACHED_MAX: usize = 1_024;
 const CACHED_TEXT_BYTES_MAX: usize = 256;
+const CACHED_PLANS_MAX: usize = 64;
 
 /// A text, whether it is bold, the bits of its measure, and its limit of lines.
 type Paragraph = (String, bool, u32, usize);
 
 /// The latest lines. The documents of an event have most of their text in common.
 static LINES: LazyLock<Cache<Paragraph, Vec<Line>>> = LazyLock::new(|| Cache::new(CACHED_MAX));
+
+/// A font, whether its text runs from right to left, and its script.
+type Shaping = (FaceNo, bool, Script);
+
+/// Planning the shaping takes longer than shaping a line.
+static PLANS: LazyLock<Cache<Shaping, Arc<ShapePlan>>> =
+    LazyLock::new(|| Cache::new(CACHED_PLANS_MAX));
 
 /// A shaped glyph. Its lengths are fractions of the font size.
 #[derive(Clone, Debug)]
@@ -58,120 +66,100 @@ struct Run {
     glyphs: Vec<Glyph>,
 }
 
-/// Shapes text, and caches a shaping plan for each font, direction and script.
-#[derive(Default)]
-pub(super) struct Typesetter {
-    plans: Vec<(FaceNo, bool, Script, ShapePlan)>,
+/// Breaks text into lines no wider than `measure`, which is a multiple of the font size. Text that needs more than
+/// `lines_max` lines is truncated.
+pub(super) fn typeset(text: &str, bold: bool, measure: f32, lines_max: usize) -> Vec<Line> {
+    if text.len() > CACHED_TEXT_BYTES_MAX {
+        return make_lines(text, bold, measure, lines_max);
+    }
+    let paragraph = (text.to_owned(), bold, measure.to_bits(), lines_max);
+    LINES.get(paragraph, |_| make_lines(text, bold, measure, lines_max))
 }
 
-impl Typesetter {
-    /// Breaks text into lines no wider than `measure`, which is a multiple of the font size. Text that needs more than
-    /// `lines_max` lines is truncated.
-    pub(super) fn typeset(
-        &mut self,
-        text: &str,
-        bold: bool,
-        measure: f32,
-        lines_max: usize,
-    ) -> Vec<Line> {
-        if text.len() > CACHED_TEXT_BYTES_MAX {
-            return self.make_lines(text, bold, measure, lines_max);
-        }
-        let paragraph = (text.to_owned(), bold, measure.to_bits(), lines_max);
-        LINES.get(paragraph, |_| self.make_lines(text, bold, measure, lines_max))
+fn make_lines(text: &str, bold: bool, measure: f32, lines_max: usize) -> Vec<Line> {
+    let text = to_printable(text);
+    let bidi = ParagraphBidiInfo::new(&text, None);
+    let runs = shape_runs(&text, &bidi.levels, bold);
+    let ranges = break_lines(&text, &runs, measure);
+    let line = |range: &Range<usize>| build_line(&bidi, &runs, range, bold);
+    if ranges.len() <= lines_max {
+        return ranges.iter().map(line).collect();
     }
+    let last = lines_max.saturating_sub(1);
+    let mut lines: Vec<Line> = ranges.iter().take(last).map(line).collect();
+    let last = ranges.get(last).and_then(|range| text.get(range.clone()));
+    lines.extend(last.and_then(|last| ellipsise(last, bold, measure)));
+    lines
+}
 
-    fn make_lines(&mut self, text: &str, bold: bool, measure: f32, lines_max: usize) -> Vec<Line> {
-        let text = to_printable(text);
-        let bidi = ParagraphBidiInfo::new(&text, None);
-        let runs = self.shape_runs(&text, &bidi.levels, bold);
-        let ranges = break_lines(&text, &runs, measure);
-        let line = |range: &Range<usize>| build_line(&bidi, &runs, range, bold);
-        if ranges.len() <= lines_max {
-            return ranges.iter().map(line).collect();
+/// Returns as much of a text as fits into one line, followed by `…`.
+fn ellipsise(text: &str, bold: bool, measure: f32) -> Option<Line> {
+    let mut kept = text.trim_end();
+    loop {
+        let line = make_lines(&format!("{kept}…"), bold, f32::INFINITY, 1).pop()?;
+        if line.width <= measure || kept.is_empty() {
+            return Some(line);
         }
-        let last = lines_max.saturating_sub(1);
-        let mut lines: Vec<Line> = ranges.iter().take(last).map(line).collect();
-        let last = ranges.get(last).and_then(|range| text.get(range.clone()));
-        lines.extend(last.and_then(|last| self.ellipsise(last, bold, measure)));
-        lines
+        let end = kept.char_indices().next_back().map_or(0, |(end, _)| end);
+        kept = kept.get(..end).unwrap_or("").trim_end();
     }
+}
 
-    /// Returns as much of a text as fits into one line, followed by `…`.
-    fn ellipsise(&mut self, text: &str, bold: bool, measure: f32) -> Option<Line> {
-        let mut kept = text.trim_end();
-        loop {
-            let line = self.make_lines(&format!("{kept}…"), bold, f32::INFINITY, 1).pop()?;
-            if line.width <= measure || kept.is_empty() {
-                return Some(line);
-            }
-            let end = kept.char_indices().next_back().map_or(0, |(end, _)| end);
-            kept = kept.get(..end).unwrap_or("").trim_end();
+fn shape_runs(text: &str, levels: &[Level], bold: bool) -> Vec<Run> {
+    let mut runs: Vec<Run> = Vec::new();
+    for ((at, character), level) in text.char_indices().map(|it| (it, levels[it.0])) {
+        let end = at + character.len_utf8();
+        let last = runs.last_mut().filter(|run| run.level == level);
+        let face = fonts::face_of(character, bold, last.as_ref().map(|run| run.face));
+        let face = face.unwrap_or_default();
+        match last.filter(|run| run.face == face) {
+            Some(run) => run.range.end = end,
+            None => runs.push(Run { range: at..end, face, level, glyphs: Vec::new() }),
         }
     }
+    for run in &mut runs {
+        run.glyphs = shape(text, run);
+    }
+    runs
+}
 
-    fn shape_runs(&mut self, text: &str, levels: &[Level], bold: bool) -> Vec<Run> {
-        let mut runs: Vec<Run> = Vec::new();
-        for ((at, character), level) in text.char_indices().map(|it| (it, levels[it.0])) {
-            let end = at + character.len_utf8();
-            let last = runs.last_mut().filter(|run| run.level == level);
-            let face = fonts::face_of(character, bold, last.as_ref().map(|run| run.face));
-            let face = face.unwrap_or_default();
-            match last.filter(|run| run.face == face) {
-                Some(run) => run.range.end = end,
-                None => runs.push(Run { range: at..end, face, level, glyphs: Vec::new() }),
-            }
-        }
-        for run in &mut runs {
-            run.glyphs = self.shape(text, run);
-        }
-        runs
+fn shape(text: &str, run: &Run) -> Vec<Glyph> {
+    let (face, is_rtl) = (fonts::face(run.face), run.level.is_rtl());
+    let mut buffer = UnicodeBuffer::new();
+    for (at, character) in text[run.range.clone()].char_indices() {
+        buffer.add(character, u32::try_from(run.range.start + at).unwrap_or(u32::MAX));
     }
-
-    fn shape(&mut self, text: &str, run: &Run) -> Vec<Glyph> {
-        let (face, is_rtl) = (fonts::face(run.face), run.level.is_rtl());
-        let mut buffer = UnicodeBuffer::new();
-        for (at, character) in text[run.range.clone()].char_indices() {
-            buffer.add(character, u32::try_from(run.range.start + at).unwrap_or(u32::MAX));
+    let direction = if is_rtl { Direction::RightToLeft } else { Direction::LeftToRight };
+    buffer.set_direction(direction);
+    buffer.set_flags(BufferFlags::REMOVE_DEFAULT_IGNORABLES);
+    buffer.guess_segment_properties();
+    let (shaper, script) = (face.shaper(), buffer.script());
+    let plan = PLANS.get((run.face, is_rtl, script), |_| {
+        Arc::new(ShapePlan::new(&shaper, direction, Some(script), None, &[]))
+    });
+    let options = ShapeOptions::new().plan(Some(&plan));
+    let shaped = shaper.shape(buffer, options);
+    let start = |cluster: u32| usize::try_from(cluster).unwrap_or(usize::MAX);
+    let mut ends: Vec<usize> = shaped.glyph_infos().iter().map(|it| start(it.cluster)).collect();
+    ends.push(run.range.end);
+    ends.sort_unstable();
+    ends.dedup();
+    let mut before = None;
+    let glyphs = shaped.glyph_infos().iter().zip(shaped.glyph_positions());
+    let glyph = |(info, position): (&harfrust::GlyphInfo, &harfrust::GlyphPosition)| {
+        let start = start(info.cluster);
+        let end = ends.iter().copied().find(|end| *end > start).unwrap_or(start);
+        let is_first = before.replace(start) != Some(start);
+        Glyph {
+            face: run.face,
+            id: u16::try_from(info.glyph_id).unwrap_or(0),
+            text_range: start..if is_first { end } else { start },
+            advance: face.units_to_em(position.x_advance),
+            dx: face.units_to_em(position.x_offset),
+            dy: face.units_to_em(position.y_offset),
         }
-        let direction = if is_rtl { Direction::RightToLeft } else { Direction::LeftToRight };
-        buffer.set_direction(direction);
-        buffer.set_flags(BufferFlags::REMOVE_DEFAULT_IGNORABLES);
-        buffer.guess_segment_properties();
-        let (shaper, script) = (face.shaper(), buffer.script());
-        let is_its = |it: &(FaceNo, bool, Script, ShapePlan)| {
-            (it.0, it.1, it.2) == (run.face, is_rtl, script)
-        };
-        let known = self.plans.iter().position(is_its).unwrap_or_else(|| {
-            let plan = ShapePlan::new(&shaper, direction, Some(script), None, &[]);
-            self.plans.push((run.face, is_rtl, script, plan));
-            self.plans.len() - 1
-        });
-        let options = ShapeOptions::new().plan(self.plans.get(known).map(|it| &it.3));
-        let shaped = shaper.shape(buffer, options);
-        let start = |cluster: u32| usize::try_from(cluster).unwrap_or(usize::MAX);
-        let mut ends: Vec<usize> =
-            shaped.glyph_infos().iter().map(|it| start(it.cluster)).collect();
-        ends.push(run.range.end);
-        ends.sort_unstable();
-        ends.dedup();
-        let mut before = None;
-        let glyphs = shaped.glyph_infos().iter().zip(shaped.glyph_positions());
-        let glyph = |(info, position): (&harfrust::GlyphInfo, &harfrust::GlyphPosition)| {
-            let start = start(info.cluster);
-            let end = ends.iter().copied().find(|end| *end > start).unwrap_or(start);
-            let is_first = before.replace(start) != Some(start);
-            Glyph {
-                face: run.face,
-                id: u16::try_from(info.glyph_id).unwrap_or(0),
-                text_range: start..if is_first { end } else { start },
-                advance: face.units_to_em(position.x_advance),
-                dx: face.units_to_em(position.x_offset),
-                dy: face.units_to_em(position.y_offset),
-            }
-        };
-        glyphs.map(glyph).collect()
-    }
+    };
+    glyphs.map(glyph).collect()
 }
 
 /// Prepares text for printing: normalises it to NFC, collapses whitespace, and replaces each character that no font has
@@ -277,7 +265,7 @@ mod tests {
     use super::*;
 
     fn lines(text: &str, measure: f32, lines_max: usize) -> Vec<String> {
-        let lines = Typesetter::default().typeset(text, true, measure, lines_max);
+        let lines = typeset(text, true, measure, lines_max);
         assert!(lines.iter().all(|line| line.width <= measure), "{text}");
         lines.into_iter().map(|line| line.text).collect()
     }
@@ -296,9 +284,8 @@ mod tests {
 
     #[test]
     fn same_text_with_another_weight_measure_or_limit_gets_its_own_lines() {
-        let typeset = |bold, measure, lines_max| {
-            Typesetter::default().typeset("wide and narrow", bold, measure, lines_max)
-        };
+        let typeset =
+            |bold, measure, lines_max| typeset("wide and narrow", bold, measure, lines_max);
         assert!(typeset(false, 20.0, 3)[0].width < typeset(true, 20.0, 3)[0].width);
         assert_eq!([typeset(true, 4.0, 3).len(), typeset(true, 4.0, 1).len()], [3, 1]);
     }
@@ -314,7 +301,7 @@ mod tests {
     fn names_in_south_asian_scripts_are_shaped() {
         for name in ["தமிழ்", "রবীন্দ্রনাথ", "ශ්\u{200d}රී"]
         {
-            let line = &Typesetter::default().typeset(name, false, 40.0, 1)[0];
+            let line = &typeset(name, false, 40.0, 1)[0];
             assert_eq!(line.text, name);
             assert!(
                 line.glyphs.len() < name.chars().count() && line.glyphs.iter().all(|it| it.id != 0),
@@ -325,13 +312,13 @@ mod tests {
 
     #[test]
     fn right_to_left_text_is_reordered_and_shaped() {
-        let line = &Typesetter::default().typeset("قاعة 12", false, 40.0, 1)[0];
+        let line = &typeset("قاعة 12", false, 40.0, 1)[0];
         assert!(line.has_rtl);
         let starts: Vec<usize> = line.glyphs.iter().map(|glyph| glyph.text_range.start).collect();
         // The number is at the left, and reads from left to right.
         assert_eq!(starts, [9, 10, 8, 6, 4, 2, 0]);
         // A letter within a word has another form than alone.
-        let alone = &Typesetter::default().typeset("ع", false, 40.0, 1)[0];
+        let alone = &typeset("ع", false, 40.0, 1)[0];
         assert_ne!(line.glyphs[4].id, alone.glyphs[0].id);
     }
 }

@@ -19,7 +19,7 @@ mod picture;
 pub mod printed;
 pub mod wallet;
 
-use std::sync::{PoisonError, RwLock};
+use std::sync::{LazyLock, PoisonError, RwLock};
 
 use api_base::signing_keys;
 use base64::Engine;
@@ -164,7 +164,11 @@ pub enum RenderError {
 
 /// Renders a ticket's code as a QR code in PNG format.
 pub fn png(code: &str) -> Result<Vec<u8>, RenderError> {
-    Ok(picture::png(&*Grid::of(code)?)?)
+    /// The latest pictures, of about three kilobytes. The page and the email of an order show the same.
+    static PICTURES: LazyLock<Cache<String, Box<[u8]>>> =
+        LazyLock::new(|| Cache::new(CACHED_CODES_MAX));
+    let draw = |code: &String| Ok(picture::png(&*Grid::of(code)?)?.into());
+    PICTURES.try_get(code.to_owned(), draw).map(Vec::from)
 }
 
 /// Renders a ticket's code as a QR code in SVG format.

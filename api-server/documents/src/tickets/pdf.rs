@@ -1,15 +1,29 @@
 //! Tickets as PDF, one page each: A4 for printing, or phone-sized for showing on screen. The QR code is drawn as vector
 //! graphics.
 
-use api_base::i18n::t;
+use std::sync::LazyLock;
+
+use api_base::i18n::{Language, t};
 use fast_qr::qr::QRCodeError;
 
 use super::grid::Grid;
 use super::printed::{PrintedTicket, location};
+use crate::cache::Cache;
 use crate::pdf::{Document, Logo};
 
+/// A file of two tickets takes 30 kB, and its logo. Larger orders and logos than these are not cached.
+const CACHED_MAX: usize = 512;
+const CACHED_TICKETS_MAX: usize = 8;
+const CACHED_LOGO_BYTES_MAX: usize = 64 << 10;
+
+/// All that a file depends on. The text is its title.
+type Inputs = (Vec<PrintedTicket>, Letterhead, String, PageSize, Language);
+
+/// The latest files. A buyer downloads the same one that their email has.
+static FILES: LazyLock<Cache<Inputs, Box<[u8]>>> = LazyLock::new(|| Cache::new(CACHED_MAX));
+
 /// Page size of the ticket.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
 pub enum PageSize {
     A4,
     Phone,
@@ -34,7 +48,7 @@ impl PageSize {
 }
 
 /// The organiser's name, look and terms, which are the same on all tickets of an order.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct Letterhead {
     /// Printed if there is no logo. It may be empty.
     pub name: String,
@@ -53,6 +67,23 @@ const LINE_HEIGHT: f32 = 1.3;
 
 /// Returns a PDF of `tickets`, one page each.
 pub fn pdf(
+    tickets: &[PrintedTicket],
+    letterhead: &Letterhead,
+    title: &str,
+    page_size: PageSize,
+) -> Result<Vec<u8>, QRCodeError> {
+    let logo_bytes = letterhead.logo.as_ref().map_or(0, |logo| logo.jpeg.len());
+    if tickets.len() > CACHED_TICKETS_MAX || logo_bytes > CACHED_LOGO_BYTES_MAX {
+        return render(tickets, letterhead, title, page_size);
+    }
+    let inputs =
+        (tickets.to_vec(), letterhead.clone(), title.to_owned(), page_size, Language::current());
+    FILES
+        .try_get(inputs, |_| Ok(render(tickets, letterhead, title, page_size)?.into()))
+        .map(Vec::from)
+}
+
+fn render(
     tickets: &[PrintedTicket],
     letterhead: &Letterhead,
     title: &str,
@@ -273,6 +304,25 @@ impl Page<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn cached_file_is_not_returned_for_another_code_seller_size_or_language() {
+        let cases = [
+            ("RWL1.a", "Quay", PageSize::A4, "en"),
+            ("RWL2.a", "Quay", PageSize::A4, "en"),
+            ("RWL1.a", "Pier", PageSize::A4, "en"),
+            ("RWL1.a", "Quay", PageSize::Phone, "en"),
+            ("RWL1.a", "Quay", PageSize::A4, "de"),
+        ];
+        for (code, name, size, language) in cases.repeat(2) {
+            let tickets = [PrintedTicket { code: code.to_owned(), ..PrintedTicket::default() }];
+            let letterhead = Letterhead { name: name.to_owned(), ..Letterhead::default() };
+            let [cached, new] = Language::parse(language).unwrap().sync_scope(|| {
+                [pdf, render].map(|print| print(&tickets, &letterhead, "Tosca", size).unwrap())
+            });
+            assert!(cached == new, "{code}, {name}, {size:?}, {language}");
+        }
+    }
 
     #[test]
     fn each_ticket_has_its_page_and_all_share_one_logo() {

@@ -3,7 +3,7 @@
 use api_base::i18n::t;
 
 /// The texts that are printed on one ticket.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[derive(Clone, Debug, Default, PartialEq, Eq, Hash)]
 pub struct PrintedTicket {
     pub event: String,
     /// Start of the event, such as `Tue 24 Nov 2026, 19:30 UTC`, or the days of a day ticket or pass.
