@@ -18,6 +18,7 @@ use api_base::problem::Problem;
 use api_base::query::encode;
 use api_base::{place_counts, time};
 use api_domain::status::EventStatus;
+use futures_util::future::join;
 use maud::{Markup, PreEscaped, html};
 use rowlock_client::types::{Event, Seats};
 
@@ -70,9 +71,12 @@ impl Sale {
         let event = &found.seats.value.event;
         sold_by::require_page(app, event.id).await?;
         let layout = app.layout_of(event).await?;
-        let room = WaitingRoom::find_open(reads, visitor, event).await?;
+        // In an on-sale a replica asks its leader before it answers, once for all queries that arrive together.
+        let both =
+            join(WaitingRoom::find_open(reads, visitor, event), PriceList::read(reads, event));
+        let (room, prices) = Box::pin(both).await;
         // Without the fees, the page would show a price that nobody can buy at.
-        let prices = PriceList::read(reads, event).await?;
+        let (room, prices) = (room?, prices?);
         let own = Reservation::find(app, visitor, event.id).await;
         let selection = own.preselect(selection);
         let rules = buyers::rules_best_effort(app, event.id).await;

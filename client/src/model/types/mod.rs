@@ -136,15 +136,18 @@ pub enum SeatState {
 
 /// Decodes one byte for each seat.
 fn seat_states(bytes: Bytes) -> Result<Vec<SeatState>, Malformed> {
+    // Two loops without an early exit handle many seats with each instruction.
+    if bytes.iter().fold(0, |max, &byte| byte.max(max)) > 4 {
+        return Err(Malformed::new("unknown seat state"));
+    }
     let state = |byte: &u8| match byte {
-        0 => Ok(SeatState::Available),
-        1 => Ok(SeatState::Held),
-        2 => Ok(SeatState::Sold),
+        0 => SeatState::Available,
+        1 => SeatState::Held,
+        2 => SeatState::Sold,
         // Seats that are allocated to a channel are not for sale, either.
-        3 | 4 => Ok(SeatState::Blocked),
-        _ => Err(Malformed::new("unknown seat state")),
+        _ => SeatState::Blocked,
     };
-    bytes.iter().map(state).collect()
+    Ok(bytes.iter().map(state).collect())
 }
 
 /// The state of every seat of an event, and the event, at one revision.

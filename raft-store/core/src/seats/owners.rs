@@ -74,6 +74,15 @@ impl Owners {
         Self { low: part(low, &seats), high: part(high, &seats), top: part(top, &seats) }
     }
 
+    /// Returns each seat that has an owner, and that owner.
+    pub(crate) fn owned(&self) -> impl Iterator<Item = (u32, u32)> {
+        let has_top = !self.top.is_empty();
+        let seats = (0..u32::MAX).zip(self.low.iter().zip(&self.high));
+        let candidates = seats.filter(move |&(_, (&low, &high))| has_top || low != 0 || high != 0);
+        candidates
+            .filter_map(|(seat, _)| Some((seat, self.get(seat as usize).filter(|&it| it != 0)?)))
+    }
+
     /// Returns the owners of a range of seats, skipping seats that have no entry allocated.
     pub(crate) fn range(&self, seats: Range<usize>) -> impl Iterator<Item = u32> {
         let end = seats.end.min(self.len());
@@ -84,6 +93,15 @@ impl Owners {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn owned_seats_include_owners_whose_lower_bytes_are_zero() {
+        for owner in [1, 1 << 16, 1 << 24] {
+            let mut owners = Owners::default();
+            assert!(owners.load(4, 0, &[0, owner, 0, 7]));
+            assert_eq!(Vec::from_iter(owners.owned()), [(1, owner), (3, 7)]);
+        }
+    }
 
     #[test]
     fn owners_of_any_size_round_trip() {

@@ -92,7 +92,7 @@ impl State {
             event.reserves_for_waitlist(self.outbox.clock.now_ms),
             event.is_waitlist_pending(self.outbox.clock.now_ms),
         );
-        let state = |(seat, owner): (u32, u32)| match owner {
+        let state = |seat: u32, owner: u32| match owner {
             0 if event.blocked().seats.contains_key(&seat) => seat_state::BLOCKED,
             0 if pending => seat_state::HELD,
             0 if event.is_allocated_to_other(seat, 0) => seat_state::KEPT,
@@ -110,7 +110,17 @@ impl State {
                 Some(_) | None => seat_state::HELD,
             },
         };
-        Some((0..).zip(event.seats().owners()).map(state).collect())
+        // Every visitor's page needs this, so only the seats that may differ from a free one are looked up.
+        let free = if pending { seat_state::HELD } else { seat_state::AVAILABLE };
+        let mut states = vec![free; event.layout.categories.len()];
+        let allocated = event.terms.iter().flat_map(|terms| terms.allocated.keys());
+        let set_aside = event.blocked().seats.keys().chain(allocated).map(|&seat| (seat, 0));
+        set_aside.chain(event.seats().stored_owners().owned()).for_each(|(seat, owner)| {
+            if let Some(byte) = states.get_mut(seat as usize) {
+                *byte = state(seat, owner);
+            }
+        });
+        Some(states)
     }
 
     /// Returns one part of a sealed seat map, and the map's number of parts.
