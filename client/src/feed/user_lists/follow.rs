@@ -37,6 +37,10 @@ const LEASE: Duration = Duration::from_secs(20);
 /// Pause after work, as a multiple of the time that the work took, up to a bound.
 const REST_FACTOR: u32 = 2;
 const REST_MAX: Duration = Duration::from_secs(1);
+/// Shortest time for each booking of a batch but the first. Above 50 sales a second, batches thus grow until they take
+/// `GATHER_MAX`, and their commands share a few log entries.
+const GATHER_EACH: Duration = Duration::from_millis(20);
+const GATHER_MAX: Duration = Duration::from_millis(500);
 /// Calls that one batch has under way at once.
 const WINDOW: usize = 64;
 /// Page size when the whole state is read. An archived event is read back from disk for each page of its bookings, so
@@ -336,6 +340,8 @@ impl Handle for UserLists {
         }
         self.look(shard, &bookings).await?;
         rest(began).await;
+        let further = u32::try_from(bookings.len() - 1).unwrap_or(u32::MAX);
+        tokio::time::sleep_until(began + GATHER_EACH.saturating_mul(further).min(GATHER_MAX)).await;
         Ok(())
     }
 
