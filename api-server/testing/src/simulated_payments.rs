@@ -57,6 +57,7 @@ impl Payments {
             method: method.to_owned(),
             amount: None,
             shown: None,
+            known: None,
             request: Request::from_number(name),
             fingerprint: [0; 32],
         };

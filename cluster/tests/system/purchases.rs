@@ -9,9 +9,9 @@ fn purchases_are_measured_by_step_and_repeat_no_query() {
     assert_eq!([&report["purchases"], &report["failed"], &report["double_sales"]], [30, 0, 0]);
     let queries_max = [
         ("event-page", 3),
-        ("map", 1),
+        ("map", 0),
         ("hold", 2),
-        ("payment", 4),
+        ("payment", 3),
         ("order-page", 1),
         ("ticket-pdf", 1),
         ("receipt", 4),

@@ -438,7 +438,7 @@ pub async fn of_account(app: &App, account: Option<&Caller>) -> Buyer {
     Buyer { email: user.email, name, ..Buyer::default() }
 }
 
-/// Stores the details that a buyer entered for their hold, if they differ from the stored ones.
+/// Stores the details that a buyer entered for their hold. Returns `None` if it has them already.
 pub async fn set_at_checkout(
     app: &App,
     caller: &Caller,
@@ -446,7 +446,7 @@ pub async fn set_at_checkout(
     email: Option<&str>,
     name: Option<&str>,
     address: Option<&str>,
-) -> Result<Booking, Problem> {
+) -> Result<Option<Box<Answered<Booking>>>, Problem> {
     if booking.state != BookingState::Held {
         return Err(Problem::invalid("an order can only be changed before the payment"));
     }
@@ -466,14 +466,14 @@ pub async fn set_at_checkout(
     }
     let buyer = Some(buyer).filter(|buyer| *buyer != Buyer::default());
     if buyer.as_ref() == booking.extras.buyer.as_deref() {
-        return Ok(booking.clone());
+        return Ok(None);
     }
     let is_new = |it: &Buyer| !it.email.is_empty() && Some(&*it.email) != buyer_email(booking);
     let saved = match buyer {
         Some(buyer) if is_new(&buyer) => set_guest_buyer(app, booking, buyer).await?,
         buyer => app.inventory.set_buyer_if_held(booking, buyer).await?,
     };
-    Ok(saved.value)
+    Ok(Some(Box::new(saved)))
 }
 
 /// Emails a guest the links of their bookings, if there are any.

@@ -9,6 +9,7 @@ use api_base::time;
 use api_domain::now::Now;
 use api_domain::places::places;
 use api_payments::provider::CardForm;
+use rowlock_client::Answered;
 use rowlock_client::terms::Fee;
 use rowlock_client::types::{Booking, Event};
 use rowlock_proto::BookingId;
@@ -98,19 +99,20 @@ pub fn test_methods(app: &App) -> &[(&'static str, &'static str)] {
 /// Checks the buyer of the caller's hold, and pays for it. `fingerprint` is the hash of the request's body.
 pub async fn pay(
     call: &Call,
-    hold: &Booking,
+    hold: Box<Answered<Booking>>,
     method: String,
     amount: Decimal,
     fingerprint: [u8; 32],
 ) -> Result<Paid, Problem> {
     let Call { app, caller, request } = call;
-    buyers::before_purchase(call, hold).await?;
+    buyers::before_purchase(call, &hold.value).await?;
     let payment = Payment {
-        booking: hold.id,
+        booking: hold.value.id,
         user: caller.user,
         method,
         amount: Some(amount),
         shown: None,
+        known: Some(hold),
         request: request.clone(),
         fingerprint,
     };

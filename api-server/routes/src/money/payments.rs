@@ -105,13 +105,13 @@ pub(crate) async fn pay(
     booking: Answered<Booking>,
     body: Json<NewPayment>,
 ) -> Result<Response, Problem> {
-    let found = booking.value;
-
     // Load the layout before the payment: a failure afterwards would wrongly report that nothing
     // was done.
-    let layout = find::layout_of(&call.app, found.event).await?;
+    let layout = find::layout_of(&call.app, booking.value.event).await?;
     let NewPayment { payment_method_id, amount } = body.value;
-    match checkout::pay(&call, &found, payment_method_id, amount, body.fingerprint).await? {
+    match checkout::pay(&call, Box::new(booking), payment_method_id, amount, body.fingerprint)
+        .await?
+    {
         Paid::Done(booking) => {
             let view = paid_view(&call.app, &booking.value, &layout);
             Ok(reply::json_at(StatusCode::OK, booking.at, &view))

@@ -9,6 +9,7 @@ use api_base::problem::Problem;
 use api_domain::owner::buyer_email;
 use axum::response::Response;
 use maud::{Markup, html};
+use rowlock_client::Answered;
 use rowlock_client::types::{Booking, BookingState};
 
 use crate::layout::feedback::{Feedback, Part};
@@ -58,7 +59,7 @@ pub(crate) async fn save(
     caller: &Caller,
     booking: &Booking,
     form_data: &SubmittedForm,
-) -> Result<Booking, Problem> {
+) -> Result<Option<Box<Answered<Booking>>>, Problem> {
     let [email, name, address] = ["email", "name", "address"].map(|name| form_data.find(name));
     buyer_details::set_at_checkout(app, caller, booking, email, name, address).await
 }

@@ -37,7 +37,8 @@ pub(crate) async fn set_ticket_types(app: App, order: BookingForm) -> Response {
 pub(crate) async fn set_buyer(app: App, order: BookingForm) -> Response {
     let BookingForm { booking, caller, form_data, .. } = &order;
     let saved = buyer::save(&app, caller, booking, form_data).await;
-    let Ok(booking) = &saved else { return order.respond(Part::Buyer, saved) };
+    let Ok(changed) = &saved else { return order.respond(Part::Buyer, saved) };
+    let booking = changed.as_ref().map_or(booking, |it| &it.value);
     let mut response = redirect(&order.path());
     buyer::store_token(&app, (&form_data.visitor, caller), booking, &mut response);
     response

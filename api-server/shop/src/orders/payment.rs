@@ -25,6 +25,7 @@ use api_http::audience;
 use axum::http::StatusCode;
 use axum::response::Response;
 use maud::html;
+use rowlock_client::Answered;
 use rowlock_client::key::normal_email;
 use rowlock_client::types::{Booking, BookingState, Event};
 use rowlock_proto::ErrorCode;
@@ -67,13 +68,15 @@ async fn complete_and_pay(app: &App, order: &mut BookingForm) -> Response {
         Ok(Some(flash)) => return order.show(flash),
         failed => return order.respond(Part::Payment, failed),
     }
+    let mut known = None;
     if order.booking.state == BookingState::Held {
         if let Some(question) = email_field::question(&order.form_data) {
             return order
                 .show(Flash::new(StatusCode::UNPROCESSABLE_ENTITY, question).in_part(Part::Buyer));
         }
-        if let Err((part, problem)) = Box::pin(complete(app, order)).await {
-            return refusal(app, order, part, problem).await;
+        match Box::pin(complete(app, order)).await {
+            Ok(saved) => known = saved,
+            Err((part, problem)) => return refusal(app, order, part, problem).await,
         }
     }
     let BookingForm { booking, caller, form_data, .. } = &*order;
@@ -81,7 +84,8 @@ async fn complete_and_pay(app: &App, order: &mut BookingForm) -> Response {
     let request = form_data.request.for_choice(&method);
     let (user, amount) = (caller.user, form_data.find("total").map(Decimal::from_text));
     let shown = Some(Box::new(order.booking.clone()));
-    let payment = Payment { booking, user, method, amount, shown, request, fingerprint: [0; 32] };
+    let payment =
+        Payment { booking, user, method, amount, shown, known, request, fingerprint: [0; 32] };
     match pay::pay(app, payment).await {
         Ok(Paid::Action { action, .. }) if action.redirect_url.starts_with('/') => {
             redirect(&action.redirect_url)
@@ -145,8 +149,12 @@ fn changed_order(booking: &Booking) -> Flash {
     Flash::new(StatusCode::CONFLICT, text).in_part(Part::ChangedOrder)
 }
 
-/// Applies the form's ticket types and buyer to the hold, and prepares its payment.
-async fn complete(app: &App, order: &mut BookingForm) -> Result<(), (Part, Problem)> {
+/// Applies the form's ticket types and buyer to the hold, and prepares its payment. Returns the hold as it is now, if
+/// its buyer was changed.
+async fn complete(
+    app: &App,
+    order: &mut BookingForm,
+) -> Result<Option<Box<Answered<Booking>>>, (Part, Problem)> {
     let call = order.call(app);
     let BookingForm { booking, caller, form_data, .. } = order;
     let types = form_data.get_all("type");
@@ -155,15 +163,19 @@ async fn complete(app: &App, order: &mut BookingForm) -> Result<(), (Part, Probl
         *booking = set.map_err(|problem| (Part::Tickets, problem))?;
     }
     let of_buyer = |problem| (Part::Buyer, problem);
-    if form_data.find("email").is_some() {
-        let saved = buyer::save(app, caller, booking, form_data).await.map_err(of_buyer)?;
+    let saved = match form_data.find("email") {
+        Some(_) => buyer::save(app, caller, booking, form_data).await.map_err(of_buyer)?,
+        None => None,
+    };
+    if let Some(saved) = &saved {
         // The places stay those that were compared with the form.
-        booking.extras.buyer = saved.extras.buyer;
+        booking.extras.buyer.clone_from(&saved.value.extras.buyer);
     }
     if caller.order.is_some() && buyer_email(booking).is_none() {
         return Err(of_buyer(Problem::field("buyer.email", "is required")));
     }
-    buyers::before_purchase(&call, booking).await.map_err(of_buyer)
+    buyers::before_purchase(&call, booking).await.map_err(of_buyer)?;
+    Ok(saved)
 }
 
 /// Sends the customer to their bank. An external URL gets a link instead of a redirect, because the

@@ -94,6 +94,7 @@ async fn risky_sale_that_is_not_scored_yet_gets_its_email_only_after_approval() 
         method: "pm_card_riskLevelElevated".to_owned(),
         amount: None,
         shown: None,
+        known: None,
         request: Request::from_number(1),
         fingerprint: [0; 32],
     };

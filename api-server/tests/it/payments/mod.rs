@@ -1,6 +1,7 @@
 //! Payments and their providers.
 
 pub(crate) mod foreign;
+mod known_holds;
 mod late_charges;
 mod paying;
 pub(crate) mod paypal;

@@ -50,6 +50,8 @@ pub struct Payment {
     pub amount: Option<Decimal>,
     /// The hold as the customer saw it. Nothing is charged if it has other places or another buyer by now.
     pub shown: Option<Box<Booking>>,
+    /// The booking, if this request has just read or changed it.
+    pub known: Option<Box<Answered<Booking>>>,
     pub request: Request,
     pub fingerprint: [u8; 32],
 }
@@ -82,8 +84,12 @@ pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
     })
 }
 
-pub async fn pay_in_current_task(app: &App, payment: Payment) -> Result<Paid, Problem> {
-    let found = own_booking(app, payment.booking, payment.user).await?;
+pub async fn pay_in_current_task(app: &App, mut payment: Payment) -> Result<Paid, Problem> {
+    let (id, user) = (payment.booking, payment.user);
+    let found = match payment.known.take().filter(|it| (it.value.id, it.value.user) == (id, user)) {
+        Some(known) => *known,
+        None => own_booking(app, id, user).await?,
+    };
     if Box::pin(has_paid_before(app, &payment, &found.value)).await? {
         return Ok(Paid::Done(found));
     }
