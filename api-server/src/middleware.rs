@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!   CORS                     API, public keys and the embed; answers preflights
-//!   gzip                     API: large answers to GET
+//!   gzip                     API and some pages: large answers to GET
 //!   `Reader::finish`         pages: the answer to a form becomes a redirect
 //!   `Exchange`               request id, trace, load shedding, timeout, metrics, log line, security headers
 //!   `Reader`                 the language; problems outside the API become pages
@@ -80,9 +80,15 @@ impl Endpoint {
         }
         let exchange = Exchange::begin(&app, self.declaration(), &request);
         let reader = Reader::of(&app, &request, self.surface == Surface::Pages);
-        let may_compress = self.surface == Surface::Api
-            && request.method() == Method::GET
-            && gzip::is_accepted(request.headers());
+        let may_compress = request.method() == Method::GET
+            && gzip::is_accepted(request.headers())
+            && match self.surface {
+                Surface::Api => true,
+                Surface::Pages => gzip::is_safe_for_page(request.uri(), request.headers()),
+                Surface::Embed | Surface::Files | Surface::PublicFiles | Surface::Monitoring => {
+                    false
+                }
+            };
         let routed = pin!(async {
             let caught = AssertUnwindSafe(self.check_and_serve(&app, request)).catch_unwind().await;
             caught.unwrap_or_else(panic_response)

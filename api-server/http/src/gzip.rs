@@ -1,15 +1,15 @@
 //! Compression of replies, for clients that accept gzip.
 //!
-//! Pages are not compressed. They show what a link reflects beside a form's token, and browsers send their cookies
-//! with requests that other sites cause, so the sizes of the answers would reveal the token (BREACH). The API needs a
-//! bearer token, which no other site can make a browser send.
+//! Pages show what a link reflects beside a form's token, and browsers send their cookies with requests that other
+//! sites cause. The sizes of compressed answers would then reveal the token (BREACH), so only
+//! [some pages](is_safe_for_page) are compressed. The API needs a bearer token, which no other site can make a browser send.
 
 use std::io::Write as _;
 
 use api_app::app::App;
 use api_base::problem::Problem;
 use axum::body::{Body, HttpBody as _, to_bytes};
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, StatusCode, Uri, header};
 use axum::response::{IntoResponse as _, Response};
 use bytes::Bytes;
 use flate2::Compression;
@@ -29,6 +29,15 @@ pub fn is_accepted(request: &HeaderMap) -> bool {
         // `gzip;q=0` means that the client refuses gzip.
         is_gzip && !parts.any(|part| part.strip_prefix("q=").is_some_and(|q| q.parse() == Ok(0.0)))
     })
+}
+
+/// True if no other site can use the size of this page to guess a secret. Without cookies, each answer has a new form
+/// token. With them, the browser must say that no other site has caused the request. It must have no query either, since a
+/// page that another site has opened may reload itself.
+pub fn is_safe_for_page(uri: &Uri, request: &HeaderMap) -> bool {
+    let is_own =
+        request.get("sec-fetch-site").is_some_and(|it| it == "same-origin" || it == "none");
+    !request.contains_key(header::COOKIE) || (is_own && uri.query().is_none())
 }
 
 pub fn compress(bytes: &[u8], level: Compression) -> Vec<u8> {
@@ -57,11 +66,13 @@ pub fn mark(response: &mut Response) {
     }
 }
 
-/// True for a large answer in JSON or CSV that is complete, and not compressed yet.
+/// True for a large answer in JSON, CSV or HTML that is complete, and not compressed yet.
 pub fn is_worthwhile(response: &Response) -> bool {
     let headers = response.headers();
     let is_text = |kind: &HeaderValue| {
-        ["application/json", "text/csv"].iter().any(|it| kind.as_bytes().starts_with(it.as_bytes()))
+        ["application/json", "text/csv", "text/html"]
+            .iter()
+            .any(|it| kind.as_bytes().starts_with(it.as_bytes()))
     };
     response.status() == StatusCode::OK
         && response.body().size_hint().exact().is_some_and(|bytes| bytes >= LARGE_BYTES)
