@@ -177,8 +177,9 @@ audience! {
 audience! {
     /// Anyone who can see the event. Only its managers see a draft.
     pub EventViewer: Optional, |incoming| -> Result<(App, EventId), Problem> {
-        let found = access::cached_visible_event(&incoming.app, incoming.parameter("eventId"), incoming.credentials.valid());
-        Ok((incoming.app.clone(), found.await?.id))
+        // Not from the cache: while the cluster is down, a stream must be refused rather than stay silent.
+        let found = access::visible_event(&incoming.app, incoming.parameter("eventId"), incoming.credentials.valid());
+        Ok((incoming.app.clone(), found.await?.value.id))
     }
 }
 

@@ -9,7 +9,7 @@ fn purchases_are_measured_by_step_and_repeat_no_query() {
     assert_eq!([&report["purchases"], &report["failed"], &report["double_sales"]], [30, 0, 0]);
     let queries_max = [
         ("event-page", 3),
-        ("map", 0),
+        ("map", 1),
         ("hold", 2),
         ("payment", 3),
         ("order-page", 1),

@@ -47,9 +47,18 @@ pub async fn event_of(app: &App, booking: &Booking) -> Result<Event, Problem> {
 
 /// Returns the event that was read with an order, or else reads it.
 pub async fn event_with(app: &App, order: &StoredOrder) -> Result<Event, Error> {
-    match &order.related {
-        Some(related) => Ok(related.details.event.clone()),
-        None => Ok(app.inventory.event(order.event).await?.value),
+    event_unless_known(app, order, order.related.as_ref().map(|it| &it.details.event)).await
+}
+
+/// Reads the event of a booking, unless this request has done so.
+pub async fn event_unless_known(
+    app: &App,
+    booking: &Booking,
+    known: Option<&Event>,
+) -> Result<Event, Error> {
+    match known {
+        Some(event) => Ok(event.clone()),
+        None => Ok(app.inventory.event(booking.event).await?.value),
     }
 }
 

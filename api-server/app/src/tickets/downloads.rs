@@ -83,10 +83,7 @@ impl<'a> Job<'a> {
         event: Option<&Event>,
         attributes: Option<&Attributes>,
     ) -> Result<Self, Problem> {
-        let event = match event {
-            Some(event) => event.clone(),
-            None => find::event_of(app, booking).await?,
-        };
+        let event = find::event_unless_known(app, booking, event).await?;
         let language = Box::pin(print_language(app, &event, booking, attributes)).await;
         let printer = Box::pin(Printer::read(app, event, booking.clone())).await?;
         Ok(Self { app, printer, language })
@@ -219,7 +216,8 @@ pub async fn of_link(
     linked: &LinkedTickets,
     document: Document,
 ) -> Result<Download, Problem> {
-    let (job, valid) = (Job::read(app, &linked.order).await?, linked.valid());
+    let (job, valid) =
+        (Job::new(app, &linked.order, linked.event.as_deref(), None).await?, linked.valid());
     if valid.is_empty() {
         return Err(job.explain(Problem::ticket_not_found()));
     }

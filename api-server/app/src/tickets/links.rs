@@ -17,7 +17,7 @@ use api_domain::ticket::{Action, Refusal, Ticket};
 use base64::Engine as _;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
 use rowlock_client::Answered;
-use rowlock_client::types::BookingId;
+use rowlock_client::types::{BookingId, Event};
 
 use crate::access::{find, load};
 use crate::app::App;
@@ -46,6 +46,8 @@ pub fn token(app: &App, booking: BookingId, tickets: &[Ticket<'_>]) -> String {
 #[derive(Debug)]
 pub struct LinkedTickets {
     pub order: Order,
+    /// The order's event, if it was read with it.
+    pub event: Option<Box<Event>>,
     list: Vec<u8>,
 }
 
@@ -78,7 +80,8 @@ pub async fn open(app: &App, token: &str) -> Result<Answered<LinkedTickets>, Pro
     let (id, list) = verify(app, token).ok_or_else(Problem::ticket_not_found)?;
     let found =
         find::optional(app.inventory.order(id).await)?.ok_or_else(Problem::ticket_not_found)?;
-    let linked = load::order(app, found).await?.map(|order| LinkedTickets { order, list });
+    let (order, event) = load::order_with_event(app, found).await?;
+    let linked = order.map(|order| LinkedTickets { order, event, list });
     if has_recipient(app, &linked.value).await? {
         Ok(linked)
     } else {

@@ -11,7 +11,6 @@ use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::ticket_days::TicketDays;
 use api_domain::places::ticket_type_name;
-use api_domain::ticket::Ticket;
 use api_http::reply;
 use axum::http::StatusCode;
 use axum::response::{IntoResponse, Response};
@@ -45,11 +44,7 @@ pub(crate) async fn download_ticket(
 ) -> Result<Response, Problem> {
     let pdf = Document::pdf(&query)?;
     let format = match query.get("format").unwrap_or("html") {
-        "html" => {
-            return Ok(ticket_page(&app, downloads::to_show(&app, &named).await?)
-                .await?
-                .into_response());
-        }
+        "html" => return Ok(ticket_page(&app, &named).await?.into_response()),
         "google-wallet" => {
             let link = downloads::google_wallet_link(&app, &named).await?;
             return Ok(reply::private(reply::json(StatusCode::OK, &json!({"saveUrl": link}))));
@@ -89,9 +84,10 @@ pub(crate) async fn download_booking(
 }
 
 /// Renders a ticket as a printable, self-contained page.
-async fn ticket_page(app: &App, ticket: Ticket<'_>) -> Result<Markup, Problem> {
+async fn ticket_page(app: &App, named: &NamedTicket) -> Result<Markup, Problem> {
+    let ticket = downloads::to_show(app, named).await?;
     let booking = ticket.booking;
-    let event = find::event_of(app, booking).await?;
+    let event = find::event_unless_known(app, booking, named.holding.event.as_deref()).await?;
     let printer = Box::pin(Printer::read(app, event, booking.clone())).await?;
     let Printer { event, layout, seller, .. } = &printer;
     let seat = SeatLabel::of_place(layout, ticket.place.kind);

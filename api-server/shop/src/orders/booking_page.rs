@@ -29,10 +29,7 @@ pub(crate) async fn show(
     let (form, notice) = (flash.as_deref(), Notice::of_flash(flash.as_deref()));
     let (app, visitor, caller, notice) = (&app, &visitor, &caller, notice.as_ref());
     let feedback = Feedback { notice, part: form.map_or(Part::Page, |it| it.part), form };
-    let event = match event {
-        Some(event) => *event,
-        None => find::event_of(app, booking).await?,
-    };
+    let event = find::event_unless_known(app, booking, event.as_deref()).await?;
     let mut page = match booking.state {
         BookingState::Confirmed | BookingState::RefundDue | BookingState::Refunded => {
             Box::pin(order_page::render(app, visitor, caller, (&found.value, event), notice))

@@ -27,7 +27,7 @@ use axum::response::Response;
 use maud::html;
 use rowlock_client::Answered;
 use rowlock_client::key::normal_email;
-use rowlock_client::types::{Booking, BookingState, Event};
+use rowlock_client::types::{Booking, BookingState};
 use rowlock_proto::ErrorCode;
 
 use crate::checkout::{buyer, card_form, shown, ticket_types};
@@ -125,10 +125,7 @@ async fn stale_form(app: &App, order: &BookingForm) -> Result<Option<Flash>, Pro
     let entered = form_data.find("email").filter(|it| !it.is_empty());
     let has_other_address =
         fixed.zip(entered).is_some_and(|(fixed, it)| normal_email(fixed) != normal_email(it));
-    let event = match &order.event {
-        Some(event) => Event::clone(event),
-        None => find::event_of(app, booking).await?,
-    };
+    let event = find::event_unless_known(app, booking, order.event.as_deref()).await?;
     if !has_other_address && !shown::order(booking, &event).differs_from(form_data) {
         return Ok(None);
     }

@@ -24,7 +24,7 @@ pub(crate) async fn show(
     Path(token): Path<String>,
 ) -> Result<Response, Problem> {
     let linked = links::open(&app, &token).await?.value;
-    let event = find::event_of(&app, &linked.order).await?;
+    let event = find::event_unless_known(&app, &linked.order, linked.event.as_deref()).await?;
     let printer = Box::pin(Printer::read(&app, event, linked.order.booking.clone())).await?;
     let valid = linked.valid().into_iter();
     let cards: Vec<_> = valid.map(|it| Card::new(&app, it, &printer.layout, it.holder())).collect();

@@ -45,7 +45,7 @@ pub(crate) async fn show(
     let ticket = downloads::to_show(&call.app, &named).await?.id();
     let Holding { order: ref booking, holder, .. } = named.holding;
     let app = call.app;
-    let event = find::event_of(&app, booking).await?;
+    let event = find::event_unless_known(&app, booking, named.holding.event.as_deref()).await?;
     let printer = &Box::pin(Printer::read(&app, event, booking.booking.clone())).await?;
     let Printer { event, layout, brand, .. } = printer;
     visitor.brand = brand.clone();
