@@ -7,8 +7,18 @@
 # What a shop runs.
 PROGRAMS = -p rowlock-node -p rowlock-api-server -p rowlock-cluster
 FLAGS =
-# What ships: optimised, with RocksDB compiled and linked statically.
+# Optimised, with RocksDB compiled and linked statically.
 RELEASE = $(FLAGS) cargo --config .cargo/shipped.toml build --release --locked
+# `PGO=0` leaves out the servers' link-time and profile-guided optimisation, which takes two builds of its own.
+PGO ?= 1
+ifeq ($(PGO),0)
+OPTIMISE = true
+PLAIN_PROGRAMS = $(PROGRAMS)
+else
+OPTIMISE = $(FLAGS) scripts/optimise-servers
+OPTIMISE_TOOLS = optimise
+PLAIN_PROGRAMS = -p rowlock-cluster
+endif
 # RUSTFLAGS replaces the flags of .cargo/config.toml, which give RocksDB hardware CRC32.
 ifneq ($(and $(RUSTFLAGS),$(filter x86_64,$(shell uname -m))),)
 FLAGS = RUSTFLAGS="-C target-cpu=x86-64-v2 $$RUSTFLAGS"
@@ -65,11 +75,12 @@ advisories:
 # `make bench BENCH="--only local --seconds 2 --rounds 1"` for a quick look; `scripts/bench --help` has all options.
 BENCH ?=
 
-# Both releases of Rowlock get the same flags and the same RocksDB: the prebuilt one where it can be installed.
+# Each release of Rowlock is optimised as it ships. Both get the same RocksDB: the prebuilt one where it can be installed.
 bench:
-	.ci/tools/install build bench
-	$(FLAGS) cargo build --release --locked $(PROGRAMS) --bins
+	.ci/tools/install build bench $(OPTIMISE_TOOLS)
+	$(FLAGS) cargo build --release --locked $(PLAIN_PROGRAMS) --bins
 	$(FLAGS) cargo build --release --locked -p rowlock-raft-store -p rowlock-api-server -p rowlock-client --examples
+	$(OPTIMISE)
 	$(FLAGS) cargo build --release --locked $(COMPARISON)
 	$(FLAGS) cargo test --release --locked $(COMPARISON) --quiet
 	$(FLAGS) bash scripts/previous-release
@@ -83,8 +94,9 @@ SEEDS ?= 1000
 JEPSEN ?= --minutes 20
 
 jepsen:
-	.ci/tools/install build jepsen
-	$(RELEASE) $(PROGRAMS) -p rowlock-jepsen --bins
+	.ci/tools/install build jepsen $(OPTIMISE_TOOLS)
+	$(RELEASE) $(PLAIN_PROGRAMS) -p rowlock-jepsen --bins
+	ROCKSDB_COMPILE=1 $(OPTIMISE)
 	$(FLAGS) bash scripts/previous-release
 	"$(TARGET)/release/rowlock-jepsen" power --cuts 500 --flips 1000
 	"$(TARGET)/release/rowlock-jepsen" fuzz --seconds 8
@@ -93,8 +105,9 @@ jepsen:
 
 # Writes a .tar.gz and a .deb to target/package: docs/operate/install.md.
 package:
-	.ci/tools/install build package
-	$(RELEASE) $(PROGRAMS)
+	.ci/tools/install build package $(OPTIMISE_TOOLS)
+	$(RELEASE) $(PLAIN_PROGRAMS)
+	ROCKSDB_COMPILE=1 $(OPTIMISE)
 	bash scripts/package
 
 # Repairs what the checks complain of, where a tool can.
