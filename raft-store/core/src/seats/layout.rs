@@ -167,7 +167,9 @@ impl Layout {
     fn cut_into_stretches(&mut self, sections: &[Section]) {
         let mut zones: BTreeMap<(u16, u8, SeatKind), u32> = BTreeMap::new();
         let (mut next_seat, mut next_row) = (0_u32, 0_u32);
-        for (section, rows) in (0_u16..).zip(sections.iter().map(|section| &section.rows)) {
+        // Searches name a section in 16 bits, so any further sections count as the last.
+        let numbers = (0..u16::MAX).chain(std::iter::repeat(u16::MAX));
+        for (section, rows) in numbers.zip(sections.iter().map(|section| &section.rows)) {
             for row in rows {
                 for piece in split_row(row) {
                     let Some(seat) = piece.first() else { continue };

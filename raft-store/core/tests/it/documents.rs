@@ -1,11 +1,30 @@
 //! Seat maps, venues and users: data that is stored, but not sold.
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{OrganisationId, UserId, VenueId};
-use rowlock_types::{CommandKind, Reply, SYSTEM, User, UserPatch, Venue};
+use rowlock_proto::ids::{EventId, OrganisationId, UserId, VenueId};
+use rowlock_proto::seat_map::{SeatMap, Section};
+use rowlock_types::terms::Limits;
+use rowlock_types::{CommandKind, Reply, SYSTEM, TermsCommand, User, UserPatch, Venue};
 
-use super::fixture::{World, arena_bytes, map_hash};
+use super::fixture::{World, arena_bytes, map_hash, spec};
 use super::goldens::{user, venue};
+
+#[test]
+fn map_with_more_sections_and_areas_than_16_bits_count_is_sold_without_a_halt() {
+    let (mut world, event) = (World::new(), EventId(1));
+    let mut map = SeatMap::decode(&arena_bytes()).unwrap();
+    let empty = Section { name: String::new(), rows: Vec::new() };
+    map.sections = [vec![empty; 1 << 16], map.sections].concat();
+    map.areas = vec![map.areas[0].clone(); 1 << 16];
+    let spec = Box::new(spec(world.upload_bytes(map.encode().unwrap())));
+    world.done(CommandKind::CreateEvent { event, spec });
+    world.done(CommandKind::PublishEvent { event });
+    // With terms, the audit after each command walks the areas.
+    let limits = Limits { places_per_order_max: 4, ..Limits::default() };
+    world.done(CommandKind::Terms(TermsCommand::SetLimits { event, limits }));
+    world.held(1, event, &[29]);
+    assert_eq!(world.reloaded().event(event).unwrap().counts.available, 29);
+}
 
 #[test]
 fn seat_map_exists_once_all_parts_match_its_hash() {

@@ -28,7 +28,7 @@ fn add_places_over_capacity(
     let left = event.tickets_left(tickets);
     let (mut free, mut open) = (seats, seats);
     places.areas.resize(areas.len(), 0);
-    for (area, (counts, allocated)) in (0..).zip(areas.iter().zip(&mut places.areas)) {
+    for (area, (counts, allocated)) in (0..=u16::MAX).zip(areas.iter().zip(&mut places.areas)) {
         let all = counts.available();
         let some = event.tickets_left_in((area, counts), tickets).min(all);
         *allocated = (all - some.min(left)).max(*allocated);

@@ -152,7 +152,7 @@ impl Event {
         };
         let all: Vec<u8> = wanted.iter().map(|it| it.1).collect();
         Room(&terms.capacities, &terms.used.tickets).check_fits(&all)?;
-        for area in (0..).zip(self.areas()) {
+        for area in (0..=u16::MAX).zip(self.areas()) {
             let its = wanted.iter().filter(|it| it.0 == Place::Area(area.0)).map(|it| it.1);
             let its: Vec<u8> = its.collect();
             if !its.is_empty() {
@@ -170,7 +170,7 @@ impl Event {
         Room(capacities, &terms.used.tickets).check_not_exceeded()?;
         let days = day_count(capacities);
         let areas = self.layout.areas.iter().zip(self.areas());
-        for (area, (&(_, places), counts)) in (0..).zip(areas) {
+        for (area, (&(_, places), counts)) in (0..=u16::MAX).zip(areas) {
             let tickets = tickets_in_area(&terms.used.tickets, area, counts);
             let each = daily_capacities_of_area(capacities, terms.types.len(), places);
             Room(&each, &tickets).check_not_exceeded()?;

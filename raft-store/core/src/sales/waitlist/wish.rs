@@ -51,7 +51,7 @@ fn fitting_area(wish: &Wish, event: &Event, types: &[u8]) -> Option<Fit> {
     if wish.accessible {
         return None;
     }
-    let areas = (0_u16..).zip(&event.layout.areas);
+    let areas = (0..=u16::MAX).zip(&event.layout.areas);
     let mut areas = areas.filter(|(_, (category, _))| wish.accepts_category(*category));
     areas.find_map(|(area, _)| {
         let wanted = [(area, wish.quantity)];
