@@ -3,6 +3,7 @@
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api_app::app::App;
@@ -127,8 +128,7 @@ impl Registration {
         record.join(&self.setup, latest.as_deref().filter(|_| latest != self.recorded_picture));
         self.learn(&record);
         // A server announces itself before it writes, so this list is newer than every setup that was read.
-        if let Some(mut servers) = self.announce().await {
-            servers.retain(presence::is_running);
+        if let Some(servers) = self.announce().await {
             record.setups.retain(|setup| servers.iter().any(|it| it.setup == setup.id));
         }
         let is_written = stored.replace(&client, &record).await?;
@@ -138,9 +138,14 @@ impl Registration {
         Ok(is_written)
     }
 
+    /// Returns the servers that are running.
     async fn announce(&mut self) -> Option<Vec<v1::ApiServer>> {
         let nodes = self.app.inventory.map().nodes.into_iter().map(|node| node.addr).collect();
-        self.announcer.announce(nodes, &self.announcement).await
+        let mut servers = self.announcer.announce(nodes, &self.announcement).await?;
+        servers.retain(presence::is_running);
+        let count = u32::try_from(servers.len()).unwrap_or(u32::MAX);
+        self.app.running_servers.store(count, Ordering::Relaxed);
+        Some(servers)
     }
 
     fn learn(&mut self, record: &Record) {

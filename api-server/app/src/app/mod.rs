@@ -10,6 +10,7 @@ mod version;
 use std::ops::Deref;
 use std::path::PathBuf;
 use std::sync::Arc;
+use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use api_base::email::{Mailer, NullMailer};
@@ -271,6 +272,8 @@ pub struct Parts {
     pub webhooks: Option<Arc<Sender>>,
     pub visits: Option<Arc<Visits>>,
     pub seller: String,
+    /// Number of API servers that announce themselves to the nodes, with this one.
+    pub running_servers: AtomicU32,
     /// Limits concurrent requests: each running request holds one permit.
     pub in_flight: Semaphore,
     pub body_budget: Arc<BodyBudget>,
@@ -386,6 +389,7 @@ impl App {
             webhooks: options.webhooks,
             visits: options.visits,
             seller: options.seller,
+            running_servers: AtomicU32::new(1),
             in_flight: Semaphore::new(IN_FLIGHT_MAX),
             body_budget: Arc::default(),
             overload: Overload::default(),

@@ -1,8 +1,7 @@
 //! Paces refunds in the background, so that sales keep their share of the payment provider's quota.
 //!
-//! The change feed shows the payments and refunds of all servers. Refunds get what the payments of the last second have
-//! left, and at least a fifth. Each server takes the part of that which it had of the last refunds, so that their
-//! rates add up to it without a shared counter.
+//! The change feed shows the payments of all servers. Refunds get what those of the last second have left, and at least
+//! a fifth. Each running server takes an equal part: the feed does not show refunds that the provider refuses or puts off.
 
 use std::collections::VecDeque;
 use std::time::Duration;
@@ -35,8 +34,6 @@ impl Recent {
 pub(super) struct Quota {
     per_second: u32,
     payments: Recent,
-    all_refunds: Recent,
-    own_refunds: Recent,
     /// The time up to which the quota is spent.
     spent_until: Option<Instant>,
 }
@@ -49,35 +46,24 @@ impl Default for Quota {
 
 impl Quota {
     pub(super) fn new(per_second: u16) -> Self {
-        let [payments, all_refunds, own_refunds] = [(); 3].map(|()| Recent::default());
         let per_second = per_second.max(1).into();
-        Self { per_second, payments, all_refunds, own_refunds, spent_until: None }
+        Self { per_second, payments: Recent::default(), spent_until: None }
     }
 
     pub(super) fn note_payment(&mut self, now: Instant) {
         self.payments.add(now);
     }
 
-    /// Notes a refund that any server has paid, this one too.
-    pub(super) fn note_refund(&mut self, now: Instant) {
-        self.all_refunds.add(now);
-    }
-
-    pub(super) fn note_own_refund(&mut self, now: Instant) {
-        self.own_refunds.add(now);
-    }
-
     /// Takes a turn for one refund, or returns the time to wait before asking again. Unused quota is kept for a second.
-    pub(super) fn take(&mut self, now: Instant) -> Result<(), Duration> {
+    pub(super) fn take(&mut self, now: Instant, servers: u32) -> Result<(), Duration> {
         let floor = self.per_second.div_ceil(FLOOR_DIVISOR);
         let left = self.per_second.saturating_sub(self.payments.count(now)).max(floor);
-        let own = self.own_refunds.count(now).max(1);
-        let all = self.all_refunds.count(now).max(own);
-        let interval = (SECOND * all / own / left).min(SECOND);
+        let interval = SECOND * servers.max(1) / left;
         let spent_until = self.spent_until.map_or(now, |until| until.max(now)) + interval;
-        let wait = spent_until.saturating_duration_since(now + SECOND);
+        let wait = spent_until.saturating_duration_since(now + SECOND.max(interval));
         if !wait.is_zero() {
-            return Err(wait);
+            // Open payments wait for the end of the caller's round.
+            return Err(wait.min(SECOND));
         }
         self.spent_until = Some(spent_until);
         Ok(())
@@ -89,7 +75,7 @@ mod tests {
     use super::*;
 
     /// Returns the refunds a second of servers with a backlog, beside this many payments a second.
-    fn refunds_per_second(servers: usize, payments: u32) -> u32 {
+    fn refunds_per_second(servers: u32, payments: u32) -> u32 {
         let start = Instant::now();
         let mut quotas: Vec<_> = (0..servers).map(|_| Quota::new(25)).collect();
         let mut counted = 0;
@@ -98,10 +84,8 @@ mod tests {
             if payments > 0 && ms % (1_000 / payments) == 0 {
                 quotas.iter_mut().for_each(|it| it.note_payment(now));
             }
-            for server in 0..servers {
-                if quotas[server].take(now).is_ok() {
-                    quotas[server].note_own_refund(now);
-                    quotas.iter_mut().for_each(|it| it.note_refund(now));
+            for quota in &mut quotas {
+                if quota.take(now, servers).is_ok() {
                     counted += u32::from(ms >= 10_000);
                 }
             }
@@ -115,8 +99,7 @@ mod tests {
     }
 
     #[test]
-    fn several_servers_share_one_quota() {
-        let together = refunds_per_second(4, 0);
-        assert!((20..=30).contains(&together), "{together}");
+    fn servers_share_one_quota_even_if_no_refund_succeeds() {
+        assert_eq!([4, 50].map(|servers| refunds_per_second(servers, 0)), [25, 25]);
     }
 }

@@ -13,6 +13,7 @@
 //! each shard per round.
 
 use std::collections::{BTreeMap, BTreeSet, VecDeque};
+use std::sync::atomic::Ordering;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
@@ -136,7 +137,6 @@ impl Reconciler {
                 self.remove_from_backlog(*booking);
             }
             ChangeKind::RefundSettled { booking, .. } => {
-                self.lock_backlog().quota.note_refund(Instant::now());
                 if self.lock_backlog().foreign.contains_key(booking) {
                     self.schedule_check_within(*booking, ROUND_INTERVAL);
                 }
@@ -325,9 +325,10 @@ impl Reconciler {
     }
 
     /// Waits for the provider's quota. Returns false if there was none `until` then.
-    async fn await_quota(&self, until: Instant) -> bool {
+    async fn await_quota(&self, app: &App, until: Instant) -> bool {
         while Instant::now() < until {
-            let turn = self.lock_backlog().quota.take(Instant::now());
+            let servers = app.running_servers.load(Ordering::Relaxed);
+            let turn = self.lock_backlog().quota.take(Instant::now(), servers);
             let Err(wait) = turn else { return true };
             tokio::time::sleep(wait).await;
         }
@@ -339,8 +340,7 @@ impl Reconciler {
         if Instant::now() >= until {
             return;
         }
-        let is_refund = self.needs_quota(app, booking).await;
-        if is_refund && !self.await_quota(until).await {
+        if self.needs_quota(app, booking).await && !self.await_quota(app, until).await {
             return;
         }
         if app.running_payments.contains(booking) {
@@ -373,9 +373,6 @@ impl Reconciler {
         }
         self.lock_backlog().accepted.remove(&booking);
         if is_settled {
-            if is_refund {
-                self.lock_backlog().quota.note_own_refund(Instant::now());
-            }
             self.mark_settled(booking);
         } else {
             self.schedule_check_within(booking, RETRY_AFTER);
