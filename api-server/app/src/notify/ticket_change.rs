@@ -131,13 +131,17 @@ impl TicketChange {
         }
     }
 
-    pub(super) fn dedup_key(self, booking: BookingId) -> String {
+    pub(super) fn dedup_key(self, order: &Booking) -> String {
+        let booking = order.id;
         match self {
             Self::Exchanged { index, .. } | Self::ExchangedForHolder { index, .. } => {
                 format!("exchange-{booking}-{index}")
             }
             Self::Renewed { version, request, .. } => {
-                format!("codes-{booking}-{version}-{request:x}")
+                // Each ticket is renewed by its own command. An email that is written between two of them has a code that
+                // is about to end, so the next one is no duplicate.
+                let done = order.extras.tickets.iter().filter(|it| it.version >= version).count();
+                format!("codes-{booking}-{version}-{request:x}-{done}")
             }
             Self::PassedOn { place, version, .. } => format!("passed-{booking}-{place}-{version}"),
             Self::Voided { place } => format!("void-{booking}-{place}"),

@@ -283,7 +283,7 @@ impl Trigger {
             Self::Received { place, version } => format!("ticket-{id}-{place}-{version}"),
             Self::Refunded { refund, .. } => format!("refund-{id}-{refund}"),
             Self::PaidBack { refund } => format!("paid-back-{id}-{refund}"),
-            Self::Changed(change) => change.dedup_key(id),
+            Self::Changed(change) => change.dedup_key(booking),
             Self::Disputed { revision } => format!("disputed-{id}-{revision}"),
             Self::Reinstated { revision, .. } => format!("reinstated-{id}-{revision}"),
             Self::TooLate => format!("too-late-{id}"),

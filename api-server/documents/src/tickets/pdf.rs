@@ -306,7 +306,7 @@ mod tests {
     use super::*;
 
     #[test]
-    fn cached_file_is_not_returned_for_another_code_seller_size_or_language() {
+    fn p7_cached_file_is_not_returned_for_another_code_seller_size_or_language() {
         let cases = [
             ("RWL1.a", "Quay", PageSize::A4, "en"),
             ("RWL2.a", "Quay", PageSize::A4, "en"),

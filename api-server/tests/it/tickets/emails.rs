@@ -3,6 +3,7 @@
 use std::sync::atomic::Ordering;
 
 use api_documents::tickets;
+use rowlock_client::types::RequestKey;
 use serde_json::{Value, json};
 
 use crate::harness::Server;
@@ -19,6 +20,22 @@ fn assert_carries(email: &Part, expected: &[&Value]) {
     let printed = pdf::text(&email.text("application/pdf"));
     let ids: Vec<_> = printed.lines().filter(|line| line.starts_with("tkt-")).collect();
     assert_eq!(ids, expected.iter().map(|it| it["ticketId"].as_str().unwrap()).collect::<Vec<_>>());
+}
+
+#[tokio::test]
+async fn p7_email_written_in_the_middle_of_a_renewal_is_followed_by_one_with_all_new_codes() {
+    let theatre = Theatre::new("Tosca").await;
+    let (paid, inventory) = (theatre.buy(&[0, 1]).await, &theatre.server.app.inventory);
+    let id = paid.id().parse().unwrap();
+    let ann = inventory.booking(id).await.unwrap().value.user;
+    inventory.transfer_ticket(id, 0, 0, ann, ann, RequestKey(7)).await.unwrap();
+    let early = theatre.email(ANN, "New ticket codes").await;
+    inventory.transfer_ticket(id, 1, 0, ann, ann, RequestKey(7)).await.unwrap();
+    let mut later = theatre.emails(ANN, "New ticket codes").await;
+    later.retain(|it| it.all("image/png")[1].bytes != early.all("image/png")[1].bytes);
+    assert_eq!(later.len(), 1);
+    let order = http!(theatre.server, "ann" GET "/bookings/{paid}" => success);
+    assert_carries(&later[0], &[order.at("/tickets/0"), order.at("/tickets/1")]);
 }
 
 #[tokio::test]
