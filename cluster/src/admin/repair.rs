@@ -22,6 +22,8 @@ const PAUSE: Duration = Duration::from_millis(250);
 const NOTE_INTERVAL: Duration = Duration::from_secs(2);
 /// Time for which a node may be silent while it deletes its store and starts again.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
+/// Time for which a repeated command waits for a silent node, which may be restarting by itself.
+const RESTART_WAIT: Duration = Duration::from_secs(10);
 /// Time for all shards to report their members, as after the election that a stopped node causes.
 const LEADERS_WAIT: Duration = Duration::from_secs(5);
 
@@ -104,7 +106,9 @@ pub(crate) async fn repair(
     if args.no_wait {
         return Ok(Outcome::Begun);
     }
-    follow(context, node, &addr, epoch, store.is_some(), start).await
+    let restart_wait = if is_under_way { RESTART_WAIT } else { Duration::ZERO };
+    let stopped_from = store.is_none().then(|| Instant::now() + restart_wait);
+    follow(context, node, &addr, epoch, stopped_from, start).await
 }
 
 /// Returns a view in which every shard has a leader, or the last one if that takes too long.
@@ -176,17 +180,18 @@ fn step(view: &View, node: u64, running: Option<u64>) -> Step {
     if done == all { Step::Done } else { Step::Copying { done, all, entries_missing } }
 }
 
-/// Shows the progress until the repair is done, or needs the operator to start the node.
+/// Shows the progress until the repair is done, or needs the operator to start the node. A node that has not answered yet
+/// has `stopped_from`, the time from which it counts as stopped.
 async fn follow(
     context: &Context,
     node: u64,
     addr: &str,
     epoch: u64,
-    was_running: bool,
+    stopped_from: Option<Instant>,
     start: impl AsyncFn() -> anyhow::Result<bool>,
 ) -> anyhow::Result<Outcome> {
     let endpoints = context.endpoints()?;
-    let mut heard = was_running.then(Instant::now);
+    let mut heard = stopped_from.is_none().then(Instant::now);
     let (mut noted, mut noted_at) = (String::new(), Instant::now());
     let mut last_step = None;
     loop {
@@ -205,6 +210,9 @@ async fn follow(
         let mut note = match step {
             Step::Done => return Ok(Outcome::Repaired),
             Step::Removing { left } => format!("removing the old replicas: {left} shards to go"),
+            Step::Starting if heard.is_none() && stopped_from > Some(Instant::now()) => {
+                format!("waiting for node {node} to answer")
+            }
             Step::Starting if heard.is_none() => {
                 if !start().await? {
                     return Ok(Outcome::WaitingForStart);
