@@ -115,6 +115,10 @@ pub(crate) async fn run(
     if count > PURCHASES_MAX.into() {
         usage!("--rate times --seconds must be at most {PURCHASES_MAX} purchases");
     }
+    let last = own.last_step.unwrap_or(Step::Scans);
+    if own.cancel && last < Step::Payment {
+        usage!("--cancel measures refunds, so --last-step must be payment or later");
+    }
     let count = usize::try_from(count)?;
     let client = context.connect().await?.with_call_timeout(REQUEST_TIME_MAX);
     let http = crate::socket::http().redirect(reqwest::redirect::Policy::none());
@@ -130,7 +134,6 @@ pub(crate) async fn run(
     };
     let door =
         token::read_key(&context.directory().token_key())?.sign(Role::Door, "workload-door")?;
-    let last = own.last_step.unwrap_or(Step::Scans);
     let usual_clients = if args.rate.is_some() { count as u64 } else { CLIENTS_DEFAULT };
     let mut shop = Shop {
         servers: Servers {
@@ -302,13 +305,13 @@ impl Shop {
             let began = Instant::now();
             let numbered = stream::iter((0_u64..).zip(&mut *buyers));
             let buy = async |(number, buyer): (u64, &mut Buyer)| {
-                if let Some(rate) = rate {
-                    tokio::time::sleep_until(
-                        began + Duration::from_micros(number * 1_000_000 / rate),
-                    )
-                    .await;
-                }
+                let Some(rate) = rate else { return buyer.take(steps, door).await };
+                let due = began + Duration::from_micros(number * 1_000_000 / rate);
+                tokio::time::sleep_until(due).await;
+                // The wait for a free client belongs to the first latency that is reported.
+                let late = due.elapsed();
                 buyer.take(steps, door).await;
+                buyer.hold_took = buyer.hold_took.map(|took| took + late);
             };
             numbered.for_each_concurrent(*clients, buy).await;
             took = began.elapsed();
