@@ -13,6 +13,8 @@
 //!
 //! Invariants:
 //! - A leader catches up one new replica at a time, so that moves barely slow down sales.
+//! - It first removes the members in discarded stores from all its shards. A message to one of them closes the
+//!   connection that all shards share, so no new replica on that node could catch up.
 //! - Each change names the members that it is based on, and fails if they have changed since.
 //! - A leader changes no members before it has committed an entry of its own.
 //! - A replica is deleted only once a committed entry has removed it, and its id is never reused.
@@ -243,7 +245,11 @@ impl Mover {
             for group in self.groups.iter() {
                 group.set_left(is_obsolete(&group, &map, self.here));
             }
-            for group in self.groups.iter().filter(|group| group.is_leader()) {
+            let mut led: Vec<_> = self.groups.iter().filter(|group| group.is_leader()).collect();
+            led.sort_by_cached_key(|group| {
+                step_input(group, self).is_none_or(|input| input.view.discarded.is_empty())
+            });
+            for group in led {
                 match advance(&group, &nodes(&map, group.shard()), self).await {
                     Some(Step::Done) | None => {}
                     // One step at a time: the other shards wait for their turn.
