@@ -18,11 +18,11 @@ pub async fn shows_manager_details(app: &App, caller: &Caller, booking: &Booking
 }
 
 /// Returns cash rounding and the details of refunds and moves. They take another read, which most bookings don't need.
-pub async fn ledger(app: &App, booking: &Booking) -> Option<Ledger> {
+pub async fn ledger(app: &App, booking: &Booking) -> Result<Option<Ledger>, rowlock_client::Error> {
     if booking.extras.money.is_none() && booking.extras.refunds.is_empty() {
-        return None;
+        return Ok(None);
     }
-    Some(app.inventory.booking_with_ledger(booking.id).await.ok()?.value.1)
+    Ok(Some(app.inventory.booking_with_ledger(booking.id).await?.value.1))
 }
 
 /// Returns the buyer. Only sellers can see another user's booking, and they are also shown the account that bought it.

@@ -154,6 +154,9 @@ pub(crate) struct BookingView {
     /// The booking that the places were moved from.
     #[serde(skip_serializing_if = "Option::is_none")]
     moved_from: Option<MovedView>,
+    /// Why details of refunds and moves are missing. A change is answered all the same, since it has happened.
+    #[serde(skip)]
+    failed_read: Option<Box<rowlock_client::Error>>,
     #[serde(skip)]
     selling_clerk: Option<UserId>,
     /// Refund policy for the customer. Missing if nothing can be returned.
@@ -290,6 +293,7 @@ impl BookingView {
             refunds: refunds.collect(),
             moved_to: Vec::new(),
             moved_from: None,
+            failed_read: None,
             carried_online: None,
             selling_clerk: None,
             refund_policy: policy.map(|it| RefundPolicyView::of(it, &booking.currency)),
@@ -303,7 +307,17 @@ impl BookingView {
 
     /// Adds cash rounding and the details of refunds and moves.
     pub(crate) async fn with_ledger(mut self, app: &App, booking: &Booking) -> Self {
-        let Some(ledger) = details::ledger(app, booking).await else { return self };
+        self.failed_read = Box::pin(self.read_ledger(app, booking)).await.err().map(Box::new);
+        self
+    }
+
+    async fn read_ledger(
+        &mut self,
+        app: &App,
+        booking: &Booking,
+    ) -> Result<(), rowlock_client::Error> {
+        let Some(ledger) = details::ledger(app, booking).await? else { return Ok(()) };
+        self.selling_clerk = selling_clerk(booking, &ledger);
         let amount = |minor: i128| (minor != 0).then(|| Amount::signed(minor, &booking.currency));
         self.cash_rounding = amount(ledger.cash_rounding.into());
         self.price_reduction = amount(ledger.reduction.into());
@@ -326,12 +340,11 @@ impl BookingView {
         for (view, payment) in self.receipts.iter_mut().zip(at_desk) {
             view.carried = payment.is_carried(&ledger).then_some(true);
         }
-        let to = Box::pin(linked::successors(app, booking, &ledger)).await.unwrap_or_default();
-        let from = Box::pin(linked::predecessor(app, booking, &ledger)).await.unwrap_or_default();
+        let to = Box::pin(linked::successors(app, booking, &ledger)).await?;
+        let from = Box::pin(linked::predecessor(app, booking, &ledger)).await?;
         self.moved_to = to.into_iter().map(MovedView::of).collect();
         self.moved_from = from.map(MovedView::of);
-        self.selling_clerk = selling_clerk(booking, &ledger);
-        self
+        Ok(())
     }
 }
 
@@ -341,7 +354,11 @@ pub(crate) async fn order_response(
     caller: &Caller,
     order: VisibleOrder,
 ) -> Result<Response, Problem> {
-    Ok(reply::json_at(StatusCode::OK, order.booking.at, &order_view(app, caller, &order).await?))
+    let view = order_view(app, caller, &order).await?;
+    match view.failed_read {
+        Some(error) => Err((*error).into()),
+        None => Ok(reply::json_at(StatusCode::OK, order.booking.at, &view)),
+    }
 }
 
 pub(crate) async fn order_view(

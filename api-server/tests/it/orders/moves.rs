@@ -71,6 +71,21 @@ pub(crate) async fn refund(server: &Server, order: &Reply) -> Reply {
 }
 
 #[tokio::test]
+async fn order_that_is_read_during_an_outage_never_lacks_its_move() {
+    let (_psp, server, old) = sold(V3).await;
+    let new = moved(&server, &old, true).await;
+    for calls in 0..30 {
+        server.cluster.faults.calls_left.store(calls, Ordering::SeqCst);
+        let read = http!(server, "organiser" GET "/bookings/{new}");
+        if read.status != 503 {
+            check!(read => 200, .movedFrom.bookingReference == old.at("/bookingReference"));
+            return;
+        }
+    }
+    panic!("the order was never read");
+}
+
+#[tokio::test]
 async fn chargeback_after_a_move_reaches_the_new_tickets() {
     for (version, carries) in WAYS.into_iter().rev() {
         let (_psp, server, old) = sold(version).await;
