@@ -8,6 +8,7 @@ use crate::real::supervisor::Cluster;
 
 /// Longest time until every shard has a leader that all replicas name, after a node was restarted gracefully.
 const SETTLE_MAX: Duration = Duration::from_secs(20);
+const TRANSFER_ATTEMPTS: u32 = 10;
 
 /// Kills all these nodes with SIGKILL. They stay away for a while.
 pub(super) async fn kill(cluster: &mut Cluster, aim: &Aim, nodes: Vec<u64>) -> Targets {
@@ -42,6 +43,17 @@ pub(super) async fn restart_in_turn(cluster: &mut Cluster, aim: &Aim) -> Targets
 
 /// Transfers each shard that has a leader to another of its replicas.
 pub(super) async fn transfer_leaders(cluster: &Cluster, aim: &Aim) -> Targets {
+    // A node refuses leadership until its alarm of the last fault has cleared.
+    for _ in 1..TRANSFER_ATTEMPTS {
+        if let Ok(nodes) = try_transfers(cluster, aim).await {
+            return Ok(nodes);
+        }
+        tokio::time::sleep(SETTLE_MAX / TRANSFER_ATTEMPTS).await;
+    }
+    try_transfers(cluster, aim).await
+}
+
+async fn try_transfers(cluster: &Cluster, aim: &Aim) -> Targets {
     let addresses = cluster.direct_addresses();
     let leaders = admin::leaders(&addresses).await;
     let places = leaders.iter().flat_map(|(&node, led)| led.iter().map(move |&it| (it, node)));
