@@ -72,14 +72,19 @@ fn seat_kind(seat: &Seat) -> Kind {
     }
 }
 
-fn row_segments(row: &Row) -> impl Iterator<Item = &[Seat]> {
+/// Returns a test for an aisle between two seats that follow each other in the row.
+pub(super) fn aisles(row: &Row) -> impl Fn(&Seat, &Seat) -> bool {
     let gap = |a: &Seat, b: &Seat| distance_mm(a, (b.x_mm, b.y_mm));
     let mut gaps: Vec<u64> = row.seats.windows(2).map(|pair| gap(&pair[0], &pair[1])).collect();
     gaps.sort_unstable();
     let usual = gaps.get(gaps.len() / 2).copied().unwrap_or(0);
+    move |a, b| row.shape == Shape::Line && gap(a, b) * 4 > usual * AISLE_FOURTHS
+}
+
+fn row_segments(row: &Row) -> impl Iterator<Item = &[Seat]> {
+    let is_aisle = aisles(row);
     row.seats.chunk_by(move |a, b| {
-        let aisle = row.shape == Shape::Line && gap(a, b) * 4 > usual * AISLE_FOURTHS;
-        a.category == b.category && seat_kind(a) == seat_kind(b) && !aisle
+        a.category == b.category && seat_kind(a) == seat_kind(b) && !is_aisle(a, b)
     })
 }
 

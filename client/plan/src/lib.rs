@@ -10,6 +10,7 @@
 //! - The same text gives the same map on every machine: positions become integer millimetres once,
 //!   in `to_mm`, and all geometry after that is in integers.
 
+pub mod change;
 pub mod companion;
 pub mod csv;
 pub mod dates;

@@ -69,6 +69,8 @@ enums! {
 
 implements! {
     plan::companion::Companion: [Plain, Clone, PartialEq];
+    plan::change::PlanChange: [Data, Default];
+    plan::change::Renames: [Data, Default];
     plan::layout::Placement: [Data, Copy];
     plan::table::Table<'static>: [Data];
     plan::table::Line: [Data];
@@ -78,6 +80,10 @@ implements! {
 
 public_fields! {
     plan::table::Line { number: u64 }
+    plan::change::PlanChange {
+        map: seat_map::SeatMap, added: Range<u32>, removed: Vec<u32>, renamed: Vec<u32>,
+        moved: Vec<u32>, recategorised: Vec<u32>
+    }
 }
 
 constants! {
@@ -93,6 +99,19 @@ constants! {
     plan::layout::AISLE_MM: i32;
     plan::pretix::JSON_BYTES_MAX: usize;
     plan::COORDINATE_MM_MAX: i32;
+}
+
+functions! { plan::change::PlanChange:
+    fn between(
+        current: &seat_map::SeatMap, edited: &seat_map::SeatMap, renames: &plan::change::Renames,
+    ) -> Result<plan::change::PlanChange, plan::PlanErrors>;
+}
+
+functions! { plan::change::Renames:
+    fn section(it: plan::change::Renames, from: &str, to: &str) -> plan::change::Renames;
+    fn row(it: plan::change::Renames, from: [&str; 2], to: [&str; 2]) -> plan::change::Renames;
+    fn seat(it: plan::change::Renames, from: [&str; 3], to: [&str; 3]) -> plan::change::Renames;
+    fn area(it: plan::change::Renames, from: &str, to: &str) -> plan::change::Renames;
 }
 
 functions! { plan::companion::Companion:
