@@ -101,6 +101,8 @@ codes! {
     CancellationFinal = 44, "cancellation-final", 409, "The cancellation can't be taken back";
     /// All days of a ticket type are over. `detail` names the type.
     TicketTypeExpired = 46, "ticket-type-expired", 409, "The days of this ticket type are over";
+    /// The event has another seat map than the one that a change was made for. Read it, and make the change again.
+    SeatMapChanged = 47, "seat-map-changed", 409, "The seat map was changed meanwhile";
 
     // Holds: 60 to 89.
     /// At least one seat is held or sold. The answer names those.

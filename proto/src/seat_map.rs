@@ -32,6 +32,8 @@ pub const CATEGORIES_MAX: usize = 100;
 pub const BYTES_MAX: usize = 16 << 20;
 /// Bytes of one name or label.
 pub const TEXT_MAX: usize = 255;
+/// The reason for which a seat is blocked when a change of the plan removes it. It is stored, so it never changes.
+pub const REMOVED_REASON: &str = "removed from the plan";
 
 /// The layout of a venue: sections of rows of seats, and areas without seats.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]

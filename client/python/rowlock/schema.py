@@ -205,6 +205,7 @@ ErrorCode: TypeAlias = Literal[
     "cancellation-pending",
     "cancellation-final",
     "ticket-type-expired",
+    "seat-map-changed",
     "seat-taken",
     "seat-unknown",
     "seat-of-another-event",

@@ -5,12 +5,32 @@
 pub use rowlock_proto::seat_map::{
     Area, Category, Error as MapError, Row, Seat, SeatMap, Section, Shape, flag,
 };
+use rowlock_proto::v1::command::Kind;
+use rowlock_proto::{EventId, UserId, v1};
 
 use crate::model::error::Error;
-use crate::model::types::Event;
+use crate::model::types::{Event, SeatMapHash};
+use crate::transport::calls::commands;
 use crate::transport::client::Client;
+use crate::transport::wire::{IntoWire, done};
 
 impl Client {
+    commands! {
+        principal: UserId;
+
+        /// Gives an event the uploaded map `to`, and blocks the `removed` seats, 10,000 at most. `plan::change` computes
+        /// both. Refused with `seat-map-changed` unless the event has the map `from`, with `seat-taken` if a removed seat
+        /// is, and with `prices-in-use` if a booked place changes its category. Needs cluster version 3.
+        ///
+        /// Don't use it for events that API servers or an `Engine` sell: they keep the map that they first read.
+        ///
+        /// Rights: the cluster checks none; the caller must.
+        pub async fn replace_map(event: EventId, from: SeatMapHash, to: SeatMapHash, removed: &[u32]) -> () {
+            let (event, from, to) = (event.into_wire(), from.into_wire(), to.into_wire());
+            Kind::ReplaceMap(v1::ReplaceMap { event, from, to, removed: removed.to_vec() })
+        } => done;
+    }
+
     /// Fetches and decodes the seat map of an event. Events with the same `spec.map` share it, so keep it.
     pub async fn seat_map_of(&self, event: &Event) -> Result<SeatMap, Error> {
         let bytes = self.seat_map(event.id.slot(), event.spec.map).await?;

@@ -23,7 +23,7 @@ use crate::directory::accounts::AccountCommand;
 use crate::directory::email_queue::EmailCommand;
 use crate::directory::organisations::OrganisationCommand;
 use crate::directory::user_lists::{UserListCommand, rows_of_listing};
-use crate::documents::{EventPatch, EventSpec, User, UserPatch, Venue};
+use crate::documents::{EventPatch, EventSpec, MapChange, User, UserPatch, Venue};
 use crate::doors::DoorCommand;
 use crate::imports::{ImportedOrder, check_batch};
 use crate::lifecycle::LifeCommand;
@@ -164,6 +164,12 @@ pub enum CommandKind {
         area: u16,
         count: u32,
         reason: String,
+    },
+    /// Gives an event the seat map `to` if it still has `from`, and blocks the `removed` seats.
+    ReplaceMap {
+        event: EventId,
+        #[wire(flatten)]
+        change: Box<MapChange>,
     },
     /// Frees sold places and records a refund of their price. If no places are named, all remaining ones are refunded.
     RefundPlaces {
@@ -399,6 +405,7 @@ commands! {
     25 "redeem-ticket" 24 => RedeemTicket { booking, place, version, door }, Upkeep, of_booking(booking), [];
     26 "unredeem-ticket" 25 => UnredeemTicket { booking, place }, Upkeep, of_booking(booking), [];
     27 "block-places" 38 => BlockPlaces { event, area, count, reason }, Upkeep, of_event(event), [];
+    420 "replace-map" 96 => ReplaceMap { event, change } since V3, Grows, of_event(event), [Wanted::SeatMap(change.to)];
     28 "set-buyer" 45 => SetBuyer { booking, buyer }, Upkeep, of_booking(booking), [];
     400 "correct-buyer" 94 => CorrectBuyer { booking, buyer, correction } since V3, Upkeep, of_booking(booking), [];
     // Guests and friends only finish a sale or a transfer.
@@ -697,6 +704,10 @@ impl CommandKind {
                 check_seat_list(seats, SEATS_PER_BLOCKING_MAX)
             }
             Self::UnblockSeats { seats, .. } => check_seat_list(seats, SEATS_PER_BLOCKING_MAX),
+            Self::ReplaceMap { change, .. } if change.removed.is_empty() => Ok(()),
+            Self::ReplaceMap { change, .. } => {
+                check_seat_list(&change.removed, SEATS_PER_BLOCKING_MAX)
+            }
             Self::BlockPlaces { reason, .. } => text("reason", reason, NAME_BYTES_MAX),
             Self::RefundPlaces { refund, .. } => {
                 text("reason", &refund.reason, NAME_BYTES_MAX)?;

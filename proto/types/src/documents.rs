@@ -9,6 +9,16 @@ use rowlock_proto::v1;
 use crate::wire::Error;
 use crate::wire::{FromWire, IntoWire};
 
+/// The replacement of an event's seat map.
+#[derive(Clone, Debug, PartialEq, Eq, Encode, Decode, FromWire)]
+#[wire(message = ReplaceMap, except(event))]
+pub struct MapChange {
+    pub from: SeatMapHash,
+    pub to: SeatMapHash,
+    /// Seats to block, because the new plan lacks them. They are still in its map.
+    pub removed: Vec<u32>,
+}
+
 /// Name, location and seat map of a venue.
 #[derive(Clone, Debug, PartialEq, Eq, FromWire, IntoWire)]
 #[wire(message = Venue)]

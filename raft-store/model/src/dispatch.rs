@@ -65,6 +65,9 @@ impl Model {
             Request::Hold { event_no, user, key, cart } => self.hold(*event_no, *user, *key, cart),
             Request::Block { event_no, seats } => self.block(*event_no, seats),
             Request::Unblock { event_no, seats } => self.unblock(*event_no, seats),
+            Request::ChangePlan { event_no, from, to, removed } => {
+                self.events[*event_no].change_plan(from, to, removed)
+            }
             Request::BlockPlaces { event_no, area, count, reason } => {
                 self.block_places(*event_no, *area, *count, reason)
             }

@@ -14,6 +14,7 @@ const fn event_of(request: &Request) -> Option<usize> {
         | Request::UpdateEvent { event_no, .. }
         | Request::Block { event_no, .. }
         | Request::Unblock { event_no, .. }
+        | Request::ChangePlan { event_no, .. }
         | Request::BlockPlaces { event_no, .. }
         | Request::Terms { event_no, .. } => Some(*event_no),
         _ => None,

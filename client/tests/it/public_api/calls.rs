@@ -103,6 +103,10 @@ functions! { Client:
         it: &Client, event: EventId, area: u32, count: u32, reason: &str, principal: UserId,
         key: RequestKey,
     ) -> Answer<()>;
+    async replace_map(
+        it: &Client, event: EventId, from: SeatMapHash, to: SeatMapHash, removed: &[u32],
+        principal: UserId, key: RequestKey,
+    ) -> Answer<()>;
     async blocked(it: &Client, event: EventId) -> Answer<blocked::Blocked>;
     async put_seat_map(
         it: &Client, slot: Slot, bytes: &[u8], principal: UserId,

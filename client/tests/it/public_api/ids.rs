@@ -171,6 +171,7 @@ open_enum! { ErrorCode:
     ExchangeDearer, ExchangeLimitReached, BookingDisputed, NotReturnable, ReturnTooLate,
     RefundTooMuch, RefundLimitReached,
     TicketTypeExpired,
+    SeatMapChanged,
     PromotionUnknown, PromotionUsedUp, PromotionNotNow, PromotionDoesNotFit, TicketTypeUnknown,
     TicketTypeLimit, CapacityReached, CapacityInUse, EmailTaken, UserNotFound, WrongCredentials,
     CredentialsChanged, LinkUnknown, ApiKeyLimitReached, ApiKeyNotFound, SessionEnded,

@@ -2,6 +2,7 @@
 
 use std::time::Duration;
 
+use futures_util::future::join;
 use rowlock_client::accounts::ApiKey;
 use rowlock_client::attributes::{AttributePatch, Holder};
 use rowlock_client::budgets::{Charge, DAY_MS};
@@ -13,7 +14,7 @@ use rowlock_client::returns::RefundPolicy;
 use rowlock_client::risk::RiskLimits;
 use rowlock_client::terms::{Channel, Limits, Sum};
 use rowlock_client::transport::requests::Attempt;
-use rowlock_client::types::{EventPatch, User, Venue};
+use rowlock_client::types::{Cart, EventPatch, User, Venue};
 use rowlock_client::waitlist::WaitlistRules;
 use rowlock_client::webhooks::{Endpoint, Progress, Report};
 use rowlock_client::{CLUSTER, Client, key};
@@ -25,6 +26,7 @@ use rowlock_types::email_queue::slot_of;
 use super::Part;
 use super::people::People;
 use super::script::{self, Runner, STAFF, Stop, any_refusal, ask, expect, refusal, refused};
+use crate::workload::crowd::hall;
 use crate::workload::driver::RunningWorkload;
 use crate::workload::stage;
 
@@ -47,6 +49,7 @@ pub(super) fn open(people: People) -> RunningWorkload {
             |it, client| Box::pin(presale(it, client)),
             |it, client| Box::pin(cancellation(it, client)),
             |it, client| Box::pin(unknown_event(it, client)),
+            |it, client| Box::pin(plan(it, client)),
         ],
     )
 }
@@ -327,6 +330,34 @@ async fn presale(it: &Runner, client: &Client) -> Result<(), Stop> {
         .await?;
     any_refusal(it.send(hold).await)?;
     it.replace(names, |name, key| client.release_channel(event, name, STAFF, key)).await
+}
+
+/// A plan grows twice while a seat is held. A buyer and the removal of a seat compete, and only one of them gets it.
+async fn plan(it: &Runner, client: &Client) -> Result<(), Stop> {
+    let (event, user) = (it.event(client).await?, UserId(it.id()));
+    let mut maps = vec![ask(|| client.event(event)).await?.value.spec.map];
+    for rows in [2, 3] {
+        let bytes = hall(rows, 10, 0).encode().expect("the hall is valid");
+        maps.push(ask(|| client.put_seat_map(event.slot(), &bytes, STAFF)).await?);
+    }
+    let hold = |seat: u32| {
+        let cart = Cart { seats: vec![seat], ..Cart::default() };
+        it.send(move |key| client.hold_cart(event, cart.clone(), user, key))
+    };
+    hold(0).await?;
+    it.replace([0, 1], |at: usize, key| {
+        client.replace_map(event, maps[at], maps[at + 1], &[], STAFF, key)
+    })
+    .await?;
+    let remove = |from, key| client.replace_map(event, from, maps[2], &[29], STAFF, key);
+    refused(it.send(|key| remove(maps[0], key)).await, ErrorCode::SeatMapChanged)?;
+    refused(hold(0).await, ErrorCode::SeatTaken)?;
+    let (held, removed) = join(hold(29), it.send(|key| remove(maps[2], key))).await;
+    let mut answers = [refusal(held)?, refusal(removed)?];
+    answers.sort_unstable();
+    expect("P1: a hold and a removal", answers, [None, Some(ErrorCode::SeatTaken)])?;
+    let counts = ask(|| client.event(event)).await?.value.counts;
+    expect("seats", (counts.total, counts.available), (30, 28))
 }
 
 /// A cancellation is scheduled and revoked, and the event sells again until its sale is ended.

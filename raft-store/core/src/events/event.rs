@@ -13,7 +13,7 @@ use std::sync::Arc;
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
+use rowlock_proto::ids::{BookingId, EventId, RequestKey, SeatMapHash, UserId};
 use rowlock_proto::shard::Slot;
 use rowlock_types::access::BookingAccess;
 use rowlock_types::attributes::Attributes;
@@ -355,6 +355,14 @@ impl Event {
     /// Updates the capacity of the areas after the event's days changed.
     pub(crate) fn update_area_capacities(&mut self) {
         self.seats.set_days(self.days());
+    }
+
+    /// Changes to another map. The caller has checked that all that is taken fits it.
+    pub(crate) fn set_map(&mut self, map: SeatMapHash, layout: Arc<Layout>) {
+        self.seats.set_layout(Arc::clone(&layout));
+        (self.spec.map, self.layout) = (map, layout);
+        self.update_area_capacities();
+        self.rebuild_terms_usage();
     }
 
     /// Updates the usage of the terms and the user's counts. Returns true if that unblocked the user on the waitlist.

@@ -9,6 +9,7 @@ pub(crate) mod blocking;
 pub(crate) mod buyers;
 pub(crate) mod cart;
 pub(crate) mod hold;
+mod plan_change;
 pub mod risk;
 pub mod terms;
 pub mod waiting_room;

@@ -36,6 +36,17 @@ impl Owners {
         }
     }
 
+    /// Extends the allocated entries to `seats`. The new ones have no owner.
+    pub(crate) fn grow(&mut self, seats: usize) {
+        if !self.is_empty() {
+            self.low.resize(seats, 0);
+            self.high.resize(seats, 0);
+        }
+        if !self.top.is_empty() {
+            self.top.resize(seats, 0);
+        }
+    }
+
     /// Returns the owner of a seat; `None` if no entry is allocated for the seat.
     pub(crate) fn get(&self, seat: usize) -> Option<u32> {
         let (low, high) = (*self.low.get(seat)?, *self.high.get(seat)?);
@@ -101,6 +112,17 @@ mod tests {
             assert!(owners.load(4, 0, &[0, owner, 0, 7]));
             assert_eq!(Vec::from_iter(owners.owned()), [(1, owner), (3, 7)]);
         }
+    }
+
+    #[test]
+    fn added_seats_take_owners_of_any_size() {
+        let mut owners = Owners::default();
+        owners.grow(2);
+        assert!(owners.is_empty());
+        assert!(owners.load(2, 0, &[7, u32::MAX]));
+        owners.grow(4);
+        assert!(owners.set(3, u32::MAX));
+        assert_eq!(Vec::from_iter(owners.range(0..9)), [7, u32::MAX, 0, u32::MAX]);
     }
 
     #[test]

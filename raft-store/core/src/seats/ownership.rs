@@ -365,6 +365,14 @@ impl Seats {
         Some(seats)
     }
 
+    /// Changes to a layout with at least as many seats and areas, and counts again. No owner changes (P1).
+    pub(crate) fn set_layout(&mut self, layout: Arc<Layout>) {
+        self.assert_whole();
+        let mut stored = self.evict();
+        stored.owners.grow(layout.categories.len());
+        *self = Self::load(layout, stored).expect("the new layout has every owned seat");
+    }
+
     /// Takes the owners, blocked places and bookings out of memory, and keeps the counts.
     pub(crate) fn evict(&mut self) -> StoredSeats {
         self.evicted = true;

@@ -11,8 +11,8 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_types::doors::DoorCommand;
 use rowlock_types::risk::RiskCommand;
 use rowlock_types::{
-    Answer, Command, CommandKind, LifeCommand, MoneyCommand, QueueCommand, Refusal, Reply,
-    TermsCommand, User, WaitlistCommand,
+    Answer, Command, CommandKind, LifeCommand, MapChange, MoneyCommand, QueueCommand, Refusal,
+    Reply, TermsCommand, User, WaitlistCommand,
 };
 
 use super::State;
@@ -123,6 +123,7 @@ impl State {
             CommandKind::BlockPlaces { area, count, reason, .. } => self
                 .event_context(found)?
                 .apply_once(command, |it| it.block_places(*area, *count, reason)),
+            CommandKind::ReplaceMap { change, .. } => self.replace_map(found, command, change),
             CommandKind::Life(lifecycle) => self.dispatch_lifecycle(found, command, lifecycle),
             CommandKind::Terms(terms) => self.dispatch_terms(found, command, terms),
             CommandKind::Queue(queue) => self.dispatch_waiting_room(found, command, queue),
@@ -169,6 +170,23 @@ impl State {
             // Replicas hash their state at this index; the command itself changes nothing.
             CommandKind::Checksum { nonce: _ } => Ok(Reply::Done),
         }
+    }
+
+    fn replace_map(
+        &mut self,
+        found: Option<Handle>,
+        command: &Command,
+        change: &MapChange,
+    ) -> Answer {
+        let layout = self.layout(change.to);
+        let mut context = self.event_context(found)?;
+        let before = context.event.spec.map;
+        let answer = context.apply_once(command, |it| it.replace_map(change, layout.clone()));
+        if let Some(layout) = layout.filter(|_| context.event.spec.map != before) {
+            self.events.share_layout(change.to, layout);
+            self.events.release_layout(before);
+        }
+        answer
     }
 
     fn dispatch_lifecycle(

@@ -129,8 +129,7 @@ impl Events {
         self.by_id.insert(event.id, handle);
         self.by_no.insert(event.no(), handle);
         self.ordered.insert(event.id, handle);
-        let used = Arc::make_mut(&mut self.layouts).entry(event.spec.map);
-        used.or_insert_with(|| (Arc::clone(&event.layout), 0)).1 += 1;
+        self.share_layout(event.spec.map, Arc::clone(&event.layout));
         let event = Some(Box::new(event));
         match self.slab.get_mut(handle.0) {
             Some(vacant) => *vacant = event,
@@ -144,12 +143,22 @@ impl Events {
         self.by_id.remove(id);
         self.by_no.remove(event.no());
         self.vacant.push(handle);
-        let layouts = Arc::make_mut(&mut self.layouts);
-        match layouts.get_mut(&event.spec.map) {
-            Some((_, events)) if *events > 1 => *events -= 1,
-            Some(_) | None => drop(layouts.remove(&event.spec.map)),
-        }
+        self.release_layout(event.spec.map);
         Some(*event)
+    }
+
+    /// Counts one more event that uses a map.
+    pub(super) fn share_layout(&mut self, map: SeatMapHash, layout: Arc<Layout>) {
+        Arc::make_mut(&mut self.layouts).entry(map).or_insert((layout, 0)).1 += 1;
+    }
+
+    /// Counts one event less that uses a map.
+    pub(super) fn release_layout(&mut self, map: SeatMapHash) {
+        let layouts = Arc::make_mut(&mut self.layouts);
+        match layouts.get_mut(&map) {
+            Some((_, events)) if *events > 1 => *events -= 1,
+            Some(_) | None => drop(layouts.remove(&map)),
+        }
     }
 
     /// Returns the IDs of all events, in order.

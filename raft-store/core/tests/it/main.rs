@@ -7,6 +7,7 @@
 //! - `mass_expiry`: thousands of holds that expire in the same second
 //! - `money`: several taxes, cash rounding, and refunds of an amount
 //! - `documents`: seat maps, venues and users
+//! - `plan_changes`: a new seat map for an event that has sold seats
 //! - `imports`: orders that were sold in another system
 //! - `receipts`: receipts and their sequential numbers
 //! - `attributes`: descriptive data that no rule reads
@@ -32,6 +33,7 @@ mod goldens;
 mod imports;
 mod mass_expiry;
 mod money;
+mod plan_changes;
 mod promises;
 mod receipts;
 mod recorded;

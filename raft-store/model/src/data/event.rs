@@ -55,6 +55,14 @@ pub struct Event {
     pub idempotency_records: Vec<IdempotencyRecord>,
 }
 
+/// The places of an event. Unlike in [`Event`], the capacity of an area is that of one day.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Plan {
+    pub seats: Vec<usize>,
+    pub seat_info: Vec<SeatInfo>,
+    pub areas: Vec<(usize, u32)>,
+}
+
 /// Position and kind of a seat. A stretch is a run of adjacent seats within a row.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct SeatInfo {

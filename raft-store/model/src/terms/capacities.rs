@@ -39,7 +39,7 @@ impl Event {
     }
 
     /// Returns the days of the event; empty if no capacity names one.
-    fn days(&self) -> Vec<(u64, u64)> {
+    pub(super) fn days(&self) -> Vec<(u64, u64)> {
         let mut days = Vec::new();
         for day in self.terms.capacities.iter().filter_map(|capacity| capacity.day) {
             if !days.contains(&day) {
@@ -64,7 +64,7 @@ impl Event {
     }
 
     /// Returns the size of an area on one day.
-    fn area_size(&self, area: u16) -> u32 {
+    pub(super) fn area_size(&self, area: u16) -> u32 {
         self.areas[usize::from(area)].1 / count_of(self.days().len().max(1))
     }
 

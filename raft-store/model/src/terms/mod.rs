@@ -4,6 +4,7 @@
 
 mod best_available;
 mod capacities;
+mod plan_change;
 mod price;
 mod ticket_types;
 

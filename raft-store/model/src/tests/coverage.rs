@@ -13,7 +13,7 @@ fn every_command_is_sent_or_listed_with_a_reason() {
         include_str!("../../commands.txt").lines().skip(1).take_while(|line| !line.is_empty());
     let mut unsent: BTreeSet<&str> = list.flat_map(str::split_whitespace).collect();
     let expected = unsent.clone();
-    let more: [fn() -> Histories; 7] = [
+    let more: [fn() -> Histories; 8] = [
         moves::move_history,
         accounts::guest_history,
         grace_periods::grace_history,
@@ -21,6 +21,7 @@ fn every_command_is_sent_or_listed_with_a_reason() {
         terms::presale_history,
         email_queue::email_history,
         idempotency::journal_history,
+        plan_changes::plan_history,
     ];
     let kinds: Vec<Histories> =
         OF_EVENTS.iter().chain(&OTHERS).chain(&more).map(|kind| kind()).collect();

@@ -30,15 +30,7 @@ pub(super) fn grace_history() -> BoxedStrategy<Vec<(i64, Op)>> {
         terms::terms_history(),
         retention::retention_history(),
     ];
-    let inserted = prop::collection::vec((any::<prop::sample::Index>(), grace_op()), 1..12);
-    (sales, inserted)
-        .prop_map(|(mut history, inserted)| {
-            for (at, op) in inserted {
-                history.insert(at.index(history.len() + 1), (0, op));
-            }
-            history
-        })
-        .boxed()
+    ops::with_inserted(sales, grace_op())
 }
 
 #[test]

@@ -2,7 +2,7 @@
 
 use rowlock_proto::seat_map::{Area, Category, Row, Seat, SeatMap, Section, Shape, flag};
 
-use super::SeatKind;
+use super::{Plan, SeatInfo, SeatKind};
 
 /// The hall: two sections, an aisle, a pillar, wheelchair places.
 ///
@@ -13,7 +13,7 @@ use super::SeatKind;
 /// ```
 ///
 /// Section, row, stretch, category, kind, wheelchair, x and y of each seat.
-pub(super) const HALL: [HallSeat; 15] = [
+const HALL: [HallSeat; 15] = [
     (0, 0, 0, 0, SeatKind::Standard, false, 0, 0),
     (0, 0, 0, 0, SeatKind::Standard, false, 500, 0),
     (0, 0, 0, 0, SeatKind::Standard, false, 1_000, 0),
@@ -30,33 +30,53 @@ pub(super) const HALL: [HallSeat; 15] = [
     (1, 2, 5, 1, SeatKind::Accessible, true, 1_500, 2_000),
     (1, 2, 5, 1, SeatKind::Accessible, false, 2_000, 2_000),
 ];
-pub(super) type HallSeat = (u16, u32, u32, usize, SeatKind, bool, i32, i32);
+type HallSeat = (u16, u32, u32, usize, SeatKind, bool, i32, i32);
 
 pub(super) const FOCUS_MM: (i32, i32) = (1_000, -300);
 pub(super) const LAWN: u32 = 4;
 pub(super) const SEATS: u32 = 15;
-pub(super) fn map() -> Vec<u8> {
-    let seat = |&(_, _, _, category, kind, wheelchair, x_mm, y_mm): &HallSeat| Seat {
-        label: x_mm.to_string(),
+
+pub(super) fn plan() -> Plan {
+    let seat_info = HALL.map(|(section, row, stretch, _, kind, wheelchair, x_mm, y_mm)| SeatInfo {
+        section,
+        row,
+        stretch,
+        kind,
+        wheelchair,
         x_mm,
         y_mm,
+    });
+    Plan { seats: HALL.map(|it| it.3).into(), seat_info: seat_info.into(), areas: vec![(1, LAWN)] }
+}
+
+pub(super) fn map() -> Vec<u8> {
+    map_of(&plan())
+}
+
+pub(super) fn map_of(plan: &Plan) -> Vec<u8> {
+    let seat = |&(info, category): &(SeatInfo, usize)| Seat {
+        label: info.x_mm.to_string(),
+        x_mm: info.x_mm,
+        y_mm: info.y_mm,
         category: u8::try_from(category).unwrap(),
-        flags: match (kind, wheelchair) {
+        flags: match (info.kind, info.wheelchair) {
             (SeatKind::Standard, _) => 0,
             (SeatKind::RestrictedView, _) => flag::RESTRICTED_VIEW,
             (SeatKind::Accessible, true) => flag::WHEELCHAIR,
             (SeatKind::Accessible, false) => flag::COMPANION,
         },
     };
-    let row = |label: &str, seats: &[HallSeat]| Row {
-        label: label.to_owned(),
+    let row = |seats: &[(SeatInfo, usize)]| Row {
+        label: ["A", "B", "C", "D"][seats[0].0.row as usize].to_owned(),
         shape: Shape::Line,
         seats: seats.iter().map(seat).collect(),
     };
-    let sections = vec![
-        Section { name: "S".to_owned(), rows: vec![row("A", &HALL[..6]), row("B", &HALL[6..10])] },
-        Section { name: "T".to_owned(), rows: vec![row("C", &HALL[10..])] },
-    ];
+    let section = |seats: &[(SeatInfo, usize)]| Section {
+        name: ["S", "T", "S"][usize::from(seats[0].0.section)].to_owned(),
+        rows: seats.chunk_by(|a, b| a.0.row == b.0.row).map(row).collect(),
+    };
+    let seats = Vec::from_iter(plan.seat_info.iter().copied().zip(plan.seats.iter().copied()));
+    let sections = seats.chunk_by(|a, b| a.0.section == b.0.section).map(section).collect();
     let categories = ["even", "odd"].map(|name| Category { name: name.to_owned(), colour: 0 });
     SeatMap {
         width_mm: 1,
@@ -66,8 +86,8 @@ pub(super) fn map() -> Vec<u8> {
         sections,
         areas: vec![Area {
             name: "Lawn".to_owned(),
-            category: 1,
-            capacity: LAWN,
+            category: u8::try_from(plan.areas[0].0).unwrap(),
+            capacity: plan.areas[0].1,
             x_mm: 0,
             y_mm: 0,
             width_mm: 1,

@@ -20,6 +20,7 @@ mod normalise;
 mod ops;
 mod organisations;
 mod payments;
+mod plan_changes;
 mod retention;
 mod terms;
 mod user_lists;
@@ -46,7 +47,7 @@ use rowlock_types::{
 use sha2::{Digest as _, Sha256};
 
 use self::eviction::EvictingReplica;
-use self::hall::{FOCUS_MM, HALL, LAWN, SEATS, map};
+use self::hall::{FOCUS_MM, LAWN, SEATS, map};
 use self::histories::runner;
 use self::normalise::{from_answer, from_view, is_side_effect, normalise, normalise_response};
 use self::ops::{Actor, BookingAction, Op, history, next_action, seats_only_cart};
@@ -79,15 +80,9 @@ fn event_id(event_no: usize) -> EventId {
 
 impl Harness {
     fn new(evicting: Option<EvictingReplica>) -> Self {
-        let seats: Vec<usize> = HALL.iter().map(|&(_, _, _, category, ..)| category).collect();
-        let seat_info = HALL.map(|(section, row, stretch, _, kind, wheelchair, x_mm, y_mm)| {
-            SeatInfo { section, row, stretch, kind, wheelchair, x_mm, y_mm }
-        });
-        let unlimited = Event {
-            focus_mm: FOCUS_MM,
-            areas: vec![(1, LAWN)],
-            ..Event::draft(vec![10, 20], seats, seat_info.to_vec())
-        };
+        let Plan { seats, seat_info, areas } = hall::plan();
+        let unlimited =
+            Event { focus_mm: FOCUS_MM, areas, ..Event::draft(vec![10, 20], seats, seat_info) };
         let strict = Event { limit: 5, opens_ms: 500, date_ms: 2_000_000, ..unlimited.clone() };
         let events = vec![unlimited, strict];
         let mut harness = Self {
@@ -351,6 +346,7 @@ impl Harness {
             Op::Consumer(op) => self.resolve_consumer(op),
             Op::Email(request) => Request::Email(request),
             Op::WaitingRoom { event_no, op } => self.resolve_waiting_room(event_no, stamp_ms, op),
+            Op::Plan(edit) => self.upload_plan(stamp_ms, edit),
             Op::Restart => return self.restart(),
         };
         let (principal, key, kind) = self.command(&request);
@@ -424,6 +420,9 @@ impl Harness {
                 // At the desk, the cluster sends the command on behalf of the seller.
                 let principal = if cart.desk { SYSTEM } else { user(by) };
                 (principal, key, hold_command(event_id(event_no), user(by), cart))
+            }
+            Request::ChangePlan { event_no, from, to, removed } => {
+                (SYSTEM, 0, plan_changes::command(event_no, &from, &to, removed))
             }
             Request::BlockPlaces { event_no, area, count, reason } => {
                 let event = event_id(event_no);
@@ -511,7 +510,7 @@ impl Harness {
                 Some(BookingState::Confirmed) => seat_state::SOLD,
                 Some(_) => seat_state::HELD,
             };
-            assert_eq!(states, (0..SEATS).map(owned).collect::<Vec<u8>>());
+            assert_eq!(states, (0..).take(event.seats.len()).map(owned).collect::<Vec<u8>>());
             let view = self.state.event(id).unwrap();
             let count = |state| states.iter().filter(|&&other| other == state).count();
             let free = count(seat_state::AVAILABLE) + count(seat_state::KEPT);

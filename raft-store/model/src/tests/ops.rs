@@ -21,6 +21,7 @@ pub(super) enum Op {
     Email(EmailRequest),
     Waitlist { event_no: usize, op: WaitlistOp },
     Terms { event_no: usize, op: TermsOp },
+    Plan(plan_changes::PlanEdit),
     Sweep { max: u32 },
     Restart,
 }
@@ -360,4 +361,20 @@ pub(super) fn next_action(booking: Option<&Booking>, choice: u8) -> BookingActio
         | BookingState::RefundDue
         | BookingState::Refunded => BookingAction::ConfirmPayment { off_by: 0, intent: intent() },
     }
+}
+
+/// Inserts a few of `op` into each history.
+pub(super) fn with_inserted(
+    histories: impl Strategy<Value = Vec<(i64, Op)>> + 'static,
+    op: impl Strategy<Value = Op> + 'static,
+) -> BoxedStrategy<Vec<(i64, Op)>> {
+    let inserted = prop::collection::vec((any::<prop::sample::Index>(), op), 1..12);
+    (histories, inserted)
+        .prop_map(|(mut history, inserted)| {
+            for (at, op) in inserted {
+                history.insert(at.index(history.len() + 1), (0, op));
+            }
+            history
+        })
+        .boxed()
 }

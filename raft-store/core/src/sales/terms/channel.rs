@@ -13,7 +13,7 @@ impl Terms {
     }
 
     /// Returns how many places of a category the quotas of other channels still reserve.
-    fn promised_to_others(&self, category: u8, channel: u8) -> u32 {
+    pub(crate) fn promised_to_others(&self, category: u8, channel: u8) -> u32 {
         let others = (1_u8..).zip(&self.channels).filter(|&(no, _)| no != channel);
         let left = |(no, it): (u8, &Channel)| {
             let quotas = it.quotas.iter().filter(|&&(of, _)| of == category);

@@ -23,9 +23,9 @@ use rowlock_types::terms::{
 use rowlock_types::webhooks::{Delivery, Endpoint, Progress, Report};
 use rowlock_types::{
     AccountCommand, Buyer, BuyerRules, Cart, Command, CommandKind, ConsumerCommand, EventPatch,
-    EventPlace, EventSpec, LifeCommand, Listing, MoneyCommand, OrganisationCommand, QueueCommand,
-    RefundOrder, Tender, TermsCommand, Together, User, UserListCommand, UserPatch, Venue,
-    WaitlistCommand, Wanted,
+    EventPlace, EventSpec, LifeCommand, Listing, MapChange, MoneyCommand, OrganisationCommand,
+    QueueCommand, RefundOrder, Tender, TermsCommand, Together, User, UserListCommand, UserPatch,
+    Venue, WaitlistCommand, Wanted,
 };
 
 use super::samples::{
@@ -107,6 +107,7 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         BlockSeats { event: f.at(1), seats: f.at(2), reason: f.at(3) },
         UnblockSeats { event: f.at(1), seats: f.at(2) },
         BlockPlaces { event: f.at(1), area: f.at(2), count: f.at(3), reason: f.at(4) },
+        ReplaceMap { event: f.at(1), change: Box::new(MapChange { from: f.at(2), to: f.at(3), removed: f.at(4) }) },
         RefundPlaces { booking: f.at(1), refund: Box::new(refund(seats)) } for seats in seats(f),
         SettleRefund { booking: f.at(1), refund: f.at(2), reference: f.at(3) },
         TransferTicket { booking: f.at(1), place: f.at(2), version: f.at(3), to: f.at(4) },
