@@ -74,3 +74,12 @@ async fn p3_flipped_byte_is_found_and_repaired_in_a_running_and_in_a_stopped_nod
     assert_eq!(cluster.json("verify")["ok"], true);
     cluster.await_diagnosis(None);
 }
+
+#[test]
+fn p10_node_that_runs_on_a_wiped_disk_is_repaired_by_leaders_of_several_shards() {
+    let cluster = Playground::start("--apis 0 --shards 6");
+    cluster.kill(3);
+    fs::remove_dir_all(cluster.data.join("node-3")).unwrap();
+    cluster.run("playground restart-node --node 3");
+    assert_eq!(cluster.json("node repair 3")["outcome"], "repaired");
+}
