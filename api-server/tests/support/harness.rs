@@ -109,6 +109,11 @@ impl Server {
         self
     }
 
+    /// For tests that count reads: the indexer reads an event again some time after each sale.
+    pub(crate) fn stop_indexer(&self) {
+        self.stop.cancel();
+    }
+
     /// Ends the server as a signal does.
     pub(crate) async fn end(mut self) {
         self.stop.cancel();

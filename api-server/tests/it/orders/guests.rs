@@ -56,6 +56,7 @@ async fn guests_downloads_read_order_event_and_attributes_with_one_query() {
     let held = holds(&server, &event, &[&seats[0]], "bea@example.org", "").await;
     pays(&server, &held).await;
     let (token, faults) = (held.text_at("/orderToken"), &server.cluster.faults);
+    server.stop_indexer();
     // This fills the caches.
     http!(server, bearer(token) GET "/bookings/{held}/download" => 200);
     for (is_earlier_release, expected) in [(false, 1), (true, 3)] {
@@ -74,6 +75,7 @@ async fn guests_ticket_is_read_with_the_query_that_checks_the_token() {
     let (token, faults) = (held.text_at("/orderToken"), &server.cluster.faults);
     let order = http!(server, bearer(token) GET "/bookings/{held}" => 200);
     let ticket = order.text_at("/tickets/0/ticketId");
+    server.stop_indexer();
     // This fills the caches.
     http!(server, bearer(token) GET "/tickets/{ticket}/download" => 200);
     faults.orders_read.store(0, Ordering::SeqCst);
