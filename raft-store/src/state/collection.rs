@@ -26,7 +26,8 @@ pub struct AccountPage {
 
 impl Group {
     pub(crate) fn account_page(&self, from: UserId, now_ms: u64) -> Result<AccountPage, Error> {
-        let prefix = keys::generation(self.id, self.read().generation);
+        let generation = self.read().generation;
+        let prefix = keys::generation(self.id, generation);
         let key_of = |user| [&prefix[..], &RecordKey::Account(user).to_bytes()[..]].concat();
         let corrupt = |corruption| self.disk.raise_damage("read accounts", corruption);
         let user_of =
@@ -37,6 +38,7 @@ impl Group {
         let KeyRange { to, .. } = KeyRange::prefix(&key_of(UserId(u128::MAX)));
         let range = KeyRange { from: key_of(from), to };
         let found = self.disk.view()?.rows(Space::State, &range, PAGE_BYTES)?;
+        self.check_generation(generation)?;
         let mut with_garbage = Vec::new();
         for (key, bytes) in &found.rows {
             let user = user_of(key)?;

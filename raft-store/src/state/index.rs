@@ -167,12 +167,18 @@ impl Group {
             rows += 1;
             if rows > limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
+        self.check_generation(generation)?;
+        Ok((ids.iter().copied().take(limit).collect(), ids.len() > limit))
+    }
+
+    /// Fails if the rows that were just read without a lock may have been deleted.
+    pub(super) fn check_generation(&self, generation: Generation) -> Result<(), residency::Error> {
         let live = self.read();
-        // An installation deletes the index of the old generation, even if it then fails.
+        // An installation deletes the old generation, even if it then fails.
         self.disk.check()?;
         if live.installing || live.generation != generation {
             return Err(residency::Error::Installing);
         }
-        Ok((ids.iter().copied().take(limit).collect(), ids.len() > limit))
+        Ok(())
     }
 }

@@ -324,6 +324,7 @@ fn reader_is_refused_while_the_rows_of_its_state_are_deleted() {
     let other = shard.clone();
     meanwhile(Point::SnapshotFlipped, move |_| {
         assert!(matches!(other.find(ANNA), Err(Error::Installing)));
+        assert!(matches!(other.state.account_page(UserId(ANNA), 0), Err(Error::Installing)));
     });
     shard.install_from(&leader);
     failpoint::disarm();
