@@ -133,10 +133,13 @@ async fn paste_dates_and_change_all(server: &Server, page: &mut Browser, dates: 
     page.fill("Doors open", "2099-03-12T19:00").await;
     page.click("Save").await;
     page.see("Done for 11 dates.").await;
+    page.run("document.querySelector('main h1').dataset.old = 'yes'").await;
     page.click("Close").await;
     http!(server, anyone GET ("/events/{}", dates[11]) => .doorsDate == "2099-04-04T17:00:00Z");
 
     page.see("Saved.").await;
+    // A click is lost if the page is replaced between press and release.
+    page.until("the new page", "!!document.querySelector('main h1:not([data-old])')").await;
     page.click("Codes").await;
     page.fill("Discount", "10").await;
     page.fill("Code", "PRESS").await;
