@@ -35,7 +35,10 @@ pub mod transport;
 
 #[cfg(feature = "plan")]
 #[doc(inline)]
-pub use {self::sales::imports, rowlock_plan as plan};
+pub use {
+    self::sales::{imports, plan_changes},
+    rowlock_plan as plan,
+};
 
 #[doc(inline)]
 pub use self::directory::{
@@ -53,7 +56,8 @@ pub use self::model::types::{Answered, Position};
 pub use self::model::{key, load_test, subject, types};
 #[doc(inline)]
 pub use self::sales::{
-    buyers, doors, exchange, ledger, money, moves, queue, refunds, returns, risk, waitlist,
+    buyers, combined, doors, exchange, ledger, money, moves, queue, refunds, returns, risk,
+    seat_history, waitlist,
 };
 pub use self::transport::client::{Client, Config};
 pub use self::transport::feed_message::SharedBatch;

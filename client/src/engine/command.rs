@@ -68,16 +68,18 @@ impl Command {
         limit: Duration,
     ) -> BoxFuture<'static, Result<Order, Error>> {
         Box::pin(async move {
-            match retry.run(limit, || self.send(&scope.engine.client)).await {
-                Ok(found)
-                    if !found.value.state.owns_seats()
-                        && matches!(self.action, Action::Hold { .. }) =>
-                {
-                    Err(Error::Ended(Box::new(Order::new(scope, found))))
-                }
-                Ok(found) => Ok(Order::new(scope, found)),
-                Err(error) => Err(self.failure(scope, error)),
+            let found = match retry.run(limit, || self.send(&scope.engine.client)).await {
+                Ok(found) => found,
+                Err(error) => return Err(self.failure(scope, error)),
+            };
+            let Ok(scope) = Arc::clone(&scope).covering(&found.value).await else {
+                return Err(self.failure(scope, CallError::Unknown));
+            };
+            let order = Order::new(scope, found);
+            if !order.state.owns_seats() && matches!(self.action, Action::Hold { .. }) {
+                return Err(Error::Ended(Box::new(order)));
             }
+            Ok(order)
         })
     }
 

@@ -13,7 +13,8 @@ use super::order::Order;
 use crate::model::types::{Answered, BookingId, EventId, Page};
 use crate::transport::calls::PAGE_ITEMS;
 
-/// An event as it was read. You can keep it: its methods always act on the present state.
+/// An event as it was read. You can keep it: its methods act on the present state. Its holds go by the labels of
+/// [`Self::map`], so read it again after a change of the seating plan.
 #[derive(Clone, Debug)]
 #[cfg_attr(feature = "serde", derive(serde::Serialize))]
 #[non_exhaustive]
@@ -82,7 +83,8 @@ impl Event {
         let (engine, after) = (&self.scope.engine, after.map_or(0, |id| id.locator().seq()));
         let Answered { value: page, at } =
             engine.read(|| engine.client.orders(self.id, after, PAGE_ITEMS)).await?;
-        let order = |value| Order::new(Arc::clone(&self.scope), Answered { value, at });
+        let scope = engine.event(self.id).await?.scope;
+        let order = |value| Order::new(Arc::clone(&scope), Answered { value, at });
         Ok(Page { items: page.items.into_iter().map(order).collect(), more: page.more })
     }
 }

@@ -9,10 +9,10 @@ use tokio::sync::OnceCell;
 
 use super::connect::Engine;
 use super::error::Error;
-use crate::model::types::{self, EventId, SeatMapHash};
+use crate::model::types::{self, SeatMapHash};
 
-/// The cache is emptied when it has this many events, or seats in all its maps.
-const CACHED_EVENTS_MAX: usize = 10_000;
+/// The cache is emptied when it has this many maps, or seats in all of them.
+const CACHED_MAPS_MAX: usize = 10_000;
 const CACHED_SEATS_MAX: usize = 400_000;
 
 /// A seat, as a ticket names it. It is displayed as "Stalls, row A, seat 12".
@@ -103,7 +103,7 @@ impl fmt::Debug for Scope {
     }
 }
 
-/// A map never changes, and neither does the map of an event, so no entry can be stale.
+/// A map is named by its hash, so no entry can be stale.
 #[derive(Default)]
 pub(super) struct LabelCache(Mutex<Entries>);
 
@@ -111,14 +111,13 @@ pub(super) struct LabelCache(Mutex<Entries>);
 struct Entries {
     /// Cells, so that the first requests of a sale fetch a map only once.
     maps: HashMap<SeatMapHash, Arc<OnceCell<Arc<Labels>>>>,
-    events: HashMap<EventId, Arc<Labels>>,
     seat_count: usize,
 }
 
 impl LabelCache {
     fn entries(&self) -> MutexGuard<'_, Entries> {
         let mut entries = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        if entries.events.len() > CACHED_EVENTS_MAX || entries.seat_count > CACHED_SEATS_MAX {
+        if entries.maps.len() > CACHED_MAPS_MAX || entries.seat_count > CACHED_SEATS_MAX {
             *entries = Entries::default();
         }
         entries
@@ -134,15 +133,22 @@ impl Engine {
             Ok::<_, Error>(Arc::new(labels))
         };
         let labels = Arc::clone(Box::pin(cell.get_or_try_init(fetch)).await?);
-        self.labels.entries().events.insert(event.id, Arc::clone(&labels));
         Ok(Arc::new(Scope { engine: self.clone(), labels }))
     }
+}
 
-    pub(super) async fn scope(&self, event: EventId) -> Result<Arc<Scope>, Error> {
-        let cached = self.labels.entries().events.get(&event).cloned();
-        match cached {
-            Some(labels) => Ok(Arc::new(Scope { engine: self.clone(), labels })),
-            None => Ok(self.event(event).await?.scope),
+impl Scope {
+    /// Returns a scope that has all places of `booking`. A change of the plan may have added them.
+    pub(super) async fn covering(
+        self: Arc<Self>,
+        booking: &types::Booking,
+    ) -> Result<Arc<Self>, Error> {
+        let Labels { seats, map, .. } = &*self.labels;
+        if booking.seats.iter().all(|&it| (it as usize) < seats.len())
+            && booking.extras.areas.iter().all(|it| (it.area as usize) < map.areas.len())
+        {
+            return Ok(self);
         }
+        Ok(Box::pin(self.engine.event(booking.event)).await?.scope)
     }
 }

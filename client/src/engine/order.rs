@@ -103,11 +103,15 @@ impl Engine {
     /// Refused with `booking-not-found`, also if it is another customer's. [`Error::NotDone`] if the cluster does not
     /// answer.
     pub async fn order(&self, customer: Customer, id: BookingId) -> Result<Order, Error> {
-        let found = self.read(|| self.client.order(id)).await?;
+        let mut found = self.read(|| self.client.order_with_event(id)).await?;
         if customer != Customer::ANY && found.value.user != customer.into() {
             return Err(Error::refused(ErrorCode::BookingNotFound, ""));
         }
-        Ok(Order::new(self.scope(found.value.event).await?, found))
+        let scope = match found.value.related.take() {
+            Some(related) => self.scope_of(&related.details.event).await?,
+            None => self.event(found.value.event).await?.scope,
+        };
+        Ok(Order::new(scope, found))
     }
 }
 
@@ -184,7 +188,7 @@ impl Order {
     pub(super) async fn reload(&self) -> Result<Self, Error> {
         let engine = &self.scope.engine;
         let found = engine.read(|| engine.client.order(self.id)).await?;
-        Ok(Self::new(Arc::clone(&self.scope), found))
+        Ok(Self::new(Arc::clone(&self.scope).covering(&found.value).await?, found))
     }
 
     /// Returns the id of the attached payment, if it is this provider's.

@@ -19,6 +19,7 @@ use super::provider::{Payment, Provider, Refund, Status, ask, check_id, check_na
 use super::step::Step;
 use crate::model::error::Error as CallError;
 use crate::model::types::{BookingState, ErrorCode};
+use crate::sales::combined::OrderShare;
 
 /// Here the saga's intents are the provider's own ids, and its actions are URLs.
 pub(super) type SagaStep = saga::Step<String>;
@@ -72,9 +73,38 @@ impl Order {
     ///   changed since this order was read; `payment-in-progress` during another provider's attempt; or `sale-closed`.
     /// - [`Error::NotDone`] if the cluster does not answer before the payment begins.
     pub async fn pay(&self, provider: &impl Provider) -> Result<Paid, Error> {
+        self.pay_with(&[], provider).await
+    }
+
+    /// Like [`Self::pay`], with one charge for this order and up to 31 `others` of its customer, in any events. All are
+    /// sold, or none (P11). Each is refunded on its own. Needs cluster version 3.
+    ///
+    /// ```no_run
+    /// # use rowlock_client::engine::*;
+    /// # async fn example(friday: Order, saturday: Order, provider: impl Provider) -> Result<(), BoxError> {
+    /// if let Paid::Sold(_) = friday.pay_with(&[saturday], &provider).await? {
+    ///     println!("see you on both days");
+    /// }
+    /// # Ok(()) }
+    /// ```
+    ///
+    /// # Errors
+    ///
+    /// As [`Self::pay`], for each of the orders. Also refused with `invalid` if their customers or currencies differ,
+    /// and with `booking-state-conflict` if one was paid without the others.
+    pub async fn pay_with(&self, others: &[Self], provider: &impl Provider) -> Result<Paid, Error> {
         check_name(provider.name())?;
+        if others
+            .iter()
+            .any(|it| (it.details.user, &it.currency) != (self.details.user, &self.currency))
+        {
+            return Err(Error::refused(
+                ErrorCode::Invalid,
+                "the orders have different customers or currencies",
+            ));
+        }
         let (engine, key) = (&self.scope.engine, self.key_for("pay"));
-        let paid = match Box::pin(self.try_pay(provider)).await {
+        let paid = match Box::pin(self.try_pay(others, provider)).await {
             Err(Error::InDoubt(_)) => Paid::Open(self.clone()),
             Err(Error::NotDone(cause)) => match engine.keep_doubt(key, cause) {
                 CallError::Unknown => Paid::Open(self.clone()),
@@ -88,20 +118,38 @@ impl Order {
         Ok(paid)
     }
 
-    async fn try_pay(&self, provider: &impl Provider) -> Result<Paid, Error> {
+    async fn try_pay(&self, others: &[Self], provider: &impl Provider) -> Result<Paid, Error> {
         let (mut order, name) = (self.reload().await?, provider.name());
         let is_open = is_in_payment(&order.details);
-        if !order.state.was_paid() && (!is_open || order.details.intent.is_empty()) {
+        // Only the cluster can say whether a payment is for the same orders.
+        if !others.is_empty()
+            || (!order.state.was_paid() && (!is_open || order.details.intent.is_empty()))
+        {
             let attempt = order.details.attempt + u32::from(!is_open);
             let key = self.key_for(&format!("attempt:{attempt}:{name}"));
             let begun = match self.total {
+                _ if !others.is_empty() => {
+                    let shares = [self]
+                        .into_iter()
+                        .chain(others)
+                        .map(|it| OrderShare::new(it.id, it.total))
+                        .collect();
+                    self.step(name, Step::BeginOrder { key, shares }).await
+                }
                 0 => self.send(key, Action::SellFree(self.id)).await,
                 amount => self.step(name, Step::Begin { key, amount }).await,
             };
             order = match begun {
                 // A concurrent call has already ended this attempt.
                 Err(error) if error.code() == Some(ErrorCode::PaymentFenced) => {
-                    self.reload().await?
+                    let now = self.reload().await?;
+                    // The next attempt may be for other orders.
+                    if now.details.attempt > attempt
+                        && (!others.is_empty() || now.details.ledger.combined.is_some())
+                    {
+                        return Ok(Paid::Open(now));
+                    }
+                    now
                 }
                 begun => begun?,
             };
@@ -128,7 +176,7 @@ impl Order {
         let mut run = Run {
             provider,
             attempt: self.details.attempt,
-            amount: self.total,
+            amount: self.details.amount_due(),
             payment,
             order: self,
         };

@@ -167,6 +167,12 @@ impl Order {
         if !order.needs(provider.name()) {
             return Paid::of(order);
         }
+        if let Some(combined) = order.details.as_open_part() {
+            return match Box::pin(order.scope.engine.client.settle_parts(combined)).await {
+                Ok(true) => order.reload().await.map_or(Paid::Open(order), Paid::of),
+                Ok(false) | Err(_) => Paid::Open(order),
+            };
+        }
         // The clock of an idle shard stands still.
         let now = time_at(order.at.log_time_ms).max(SystemTime::now());
         let why = if now.duration_since(order.expires_at).ok().is_none_or(|it| it < P::TIMEOUT) {

@@ -10,8 +10,11 @@ use super::error::{Error, Raw};
 use super::identity::Key;
 use super::order::{Order, is_in_payment};
 use super::provider::{check_id, check_name, intent, split_intent};
-use crate::model::error::Error as CallError;
-use crate::model::types::{BookingId, BookingState, ErrorCode, RequestKey, UserId};
+use crate::model::error::{Error as CallError, Refusal};
+use crate::model::types::{
+    BookingId, BookingState, DirectSale, ErrorCode, RequestKey, Tender, UserId,
+};
+use crate::sales::combined::{CombinedOrder, OrderShare};
 use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire, booking};
 
@@ -22,6 +25,9 @@ pub enum Step {
     /// Opens an attempt, which keeps the seats until it is confirmed or has failed. `amount` must be the order's total.
     /// If the order comes back `Confirmed`, it was paid already.
     Begin { key: Key, amount: u64 },
+    /// Like `Begin`, for several orders that are sold together or not at all. `shares` has their totals, this order's
+    /// first. Charge their sum, and send the other steps for this order only. If the sum is 0, they are sold at once.
+    BeginOrder { key: Key, shares: Vec<OrderShare> },
     /// Records the payment. Charge it only after this has succeeded.
     Attach { attempt: u32, payment: String },
     /// Records that the money is authorised. Capture it only after this has succeeded.
@@ -59,7 +65,7 @@ impl Order {
     pub async fn step(&self, provider: &str, step: Step) -> Result<Self, Error> {
         check_name(provider.strip_prefix("http/").unwrap_or(provider))?;
         match &step {
-            Step::Begin { .. } | Step::Fail { payment: None, .. } => {}
+            Step::Begin { .. } | Step::BeginOrder { .. } | Step::Fail { payment: None, .. } => {}
             Step::Attach { payment: id, .. }
             | Step::Authorize { payment: id, .. }
             | Step::Confirm { payment: id, .. }
@@ -67,13 +73,51 @@ impl Order {
             | Step::Settle { reference: id, .. } => check_id(id)?,
         }
         // The cluster recognises a repeat of the other steps by their content.
-        let key = if let Step::Begin { key, .. } = step {
+        let key = if let Step::Begin { key, .. } | Step::BeginOrder { key, .. } = step {
             key
         } else {
             self.key_for(&format!("{provider}:{step:?}"))
         };
         self.send(key, Action::Step { id: self.id, provider: provider.to_owned(), step }).await
     }
+}
+
+const KEY_FAILED: &str = "the attempt with this key has failed; use a new key";
+
+async fn begin_order(
+    client: &Client,
+    id: BookingId,
+    shares: &[OrderShare],
+    user: UserId,
+    key: RequestKey,
+) -> Raw<Found> {
+    let lead = client.begin_order(id, shares, user, key).await?.value;
+    let order = lead.as_lead().ok_or_else(|| fenced(KEY_FAILED))?;
+    if !order.prepared {
+        client.join_parts(order).await.map_err(|failed| match failed.error {
+            CallError::Refused(refusal) => {
+                let detail = format!("order {} can't be paid: {refusal}", failed.booking);
+                CallError::Refused(Refusal { detail, ..refusal })
+            }
+            CallError::Unknown | CallError::Unavailable { .. } => CallError::Unknown,
+        })?;
+    }
+    if lead.amount_due() == 0 && order.payment.is_none() {
+        let free = DirectSale {
+            tender: Tender::Free,
+            amount: 0,
+            reference: String::new(),
+            reason: String::new(),
+        };
+        client.sell_order(id, order.attempt, free, user, RequestKey(!key.0)).await?;
+    }
+    settle_parts(client, order).await?;
+    read_back(client, id).await
+}
+
+/// Follows a step that was done. A failure must not look as if that was not.
+async fn settle_parts(client: &Client, order: &CombinedOrder) -> Raw<()> {
+    Box::pin(client.settle_parts(order)).await.map(drop).map_err(|_| CallError::Unknown)
 }
 
 fn fenced(detail: &str) -> CallError {
@@ -88,12 +132,16 @@ impl Step {
         user: UserId,
         key: RequestKey,
     ) -> Raw<Found> {
+        let mut failed = None;
         let (attempt, step) = match self {
+            Self::BeginOrder { shares, .. } => {
+                return Box::pin(begin_order(client, id, shares, user, key)).await;
+            }
             &Self::Begin { amount, .. } => {
                 let kind = Kind::BeginPayment(v1::BeginPayment { booking: id.into_wire(), amount });
                 let found: Found = client.write(id.slot(), user, key, kind, booking).await?;
                 if found.value.state == BookingState::Held {
-                    return Err(fenced("the attempt with this key has failed; use a new key"));
+                    return Err(fenced(KEY_FAILED));
                 }
                 return Ok(found);
             }
@@ -142,13 +190,19 @@ impl Step {
                         .send_payment_step::<(), ()>((id, *attempt), &saga::Step::Close, user, key)
                         .await?;
                 }
+                failed = order.as_lead().cloned();
                 // A provider's long text must not keep the attempt open.
                 let reason = reason[..reason.floor_char_boundary(TEXT_BYTES_MAX)].to_owned();
                 (*attempt, saga::Step::Fail { reason })
             }
         };
         match client.send_payment_step::<(), ()>((id, attempt), &step, user, key).await? {
-            (_, Some(found)) => Ok(found),
+            (_, Some(found)) => {
+                if let Some(order) = failed.as_ref().or(found.value.as_lead()) {
+                    settle_parts(client, order).await?;
+                }
+                Ok(found)
+            }
             (_, None) => read_back(client, id).await,
         }
     }

@@ -21,7 +21,7 @@ use crate::feed::watch::{Watch, WatchError};
 use crate::model::error::Error as CallError;
 use crate::model::key::request_key;
 use crate::model::types::{
-    AreaCounts, Change, ChangeKind, EventId, SeatState, SeatsReturned, ShardId,
+    AreaCounts, Change, ChangeKind, EventId, SeatMapHash, SeatState, SeatsReturned, ShardId,
 };
 use crate::transport::client::Client;
 
@@ -69,7 +69,15 @@ impl Event {
     /// The stream ends after [`Error::NotDone`] if the cluster gives no first snapshot, or rejects the certificate.
     pub fn seats(&self) -> impl Stream<Item = Result<SeatUpdate, Error>> + Send + Unpin + use<> {
         let (scope, states, areas) = (Arc::clone(&self.scope), Vec::new(), Vec::new());
-        let live = LiveSeats { scope, event: self.id, watch: None, last_read: None, states, areas };
+        let live = LiveSeats {
+            scope,
+            event: self.id,
+            map: None,
+            watch: None,
+            last_read: None,
+            states,
+            areas,
+        };
         stream::try_unfold(live, |mut live| async move { Ok(Some((live.next().await?, live))) })
             .boxed()
     }
@@ -78,6 +86,7 @@ impl Event {
 struct LiveSeats {
     scope: Arc<Scope>,
     event: EventId,
+    map: Option<SeatMapHash>,
     /// `None` if a snapshot is due.
     watch: Option<Watch>,
     /// The time and the revision.
@@ -117,15 +126,20 @@ impl LiveSeats {
     }
 
     async fn read(&mut self) -> Result<SeatUpdate, Error> {
-        let (Scope { engine, labels }, event) = (&*self.scope, self.event);
+        let (engine, event) = (&self.scope.engine.clone(), self.event);
         let limit = if self.last_read.is_some() { Duration::MAX } else { engine.timeout };
         let found = engine.with_timeout(limit).read(|| engine.client.seats(event)).await?;
-        let (is_snapshot, revision) = (self.watch.is_none(), found.at.revision);
+        let map = Some(found.value.event.spec.map);
+        let (is_snapshot, revision) = (self.watch.is_none() || self.map != map, found.at.revision);
         if is_snapshot {
-            (self.states, self.areas) = (Vec::new(), Vec::new());
+            let labels =
+                Arc::clone(&engine.with_timeout(limit).scope_of(&found.value.event).await?.labels);
+            self.scope = Arc::new(Scope { engine: engine.clone(), labels });
+            (self.map, self.states, self.areas) = (map, Vec::new(), Vec::new());
             self.watch = Some(engine.client.watch(ShardId(found.at.shard), revision));
         }
         self.last_read = Some((Instant::now(), revision));
+        let labels = &self.scope.labels;
         let areas = found.value.event.areas.iter().map(AreaCounts::available).collect();
         let areas = replace(&mut self.areas, areas, labels.map.areas.iter().map(|it| &it.name));
         let seats = replace(&mut self.states, found.value.states, labels.seats.iter());

@@ -22,7 +22,7 @@ impl Client {
         /// both. Refused with `seat-map-changed` unless the event has the map `from`, with `seat-taken` if a removed seat
         /// is, and with `prices-in-use` if a booked place changes its category. Needs cluster version 3.
         ///
-        /// Don't use it for events that API servers or an `Engine` sell: they keep the map that they first read.
+        /// Prefer `change_plan`, after which the holders of renamed seats get an email.
         ///
         /// Rights: the cluster checks none; the caller must.
         pub async fn replace_map(event: EventId, from: SeatMapHash, to: SeatMapHash, removed: &[u32]) -> () {

@@ -5,6 +5,7 @@ use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::{BookingId, EventId, UserId, v1};
 use rowlock_types::ledger::RefundDetail;
+use rowlock_types::money::combined::CombinedOrder;
 use rowlock_types::moves::Move;
 
 use crate::model::error::Error;
@@ -38,6 +39,8 @@ pub struct Ledger {
     pub charged_for: Option<BookingId>,
     /// The clerk who held the booking at the desk, if it was given to a customer since.
     pub held_by: Option<UserId>,
+    /// Present while the booking is being paid together with others, and once it was.
+    pub combined: Option<Box<CombinedOrder>>,
 }
 
 /// A refund that was paid at the desk with a named tender.

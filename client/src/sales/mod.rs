@@ -4,6 +4,7 @@
 
 mod bookings;
 pub mod buyers;
+pub mod combined;
 pub mod doors;
 pub mod exchange;
 mod fence;
@@ -14,10 +15,13 @@ pub mod ledger;
 pub mod money;
 pub mod moves;
 pub(crate) mod places;
+#[cfg(feature = "plan")]
+pub mod plan_changes;
 pub mod queue;
 pub mod refunds;
 pub mod returns;
 pub mod risk;
+pub mod seat_history;
 pub mod waitlist;
 
 /// The change feed needs this name even where `imports` is left out.

@@ -1,7 +1,7 @@
 //! Small models of what must never go wrong, explored exhaustively.
 //!
 //! Owns: the [`explore()`] of a model, and the models: [`payment`] drives the product's own inventory and saga through
-//! every order of events, [`date_change`] does so for a move to another date, and
+//! every order of events, [`date_change`] does so for a move to another date, [`combined`] for one order of several, and
 //! [`moving`] is the design of how a shard's replica moves. Must not: sample. The limits of
 //! each model are listed in its own file and in `docs/test/simulation.md`.
 //!
@@ -11,6 +11,7 @@
 
 mod bank;
 pub mod by_stateright;
+pub mod combined;
 pub mod date_change;
 pub mod explore;
 mod group;
@@ -20,6 +21,7 @@ mod shard;
 
 use std::time::{Duration, Instant};
 
+use self::combined::Combined;
 use self::date_change::DateChange;
 use self::explore::{Explored, Model, explore};
 use self::moving::Moving;
@@ -94,6 +96,18 @@ pub const MODELS: &[Named] = &[
         about: "a paid booking moves to a cheaper date",
         promises: date_change::PROMISES,
         run: |search| seen(DateChange::new(2_000, None), search),
+    },
+    Named {
+        name: "order",
+        about: "one order for three dates, with refunds and cancellations",
+        promises: combined::PROMISES,
+        run: |search| seen(Combined::new(3, 1, None), search),
+    },
+    Named {
+        name: "order-twice",
+        about: "two attempts to pay for two dates",
+        promises: combined::PROMISES,
+        run: |search| seen(Combined::new(2, 2, None), search),
     },
     Named {
         name: "moving",

@@ -47,7 +47,7 @@ fn front_ends_serve_only_declared_routes() {
 
 #[test]
 fn use_cases_take_their_keys_from_the_router() {
-    // The payment saga, the work after a restore, the webhook dispatcher and the email queue also run without a request.
+    // The payment saga, the work after a restore, the webhook dispatcher and the senders of emails also run without a request.
     let exempt = [
         "app/src/request.rs",
         "app/src/money/payment/",
@@ -55,6 +55,7 @@ fn use_cases_take_their_keys_from_the_router() {
         "app/restores.rs",
         "webhooks/delivery.rs",
         "email_queue/",
+        "notify/renamed_seats.rs",
     ];
     check(
         &[APP, ROUTES, SHOP],

@@ -85,7 +85,7 @@ const WITHOUT_ROCKSDB: &[&str] =
     &["rowlock-proto", "rowlock-tls", "rowlock-client", "rowlock-api-server", "rowlock-cluster"];
 
 /// Promises that a test must name.
-const PROMISES: &[u32] = &[1, 2, 3, 4, 5, 6, 7, 8, 9, 10];
+const PROMISES: &[u32] = &[1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11];
 
 pub(crate) fn root() -> PathBuf {
     // The folder where tests run, not where they were built: clones share their build folder.

@@ -1,6 +1,7 @@
 //! The models keep their promises, and injected bugs are found.
 
 use rowlock_core::fault_injection::{self, Bug};
+use rowlock_jepsen::model::combined::{self, Combined};
 use rowlock_jepsen::model::date_change::{self, DateChange};
 use rowlock_jepsen::model::explore::{Explored, explore};
 use rowlock_jepsen::model::moving::{self, Moving};
@@ -72,6 +73,32 @@ fn p6_date_change_keeps_tickets_and_money_whatever_happens() {
     ];
     holds("date-dearer", &ends);
     holds("date-cheaper", &ends);
+}
+
+#[test]
+fn p11_order_sells_all_dates_or_none_whatever_happens() {
+    let ends = [
+        "charged late, and refunded whole",
+        "not charged",
+        "sold",
+        "sold, and a cancelled date refunded",
+    ];
+    holds("order", &ends);
+    holds("order-twice", &ends);
+}
+
+#[test]
+fn order_that_lacks_any_of_its_five_invariants_is_found() {
+    use combined::{ALL, Bug, NONE};
+    for (bug, promise) in [
+        (Bug::EarlyIntent, ALL),
+        (Bug::FailureNotFinal, ALL),
+        (Bug::StateFollowed, NONE),
+        (Bug::AttemptUnmatched, ALL),
+        (Bug::PartUnfenced, ALL),
+    ] {
+        found(&explore(&Combined::new(2, 2, Some(bug)), STATES_MAX), promise);
+    }
 }
 
 #[test]

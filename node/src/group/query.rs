@@ -167,6 +167,8 @@ queries! {
     ListBookings => Bookings(event: EventId, after_seq: u32, limit: usize = page(wire.limit)), Scan(Some(*event)),
         state(|it| it.bookings_of(event, after_seq, limit).ok_or(EventNotFound))
         => Bookings(BookingList { bookings, more });
+    GetSeatHistory => SeatHistory(event: EventId, seats: Vec<u32>, after_seq: u32), Scan(Some(*event)),
+        state(|it| it.seat_history(event, &seats, after_seq).ok_or(EventNotFound)) => SeatHistory;
     /// Only bookings of events that are in memory.
     ListUserBookings => UserBookings(user: UserId, limit: usize = page(wire.limit)), Scan(None),
         state(|it| Ok((it.user_bookings(user, limit), false))) => Bookings(BookingList { bookings, more });

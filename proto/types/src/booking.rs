@@ -1,7 +1,8 @@
 //! Parts of a booking that commands and replies carry.
 
 use bincode::{Decode, Encode};
-use rowlock_proto::ids::{RequestKey, UserId};
+use rowlock_proto::BookingState;
+use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 
 use crate::limits::{NAME_BYTES_MAX, TEXT_BYTES_MAX, text};
 use crate::refusal::Refusal;
@@ -129,4 +130,46 @@ impl Redeemed {
 #[cfg(feature = "grpc")]
 fn redemption(redeemed: Option<Redeemed>) -> (u64, String) {
     redeemed.map(|it| (it.at_ms, it.door)).unwrap_or_default()
+}
+
+/// A seat in one booking. An exchange back to a seat makes a second entry.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = SeatEntry)]
+#[non_exhaustive]
+pub struct SeatEntry {
+    pub seat: u32,
+    pub booking: BookingId,
+    pub state: BookingState,
+    /// The seat's number among the booking's places.
+    pub place: u32,
+    pub price: u64,
+    /// True if the booking gave this place up, and kept or got others.
+    pub gone: bool,
+}
+
+impl SeatEntry {
+    #[doc(hidden)]
+    pub const fn new(
+        seat: u32,
+        (booking, state): (BookingId, BookingState),
+        place: u32,
+        price: u64,
+        gone: bool,
+    ) -> Self {
+        Self { seat, booking, state, place, price, gone }
+    }
+
+    /// True if the booking has the seat now.
+    pub const fn is_owned(&self) -> bool {
+        self.state.owns_seats() && !self.gone
+    }
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq, FromWire, IntoWire)]
+#[wire(message = SeatHistory)]
+#[non_exhaustive]
+pub struct SeatHistory {
+    pub entries: Vec<SeatEntry>,
+    /// The number of the booking to continue after, unless this is the last page.
+    pub next: Option<u32>,
 }

@@ -469,6 +469,12 @@ commands! {
         394 "refund-move" 164 => RefundMove { booking, plan } since V3, Upkeep, of_booking(booking), [];
         395 "set-owner" 165 => SetOwner { booking, owner } since V3, Upkeep, of_booking(booking), [];
         399 "report-unresolved-payment" 169 => ReportUnresolved { booking, attempt } since V3, Upkeep, of_booking(booking), [];
+        430 "begin-order" 170 => BeginOrder { booking, shares } since V3, Grows, of_booking(booking), [];
+        431 "join-order" 171 => JoinOrder { booking, lead, attempt, amount } since V3, Grows, of_booking(booking), [];
+        432 "prepare-order" 172 => PrepareOrder { booking, attempt } since V3, Upkeep, of_booking(booking), [];
+        433 "sell-order" 173 => SellOrder { booking, attempt, sale } since V3, Upkeep, of_booking(booking), [];
+        434 "settle-part" 174 => SettlePart { booking, lead, attempt, payment } since V3, Upkeep, of_booking(booking), [];
+        435 "refund-part" 175 => RefundPart { booking, part } since V3, Upkeep, of_booking(booking), [];
     }
 
     group 30 => Consumer(ConsumerCommand) {

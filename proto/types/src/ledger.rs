@@ -4,6 +4,7 @@ use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, UserId};
 
 use crate::money::Tender;
+use crate::money::combined::CombinedOrder;
 use crate::money::moves::Move;
 use crate::wire::{FromWire, IntoWire};
 
@@ -26,6 +27,7 @@ pub struct LedgerView {
     pub moves: Vec<Move>,
     pub charged_for: Option<BookingId>,
     pub held_by: Option<UserId>,
+    pub combined: Option<CombinedOrder>,
 }
 
 /// A refund that was paid at the desk with a named tender.

@@ -17,6 +17,9 @@ pub use self::renames::Renames;
 use self::renames::{Label, Match};
 use crate::PlanErrors;
 
+/// Editors and file formats round positions by less.
+const MOVED_MM_MIN: u32 = 100;
+
 /// The map that an event gets for an edited plan, and the indexes of the seats that differ.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 #[non_exhaustive]
@@ -26,6 +29,7 @@ pub struct PlanChange {
     /// Seats that the edited plan lacks, including those that an earlier change removed.
     pub removed: Vec<u32>,
     pub renamed: Vec<u32>,
+    /// Seats that have moved by 10 cm or more, compared with most others.
     pub moved: Vec<u32>,
     /// Seats that have another price category.
     pub recategorised: Vec<u32>,
@@ -76,8 +80,12 @@ impl PlanChange {
     fn keep_seats(&mut self, old: &[Listed<'_>], new: &[Listed<'_>], matches: &[Match<'_>]) {
         let mut taken: BTreeSet<Label<'_>> = new.iter().map(|it| it.label).collect();
         // A removed seat moves with the seat before it, since parsing may shift a whole plan.
-        let mut kept = old.iter().zip(matches).filter_map(|(was, it)| Some((was, &new[it.to?])));
-        let mut shift = kept.next().map_or((0, 0), |(was, now)| offset(was.seat, now.seat));
+        let kept = old
+            .iter()
+            .zip(matches)
+            .filter_map(|(was, it)| Some(offset(was.seat, new[it.to?].seat)));
+        let mut shift = kept.clone().next().unwrap_or_default();
+        let usual = (median(kept.clone().map(|it| it.0)), median(kept.map(|it| it.1)));
         let mut previous: Option<(usize, Option<usize>)> = None;
         for (index, (was, found)) in (0..).zip(old.iter().zip(matches)) {
             let continues = previous.is_some_and(|(row_number, to)| {
@@ -88,7 +96,8 @@ impl PlanChange {
             if let Some(now) = found.to.map(|to| &new[to]) {
                 shift = offset(was.seat, now.seat);
                 self.renamed.extend((now.label != was.label).then_some(index));
-                self.moved.extend((shift != (0, 0)).then_some(index));
+                let distance = shift.0.abs_diff(usual.0).max(shift.1.abs_diff(usual.1));
+                self.moved.extend((distance >= MOVED_MM_MIN).then_some(index));
                 self.recategorised
                     .extend((now.seat.category != was.seat.category).then_some(index));
                 self.push(now, continues);
@@ -209,6 +218,12 @@ fn area_labels(map: &SeatMap) -> Vec<Label<'_>> {
 
 fn are_neighbours(seats: &[Listed<'_>], one: usize, other: usize) -> bool {
     one.abs_diff(other) == 1 && seats[one].row_number == seats[other].row_number
+}
+
+fn median(values: impl Iterator<Item = i32>) -> i32 {
+    let mut values = Vec::from_iter(values);
+    values.sort_unstable();
+    values.get(values.len() / 2).copied().unwrap_or(0)
 }
 
 const fn offset(from: &Seat, to: &Seat) -> (i32, i32) {

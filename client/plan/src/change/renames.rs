@@ -61,6 +61,13 @@ impl Renames {
         self
     }
 
+    /// Renames a section, a row or a seat, given by one, two or three parts. `None` unless both have equally many.
+    pub fn label(mut self, from: Vec<String>, to: Vec<String>) -> Option<Self> {
+        let is_valid = from.len() == to.len() && (1..=3).contains(&from.len());
+        self.seats.push((from, to));
+        is_valid.then_some(self)
+    }
+
     pub(super) fn match_seats<'a>(
         &'a self,
         old: &[Label<'a>],

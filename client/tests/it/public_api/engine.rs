@@ -179,6 +179,7 @@ functions! { HoldRequest:
 
 functions! { Order:
     async pay(it: &Order, provider: &impl Provider) -> Result<Paid, Error>;
+    async pay_with(it: &Order, others: &[Order], provider: &impl Provider) -> Result<Paid, Error>;
     async release(it: &Order) -> Result<Order, Error>;
     async extend(it: &Order) -> Result<Order, Error>;
     async refund(it: &Order, provider: &impl Provider) -> Result<Order, Error>;
@@ -214,11 +215,11 @@ fn methods() -> Vec<String> {
 
 /// Traits, aliases and re-exports count as types, and a trait's methods as methods. Standard traits don't count.
 #[test]
-fn engine_has_at_most_25_types_and_40_methods() {
+fn engine_has_at_most_25_types_and_41_methods() {
     let root = std::fs::read_to_string("src/engine/mod.rs").unwrap();
     let mut public = root.lines().filter(|line| line.starts_with("pub "));
     assert!(public.all(|line| line.starts_with("pub use ") && !line.contains('*')));
-    assert_eq!((complete::reexported(&root).len(), methods().len()), (25, 40));
+    assert_eq!((complete::reexported(&root).len(), methods().len()), (25, 41));
 }
 
 #[test]

@@ -134,9 +134,10 @@ impl Ledger {
                 let known = self.attempts.get(booking).map(|(_, intent)| intent.as_str());
                 // Sales at the desk and exchanges of paid places need no provider.
                 let by_hand = intent.is_empty() && BY_HAND.contains(&change.command.name());
-                // The intent of a move was attached in another shard. Its workload checks the shares.
+                // The intent of a move or of a part was attached in another shard. Its workload checks the shares.
                 let is_moved = known == Some("")
-                    && change.command.name() == rowlock_client::moves::SETTLE_COMMAND;
+                    && [rowlock_client::moves::SETTLE_COMMAND, "settle-part"]
+                        .contains(&change.command.name());
                 if known != Some(intent.as_str()) && !by_hand && !is_moved {
                     tell(format!(
                         "P6: {booking} is sold for intent {intent:?}, expected {known:?}"

@@ -13,9 +13,9 @@ use rowlock_client::types::{Buyer, Cart, Tender};
 use rowlock_client::{CLUSTER, Client, Principal};
 use rowlock_proto::{ErrorCode, EventId, OrganisationId, UserId};
 
-use super::Part;
 use super::people::People;
 use super::script::{self, Runner, STAFF, Stop, any_refusal, ask, cash, expect, refusal, refused};
+use super::{Part, combined};
 use crate::workload::driver::RunningWorkload;
 use crate::workload::stage::{self, PRICE};
 
@@ -36,6 +36,8 @@ pub(super) fn open(people: People) -> RunningWorkload {
             |it, client| Box::pin(desk_order(it, client)),
             |it, client| Box::pin(lost_move(it, client)),
             |it, client| Box::pin(released_hold(it, client)),
+            |it, client| Box::pin(combined::contested(it, client)),
+            |it, client| Box::pin(combined::at_desk(it, client)),
         ],
     )
 }

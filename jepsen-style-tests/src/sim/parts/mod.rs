@@ -4,6 +4,7 @@
 //! shows; the ledger does that.
 
 mod calls;
+mod combined;
 mod dates;
 mod desk;
 mod lists;

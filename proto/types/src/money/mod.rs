@@ -1,10 +1,12 @@
 //! Money outside the payment fence: desk sales, captures, chargebacks, exchanges, returns and receipts.
 
+pub mod combined;
 pub mod moves;
 
 use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 
+use self::combined::{OrderPayment, OrderShare, check_part, check_shares};
 use self::moves::{Handover, MovePlan, check_owner};
 use crate::cart::{Cart, check_cart, check_places, check_places_and_seats};
 use crate::limits::{
@@ -110,6 +112,31 @@ pub enum MoneyCommand {
         booking: BookingId,
         #[wire(flatten)]
         attempt: u32,
+    },
+    /// Begins a payment attempt for several bookings, of which this is the lead.
+    BeginOrder { booking: BookingId, shares: Vec<OrderShare> },
+    /// Reserves a hold for the lead's attempt.
+    JoinOrder { booking: BookingId, lead: BookingId, attempt: u32, amount: u64 },
+    /// Records that all parts have joined.
+    PrepareOrder {
+        booking: BookingId,
+        #[wire(flatten)]
+        attempt: u32,
+    },
+    /// Commits a prepared order without a provider.
+    SellOrder { booking: BookingId, attempt: u32, sale: Box<DirectSale> },
+    /// Sells a part of a committed order, or makes that of a failed one a hold again.
+    SettlePart {
+        booking: BookingId,
+        lead: BookingId,
+        attempt: u32,
+        payment: Option<Box<OrderPayment>>,
+    },
+    /// Refunds the share of a part that a restore has lost.
+    RefundPart {
+        booking: BookingId,
+        #[wire(flatten)]
+        part: BookingId,
     },
 }
 
@@ -231,7 +258,7 @@ pub struct DirectSale {
 impl MoneyCommand {
     pub fn check(&self) -> Result<(), Refusal> {
         match self {
-            Self::ConfirmDirect { sale, .. } => sale.check(),
+            Self::ConfirmDirect { sale, .. } | Self::SellOrder { sale, .. } => sale.check(),
             Self::Exchange { order, .. } => order.check(),
             Self::ReturnPlaces { order, .. } => {
                 text("reason", &order.reason, NAME_BYTES_MAX)?;
@@ -258,7 +285,14 @@ impl MoneyCommand {
                 handover.as_deref().map_or(Ok(()), Handover::check)
             }
             Self::SetOwner { owner, .. } => check_owner(*owner),
-            Self::ReportUnresolved { .. } => Ok(()),
+            Self::ReportUnresolved { .. } | Self::PrepareOrder { .. } => Ok(()),
+            Self::BeginOrder { booking, shares } => check_shares(*booking, shares),
+            Self::JoinOrder { booking: part, lead, .. }
+            | Self::RefundPart { booking: lead, part } => check_part(*part, *lead),
+            Self::SettlePart { booking, lead, payment, .. } => {
+                check_part(*booking, *lead)?;
+                payment.as_deref().map_or(Ok(()), OrderPayment::check)
+            }
             Self::RecordRefund { refund, .. } => {
                 text("reason", &refund.reason, NAME_BYTES_MAX)?;
                 check_places(&refund.places)

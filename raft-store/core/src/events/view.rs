@@ -55,7 +55,11 @@ impl Event {
     fn ledger_view(&self, booking: &Booking) -> Option<Box<LedgerView>> {
         let has_terms = booking.terms.fees != 0 || booking.terms.promotion != 0;
         let is_plain = !has_terms && booking.extras.is_none() && booking.money.is_none();
-        if is_plain || !(booking.state().was_sold() || booking.awaits_move()) {
+        if is_plain
+            || !(booking.state().was_sold()
+                || booking.awaits_move()
+                || booking.open_order().is_some())
+        {
             return None;
         }
         let (price, by) = (self.price_of(booking), booking.adjustments());
@@ -71,6 +75,7 @@ impl Event {
             moves: booking.moves().to_vec(),
             charged_for: booking.links().and_then(|it| it.charged_for),
             held_by: booking.held_by(),
+            combined: booking.combined().cloned(),
         }))
     }
 

@@ -49,7 +49,20 @@ impl Context<'_> {
             let step = self.event.cash_step();
             self.change_money(seq, |money| money.adjustments.cash_step = step);
         }
-        self.record_direct_sale(seq, receipt_for_sale(sale, key, self.outbox.clock.now_ms));
+        self.sell_directly(id, key, sale)
+    }
+
+    /// Sells a booking for a sale that was checked.
+    pub(super) fn sell_directly(
+        &mut self,
+        id: BookingId,
+        key: RequestKey,
+        sale: &DirectSale,
+    ) -> Answer {
+        self.record_direct_sale(
+            id.locator().seq(),
+            receipt_for_sale(sale, key, self.outbox.clock.now_ms),
+        );
         self.record_till_sale(sale.tender, sale.amount);
         let DirectSale { tender, amount, reference, reason } = sale.clone();
         let change = MoneyChange::SoldDirect { booking: id, tender, amount, reference, reason };

@@ -23,6 +23,7 @@
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
+use rowlock_proto::saga::NO_INTENT;
 use rowlock_types::{Answer, ChangeKind, EventState, Refusal, Reply};
 
 use crate::events::context::Context;
@@ -38,16 +39,17 @@ const PAYMENT_GRACE_MS: u64 = 5 * 60 * 1_000;
 /// Plus an attempt's number, the key under which a booking remembers that it was reported. Part of the format.
 const REPORT_KEY_BASE: u128 = u128::from_be_bytes(*b"unresolved\0\0\0\0\0\0");
 
-/// P6: refuses every payment attempt but the booking's latest, and one that is a move.
+/// P6: refuses every payment attempt but the booking's latest, and one that another booking decides.
 fn check_attempt(booking: &Booking, attempt: u32) -> Result<(), Refusal> {
-    if attempt == 0 || booking.awaits_move() {
+    let is_part = booking.open_order().is_some_and(|it| it.lead != booking.id);
+    if attempt == 0 || is_part || booking.awaits_move() {
         return Err(Refusal::of(ErrorCode::PaymentFenced));
     }
     require(attempt == booking.attempt(), ErrorCode::PaymentFenced)
 }
 
 /// Returns true if the booking's latest payment attempt is still running.
-const fn is_in_payment(booking: &Booking) -> bool {
+pub(super) const fn is_in_payment(booking: &Booking) -> bool {
     matches!(booking.state(), BookingState::Paying | BookingState::Capturing)
 }
 
@@ -60,6 +62,8 @@ impl Context<'_> {
         amount: u64,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
+        // P11: whoever continued this attempt would charge for one booking only.
+        require(booking.open_order().is_none(), ErrorCode::PaymentInProgress)?;
         let begun = booking.payment.as_deref().filter(|payment| payment.begun_key == key);
         match (booking.state(), begun) {
             (BookingState::Confirmed, _) => return self.booking_answer(id),
@@ -153,7 +157,9 @@ impl Context<'_> {
         if attached == intent {
             return Ok(Reply::Done);
         }
-        if !attached.is_empty() {
+        // P11: nothing is charged before all parts of an order have joined.
+        let is_early = booking.open_order().is_some_and(|it| !it.prepared) && intent != NO_INTENT;
+        if is_early || !attached.is_empty() {
             return refuse(ErrorCode::PaymentFenced);
         }
         self.change_booking(seq, |booking| {
@@ -208,7 +214,13 @@ impl Context<'_> {
         }
         match booking.state() {
             BookingState::Confirmed | BookingState::Refunded => {}
-            BookingState::Paying | BookingState::Capturing => self.sell(seq, intent),
+            BookingState::Paying | BookingState::Capturing => {
+                if booking.open_order().is_some() {
+                    require(intent != NO_INTENT, ErrorCode::PaymentFenced)?;
+                    self.record_order_charge(seq, intent);
+                }
+                self.sell(seq, intent);
+            }
             BookingState::Held => {
                 if self.retire_if_due(self.deadline_of(booking)) {
                     // Continue as for an expired hold: the waitlist may have first claim on the places.
@@ -240,6 +252,9 @@ impl Context<'_> {
         check_attempt(booking, attempt)?;
         if is_in_payment(booking) {
             let at_ms = self.outbox.clock.due_at(booking.expires_ms);
+            if booking.open_order().is_some() {
+                self.leave_order(seq);
+            }
             // After a declined card, the hold keeps its original expiry time.
             self.transition(seq, BookingState::Held);
             self.change_booking(seq, |booking| {

@@ -16,6 +16,7 @@ pub(crate) mod cancellation;
 pub(crate) mod capture;
 pub(crate) mod cash;
 pub(crate) mod chargeback;
+mod combined;
 pub(crate) mod direct;
 pub(crate) mod exchange;
 pub(crate) mod fence;
@@ -201,6 +202,12 @@ pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
         }
         if booking.shares_given() > booking.charged_by_provider(total) {
             found.push(format!("booking {}: its shares exceed its charge", booking.id));
+        }
+        if !combined::is_consistent(booking, total) {
+            found.push(format!(
+                "booking {}: its state or price disagrees with its order",
+                booking.id
+            ));
         }
         if !exchange::is_consistent(booking) {
             found.push(format!("booking {}: its exchanges and its places disagree", booking.id));

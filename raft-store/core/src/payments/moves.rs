@@ -176,7 +176,12 @@ impl Context<'_> {
 
     /// Sells a booking that is in payment for a share of the charge `intent`, which was made for the booking `first`.
     /// From then on the share is the booking's own charge, and limits its refunds and chargebacks.
-    fn sell_on_share(&mut self, seq: u32, (first, intent): (BookingId, &str), share: u64) {
+    pub(super) fn sell_on_share(
+        &mut self,
+        seq: u32,
+        (first, intent): (BookingId, &str),
+        share: u64,
+    ) {
         self.change_money(seq, |money| {
             (money.charged, money.links.charged_for) = (Some(share), Some(first));
         });

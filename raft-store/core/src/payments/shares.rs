@@ -6,6 +6,7 @@ use rowlock_proto::ids::BookingId;
 use rowlock_types::moves::MoveState;
 
 use crate::events::event::Event;
+use crate::seats::booking::Booking;
 
 /// Money that went from one booking to another, as one of the two records it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -29,9 +30,40 @@ pub struct Shares {
 }
 
 impl Shares {
+    fn add_received(&mut self, event: &Event, booking: &Booking, mut share: Share) {
+        // This amount, and not the record of the move or order, limits the booking's refunds.
+        share.provider = booking.charged_by_provider(event.total_of(booking));
+        share.is_refunded = booking.state() == BookingState::Refunded
+            && booking.carried_away().all(|it| it.total() == 0);
+        self.received.push(share);
+    }
+
+    /// P11: the lead of a sold order gives each part its share.
+    fn add_order(&mut self, event: &Event, booking: &Booking) {
+        let Some(order) = booking.combined() else { return };
+        let is_charged = order.payment.as_ref().is_some_and(|it| it.sale.is_none());
+        for part in order.parts() {
+            let share = Share {
+                from: order.lead,
+                to: part.booking,
+                total: part.amount,
+                provider: if is_charged { part.amount } else { 0 },
+                charged_for: is_charged.then_some(order.lead),
+                is_pending: order.payment.is_none(),
+                is_refunded: false,
+            };
+            if share.to == booking.id {
+                self.add_received(event, booking, share);
+            } else if !share.is_pending {
+                self.given.push(share);
+            }
+        }
+    }
+
     /// Adds the shares of an event, which must not be cold.
     pub fn add(&mut self, event: &Event) {
         for booking in event.bookings().iter() {
+            self.add_order(event, booking);
             for known in booking.moves().iter().filter(|it| it.plan.carried > 0) {
                 let mut share = Share {
                     from: known.plan.old,
@@ -45,11 +77,7 @@ impl Shares {
                 if share.is_pending {
                     self.received.push(Share { total: known.plan.carried, ..share });
                 } else if share.to == booking.id {
-                    // This amount, and not the move's record, limits the booking's refunds.
-                    share.provider = booking.charged_by_provider(event.total_of(booking));
-                    share.is_refunded = booking.state() == BookingState::Refunded
-                        && booking.carried_away().all(|it| it.total() == 0);
-                    self.received.push(share);
+                    self.add_received(event, booking, share);
                 } else if known.state == MoveState::Done {
                     let first = share.charged_for.unwrap_or(booking.id);
                     share.charged_for = (share.provider > 0).then_some(first);

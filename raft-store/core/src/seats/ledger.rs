@@ -9,6 +9,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::imports::IMPORTED;
 use rowlock_types::ledger::{Payout, RefundDetail};
+use rowlock_types::money::combined::CombinedOrder;
 use rowlock_types::money::{Chargeback, Paper, Receipt};
 use rowlock_types::moves::{Funds, Move, MoveState};
 use rowlock_types::{Refund, Tender};
@@ -64,6 +65,8 @@ pub struct Links {
     pub charged_for: Option<BookingId>,
     /// The clerk who held the booking, if it was given to a customer since.
     pub held_by: Option<UserId>,
+    /// Present while the booking is being paid together with others, and once it was.
+    pub combined: Option<Box<CombinedOrder>>,
 }
 
 /// Changes to the price of a sold booking that don't come from its places, and the tenders of its refunds.
@@ -143,6 +146,15 @@ impl Booking {
     /// Returns true if the booking's payment attempt is a move that is not settled.
     pub(crate) fn awaits_move(&self) -> bool {
         self.incoming_move().is_some_and(|it| it.state == MoveState::Pending)
+    }
+
+    pub(crate) fn combined(&self) -> Option<&CombinedOrder> {
+        self.links()?.combined.as_deref()
+    }
+
+    /// Returns the order for several dates that the booking's running payment attempt belongs to.
+    pub(crate) fn open_order(&self) -> Option<&CombinedOrder> {
+        self.combined().filter(|it| it.payment.is_none())
     }
 
     /// Returns the money that each move took to another booking.

@@ -9,6 +9,7 @@ use rowlock_proto::ids::RequestKey;
 use rowlock_proto::shard::hash64;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::doors::DoorCommand;
+use rowlock_types::money::combined::OrderShare;
 use rowlock_types::risk::RiskCommand;
 use rowlock_types::{
     Answer, Command, CommandKind, LifeCommand, MapChange, MoneyCommand, QueueCommand, Refusal,
@@ -400,6 +401,24 @@ impl State {
             }
             MoneyCommand::ReportUnresolved { booking, attempt } => {
                 context.report_unresolved(principal, *booking, *attempt)
+            }
+            MoneyCommand::BeginOrder { booking, shares } => {
+                context.begin_order(principal, key, *booking, shares)
+            }
+            MoneyCommand::JoinOrder { booking, lead, attempt, amount } => {
+                context.join_order(principal, OrderShare::new(*booking, *amount), *lead, *attempt)
+            }
+            MoneyCommand::PrepareOrder { booking, attempt } => {
+                context.prepare_order(principal, *booking, *attempt)
+            }
+            MoneyCommand::SellOrder { booking, attempt, sale } => {
+                context.sell_order((principal, command.by), key, (*booking, *attempt), sale)
+            }
+            MoneyCommand::SettlePart { booking, lead, attempt, payment } => {
+                context.settle_part(principal, key, *booking, (*lead, *attempt), payment.as_deref())
+            }
+            MoneyCommand::RefundPart { booking, part } => {
+                context.refund_part(principal, key, *booking, *part)
             }
             MoneyCommand::KeepPaper { booking, paper } => {
                 context.store_document(principal, *booking, paper)

@@ -343,3 +343,36 @@ async fn recover_finds_standing_places_beyond_the_first_page() {
     drop(bank.run_until("after charge", last.pay(&bank)).await);
     assert_eq!(shop.recover(&bank).await.sold, [last.id]);
 }
+
+#[tokio::test]
+async fn p11_crash_at_any_point_of_an_order_sells_both_dates_or_none() {
+    for ((card, point, _), is_repeated) in
+        points().into_iter().flat_map(|it| [(it.clone(), false), (it, true)])
+    {
+        let (shop, order, bank) = prepare(&card).await;
+        let other = shop
+            .engine
+            .create_event(shop.hall, Key::of("other"), hamlet(&shop.cluster))
+            .await
+            .unwrap();
+        let others = [other.hold(alice(), Key::of("second")).best(1).await.unwrap()];
+        drop(bank.run_until(point, order.pay_with(&others, &bank)).await);
+        assert_eq!(told(others[0].pay(&bank).await), "payment-in-progress");
+        if is_repeated {
+            assert_eq!(told(order.pay_with(&others, &bank).await), undisturbed(&card).0, "{point}");
+        }
+        shop.cluster.advance(2 * PAST_HOLD).await;
+        shop.recover(&bank).await;
+        let mut seats = Vec::new();
+        for event in [shop.show.id, other.id] {
+            let counts = shop.engine.client().event(event).await.unwrap().value.counts;
+            seats.push((counts.held, counts.sold));
+        }
+        let expected = if bank.balance() == 0 { [(0, 0); 2] } else { [(0, 2), (0, 1)] };
+        assert_eq!(seats, expected, "{card:?} {point}");
+        if bank.balance() > 0 {
+            others[0].refund(&bank).await.unwrap();
+            assert_eq!(bank.balance(), 2 * PRICE);
+        }
+    }
+}

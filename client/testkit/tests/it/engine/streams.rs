@@ -127,3 +127,24 @@ async fn compacted_feed_gives_a_new_snapshot_and_a_gap() {
     shop.request("b").best(1).await.unwrap();
     assert!(matches!(notices.recv().await, Some(Notice::Changed { .. })));
 }
+
+#[tokio::test(start_paused = true)]
+async fn changed_plan_reaches_live_seats_and_the_orders_of_a_kept_event() {
+    let (shop, order) = Shop::with_hold().await;
+    shop.request("rest").best(10).await.unwrap();
+    let (client, mut seats, mut map) =
+        (shop.engine.client(), shop.show.seats(), (*shop.show.map).clone());
+    seats.next().await.unwrap().unwrap();
+    let rows = &mut map.sections[0].rows;
+    rows.push(rows[1].clone());
+    (rows[0].label, rows[2].label) = ("AA".to_owned(), "C".to_owned());
+    let from = client.event(order.event).await.unwrap().value.spec.map;
+    let to =
+        client.put_seat_map(order.event.slot(), &map.encode().unwrap(), CLUSTER).await.unwrap();
+    client.replace_map(order.event, from, to, &[], CLUSTER, request_key()).await.unwrap();
+
+    let update = seats.next().await.unwrap().unwrap();
+    assert_eq!((update.is_snapshot, update.seats.len(), &*update.seats[0].0.row), (true, 18, "AA"));
+    assert_eq!(shop.request("added").best(1).await.unwrap().seats[0].row, "C");
+    assert_eq!(shop.engine.order(alice(), order.id).await.unwrap().seats[0].row, "AA");
+}

@@ -1,13 +1,15 @@
 //! Queries of bookings, and of their refunds, receipts, risk notes and tickets.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 
+use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, BookingLocator, EventId, RequestKey, UserId};
 use rowlock_types::doors::{Attendance, RecordedScan, TicketVisit};
 use rowlock_types::money::Paper;
 use rowlock_types::risk::RiskView;
-use rowlock_types::{BookingView, BuyerRules, DoorCounts};
+use rowlock_types::{BookingView, BuyerRules, DoorCounts, SeatEntry, SeatHistory};
 
 use crate::events::event::Event;
 use crate::events::keys::KeyOwner;
@@ -20,7 +22,7 @@ use crate::state::{State, event_no_of};
 /// Limit of one user's bookings in one answer.
 const USER_BOOKINGS_MAX: usize = 200;
 
-/// Limit of bookings that one page of refunds scans.
+/// Limit of bookings that one page of refunds or of a seat's history scans.
 const SCAN_MAX: usize = 10_000;
 
 /// Limit of doors in one answer.
@@ -95,6 +97,36 @@ impl State {
         }
         let last = usize::try_from(next).is_ok_and(|next| next >= event.bookings().len());
         Ok((lines, if last { 0 } else { event.numbering().seq_at(next) - 1 }))
+    }
+
+    /// Returns a page of the bookings that have or had one of `seats`, after number `after_seq`.
+    pub fn seat_history(&self, id: EventId, seats: &[u32], after_seq: u32) -> Option<SeatHistory> {
+        let event = self.whole_event(id)?;
+        let (seats, mut page) = (BTreeSet::from_iter(seats), SeatHistory::default());
+        let first = event.numbering().index_after(after_seq);
+        for (index, booking) in (first..).zip(event.bookings().iter_from(first as usize)) {
+            if page.entries.len() >= PAGE_MAX || (index - first) as usize >= SCAN_MAX {
+                page.next = Some(event.numbering().seq_at(index) - 1);
+                break;
+            }
+            for (number, place, price) in booking.all_places().filter(|_| !booking.is_collected()) {
+                if let Place::Seat(seat) = place
+                    && seats.contains(&seat)
+                {
+                    let is_lapsed =
+                        booking.state() == BookingState::Held && booking.is_due(self.outbox.clock);
+                    let state = if is_lapsed { BookingState::Expired } else { booking.state() };
+                    page.entries.push(SeatEntry::new(
+                        seat,
+                        (booking.id, state),
+                        number,
+                        price,
+                        booking.is_gone(number),
+                    ));
+                }
+            }
+        }
+        Some(page)
     }
 
     /// Returns the receipts of a booking, in the order in which they were issued.

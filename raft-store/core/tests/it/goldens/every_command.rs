@@ -8,6 +8,7 @@ use rowlock_types::budgets::Charge;
 use rowlock_types::doors::{DoorCommand, Scan};
 use rowlock_types::email_queue::{EmailCommand, QueuedEmail};
 use rowlock_types::lifecycle::DayMove;
+use rowlock_types::money::combined::{OrderPayment, OrderShare};
 use rowlock_types::money::{
     BookingRefund, ChargebackOrder, DeskPayment, DirectSale, ExchangeOrder, LostRefund, Paper,
     ReturnOrder,
@@ -343,6 +344,8 @@ fn money(f: Fill) -> Named<MoneyCommand> {
     (funds.invoice, funds.imported) = (f.at(6), f.at(7));
     (handover.intent, handover.charged_for, handover.owner) = (f.at(8), f.at(9), f.at(10));
     handover.buyer = f.some(Buyer { name: f.at(11), ..Buyer::default() });
+    let mut payment = Box::<OrderPayment>::default();
+    (payment.intent, payment.sale, payment.clerk) = (f.at(4), f.some(*sale(Tender::Card)), f.at(5));
     variants! { MoneyCommand:
         ConfirmDirect { booking: f.at(1), sale: sale(tender) } for tender in tenders(),
         CommitAuthorized { booking: f.at(1), attempt: f.at(2), intent: f.at(3) },
@@ -361,6 +364,12 @@ fn money(f: Fill) -> Named<MoneyCommand> {
         RefundMove { booking: plan.old, plan },
         SetOwner { booking: f.at(1), owner: f.at(2) },
         ReportUnresolved { booking: f.at(1), attempt: f.at(2) },
+        BeginOrder { booking: f.at(1), shares: vec![OrderShare::new(f.at(1), f.at(2))] },
+        JoinOrder { booking: f.at(1), lead: f.at(2), attempt: f.at(3), amount: f.at(4) },
+        PrepareOrder { booking: f.at(1), attempt: f.at(2) },
+        SellOrder { booking: f.at(1), attempt: f.at(2), sale: sale(Tender::Cash) },
+        SettlePart { booking: f.at(1), lead: f.at(2), attempt: f.at(3), payment: f.some(payment) },
+        RefundPart { booking: f.at(1), part: f.at(2) },
     }
 }
 

@@ -1,5 +1,7 @@
 //! Refunds of an amount, price rules, and the details of a booking's money. These types may gain fields.
 
+mod combined;
+
 use rowlock_client::restores::{LostSale, LostSaleState};
 use rowlock_client::{ledger, refunds};
 

@@ -1,5 +1,7 @@
 //! Seat maps, and seating plans from files.
 
+mod plan_changes;
+
 use super::*;
 
 structs! {
