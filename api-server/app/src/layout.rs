@@ -7,7 +7,7 @@ use std::sync::{Arc, PoisonError, RwLock};
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_domain::places::PlaceKind;
-use rowlock_client::types::{SeatMapHash, Slot};
+use rowlock_client::types::{Booking, SeatMapHash, Slot};
 use rowlock_client::{Client, Error};
 use rowlock_proto::seat_map::{Row, Seat, SeatMap, Section, flag};
 use serde::Serialize;
@@ -86,6 +86,12 @@ impl Layout {
 
     pub fn seat_count(&self) -> usize {
         self.places.len()
+    }
+
+    /// True if it has all places of the booking.
+    pub fn covers(&self, booking: &Booking) -> bool {
+        booking.seats.iter().all(|&it| (it as usize) < self.places.len())
+            && booking.extras.areas.iter().all(|it| (it.area as usize) < self.map.areas.len())
     }
 
     /// Returns the category of each seat.
@@ -274,16 +280,35 @@ pub fn indexes_of_names<'a>(
     requested: &[String],
     available: impl Iterator<Item = &'a str> + Clone,
 ) -> Result<Vec<u32>, Problem> {
-    let number = |name: &String| {
-        let found = (0_u32..).zip(available.clone()).find(|(_, other)| other == name);
-        found.map(|(number, _)| number).ok_or_else(|| {
-            let names: Vec<&str> = available.clone().collect();
-            Problem::field(field, "contains a name that is not in the seating plan")
-                .with("allowed", json!(names))
-        })
-    };
-    let mut seen = BTreeSet::new();
-    requested.iter().filter(|name| seen.insert(*name)).map(number).collect()
+    find_names(field, requested, available, 1)
+}
+
+/// Like [`indexes_of_names`], with all sections of a name: added seats have a section of their own.
+pub fn indexes_of_sections(
+    field: &str,
+    requested: &[String],
+    map: &SeatMap,
+) -> Result<Vec<u32>, Problem> {
+    find_names(field, requested, map.sections.iter().map(|it| it.name.as_str()), usize::MAX)
+}
+
+fn find_names<'a>(
+    field: &str,
+    requested: &[String],
+    available: impl Iterator<Item = &'a str> + Clone,
+    each_max: usize,
+) -> Result<Vec<u32>, Problem> {
+    let (mut seen, mut indexes) = (BTreeSet::new(), Vec::new());
+    for name in requested.iter().filter(|name| seen.insert(*name)) {
+        let (named, before) =
+            ((0..).zip(available.clone()).filter(|it| it.1 == name), indexes.len());
+        indexes.extend(named.map(|it| it.0).take(each_max));
+        if indexes.len() == before {
+            return Err(Problem::field(field, "contains a name that is not in the seating plan")
+                .with("allowed", json!(Vec::from_iter(available))));
+        }
+    }
+    Ok(indexes)
 }
 
 pub(crate) fn encode_map(map: &SeatMap) -> Result<Vec<u8>, Problem> {

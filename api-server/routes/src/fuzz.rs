@@ -49,6 +49,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<doors::Scan>,
     parses_as::<api_app::events::details::EventChange>,
     parses_as::<api_app::events::details::NewEvent>,
+    parses_as::<api_app::venues::plan_changes::EditedPlan>,
     parses_as::<exchanges::NewExchange>,
     parses_as::<holds::PlacesToRelease>,
     parses_as::<api_app::events::imports::EventImport>,

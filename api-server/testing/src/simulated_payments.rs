@@ -52,6 +52,7 @@ impl Payments {
         name: u128,
     ) -> Result<Answered<Booking>, ErrorCode> {
         let payment = Payment {
+            parts: Vec::new(),
             booking,
             user,
             method: method.to_owned(),

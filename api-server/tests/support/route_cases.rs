@@ -115,6 +115,7 @@ impl RouteCase {
             )
             .replace("{token}", &world.ticket_link)
             .replace("{venueId}", &world.venue)
+            .replace("{seatId}", &world.seats[0])
             .replace("{channel}", "Fans")
             .replace("{identityId}", "1")
             .replace("{keyId}", if is_of_user { &world.user_key } else { &world.organisation_key })
@@ -364,6 +365,12 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             |_| json!({"address": "2 Main Street"}),
         ),
         case(GET, "/venues/{venueId}/seat-map", All, &[200], none),
+        case(GET, "/events/{eventId}/seat-map", All, &[200], none),
+        case(PUT, "/events/{eventId}/seat-map", Organiser, &[204], |_| {
+            let mut plan = crate::world::hall()["seatMap"].take();
+            plan["zones"][1]["name"] = json!("STALLS");
+            json!({"seatMap": plan, "renames": [{"old": ["FLOOR"], "new": ["STALLS"]}]})
+        }),
         case(GET, "/events/search", All, &[200], none),
         // Users who work with no events get an empty list.
         case(GET, "/events", SignedIn, &[200], none),
@@ -417,6 +424,7 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         case(PUT, "/events/{eventId}/times", Organiser, &[200], |_| json!({"endDate": null})),
         case(GET, "/events/{eventId}/bookings", Seller, &[200], none),
         case(POST, "/events/{eventId}/bookings", Seller, &[201], free_seat),
+        case(GET, "/events/{eventId}/seats/{seatId}/history", Seller, &[200], none),
         // The hall has no such seat, which only those learn who may import.
         case(
             POST,

@@ -290,7 +290,7 @@ pub(crate) fn wish() -> Value {
 }
 
 /// The small hall, with ten seats more in the first row of the balcony.
-fn hall() -> Value {
+pub(crate) fn hall() -> Value {
     let mut body = venue_body();
     let row = body.pointer_mut("/seatMap/zones/0/rows/0/seats").and_then(Value::as_array_mut);
     row.unwrap().extend((4..=13).map(|number| {

@@ -346,8 +346,8 @@ async fn run(tabs: &mut Tabs) {
     tabs.page.click("Go to checkout").await;
     tabs.page.see("Your seats are reserved").await;
     tabs.choose_elsewhere(&dates[1], "0.1").await;
-    tabs.page.see("You also have 2 tickets reserved for Wed 16 Dec").await;
-    tabs.page.check("instead-or-as-well").await;
+    tabs.page.see("You have reserved 2 dates").await;
+    tabs.page.check("two-dates").await;
     tabs.send("/release", "").await;
     tabs.stale("/bookings/{bookingId}/pay", "email=gus@example.org", "Your order is cancelled")
         .await;

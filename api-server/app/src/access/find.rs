@@ -62,9 +62,18 @@ pub async fn event_unless_known(
     }
 }
 
-/// Returns the layout of an event's seats.
+/// Returns a layout that has all places of a booking, even if the plan has only just got them.
+pub async fn layout_for(app: &App, booking: &Booking) -> Result<Arc<Layout>, Problem> {
+    let layout = layout_of(app, booking.event).await?;
+    if layout.covers(booking) {
+        return Ok(layout);
+    }
+    app.events.evict(booking.event);
+    Box::pin(layout_of(app, booking.event)).await
+}
+
+/// Returns the layout of an event's seats. It follows a change of the plan once the feed has brought that.
 pub async fn layout_of(app: &App, event: EventId) -> Result<Arc<Layout>, Problem> {
-    // The map of an event never changes, so the cached event is sufficient.
     let map = match app.cached_event(event).await {
         Ok(known) => known.spec.map,
         // A missing event gets the same response as a draft, whose existence is secret.

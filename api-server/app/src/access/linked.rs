@@ -1,4 +1,4 @@
-//! Reads the orders that moves have linked to an order. Permissions are checked in `access`, not here.
+//! Reads the orders that moves or one payment have linked to an order. Permissions are checked in `access`, not here.
 //!
 //! Before cluster version 3, only texts name the other order. People write texts too, so both orders must agree.
 
@@ -7,6 +7,7 @@ use std::sync::Arc;
 use api_domain::movements::{direct_sale, refunds};
 use api_domain::moves::{Link, moved_from, moved_to};
 use api_domain::owner::{Contact, Owner, StoredOrder};
+use futures_util::future::try_join_all;
 use rowlock_client::Error;
 use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, BookingState, Event, Tender};
@@ -101,6 +102,40 @@ pub async fn relatives(app: &App, order: &StoredOrder) -> Result<Vec<StoredOrder
     }
     let later = descendants(app, &first, |_| true).await?.into_iter().map(|it| it.order);
     Ok(std::iter::once(first).chain(later).filter(|it| it.id != order.id).collect())
+}
+
+/// Returns all bookings that are paid together with `order`, the lead first. That is only itself for most orders.
+pub async fn paid_together(app: &App, order: StoredOrder) -> Result<Vec<StoredOrder>, Error> {
+    let read = |id| async move {
+        optional(Box::pin(app.inventory.order(id)).await).map(|it| it.map(|it| it.value))
+    };
+    let lead = match order.as_part() {
+        Some(combined) => read(combined.lead).await?,
+        None => order.as_lead().map(|_| order.clone()),
+    };
+    let Some(combined) = lead.as_ref().and_then(StoredOrder::as_lead).cloned() else {
+        return Ok(vec![order]);
+    };
+    let reads = Vec::from_iter(combined.parts().map(|it| read(it.booking)));
+    let parts = try_join_all(reads).await?.into_iter().flatten();
+    let parts = parts.filter(|it| {
+        it.as_part().is_some_and(|it| (it.lead, it.attempt) == (combined.lead, combined.attempt))
+    });
+    let all = Vec::from_iter(lead.into_iter().chain(parts));
+    // After a restore, the lead may have been paid without it.
+    Ok(if all.iter().any(|it| it.id == order.id) { all } else { vec![order] })
+}
+
+/// Like [`paid_together`], once all parts have followed their lead.
+pub async fn sold_together(app: &App, order: StoredOrder) -> Result<Vec<StoredOrder>, Error> {
+    let mut all = paid_together(app, order).await?;
+    for order in &mut all {
+        if let Some(combined) = order.as_open_part() {
+            Box::pin(app.inventory.settle_parts(combined)).await?;
+            *order = app.inventory.order(order.id).await?.value;
+        }
+    }
+    Ok(all)
 }
 
 /// The order and the date at which moved places are now.

@@ -6,7 +6,7 @@ use std::sync::Arc;
 use api_base::place_counts::places_left;
 use api_domain::places::AreaId;
 use api_domain::status::EventStatus;
-use rowlock_client::types::{AreaCounts, EventId, SeatState, Seats};
+use rowlock_client::types::{AreaCounts, EventId, SeatMapHash, SeatState, Seats};
 use serde_json::{Value, json};
 
 /// One message of a live stream.
@@ -34,6 +34,7 @@ pub enum Encoding {
 pub struct Snapshot {
     pub event: EventId,
     pub status: EventStatus,
+    pub(super) map: SeatMapHash,
     /// One character for each seat, in the order of the map.
     states: Vec<u8>,
     /// Free places of each area.
@@ -53,6 +54,7 @@ impl Snapshot {
     pub fn of(seats: &Seats, now_ms: u64) -> Self {
         Self {
             event: seats.event.id,
+            map: seats.event.spec.map,
             status: EventStatus::of(&seats.event, places_left(&seats.event, now_ms), now_ms),
             states: seats.states.iter().copied().map(state_code).collect(),
             areas: seats.event.areas.iter().map(AreaCounts::available).collect(),
@@ -62,7 +64,13 @@ impl Snapshot {
     #[cfg(test)]
     pub fn from_states(states: &str) -> Self {
         let states = states.as_bytes().to_vec();
-        Self { event: EventId(7), status: EventStatus::OnSale, states, areas: Vec::new() }
+        Self {
+            event: EventId(7),
+            map: SeatMapHash([0; 32]),
+            status: EventStatus::OnSale,
+            states,
+            areas: Vec::new(),
+        }
     }
 
     pub fn full_state(&self, revision: u64, encoding: Encoding) -> Value {
@@ -75,6 +83,7 @@ impl Snapshot {
             "eventId": self.event.to_string(),
             "revision": revision,
             "status": self.status,
+            "seatMapHash": self.map.to_string(),
             "seats": seats,
             "areas": self.changed_areas(&[]),
         })
@@ -127,7 +136,7 @@ mod tests {
 
     fn snapshot(states: &str, areas: &[u32], status: EventStatus) -> Snapshot {
         let (states, areas) = (states.as_bytes().to_vec(), areas.to_vec());
-        Snapshot { event: EventId(7), status, states, areas }
+        Snapshot { event: EventId(7), map: SeatMapHash([0; 32]), status, states, areas }
     }
 
     #[test]

@@ -73,12 +73,13 @@ impl State {
 
     /// Returns the state to show after the seats were read again.
     fn advance(before: Option<&Self>, snapshot: Snapshot, read: u64) -> Self {
-        let Some(before) = before else {
+        // After a change of the plan, every viewer gets the full state.
+        let Some(before) = before.filter(|it| it.snapshot.map == snapshot.map) else {
             let (full_messages, changes) = (Default::default(), VecDeque::new());
             return Self {
                 revision: read,
                 read_revision: read,
-                count: 0,
+                count: before.map_or(0, |it| it.count + 1),
                 snapshot,
                 full_messages,
                 changes,
@@ -290,6 +291,20 @@ mod tests {
             (received(&mut new), received(&mut back)),
             (vec![("change", 5)], vec![("change", 5)])
         );
+    }
+
+    #[test]
+    fn viewers_get_the_full_state_after_a_change_of_the_plan() {
+        let (first, mut larger) = (state_after_read(None, "AA", 3), Snapshot::from_states("AAA"));
+        larger.map.0[0] = 1;
+        let now = state_after_read(Some(&first), "AR", 4);
+        let now = State::advance(Some(&now), larger, 5);
+        for messages in [
+            now.messages_after_count(1, Encoding::Letters),
+            now.messages_since_revision(Some(4), Encoding::Letters),
+        ] {
+            assert_eq!(kinds_and_revisions(&messages), [("state", 5)]);
+        }
     }
 
     #[test]

@@ -1,8 +1,8 @@
-//! Cache of recently requested events. Use it only for data that never changes (seat map, currency), never for the
-//! number of places left.
+//! Cache of recently requested events. Use it only for data that may lag behind the change feed, never for the number of
+//! places left.
 
 use std::collections::HashMap;
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, PoisonError, RwLock, RwLockWriteGuard};
 
 use rowlock_client::types::{Event, EventId};
 use rowlock_client::{Client, Error};
@@ -14,7 +14,8 @@ const EVENTS_MAX: usize = 4_096;
 
 #[derive(Debug, Default)]
 pub struct EventCache {
-    events: RwLock<HashMap<EventId, Arc<Event>>>,
+    /// An event that is being read has an empty entry, so that a change meanwhile is not lost.
+    events: RwLock<HashMap<EventId, Option<Arc<Event>>>>,
     reads: SingleFlight,
 }
 
@@ -29,7 +30,7 @@ impl EventCache {
     }
 
     fn cached(&self, id: EventId) -> Option<Arc<Event>> {
-        self.events.read().unwrap_or_else(PoisonError::into_inner).get(&id).cloned()
+        self.events.read().unwrap_or_else(PoisonError::into_inner).get(&id)?.clone()
     }
 
     async fn read(&self, inventory: &Client, id: EventId) -> Result<Arc<Event>, Error> {
@@ -37,22 +38,34 @@ impl EventCache {
         if let Some(event) = self.cached(id) {
             return Ok(event);
         }
-        let event = Arc::new(inventory.event(id).await?.value);
-        let mut events = self.events.write().unwrap_or_else(PoisonError::into_inner);
-        if events.len() >= EVENTS_MAX {
-            events.clear();
+        {
+            let mut events = self.write();
+            if events.len() >= EVENTS_MAX {
+                events.clear();
+            }
+            events.entry(id).or_default();
         }
-        events.insert(id, Arc::clone(&event));
-        Ok(event)
+        let event = inventory.event(id).await.inspect_err(|_| self.evict(id))?.value;
+        self.refresh(&event);
+        Ok(Arc::new(event))
+    }
+
+    fn write(&self) -> RwLockWriteGuard<'_, HashMap<EventId, Option<Arc<Event>>>> {
+        self.events.write().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub fn evict(&self, id: EventId) {
+        self.write().remove(&id);
     }
 
     /// Replaces the cached event with a newly read one. Does nothing if the event is not cached.
     pub fn refresh(&self, event: &Event) {
-        let is_cached =
-            self.events.read().unwrap_or_else(PoisonError::into_inner).contains_key(&event.id);
-        if is_cached {
-            let mut events = self.events.write().unwrap_or_else(PoisonError::into_inner);
-            events.insert(event.id, Arc::new(event.clone()));
+        let mut events = self.write();
+        match events.get_mut(&event.id) {
+            // Reads overtake each other, so either map may be the outdated one.
+            Some(Some(cached)) if cached.spec.map != event.spec.map => _ = events.remove(&event.id),
+            Some(entry) => *entry = Some(Arc::new(event.clone())),
+            None => {}
         }
     }
 }

@@ -424,7 +424,7 @@ async fn ticket_by_reference(
         // The reference must not admit a buyer who has transferred the ticket to somebody else.
         [only] if only.is_with_buyer() => Ok(code_payload(*only)),
         _ => {
-            let layout = find::layout_of(app, booking.event).await?;
+            let layout = find::layout_for(app, &booking).await?;
             let ticket = |ticket: &Ticket<'_>| {
                 let place = ticket.place;
                 json!({

@@ -1,4 +1,4 @@
-//! Chargebacks. One is spread over the orders that hold the money now: its own, and those that it was moved to.
+//! Chargebacks. One is spread over the orders that hold the money now: those that it paid, and those that it was moved to.
 //!
 //! The code handles these failures:
 //! - The server dies between two orders: the request or webhook is repeated, and spreads the rest over the others.
@@ -44,7 +44,7 @@ pub async fn reverse(
 /// An order that a chargeback may reach.
 struct Holder {
     order: StoredOrder,
-    /// The amount that a move brought; unlimited for the first order.
+    /// The amount that a move brought; unlimited for an order that the charge paid.
     credited: u64,
 }
 
@@ -83,12 +83,14 @@ impl Holder {
 }
 
 async fn holders(app: &App, id: BookingId) -> Result<Vec<Holder>, Error> {
-    let first = app.inventory.order(id).await?.value;
-    let later = linked::descendants(app, &first, |link| link.credited > 0).await?;
-    let mut all = vec![Holder { order: first, credited: u64::MAX }];
-    for Linked { link, order } in later {
-        let order = shares::after_move(app, order).await?;
-        all.push(Holder { order, credited: link.credited });
+    let mut all = Vec::new();
+    for paid in Box::pin(linked::sold_together(app, app.inventory.order(id).await?.value)).await? {
+        let later = linked::descendants(app, &paid, |link| link.credited > 0).await?;
+        all.push(Holder { order: paid, credited: u64::MAX });
+        for Linked { link, order } in later {
+            let order = shares::after_move(app, order).await?;
+            all.push(Holder { order, credited: link.credited });
+        }
     }
     Ok(all)
 }

@@ -56,6 +56,11 @@ pub struct NewSale {
     reference: Option<String>,
     /// Why the tickets are given away. Required if `tender` is complimentary.
     reason: Option<String>,
+    /// Only to confirm a hold: up to 31 holds for other dates, which are sold with it or not at all. `amount` is then
+    /// the exact sum.
+    #[serde(default, rename = "withBookingIds")]
+    #[schema(max_items = 31)]
+    pub(crate) others: Vec<String>,
 }
 
 impl NewSale {
@@ -71,6 +76,9 @@ impl NewSale {
     }
 
     pub(crate) fn validate(self, booking: &Booking) -> Result<DirectSale, Problem> {
+        if !self.others.is_empty() {
+            return Err(Problem::field("paid.withBookingIds", "must be left out for a difference"));
+        }
         let amount = self.amount.map(|amount| amount.minor(&booking.currency)).transpose();
         let amount = amount.map_err(|error| Problem::field("amount", error))?;
         let (reference, reason) =

@@ -23,8 +23,10 @@
 //!   resumes where it stopped.
 
 pub mod announcements;
+mod combined;
 mod details;
 mod notice;
+mod renamed_seats;
 mod templates;
 mod ticket_change;
 mod trigger;
@@ -171,6 +173,9 @@ impl Notifier {
     /// Notifies the recipients of a booking's trigger. `Ok` means that the trigger needs no retry.
     async fn notify(&self, id: BookingId, trigger: Trigger, by: UserId) -> Result<(), Error> {
         let Some((order, event)) = read_order(&self.app, id).await? else { return Ok(()) };
+        if self.has_one_email(&order, trigger) {
+            return Box::pin(self.notify_combined(order, by)).await;
+        }
         // A moved order carries the payment of its predecessor, which may have passed a review.
         if trigger == Trigger::Sold
             && moved_from(&order, &order.ledger).is_none()
@@ -199,8 +204,15 @@ impl Notifier {
             match &self.transport {
                 Transport::Email => {
                     let is_admitted = self.lock_sent_keys().admitted.remove(&name);
-                    let mut notice =
-                        Notice { booking: order.id, trigger, by, recipient, is_admitted };
+                    let with_other_dates = self.has_one_email(order, trigger);
+                    let mut notice = Notice {
+                        booking: order.id,
+                        trigger,
+                        by,
+                        recipient,
+                        is_admitted,
+                        with_other_dates,
+                    };
                     let sent = Box::pin(self.email_notice(&mut notice, order, event)).await;
                     if sent.is_err() && notice.is_admitted {
                         self.lock_sent_keys().admitted.insert(name.clone());
@@ -429,6 +441,9 @@ impl Handle for Notifier {
         let result = run_all(tasks.chain(skipped_tasks).collect(), this.window()).await;
         for (event, reschedule) in batch.reschedules {
             this.notify_rescheduled(event, reschedule).await?;
+        }
+        for (event, revision) in batch.plans {
+            Box::pin(this.notify_renamed(event, revision)).await?;
         }
         result?;
         // The keys of this batch are kept for one more batch, because a sale can consist of two changes that fall into

@@ -9,8 +9,9 @@ use rowlock_client::people::UserKind;
 use rowlock_client::types::{BookingId, Event, EventId, UserId};
 use serde::{Deserialize, Serialize};
 
+use super::combined::{dates_with_tickets, have_one_buyer};
 use super::details::Details;
-use super::templates::Notification;
+use super::templates::{Notification, combined_email};
 use super::ticket_change::{StoredUser, TicketChange};
 use super::trigger::{Reschedule, Trigger};
 use super::{none_if_missing, unavailable};
@@ -67,6 +68,9 @@ pub(super) struct Notice {
     pub(super) recipient: UserId,
     /// True once the seller's budget has allowed it.
     pub(super) is_admitted: bool,
+    /// True if it also brings the tickets that were paid together with the booking's.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) with_other_dates: bool,
 }
 
 /// The result of writing a notice's email.
@@ -82,6 +86,8 @@ impl Notice {
         let merged = |kind| format!("{kind}-{}-{}", self.booking, self.recipient);
         let key = match self.trigger {
             Trigger::Rescheduled(_) => merged("date"),
+            // It says that the codes stay, so it must not replace news of new ones.
+            Trigger::Changed(TicketChange::Renamed { .. }) => merged("renamed"),
             Trigger::Changed(change) if change.place().is_none() => merged("tickets"),
             other => other.dedup_key(order, self.recipient),
         };
@@ -136,8 +142,10 @@ impl Notice {
         if !self.is_admitted {
             return Ok(Written::OverBudget);
         }
-        let printer = Printer::read(app, event.clone(), order.booking.clone()).await;
-        let printer = printer.map_err(|problem| unavailable(problem.code().as_str()))?;
+        if self.with_other_dates {
+            return Box::pin(write_combined(app, (order, event), to)).await;
+        }
+        let printer = read_printer(app, order, event.clone()).await?;
         let details = Box::pin(Details::read(app, (order, event), (trigger, by), &to)).await?;
         let bill = Bill::read(app, event, order, &printer.layout).await;
         let language = order_language(app, event, order, attributes_of(order)).await;
@@ -162,7 +170,9 @@ impl Notice {
         let Some((order, event)) = read_order(app, self.booking).await? else {
             return Ok(Outcome::Done);
         };
-        if !self.trigger.recipients(&order, &event).contains(&self.recipient) {
+        if !self.with_other_dates
+            && !self.trigger.recipients(&order, &event).contains(&self.recipient)
+        {
             return Ok(Outcome::Done);
         }
         Ok(match Box::pin(self.write(app, &order, &event)).await? {
@@ -171,6 +181,32 @@ impl Notice {
             Written::OverBudget => Outcome::OverBudget,
         })
     }
+}
+
+async fn read_printer(app: &App, order: &StoredOrder, event: Event) -> Result<Printer, Error> {
+    let printer = Printer::read(app, event, order.booking.clone()).await;
+    printer.map_err(|problem| unavailable(problem.code().as_str()))
+}
+
+async fn write_combined(
+    app: &App,
+    (first, event): (&StoredOrder, &Event),
+    to: String,
+) -> Result<Written, Error> {
+    let mut dates = Vec::new();
+    for (order, event) in dates_with_tickets(app, first.clone()).await? {
+        if have_one_buyer(first, &order) {
+            let printer = read_printer(app, &order, event).await?;
+            let bill = Bill::read(app, &printer.event, &order, &printer.layout).await;
+            dates.push((order, printer, bill));
+        }
+    }
+    let (language, own) =
+        (order_language(app, event, first, attributes_of(first)).await, app.clone());
+    let written =
+        app.render(move || language.sync_scope(|| combined_email(&own, to, &dates))).await;
+    let email = written.map_err(|problem| unavailable(problem.code().as_str()))?;
+    Ok(email.map_or(Written::NoAddress, |it| Written::Email(Box::new(it))))
 }
 
 pub(super) async fn read_order(
@@ -200,6 +236,7 @@ mod tests {
             {"Disputed":{"revision":1}} {"Reinstated":{"revision":1,"at_ms":2}}
             {"Changed":{"Exchanged":{"index":1}}} {"Changed":{"ExchangedForHolder":{"index":1,"holder":2}}}
             {"Changed":{"Renewed":{"holder":1,"version":2,"request":3}}}
+            {"Changed":{"Renamed":{"revision":1,"holder":2}}}
             {"Changed":{"PassedOn":{"place":1,"version":2,"by":3}}}
             {"Changed":{"Voided":{"place":1}}} {"Changed":{"Refunded":{"place":1}}}"#;
         let order =

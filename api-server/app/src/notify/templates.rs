@@ -1,5 +1,6 @@
 //! Templates of notifications about orders, for email and SMS.
 
+mod combined;
 mod words;
 
 use api_base::email::{Attachment, Email};
@@ -15,6 +16,7 @@ use api_domain::ticket::{Action, Ticket, are_tickets_withheld};
 use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, BookingState, Event, EventState, UserId};
 
+pub(super) use self::combined::combined_email;
 use self::words::{Words, date_of};
 use super::details::{Details, OtherOrder};
 use super::ticket_change::TicketChange;
@@ -284,7 +286,8 @@ impl<'a> Notification<'a> {
             blocks.push(Block::Text(t!("Order {0}", booking.id.reference())));
         }
         blocks.extend(manage.into_iter().chain(self.receipt_link()));
-        blocks.extend(self.small_print(printer, !delivered.is_empty()));
+        let rule = refund_rule::text(booking, self.event);
+        blocks.extend(self.small_print(printer, !delivered.is_empty(), Some(rule)));
 
         let dedup_key = Some(self.trigger.dedup_key(booking, self.recipient));
         let email = Email { dedup_key, to, subject, attachments, ..Email::default() };
@@ -428,7 +431,12 @@ impl<'a> Notification<'a> {
     }
 
     /// Returns the refund rule, the seller, and the links to the terms.
-    fn small_print(&self, printer: &Printer, has_tickets: bool) -> Vec<Block> {
+    fn small_print(
+        &self,
+        printer: &Printer,
+        has_tickets: bool,
+        refund_rule: Option<String>,
+    ) -> Vec<Block> {
         let mut blocks = vec![Block::Rule];
         if has_tickets {
             let warning = t!("Don't forward this email: anyone who has it can use the tickets.");
@@ -441,7 +449,7 @@ impl<'a> Notification<'a> {
         }
         let has_rights = self.is_buyer() && (has_tickets || self.trigger == Trigger::Offered);
         if has_rights {
-            blocks.push(Block::Small(refund_rule::text(self.booking, self.event)));
+            blocks.extend(refund_rule.map(Block::Small));
             if self.is_of_desk && self.booking.extras.refund_policy.is_some() {
                 blocks
                     .push(Block::Small(t!("To return tickets, contact the organiser.").to_owned()));

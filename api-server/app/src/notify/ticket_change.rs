@@ -38,6 +38,12 @@ pub(super) enum TicketChange {
         /// Hash of the request's key. Other tickets may have had this version before, and each request has its link.
         request: u64,
     },
+    /// A change of the plan, at `revision`, has renamed seats of `holder`.
+    Renamed {
+        revision: u64,
+        #[serde(with = "StoredUser")]
+        holder: UserId,
+    },
     /// The user `by` passed a ticket on.
     PassedOn {
         place: u32,
@@ -104,7 +110,9 @@ impl TicketChange {
     pub(super) fn recipient(self, booking: &Booking) -> UserId {
         match self {
             Self::Exchanged { .. } | Self::PassedOn { .. } => booking.user,
-            Self::ExchangedForHolder { holder, .. } | Self::Renewed { holder, .. } => holder,
+            Self::ExchangedForHolder { holder, .. }
+            | Self::Renewed { holder, .. }
+            | Self::Renamed { holder, .. } => holder,
             Self::Voided { place } | Self::Refunded { place } => last_holder(booking, place),
         }
     }
@@ -117,6 +125,7 @@ impl TicketChange {
             Self::Exchanged { .. }
             | Self::ExchangedForHolder { .. }
             | Self::Renewed { .. }
+            | Self::Renamed { .. }
             | Self::Voided { .. } => false,
         }
     }
@@ -127,7 +136,10 @@ impl TicketChange {
             Self::PassedOn { place, .. } | Self::Voided { place } | Self::Refunded { place } => {
                 Some(place)
             }
-            Self::Exchanged { .. } | Self::ExchangedForHolder { .. } | Self::Renewed { .. } => None,
+            Self::Exchanged { .. }
+            | Self::ExchangedForHolder { .. }
+            | Self::Renewed { .. }
+            | Self::Renamed { .. } => None,
         }
     }
 
@@ -144,6 +156,7 @@ impl TicketChange {
                 format!("codes-{booking}-{version}-{request:x}-{done}")
             }
             Self::PassedOn { place, version, .. } => format!("passed-{booking}-{place}-{version}"),
+            Self::Renamed { revision, .. } => format!("renamed-{booking}-{revision}"),
             Self::Voided { place } => format!("void-{booking}-{place}"),
             Self::Refunded { place } => format!("taken-back-{booking}-{place}"),
         }
@@ -159,6 +172,12 @@ impl TicketChange {
             Self::Renewed { .. } => (
                 t!("New ticket codes"),
                 t!("Your unused tickets have new codes. The old codes no longer work."),
+            ),
+            Self::Renamed { .. } => (
+                t!("Your seats have new names"),
+                t!(
+                    "The organiser has renamed your seats. Here are your tickets with the new names. Their codes are the same."
+                ),
             ),
             Self::PassedOn { .. } => (
                 t!("A ticket was sent on"),

@@ -14,7 +14,7 @@ use rowlock_client::types::{
     UserId,
 };
 use rowlock_client::waitlist::WaitlistChange;
-use rowlock_client::{exchange, imports};
+use rowlock_client::{exchange, imports, plan_changes};
 use serde::{Deserialize, Serialize};
 
 use super::ticket_change::TicketChange;
@@ -65,6 +65,8 @@ pub(super) struct Batch {
     pub(super) bookings: BTreeMap<(BookingId, Trigger), UserId>,
     /// Rescheduled events, whose ticket holders are all notified. Only the last date counts.
     pub(super) reschedules: BTreeMap<EventId, Reschedule>,
+    /// Events with a new plan, and the revision of the last change.
+    pub(super) plans: BTreeMap<EventId, u64>,
     /// Waitlist entries that were passed over.
     pub(super) passed_over: BTreeSet<PassedOver>,
 }
@@ -109,6 +111,11 @@ impl Batch {
             {
                 batch.passed_over.insert(PassedOver { event: *event, entry, user });
             }
+            if let ChangeKind::EventChanged { event, .. } = change.kind
+                && change.command == plan_changes::COMMAND
+            {
+                batch.plans.insert(event, change.revision);
+            }
             if !TicketChange::is_renewal(change) {
                 batch.bookings.extend(booking_trigger(change).map(|it| (it, author(change))));
             }
@@ -117,7 +124,10 @@ impl Batch {
     }
 
     pub(super) fn is_empty(&self) -> bool {
-        self.bookings.is_empty() && self.reschedules.is_empty() && self.passed_over.is_empty()
+        self.bookings.is_empty()
+            && self.reschedules.is_empty()
+            && self.plans.is_empty()
+            && self.passed_over.is_empty()
     }
 }
 

@@ -7,20 +7,24 @@ use api_base::problem::Problem;
 use api_base::ticket_days::{DaysByType, TicketDays, remove_expired_types};
 use api_base::time;
 use api_domain::now::Now;
+use api_domain::owner::StoredOrder;
 use api_domain::places::places;
 use api_payments::provider::CardForm;
 use rowlock_client::Answered;
 use rowlock_client::terms::Fee;
+use rowlock_client::types::BookingState;
 use rowlock_client::types::{Booking, Event};
 use rowlock_proto::BookingId;
+use rowlock_proto::version::ClusterVersion;
 
-use crate::access::find;
+use crate::access::{self, find};
 use crate::app::{App, Call};
 use crate::auth::orders;
 use crate::brand::seller::Seller;
 use crate::events::prices::PriceList;
 use crate::identity::caller::Caller;
 use crate::layout::Layout;
+use crate::money::payment::combined;
 use crate::money::payment::pay::{self, Paid, Payment};
 use crate::orders::{buyer_details, buyers};
 
@@ -68,18 +72,18 @@ pub struct PaymentMethods {
 }
 
 impl PaymentMethods {
-    pub fn of(app: &App, Booking { total, currency, .. }: &Booking) -> Self {
+    pub fn of(app: &App, total: u64, currency: &str) -> Self {
         let provider = &app.provider;
         let (offered, refused): (Vec<_>, Vec<_>) = provider
             .offered_methods()
             .iter()
             .copied()
-            .partition(|(method, _)| provider.can_charge(method, *total, currency));
+            .partition(|(method, _)| provider.can_charge(method, total, currency));
         let with_minimum = |(method, name)| (name, provider.minimum_charge(method, currency));
         Self {
             is_test: provider.is_test(),
             // A free booking needs no card, and providers reject a payment of 0.
-            cards: (*total != 0).then(|| provider.card_form(*total, currency)).flatten(),
+            cards: (total != 0).then(|| provider.card_form(total, currency)).flatten(),
             offered,
             refused: refused.into_iter().map(with_minimum).collect(),
         }
@@ -96,18 +100,83 @@ pub fn test_methods(app: &App) -> &[(&'static str, &'static str)] {
     if app.provider.is_test() { app.provider.offered_methods() } else { &[] }
 }
 
-/// Checks the buyer of the caller's hold, and pays for it. `fingerprint` is the hash of the request's body.
+/// Returns the other bookings that a payment names, each with its owner: the caller, or a guest with one of `tokens`.
+pub async fn own_parts(
+    call: &Call,
+    ids: &[String],
+    tokens: &[String],
+) -> Result<Vec<(Booking, Caller)>, Problem> {
+    combined::check_count(ids.len().max(tokens.len()))?;
+    let mut parts = Vec::new();
+    for id in ids {
+        let token = tokens.iter().find(|it| orders::booking_of_token(it) == id.parse().ok());
+        let guest = match token {
+            Some(token) => {
+                orders::authenticate(&call.app, token).await?.filter(|it| !it.is_read_only)
+            }
+            None => None,
+        };
+        let owner = guest.map_or_else(|| call.caller.clone(), |it| it.caller);
+        let found = access::own_booking(&call.app, id, &owner).await;
+        parts.push((
+            found.map_err(|problem| problem.with("field", combined::FIELD.into()))?.value,
+            owner,
+        ));
+    }
+    Ok(parts)
+}
+
+/// Gives the caller's hold for another date the buyer of `lead`, and prepares its payment. The places in `part` stay those
+/// that were shown.
+pub async fn share_buyer(call: &Call, lead: &Booking, part: &mut Booking) -> Result<(), Problem> {
+    if part.state == BookingState::Held && part.extras.buyer != lead.extras.buyer {
+        let saved = call
+            .app
+            .inventory
+            .set_buyer_if_held(part, lead.extras.buyer.as_deref().cloned())
+            .await?;
+        part.extras.buyer = saved.value.extras.buyer;
+    }
+    buyers::before_purchase(call, part).await
+}
+
+/// Returns a part of an order as it is once it has followed its lead, if that is decided.
+pub async fn settled(
+    app: &App,
+    order: Answered<StoredOrder>,
+) -> Result<Answered<StoredOrder>, Problem> {
+    match order.value.as_open_part() {
+        Some(combined) if Box::pin(app.inventory.settle_parts(combined)).await? => {
+            Ok(app.inventory.order(order.value.id).await?)
+        }
+        Some(_) | None => Ok(order),
+    }
+}
+
+/// False while the cluster can't sell several dates in one order.
+pub async fn can_combine(app: &App, hold: &Booking) -> bool {
+    let version = app.inventory.cluster_version(app.inventory.shard_of(hold.id.slot())).await;
+    version.is_ok_and(|it| it >= ClusterVersion::V3)
+}
+
+/// Checks the buyer of the caller's holds, and pays for them. `fingerprint` is the hash of the request's body.
 pub async fn pay(
     call: &Call,
     hold: Box<Answered<Booking>>,
+    parts: Vec<(Booking, Caller)>,
     method: String,
     amount: Decimal,
     fingerprint: [u8; 32],
 ) -> Result<Paid, Problem> {
     let Call { app, caller, request } = call;
     buyers::before_purchase(call, &hold.value).await?;
+    for (part, caller) in &parts {
+        Box::pin(buyers::before_purchase(&Call { caller: caller.clone(), ..call.clone() }, part))
+            .await?;
+    }
     let payment = Payment {
         booking: hold.value.id,
+        parts: parts.into_iter().map(|it| it.0).collect(),
         user: caller.user,
         method,
         amount: Some(amount),

@@ -10,6 +10,7 @@ use crate::access::order::OrderAccess;
 use crate::access::{Permission, find};
 use crate::app::{App, Call};
 use crate::fields::{CODE_BYTES_MAX, check_text};
+use crate::money::payment::combined;
 use crate::money::tender::{NewSale, TenderKind};
 use crate::orders::holds::{NewHold, with_metrics};
 use crate::orders::{buyer_details, buyers};
@@ -28,7 +29,7 @@ pub async fn hold(
     code.map_or(Ok(()), |code| check_text("accessCode", code, CODE_BYTES_MAX))?;
     // Load the layout before the hold: a failure afterwards would wrongly report that nothing was
     // done.
-    let layout = find::layout_of(app, event).await?;
+    let mut layout = find::layout_of(app, event).await?;
     let (code, seller) = (code.unwrap_or_default(), caller.user);
     let attempt = async {
         let (desk, key) = (&app.inventory, request.key());
@@ -40,6 +41,11 @@ pub async fn hold(
         }
     };
     let mut held = with_metrics(app, caller, event, attempt).await?;
+    if !layout.covers(&held.value) {
+        layout = Box::pin(find::layout_for(app, &held.value))
+            .await
+            .map_err(Problem::after_side_effect)?;
+    }
     if without_fees {
         held.value = Box::pin(waive_fees(call, &held.value)).await?;
     }
@@ -69,7 +75,7 @@ async fn waive_fees(Call { app, request, .. }: &Call, held: &Booking) -> Result<
 pub async fn sell(
     call: &Call,
     access: OrderAccess,
-    sale: NewSale,
+    mut sale: NewSale,
 ) -> Result<Answered<Booking>, Problem> {
     let Call { app, caller, request } = call;
     let needs_staff = sale.tender != TenderKind::Free;
@@ -78,11 +84,28 @@ pub async fn sell(
     if needs_staff && !is_staff {
         return Err(Permission::Sell.not_allowed());
     }
+    combined::check_count(sale.others.len())?;
+    let mut parts = Vec::new();
+    for id in std::mem::take(&mut sale.others) {
+        let (found, may_sell) = Box::pin(OrderAccess::find(app, &id, caller, Permission::Sell))
+            .await?
+            .resolve(is_staff)?;
+        if is_staff && !may_sell {
+            return Err(Permission::Sell.not_allowed());
+        }
+        parts.push(found.value.booking);
+    }
+    combined::check(app, &booking, &parts).await?;
     let sale = sale.validate(&booking)?;
     if !is_staff {
-        buyers::before_purchase(call, &booking).await?;
+        for hold in [&booking].into_iter().chain(&parts) {
+            buyers::before_purchase(call, hold).await?;
+        }
     }
     let principal = caller.principal(is_staff);
+    if !parts.is_empty() {
+        return Box::pin(combined::sell(app, (&booking, &parts), sale, principal)).await;
+    }
     let sold = app.inventory.confirm_direct(booking.id, sale, principal, request.key()).await;
     sold.map_err(|error| match error.code() {
         Some(ErrorCode::BookingNotFound) => Problem::booking_not_found(),

@@ -89,7 +89,7 @@ impl Customer {
         code.map_or(Ok(()), |code| check_text("accessCode", code, CODE_BYTES_MAX))?;
         // Load the layout before the hold: a failure afterwards would wrongly report that nothing was
         // done.
-        let layout = app.layout(event.id.slot(), event.spec.map).await?;
+        let mut layout = app.layout(event.id.slot(), event.spec.map).await?;
         let email = self.buyer.as_ref().map(|buyer| buyer.email.as_str()).filter(|_| self.is_guest);
         // Check the rate limit before the hold, too. If the hold were made first and then released
         // because of the limit, a retry would still get the cached success.
@@ -117,6 +117,11 @@ impl Customer {
         }
         if let Some(buyer) = &self.buyer {
             Box::pin(buyer_details::set_on_new_hold(&self.call, &held, buyer.clone())).await?;
+        }
+        if !layout.covers(&held.value) {
+            layout = Box::pin(find::layout_for(app, &held.value))
+                .await
+                .map_err(Problem::after_side_effect)?;
         }
         let order_token = email.map(|email| orders::token(app, held.value.id, email));
         Ok(NewHold { held, layout, order_token })

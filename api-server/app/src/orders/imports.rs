@@ -15,7 +15,6 @@ use sha2::{Digest as _, Sha256};
 use tokio::sync::Semaphore;
 use tokio::time::Instant;
 
-use crate::access::find;
 use crate::app::{App, Call};
 
 /// Time after which a request begins no further batch, so that it can answer before its timeout.
@@ -90,7 +89,7 @@ async fn read(
     encoding: Option<Encoding>,
     mapping: Mapping,
 ) -> Result<(Import, [u8; 32]), Problem> {
-    let (layout, event) = (find::layout_of(app, event.id).await?, event.clone());
+    let (layout, event) = (app.layout_of(event).await?, event.clone());
     let work = move || {
         let text = text::decode(&bytes, encoding)
             .map_err(|errors| Problem::malformed(errors.to_string()))?;

@@ -16,4 +16,5 @@ pub mod own;
 pub mod personal_data;
 pub mod quotes;
 pub mod search;
+pub mod seat_history;
 pub mod user_lists;

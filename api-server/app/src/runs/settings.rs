@@ -1,4 +1,4 @@
-//! All settings of an event, and copying them to another event with the same seat map.
+//! All settings of an event, and copying them to another date in the same hall.
 //!
 //! Only differences are written, and each command sets a value, so a copy can be repeated after any failure.
 
@@ -8,11 +8,12 @@ use std::sync::Arc;
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::now::Now;
-use api_search::RUN_ATTRIBUTE;
+use api_search::{RUN_ATTRIBUTE, run_of};
 use futures_util::future::{try_join, try_join4};
 use rowlock_client::blocked::Blocked;
 use rowlock_client::buyers::BuyerRules;
 use rowlock_client::life::EventDetails;
+use rowlock_client::plan_changes::ANNOUNCED_MAP;
 use rowlock_client::queue::{QueuePhase, QueueRules};
 use rowlock_client::risk::RiskLimits;
 use rowlock_client::terms::{
@@ -22,6 +23,7 @@ use rowlock_client::types::{EventId, EventPatch, EventSpec, RequestKey, UserId};
 use rowlock_client::waitlist::WaitlistRules;
 use rowlock_client::{Client, Error};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::seat_map::REMOVED_REASON;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
@@ -89,7 +91,7 @@ impl Part {
 
     pub(super) fn of_attribute(key: &str) -> Option<Self> {
         match key {
-            RUN_ATTRIBUTE => None,
+            RUN_ATTRIBUTE | ANNOUNCED_MAP => None,
             "transfers" => Some(Self::Transfers),
             _ => Some(Self::Details),
         }
@@ -182,6 +184,36 @@ impl Settings {
         })
     }
 
+    /// Returns the settings with the indexes that their places have in the plan of `to`, matched by label. Places that
+    /// either plan has lost are left out, except that a new date loses them too.
+    async fn with_places_of(&self, app: &App, to: &Self) -> Result<Box<Self>, Error> {
+        let (own, other) =
+            (app.layout_of(&self.details.event).await?, app.layout_of(&to.details.event).await?);
+        let is_same = self.spec().map == to.spec().map;
+        let removed = to.blocked.seats.iter().filter(|it| it.reason == REMOVED_REASON);
+        let removed = BTreeSet::from_iter(removed.flat_map(|it| &it.seats));
+        let find = |&seat: &u32| match own.place(seat).filter(|_| !is_same) {
+            Some(it) => other.find(&it.section.name, &it.row.label, &it.seat.label),
+            None => Some(seat),
+        };
+        let mut matched = Box::new(self.clone());
+        let Self { terms, blocked, .. } = &mut *matched;
+        let is_new = run_of(&to.attributes).is_none();
+        blocked.seats.retain(|it| is_new || it.reason != REMOVED_REASON);
+        let allocated = terms.channels.iter_mut().map(|(.., seats)| seats);
+        for seats in allocated.chain(blocked.seats.iter_mut().map(|it| &mut it.seats)) {
+            *seats = seats.iter().filter_map(find).filter(|it| !removed.contains(it)).collect();
+        }
+        blocked.places.retain_mut(|it| {
+            let name = own.area_name(it.area);
+            let found = (0..)
+                .zip(&other.map.areas)
+                .find(|(_, area)| area.name == name && area.capacity > 0);
+            is_same || found.map(|(index, _)| it.area = index).is_some()
+        });
+        Ok(matched)
+    }
+
     /// Copies these parts to another event.
     pub(super) async fn copy_to(
         &self,
@@ -197,8 +229,11 @@ impl Settings {
             }
             to.details.event.spec.sale_start_ms = self.spec().sale_start_ms;
         }
-        let copying =
-            Copying { call, app, from: self, to: &to, id, parts, user, now_ms: to.now.ms() };
+        let has_places = parts.contains(&Part::Channels) || parts.contains(&Part::Blocked);
+        let matched =
+            if has_places { Some(Box::pin(self.with_places_of(app, &to)).await?) } else { None };
+        let from = matched.as_deref().unwrap_or(self);
+        let copying = Copying { call, app, from, to: &to, id, parts, user, now_ms: to.now.ms() };
         for &part in parts {
             Box::pin(copying.part(part)).await?;
         }

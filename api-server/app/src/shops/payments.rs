@@ -11,6 +11,7 @@
 use api_base::problem::Problem;
 use api_base::time;
 use rowlock_client::Answered;
+use rowlock_client::combined::OrderShare;
 use rowlock_client::engine::{self, Customer, Order, Step};
 use rowlock_client::types::{Booking, BookingId, BookingState, DirectSale, Tender};
 use rowlock_proto::ErrorCode;
@@ -18,9 +19,11 @@ use serde::Serialize;
 use serde_json::json;
 use utoipa::ToSchema;
 
+use crate::access::find;
 use crate::access::shop::{PROVIDER_PREFIX, ShopOrder, is_paid_here, order_facts, provider_name};
 use crate::app::{App, Call};
 use crate::fields::{NAME_BYTES_MAX, REASON_BYTES_MAX, check_id, check_text};
+use crate::money::payment::combined;
 
 /// Name of the provider of a shop that gives none.
 const PROVIDER: &str = "shop";
@@ -96,10 +99,10 @@ impl Attempt {
             state,
             provider: attempt.and_then(|it| it.provider.as_deref()).map(provider_name),
             intent: intent_of(order),
-            amount_minor: if booking.state.was_sold() {
+            amount_minor: if booking.state.was_sold() && order.details.as_lead().is_none() {
                 booking.extras.charged
             } else {
-                booking.total
+                order.details.amount_due()
             },
             currency: booking.currency.clone(),
             reason: attempt
@@ -200,8 +203,13 @@ impl Purchase {
         self,
         Call { app, caller, request }: &Call,
         amount: u64,
+        others: &[String],
     ) -> Result<Self, Problem> {
         let (id, key) = (self.order.id, request.key());
+        if !others.is_empty() {
+            let shares = Box::pin(self.shares_with(app, others, amount)).await?;
+            return self.step(None, Step::BeginOrder { key: key.into(), shares }).await;
+        }
         if (amount, self.order.total, self.order.state) == (0, 0, BookingState::Held) {
             let sale = DirectSale {
                 tender: Tender::Free,
@@ -217,6 +225,28 @@ impl Purchase {
             });
         }
         self.step(None, Step::Begin { key: key.into(), amount }).await
+    }
+
+    /// Returns the shares of this order and the `others` of its customer, if they add up to `amount`.
+    async fn shares_with(
+        &self,
+        app: &App,
+        others: &[String],
+        amount: u64,
+    ) -> Result<Vec<OrderShare>, Problem> {
+        combined::check_count(others.len())?;
+        let (lead, mut parts) = (&self.order.details.booking, Vec::new());
+        for id in others {
+            let found = Some(find::booking(app, id).await?.value).filter(|it| it.user == lead.user);
+            parts.push(found.ok_or_else(Problem::booking_not_found)?);
+        }
+        combined::check(app, lead, &parts).await?;
+        match combined::total(lead, &parts) {
+            total if total != amount && !lead.state.was_sold() => {
+                Err(combined::amount_mismatch(total, &lead.currency))
+            }
+            _ => Ok(combined::shares(lead, &parts)),
+        }
     }
 
     pub async fn attach(
@@ -266,8 +296,8 @@ impl Purchase {
 
     async fn step(self, provider: Option<&str>, step: Step) -> Result<Self, Problem> {
         let Self { order, facts } = self;
-        let follows_decline =
-            order.state == BookingState::Held && matches!(step, Step::Begin { .. });
+        let follows_decline = order.state == BookingState::Held
+            && matches!(step, Step::Begin { .. } | Step::BeginOrder { .. });
         if is_paid_here(&order.details) && !follows_decline {
             return Err(foreign_payment());
         }

@@ -39,6 +39,8 @@ impl Filter {
     fn matches(self, order: &Order) -> bool {
         !is_paid_here(&order.details)
             && match self {
+                // The payment of several dates is listed once, with its lead.
+                Self::Attempts | Self::OpenAttempts if order.details.as_part().is_some() => false,
                 Self::Attempts => order.attempt.is_some(),
                 Self::OpenAttempts => is_open(order),
                 Self::OwedRefunds => !order.owed.is_empty(),

@@ -61,7 +61,10 @@ pub struct Printer {
 
 impl Printer {
     pub async fn read(app: &App, event: Event, booking: Booking) -> Result<Self, Problem> {
-        let layout = find::layout_of(app, event.id).await?;
+        let mut layout = app.layout_of(&event).await?;
+        if !layout.covers(&booking) {
+            layout = Box::pin(find::layout_for(app, &booking)).await?;
+        }
         let (days, ticket_types) = DaysByType::read_with_types(&app.inventory, &booking).await?;
         let (street, seller, brand) = Box::pin(async {
             tokio::join!(

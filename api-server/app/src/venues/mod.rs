@@ -1,5 +1,6 @@
 //! Venues and their seating plans.
 
+pub mod plan_changes;
 pub mod seating_plans;
 
 use std::time::Duration;

@@ -101,7 +101,7 @@ fn parse_seat_list(
     Ok((plan, named.collect()))
 }
 
-fn invalid_plan(field: &str, errors: &PlanErrors) -> Problem {
+pub(crate) fn invalid_plan(field: &str, errors: &PlanErrors) -> Problem {
     let shown = errors.problems().iter().take(PROBLEMS_SHOWN_MAX);
     let problems: Vec<_> =
         shown.map(|problem| json!({ "place": problem.place, "what": problem.what })).collect();

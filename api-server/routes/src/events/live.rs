@@ -52,6 +52,8 @@ struct SeatsStateView {
     revision: u64,
     #[schema(value_type = crate::schema::values::EventStatus)]
     status: String,
+    /// Changes with the seating plan. Read the list of seats again then.
+    seat_map_hash: String,
     seats: String,
     areas: Vec<AreaStateView>,
 }

@@ -30,10 +30,13 @@ endpoints! {
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 struct SeatsView<'a> {
     seats: Vec<SeatView<'a>>,
     /// Standing areas, in the order of the map. Empty if a filter is given.
     areas: Vec<AreaView<'a>>,
+    /// Changes with the seating plan.
+    seat_map_hash: String,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -130,7 +133,11 @@ async fn to_json(
     });
     let filtered = section.is_some() || status.is_some();
     let areas = if filtered { Vec::new() } else { areas::of_event(event, &layout) };
-    let json = serde_json::to_vec(&SeatsView { seats: seats.collect(), areas });
+    let json = serde_json::to_vec(&SeatsView {
+        seats: seats.collect(),
+        areas,
+        seat_map_hash: event.spec.map.to_string(),
+    });
     let json = json.map_err(|error| {
         tracing::error!(%error, "failed to serialise an event's seats");
         Problem::internal()

@@ -34,9 +34,18 @@ pub(crate) struct NewPayment {
     /// The payment provider's id of a payment method, such as `pm_card_visa` in the sandbox. Never
     /// a card number.
     payment_method_id: String,
-    /// The booking's `totalAmount`.
+    /// The booking's `totalAmount`, plus that of each of `withBookingIds`.
     #[schema(value_type = f64, minimum = 0)]
     amount: Decimal,
+    /// Up to 31 holds for other dates, with the same buyer, organiser and currency. One charge sells all, or none. A
+    /// refusal names the hold in `bookingId`. Needs cluster version 3.
+    #[serde(default)]
+    #[schema(max_items = 31)]
+    with_booking_ids: Vec<String>,
+    /// For a guest: the `orderToken` of each of those holds.
+    #[serde(default)]
+    #[schema(max_items = 31)]
+    with_order_tokens: Vec<String>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -87,7 +96,8 @@ struct PendingPaymentView {
 ///
 /// If the customer's bank asks for confirmation (3-D Secure), the response is 202 with an `action` for the customer.
 /// After the action, send the same request again to get the result. A retry gets the same response, and concurrent
-/// requests charge only once. A request with another payment method replaces the earlier one.
+/// requests charge only once. A request with another payment method replaces the earlier one. The response is about this
+/// booking alone: read those of `withBookingIds` for their tickets.
 #[utoipa::path(post, path = "/bookings/{bookingId}/payment", tag = "bookings", request_body = NewPayment,
     responses((status = 200, description = "Paid; the tickets", body = PaymentView),
         (status = 202, description = "The customer has to confirm the payment: see `action`", body = PendingPaymentView),
@@ -107,10 +117,18 @@ pub(crate) async fn pay(
 ) -> Result<Response, Problem> {
     // Load the layout before the payment: a failure afterwards would wrongly report that nothing
     // was done.
-    let layout = find::layout_of(&call.app, booking.value.event).await?;
-    let NewPayment { payment_method_id, amount } = body.value;
-    match checkout::pay(&call, Box::new(booking), payment_method_id, amount, body.fingerprint)
-        .await?
+    let layout = find::layout_for(&call.app, &booking.value).await?;
+    let NewPayment { payment_method_id, amount, with_booking_ids, with_order_tokens } = body.value;
+    let parts = Box::pin(checkout::own_parts(&call, &with_booking_ids, &with_order_tokens)).await?;
+    match checkout::pay(
+        &call,
+        Box::new(booking),
+        parts,
+        payment_method_id,
+        amount,
+        body.fingerprint,
+    )
+    .await?
     {
         Paid::Done(booking) => {
             let view = paid_view(&call.app, &booking.value, &layout);

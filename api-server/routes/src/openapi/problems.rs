@@ -57,7 +57,7 @@ const ENGINE_MEMBERS: &[(&str, Type, &str)] = &[
     ("allowed", Texts, "The values that the field can have."),
     ("areaId", Text, "area-unknown: the id."),
     ("available", Integer, "not-enough-seats, quota-kept, capacity-reached: the places that are left."),
-    ("bookingId", Text, "already-exists: the order that has this reference."),
+    ("bookingId", Text, "already-exists: the order that has this reference. In a payment for several dates: the booking at fault."),
     ("cancelsAt", Time, "cancellation-pending: the end of the grace period."),
     ("categories", Texts, "The price categories of the seating plan."),
     ("closedAt", Time, "sale-closed: the end of the sale."),

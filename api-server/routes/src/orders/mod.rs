@@ -10,4 +10,5 @@ pub(crate) mod imports;
 pub(crate) mod moves;
 pub(crate) mod quotes;
 pub(crate) mod risk;
+pub(crate) mod seat_history;
 pub mod user_bookings;

@@ -2,7 +2,7 @@
 
 use api_app::access::find;
 use api_app::app::App;
-use api_app::layout::indexes_of_names;
+use api_app::layout::{indexes_of_names, indexes_of_sections};
 use api_app::places::SEATS_MAX;
 use api_base::money::Decimal;
 use api_base::problem::Problem;
@@ -79,11 +79,10 @@ impl BestAvailable {
             }
         };
         let categories = map.categories.iter().map(|category| category.name.as_str());
-        let sections = map.sections.iter().map(|section| section.name.as_str());
         Ok(Best {
             quantity: self.quantity,
             categories: indexes_of_names("bestAvailable.categories", &self.categories, categories)?,
-            sections: indexes_of_names("bestAvailable.sections", &self.sections, sections)?,
+            sections: indexes_of_sections("bestAvailable.sections", &self.sections, map)?,
             price_max,
             together: match self.together {
                 SeatProximity::Preferred => Together::Preferred,

@@ -48,6 +48,10 @@ async fn respond(status: StatusCode, call: &Call, purchase: Purchase) -> Result<
 pub(crate) struct NewAttempt {
     /// The amount that you will charge, in minor units. It must be the booking's `totalMinor`.
     amount_minor: u64,
+    /// Up to 31 holds of the same customer for other dates. One charge for the sum then sells all, or none. Send the
+    /// further steps for this booking only.
+    #[schema(max_items = 31)]
+    with_booking_ids: Option<Vec<String>>,
 }
 
 /// Begin a payment with your own provider.
@@ -70,7 +74,12 @@ pub(crate) async fn begin(
     respond(
         StatusCode::CREATED,
         &call,
-        Box::pin(purchase.begin(&call, body.value.amount_minor)).await?,
+        Box::pin(purchase.begin(
+            &call,
+            body.value.amount_minor,
+            &body.value.with_booking_ids.unwrap_or_default(),
+        ))
+        .await?,
     )
     .await
 }

@@ -13,6 +13,7 @@ use rowlock_client::Answered;
 use rowlock_client::blocked::{BlockedPlaces, BlockedSeats};
 use rowlock_client::types::Event;
 use rowlock_proto::SeatId;
+use rowlock_proto::seat_map::REMOVED_REASON;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -112,6 +113,9 @@ pub(crate) async fn block_places(
 struct BlockedSeatsView {
     reason: String,
     seat_ids: Vec<String>,
+    /// True if a change of the seating plan has removed them.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    removed: bool,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -144,7 +148,7 @@ pub(crate) async fn list(
     let found = allocation::blocked(&app, event).await?;
     let seats = |BlockedSeats { reason, seats }| {
         let ids = seats.into_iter().map(|seat| SeatId::new(event, seat).to_string());
-        BlockedSeatsView { reason, seat_ids: ids.collect() }
+        BlockedSeatsView { removed: reason == REMOVED_REASON, reason, seat_ids: ids.collect() }
     };
     let places = |BlockedPlaces { reason, area, count }| BlockedPlacesView {
         reason,

@@ -26,7 +26,7 @@ endpoints! {
     responses((status = 200, description = "The ticket", body = TicketView)))]
 pub(crate) async fn get(Call { app, .. }: Call, named: NamedTicket) -> Result<Response, Problem> {
     let Holding { order, holder, at, .. } = &named.holding;
-    let layout = find::layout_of(&app, order.event).await?;
+    let layout = find::layout_for(&app, order).await?;
     Ok(reply::json_at(StatusCode::OK, *at, &ticket_view(&app, named.ticket()?, &layout, *holder)))
 }
 

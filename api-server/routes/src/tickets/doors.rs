@@ -165,7 +165,7 @@ pub(crate) async fn unredeem(
 
 async fn admission_response(app: &App, scanned: Scanned) -> Result<Response, Problem> {
     let Answered { value: booking, at } = scanned.booking;
-    let layout = find::layout_of(app, booking.event).await.map_err(Problem::after_side_effect)?;
+    let layout = find::layout_for(app, &booking).await.map_err(Problem::after_side_effect)?;
     let (door, at_ms) = scanned.admission.unzip();
     let view = AdmissionView {
         ticket_id: scanned.ticket.to_string(),

@@ -68,7 +68,7 @@ impl LinkedTicketsView {
     responses((status = 200, description = "The tickets", body = LinkedTicketsView),
         (status = 404, description = "ticket-not-found")))]
 pub(crate) async fn get(app: App, found: Answered<LinkedTickets>) -> Result<Response, Problem> {
-    let layout = find::layout_of(&app, found.value.order.event).await?;
+    let layout = find::layout_for(&app, &found.value.order).await?;
     let view = LinkedTicketsView::of(&app, &found.value, &layout);
     // Without an Authorization header, shared caches could keep the codes.
     Ok(reply::private(reply::json_at(StatusCode::OK, found.at, &view)))

@@ -1,5 +1,6 @@
 //! Venues and their seating plans.
 
+pub(crate) mod plan_changes;
 pub(crate) mod seat_maps;
 pub(crate) mod seating_plans;
 

@@ -1,9 +1,10 @@
-//! A venue's seat map, as SVG or JSON.
+//! The seat map of a venue or an event, as SVG or JSON.
 
 use std::fmt::Write as _;
 
-use api_app::access::find;
+use api_app::access::{self, find};
 use api_app::app::{App, Call};
+use api_app::identity::caller::Caller;
 use api_app::layout::Layout;
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -12,7 +13,7 @@ use api_http::cache::{self, CachePolicy};
 use api_http::path::BASE;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use rowlock_client::types::VenueId;
+use rowlock_client::types::{SeatMapHash, Slot, VenueId};
 use rowlock_proto::seat_map::{Shape, flag};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -22,6 +23,7 @@ use crate::schema::values;
 
 endpoints! {
     get: Anyone, AnyKey, NoBody, Safe, session: Cached;
+    of_event: Viewer, AnyKey, NoBody, Safe, session: Cached;
 }
 
 const SEAT_RADIUS_MM: u32 = 90;
@@ -115,28 +117,63 @@ pub(crate) async fn get(
     query: Query,
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
+    let svg = wants_svg(&query, &headers)?;
+    let found = find::venue(&app, &id).await?.value;
+    respond(&app, (found.id.slot(), found.venue.map), (svg, CachePolicy::Minutes), &query, &headers)
+        .await
+}
+
+/// Get the seat map of an event.
+///
+/// It is that of the venue, unless the event's plan was changed. Removed seats stay in it, and are blocked.
+#[utoipa::path(get, path = "/events/{eventId}/seat-map", tag = "events",
+    params(("format" = Option<values::SeatMapFormat>, Query, description = "json by default, or svg if the Accept header asks for it"),
+        ("map" = Option<String>, Query, description = "The `seatMapHash` of the event's seats: the answer then never changes, and can be cached")),
+    responses((status = 200, description = "The map", content(
+            (MapView<'_> = "application/json"), (String = "image/svg+xml"))),
+        (status = 304, description = "Not modified")))]
+pub(crate) async fn of_event(
+    Call { app, caller, .. }: Call<Option<Caller>>,
+    Path(id): Path<String>,
+    query: Query,
+    headers: HeaderMap,
+) -> Result<Response, Problem> {
+    let svg = wants_svg(&query, &headers)?;
+    let event = access::visible_event(&app, &id, caller.as_ref()).await?.value;
+    respond(&app, (event.id.slot(), event.spec.map), (svg, CachePolicy::Never), &query, &headers)
+        .await
+}
+
+fn wants_svg(query: &Query, headers: &HeaderMap) -> Result<bool, Problem> {
     let accept = headers.get(header::ACCEPT).and_then(|value| value.to_str().ok()).unwrap_or("");
-    let svg = match query.get("format") {
+    Ok(match query.get("format") {
         Some("svg") => true,
         Some("json") => false,
         Some(_) => return Err(Problem::field("format", "must be json or svg")),
         None => accept.contains("image/svg+xml"),
-    };
-    let found = find::venue(&app, &id).await?;
-    let map = found.value.venue.map;
+    })
+}
+
+/// `policy` applies unless the query names the map.
+async fn respond(
+    app: &App,
+    (slot, map): (Slot, SeatMapHash),
+    (svg, policy): (bool, CachePolicy),
+    query: &Query,
+    headers: &HeaderMap,
+) -> Result<Response, Problem> {
     // The map's id is its content hash, so the ETag is known without rendering the map.
     let tag = format!("\"{map}-{}\"", if svg { "svg" } else { "json" });
     let keep = match query.get("map") {
-        None => CachePolicy::Minutes,
+        None => policy,
         Some(hash) if hash == map.to_string() => CachePolicy::Forever,
         Some(_) => {
-            return Err(Problem::field("map", "does not match the hash of the venue's seat map"));
+            return Err(Problem::field("map", "does not match the hash of the seat map"));
         }
     };
-    if cache::matches_etag(&headers, &tag) {
-        return Ok(cache::apply(&headers, StatusCode::OK.into_response(), &tag, keep));
+    if cache::matches_etag(headers, &tag) {
+        return Ok(cache::apply(headers, StatusCode::OK.into_response(), &tag, keep));
     }
-    let slot = found.value.id.slot();
     let layout = app.layout(slot, map).await?;
     let draw = move || {
         if svg {
@@ -148,7 +185,7 @@ pub(crate) async fn get(
     let drawn = app.seat_map_cache.get(&tag, draw).await?;
     let kind = if svg { "image/svg+xml" } else { "application/json" };
     let response = ([(header::CONTENT_TYPE, kind)], drawn).into_response();
-    Ok(cache::apply(&headers, response, &tag, keep))
+    Ok(cache::apply(headers, response, &tag, keep))
 }
 
 pub(crate) fn map_view(layout: &Layout) -> MapView<'_> {

@@ -34,6 +34,7 @@ use utoipa::ToSchema;
 
 use crate::places::areas::{self, BookedAreaView};
 use crate::schema::values;
+use crate::views::combined::CombinedView;
 use crate::views::moves::{MovedView, RefundKindView};
 use crate::views::risk::RiskView;
 use crate::views::terms::{RefundPolicyView, TaxLineView};
@@ -154,6 +155,9 @@ pub(crate) struct BookingView {
     /// The booking that the places were moved from.
     #[serde(skip_serializing_if = "Option::is_none")]
     moved_from: Option<MovedView>,
+    /// Present while the booking is being paid together with those of other dates, and once it was.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    combined: Option<CombinedView>,
     /// Why details of refunds and moves are missing. A change is answered all the same, since it has happened.
     #[serde(skip)]
     failed_read: Option<Box<rowlock_client::Error>>,
@@ -293,6 +297,7 @@ impl BookingView {
             refunds: refunds.collect(),
             moved_to: Vec::new(),
             moved_from: None,
+            combined: None,
             failed_read: None,
             carried_online: None,
             selling_clerk: None,
@@ -340,6 +345,7 @@ impl BookingView {
         for (view, payment) in self.receipts.iter_mut().zip(at_desk) {
             view.carried = payment.is_carried(&ledger).then_some(true);
         }
+        self.combined = ledger.combined.as_deref().map(CombinedView::of);
         let to = Box::pin(linked::successors(app, booking, &ledger)).await?;
         let from = Box::pin(linked::predecessor(app, booking, &ledger)).await?;
         self.moved_to = to.into_iter().map(MovedView::of).collect();
@@ -373,7 +379,7 @@ pub(crate) async fn order_view(
         }
     } else {
         let part = &order.booking.value;
-        let layout = find::layout_of(app, part.event).await?;
+        let layout = find::layout_for(app, part).await?;
         let context = load::context_best_effort(app, part).await;
         let view = BookingView::of(app, caller, part, &context, &layout, 0, false);
         BookingView { payment_id: None, role: Some(BookingRole::Holder), ..view }
@@ -448,7 +454,7 @@ async fn plain_view(
     caller: &Caller,
     booking: &Answered<Booking>,
 ) -> Result<BookingView, Problem> {
-    let layout = find::layout_of(app, booking.value.event).await?;
+    let layout = find::layout_for(app, &booking.value).await?;
     let now_ms = time::now(booking.at).ms();
     let is_manager = details::shows_manager_details(app, caller, &booking.value).await;
     let context = load::context_best_effort(app, &booking.value).await;

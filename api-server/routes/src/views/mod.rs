@@ -2,6 +2,7 @@
 
 pub(crate) mod author;
 pub(crate) mod booking;
+mod combined;
 pub(crate) mod moves;
 pub(crate) mod risk;
 pub(crate) mod terms;

@@ -135,7 +135,11 @@ pub(crate) async fn show(
     headers: HeaderMap,
 ) -> Result<Response, Problem> {
     let event = access::cached_visible_event(&app, &id, visitor.caller.as_ref()).await?;
-    let map = event.spec.map;
+    let mut map = event.spec.map;
+    if hash != map.to_string() {
+        // The page may be newer than the cache.
+        map = access::visible_event(&app, &id, visitor.caller.as_ref()).await?.value.spec.map;
+    }
     if hash != map.to_string() {
         return Err(Problem::page_not_found());
     }

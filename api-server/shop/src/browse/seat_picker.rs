@@ -249,8 +249,7 @@ fn section_list(
     html! {
         h2 { (t!("Choose a section")) }
         ul.plain.sections {
-            @for section in &layout.map.sections {
-                @let here = summaries.get(section.name.as_str()).copied().unwrap_or_default();
+            @for (section, here) in layout.map.sections.iter().filter_map(|it| Some((it, summaries.remove(it.name.as_str())?))) {
                 li { a href=(section_link(event, &section.name, selection)) {
                     strong { (section.name) }
                     span { (t!("{0} available", number(here.available))) }

@@ -16,6 +16,7 @@ use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::types::{Booking, Event};
 
+use crate::checkout::cart::Cart;
 use crate::checkout::shown;
 use crate::layout::template;
 use crate::session::flash::Flash;
@@ -43,11 +44,11 @@ pub(crate) fn fields(cards: &CardForm) -> Markup {
 }
 
 /// Renders the button that pays by card. The script enables it.
-pub(crate) fn button(booking: &Booking, cards: &CardForm) -> Markup {
+pub(crate) fn button(total: u64, currency: &str, cards: &CardForm) -> Markup {
     html! {
         button.main type="submit" disabled data-amount=(cards.amount)
-            data-currency=(booking.currency.to_ascii_lowercase()) data-capture=(cards.capture) {
-            (t!("Pay {0}", money::display(booking.total, &booking.currency)))
+            data-currency=(currency.to_ascii_lowercase()) data-capture=(cards.capture) {
+            (t!("Pay {0}", money::display(total, currency)))
         }
     }
 }
@@ -56,7 +57,7 @@ pub(crate) fn button(booking: &Booking, cards: &CardForm) -> Markup {
 pub(crate) fn challenge_page(
     visitor: &Visitor,
     flash: &Flash,
-    (booking, event): (&Booking, &Event),
+    (booking, event, cart): (&Booking, &Event, &Cart),
     cards: &CardForm,
 ) -> Response {
     let title = t!("One more step");
@@ -66,6 +67,7 @@ pub(crate) fn challenge_page(
             data-card-key=(cards.key) data-secret=(flash.get("secret")) {
             (template::form_token_field(visitor))
             (shown::order(booking, event))
+            (cart.fields())
             // Submitting this form repeats the same payment request, which returns the payment's outcome.
             input type="hidden" name="nonce" value=(flash.get("nonce"));
             input type="hidden" name="method" value=(flash.get("method"));

@@ -28,7 +28,7 @@ pub(crate) async fn render(
 ) -> Result<Response, Problem> {
     let reads = MaxAge::CURRENT.reads(app, booking.event);
     let found = seats::find(&reads, visitor.account.as_ref()).await?;
-    let (seats, layout) = (&found.seats.value, find::layout_of(app, booking.event).await?);
+    let (seats, layout) = (&found.seats.value, find::layout_for(app, booking).await?);
     let (event, now_ms) = (&seats.event, time::now(found.seats.at).ms());
     let prices = PriceList::read(&reads, event).await?;
     let selection = Selection::of_booking(booking);

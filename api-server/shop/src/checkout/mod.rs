@@ -3,6 +3,7 @@
 pub(crate) mod bill;
 pub(crate) mod buyer;
 pub(crate) mod card_form;
+pub(crate) mod cart;
 pub(crate) mod lapsed;
 mod other_dates;
 pub(crate) mod page;

@@ -1,4 +1,5 @@
-//! Asks a buyer who has reserved another date of the run whether they want this one instead, or as well.
+//! Asks a buyer who has reserved another date of the run whether they want this one instead, or as well, if the two
+//! can't be paid together.
 
 use api_app::app::App;
 use api_base::i18n::{many, t};
@@ -7,6 +8,7 @@ use api_domain::places::place_count;
 use maud::{Markup, html};
 use rowlock_client::types::{Booking, Event};
 
+use crate::checkout::cart::Cart;
 use crate::checkout::shown;
 use crate::layout::template;
 use crate::selection::reservation::Reservation;
@@ -17,9 +19,14 @@ pub(super) async fn questions(
     visitor: &Visitor,
     booking: &Booking,
     event: &Event,
+    cart: &Cart,
 ) -> Markup {
     let mut dates = app.index.dates_of_run(event.id);
-    dates.retain(|date| date.id != event.id && visitor.held.iter().any(|it| it.event == date.id));
+    dates.retain(|date| {
+        date.id != event.id
+            && !cart.has(date.id)
+            && visitor.held.iter().any(|it| it.event == date.id)
+    });
     let mut others = Vec::new();
     for date in dates {
         let when = time::display_at_venue(date.date_ms, &event.spec.time_zone);

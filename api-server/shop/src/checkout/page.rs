@@ -10,14 +10,15 @@ use api_app::money::payment::pay::declined_problem;
 use api_app::orders::checkout::{Checkout, PaymentMethods};
 use api_app::pictures::Poster;
 use api_base::i18n::{t, translate};
-use api_base::money;
 use api_base::problem::Problem;
 use api_base::query::encode;
-use api_domain::order::remaining_s;
+use api_base::{money, time};
+use api_domain::order::{Order, remaining_s};
 use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::types::{Booking, BookingState, Event};
 
+use crate::checkout::cart::Cart;
 use crate::checkout::{bill, buyer, card_form, other_dates, shown};
 use crate::layout::feedback::{self, Feedback, Part};
 use crate::layout::order_summary;
@@ -28,7 +29,7 @@ use crate::site::notices;
 pub(crate) async fn render(
     app: &App,
     (visitor, caller): (&Visitor, &Caller),
-    (booking, event): (&Booking, Event),
+    (Order { booking, ledger, .. }, event): (&Order, Event),
     feedback: Feedback<'_>,
 ) -> Result<Response, Problem> {
     let status = Notice::status_of(feedback.notice);
@@ -42,24 +43,50 @@ pub(crate) async fn render(
     };
     let checkout = Checkout::read(app, booking, event).await?;
     let Checkout { event, seller, .. } = &checkout;
-    let order = render_order(visitor, booking, &checkout, feedback);
+    let cart = &Box::pin(Cart::of_page(
+        app,
+        (visitor, caller),
+        (booking, event),
+        ledger.combined.as_deref(),
+    ))
+    .await?;
+    let total = cart.total_with(booking);
+    let bills = Box::pin(cart.render(app, visitor, booking)).await?;
+    let has_more_dates =
+        app.index.dates_of_run(event.id).len() > 1 && booking.state == BookingState::Held;
+    let further = html! {
+        (bills)
+        @if !cart.0.is_empty() {
+            div.total.further-date {
+                (t!("Total for {0} dates", cart.0.len() + 1)) span.number { (money::display(total, &booking.currency)) }
+            }
+        }
+        @if has_more_dates { p { a href={ "/events/" (event.id) } { (t!("Add another date")) } } }
+    };
+    let order = render_order(visitor, booking, &checkout, feedback, &further);
+    let first_due = cart
+        .holds()
+        .fold(booking, |first, it| if it.expires_ms < first.expires_ms { it } else { first });
     let buyer_fields = buyer::fields(app, (visitor, caller), booking, feedback).await;
-    let ways = PaymentMethods::of(app, booking);
+    let ways = PaymentMethods::of(app, total, &booking.currency);
     let (path, left_s) =
-        (format!("/bookings/{}", booking.id), remaining_s(booking, checkout.now.ms()));
-    let other_dates = other_dates::questions(app, visitor, booking, event).await;
+        (format!("/bookings/{}", booking.id), remaining_s(first_due, checkout.now.ms()));
+    let other_dates = other_dates::questions(app, visitor, booking, event, cart).await;
     let content = html! {
         div.checkout {
-            (extend_form(visitor, booking))
+            (extend_form(visitor, booking, cart))
             header.line.apart {
                 h1 { (t!("Checkout")) }
                 p.clock #clock data-changes {
                     (t!("Your seats are reserved for "))
-                    (template::countdown(booking.expires_ms, &event.spec.time_zone, left_s, &path))
+                    (template::countdown(first_due.expires_ms, &event.spec.time_zone, left_s, &path))
                 }
             }
             (feedback.render(Part::Page))
             (other_dates)
+            @if !cart.0.is_empty() && booking.state == BookingState::Held {
+                p.notice.other-date { (t!("You have reserved {0} dates, and pay for them together. Remove any that you don't want.", cart.0.len() + 1)) }
+            }
             div.steps {
                 (order)
                 form.card.pay #pay method="post" action={ (path) "/pay" } {
@@ -72,7 +99,7 @@ pub(crate) async fn render(
                         }
                     }
                     section.stack {
-                        (payment_fields(booking, event, &ways, feedback))
+                        (payment_fields(booking, event, cart, &ways, feedback))
                         div.stack.tight {
                             p.small.soft { (refund_rule::text(booking, event)) }
                             (notices::at_checkout(visitor))
@@ -83,7 +110,12 @@ pub(crate) async fn render(
                 form.cancel #cancel method="post" action={ (path) "/release" } data-changes {
                     (shown::places(booking))
                     (template::form_token_field(visitor))
-                    button.text type="submit" { (t!("Cancel order")) }
+                    @if let Some(other) = cart.holds().next() {
+                        input type="hidden" name="next" value={ "/bookings/" (other.id) };
+                        button.text type="submit" { (t!("Remove {0}", time::display_at_venue(event.spec.date_ms, &event.spec.time_zone))) }
+                    } @else {
+                        button.text type="submit" { (t!("Cancel order")) }
+                    }
                 }
             }
         }
@@ -103,6 +135,7 @@ fn render_order(
     booking: &Booking,
     checkout: &Checkout,
     feedback: Feedback<'_>,
+    further_dates: &Markup,
 ) -> Markup {
     let Checkout { event, seller, layout, prices, fees, days, .. } = checkout;
     let path = format!("/bookings/{}", booking.id);
@@ -121,6 +154,7 @@ fn render_order(
                     p { a href={ "/events/" (event.id) } { (t!("Change seats")) } }
                 }
             }
+            (further_dates)
         }
     }
 }
@@ -152,13 +186,17 @@ fn promotion_form(visitor: &Visitor, booking: &Booking, feedback: Feedback<'_>) 
 
 /// Renders the button that extends the hold. The page's script hides it until little time is left, and then announces
 /// it to screen readers.
-fn extend_form(visitor: &Visitor, booking: &Booking) -> Markup {
-    let can_extend = booking.state == BookingState::Held && !booking.extras.extended;
+fn extend_form(visitor: &Visitor, booking: &Booking, cart: &Cart) -> Markup {
+    let can_extend = cart
+        .holds()
+        .chain([booking])
+        .any(|it| it.state == BookingState::Held && !it.extras.extended);
     html! {
         div #late role="status" data-changes {
             @if can_extend {
                 form method="post" action={ "/bookings/" (booking.id) "/extend" } data-quiet {
                     (template::form_token_field(visitor))
+                    (cart.fields())
                     button type="submit" { (t!("I need more time")) }
                 }
             }
@@ -170,11 +208,13 @@ fn extend_form(visitor: &Visitor, booking: &Booking) -> Markup {
 fn payment_fields(
     booking: &Booking,
     event: &Event,
+    cart: &Cart,
     ways: &PaymentMethods,
     feedback: Feedback<'_>,
 ) -> Markup {
+    let total = cart.total_with(booking);
     html! {
-        @if booking.total != 0 { h2 #payment data-changes { (t!("Payment")) } }
+        @if total != 0 { h2 #payment data-changes { (t!("Payment")) } }
         @if ways.is_test {
             p.notice.warn.small {
                 (t!("This shop takes play money: no card is charged, and the tickets are marked TEST."))
@@ -185,20 +225,21 @@ fn payment_fields(
             (template::nonce_field())
             (shown::order(booking, event))
             (shown::places(booking))
-            input type="hidden" name="total" value=(money::decimal(booking.total, &booking.currency));
-            @if booking.total == 0 {
+            (cart.fields())
+            input type="hidden" name="total" value=(money::decimal(total, &booking.currency));
+            @if total == 0 {
                 (feedback.render(Part::Payment))
                 button.main type="submit" { (t!("Get the free tickets")) }
             } @else {
-                (methods(booking, ways, feedback))
+                (methods(total, &booking.currency, ways, feedback))
             }
         }
     }
 }
 
-fn methods(booking: &Booking, ways: &PaymentMethods, feedback: Feedback<'_>) -> Markup {
+fn methods(total: u64, currency: &str, ways: &PaymentMethods, feedback: Feedback<'_>) -> Markup {
     let PaymentMethods { cards, offered, refused, .. } = ways;
-    let price = money::display(booking.total, &booking.currency);
+    let price = money::display(total, currency);
     let tried = feedback.entered("method");
     let chosen = offered.iter().position(|(method, _)| tried == Some(*method)).unwrap_or(0);
     let has_list = cards.is_none() && offered.len() > 1;
@@ -215,7 +256,7 @@ fn methods(booking: &Booking, ways: &PaymentMethods, feedback: Feedback<'_>) -> 
             }
         }
         (feedback.render(Part::Payment))
-        @if let Some(cards) = cards { (card_form::button(booking, cards)) }
+        @if let Some(cards) = cards { (card_form::button(total, currency, cards)) }
         @if has_list {
             button.main type="submit" { (t!("Pay {0}", price)) }
         } @else {
@@ -227,8 +268,8 @@ fn methods(booking: &Booking, ways: &PaymentMethods, feedback: Feedback<'_>) -> 
         }
         @for &(name, minimum) in refused {
             p {
-                @if booking.total < minimum {
-                    (t!("{0} takes {1} or more.", name, money::display(minimum, &booking.currency)))
+                @if total < minimum {
+                    (t!("{0} takes {1} or more.", name, money::display(minimum, currency)))
                 } @else {
                     (t!("{0} can't take exactly {1}.", name, price))
                 }

@@ -28,3 +28,8 @@ pub(crate) fn order(booking: &Booking, event: &Event) -> Shown {
     let tickets: Vec<_> = places.map(|it| (name(&it), it.ticket_type, it.price)).collect();
     Shown::of(&(tickets, &booking.extras.promotion, booking.total, event.spec.date_ms))
 }
+
+/// For paying for a hold together with another. Dates with the same seats must not stand in for each other.
+pub(crate) fn other_date(hold: &Booking, event: &Event) -> Shown {
+    Shown::of(&(hold.id.to_string(), order(hold, event)))
+}

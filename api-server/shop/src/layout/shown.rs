@@ -13,7 +13,7 @@ use crate::session::visitor::SubmittedForm;
 const FIELD: &str = "shown";
 
 /// A digest of the facts that a form's effect depends on. It renders as a hidden field; a form can have several.
-#[derive(Debug)]
+#[derive(Debug, Serialize)]
 pub(crate) struct Shown(String);
 
 impl Shown {

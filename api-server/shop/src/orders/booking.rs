@@ -7,6 +7,7 @@ use api_base::problem::Problem;
 use axum::response::Response;
 use rowlock_proto::ErrorCode;
 
+use crate::checkout::cart::Cart;
 use crate::checkout::{buyer, shown, ticket_types};
 use crate::layout::feedback::Part;
 use crate::orders::extractors::BookingForm;
@@ -61,10 +62,19 @@ pub(crate) async fn release(app: App, order: BookingForm) -> Response {
 }
 
 pub(crate) async fn extend(app: App, order: BookingForm) -> Response {
-    let extended = match holds::extend(&order.call(&app), order.booking.id).await {
-        // The hold is extended already, as when the button is pressed twice, so this is no error.
-        Err(problem) if problem.code() == ErrorCode::HoldAlreadyExtended => Ok(()),
-        extended => extended.map(drop),
+    let extended = async {
+        let cart = Cart::of_form(&app, &order.form_data).await?.unwrap_or_default();
+        let others = cart.0.iter().map(|it| (it.hold.id, order.call_for(&app, it)));
+        for (id, call) in
+            Vec::from_iter([(order.booking.id, order.call(&app))].into_iter().chain(others))
+        {
+            match holds::extend(&call, id).await {
+                // The hold is extended already, as when the button is pressed twice, so this is no error.
+                Err(problem) if problem.code() == ErrorCode::HoldAlreadyExtended => {}
+                extended => drop(extended?),
+            }
+        }
+        Ok(())
     };
-    order.respond(Part::Tickets, extended)
+    order.respond(Part::Tickets, Box::pin(extended).await)
 }

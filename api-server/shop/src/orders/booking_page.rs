@@ -2,6 +2,7 @@
 
 use api_app::access::{find, load};
 use api_app::app::App;
+use api_app::orders::checkout;
 use api_base::problem::Problem;
 use api_base::time;
 use axum::response::Response;
@@ -12,11 +13,19 @@ use crate::layout::feedback::{Feedback, Part};
 use crate::layout::template::Notice;
 use crate::orders::extractors::OwnOrder;
 use crate::orders::order_page;
+use crate::session::redirects::redirect;
 
 pub(crate) async fn show(
     app: App,
     OwnOrder { order, caller, mut visitor }: OwnOrder,
 ) -> Result<Response, Problem> {
+    let order = checkout::settled(&app, order).await?;
+    if let Some(combined) = order.value.as_open_part() {
+        return Ok(redirect(&format!("/bookings/{}", combined.lead)));
+    }
+    if let Some(combined) = order.value.as_lead().filter(|it| it.payment.is_some()) {
+        visitor.held.retain(|held| combined.parts().all(|it| it.booking != held.booking));
+    }
     let (found, event) = load::order_with_event(&app, order).await?;
     let booking = &found.value.booking;
     visitor.note_hold(booking, time::now(found.at));
@@ -36,7 +45,7 @@ pub(crate) async fn show(
                 .await?
         }
         BookingState::Held | BookingState::Paying | BookingState::Capturing => {
-            Box::pin(page::render(app, (visitor, caller), (booking, event), feedback)).await?
+            Box::pin(page::render(app, (visitor, caller), (&found.value, event), feedback)).await?
         }
         BookingState::Released | BookingState::Expired => {
             Box::pin(lapsed::render(app, visitor, booking, notice)).await?

@@ -11,6 +11,7 @@ use axum::response::Response;
 use rowlock_client::Answered;
 use rowlock_client::types::{Booking, Event};
 
+use crate::checkout::cart::OtherDate;
 use crate::layout::feedback::{self, Part};
 use crate::layout::shown::Shown;
 use crate::session::flash::Flash;
@@ -78,6 +79,15 @@ impl BookingForm {
             app: app.clone(),
             caller: self.caller.clone(),
             request: self.form_data.request.clone(),
+        }
+    }
+
+    /// Returns the call for another date that the form names.
+    pub(crate) fn call_for(&self, app: &App, date: &OtherDate) -> Call {
+        Call {
+            app: app.clone(),
+            caller: date.owner.clone(),
+            request: self.form_data.request.for_part(date.hold.id),
         }
     }
 

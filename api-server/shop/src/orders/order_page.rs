@@ -1,5 +1,8 @@
 //! The page of an order that was paid: its tickets, its bill and its refunds.
 
+use std::time::Duration;
+
+use api_app::access::{find, linked};
 use api_app::app::App;
 use api_app::events::refund_rule;
 use api_app::identity::caller::Caller;
@@ -9,12 +12,14 @@ use api_app::tickets::friends;
 use api_app::tickets::printed::Printer;
 use api_base::i18n::t;
 use api_base::problem::Problem;
+use api_base::time;
 use api_domain::order::Order;
 use api_domain::owner::buyer_email;
 use api_domain::ticket::Action;
 use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::types::{BookingState, Event, EventState};
+use tokio::time::timeout;
 
 use crate::layout::order_summary;
 use crate::layout::template::{self, Notice};
@@ -24,6 +29,7 @@ use crate::session::visitor::Visitor;
 
 /// Time for which a purchase or a refund is announced above the tickets. Later the page is opened for its codes.
 const NEWS_MS: u64 = 5 * 60 * 1_000;
+const OTHER_DATES_TIME_MAX: Duration = Duration::from_secs(1);
 
 pub(crate) async fn render(
     app: &App,
@@ -39,8 +45,46 @@ pub(crate) async fn render(
     } else {
         refunded(app, caller, order, &event, &Box::pin(History::read(app, caller, order)).await?)
     };
-    let content = html! { (template::optional_notice(notice)) (content) };
+    // The tickets must show even if another date's shard does not answer.
+    let dates =
+        timeout(OTHER_DATES_TIME_MAX, Box::pin(other_dates(app, (visitor, caller), order))).await;
+    let dates = dates.ok().flatten().unwrap_or_default();
+    let content = html! { (template::optional_notice(notice)) (dates) (content) };
     Ok(template::page(visitor, Notice::status_of(notice), title, &content))
+}
+
+/// Lists the dates that were paid together. A guest's link opens only one, so the others need their own.
+async fn other_dates(
+    app: &App,
+    (visitor, caller): (&Visitor, &Caller),
+    order: &Order,
+) -> Option<Markup> {
+    order.ledger.combined.as_ref()?;
+    let mut dates = Vec::new();
+    for it in linked::paid_together(app, find::order(app, &order.id.to_string()).await.ok()?.value)
+        .await
+        .ok()?
+    {
+        dates.push((it.id, app.cached_event(it.event).await.ok()?));
+    }
+    dates.sort_by_key(|(_, event)| event.spec.date_ms);
+    Some(html! {
+        nav.card.stack.tight.order-dates aria-label=(t!("Dates of this order")) {
+            p.strong { (t!("Dates of this order")) }
+            ul.plain.stack.tight {
+                @for (id, event) in dates {
+                    @let words = format!("{} · {}", time::display_at_venue(event.spec.date_ms, &event.spec.time_zone), event.spec.name);
+                    @if id == order.id {
+                        li aria-current="page" { (words) }
+                    } @else if caller.order.is_none() || visitor.order_token(id).is_some() {
+                        li { a href={ "/bookings/" (id) } { (words) } }
+                    } @else {
+                        li.soft { (t!("{0}: the link is in your email", words)) }
+                    }
+                }
+            }
+        }
+    })
 }
 
 async fn confirmed(

@@ -14,12 +14,14 @@
 
 use api_app::access::find;
 use api_app::app::App;
+use api_app::auth::orders;
 use api_app::money::payment::pay::{self, Paid, Payment};
 use api_app::orders::buyers;
 use api_app::orders::checkout::{self, PaymentMethods};
 use api_base::i18n::t;
 use api_base::money::Decimal;
 use api_base::problem::Problem;
+use api_base::time;
 use api_domain::owner::buyer_email;
 use api_http::audience;
 use axum::http::StatusCode;
@@ -30,8 +32,9 @@ use rowlock_client::key::normal_email;
 use rowlock_client::types::{Booking, BookingState};
 use rowlock_proto::ErrorCode;
 
+use crate::checkout::cart::{Cart, OtherDate};
 use crate::checkout::{buyer, card_form, shown, ticket_types};
-use crate::layout::feedback::Part;
+use crate::layout::feedback::{self, Part};
 use crate::layout::{email_field, template};
 use crate::orders::extractors::{BookingForm, OwnOrder};
 use crate::session::flash::Flash;
@@ -56,13 +59,24 @@ audience! {
 }
 
 pub(crate) async fn pay(app: App, mut order: BookingForm) -> Response {
-    let mut response = Box::pin(complete_and_pay(&app, &mut order)).await;
+    let mut cart = Cart::default();
+    let mut response = Box::pin(complete_and_pay(&app, &mut order, &mut cart)).await;
+    for OtherDate { hold, owner, .. } in &cart.0 {
+        if let Some(email) = buyer_email(hold).filter(|_| owner.order.is_some()) {
+            order.form_data.visitor.replace_order_token(orders::token(&app, hold.id, email));
+        }
+    }
     let sender = (&order.form_data.visitor, &order.caller);
     buyer::store_token(&app, sender, &order.booking, &mut response);
     response
 }
 
-async fn complete_and_pay(app: &App, order: &mut BookingForm) -> Response {
+async fn complete_and_pay(app: &App, order: &mut BookingForm, cart: &mut Cart) -> Response {
+    match Box::pin(Cart::of_form(app, &order.form_data)).await {
+        Ok(Some(named)) => *cart = named,
+        Ok(None) => return order.show(changed_order(&order.booking)),
+        failed => return order.respond(Part::Payment, failed),
+    }
     match stale_form(app, order).await {
         Ok(None) => {}
         Ok(Some(flash)) => return order.show(flash),
@@ -78,14 +92,32 @@ async fn complete_and_pay(app: &App, order: &mut BookingForm) -> Response {
             Ok(saved) => known = saved,
             Err((part, problem)) => return refusal(app, order, part, problem).await,
         }
+        for date in &mut cart.0 {
+            let call = order.call_for(app, date);
+            if let Err(problem) =
+                Box::pin(checkout::share_buyer(&call, &order.booking, &mut date.hold)).await
+            {
+                return refusal(app, order, Part::Buyer, problem).await;
+            }
+        }
     }
     let BookingForm { booking, caller, form_data, .. } = &*order;
     let (booking, method) = (booking.id, form_data.get("method").to_owned());
     let request = form_data.request.for_choice(&method);
     let (user, amount) = (caller.user, form_data.find("total").map(Decimal::from_text));
     let shown = Some(Box::new(order.booking.clone()));
-    let payment =
-        Payment { booking, user, method, amount, shown, known, request, fingerprint: [0; 32] };
+    let parts = cart.holds().cloned().collect();
+    let payment = Payment {
+        booking,
+        parts,
+        user,
+        method,
+        amount,
+        shown,
+        known,
+        request,
+        fingerprint: [0; 32],
+    };
     match pay::pay(app, payment).await {
         Ok(Paid::Action { action, .. }) if action.redirect_url.starts_with('/') => {
             redirect(&action.redirect_url)
@@ -98,7 +130,20 @@ async fn complete_and_pay(app: &App, order: &mut BookingForm) -> Response {
             flash.at(&format!("{}/bank", order.path()))
         }
         Ok(Paid::Done(_)) => redirect(&order.path()),
-        Err(problem) => refusal(app, order, Part::Payment, problem).await,
+        Err(problem) => {
+            match cart.0.iter().find(|it| problem.extra("bookingId") == it.hold.id.to_string()) {
+                Some(OtherDate { event, .. }) => {
+                    let date = time::display_at_venue(event.spec.date_ms, &event.spec.time_zone);
+                    let text = t!(
+                        "Your tickets for {0} can't be paid for, so nothing was charged. {1}",
+                        date,
+                        feedback::of_payment(&problem).text
+                    );
+                    order.show(Flash::new(problem.status(), &text).in_part(Part::Payment))
+                }
+                None => refusal(app, order, Part::Payment, problem).await,
+            }
+        }
     }
 }
 
@@ -179,7 +224,7 @@ async fn complete(
 /// content security policy restricts forms to our own pages.
 pub(crate) async fn bank(
     app: App,
-    OwnOrder { order, visitor, .. }: OwnOrder,
+    OwnOrder { order, visitor, caller }: OwnOrder,
 ) -> Result<Response, Problem> {
     let booking = &order.value.booking;
     let Some(flash) = visitor.flash.as_deref().filter(|_| booking.state == BookingState::Paying)
@@ -187,9 +232,19 @@ pub(crate) async fn bank(
         return Ok(redirect(&format!("{RETURN_PATH}?booking={}", booking.id)));
     };
     let url = flash.get("url");
-    if let Some(cards) = PaymentMethods::of(&app, booking).cards.filter(|_| url.is_empty()) {
+    if let Some(cards) = PaymentMethods::of(&app, order.value.amount_due(), &booking.currency)
+        .cards
+        .filter(|_| url.is_empty())
+    {
         let event = find::event_of(&app, booking).await?;
-        return Ok(card_form::challenge_page(&visitor, flash, (booking, &event), &cards));
+        let cart = Box::pin(Cart::of_page(
+            &app,
+            (&visitor, &caller),
+            (booking, &event),
+            order.value.as_lead(),
+        ))
+        .await?;
+        return Ok(card_form::challenge_page(&visitor, flash, (booking, &event, &cart), &cards));
     }
     let content = html! {
         p { (t!("You still have to confirm the payment. Your seats stay reserved meanwhile.")) }

@@ -60,7 +60,7 @@ async fn choice_page(app: &App, visitor: &Visitor, booking: &Booking) -> Result<
     let event = access::visible_event(app, &booking.event.to_string(), visitor.caller.as_ref())
         .await?
         .value;
-    let layout = find::layout_of(app, booking.event).await?;
+    let layout = find::layout_for(app, booking).await?;
     let context = load::context(app, std::slice::from_ref(booking)).await?;
     let returnable = Ticket::all(booking, &context).filter(|it| it.allows(Action::Return));
     let returnable: Vec<_> = returnable.map(|it| it.place).collect();
@@ -120,7 +120,7 @@ async fn question_page(
         Err(problem) => return Err(problem),
     };
     let event = app.cached_event(booking.event).await?;
-    let layout = find::layout_of(app, booking.event).await?;
+    let layout = find::layout_for(app, booking).await?;
     let amount = |minor: u64| money::display(minor, &booking.currency);
     let (title, button) = match numbers.len() {
         1 => (t!("Return this ticket?"), t!("Yes, return it")),

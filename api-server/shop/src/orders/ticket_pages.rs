@@ -89,7 +89,7 @@ async fn send_page(
     let ticket @ Ticket { booking, place, .. } = named.ticket_for(Action::Send)?;
     let event = app.cached_event(booking.event).await?;
     visitor.brand = app.brand(event.spec.organisation).await;
-    let layout = find::layout_of(app, booking.event).await?;
+    let layout = find::layout_for(app, booking).await?;
     let days = TicketDays::of([ticket]);
     let can_send = friends::are_transfers_allowed(&*app.attributes_or_empty(event.id).await);
     let title = t!("Send to a friend");

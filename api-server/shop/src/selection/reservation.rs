@@ -25,7 +25,7 @@ use api_base::i18n::{many, t};
 use api_base::problem::Problem;
 use api_domain::places::{PlaceKind, place_count, places};
 use maud::{Markup, html};
-use rowlock_client::types::{Booking, BookingState, EventId, SeatState, Seats};
+use rowlock_client::types::{Booking, BookingId, BookingState, EventId, SeatState, Seats};
 use rowlock_proto::ErrorCode;
 
 use crate::selection::Selection;
@@ -43,6 +43,17 @@ impl Reservation {
 
     async fn read(app: &App, visitor: &Visitor, event: EventId) -> Option<(Booking, Caller)> {
         let id = visitor.held.iter().find(|it| it.event == event)?.booking;
+        let (booking, caller) = Self::own(app, visitor, id).await?;
+        let is_live = matches!(booking.state, BookingState::Held | BookingState::Paying);
+        (is_live && booking.event == event).then_some((booking, caller))
+    }
+
+    /// Returns a booking in any state, if the visitor's token or session owns it.
+    pub(crate) async fn own(
+        app: &App,
+        visitor: &Visitor,
+        id: BookingId,
+    ) -> Option<(Booking, Caller)> {
         let (caller, found) = match visitor.order_token(id) {
             Some(token) => {
                 let access = orders::authenticate(app, token).await.ok()??;
@@ -53,8 +64,7 @@ impl Reservation {
             }
         };
         let booking = access::require_own_order(app, found, &caller).await.ok()?.value.booking;
-        let is_live = matches!(booking.state, BookingState::Held | BookingState::Paying);
-        (is_live && booking.event == event).then_some((booking, caller))
+        Some((booking, caller))
     }
 
     /// Returns the hold, unless it is being paid.

@@ -390,6 +390,12 @@ impl Visitor {
         self.cookies.set(response, ORDERS_COOKIE, &tokens, Some(ORDERS_SECONDS));
     }
 
+    /// Replaces a booking's token among those that [`Self::store_order_token`] keeps.
+    pub(crate) fn replace_order_token(&mut self, token: String) {
+        self.tokens.retain(|it| orders::booking_of_token(it) != orders::booking_of_token(&token));
+        self.tokens.insert(0, token);
+    }
+
     fn proof_of_making(&self, app: &App, booking: BookingId) -> String {
         // It has a purpose of its own, since a form can choose the text that `sign` gets.
         let parts: [&[u8]; 2] = [self.csrf_secret.as_bytes(), &booking.to_bytes()];

@@ -232,7 +232,7 @@ export function drawingOfMap({ sections, areas, focus, categories }) {
   const section = ({ name, rows }) => {
     const usual = rows[0].seats[0].category;
     const marks = {};
-    const mark = ({ category, wheelchair, companion, restrictedView }) => Object.entries({ category: category !== usual && category, wheelchair, companion, restrictedView }).filter(([, value]) => value);
+    const mark = ({ category, wheelchair, companion, restrictedView, gone }) => Object.entries({ category: category !== usual && category, wheelchair, companion, restrictedView, gone }).filter(([, value]) => value);
     rows.forEach((row, at) => row.seats.forEach((seat, place) => mark(seat).length > 0 && (marks[`${at}.${place}`] = Object.fromEntries(mark(seat)))));
     const given = rows.map((row) => ({ name: row.label, table: row.table, seats: row.seats.map((seat) => [seat.seatNumber, unit(seat.x), unit(seat.y)]) }));
     return { ...(recognised(given) ?? fixedBlock(given)), name, category: usual === name ? "" : usual, marks };

@@ -57,9 +57,9 @@ export function keptDrawing(source) {
 
 /**
  * Makes the editor for a drawing, which is kept in this browser until the hall is saved. `closed()` is called when the
- * user leaves the editor, and `save()` after that if they want to save the hall.
+ * user leaves the editor, and `save()` after that if they press `action`. New blocks get the `category`.
  */
-export function hallEditor(first, source, { closed, save }) {
+export function hallEditor(first, source, { closed, save, action = t("Save hall"), category: usual = "" }) {
   let drawing = first;
   let current = drawing.blocks[0];
   /** One of "blocks", "seats" and "picture". */
@@ -294,7 +294,7 @@ export function hallEditor(first, source, { closed, save }) {
     return [
       field(t("Block"), { as: which, hint: t("Drag blocks and the stage to where they belong.") }),
       el("div.pairs", parts.filter(Boolean).map((part) => input(current, part, rename))),
-      el("div.line", el("button", { type: "button", onclick: () => add(structuredClone(current)) }, t("Copy")), el("button.danger", { type: "button", onclick: remove, disabled: blocks.length === 1 }, t("Remove"))),
+      el("div.line", el("button", { type: "button", onclick: () => add({ ...structuredClone(current), origin: undefined }) }, t("Copy")), el("button.danger", { type: "button", onclick: remove, disabled: blocks.length === 1 }, t("Remove"))),
     ];
   }
 
@@ -345,7 +345,7 @@ export function hallEditor(first, source, { closed, save }) {
     panel.querySelector("input").select();
   }
 
-  const more = (kind, name) => el("button", { type: "button", onclick: () => add(newBlock(kind, { name })) }, `+ ${NAMES[kind]()}`);
+  const more = (kind, name) => el("button", { type: "button", onclick: () => add(newBlock(kind, { name, category: usual })) }, `+ ${NAMES[kind]()}`);
   const exportPlan = () => {
     const { seatMap, seatMapCompanion } = planOf(t("Hall"), drawing);
     const file = (content, name) => download(new Blob([JSON.stringify(content, null, 1)], { type: "application/json" }), name);
@@ -377,7 +377,7 @@ export function hallEditor(first, source, { closed, save }) {
       "div.head",
       el("div.grow", el("h2", { id: title, tabindex: -1 }, t("Hall editor")), total),
       el("button", { type: "button", onclick: () => box.close() }, t("Back")),
-      el("button.main", { type: "button", onclick: finish }, t("Save hall")),
+      el("button.main", { type: "button", onclick: finish }, action),
     ),
     el("div.bar", more("rows", t("Balcony")), more("tables", t("Tables")), more("standing", t("Standing")), undo, redo),
     element,

@@ -14,7 +14,7 @@ import { placesOf } from "./parts.js";
 export default async function exchange({ order: id, me, signal }) {
   const booking = await api.get(`/bookings/${id}`);
   const [event, seats] = await Promise.all([api.get(`/events/${booking.eventId}`), api.get(`/events/${booking.eventId}/seats`)]);
-  const hall = read(await api.get(`/venues/${event.venue.id}/seat-map`), seats);
+  const hall = read(await api.get(`/events/${event.id}/seat-map`, { map: seats.seatMapHash }), seats);
   const back = `#/orders/${booking.bookingReference}`;
   const lines = placesOf(booking);
   // `lines` has the booking's seats, and then its areas.

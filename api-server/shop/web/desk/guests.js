@@ -72,7 +72,7 @@ function pastedList(event, where, done) {
 
 export default async function guests({ event: id, me }) {
   const event = await api.get(`/events/${id}`);
-  const [map, seats, its] = await Promise.all([api.get(`/venues/${event.venue.id}/seat-map`), api.get(`/events/${id}/seats`), guestsOf(id)]);
+  const [map, seats, its] = await Promise.all([api.get(`/events/${event.id}/seat-map`), api.get(`/events/${id}/seats`), guestsOf(id)]);
   const hall = read(map, seats);
   const kinds = categories(hall).filter(({ name }) => hall.seats.some((seat) => seat.category === name));
   const where = [...kinds.map(({ name }) => [`seat ${name}`, name]), ...hall.areas.map((area) => [`area ${area.id}`, t("{0} (standing)", area.name)])];

@@ -15,7 +15,7 @@ const NAMED = 6;
 
 export default async function holdBack({ event: id, me, signal }) {
   const [event, seats, blocked] = await Promise.all([api.get(`/events/${id}`), api.get(`/events/${id}/seats`), api.get(`/events/${id}/blocked`)]);
-  const hall = read(await api.get(`/venues/${event.venue.id}/seat-map`), seats);
+  const hall = read(await api.get(`/events/${event.id}/seat-map`, { map: seats.seatMapHash }), seats);
   const side = el("section.card.stack", { "aria-live": "polite" });
   const places = chooser({ event, hall, signal, may: "AB", many: true, standing: false, most: SEATS_MAX, changed: () => show(), label: t("Choose seats to hold back, or to sell again") });
 
@@ -46,7 +46,7 @@ export default async function holdBack({ event: id, me, signal }) {
   show();
 
   const now = [
-    ...blocked.seats.map(({ reason, seatIds }) => [reason, count(seatIds.length, "seat"), () => free(seatIds)]),
+    ...blocked.seats.map(({ reason, seatIds, removed }) => [removed ? t("Removed from the plan") : reason, count(seatIds.length, "seat"), () => free(seatIds)]),
     ...blocked.places.map(({ reason, areaId, name, quantity }) => [reason, `${name}: ${count(quantity, "standing place")}`, () => api.put(`/events/${id}/blocked-places`, { areaId, quantity: 0, reason })]),
   ];
   const line = ([reason, what, undo]) =>
@@ -57,7 +57,7 @@ export default async function holdBack({ event: id, me, signal }) {
     }));
   return el(
     "div.stack.wide",
-    eventHead(event, me, "seats"),
+    eventHead(event, me, "seats", el("a.button", { href: `#/events/${id}/plan` }, t("Change seating plan"))),
     el(
       "div.sides",
       hall.seats.length > 0 ? places.element : el("div"),

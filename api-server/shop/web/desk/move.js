@@ -80,7 +80,7 @@ function sameCart(going, hall) {
 }
 
 async function choose(booking, event, me, signal) {
-  const [map, seats, { ticketTypes: types = [] }] = await Promise.all([api.get(`/venues/${event.venue.id}/seat-map`), api.get(`/events/${event.id}/seats`), api.get(`/events/${event.id}/prices`)]);
+  const [map, seats, { ticketTypes: types = [] }] = await Promise.all([api.get(`/events/${event.id}/seat-map`), api.get(`/events/${event.id}/seats`), api.get(`/events/${event.id}/prices`)]);
   const hall = read(map, seats);
   // `placesOf` lists the booking's seats, and then its areas.
   const sold = [...booking.seats.map((seat) => ({ seat })), ...(booking.areas ?? []).map((area) => ({ area }))];

@@ -34,6 +34,7 @@ export default async function order({ order: id, me }) {
     el("div.stack.tight", el("h1", personName(buyer)), el("p.line.soft", bookingBadge(booking.status, booking.movedTo), el("span.code", booking.bookingReference), when(booking.createdAt, event.timeZone))),
     unfinishedMove(booking),
     await moveLinks(booking),
+    booking.combined && (await paidTogether(booking)),
     el(
       "div.sides",
       el(
@@ -60,6 +61,13 @@ export default async function order({ order: id, me }) {
       el("div.stack", isSold && actions(booking, event, me, buyer), contact(booking, event, buyer, me)),
     ),
   );
+}
+
+/** Links to the other dates of an order. Only its lead lists them all. */
+async function paidTogether({ bookingId, combined }) {
+  const lead = await api.get(`/bookings/${combined.leadBookingId}`).catch(() => null);
+  const others = (lead?.combined?.shares ?? []).filter((it) => it.bookingId !== bookingId);
+  return others.length > 0 && el("p.line", t("Paid together with"), others.map((it) => el("a", { href: `#/orders/${it.bookingId}` }, it.bookingReference)));
 }
 
 /** Returns the lines of the bill that are no places, as `[words, amount]`. */

@@ -19,7 +19,7 @@ const CALM_MS = 2_000;
 
 export default async function overview({ event: id, me, signal }) {
   const [event, seats] = await Promise.all([api.get(`/events/${id}`), api.get(`/events/${id}/seats`)]);
-  const hall = read(await api.get(`/venues/${event.venue.id}/seat-map`), seats);
+  const hall = read(await api.get(`/events/${event.id}/seat-map`, { map: seats.seatMapHash }), seats);
   const manages = me.manages(event);
   const isOpen = event.status !== "DRAFT" && !event.pendingCancellation;
   const numbers = el("section.card.stack");
@@ -66,7 +66,7 @@ export default async function overview({ event: id, me, signal }) {
     event.status === "DRAFT" && !event.pendingCancellation && manages && publishCard(event),
     event.soldBy === "api" && el("p.notice", t("Only your own shop and the desk sell this event. It has no page here, and buyers get no emails from here.")),
     event.pauseReason && el("div.notice.warn", el("p", el("strong", t("The sale is paused. ")), t("Buyers read: “{0}”", event.pauseReason))),
-    el("div.sides.overview", el("div.stack", numbers, splits, el("section.card.stack", el("div.line.apart", el("h2", t("Seats now")), key()), map.element)), el("div.stack", sums, door, manages && isOpen && actions(event), manages && event.soldBy !== "api" && embedCard(event))),
+    el("div.sides.overview", el("div.stack", numbers, splits, el("section.card.stack", el("div.line.apart", el("h2", t("Seats now")), key()), map.element, el("div.line", hall.seats.length > 0 && el("a.button", { href: `#/events/${id}/history` }, t("History of a seat")), manages && event.status !== "CANCELLED" && el("a.button", { href: `#/events/${id}/plan` }, t("Change seating plan"))))), el("div.stack", sums, door, manages && isOpen && actions(event), manages && event.soldBy !== "api" && embedCard(event))),
   );
 }
 

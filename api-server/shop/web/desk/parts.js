@@ -87,7 +87,7 @@ export function eventHead(event, me, tab, aside) {
 }
 
 /** Offers the same page for each date of the event's run. */
-async function chooseDate(event, tab) {
+export async function chooseDate(event, tab) {
   const dates = await datesOf(event);
   const link = (date) => dateLink(date, event.timeZone, `#/events/${date.id}${tab && `/${tab}`}`, date.id === event.id);
   dialog(event.name, (close) => [

@@ -2,7 +2,7 @@
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
-import { count, decimals, minutes, money, sum } from "../shared/format.js";
+import { count, decimals, minutes, money, sum, when } from "../shared/format.js";
 import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { doing, field, form, say, select, stepper } from "../shared/ui.js";
@@ -10,15 +10,15 @@ import { buyerFields, setBuyer } from "./buyer.js";
 import { inCash, sendRounded } from "./cash.js";
 import { PLACES_MAX, chooser } from "./chooser.js";
 import { openOrderOfSeat } from "./orders.js";
-import { eventHead, placesOf, taxesOnTop, ticketWords } from "./parts.js";
+import { HELD, holdChoice, otherHolds } from "./other-holds.js";
+import { chooseDate, eventHead, placesOf, taxesOnTop, ticketWords } from "./parts.js";
 import { printTickets } from "./print.js";
 
-const HELD = "rowlock.sale.";
 const FEES = "rowlock.desk-fees";
 
 export default async function sell({ event: id, me, signal }) {
   const [event, seats] = await Promise.all([api.get(`/events/${id}`), api.get(`/events/${id}/seats`)]);
-  const hall = read(await api.get(`/venues/${event.venue.id}/seat-map`), seats);
+  const hall = read(await api.get(`/events/${event.id}/seat-map`, { map: seats.seatMapHash }), seats);
   const side = el("section.card.stack.stays", { "aria-live": "polite" });
   const ready = el("div.ready", { hidden: true });
   // An older server has no ticket types.
@@ -27,6 +27,7 @@ export default async function sell({ event: id, me, signal }) {
   const charges = el("input", { type: "checkbox", checked: localStorage.getItem(FEES) === "true", onchange: ({ target }) => localStorage.setItem(FEES, target.checked) });
   // Like grace periods, a sale without fees needs cluster version 2.
   const feeChoice = fees.length > 0 && event.maxGraceSeconds > 0 && el("label.check", charges, fees.length === 1 ? t("Charge the booking fee") : t("Charge the fees"));
+  let others = await otherHolds(event);
   let booking = null;
   let clock = null;
   signal.addEventListener("abort", () => clearInterval(clock));
@@ -92,13 +93,22 @@ export default async function sell({ event: id, me, signal }) {
       await api.remove(`/bookings/${booking.bookingId}`);
       begin();
     }, "text");
+    const due = el("div.stack");
+    const showDue = () => {
+      const all = [booking, ...others.filter((it) => it.isChosen)];
+      const total = sum(all.map((it) => it.totalAmount), event.currency);
+      const typed = [...due.querySelectorAll("[name=name], [name=email], [name=phone], [name=address]")];
+      fill(due, el("div.total", el("span", t("To pay")), el("span.number", money(total, event.currency))), payment(event, all, total, cashStep, showSold));
+      for (const { name, value } of typed) due.querySelector(`[name=${name}]`).value = value;
+    };
+    showDue();
     fill(
       side,
       el("div.line.apart", el("h2", t("Payment")), el("span.small.soft", { "aria-live": "off" }, t("Reserved for "), left)),
       el("table.bill", el("tbody", placesOf(booking).map(({ words, price }) => row(words, price)), row(t("Discount"), booking.discount && -booking.discount), row(t("Fees"), booking.fees || undefined), taxesOnTop(booking).map(([words, tax]) => row(words, tax)))),
-      el("div.total", el("span", t("To pay")), el("span.number", money(booking.totalAmount, event.currency))),
-      payment(event, booking, cashStep, showSold),
-      release,
+      holdChoice(others, showDue),
+      due,
+      el("div.line.apart", release, event.runId && doing(t("Add another date"), () => chooseDate(event, "sell"), "text")),
     );
     side.scrollIntoView({ block: "nearest" });
   }
@@ -107,12 +117,16 @@ export default async function sell({ event: id, me, signal }) {
     clearInterval(clock);
     booking = sold;
     sessionStorage.removeItem(HELD + id);
+    const together = others.filter((it) => it.isChosen);
+    others = others.filter((it) => !it.isChosen);
+    const other = (it) => el("div.line.apart", el("a", { href: `#/orders/${it.bookingReference}` }, when(it.event.date, it.event.timeZone)), el("span", t("{0} for {1}. ", ticketWords(it), money(it.totalAmount, it.currency))), doing(t("Print tickets"), () => printTickets(it)));
     const next = el("button", { type: "button", onclick: begin }, t("Next sale"));
     fill(
       side,
       el("h2", t("Sold")),
       el("p", t("{0} for {1}. ", ticketWords(sold), money(sold.totalAmount, sold.currency)), el("a", { href: `#/orders/${sold.bookingReference}` }, sold.bookingReference)),
       el("div.line", doing(t("Print tickets"), () => printTickets(sold), "main"), next),
+      together.map(other),
     );
     side.querySelector("button").focus();
   }
@@ -154,14 +168,14 @@ function best(event, hall, types, hold, feeChoice) {
   );
 }
 
-function payment(event, booking, cashStep, done) {
-  const total = booking.totalAmount;
-  const due = (tender) => (tender === "cash" ? inCash(total, cashStep, event.currency) : total);
-  const confirm = (sale) => api.post(`/bookings/${booking.bookingId}/confirm-direct`, sale);
+function payment(event, holds, total, cashStep, done) {
+  const [booking, ...others] = holds;
+  const due = (tender) => (tender === "cash" && others.length === 0 ? inCash(total, cashStep, event.currency) : total);
+  const confirm = (sale) => api.post(`/bookings/${booking.bookingId}/confirm-direct`, { ...sale, ...(others.length > 0 && { withBookingIds: others.map((it) => it.bookingId) }) });
   /** Sets the buyer before the sale, so that the tickets are sent to the buyer's address at once. */
   const name = async (values) => {
     const buyer = Object.fromEntries(["name", "email", "phone", "address"].flatMap((part) => (values[part] ? [[part, values[part]]] : [])));
-    const isKept = Object.keys(buyer).length === 0 || (await setBuyer(booking, buyer));
+    const isKept = Object.keys(buyer).length === 0 || (await Promise.all(holds.map((hold) => setBuyer(hold, buyer)))).every(Boolean);
     if (!isKept) say(t("This server can't keep who buys at the desk. The sale goes on without the name."));
   };
   if (total === 0) {

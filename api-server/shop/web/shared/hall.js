@@ -1,14 +1,15 @@
-// A hall as a list of places: its map, which never changes, and their current states.
+// A hall as a list of places: its map, and their current states.
 
 import { count } from "./format.js";
 import { t } from "./texts.js";
+import { say } from "./ui.js";
 
 /** Names of the states, as sellers use them. */
 export const STATES = { A: t("available"), R: t("reserved"), S: t("sold"), B: t("held back") };
 const LETTERS = { AVAILABLE: "A", RESERVED: "R", SOLD: "S", BLOCKED: "B" };
 
 /**
- * `map` is the answer of `GET /venues/{id}/seat-map`; `now` that of `GET /events/{id}/seats`, if there is an event.
+ * `map` is the answer of `GET …/seat-map`; `now` that of `GET /events/{id}/seats`, if there is an event.
  * Seats keep the order of the map, since live changes refer to them by index.
  */
 export function hall(map, now) {
@@ -23,7 +24,7 @@ export function hall(map, now) {
   );
   const areas = map.areas.map((area, index) => ({ ...area, ...now?.areas[index], index, free: now?.areas[index]?.available ?? area.capacity }));
   const colours = new Map(map.categories.map((category) => [category.name, category.colour]));
-  return { ...map, seats, areas, colours };
+  return { ...map, seats, areas, colours, hash: now?.seatMapHash };
 }
 
 export const seatName = (seat) => t("{0}, row {1}, seat {2}", seat.section, seat.row, seat.seatNumber);
@@ -66,7 +67,8 @@ export function follow(event, hall, changed, signal) {
     return different.map(([at]) => hall.seats[at]);
   };
   const take = ({ data }) => {
-    const { seats, areas } = JSON.parse(data);
+    const { seats, areas, seatMapHash } = JSON.parse(data);
+    if (seatMapHash && seatMapHash !== hall.hash) say(t("The seating plan has changed. Reload the page to see it."));
     const moved = set(typeof seats === "string" ? [...seats].map((letter, at) => [at, letter]) : seats);
     let isOther = moved.length > 0;
     for (const { id, available } of areas) {

@@ -23,7 +23,7 @@ function show(page) {
   for (const radio of pay.querySelectorAll("[type=radio]")) if (radio.value === method) radio.checked = true;
   document.dispatchEvent(new Event("checkout-changed"));
   (document.querySelector("#order #message") ?? controls()[focused])?.focus();
-  total.textContent = document.querySelector("#order .total").innerText;
+  total.textContent = [...document.querySelectorAll("#order .total")].at(-1).innerText;
 }
 
 function send(action, fields) {

@@ -329,11 +329,12 @@ export async function choosing(picker, { signal, isEmbedded = false, changed, st
 
   // Live changes.
 
-  watch(address(place.dataset.live), { signal, element: isEmbedded && picker }, ({ seats, areas: left, status }) => {
+  watch(address(place.dataset.live), { signal, element: isEmbedded && picker }, ({ seats, areas: left, status, seatMapHash }) => {
     // Seats that are taken while the form is on its way may be this visitor's own.
     if (picker.hasAttribute("aria-busy")) return;
+    if (seatMapHash && !place.dataset.map.endsWith(seatMapHash)) basket?.say(t("The seating plan has changed. Reload the page to see it."));
     const moved = [];
-    for (const [seat, letter] of seats) {
+    for (const [seat, letter] of seats.filter(([index]) => index < hall.count)) {
       if (letter !== "R") own.delete(seat);
       const isFree = letter === "A" || own.has(seat) ? 1 : 0;
       if (free[seat] === isFree) continue;

@@ -546,8 +546,10 @@ impl History<'_> {
         let seats = [own.seats.last()];
         let count = self.log.len();
         let name = format!("friends{count}");
+        let hall = super::theatre::hall(self.pick([8, 9, 10]));
         let requests = self.pick([
             vec![
+                ("PUT /events/{}/seat-map", json!({"seatMap": hall["seatMap"], "seatMapCompanion": hall["seatMapCompanion"]})),
                 ("POST /events/{}/block-seats", json!({"seatIds": seats, "reason": "camera"})),
                 ("POST /events/{}/unblock-seats", json!({"seatIds": seats})),
                 ("PUT /events/{}/blocked-places", json!({"areaId": own.area, "quantity": 1 + count % 5, "reason": "stage"})),

@@ -9,7 +9,7 @@ use axum::http::{Request, Response};
 use futures_util::future::LocalBoxFuture;
 use rowlock_client::subject;
 use rowlock_client::types::{BookingId, UserId};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::{Stop, catch};
 use crate::bodies::venue_with_floor;
@@ -88,14 +88,7 @@ impl<'a> Theatre<'a> {
         for who in ["organiser", "ann", "bob"] {
             self.servers.register(subject::user_id(&self.subject(who)), self.address(who)).await;
         }
-        let mut hall = venue_with_floor();
-        let seat = |it: u32| {
-            json!({"seat_number": it.to_string(), "seat_guid": format!("b{it}"),
-                "position": {"x": it * 10, "y": 0}, "category": "Balcony"})
-        };
-        hall["seatMap"]["zones"][0]["rows"][0]["seats"] = (1..=30).map(seat).collect();
-        hall["seatMapCompanion"]["areas"][0]["capacity"] = json!(40);
-        hall["seatMapCompanion"]["wheelchair"] = json!([]);
+        let hall = hall(10);
         self.venue = http!(self, bearer(self.staff) POST "/venues" with hall => 201).id();
         let organisation =
             http!(self, bearer(self.staff) POST "/organisations" {"name": "Acme"} => 201).id();
@@ -125,4 +118,17 @@ impl<'a> Theatre<'a> {
         let (head, body) = self.servers.exchange(request).await.into_parts();
         Reply::new(line, head, &body)
     }
+}
+
+/// Returns the venue, with this distance between the seats of its balcony.
+pub(super) fn hall(spacing: u32) -> Value {
+    let mut hall = venue_with_floor();
+    let seat = |it: u32| {
+        json!({"seat_number": it.to_string(), "seat_guid": format!("b{it}"),
+                "position": {"x": it * spacing, "y": 0}, "category": "Balcony"})
+    };
+    hall["seatMap"]["zones"][0]["rows"][0]["seats"] = (1..=30).map(seat).collect();
+    hall["seatMapCompanion"]["areas"][0]["capacity"] = json!(40);
+    hall["seatMapCompanion"]["wheelchair"] = json!([]);
+    hall
 }

@@ -89,6 +89,7 @@ async fn risky_sale_that_is_not_scored_yet_gets_its_email_only_after_approval() 
     let booked = server.book(&event, "alice").await;
     let held = server.app.inventory.booking(booked.id().parse().unwrap()).await.unwrap().value;
     let payment = Payment {
+        parts: Vec::new(),
         booking: held.id,
         user: held.user,
         method: "pm_card_riskLevelElevated".to_owned(),

@@ -3,6 +3,7 @@
 mod areas;
 mod bookings;
 mod buyers;
+mod combined;
 mod desk;
 mod event_bookings;
 mod exchanges;
@@ -13,4 +14,5 @@ mod imports;
 mod moved_buyers;
 pub(crate) mod moves;
 mod search;
+mod seat_history;
 mod user_bookings;

@@ -11,6 +11,7 @@ async fn hold_and_its_payment() -> (Server, Reply, Payment) {
     let booked = server.book(&event, "alice").await;
     let held = server.app.inventory.booking(booked.id().parse().unwrap()).await.unwrap();
     let payment = Payment {
+        parts: Vec::new(),
         booking: held.value.id,
         user: held.value.user,
         method: "pm_card_visa".to_owned(),

@@ -281,6 +281,26 @@ async fn refused_payment_redirects_and_its_message_shows_once() {
 }
 
 #[tokio::test]
+async fn guest_pays_for_two_dates_as_shown_also_after_a_lost_answer() {
+    let server = Server::new();
+    let mut guest = Guest::new(&server).await;
+    let (first, (earlier, _)) = (guest.event.clone(), guest.checkout("0.1").await);
+    guest.event = server.event().await;
+    let stale = guest.checkout("0.1").await;
+    guest.event = first;
+    guest.checkout("1.2").await;
+    let fields = format!("email=bea%40example.org&with={}", field(&stale.1.text, "with"));
+    check!(guest.pay(&stale, &fields).await => 409, has "Your order has changed");
+
+    let later = stale.0;
+    let checkout = (later.clone(), http!(guest.browser, GET later));
+    check!(guest.clone().pay(&checkout, &fields).await => redirects later);
+    check!(guest.pay(&checkout, &fields).await => redirects later);
+    assert_eq!((guest.states().await.as_str(), server.ledger_lines("succeed")), ("ASSAA", 1));
+    http!(guest.browser, GET earlier => has ["Your tickets", "Dates of this order", &later]);
+}
+
+#[tokio::test]
 async fn reservations_of_two_dates_are_both_remembered_until_one_is_given_up() {
     let server = Server::new();
     let [first, second, _] = run(&server).await;
@@ -289,11 +309,11 @@ async fn reservations_of_two_dates_are_both_remembered_until_one_is_given_up() {
     guest.event = second;
     let (later, page) = guest.checkout("0.1").await;
     http!(guest.browser, GET "/events/{first}" => has ["You have 2 seats reserved", "data-own=\"0.1\""]);
-    check!(page => has ["Tue 15 Dec", "instead, or as well?"]);
+    check!(page => has ["Tue 15 Dec", "Total for 2 dates", "Pay $320.00"]);
     let release = format!("{earlier}/release");
     http!(guest.browser, POST release from page with ("next={later}{}", shown(&page, &release)) => redirects later);
     http!(guest.browser, GET ("/events/{}", guest.event) => has "You have 2 seats reserved");
-    http!(guest.browser, GET later => lacks "as well?");
+    http!(guest.browser, GET later => lacks "2 dates");
     guest.event = first;
     assert_eq!(guest.states().await, "AAAAA");
 }

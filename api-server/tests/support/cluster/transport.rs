@@ -186,7 +186,17 @@ fn is_step_of_payment(body: &Body) -> bool {
             | Command::FailPayment(_)
             | Command::SettleRefund(_),
         ) => true,
-        Some(Command::Money(money)) => matches!(money.kind, Some(Money::CommitAuthorized(_))),
+        Some(Command::Money(money)) => matches!(
+            money.kind,
+            Some(
+                Money::CommitAuthorized(_)
+                    | Money::BeginOrder(_)
+                    | Money::JoinOrder(_)
+                    | Money::PrepareOrder(_)
+                    | Money::SellOrder(_)
+                    | Money::SettlePart(_)
+            )
+        ),
         _ => false,
     }
 }

@@ -8,7 +8,7 @@ use rowlock_client::types::{Booking, BookingId, RequestKey};
 use rowlock_client::{Answered, Error as ClusterError, key};
 use rowlock_proto::ErrorCode;
 
-use super::{ownership, refunds};
+use super::{combined, ownership, refunds};
 use crate::app::App;
 
 /// Number of tries to send a command to an unresponsive cluster, all with one key, before the payment is left open.
@@ -20,6 +20,8 @@ const PAUSE: Duration = Duration::from_millis(200);
 pub(crate) struct Attempt {
     pub(crate) booking: Booking,
     pub(crate) number: u32,
+    /// The booking's total, and that of the others in its order.
+    pub(crate) amount: u64,
     pub(crate) method: String,
     pub(crate) request: String,
     pub(crate) fingerprint: String,
@@ -32,6 +34,8 @@ impl Attempt {
     pub(crate) fn current(booking: Booking) -> Self {
         Self {
             number: booking.attempt,
+            // Its intent has been created, or never will be.
+            amount: 0,
             booking,
             method: String::new(),
             request: String::new(),
@@ -51,6 +55,8 @@ pub(crate) struct Ended {
 /// Carries out the saga's steps, beginning with `step`, until the saga ends.
 pub(crate) async fn run_saga(app: &App, attempt: &Attempt, mut step: Step) -> Ended {
     let mut booking = None;
+    // A failure erases the list of parts, so it is read first.
+    let order = Box::pin(combined::led_by(app, &attempt.booking)).await;
     loop {
         if let Step::End(outcome) = step {
             app.metrics.count_payment(match &outcome {
@@ -61,6 +67,11 @@ pub(crate) async fn run_saga(app: &App, attempt: &Attempt, mut step: Step) -> En
                 Outcome::Refunded => "refunded",
                 Outcome::Open => "open",
             });
+            if let Some(order) = &order
+                && let Err(error) = Box::pin(app.inventory.settle_parts(order)).await
+            {
+                tracing::debug!(lead = %order.lead, %error, "the reconciler will settle the parts of an order");
+            }
             return Ended { outcome, booking };
         }
         let step_result = execute_step(app, attempt, &step, &mut booking).await;
@@ -87,7 +98,7 @@ async fn execute_step(
                 booking: attempt.booking.id.to_string(),
                 event: attempt.booking.event.to_string(),
                 user: attempt.booking.user.to_string(),
-                amount: attempt.booking.total,
+                amount: attempt.amount,
                 currency: attempt.booking.currency.clone(),
                 method: attempt.method.clone(),
                 request: attempt.request.clone(),

@@ -8,6 +8,7 @@
 
 pub mod after_restore;
 pub mod challenges;
+pub mod combined;
 mod drive;
 mod lost_refunds;
 pub mod lost_sales;

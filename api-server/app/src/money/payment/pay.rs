@@ -10,12 +10,12 @@ use std::time::Duration;
 use api_base::money::{self, Decimal};
 use api_base::problem::Problem;
 use api_base::trace;
-use api_domain::places::places;
 use api_payments::provider::{Action, Intent, IntentState, with_timeout};
 use api_payments::saga::{
     ABANDONED, CANCELED, METHOD_UNKNOWN, NOT_AUTHENTICATED, NOT_CHARGEABLE, OVERTAKEN, Outcome,
     PROVIDER_DOWN, ResumeReason, Step, attached_intent_id,
 };
+use rowlock_client::combined::{CombinedOrder, OrderShare};
 use rowlock_client::transport::requests;
 use rowlock_client::types::{Booking, BookingId, BookingState, DirectSale, Tender};
 use rowlock_client::{Answered, Error, key};
@@ -23,6 +23,7 @@ use rowlock_proto::{ErrorCode, RequestKey, UserId};
 use serde_json::json;
 use tokio::time::Instant;
 
+use super::combined;
 use super::drive::{Attempt, Ended, run_saga};
 use super::ownership::is_foreign;
 use super::reconcile::resume_step;
@@ -44,6 +45,8 @@ const INTERRUPTED: [&str; 3] = [ABANDONED, CANCELED, OVERTAKEN];
 #[derive(Clone, Debug)]
 pub struct Payment {
     pub booking: BookingId,
+    /// Holds for other dates that the same charge pays for, as the customer saw them.
+    pub parts: Vec<Booking>,
     pub user: UserId,
     pub method: String,
     /// The amount that the customer expects to pay; `None` accepts the booking's total unchecked.
@@ -90,23 +93,33 @@ pub async fn pay_in_current_task(app: &App, mut payment: Payment) -> Result<Paid
         Some(known) => *known,
         None => own_booking(app, id, user).await?,
     };
-    if Box::pin(has_paid_before(app, &payment, &found.value)).await? {
+    combined::check(app, &found.value, &payment.parts).await?;
+    let paid = Box::pin(pay_lead(app, &payment, found)).await?;
+    if !payment.parts.is_empty() {
+        let (Paid::Done(booking) | Paid::Action { booking, .. }) = &paid;
+        Box::pin(combined::finish(app, &booking.value, &payment.parts)).await?;
+    }
+    Ok(paid)
+}
+
+async fn pay_lead(app: &App, payment: &Payment, found: Answered<Booking>) -> Result<Paid, Problem> {
+    if Box::pin(has_paid_before(app, payment, &found.value)).await? {
         return Ok(Paid::Done(found));
     }
-    check_order(&payment, &found.value)?;
+    check_order(payment, &found.value)?;
     let mut own_attempt = None;
-    let paid = Box::pin(begin_or_join(app, &payment, found, &mut own_attempt)).await;
+    let paid = Box::pin(begin_or_join(app, payment, found, &mut own_attempt)).await;
     if let Ok(Paid::Done(sold)) = &paid
         && payment.request.repeatable
         && own_attempt != Some(sold.value.attempt)
     {
-        Box::pin(record_success(app, &payment)).await?;
+        Box::pin(record_success(app, payment)).await?;
     }
     // Meanwhile a copy of this request may have paid, and the order may have been refunded or exchanged.
     let code = paid.as_ref().err().map(Problem::code);
     if matches!(code, Some(ErrorCode::BookingStateConflict | ErrorCode::AmountMismatch)) {
-        let found = own_booking_in_payment(app, &payment).await?;
-        if Box::pin(has_paid_before(app, &payment, &found.value)).await? {
+        let found = own_booking_in_payment(app, payment).await?;
+        if Box::pin(has_paid_before(app, payment, &found.value)).await? {
             return Ok(Paid::Done(found));
         }
     }
@@ -120,13 +133,18 @@ async fn begin_or_join(
     mut found: Answered<Booking>,
     own_attempt: &mut Option<u32>,
 ) -> Result<Paid, Problem> {
-    match (found.value.total, found.value.state) {
+    match (combined::total(&found.value, &payment.parts), found.value.state) {
+        (0, BookingState::Paying) if !payment.parts.is_empty() => {
+            return confirm_free(app, payment, &found.value).await;
+        }
         (0, BookingState::Held) => {
             *own_attempt = Some(found.value.attempt);
             return confirm_free(app, payment, &found.value).await;
         }
         (0, _) => {}
-        (_, _) => check_method(app, &payment.method, &found.value)?,
+        (total, _) => {
+            check_method(app, &payment.method, &Booking { total, ..found.value.clone() })?
+        }
     }
     if payment.request.repeatable
         && let Some(earlier) = find_earlier_intent(app, payment, &found.value).await?
@@ -140,7 +158,9 @@ async fn begin_or_join(
     }
     // The risk check runs before any money moves, but after the retry check above, so that a retry gets its original
     // response.
-    risk_checks::before_payment(app, &found.value).await?;
+    for hold in [&found.value].into_iter().chain(&payment.parts) {
+        risk_checks::before_payment(app, hold).await?;
+    }
     let deadline = Instant::now() + JOIN_TIME_MAX;
     let mut begin_key = key::request_key();
     let mut may_have_begun = false;
@@ -172,21 +192,21 @@ async fn begin_or_join(
         }
         let _work = app.running_payments.enter(booking.id);
         let previous = last_own_intent(app, booking).to_owned();
-        let amount = booking.total;
-        match app.inventory.begin_payment(booking.id, amount, payment.user, begin_key).await {
+        match begin(app, payment, booking, begin_key).await {
             // A concurrent request has already paid the booking, so nothing may be charged again.
-            Ok(begun) if begun.value.booking.state == BookingState::Confirmed => {
-                check_shown(payment, &begun.value.booking)?;
-                return Ok(Paid::Done(begun.map(|begun| begun.booking)));
+            Ok((begun, _)) if begun.value.state.was_sold() => {
+                check_shown(payment, &begun.value)?;
+                return Ok(Paid::Done(begun));
             }
             // An earlier call with this key began an attempt, which has ended. A new attempt needs a new key.
-            Ok(begun) if begun.value.booking.state == BookingState::Held => {
+            Ok((begun, _)) if begun.value.state == BookingState::Held => {
                 begin_key = key::request_key();
             }
-            Ok(begun) => {
+            Ok((Answered { value: begun, .. }, order)) => {
                 let attempt = Attempt {
-                    booking: begun.value.booking,
-                    number: begun.value.attempt,
+                    number: begun.attempt,
+                    amount: order.as_ref().map_or(begun.total, |it| OrderShare::sum(&it.shares)),
+                    booking: begun,
                     method: payment.method.clone(),
                     request: request_id(payment),
                     fingerprint: hex::encode(payment.fingerprint),
@@ -196,6 +216,9 @@ async fn begin_or_join(
                 if let Err(changed) = check_order(payment, &attempt.booking) {
                     run_saga(app, &attempt, Step::Fail { reason: CANCELED.to_owned() }).await;
                     return Err(changed);
+                }
+                if let Some(order) = &order {
+                    Box::pin(combined::join(app, order, &payment.parts)).await?;
                 }
                 *own_attempt = Some(attempt.number);
                 let ended = run_saga(app, &attempt, Step::Create).await;
@@ -219,6 +242,24 @@ async fn begin_or_join(
             tokio::time::sleep(JOIN_PAUSE_MIN).await;
         }
     }
+}
+
+/// Begins an attempt. Returns the booking, and its order if it has parts.
+async fn begin(
+    app: &App,
+    Payment { parts, user, .. }: &Payment,
+    hold: &Booking,
+    key: RequestKey,
+) -> Result<(Answered<Booking>, Option<Box<CombinedOrder>>), Error> {
+    if parts.is_empty() {
+        let begun = app.inventory.begin_payment(hold.id, hold.total, *user, key).await?;
+        return Ok((begun.map(|it| it.booking), None));
+    }
+    let mut begun =
+        Box::pin(app.inventory.begin_order(hold.id, &combined::shares(hold, parts), *user, key))
+            .await?;
+    let order = begun.value.ledger.combined.take();
+    Ok((begun.map(|it| it.booking), order))
 }
 
 async fn read_record(app: &App, payment: &Payment) -> Result<requests::Attempt, Error> {
@@ -248,7 +289,7 @@ async fn has_paid_before(app: &App, payment: &Payment, booking: &Booking) -> Res
     if read_record(app, payment).await?.is_replay() {
         return Ok(true);
     }
-    if booking.extras.charged == 0 {
+    if booking.extras.charged == 0 && payment.parts.iter().all(|it| it.extras.charged == 0) {
         // The cluster answers the key of the sale, and refuses any other.
         return match confirm_free(app, payment, booking).await {
             Err(problem) if problem.code().http_status() >= 500 => Err(problem),
@@ -263,6 +304,12 @@ async fn has_paid_before(app: &App, payment: &Payment, booking: &Booking) -> Res
 async fn confirm_free(app: &App, payment: &Payment, booking: &Booking) -> Result<Paid, Problem> {
     let (reference, reason) = (String::new(), String::new());
     let free = DirectSale { tender: Tender::Free, amount: 0, reference, reason };
+    if !payment.parts.is_empty() {
+        let holds = (booking, &payment.parts[..]);
+        return Box::pin(combined::sell(app, holds, free, payment.user.into()))
+            .await
+            .map(Paid::Done);
+    }
     let key = payment.request.with_body(&payment.fingerprint).key();
     let taken = match &payment.shown {
         Some(shown) => app.inventory.confirm_unchanged(shown, free, key).await,
@@ -446,14 +493,7 @@ fn check_order(payment: &Payment, booking: &Booking) -> Result<(), Problem> {
 
 /// Refuses a booking that another tab has changed, so that its payment is neither begun nor joined.
 fn check_shown(payment: &Payment, booking: &Booking) -> Result<(), Problem> {
-    let tickets = |it| places(it).map(|place| (place.kind, place.ticket_type));
-    if payment.shown.as_deref().is_none_or(|shown| {
-        tickets(shown).eq(tickets(booking)) && shown.extras.buyer == booking.extras.buyer
-    }) {
-        return Ok(());
-    }
-    let detail = "the order has changed, and nothing was charged; check it, and pay again";
-    Err(Problem::new(ErrorCode::BookingStateConflict, detail))
+    payment.shown.as_deref().map_or(Ok(()), |shown| combined::check_unchanged(shown, booking))
 }
 
 fn check_amount(payment: &Payment, booking: &Booking) -> Result<(), Problem> {
@@ -461,16 +501,8 @@ fn check_amount(payment: &Payment, booking: &Booking) -> Result<(), Problem> {
     let minor = amount
         .minor(&booking.currency)
         .map_err(|error| Problem::field("amount", error).with("code", json!("amount-mismatch")))?;
-    if minor == booking.total {
-        return Ok(());
-    }
-    let total = money::decimal(booking.total, &booking.currency);
-    let what = format!("the booking costs {total} {}", booking.currency);
-    let expected = money::Amount::new(booking.total, &booking.currency);
-    Err(Problem::new(ErrorCode::AmountMismatch, what)
-        .with("totalAmount", serde_json::to_value(expected).unwrap_or_default())
-        .with("totalMinor", json!(booking.total))
-        .with("currency", json!(booking.currency)))
+    let total = combined::total(booking, &payment.parts);
+    if minor == total { Ok(()) } else { Err(combined::amount_mismatch(total, &booking.currency)) }
 }
 
 /// Returns the booking's intent; empty if it has none, or a foreign one.

@@ -26,7 +26,7 @@ use rowlock_client::types::{
     Booking, BookingId, BookingState, Change, ChangeKind, Event, EventId, EventState, MoneyChange,
     ShardId,
 };
-use rowlock_client::{Answered, CLUSTER, Error, exchange, key, moves};
+use rowlock_client::{Answered, CLUSTER, Error, combined, exchange, key, moves};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -116,9 +116,9 @@ impl Reconciler {
         match &change.kind {
             // The new places of an exchange are paid for, but a refund of the old ones may still be owed.
             ChangeKind::SeatsSold { .. } if change.command == exchange::COMMAND => {}
-            // A move waits for no provider, and its customer may have no valid ticket until it ends.
+            // These wait for another booking, and their customer may have paid already.
             ChangeKind::PaymentStarted { booking, .. }
-                if change.command == moves::BEGIN_COMMAND =>
+                if [moves::BEGIN_COMMAND, combined::JOIN_COMMAND].contains(&&*change.command) =>
             {
                 self.schedule_check(*booking, ROUND_INTERVAL);
             }
@@ -487,7 +487,13 @@ async fn advance(
                 .map(drop)
                 .map_err(|_| Unfinished::Open);
         }
-        Ok(found) => found.map(|order| order.booking),
+        Ok(found) => match found.value.as_open_part() {
+            Some(order) => {
+                let is_settled = Box::pin(app.inventory.settle_parts(order)).await == Ok(true);
+                return is_settled.then_some(()).ok_or(Unfinished::Open);
+            }
+            None => found.map(|order| order.booking),
+        },
         Err(Error::Refused(_)) => return Ok(()),
         Err(_) => return Err(Unfinished::Open),
     };

@@ -23,9 +23,12 @@ pub(super) async fn others(app: &App, booking: &Booking) -> Result<Vec<Booking>,
     {
         first = found.value;
     }
-    let later = linked::descendants(app, &first, |link| link.carried.provider > 0).await?;
-    let all = std::iter::once(first).chain(later.into_iter().map(|it| it.order));
-    Ok(all.map(|it| it.booking).filter(|it| it.id != booking.id).collect())
+    let mut all = Vec::new();
+    for paid in linked::paid_together(app, first).await? {
+        let later = linked::descendants(app, &paid, |link| link.carried.provider > 0).await?;
+        all.extend(std::iter::once(paid).chain(later.into_iter().map(|it| it.order)));
+    }
+    Ok(all.into_iter().map(|it| it.booking).filter(|it| it.id != booking.id).collect())
 }
 
 /// Returns `None` if the booking has its charge to itself.

@@ -158,7 +158,7 @@ pub async fn note_refund(app: &App, before: &Booking, after: &Booking) {
     }
     let stored = async {
         let event = app.cached_event(before.event).await?;
-        let layout = find::layout_of(app, before.event).await?;
+        let layout = find::layout_for(app, before).await?;
         let fees = bill::load_fees_for_bill(app, before).await;
         let (_, language) = content::seller(app, &event).await?;
         let note = language.sync_scope(|| RefundNote::new(before, after, &layout, &fees));
@@ -202,7 +202,7 @@ async fn store_missing_receipts(
     if new.is_empty() {
         return Ok(receipts);
     }
-    let layout = find::layout_of(app, booking.event).await?;
+    let layout = find::layout_for(app, booking).await?;
     let fees = bill::load_fees_for_bill(app, booking).await;
     let (seller, language) = content::seller(app, event).await?;
     let buyer = content::buyer(app, &found.value).await?;

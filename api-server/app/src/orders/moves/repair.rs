@@ -1,10 +1,12 @@
-//! Checks all moves once cluster version 3 is in force, and again after each restore.
+//! Checks all moves and orders for several dates once cluster version 3 is in force, and again after each restore.
 //!
 //! Every step can be repeated, by any number of servers. The code handles these cases:
 //! - An earlier version left a customer's new order with the desk: it is given to the customer, unless the desk has
 //!   sent it to another address.
 //! - A restore lost the old order's half of a move: it is made again, by the new order's plan.
 //! - A restore lost the new order's half: the carried money is refunded.
+//! - A restore divided an order for several dates: the share of a lost part is refunded. A part whose lead has lost the
+//!   sale is left to an operator.
 //! - The server dies: a shard is marked as checked only at its end.
 
 use std::collections::BTreeSet;
@@ -108,8 +110,31 @@ async fn check_event(app: &App, event: EventId) -> Result<(), Error> {
                     Box::pin(check_other_half(app, &order, done)).await?;
                 }
             }
+            Box::pin(check_combined(app, &order)).await?;
             Box::pin(correct_owners(app, order)).await?;
         }
+    }
+    Ok(())
+}
+
+async fn check_combined(app: &App, order: &StoredOrder) -> Result<(), Error> {
+    let Some(combined) = order.ledger.combined.as_deref().filter(|it| it.payment.is_some()) else {
+        return Ok(());
+    };
+    if combined.lead == order.id {
+        return app.inventory.settle_parts(combined).await.map(drop);
+    }
+    let lead = find::optional(app.inventory.order(combined.lead).await)?.map(|it| it.value);
+    // A lead that has the intent will be confirmed by the reconciler.
+    let agrees = |lead: StoredOrder| {
+        lead.as_lead().is_some_and(|it| {
+            it.payment == combined.payment
+                || (!order.intent.is_empty() && lead.intent == order.intent)
+        })
+    };
+    if !lead.is_some_and(agrees) {
+        tracing::error!(lead = %combined.lead, part = %order.id, "can't repair an order that the restore divided");
+        lost_sales::note_move(app, order).await?;
     }
     Ok(())
 }

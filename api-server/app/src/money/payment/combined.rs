@@ -1,0 +1,175 @@
+//! Orders for several dates (P11): which holds can be paid together, and the steps around their one payment.
+
+use api_base::money::Amount;
+use api_base::problem::Problem;
+use api_domain::owner::{StoredOrder, buyer_email};
+use api_domain::places::places;
+use rowlock_client::combined::{BOOKINGS_MAX, CombinedOrder, JoinError, OrderShare};
+use rowlock_client::key::request_key;
+use rowlock_client::transport::requests::Attempt;
+use rowlock_client::types::{Booking, BookingState, DirectSale, Tender};
+use rowlock_client::{Answered, Error, Principal};
+use rowlock_proto::ErrorCode;
+use serde_json::json;
+
+use crate::access::find;
+use crate::app::App;
+
+/// The field of a request that names the other bookings.
+pub const FIELD: &str = "withBookingIds";
+
+/// Refuses too many other bookings, before any is read.
+pub fn check_count(others: usize) -> Result<(), Problem> {
+    if others >= BOOKINGS_MAX {
+        return Err(Problem::field(
+            FIELD,
+            format!("must have at most {} bookings", BOOKINGS_MAX - 1),
+        ));
+    }
+    Ok(())
+}
+
+/// Refuses holds that can't be one order. The caller checks the right to each.
+pub async fn check(app: &App, lead: &Booking, parts: &[Booking]) -> Result<(), Problem> {
+    for (at, part) in parts.iter().enumerate() {
+        let email = buyer_email(part);
+        let fault = if parts[..at].iter().chain([lead]).any(|it| it.event == part.event) {
+            "has a second booking of one event; put its places into one hold"
+        } else if part.currency != lead.currency {
+            "has a booking in another currency"
+        } else if find::organiser_of_event(app, part.event).await?
+            != find::organiser_of_event(app, lead.event).await?
+        {
+            "has a booking of another organiser"
+        } else if lead.state == BookingState::Held
+            && (email != buyer_email(lead) || (email.is_none() && part.user != lead.user))
+        {
+            "has a booking for another buyer; give all the same email address"
+        } else {
+            continue;
+        };
+        return Err(Problem::field(FIELD, fault).with("bookingId", json!(part.id.to_string())));
+    }
+    Ok(())
+}
+
+pub fn shares(lead: &Booking, parts: &[Booking]) -> Vec<OrderShare> {
+    [lead].into_iter().chain(parts).map(|it| OrderShare::new(it.id, it.total)).collect()
+}
+
+pub fn total(lead: &Booking, parts: &[Booking]) -> u64 {
+    parts.iter().fold(lead.total, |sum, it| sum.saturating_add(it.total))
+}
+
+pub(crate) fn amount_mismatch(total: u64, currency: &str) -> Problem {
+    let what =
+        format!("the booking costs {} {currency}", api_base::money::decimal(total, currency));
+    Problem::new(ErrorCode::AmountMismatch, what)
+        .with("totalAmount", json!(Amount::new(total, currency)))
+        .with("totalMinor", json!(total))
+        .with("currency", json!(currency))
+}
+
+/// Refuses a booking that has other places or another buyer than the customer saw.
+pub(super) fn check_unchanged(shown: &Booking, now: &Booking) -> Result<(), Problem> {
+    let tickets = |it| places(it).map(|place| (place.kind, place.ticket_type));
+    if tickets(shown).eq(tickets(now)) && shown.extras.buyer == now.extras.buyer {
+        return Ok(());
+    }
+    let detail = "the order has changed, and nothing was charged; check it, and pay again";
+    Err(Problem::new(ErrorCode::BookingStateConflict, detail))
+}
+
+/// Returns the order that a booking leads; `None` also if it can't be read.
+pub(super) async fn led_by(app: &App, booking: &Booking) -> Option<CombinedOrder> {
+    booking.extras.money.as_ref()?;
+    app.inventory.order(booking.id).await.ok()?.value.as_lead().cloned()
+}
+
+/// Reserves the parts of an attempt, as they were `shown`. Otherwise fails the attempt, and names the booking.
+pub(super) async fn join(
+    app: &App,
+    order: &CombinedOrder,
+    shown: &[Booking],
+) -> Result<(), Problem> {
+    let joined = app.inventory.join_parts(order).await.map_err(|JoinError { booking, error, .. }| {
+        let Some(part) = shown.iter().find(|it| it.id == booking && error.code().is_some()) else {
+            let detail = "not all dates could be reserved for the payment; nothing was charged; send it again";
+            return Problem::new(ErrorCode::Unavailable, detail).after_side_effect();
+        };
+        let mut problem = Problem::of_booking(error, part);
+        problem.detail = format!("{}: {}", booking.reference(), problem.detail);
+        problem.with("bookingId", json!(booking.to_string()))
+    })?;
+    let mut pairs =
+        joined.iter().filter_map(|now| Some((shown.iter().find(|it| it.id == now.id)?, now)));
+    let unchanged = pairs.try_for_each(|(shown, now)| check_unchanged(shown, now));
+    abort_unless(app, order, unchanged).await
+}
+
+async fn abort_unless<T>(
+    app: &App,
+    order: &CombinedOrder,
+    result: Result<T, Problem>,
+) -> Result<T, Problem> {
+    if result.is_err() {
+        // Otherwise the reconciler ends the attempt.
+        drop(Box::pin(app.inventory.abort_order(order)).await);
+    }
+    result
+}
+
+/// Checks that the lead's payment is for these parts, and sells them if it has succeeded.
+pub(super) async fn finish(app: &App, lead: &Booking, parts: &[Booking]) -> Result<(), Problem> {
+    let found = app.inventory.order(lead.id).await.map_err(|_| Error::Unknown)?.value;
+    match found.as_lead().filter(|it| it.has_bookings(&shares(lead, parts))) {
+        Some(order) => {
+            Ok(app.inventory.settle_parts(order).await.map(drop).map_err(|_| Error::Unknown)?)
+        }
+        None if found.state.was_sold() => Err(Problem::new(
+            ErrorCode::BookingStateConflict,
+            "the booking is paid, but not together with these bookings; read each, and pay for those that are left",
+        )),
+        None => Err(Problem::new(
+            ErrorCode::PaymentInProgress,
+            "the booking is being paid, but not together with these bookings",
+        )),
+    }
+}
+
+/// Sells all holds without a provider. A repeat is recognised by its bookings and its sale, and finishes what is left.
+pub(crate) async fn sell(
+    app: &App,
+    (lead, parts): (&Booking, &[Booking]),
+    sale: DirectSale,
+    principal: Principal,
+) -> Result<Answered<Booking>, Problem> {
+    let (inventory, shares) = (&app.inventory, shares(lead, parts));
+    let of_lead = |error| Problem::of_booking(error, lead);
+    let work = async {
+        let mut found: StoredOrder = inventory.order(lead.id).await?.value;
+        let total = total(lead, parts);
+        if !found.state.was_sold() && sale.tender != Tender::Complimentary && sale.amount != total {
+            return Err(amount_mismatch(total, &lead.currency));
+        }
+        if found.as_lead().is_none_or(|it| !it.has_bookings(&shares)) {
+            found = inventory
+                .begin_order(lead.id, &shares, principal, request_key())
+                .await
+                .map_err(of_lead)?
+                .value;
+        }
+        let order = found.as_lead().ok_or(Error::Unknown)?;
+        if !order.prepared {
+            abort_unless(app, order, check_unchanged(lead, &found)).await?;
+            join(app, order, parts).await?;
+        }
+        let sold =
+            inventory.sell_order(lead.id, order.attempt, sale, principal, request_key()).await;
+        let sold = sold.map_err(|error| of_lead(error).after_side_effect())?;
+        inventory.settle_parts(order).await.map_err(|_| Error::Unknown)?;
+        Ok(sold.map(|it| it.booking))
+    };
+    // The journal would answer a new attempt's commands like those of one that has failed.
+    Attempt::scope(None, Box::pin(work)).await
+}

@@ -1,0 +1,74 @@
+//! Emails the holders of seats that a change of the plan has renamed.
+//!
+//! The feed does not name the old map, so an attribute of the event does. It is advanced after the last email: a server
+//! that takes over sends the same emails again, with the same Message-IDs.
+
+use std::collections::BTreeSet;
+
+use api_domain::places::PlaceKind;
+use api_domain::ticket::Ticket;
+use futures_util::FutureExt as _;
+use hex::FromHex as _;
+use rowlock_client::key::request_key;
+use rowlock_client::plan_changes::{ANNOUNCED_MAP, renamed_seats};
+use rowlock_client::types::{Event, EventId, SeatMapHash};
+use rowlock_client::{CLUSTER, Error};
+use tokio::time::Instant;
+
+use super::ticket_change::TicketChange;
+use super::trigger::Trigger;
+use super::{NOBODY, Notifier, PAGE_BOOKINGS, Transport, none_if_missing, run_all};
+use crate::access::find::optional;
+use crate::app::attributes::AttributePatch;
+
+impl Notifier {
+    pub(super) async fn notify_renamed(&self, id: EventId, revision: u64) -> Result<(), Error> {
+        let (Transport::Email, app) = (&self.transport, &self.app) else { return Ok(()) };
+        let Some(event) = none_if_missing(app.inventory.event(id).await)? else { return Ok(()) };
+        let announced = app.fresh_attributes(id).await?;
+        let announced = announced
+            .get(ANNOUNCED_MAP)
+            .and_then(|it| <[u8; 32]>::from_hex(it).ok())
+            .map(SeatMapHash);
+        let Some(announced) = announced.filter(|it| *it != event.spec.map) else { return Ok(()) };
+        match optional(app.layout(id.slot(), announced).await)? {
+            Some(before) => {
+                let seats = renamed_seats(&before.map, &app.layout_of(&event).await?.map);
+                self.notify_holders(&event, &seats, revision).await?;
+            }
+            None => {
+                tracing::warn!(event = %id, "renamed seats are not announced: the earlier map is gone")
+            }
+        }
+        let patch = AttributePatch::default().set(ANNOUNCED_MAP, event.spec.map);
+        optional(app.set_attributes(id, patch, CLUSTER, request_key()).await).map(drop)
+    }
+
+    async fn notify_holders(
+        &self,
+        event: &Event,
+        seats: &BTreeSet<u32>,
+        revision: u64,
+    ) -> Result<(), Error> {
+        let mut next = (!seats.is_empty()).then_some(0);
+        while let Some(after) = next {
+            let began = Instant::now();
+            let page = self.app.inventory.orders(event.id, after, PAGE_BOOKINGS).await?.value;
+            next = page.items.last().filter(|_| page.more).map(|last| last.id.locator().seq());
+            let mut tasks = Vec::new();
+            for order in &page.items {
+                let renamed = Ticket::as_stored(order).filter(|it| {
+                    !it.is_void()
+                        && matches!(it.place.kind, PlaceKind::Seat(seat) if seats.contains(&seat))
+                });
+                for holder in BTreeSet::from_iter(renamed.map(|it| it.holder())) {
+                    let trigger = Trigger::Changed(TicketChange::Renamed { revision, holder });
+                    tasks.push(self.notify_recipients(order, event, trigger, NOBODY).boxed());
+                }
+            }
+            run_all(tasks, self.window()).await?;
+            self.pause_if_overloaded(began).await;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,63 @@
+//! The email with the tickets for several dates.
+
+use api_base::email::Email;
+use api_base::i18n::t;
+use api_base::money;
+use api_domain::owner::StoredOrder;
+use api_domain::ticket::Action;
+
+use super::Notification;
+use crate::app::App;
+use crate::brand::email_body::{self, Block};
+use crate::events::refund_rule;
+use crate::money::bill::Bill;
+use crate::notify::trigger::Trigger;
+use crate::tickets::printed::Printer;
+
+/// Files of later dates are left out once there are so many bytes. Their links remain.
+const ATTACHED_BYTES_MAX: usize = 4 << 20;
+
+/// Returns `None` without any date. It shows no codes, among which a visitor would have to find the day's.
+pub(in crate::notify) fn combined_email(
+    app: &App,
+    to: String,
+    dates: &[(StoredOrder, Printer, Bill)],
+) -> Option<Email> {
+    let notifications = Vec::from_iter(dates.iter().map(|(order, printer, _)| {
+        Notification::new(
+            app,
+            Trigger::Sold,
+            (order, &printer.event),
+            order.user,
+            &printer.brand.base_url,
+        )
+    }));
+    let (first, (order, printer, bill)) = notifications.first().zip(dates.first())?;
+    if dates.len() == 1 {
+        return Some(first.email(to, printer, bill, &app.tickets));
+    }
+    let heading = t!("Your tickets for {0} dates", dates.len());
+    let total = money::display(dates.iter().map(|it| it.0.total).sum::<u64>(), &order.currency);
+    let intro = t!("Thank you for your order of {0}. Each date has its own tickets.", total);
+    let subject = format!("{heading}: {}", printer.event.spec.name);
+    let dedup_key = Some(Trigger::Sold.dedup_key(order, order.user));
+    let mut email = Email { dedup_key, to, subject, ..Email::default() };
+    let mut blocks = vec![Block::Heading(heading), Block::Text(intro)];
+    for (date, (order, printer, bill)) in notifications.iter().zip(dates) {
+        let mut valid = date.tickets();
+        let (button, manage) = date.links(!valid.is_empty());
+        blocks.extend([Block::Rule, date.event_block(printer), button, date.bill(printer, bill)]);
+        blocks.extend(manage.into_iter().chain(date.receipt_link()));
+        blocks.push(Block::Small(refund_rule::text(order, &printer.event)));
+        valid.retain(|it| it.allows(Action::Show));
+        if email.attachments.iter().map(|it| it.bytes.len()).sum::<usize>() < ATTACHED_BYTES_MAX {
+            email.attachments.extend(date.files(printer, &valid, &app.tickets));
+        }
+    }
+    blocks.extend(first.small_print(printer, true, None));
+    Some(email_body::write(
+        email,
+        &blocks,
+        (printer.organiser(), &printer.brand, printer.logo.as_ref()),
+    ))
+}

@@ -1,0 +1,144 @@
+//! Changes the seating plan of an event (decision 0095).
+
+use std::sync::Arc;
+
+use api_base::problem::Problem;
+use rowlock_client::Answered;
+use rowlock_client::plan::change::{PlanChange, Renames};
+use rowlock_client::plan_changes::{PlanPreview, SEATS_MAX};
+use rowlock_client::types::{Event, Position};
+use rowlock_proto::ErrorCode;
+use serde::Deserialize;
+use serde_json::value::RawValue;
+use utoipa::ToSchema;
+
+use super::seating_plans::{Source, invalid_plan};
+use crate::app::{App, Call};
+use crate::layout::Layout;
+use crate::request::is_replay;
+
+/// The whole edited plan, in one of the formats of `POST /venues`.
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct EditedPlan {
+    #[schema(value_type = Option<Object>)]
+    seat_map: Option<Box<RawValue>>,
+    #[schema(value_type = Option<Object>)]
+    seat_map_companion: Option<Box<RawValue>>,
+    seat_list: Option<String>,
+    columns: Option<String>,
+    category_by: Option<String>,
+    /// Labels that have changed. Without an entry, a seat with a new label counts as removed and added.
+    #[serde(default)]
+    renames: Vec<Rename>,
+    /// The `seatMapHash` of the plan that was edited. The change is refused if the event has another by now.
+    based_on: Option<String>,
+}
+
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(deny_unknown_fields)]
+struct Rename {
+    /// A section; a section and a row; or a section, a row and a seat number.
+    #[schema(min_items = 1, max_items = 3)]
+    old: Vec<String>,
+    /// As many parts as `old`.
+    #[schema(min_items = 1, max_items = 3)]
+    new: Vec<String>,
+    /// True if the only part is the name of a standing area.
+    #[serde(default)]
+    area: bool,
+}
+
+fn parse_renames(renames: Vec<Rename>) -> Result<Renames, Problem> {
+    renames.into_iter().enumerate().try_fold(
+        Renames::default(),
+        |all, (at, Rename { old, new, area })| {
+            let all = match (area, &old[..], &new[..]) {
+                (true, [old], [new]) => Some(all.area(old, new)),
+                (true, ..) => None,
+                (false, ..) => all.label(old, new),
+            };
+            let detail = "must have equally many parts in old and new: 1 to 3, or 1 for an area";
+            all.ok_or_else(|| Problem::field(&format!("renames[{at}]"), detail))
+        },
+    )
+}
+
+#[derive(Debug)]
+pub struct Preview {
+    pub current: Arc<Layout>,
+    pub plan: PlanPreview,
+    pub notes: Vec<String>,
+}
+
+pub async fn preview(app: &App, event: &Event, edited: EditedPlan) -> Result<Preview, Problem> {
+    if edited.based_on.is_some_and(|it| it != event.spec.map.to_string()) {
+        let detail = "the event's plan has changed since basedOn; read it, and edit it again";
+        return Err(Problem::new(ErrorCode::SeatMapChanged, detail));
+    }
+    let (renames, current) = (parse_renames(edited.renames)?, app.layout_of(event).await?);
+    let field = if edited.seat_list.is_some() { "seatList" } else { "seatMap" };
+    let source = Source {
+        map: edited.seat_map,
+        companion: edited.seat_map_companion,
+        list: edited.seat_list,
+        columns: edited.columns,
+        category_by: edited.category_by,
+    };
+    let compare = move || {
+        let parsed = source.parse()?;
+        let change = PlanChange::between(&current.map, &parsed.map, &renames);
+        Ok((change.map_err(|errors| invalid_plan(field, &errors))?, current, parsed.notes))
+    };
+    let (change, current, notes) = app.parse_import(compare).await?;
+    let plan = app.inventory.preview_plan(event, change).await?;
+    if plan.change.removed.len() > SEATS_MAX {
+        return Err(Problem::field(
+            field,
+            format!("lacks more than {SEATS_MAX} seats; remove them in several changes"),
+        ));
+    }
+    Ok(Preview { current, plan, notes })
+}
+
+pub async fn change(
+    call: &Call,
+    event: Answered<Event>,
+    edited: EditedPlan,
+) -> Result<Position, Problem> {
+    let (Call { app, caller, request }, Answered { value: event, at }) = (call, event);
+    if is_replay() {
+        return Ok(at);
+    }
+    if request.was_applied() {
+        // The seats have their new labels, so only the last step is left.
+        let edited = EditedPlan { renames: Vec::new(), based_on: None, ..edited };
+        let rest = preview(app, &event, edited).await.map_err(Problem::after_side_effect)?;
+        let restored = app.inventory.restore_seats(&rest.plan, caller.user).await;
+        return restored.map(|()| at).map_err(|error| Problem::from(error).after_side_effect());
+    }
+    let plan = preview(app, &event, edited).await?.plan;
+    let changed = Box::pin(app.inventory.change_plan(&plan, caller.user, request.key())).await;
+    app.events.evict(event.id);
+    changed.map(|it| it.at).map_err(|error| {
+        let detail = match error.code() {
+            Some(ErrorCode::SeatTaken) => {
+                "a removed seat is held or sold; exchange or refund it first"
+            }
+            Some(ErrorCode::PricesInUse) => {
+                "a place that is or was booked can't get another category"
+            }
+            Some(ErrorCode::CapacityInUse) => {
+                "a standing area would have fewer places than are held, sold or blocked"
+            }
+            Some(ErrorCode::EventStateConflict) => {
+                "the event is cancelled or over, so its plan can't change"
+            }
+            // An earlier step may have noted the announced map.
+            _ => return Problem::of_event(error, event.id).after_side_effect(),
+        };
+        let mut problem = Problem::of_event(error, event.id);
+        detail.clone_into(&mut problem.detail);
+        problem
+    })
+}

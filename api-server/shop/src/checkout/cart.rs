@@ -1,0 +1,154 @@
+//! The visitor's holds for other dates of the same organiser, which one checkout pays for too (P11).
+//!
+//! The form names them with a digest of each, so it pays for exactly those that its page showed.
+
+use api_app::access::find;
+use api_app::app::App;
+use api_app::events::refund_rule;
+use api_app::identity::caller::Caller;
+use api_app::money::bill::Bill;
+use api_app::orders::checkout;
+use api_base::i18n::t;
+use api_base::problem::Problem;
+use api_base::time;
+use maud::{Markup, html};
+use rowlock_client::combined::{BOOKINGS_MAX, CombinedOrder};
+use rowlock_client::types::{Booking, BookingState, Event, EventId};
+
+use crate::checkout::shown;
+use crate::layout::{order_summary, template};
+use crate::selection::reservation::Reservation;
+use crate::session::visitor::{SubmittedForm, Visitor};
+
+const FIELD: &str = "with";
+
+#[derive(Debug)]
+pub(crate) struct OtherDate {
+    pub(crate) hold: Booking,
+    pub(crate) event: Event,
+    pub(crate) owner: Caller,
+}
+
+#[derive(Debug, Default)]
+pub(crate) struct Cart(pub(crate) Vec<OtherDate>);
+
+impl Cart {
+    /// Returns the holds to show with `lead`: those of its running payment, or else all that can join it.
+    pub(crate) async fn of_page(
+        app: &App,
+        (visitor, caller): (&Visitor, &Caller),
+        (lead, event): (&Booking, &Event),
+        running: Option<&CombinedOrder>,
+    ) -> Result<Self, Problem> {
+        let mut ids = Vec::from_iter(running.iter().flat_map(|it| it.parts()).map(|it| it.booking));
+        if lead.state == BookingState::Held {
+            ids.extend(visitor.held.iter().filter(|it| it.event != event.id).map(|it| it.booking));
+        }
+        let mut cart = Self::default();
+        for id in ids {
+            let Some((hold, owner)) = Box::pin(Reservation::own(app, visitor, id)).await else {
+                continue;
+            };
+            let other = find::event_of(app, &hold).await?;
+            let fits = (hold.state == BookingState::Held
+                || (hold.state == BookingState::Paying && hold.intent.is_empty()))
+                && (other.spec.organisation, &hold.currency)
+                    == (event.spec.organisation, &lead.currency)
+                && owner.order.is_some() == caller.order.is_some();
+            if fits && checkout::can_combine(app, &hold).await {
+                cart.0.push(OtherDate { hold, event: other, owner });
+            }
+        }
+        cart.0.sort_by_key(|it| it.event.spec.date_ms);
+        Ok(cart)
+    }
+
+    /// Returns the holds that a form names; `None` if one is not the visitor's, or no longer as it was shown.
+    pub(crate) async fn of_form(app: &App, form: &SubmittedForm) -> Result<Option<Self>, Problem> {
+        let (mut cart, visitor) = (Self::default(), &form.visitor);
+        for id in form.get_all(FIELD).iter().take(BOOKINGS_MAX) {
+            let Ok(booking) = id.parse() else { return Ok(None) };
+            let mut own = Box::pin(Reservation::own(app, visitor, booking)).await;
+            if own.is_none()
+                && let Some(email) = form.find("email")
+                && let Some(guest) = Box::pin(checkout::repeating_guest(app, id, email, |it| {
+                    visitor.has_made(app, it)
+                }))
+                .await
+            {
+                own = Some((find::booking(app, id).await?.value, guest));
+            }
+            let Some((hold, owner)) = own.filter(|(it, _)| it.state.owns_seats()) else {
+                return Ok(None);
+            };
+            let event = find::event_of(app, &hold).await?;
+            if shown::other_date(&hold, &event).differs_from(form) {
+                return Ok(None);
+            }
+            cart.0.push(OtherDate { hold, event, owner });
+        }
+        Ok(Some(cart))
+    }
+
+    pub(crate) fn has(&self, event: EventId) -> bool {
+        self.0.iter().any(|it| it.event.id == event)
+    }
+
+    pub(crate) fn holds(&self) -> impl Iterator<Item = &Booking> {
+        self.0.iter().map(|it| &it.hold)
+    }
+
+    pub(crate) fn total_with(&self, lead: &Booking) -> u64 {
+        self.holds().fold(lead.total, |sum, it| sum.saturating_add(it.total))
+    }
+
+    /// Renders the hidden fields of a form that acts on all dates.
+    pub(crate) fn fields(&self) -> Markup {
+        html! {
+            @for OtherDate { hold, event, .. } in &self.0 {
+                input type="hidden" name=(FIELD) value=(hold.id);
+                (shown::other_date(hold, event))
+            }
+        }
+    }
+
+    /// Renders the bill of each date, for the checkout of `lead`.
+    pub(crate) async fn render(
+        &self,
+        app: &App,
+        visitor: &Visitor,
+        lead: &Booking,
+    ) -> Result<Markup, Problem> {
+        let mut bills = Vec::new();
+        for OtherDate { hold, event, .. } in &self.0 {
+            let layout = app.layout_of(event).await?;
+            bills.push(order_summary::render_bill(
+                hold,
+                &layout,
+                &Bill::read(app, event, hold, &layout).await,
+            ));
+        }
+        Ok(html! {
+            @for (OtherDate { hold, event, .. }, bill) in self.0.iter().zip(bills) {
+                div.stack.further-date {
+                    div.stack.tight {
+                        h2 { (event.spec.name) }
+                        p.strong { (time::display_at_venue(event.spec.date_ms, &event.spec.time_zone)) }
+                        p.soft { (event.spec.venue_name) ", " (event.spec.city) }
+                    }
+                    (bill)
+                    p.small.soft { (refund_rule::text(hold, event)) }
+                    @if hold.state == BookingState::Held {
+                        form.line method="post" action={ "/bookings/" (hold.id) "/release" } {
+                            (template::form_token_field(visitor))
+                            (shown::places(hold))
+                            input type="hidden" name="next" value={ "/bookings/" (lead.id) };
+                            a href={ "/bookings/" (hold.id) } { (t!("Change these tickets")) }
+                            button.text type="submit" { (t!("Remove this date")) }
+                        }
+                    }
+                }
+            }
+        })
+    }
+}

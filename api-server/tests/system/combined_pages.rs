@@ -1,0 +1,68 @@
+//! One order for two dates, in the shop and at the desk, in a real browser.
+
+use serde_json::json;
+
+use crate::browser::{Browser, Screen};
+use crate::harness::Server;
+use crate::support::seat_map::server;
+
+async fn two_dates(server: &Server) -> [String; 2] {
+    let first = server
+        .event_with(&server.venue().await, json!({"prices": {"Balcony": 40, "Floor": 40}}))
+        .await;
+    http!(server, "organiser" POST "/events/{first}/dates" {"dates": ["2099-12-16T19:00:00Z"], "publish": true} => success);
+    let dates =
+        server.until(&format!("/events/{first}/dates"), |it| it.list("/dates").len() == 2).await;
+    [first, dates.text_at("/dates/1/id").to_owned()]
+}
+
+#[tokio::test]
+async fn guest_adds_a_date_and_pays_once() {
+    let server = server();
+    let [first, _] = two_dates(&server).await;
+    let mut phone = Browser::start(Screen::Phone).await;
+    phone.open(&format!("{}/events/{first}", server.serve().await)).await;
+    phone.click("Best seats").await;
+    phone.click("Go to checkout").await;
+    phone.click("Add another date").await;
+    phone.click("Wed 16 Dec").await;
+    phone
+        .until(
+            "the second date",
+            &format!("!location.pathname.includes('{first}') && page.sees('Tap the map')"),
+        )
+        .await;
+    phone.click("Best seats").await;
+    phone.click("Go to checkout").await;
+    phone.see("Total for 2 dates").await;
+    phone.fill("Email", "bea@example.org").await;
+    phone.check("two-dates-checkout").await;
+    phone.click("Pay $160.00").await;
+    phone.see("Dates of this order").await;
+    phone.check("two-dates-tickets").await;
+    assert_eq!(server.ledger_lines("succeed"), 1);
+    http!(server, anyone GET "/events/{first}/seats?status=SOLD" => .seats len 2);
+}
+
+#[tokio::test]
+async fn clerk_sells_two_dates_for_one_sum() {
+    let server = server();
+    let dates = two_dates(&server).await;
+    let mut page = Browser::at_desk(&server, Screen::Desktop).await;
+    page.see("Halls").await;
+    for date in &dates {
+        page.run(&format!("location.hash = '#/events/{date}/sell'")).await;
+        page.click("Reserve the best seats").await;
+        page.see("Add another date").await;
+    }
+    page.click("Tue, Dec 15").await;
+    page.check("two-dates-at-desk").await;
+    page.click("Paid $160.00").await;
+    page.see("Next sale").await;
+    page.check("two-dates-sold").await;
+    page.click("Tue, Dec 15").await;
+    page.see("Paid together with").await;
+    for date in dates {
+        http!(server, "organiser" GET "/events/{date}/money" => .cash == 80.0);
+    }
+}
