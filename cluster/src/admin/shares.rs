@@ -1,7 +1,7 @@
 //! Checks that the shares of each charge add up: every booking has received exactly what another has given up.
 //!
 //! Each shard's audit checks that a booking gives and refunds no more than it has. These cases are no problems:
-//! - A move is in progress: its hold lists the share as pending, whether or not the old booking has given it yet.
+//! - A move or an order for several dates (P11) is in progress: its holds list their shares as pending, given yet or not.
 //! - A move finishes between the reads of two shards, or a replica lags: a difference counts only if a second round
 //!   shows it too. That round reads the most advanced replica of each shard.
 //! - One of the two events is archived: nodes list those too.
@@ -21,7 +21,7 @@ use crate::admin;
 /// Limit of one shard's list. It allows more than ten million shares.
 const REPLY_BYTES_MAX: usize = 1 << 30;
 const PROBLEMS_MAX: usize = 100;
-const ADVICE: &str = "A restore can divide a move. API servers repair that when they start, so verify again then. \
+const ADVICE: &str = "A restore can divide a move, or an order for several dates. API servers repair that when they start, so verify again then. \
                       If a booking still has money that it was not given, refund it.";
 
 /// Describes each share that only one of its two bookings has.

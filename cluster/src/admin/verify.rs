@@ -22,7 +22,7 @@ pub(crate) struct Report {
     pub(crate) ok: bool,
     pub(crate) shards: Vec<Shard>,
     pub(crate) problems: Vec<String>,
-    /// Shares of moved orders that only one booking has. They are compared only if there is no other problem.
+    /// Shares of moves and combined orders that only one booking has. They are compared only if there is no other problem.
     pub(crate) unmatched_shares: usize,
 }
 

@@ -1,10 +1,11 @@
-//! `rowctl event import`: the concerts of a catalogue, or a season in a table, become events.
+//! `rowctl event`: imports events, and changes their seating plans.
 
 use std::fmt;
 
 use crate::cmd::output::Output;
 use crate::context::Context;
 use crate::import::events::{self, ImportArgs, Report};
+use crate::import::plan_changes;
 
 /// Refusals that a report shows as text.
 const REFUSED_SHOWN_MAX: usize = 20;
@@ -28,10 +29,23 @@ enum Verb {
     /// Programs can use the API instead: POST /api/v1/events, or POST /api/v1/events/import for up
     /// to 500 at once.
     Import(Box<ImportArgs>),
+    /// Change the seating plan of one event, also after sales.
+    ///
+    /// Seats are matched by section, row and number. A seat with another label counts as removed and added, unless
+    /// --rename names it. Sold tickets keep their codes and prices. Exits with 1, and changes nothing, if a booked seat
+    /// would be removed or get another category.
+    ChangePlan(Box<plan_changes::ChangeArgs>),
 }
 
 pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool> {
-    let Verb::Import(args) = args.command;
+    let args = match args.command {
+        Verb::Import(args) => args,
+        Verb::ChangePlan(args) => {
+            let report = plan_changes::change(&args, context).await?;
+            output.show(&report, ToString::to_string)?;
+            return Ok(report.conflicts == 0);
+        }
+    };
     let report = events::import(&args, context).await?;
     output.show(&report, Report::to_string)?;
     // Refused events stay refused when the import is run again: a person must look.
@@ -80,5 +94,36 @@ impl fmt::Display for Report {
             self.refused.len(),
             self.left_out
         )
+    }
+}
+
+impl fmt::Display for plan_changes::Report {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let Self {
+            added, removed, renamed, moved, recategorised, standing: [before, after], ..
+        } = self;
+        for note in &self.notes {
+            writeln!(f, "note: {note}")?;
+        }
+        for it in &self.affected {
+            let to = if it.effect == "renamed" {
+                format!(" to {}", it.after.join("/"))
+            } else {
+                String::new()
+            };
+            writeln!(f, "{}: {} {}{to}", it.booking, it.before.join("/"), it.effect)?;
+        }
+        writeln!(
+            f,
+            "seats: {added} added, {removed} removed, {renamed} renamed, {moved} moved, {recategorised} recategorised"
+        )?;
+        if before != after {
+            writeln!(f, "standing places: {after} instead of {before}")?;
+        }
+        f.write_str(match (self.changed, self.conflicts) {
+            (true, _) => "the plan has changed",
+            (false, 0) => "nothing changed: this was a dry run",
+            (false, _) => "nothing changed: exchange or refund the removed seats first, and keep the category of booked ones",
+        })
     }
 }

@@ -20,6 +20,8 @@ pub mod hall;
 pub mod load;
 pub mod nyphil;
 pub(crate) mod orders;
+pub(crate) mod plan_changes;
+mod plan_file;
 pub(crate) mod preview;
 pub mod sale;
 pub mod sample;

@@ -1,13 +1,11 @@
 //! Imports a seating plan as a venue, and exports a venue's seat map as a plan.
 
 use std::collections::BTreeMap;
-use std::path::{Path, PathBuf};
+use std::path::PathBuf;
 
 use anyhow::{Context as _, anyhow, bail};
 use jiff::tz::TimeZone;
-use rowlock_client::plan::layout::Arrangement;
-use rowlock_client::plan::text::Encoding;
-use rowlock_client::plan::{Plan, PlanErrors, best_rows, companion, csv, pretix};
+use rowlock_client::plan::{best_rows, csv, pretix};
 use rowlock_client::types::VenueId;
 use rowlock_proto::SeatMapHash;
 use rowlock_proto::seat_map::SeatMap;
@@ -16,8 +14,8 @@ use serde::Serialize;
 use crate::context::Context;
 use crate::import::draft::{VenueDetails, VenueDraft, degrees_e6};
 use crate::import::load::{VenueLoaded, load_venue};
+use crate::import::plan_file::{self, PlanFile};
 use crate::import::target::ClusterTarget;
-use crate::import::text;
 
 /// Number of best rows that a report names.
 const BEST_ROWS_SHOWN: usize = 3;
@@ -36,20 +34,8 @@ pub(crate) struct ExportArgs {
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct ImportArgs {
-    /// A plan in pretix's seating-plan JSON, or a list of seats as CSV or as a workbook (xlsx, ods).
-    file: PathBuf,
-    /// Format of the file; without it, the file's extension decides.
-    #[arg(long, value_enum)]
-    format: Option<Format>,
-    /// The encoding of files that are neither UTF-8 nor UTF-16, such as windows-1252.
-    #[arg(long, value_name = "NAME")]
-    encoding: Option<Encoding>,
-    /// The sheet of a workbook that has several.
-    #[arg(long, value_name = "NAME")]
-    sheet: Option<String>,
-    /// JSON beside a pretix plan: areas with a capacity, accessible seats, tables, the focus.
-    #[arg(long)]
-    companion: Option<PathBuf>,
+    #[command(flatten)]
+    plan: PlanFile,
     /// The venue's name; without it, the plan's own.
     #[arg(long)]
     name: Option<String>,
@@ -71,26 +57,9 @@ pub(crate) struct ImportArgs {
     /// Time zone of the venue, such as Europe/Berlin: tickets show its local time. UTC unless given.
     #[arg(long, default_value = "", hide_default_value = true, value_parser = time_zone)]
     time_zone: String,
-    /// CSV: column mapping, as section=HEADER,row=HEADER,seat=HEADER and further last-seat,
-    /// grid-row, grid-column, x, y, category, kind, capacity, wheelchair, companion, restricted-view;
-    /// seats instead of seat for runs such as 1-12. Known headers need not be named.
-    #[arg(long)]
-    columns: Option<csv::ColumnMapping>,
-    /// CSV: price categories by section, prefix:N (of the section's name), column:HEADER, or single.
-    #[arg(long)]
-    category_by: Option<csv::CategoryRule>,
-    /// CSV without coordinates: how the zones are arranged: field, grid or auto.
-    #[arg(long, default_value = "auto")]
-    arrange: Arrangement,
     /// Read and check, and change nothing.
     #[arg(long)]
     dry_run: bool,
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-enum Format {
-    Pretix,
-    Csv,
 }
 
 fn latitude(text: &str) -> Result<i64, String> {
@@ -212,32 +181,7 @@ fn report(
 
 /// The notes of the plan, the columns it was read by, and the venue that it makes.
 fn read(args: &ImportArgs) -> anyhow::Result<(Vec<String>, Vec<csv::KnownColumn>, VenueDraft)> {
-    let refused = |errors| {
-        anyhow!("{errors}").context(format!("{} is refused, nothing changed", args.file.display()))
-    };
-    let mut columns = Vec::new();
-    let plan = match format(args)? {
-        Format::Pretix => read_pretix(args)?.map_err(refused)?,
-        Format::Csv => {
-            if args.companion.is_some() {
-                bail!("--companion applies only to a pretix plan");
-            }
-            let mut mapping = args.columns.clone().unwrap_or_default();
-            if let Some(rule) = &args.category_by {
-                mapping.categories = rule.clone();
-            }
-            mapping.arrangement = args.arrange;
-            let list = text::read_table(
-                &args.file,
-                csv::CSV_BYTES_MAX,
-                args.encoding,
-                args.sheet.as_deref(),
-            )?;
-            let (plan, known) = csv::parse_text(&list, &mapping).map_err(refused)?;
-            columns = known;
-            plan
-        }
-    };
+    let (plan, columns) = plan_file::read(&args.plan)?;
     let name = args.name.clone().unwrap_or_else(|| plan.name.clone());
     if name.trim().is_empty() {
         bail!("the plan has no name; give the venue one with --name");
@@ -252,34 +196,4 @@ fn read(args: &ImportArgs) -> anyhow::Result<(Vec<String>, Vec<csv::KnownColumn>
     };
     let draft = VenueDraft::new(details, plan.map).context("encode the seat map")?;
     Ok((plan.notes, columns, draft))
-}
-
-fn read_pretix(args: &ImportArgs) -> anyhow::Result<Result<Plan, PlanErrors>> {
-    if args.columns.is_some() || args.category_by.is_some() || args.sheet.is_some() {
-        bail!("--columns, --category-by and --sheet apply only to seat lists");
-    }
-    let json = |file: &Path, bytes_max: usize| text::read(file, bytes_max as u64, args.encoding);
-    let plan = json(&args.file, pretix::JSON_BYTES_MAX)?;
-    let Some(file) = &args.companion else { return Ok(pretix::parse_plan(&plan)) };
-    let companion = companion::Companion::parse(&json(file, companion::JSON_BYTES_MAX)?);
-    Ok(companion.and_then(|companion| pretix::parse_with(&plan, Some(&companion))))
-}
-
-fn format(args: &ImportArgs) -> anyhow::Result<Format> {
-    if let Some(format) = args.format {
-        return Ok(format);
-    }
-    let ending = args.file.extension().and_then(|ending| ending.to_str()).unwrap_or_default();
-    match ending.to_ascii_lowercase().as_str() {
-        "json" => Ok(Format::Pretix),
-        "csv" | "tsv" | "txt" | "xlsx" | "xlsm" | "ods" => Ok(Format::Csv),
-        _ => Err(unknown_format(&args.file)),
-    }
-}
-
-fn unknown_format(file: &Path) -> anyhow::Error {
-    anyhow!(
-        "{} does not end in .json, .csv, .xlsx or .ods: set its format with --format",
-        file.display()
-    )
 }

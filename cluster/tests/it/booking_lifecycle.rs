@@ -128,3 +128,27 @@ async fn verify_accepts_each_step_of_a_move_and_names_a_share_that_does_not_add_
     assert!(verify.stdout.contains(&problem), "{verify}");
     assert_eq!(cluster.run("verify --output json").exits(1).json()["unmatched_shares"], 1);
 }
+
+#[tokio::test]
+async fn p11_verify_accepts_a_whole_order_and_names_a_divided_one() {
+    let (cluster, shop) = Shop::open();
+    let (organiser, mut holds) = (cluster.token("organiser", "organiser"), Vec::new());
+    let anna = signed_in(&shop, "anna@example.org").await;
+    for _ in 0..2 {
+        let event = event(&shop, &organiser).await;
+        let wanted = json!({"eventId": event, "seatIds": [shop.seats(&event).await[0]]});
+        holds
+            .push(text(&shop.post("/bookings", &anna, wanted, 201).await, "/bookingId").to_owned());
+    }
+    let payment =
+        json!({"paymentMethodId": "pm_card_visa", "amount": 160, "withBookingIds": [holds[1]]});
+    shop.post(&format!("/bookings/{}/payment", holds[0]), &anna, payment, 200).await;
+    cluster.run("verify").exits(0);
+
+    // The lead no longer knows its part, as if a restore had cut its shard earlier.
+    let [lead, part] = [0, 1].map(|at| holds[at].parse().unwrap());
+    cluster.client().await.refund_part(lead, part, CLUSTER, request_key()).await.unwrap();
+    let verify = cluster.run("verify").exits(1);
+    let problem = format!("from booking {lead} to {part} was received but not given up: 8000");
+    assert!(verify.stdout.contains(&problem), "{verify}");
+}

@@ -1,9 +1,12 @@
 //! Dry runs of `rowctl` imports, with halls and seasons from the kinds of file that users have.
 
 use std::path::Path;
+use std::time::{Duration, SystemTime};
 
+use rowlock_client::engine::{Customer, Engine, Key, NewEvent, NewVenue};
 use serde_json::{Value, json};
 
+use crate::support::playground::Playground;
 use crate::support::rowctl;
 
 /// Returns the answer of a dry run.
@@ -52,4 +55,46 @@ fn a_season_is_shown_as_it_was_understood() {
         reason.starts_with("line 2: the time zone of") && reason.contains("--time-zone"),
         "{reason}"
     );
+}
+
+#[tokio::test]
+async fn plan_is_changed_from_a_file_unless_it_removes_a_booked_seat() {
+    let (ground, dir) = (Playground::start("--shards 1"), tempfile::tempdir().unwrap());
+    let engine = Engine::from(ground.client().await);
+    let hall = NewVenue::new("Odeon", "UTC").row("Stalls", "A/1", 1..=3);
+    let hall = engine.create_venue(Key::of("hall"), hall).await.unwrap();
+    let show = NewEvent::new("Hamlet", SystemTime::now() + Duration::from_hours(48), "EUR")
+        .price("Stalls", 100);
+    let show = engine.create_event(hall, Key::of("show"), show).await.unwrap();
+    let order = show
+        .hold(Customer::new("shop", "ann"), Key::of("1"))
+        .seat("Stalls", "A/1", "1")
+        .await
+        .unwrap();
+    let change = |seats: &str, flags: &str| {
+        let file = dir.path().join("hall.csv");
+        std::fs::write(
+            &file,
+            format!("section,row,seat,last-seat,category\nStalls,B,{seats},Stalls\n"),
+        )
+        .unwrap();
+        ground.run(&format!(
+            r"event change-plan {} {} --rename Stalls/A\/1 Stalls/B {flags}",
+            show.id,
+            file.display()
+        ))
+    };
+    let refused = change("2,3", "").exits(1).stdout.clone();
+    assert!(
+        refused.contains(&format!("{}: Stalls/A/1/1 removed", order.id.reference())),
+        "{refused}"
+    );
+    for (flags, seats) in [("--dry-run", 3), ("--yes", 4)] {
+        let printed = change("1,4", flags).exits(0).stdout.clone();
+        assert!(
+            printed.contains("renamed to Stalls/B/1\nseats: 1 added, 0 removed, 3 renamed"),
+            "{printed}"
+        );
+        assert_eq!(engine.event(show.id).await.unwrap().map.seat_count(), seats);
+    }
 }

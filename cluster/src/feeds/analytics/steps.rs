@@ -140,6 +140,11 @@ impl Reader {
         let newest = self.newest.clone();
         let mut before = newest.as_ref();
         for &change in changes {
+            if let ChangeKind::EventChanged { event, .. } = change.kind
+                && change.command == rowlock_client::plan_changes::COMMAND
+            {
+                self.events.remove(&event);
+            }
             let areas = areas_with(before, change);
             before = Some(change);
             let mut rows = self.rows(change, areas, &bookings).await?;

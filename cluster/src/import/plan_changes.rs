@@ -1,0 +1,132 @@
+//! Gives an event the seating plan of a file.
+
+use anyhow::{Context as _, anyhow};
+use rowlock_client::key::request_key;
+use rowlock_client::plan::change::{PlanChange, Renames};
+use rowlock_client::plan_changes::PlanPreview;
+use rowlock_client::types::EventId;
+use rowlock_client::{CLUSTER, Error};
+use rowlock_proto::seat_map::SeatMap;
+use serde::Serialize;
+
+use crate::context::Context;
+use crate::import::plan_file::{self, PlanFile};
+
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct ChangeArgs {
+    /// The event's id.
+    event: EventId,
+    #[command(flatten)]
+    plan: PlanFile,
+    /// A new label, as SECTION, SECTION/ROW or SECTION/ROW/SEAT. Write \/ for a slash in a name. Can be repeated.
+    #[arg(long, num_args = 2, value_names = ["OLD", "NEW"])]
+    rename: Vec<String>,
+    /// A new name of a standing area. Can be repeated.
+    #[arg(long, num_args = 2, value_names = ["OLD", "NEW"])]
+    rename_area: Vec<String>,
+    /// List the booked seats that would be affected, and change nothing.
+    #[arg(long)]
+    dry_run: bool,
+    /// Don't ask before booked seats are renamed or moved.
+    #[arg(long)]
+    yes: bool,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Report {
+    pub(crate) changed: bool,
+    pub(crate) added: usize,
+    pub(crate) removed: usize,
+    pub(crate) renamed: usize,
+    pub(crate) moved: usize,
+    pub(crate) recategorised: usize,
+    /// Places in standing areas, before and after.
+    pub(crate) standing: [u64; 2],
+    /// Number of the affected seats that prevent the change.
+    pub(crate) conflicts: usize,
+    pub(crate) affected: Vec<Affected>,
+    pub(crate) notes: Vec<String>,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub(crate) struct Affected {
+    pub(crate) booking: String,
+    pub(crate) effect: &'static str,
+    /// Section, row and number.
+    pub(crate) before: [String; 3],
+    pub(crate) after: [String; 3],
+}
+
+fn label_parts(label: &str) -> Vec<String> {
+    // No argument has a NUL.
+    label.replace("\\/", "\0").split('/').map(|it| it.replace('\0', "/")).collect()
+}
+
+impl ChangeArgs {
+    fn renames(&self) -> anyhow::Result<Renames> {
+        let areas = self.rename_area.as_chunks().0.iter();
+        let renames = areas.fold(Renames::default(), |all, [from, to]| all.area(from, to));
+        self.rename.as_chunks().0.iter().try_fold(renames, |all, [from, to]| {
+            all.label(label_parts(from), label_parts(to)).with_context(|| {
+                format!("--rename {from:?} {to:?}: both must be SECTION, SECTION/ROW or SECTION/ROW/SEAT")
+            })
+        })
+    }
+}
+
+pub(crate) async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Report> {
+    let (renames, (plan, _)) = (args.renames()?, plan_file::read(&args.plan)?);
+    let client = context.connect().await?;
+    let event = client.event(args.event).await.context("find the event")?.value;
+    let current = client.seat_map_of(&event).await.context("fetch the seat map")?;
+    let change = PlanChange::between(&current, &plan.map, &renames)
+        .map_err(|errors| anyhow!("{errors}").context("the plan is refused, nothing changed"))?;
+    let preview = client.preview_plan(&event, change).await.context("read the bookings")?;
+    let report = report(&current, &preview, plan.notes);
+    if args.dry_run || report.conflicts > 0 {
+        return Ok(report);
+    }
+    if let count @ 1.. = report.affected.len() {
+        let warning = format!(
+            "booked seats are renamed or moved ({count}); the holders of renamed ones get an email"
+        );
+        context.reporter.confirm(&warning, "Change the plan?", args.yes)?;
+    }
+    match Box::pin(client.change_plan(&preview, CLUSTER, request_key())).await {
+        Ok(_) => Ok(Report { changed: true, ..report }),
+        Err(Error::Unknown) => Err(anyhow!(
+            "the plan may have changed; --dry-run without --rename shows what still differs from the file"
+        )),
+        Err(error) => Err(error).context("change the plan"),
+    }
+}
+
+fn report(current: &SeatMap, preview: &PlanPreview, notes: Vec<String>) -> Report {
+    let change = &preview.change;
+    let maps = [current, &change.map];
+    let seats = maps.map(|map| Vec::from_iter(map.seats()));
+    let affected = preview.affected.iter().map(|it| {
+        let [before, after] = seats.each_ref().map(|seats| {
+            let (_, section, row, seat) = seats[it.seat as usize];
+            [&section.name, &row.label, &seat.label].map(String::clone)
+        });
+        Affected {
+            booking: it.booking.reference().to_string(),
+            effect: it.effect.as_str(),
+            before,
+            after,
+        }
+    });
+    Report {
+        changed: false,
+        added: change.added.len() + preview.restored.len(),
+        removed: change.removed.len(),
+        renamed: change.renamed.len(),
+        moved: change.moved.len(),
+        recategorised: change.recategorised.len(),
+        standing: maps.map(|map| map.areas.iter().map(|it| u64::from(it.capacity)).sum()),
+        conflicts: preview.affected.iter().filter(|it| it.effect.is_conflict()).count(),
+        affected: affected.collect(),
+        notes,
+    }
+}
