@@ -18,6 +18,8 @@ ONLY = {
         "Customer* NewVenue.organisation",
         # The variants of `Error` are classes, and each language has its own constructors.
         "BoxError Error Error.code Refusal *.new",
+        # Elsewhere, `pay` and the step `begin` have an optional argument.
+        "Order.pay_with Step.begin_order",
     ],
     "python typescript": [
         "Client* Clock Clock.sleep verify_webhook InvalidWebhook RowlockError Refused.problem Key.value",

@@ -101,18 +101,24 @@ class Event:
     def seats(self) -> Generator[SeatUpdate, None, None]:
         """Yields a snapshot of all seats, and then their changes, until you close the generator.
 
-        After an outage of any length it resumes with what was missed, or with a new snapshot. Raises `Refused` or
-        `ConnectError`; `NotDone` only before the first snapshot.
+        After an outage of any length it resumes with what was missed, or with a new snapshot, as after a change of the
+        plan. Raises `Refused` or `ConnectError`; `NotDone` only while a plan is read.
         """
-        plan: schema.Seats = self._client.request("GET", f"/events/{self.id}/seats")
-        seats, areas = [seat_of(seat) for seat in plan["seats"]], {area["id"]: area["name"] for area in plan["areas"]}
+        known, seats, areas = self._plan()
         with closing(self._client._stream(f"/events/{self.id}/seats/stream")) as messages:
             for message in messages:
                 if (is_snapshot := message["type"] == "state") or message["type"] == "change":
+                    if is_snapshot and message.get("seatMapHash") != known:
+                        known, seats, areas = self._plan()
                     letters = enumerate(message["seats"]) if is_snapshot else message["seats"]
                     states = [(seats[index], SEAT_STATES.get(letter, "blocked")) for index, letter in letters]
                     free = [(areas[area["id"]], area["available"]) for area in message["areas"]]
                     yield SeatUpdate(is_snapshot, states, free, message["revision"])
+
+    def _plan(self) -> tuple[str | None, list[Seat], dict[str, str]]:
+        plan: schema.Seats = self._client.request("GET", f"/events/{self.id}/seats")
+        areas = {area["id"]: area["name"] for area in plan["areas"]}
+        return plan.get("seatMapHash"), [seat_of(seat) for seat in plan["seats"]], areas
 
     def orders(self) -> Iterator[Order]:
         """Yields the orders of all pages, with a request for each. Needs the scope `bookings:read`."""

@@ -1,4 +1,4 @@
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Literal
@@ -93,19 +93,25 @@ class Order:
     def __repr__(self) -> str:
         return f"<Order {self.id}: {self.state}>"
 
-    def pay(self, provider: Provider) -> Paid:
+    def pay(self, provider: Provider, others: Sequence["Order"] = ()) -> Paid:
         """Charges the total and sells the seats, which are kept for as long as the payment is open.
 
         Another call continues an open payment, makes a new one after a decline, and never charges a paid order. An
         outage gives `open`. Raises `Refused` with `booking-expired`, `booking-state-conflict`, `amount-mismatch`,
         `sale-closed`, or `payment-in-progress` during another provider's attempt. This call has then charged nothing.
+
+        With up to 31 `others` of the same customer, one charge sells all of the orders, or none.
         """
         check_name(provider.name)
         try:
             order = self._reload()
             kind = outcome(order).kind
-            if kind == "declined" or (kind == "open" and not order._is_paid_at(provider)):
-                order = self._begin(provider, (order.attempt.number if order.attempt else 0) + (kind == "declined"))
+            if others or kind == "declined" or (kind == "open" and not order._is_paid_at(provider)):
+                number = (order.attempt.number if order.attempt else 0) + (kind == "declined")
+                order = self._begin(provider, number, others)
+                # The next attempt may be for other orders.
+                if (others or order.details.get("combined")) and order.attempt and order.attempt.number > number:
+                    return Paid("open", order)
         except (InDoubt, NotDone) as error:
             # Even if this call did nothing, an earlier one may have charged the order.
             log.warning("%s: the state of the payment is unknown: %s", self.id, error)
@@ -142,8 +148,9 @@ class Order:
 
         Raises `Refused` with `payment-fenced` if the attempt has ended, or has another payment.
         """
+        others = {"withBookingIds": list(step.others)} if step.others else {}
         path, body = {
-            "begin": ("/attempts", {"amountMinor": step.amount}),
+            "begin": ("/attempts", {"amountMinor": step.amount, **others}),
             "attach": (f"/attempts/{step.attempt}/intent", {"provider": provider, "intent": step.payment}),
             "authorize": (f"/attempts/{step.attempt}/authorize", {"intent": step.payment}),
             "confirm": (f"/attempts/{step.attempt}/confirm", {"intent": step.payment}),
@@ -154,10 +161,11 @@ class Order:
         request = self._client._build("PUT" if step.kind == "attach" else "POST", self._path + path, body, key)
         return self._client._call(request, lambda answer: self._of(answer.get("booking", answer)))
 
-    def _begin(self, provider: Provider, number: int) -> "Order":
+    def _begin(self, provider: Provider, number: int, others: Sequence["Order"]) -> "Order":
+        amount = self.total + sum(it.total for it in others)
         key = Key.of(f"{self.id}:attempt:{number}:{provider.name}")
         try:
-            return self.step(provider.name, Step("begin", key=key, amount=self.total))
+            return self.step(provider.name, Step("begin", key=key, amount=amount, others=tuple(it.id for it in others)))
         except Refused as error:
             if error.code != "payment-fenced":
                 raise

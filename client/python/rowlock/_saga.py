@@ -28,7 +28,8 @@ class Step:
     """A step of the payment fence.
 
     `begin` takes `key` and `amount`; `settle` takes `refund` and `reference`; the others take `attempt` and `payment`.
-    `fail` also takes `reason`, and without a payment it is refused if one was attached meanwhile.
+    `fail` also takes `reason`, and without a payment it is refused if one was attached meanwhile. `begin` may
+    name `others`, the ids of orders that `amount` pays for too.
     """
 
     kind: Literal["begin", "attach", "authorize", "confirm", "fail", "settle"]
@@ -40,6 +41,7 @@ class Step:
     reason: str = ""
     refund: int | None = None
     reference: str = ""
+    others: tuple[str, ...] = ()
 
 
 @dataclass(frozen=True)
@@ -74,7 +76,8 @@ class Saga:
         self.order, self.provider, self.may_charge = order, provider, by == "pay"
         # `order` may come to show a later attempt.
         self.attempt, self.payment = attempt["attempt"], attempt.get("intent")
-        self.planned = Payment(f"{order.id}:{self.attempt}", order.id, order.total, order.currency)
+        amount = begun.get("amountMinor", order.total) if (begun := order.details.get("payment")) else order.total
+        self.planned = Payment(f"{order.id}:{self.attempt}", order.id, amount, order.currency)
         self.is_stale, self.is_overdue = by == "recover" and attempt["stale"], by == "recover" and attempt["overdue"]
 
     def run(self) -> Paid:

@@ -459,6 +459,11 @@ class NamedSeat(TypedDict):
 class NewAttempt(TypedDict):
     amountMinor: int
     """The amount that you will charge, in minor units. It must be the booking's `totalMinor`."""
+    withBookingIds: NotRequired[list[str] | None]
+    """
+    Up to 31 holds of the same customer for other dates. One charge for the sum then sells all, or none. Send the
+    further steps for this booking only.
+    """
 
 
 class NewIntent(TypedDict):
@@ -524,6 +529,13 @@ class NewVenue(TypedDict):
     An IANA time zone such as Europe/Berlin. Tickets and emails show times in it. UTC by
     default.
     """
+
+
+class OrderShare(TypedDict):
+    amountMinor: int
+    """The booking's total when the payment began, in minor units."""
+    bookingId: str
+    bookingReference: str
 
 
 class OwedRefund(TypedDict):
@@ -638,7 +650,7 @@ class ProblemDocument(TypedDict):
     available: NotRequired[int]
     """not-enough-seats, quota-kept, capacity-reached: the places that are left."""
     bookingId: NotRequired[str]
-    """already-exists: the order that has this reference."""
+    """already-exists: the order that has this reference. In a payment for several dates: the booking at fault."""
     cancelsAt: NotRequired[str]
     """cancellation-pending: the end of the grace period."""
     categories: NotRequired[list[str]]
@@ -804,6 +816,8 @@ class SeatsState(TypedDict):
     areas: list[AreaState]
     eventId: str
     revision: int
+    seatMapHash: str
+    """Changes with the seating plan. Read the list of seats again then."""
     seats: str
     status: EventStatus
     type: Literal["state"]
@@ -960,6 +974,16 @@ class BestAvailable(TypedDict):
     ticketTypes: NotRequired[list[str] | None]
     """Names of ticket types, one for each seat. If omitted, all seats get the event's first ticket type."""
     together: NotRequired[SeatProximity]
+
+
+class CombinedOrder(TypedDict):
+    """Bookings that one payment is for."""
+
+    leadBookingId: str
+    """The booking that the payment was made for. Its reference is the number of the whole order."""
+    leadBookingReference: str
+    shares: list[OrderShare]
+    """The lead lists all bookings, and each other only itself."""
 
 
 class Event(TypedDict):
@@ -1178,6 +1202,8 @@ class SeatMap(TypedDict):
 class Seats(TypedDict):
     areas: list[Area]
     """Standing areas, in the order of the map. Empty if a filter is given."""
+    seatMapHash: str
+    """Changes with the seating plan."""
     seats: list[Seat]
 
 
@@ -1282,6 +1308,7 @@ class Booking(TypedDict):
     buyer: NotRequired[Person | None]
     channel: NotRequired[str | None]
     """The sales channel through which the booking was made."""
+    combined: NotRequired[CombinedOrder | None]
     confirmedAt: NotRequired[str | None]
     createdAt: str
     currency: str

@@ -85,4 +85,13 @@ test.assertRaises(Ended, hold("gus").best(1).send)
 
 paged = [it["bookingId"] for it in engine.client.pages(f"/events/{show.id}/bookings", "bookings", {"limit": 1})]
 equal((paged, len(paged)), ([it.id for it in show.orders()], 4))
+
+dates = [engine.create_event(venue, Key.of(day), lear.price(BOX, 4500).price("Pit", 0)) for day in ("fri", "sat")]
+friday, saturday = (date.hold("hal", Key.of(date.id)).best(1).send() for date in dates)
+amounts = []
+counting = bank(create=lambda payment: amounts.append(payment.amount) or payment.key)
+equal(friday.pay(bank(charge=becomes("declined")), [saturday]).kind, "declined")
+equal([friday.pay(counting, [saturday]).kind for _ in range(2)], ["sold"] * 2)
+equal(engine.order("hal", saturday.id).refund(bank()).state, "refunded")
+equal((amounts, [*refunds.values()]), ([9000], [4500] * 3))
 engine.close()

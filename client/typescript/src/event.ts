@@ -46,15 +46,20 @@ export class Event {
 
   /**
    * Yields a snapshot of all seats, and then their changes, until you leave the loop or `signal` aborts. After an
-   * outage of any length it resumes with what was missed, or with a new snapshot.
-   * @throws Refused or ConnectError; NotDone only before the first snapshot.
+   * outage of any length it resumes with what was missed, or with a new snapshot, as after a change of the plan.
+   * @throws Refused or ConnectError; NotDone only while a plan is read.
    */
   async *seats(signal?: AbortSignal): AsyncGenerator<SeatUpdate> {
-    const map = await this.#client.request<schema.Seats>("GET", `/events/${this.id}/seats`);
-    const seats = map.seats.map(seatOf);
-    const areas = new Map(map.areas.map((area) => [area.id, area.name]));
+    const read = async () => {
+      const map = await this.#client.request<schema.Seats>("GET", `/events/${this.id}/seats`);
+      const areas = new Map(map.areas.map((area) => [area.id, area.name]));
+      return { hash: map.seatMapHash, seats: map.seats.map(seatOf), areas };
+    };
+    let plan = await read();
     for await (const message of this.#client.stream<schema.SeatsMessage>(`/events/${this.id}/seats/stream`, signal)) {
       if (message.type !== "state" && message.type !== "change") continue;
+      if (message.type === "state" && message.seatMapHash !== plan.hash) plan = await read();
+      const { seats, areas } = plan;
       const letters = typeof message.seats === "string" ? [...[...message.seats].entries()] : message.seats;
       yield {
         isSnapshot: message.type === "state",

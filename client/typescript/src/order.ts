@@ -24,7 +24,7 @@ export interface Attempt {
 
 /** A step of the payment fence. `fail` without a payment is refused if one was attached meanwhile. */
 export type Step =
-  | { kind: "begin"; key: Key; amount: number }
+  | { kind: "begin"; key: Key; amount: number; others?: string[] }
   | { kind: "attach" | "authorize" | "confirm"; attempt: number; payment: string }
   | { kind: "fail"; attempt: number; payment?: string; reason: string }
   | { kind: "settle"; refund: number; reference: string };
@@ -95,22 +95,28 @@ export class Order {
   /**
    * Charges the total and sells the seats, which are kept for as long as the payment is open. Another call continues an
    * open payment, makes a new one after a decline, and never charges a paid order. An outage gives `open`.
+   * With up to 31 `others` of the same customer, one charge sells all of the orders, or none.
    * @throws Refused with `booking-expired`, `booking-state-conflict`, `amount-mismatch`, `sale-closed`, or
    * `payment-in-progress` during another provider's attempt. This call has then charged nothing.
    */
-  async pay(provider: Provider): Promise<Paid> {
+  async pay(provider: Provider, others: Order[] = []): Promise<Paid> {
     checkName(provider.name);
     try {
       let order = await this.reload();
       const { kind } = outcome(order);
-      if (kind === "declined" || (kind === "open" && !order.#isPaidAt(provider))) {
+      if (others.length > 0 || kind === "declined" || (kind === "open" && !order.#isPaidAt(provider))) {
         const number = (order.attempt?.number ?? 0) + Number(kind === "declined");
         const key = Key.of(`${this.id}:attempt:${number}:${provider.name}`);
-        order = await this.step(provider.name, { kind: "begin", key, amount: this.total }).catch((error) => {
+        const amount = others.reduce((sum, it) => sum + it.total, this.total);
+        const begin: Step = { kind: "begin", key, amount, others: others.map((it) => it.id) };
+        order = await this.step(provider.name, begin).catch((error) => {
           // A concurrent call has already ended this attempt.
           if (error instanceof Refused && error.code === "payment-fenced") return this.reload();
           throw error;
         });
+        // The next attempt may be for other orders.
+        const isCombined = others.length > 0 || order.details.combined;
+        if (isCombined && (order.attempt?.number ?? 0) > number) return { kind: "open", order };
       }
       if (order.isOpenTo(provider)) return await runSaga(this.#client, order, provider, "pay");
       return outcome(await order.payOwed(provider));
@@ -166,8 +172,10 @@ export class Order {
       return this.#client.call({ method, path: this.#path + path, body, key }, finish);
     };
     switch (step.kind) {
-      case "begin":
-        return send("/attempts", { amountMinor: step.amount }, step.key);
+      case "begin": {
+        const others = step.others?.length ? step.others : undefined;
+        return send("/attempts", { amountMinor: step.amount, withBookingIds: others }, step.key);
+      }
       case "attach":
         return send(`/attempts/${step.attempt}/intent`, { provider, intent: step.payment });
       case "authorize":

@@ -34,7 +34,8 @@ export function outcome(order: Order): Paid {
 /** @internal Only `pay` may charge. `recover` gives an attempt up when the server calls it stale or overdue. */
 export async function runSaga(client: Client, order: Order, provider: Provider, by: "pay" | "recover"): Promise<Paid> {
   // `order` may come to show a later attempt.
-  const { id, total: amount, currency } = order;
+  const { id, currency } = order;
+  const amount = order.details.payment?.amountMinor ?? order.total;
   const { number: attempt, payment: attached } = order.attempt as Attempt;
   const age = by === "recover" ? order.details.payment : undefined;
   let payment = attached;

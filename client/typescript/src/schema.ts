@@ -160,6 +160,7 @@ export interface components {
             buyer?: components["schemas"]["Person"] | null;
             /** @description The sales channel through which the booking was made. */
             channel?: string | null;
+            combined?: components["schemas"]["CombinedOrder"] | null;
             /** Format: date-time */
             confirmedAt?: string | null;
             /** Format: date-time */
@@ -300,6 +301,14 @@ export interface components {
             /** @description Missing for another event of a dry run. */
             eventId?: string | null;
             name: string;
+        };
+        /** @description Bookings that one payment is for. */
+        CombinedOrder: {
+            /** @description The booking that the payment was made for. Its reference is the number of the whole order. */
+            leadBookingId: string;
+            leadBookingReference: string;
+            /** @description The lead lists all bookings, and each other only itself. */
+            shares: components["schemas"]["OrderShare"][];
         };
         /**
          * @description A stable error code. Later versions add codes: handle an unknown one by its status.
@@ -568,6 +577,11 @@ export interface components {
              * @description The amount that you will charge, in minor units. It must be the booking's `totalMinor`.
              */
             amountMinor: number;
+            /**
+             * @description Up to 31 holds of the same customer for other dates. One charge for the sum then sells all, or none. Send the
+             *     further steps for this booking only.
+             */
+            withBookingIds?: string[] | null;
         };
         NewEvent: {
             category: string;
@@ -712,6 +726,15 @@ export interface components {
             /** @description Optional. If given, it must be the caller's user id. */
             userId?: string | null;
         };
+        OrderShare: {
+            /**
+             * Format: uint64
+             * @description The booking's total when the payment began, in minor units.
+             */
+            amountMinor: number;
+            bookingId: string;
+            bookingReference: string;
+        };
         /** @description A refund that the shop has to pay through its provider, and then settle. */
         OwedRefund: {
             /** Format: uint64 */
@@ -821,7 +844,7 @@ export interface components {
              * @description not-enough-seats, quota-kept, capacity-reached: the places that are left.
              */
             available?: number;
-            /** @description already-exists: the order that has this reference. */
+            /** @description already-exists: the order that has this reference. In a payment for several dates: the booking at fault. */
             bookingId?: string;
             /**
              * Format: date-time
@@ -1136,6 +1159,8 @@ export interface components {
         Seats: {
             /** @description Standing areas, in the order of the map. Empty if a filter is given. */
             areas: components["schemas"]["Area"][];
+            /** @description Changes with the seating plan. */
+            seatMapHash: string;
             seats: components["schemas"]["Seat"][];
         };
         SeatsChange: {
@@ -1160,6 +1185,8 @@ export interface components {
             eventId: string;
             /** Format: uint64 */
             revision: number;
+            /** @description Changes with the seating plan. Read the list of seats again then. */
+            seatMapHash: string;
             seats: string;
             status: components["schemas"]["EventStatus"];
             /**
@@ -1395,6 +1422,7 @@ export type BookingRefundedMessage = components['schemas']['BookingRefundedMessa
 export type BookingStatus = components['schemas']['BookingStatus'];
 export type Buyer = components['schemas']['Buyer'];
 export type Clash = components['schemas']['Clash'];
+export type CombinedOrder = components['schemas']['CombinedOrder'];
 export type ErrorCode = components['schemas']['ErrorCode'];
 export type Event = components['schemas']['Event'];
 export type EventCancelledMessage = components['schemas']['EventCancelledMessage'];
@@ -1421,6 +1449,7 @@ export type NewIntent = components['schemas']['NewIntent'];
 export type NewRefund = components['schemas']['NewRefund'];
 export type NewVenue = components['schemas']['NewVenue'];
 export type NewWaitlistEntry = components['schemas']['NewWaitlistEntry'];
+export type OrderShare = components['schemas']['OrderShare'];
 export type OwedRefund = components['schemas']['OwedRefund'];
 export type OwedRefunds = components['schemas']['OwedRefunds'];
 export type PaymentUnresolved = components['schemas']['PaymentUnresolved'];

@@ -63,3 +63,14 @@ const [all, paged] = [[], []];
 for await (const item of show.orders()) all.push(item.id);
 for await (const item of engine.client.pages(`/events/${id}/bookings`, "bookings", { limit: 1 })) paged.push(item);
 assert.deepEqual([paged.map((item) => item.bookingId), all.length], [all, 4]);
+
+const holdOn = async (day) => {
+  const date = await engine.createEvent(venue, Key.of(day), lear.price(BOX, 4500).price("Pit", 0));
+  return date.hold("hal", Key.of(date.id)).best(1).send();
+};
+const [friday, saturday, amounts] = [await holdOn("fri"), await holdOn("sat"), []];
+const counting = { ...bank, create: async ({ key, amount }) => amounts.push(amount) && key };
+assert.equal((await friday.pay({ ...bank, charge: set("declined") }, [saturday])).kind, "declined");
+for (let copy = 0; copy < 2; copy++) assert.equal((await friday.pay(counting, [saturday])).kind, "sold");
+assert.equal((await (await engine.order("hal", saturday.id)).refund(bank)).state, "refunded");
+assert.deepEqual([amounts, [...refunds.values()]], [[9000], [4500, 4500, 4500]]);
