@@ -76,6 +76,9 @@ pub async fn preview(app: &App, event: &Event, edited: EditedPlan) -> Result<Pre
         let detail = "the event's plan has changed since basedOn; read it, and edit it again";
         return Err(Problem::new(ErrorCode::SeatMapChanged, detail));
     }
+    if edited.seat_map.is_none() && edited.seat_list.is_none() {
+        return Err(Problem::field("seatMap", "is missing; send either seatMap or seatList"));
+    }
     let (renames, current) = (parse_renames(edited.renames)?, app.layout_of(event).await?);
     let field = if edited.seat_list.is_some() { "seatList" } else { "seatMap" };
     let source = Source {

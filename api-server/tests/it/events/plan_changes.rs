@@ -99,6 +99,7 @@ async fn waitlist_gets_added_seats_first() {
 async fn another_hall_an_outdated_edit_and_a_cancelled_event_are_refused() {
     let (server, event) = Server::with_event().await;
     let path = format!("/events/{event}/seat-map");
+    http!(server, "organiser" PUT path {} => 422 "invalid", .field == "seatMap");
     http!(server, "organiser" PUT path {"seatList": "section,row,seat,category\nPit,1,1,Floor"} => 422 "seat-map-invalid");
     http!(server, "organiser" PUT path {..plan("A", "1,3"), "renames": [{"old": ["FLOOR"], "new": ["A", "B"]}]}
         => 422 "invalid", .field == "renames[0]");
