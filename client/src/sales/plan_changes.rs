@@ -21,7 +21,7 @@ pub const ANNOUNCED_MAP: &str = "announced-map";
 /// Limit of the seats that one change removes.
 pub const SEATS_MAX: usize = 10_000;
 
-/// What a change does to a seat. Of several, the first counts.
+/// The effect of a plan change on a seat. If several apply, the first is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
 pub enum Effect {

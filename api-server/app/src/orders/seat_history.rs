@@ -21,7 +21,7 @@ use crate::tickets::people::PersonView;
 const PAGE_MAX: usize = 100;
 const READS_MAX: usize = 16;
 
-/// What has become of a seat in one booking. `GIVEN_UP`: it was exchanged or dropped, and the booking went on.
+/// The outcome of a seat in one booking. `GIVEN_UP`: it was exchanged or dropped, and the booking went on.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum SeatOutcome {

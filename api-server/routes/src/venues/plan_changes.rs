@@ -24,7 +24,7 @@ endpoints! {
 
 const AFFECTED_MAX: usize = 10_000;
 
-/// What a change would do. The numbers count seats.
+/// The preview of a plan change. The numbers count seats.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = PlanChangePreview)]
