@@ -161,6 +161,13 @@ impl Service {
         node == self.here.node || self.peers.is_up(node)
     }
 
+    /// Polls all nodes, and lets those that answer connect, so that they count towards a majority without `lost`.
+    async fn poll_without(&self, map: &Map, lost: NodeId) -> Map {
+        let map = poll_peers(map, &self.groups, &self.peers).await;
+        self.peers.await_connections(map.stores.keys().copied().filter(|&it| it != lost)).await;
+        map
+    }
+
     /// Makes a change on this node, which leads the record's shard.
     async fn replace(&self, group: &Group, change: &Change) -> Result<v1::ChangeReply, Status> {
         for _ in 0..TRIES {
@@ -292,7 +299,7 @@ impl Service {
                 }
                 if next.nodes.iter().any(|known| known.node == *node) {
                     let map = Arc::clone(&self.map.borrow());
-                    let map = poll_peers(&map, &self.groups, &self.peers).await;
+                    let map = self.poll_without(&map, NodeId(*node)).await;
                     check_without(&map, NodeId(*node), |node| self.is_up(node))?;
                 }
                 let (node, addr) = (*node, addr.clone());
@@ -300,7 +307,7 @@ impl Service {
             }
             Change::Repair(v1::RepairNode { node, stores }) => {
                 let map = Map { record: next.clone(), ..Map::clone(&self.map.borrow()) };
-                let mut map = poll_peers(&map, &self.groups, &self.peers).await;
+                let mut map = self.poll_without(&map, NodeId(*node)).await;
                 let own = store_health(&self.groups, self.here.incarnation.0);
                 map.stores.insert(self.here.node, Some(own));
                 repair::check_peers(&map, NodeId(*node), |node| self.is_up(node))

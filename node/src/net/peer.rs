@@ -226,11 +226,12 @@ impl Peer {
             Err(ended) => return ended,
         };
         let Some(hello) = hello else { return down("the handshake message is missing") };
-        match self.accept(&hello, groups) {
-            Ok(remote) => self.remote.send_replace(Some(remote)),
+        let remote = match self.accept(&hello, groups) {
+            Ok(remote) => remote,
             Err(why) => return Ended::Refused(why),
         };
         *self.lock() = Some(Link { serial, out, waiting: BTreeMap::new() });
+        self.remote.send_replace(Some(remote));
         self.set_refused(None);
         set_port_closed(false);
         self.has_declined_grpc.store(false, Ordering::Relaxed);

@@ -22,6 +22,8 @@ use crate::base::meta::Map;
 use crate::base::panics::Panics;
 
 const LOOK_WAIT_MAX: Duration = Duration::from_secs(2);
+/// Longer than the pause between two attempts to connect.
+const RECONNECT_WAIT_MAX: Duration = Duration::from_secs(2);
 
 #[derive(Debug)]
 struct PeerEntry {
@@ -154,6 +156,21 @@ impl Peers {
         let answers = join_all(asked).await;
         let is_known = answers.contains(&Some(true));
         (is_known || !answers.contains(&None)).then_some(is_known)
+    }
+
+    /// Waits a moment for the connections to these nodes. One that has just started answers calls before it has them.
+    pub(crate) async fn await_connections(&self, nodes: impl Iterator<Item = NodeId>) {
+        let peers: Vec<Arc<Peer>> = {
+            let others = self.others.read().unwrap_or_else(PoisonError::into_inner);
+            nodes.filter_map(|node| Some(Arc::clone(&others.get(&node)?.peer))).collect()
+        };
+        drop(
+            tokio::time::timeout(
+                RECONNECT_WAIT_MAX,
+                join_all(peers.iter().map(|it| it.await_handshake())),
+            )
+            .await,
+        );
     }
 
     /// Returns true if the two nodes are connected.

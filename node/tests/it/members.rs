@@ -44,7 +44,12 @@ async fn p10_a_node_is_replaced_only_where_a_majority_is_left() {
     let replace = Change::Replace(v1::ReplaceNode { node: 5, addr: "127.0.0.1:9".to_owned() });
     refused(&cluster, replace.clone(), "do not answer either: 4").await;
     cluster.restart(4);
-    until("a replacement", async || change(&cluster, replace.clone()).await.is_ok()).await;
+    // Node 4 answers before the others have connected to it again.
+    until("a replacement", async || match change(&cluster, replace.clone()).await {
+        Err(refused) if refused.code() == Code::FailedPrecondition => panic!("{refused}"),
+        changed => changed.is_ok(),
+    })
+    .await;
     let reply = change(&cluster, replace).await.unwrap();
     assert_eq!(reply.node, 6, "it is done once");
     assert_eq!(reply.record.unwrap().epoch, 2);
