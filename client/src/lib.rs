@@ -57,7 +57,7 @@ pub use self::model::{key, load_test, subject, types};
 #[doc(inline)]
 pub use self::sales::{
     buyers, combined, doors, exchange, ledger, money, moves, queue, refunds, returns, risk,
-    seat_history, waitlist,
+    seasons, seat_history, waitlist,
 };
 pub use self::transport::client::{Client, Config};
 pub use self::transport::feed_message::SharedBatch;

@@ -103,6 +103,9 @@ codes! {
     TicketTypeExpired = 46, "ticket-type-expired", 409, "The days of this ticket type are over";
     /// The event has another seat map than the one that a change was made for. Read it, and make the change again.
     SeatMapChanged = 47, "seat-map-changed", 409, "The seat map was changed meanwhile";
+    SeasonNotFound = 48, "season-not-found", 404, "Season not found";
+    /// The hold is a date of a season ticket. It is paid with all other dates, and keeps its places and prices.
+    SeasonIndivisible = 49, "season-indivisible", 409, "A season ticket is bought as a whole";
 
     // Holds: 60 to 89.
     /// At least one seat is held or sold. The answer names those.

@@ -74,7 +74,7 @@ def check(programs: Programs, chosen: list[str], only: list[str] | None, full_va
         if not report.finish(is_complete=not only):
             failed.append(report.release)
     if failed:
-        raise Failure(f"this build is not compatible with {', '.join(failed)}; see docs/reference/compatibility.md")
+        raise Failure(f"this build is not compatible with {', '.join(failed)}; see scripts/compat/README.md")
     names, compared = ", ".join(it.release for it in reports), sum(it.compared for it in reports)
     scope = f"only {', '.join(only)}; " if only else ""
     print(f"compat: compatible with {names} ({scope}{compared} comparisons, {time.monotonic() - began:.0f} s)")

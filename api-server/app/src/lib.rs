@@ -41,6 +41,7 @@ pub mod places;
 pub mod request;
 pub mod risk;
 pub mod runs;
+pub mod seasons;
 pub mod shops;
 pub mod telemetry;
 pub mod terms;

@@ -71,6 +71,11 @@ impl Request {
         Self::from_router("", format!("move of {old}"), Some(new.to_string()))
     }
 
+    /// Returns the identity of a season's hold that nobody asks for directly: a renewal, or a further date of a lead.
+    pub(crate) fn of_season(season: &str, hold: String) -> Self {
+        Self::from_router("", format!("hold for {season}"), Some(hold))
+    }
+
     /// Returns the identity that an offline scan had when it was tried online, so that the cluster sees a retry.
     pub fn of_scan(subject: &str, scan_id: &str) -> Self {
         Self::from_router(subject, "POST /tickets/redeem".to_owned(), Some(scan_id.to_owned()))

@@ -10,6 +10,7 @@ use api_app::app::{App, Call, Unchecked};
 use api_app::events::managed::ManagedEvent;
 use api_app::identity::caller::Caller;
 use api_app::organisations::{self, ManagedOrganisation};
+use api_app::seasons::Season;
 use api_app::shops::payments::{Purchase, foreign_payment};
 use api_app::tickets::links::{self, LinkedTickets};
 use api_app::waiting::positions::Entrant;
@@ -79,6 +80,10 @@ resource_audiences! {
         access::event(app, id, caller, Permission::Manage);
     /// Managers of the event.
     TermsManager(eventId) -> ManagedEvent = ManagedEvent::find(app, id, caller);
+    /// Managers of the season's dates.
+    SeasonManager(seasonId) -> Answered<Season> = Season::find(app, id, caller, Permission::Manage);
+    /// Sellers and managers of the season's dates.
+    SeasonSeller(seasonId) -> Answered<Season> = Season::find(app, id, caller, Permission::Sell);
     /// Sellers and managers of the event.
     EventSeller(eventId) -> Answered<Event> = access::event(app, id, caller, Permission::Sell);
     /// Door staff and managers of the event.

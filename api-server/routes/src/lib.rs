@@ -13,6 +13,7 @@ pub mod organisations;
 pub mod places;
 mod resources;
 pub mod schema;
+mod seasons;
 mod shops;
 pub mod terms;
 pub mod tickets;

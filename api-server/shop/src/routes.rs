@@ -17,7 +17,7 @@ use axum::response::Response;
 use serde_json::Value;
 
 use crate::account::{email_links, identities, invitation, personal_data, sign_in};
-use crate::browse::{dates, embed, event, events, hall, hold};
+use crate::browse::{dates, embed, event, events, hall, hold, season};
 use crate::checkout::three_d_secure;
 use crate::layout::organiser::{self, DeskUser};
 use crate::layout::{language, message};
@@ -27,8 +27,8 @@ use crate::orders::ticket_audience::{
     HolderForm, HolderVisitor, ReceiptVisitor, TicketForm, TicketVisitor,
 };
 use crate::orders::{
-    booking, booking_page, guest, my_tickets, new_codes, payment_return, returns, ticket_files,
-    ticket_link, ticket_pages,
+    booking, booking_page, guest, my_tickets, new_codes, payment_return, returns, season_cards,
+    ticket_files, ticket_link, ticket_pages,
 };
 use crate::session::audience::{
     AccountForm, AnyForm, AnyVisitor, EmbedForm, EmbedVisitor, Identified, InviteeForm, IssuerForm,
@@ -56,11 +56,13 @@ pub fn pages(
         GET "/events/{eventId}/queue" => waiting_room::show: WaitingVisitor, NoKeys, NoBody, Safe, session: Cached;
         GET "/events/{eventId}/waitlist" => waitlist::show: WaitingVisitor, NoKeys, NoBody, Safe, session: Cached;
         GET "/runs/{runId}" => dates::open_run: Anyone, NoKeys, NoBody, Safe;
+        GET "/seasons/{seasonId}" => season::show: AnyVisitor, NoKeys, NoBody, Safe, session: Cached;
         GET MESSAGE_PATH => message::show: AnyVisitor, NoKeys, NoBody, Safe, session: Cached;
         GET "/bookings" => my_tickets::list: AnyVisitor, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}" => booking_page::show: OrderOwner, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/bank" => payment::bank: OrderOwner, NoKeys, NoBody, Safe, is_essential: true;
         GET "/bookings/{bookingId}/tickets.pdf" => ticket_files::pdf: HolderVisitor, NoKeys, NoBody, Safe;
+        GET "/bookings/{bookingId}/season-cards.pdf" => season_cards::pdf: OrderOwner, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/visit.ics" => ticket_files::calendar_entry: HolderVisitor, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/pass/{wallet}" => ticket_files::pass_of_order: HolderVisitor, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/receipt.pdf" => ticket_files::receipt: ReceiptVisitor, NoKeys, NoBody, Safe;
@@ -135,6 +137,8 @@ pub fn pages(
 fn actions() -> Vec<Route> {
     routes! {
         POST "/events/{eventId}/hold" => hold::submit: AnyForm, NoKeys, KiB(64), Nonce("POST /bookings"), session: Cached,
+            rate_limit: Guests;
+        POST "/seasons/{seasonId}/hold" => season::submit: AnyForm, NoKeys, KiB(64), Nonce("POST /bookings"), session: Cached,
             rate_limit: Guests;
         POST "/events/{eventId}/queue/enter" => waiting_room::enter: CustomerForm, NoKeys, KiB(64), Unkeyed,
             session: Cached;

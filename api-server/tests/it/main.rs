@@ -4,6 +4,7 @@
 #[macro_use]
 extern crate api_testing;
 
+mod seasons;
 #[path = "../support/mod.rs"]
 mod support;
 

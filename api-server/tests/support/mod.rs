@@ -19,6 +19,7 @@ pub(crate) mod own_shop;
 pub(crate) mod rate_limits;
 pub(crate) mod route_cases;
 pub(crate) mod saga;
+pub(crate) mod seasons;
 pub(crate) mod seat_map;
 pub(crate) mod ticket_emails;
 pub(crate) mod transfers;

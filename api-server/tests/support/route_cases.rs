@@ -4,6 +4,7 @@
 use axum::http::Method;
 use serde_json::{Value, json};
 
+use super::seasons;
 use crate::harness::venue_body;
 use crate::world::{NOBODY, PASSWORD, World, wish};
 
@@ -97,6 +98,8 @@ impl RouteCase {
             _ if ends("/receipt.pdf") || ends("/receipts") || ends("/resend") => &world.paid,
             _ if ends("/new-codes") || ends("/return-quote") => &world.paid,
             _ if ends("/reverse") => &world.disputed,
+            _ if ends("/season") => &world.season_held,
+            _ if ends("/season-cards.pdf") => &world.season_paid,
             _ if ends("/settle") => &world.owed,
             _ if ends("/confirm-direct") => &world.free,
             _ => &world.held,
@@ -115,6 +118,7 @@ impl RouteCase {
             )
             .replace("{token}", &world.ticket_link)
             .replace("{venueId}", &world.venue)
+            .replace("{seasonId}", &world.season)
             .replace("{seatId}", &world.seats[0])
             .replace("{channel}", "Fans")
             .replace("{identityId}", "1")
@@ -372,6 +376,45 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             json!({"seatMap": plan, "renames": [{"old": ["FLOOR"], "new": ["STALLS"]}]})
         }),
         case(GET, "/events/search", All, &[200], none),
+        case(POST, "/seasons", Organiser, &[201], |world| {
+            seasons::body(&[world.event.clone(), world.guarded.clone()])
+        }),
+        case(GET, "/seasons", All, &[200], none),
+        case(GET, "/seasons/{seasonId}", All, &[200], none),
+        case(PATCH, "/seasons/{seasonId}", Organiser, &[200], |_| json!({"paused": true})),
+        case(GET, "/seasons/{seasonId}/seats", All, &[200], none),
+        case(
+            POST,
+            "/seasons/{seasonId}/bookings",
+            SignedIn,
+            &[201],
+            |world| json!({"seatIds": [world.season_seat]}),
+        ),
+        case(
+            POST,
+            "/seasons/{seasonId}/desk-bookings",
+            Seller,
+            &[201],
+            |world| json!({"seatIds": [world.season_seat]}),
+        ),
+        case(GET, "/seasons/{seasonId}/subscribers", Seller, &[200], none),
+        case(
+            POST,
+            "/seasons/{seasonId}/read-subscribers",
+            Organiser,
+            &[200],
+            |_| json!({"table": "name,row,seat\nAnn,A,1"}),
+        ),
+        case(
+            POST,
+            "/seasons/{seasonId}/renewals",
+            Organiser,
+            &[200],
+            |world| json!({"renewUntil": seasons::in_days(&world.server, 10), "subscribers": [seasons::subscriber("ann", &[1])]}),
+        ),
+        case(GET, "/bookings/{bookingId}/season", OwnerOrOrganiser, &[200], none),
+        case(DELETE, "/bookings/{bookingId}/season", OwnerOrOrganiser, &[204], none),
+        case(GET, "/bookings/{bookingId}/season-cards.pdf", OwnerOrOrganiser, &[200], none),
         // Users who work with no events get an empty list.
         case(GET, "/events", SignedIn, &[200], none),
         case(POST, "/events", Organiser, &[201], World::event_body),

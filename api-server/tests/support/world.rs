@@ -88,6 +88,12 @@ pub(crate) struct Fixtures {
     pub(crate) shop: OwnShop,
     pub(crate) shop_held: String,
     pub(crate) shop_charging: String,
+    /// A season of two other events, with a free seat, a hold, and a ticket that was paid at the desk.
+    pub(crate) season: String,
+    pub(crate) season_dates: Vec<String>,
+    pub(crate) season_seat: String,
+    pub(crate) season_held: String,
+    pub(crate) season_paid: String,
 }
 
 /// Tokens of the links in Alice's emails.
@@ -150,6 +156,7 @@ impl Model {
         builder.event(&mut fixtures).await;
         builder.bookings(&mut fixtures).await;
         builder.offer(&fixtures).await;
+        builder.season(&mut fixtures).await;
         fixtures.shop = OwnShop::open(&server, json!({})).await;
         fixtures.shop_held = fixtures.shop.hold(&server, 1).await.id();
         fixtures.shop_charging = fixtures.shop.charging(&server, 2).await.id();
@@ -234,6 +241,22 @@ impl Builder<'_> {
         http!(server, who POST "{base}/promotions" {"code": "GIFT", "percent": 100} => success);
         http!(server, who PUT "{base}/channels/Fans" {} => success);
         http!(server, who POST "{base}/channels/Fans/codes" {"codes": ["fan-1"]} => success);
+    }
+
+    async fn season(&self, fixtures: &mut Fixtures) {
+        let Self { server, who } = *self;
+        let own = json!({"organisationId": fixtures.is_owned.then_some(&fixtures.organisation)});
+        for _ in 0..2 {
+            fixtures.season_dates.push(server.event_by(who, &fixtures.venue, own.clone()).await);
+        }
+        let season = http!(server, who POST "/seasons" with super::seasons::body(&fixtures.season_dates) => 201);
+        let seats = server.seats(season.text_at("/dates/0/eventId")).await;
+        let hold = async |seat: usize| {
+            http!(server, "alice" POST "/seasons/{season}/bookings" {"seatIds": [seats[seat]]} => 201).id()
+        };
+        (fixtures.season_held, fixtures.season_paid) = (hold(2).await, hold(3).await);
+        http!(server, who POST ("/bookings/{}/confirm-direct", fixtures.season_paid) with cash(100) => 200);
+        (fixtures.season, fixtures.season_seat) = (season.id(), seats[1].clone());
     }
 
     async fn bookings(&self, fixtures: &mut Fixtures) {

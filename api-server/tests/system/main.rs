@@ -24,6 +24,7 @@ mod plan_pages;
 mod programs;
 mod run_pages;
 mod saga;
+mod season_pages;
 mod seat_map_page;
 mod shop_pages;
 mod small_windows;

@@ -8,6 +8,7 @@ use serde_json::json;
 use crate::browser::{Browser, Screen};
 use crate::harness::{Server, listen, wait_for};
 use crate::support::issuer_sign_in::client_of_new_issuer;
+use crate::support::seasons::Season;
 use crate::support::waiting::{guarded, sold_out};
 
 const OUT_OF_DATE: &str = "That page was out of date, so nothing was changed.";
@@ -355,6 +356,24 @@ async fn run(tabs: &mut Tabs) {
     tabs.expect_seats(&dates[1], "RRAAA").await;
 }
 
+async fn season(tabs: &mut Tabs) {
+    let Season { id, events, .. } = Season::open(&tabs.server).await;
+    for seats in ["3.4", "0.1"] {
+        tabs.page.switch_tab().await;
+        tabs.open(&format!("/seasons/{id}?seats={seats}")).await;
+        tabs.page.see("· 2 tickets").await;
+    }
+    tabs.send("/hold", "").await;
+    tabs.stale("/seasons/{seasonId}/hold", "", "Pay $600.00").await;
+    tabs.expect_seats(&events[2], "AAARR").await;
+    http!(tabs.server, "organiser" POST ("/events/{}/cancel", events[1]) => success);
+    tabs.send("/pay", "email=gus@example.org").await;
+    tabs.page.see("Your order has changed").await;
+    tabs.page.see("Pay $400.00").await;
+    tabs.send("/release", "").await;
+    tabs.expect_seats(&events[2], "AAAAA").await;
+}
+
 #[tokio::test]
 async fn every_form_sent_from_a_stale_tab_does_what_it_showed_or_nothing() {
     let ((listener, url), issuer) = (listen().await, client_of_new_issuer().await);
@@ -379,6 +398,7 @@ async fn every_form_sent_from_a_stale_tab_does_what_it_showed_or_nothing() {
     let order = Box::pin(checkout(tabs, &event)).await;
     Box::pin(tickets(tabs, &event, &order)).await;
     Box::pin(run(tabs)).await;
+    Box::pin(season(tabs)).await;
     Box::pin(accounts(tabs)).await;
     Box::pin(waiting(tabs)).await;
 

@@ -206,6 +206,8 @@ ErrorCode: TypeAlias = Literal[
     "cancellation-final",
     "ticket-type-expired",
     "seat-map-changed",
+    "season-not-found",
+    "season-indivisible",
     "seat-taken",
     "seat-unknown",
     "seat-of-another-event",
@@ -1338,6 +1340,8 @@ class Booking(TypedDict):
     """The shop's own order number."""
     refunds: NotRequired[list[Refund]]
     """Paid and owed refunds."""
+    seasonId: NotRequired[str | None]
+    """Present if the booking is a date of a season ticket. `GET /bookings/{bookingId}/season` has the others."""
     seats: list[BookedSeat]
     status: BookingStatus
     tickets: NotRequired[list[Ticket] | None]

@@ -6,6 +6,7 @@ use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::{BookingId, EventId, UserId, v1};
 use rowlock_types::ledger::RefundDetail;
 use rowlock_types::money::combined::CombinedOrder;
+use rowlock_types::money::seasons::SeasonDate;
 use rowlock_types::moves::Move;
 
 use crate::model::error::Error;
@@ -41,6 +42,8 @@ pub struct Ledger {
     pub held_by: Option<UserId>,
     /// Present while the booking is being paid together with others, and once it was.
     pub combined: Option<Box<CombinedOrder>>,
+    /// Present if the booking is a date of a season ticket.
+    pub season: Option<Box<SeasonDate>>,
 }
 
 /// A refund that was paid at the desk with a named tender.

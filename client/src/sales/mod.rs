@@ -21,6 +21,7 @@ pub mod queue;
 pub mod refunds;
 pub mod returns;
 pub mod risk;
+pub mod seasons;
 pub mod seat_history;
 pub mod waitlist;
 

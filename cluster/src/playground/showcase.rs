@@ -82,7 +82,24 @@ pub async fn load(
     let season = sample.events.iter().filter(|it| it.spec.organisation == Some(sample::THEATRE));
     let terms = try_join_all(season.map(|event| add_terms(&api, event)));
     terms.await.context("set the sample's terms")?;
+    add_season(&api, client, &sample).await.context("set up the sample's season")?;
     Ok(loaded)
+}
+
+/// Sells the first date of each of the theatre's productions together, at a quarter off.
+async fn add_season(api: &Api, client: &Client, sample: &Sample) -> anyhow::Result<()> {
+    let mut dates = Vec::from_iter(
+        sample.events.iter().filter(|it| it.spec.organisation == Some(sample::THEATRE)),
+    );
+    dates.dedup_by_key(|it| it.spec.name.clone());
+    let first = client.event(dates.first().context("find the theatre's events")?.id).await?.value;
+    let names = client.seat_map_of(&first).await?.categories.into_iter().map(|it| it.name);
+    let pounds = first.spec.prices.iter().map(|pence| pence * dates.len() as u64 * 3 / 400);
+    let ids = Vec::from_iter(dates.iter().map(|it| it.id.to_string()));
+    let season = json!({"name": "Quay Season", "eventIds": ids, "prices": BTreeMap::from_iter(names.zip(pounds))});
+    send(api.request(Method::POST, "/seasons").header("idempotency-key", "sample").json(&season))
+        .await
+        .map(drop)
 }
 
 /// Gives one of the theatre's events what its buyers would expect, so that the shop has all of it to show.

@@ -123,6 +123,8 @@ queries! {
         disk(|it| it.event_ids_after(after, limit)) => EventIds(EventIds { events, more });
     GetSeats => Seats(event: EventId), Scan(Some(*event)),
         state(|it| it.seats(event).zip(it.event(event)).ok_or(EventNotFound)) => Seats(seats);
+    GetChannelSeats => ChannelSeats(event: EventId, channel: String), Scan(Some(*event)),
+        state(|it| it.channel_seats(event, &channel).zip(it.event(event)).ok_or(EventNotFound)) => Seats(seats);
     GetBlocked => Blocked(event: EventId), Scan(Some(*event)),
         state(|it| it.blocked(event).cloned().ok_or(EventNotFound)) => Blocked(blocked);
     GetTerms => Terms(event: EventId, after_code: u32, limit: u32), Event(*event),

@@ -25,7 +25,7 @@ use crate::directory::organisations::OrganisationCommand;
 use crate::directory::user_lists::{UserListCommand, rows_of_listing};
 use crate::documents::{EventPatch, EventSpec, MapChange, User, UserPatch, Venue};
 use crate::doors::DoorCommand;
-use crate::imports::{ImportedOrder, check_batch};
+use crate::imports::{BarcodeHash, ImportedOrder, check_batch};
 use crate::lifecycle::LifeCommand;
 use crate::limits::{
     CLUSTER_RECORD_BYTES_MAX, DESCRIPTION_BYTES_MAX, EXPIRE_MAX, HOLD_TTL_MS_MAX, HOLD_TTL_MS_MIN,
@@ -33,6 +33,7 @@ use crate::limits::{
     prices, required, text,
 };
 use crate::money::MoneyCommand;
+use crate::money::seasons::{SeasonHold, check_link};
 use crate::refusal::{Refusal, invalid};
 use crate::requests::{RequestId, StepOrigin, check_outcome};
 use crate::risk::RiskCommand;
@@ -170,6 +171,18 @@ pub enum CommandKind {
         event: EventId,
         #[wire(flatten)]
         change: Box<MapChange>,
+    },
+    /// Holds one date of a season ticket.
+    HoldForSeason {
+        event: EventId,
+        #[wire(flatten)]
+        hold: Box<SeasonHold>,
+    },
+    /// Tells the lead of a season ticket the holds that it must be paid with.
+    LinkSeason {
+        booking: BookingId,
+        parts: Vec<BookingId>,
+        cards: Vec<BarcodeHash>,
     },
     /// Frees sold places and records a refund of their price. If no places are named, all remaining ones are refunded.
     RefundPlaces {
@@ -406,6 +419,8 @@ commands! {
     26 "unredeem-ticket" 25 => UnredeemTicket { booking, place }, Upkeep, of_booking(booking), [];
     27 "block-places" 38 => BlockPlaces { event, area, count, reason }, Upkeep, of_event(event), [];
     420 "replace-map" 96 => ReplaceMap { event, change } since V3, Grows, of_event(event), [Wanted::SeatMap(change.to)];
+    440 "hold-for-season" 97 => HoldForSeason { event, hold } since V3, Grows, of_event(event), [];
+    441 "link-season" 98 => LinkSeason { booking, parts, cards } since V3, Upkeep, of_booking(booking), [];
     28 "set-buyer" 45 => SetBuyer { booking, buyer }, Upkeep, of_booking(booking), [];
     400 "correct-buyer" 94 => CorrectBuyer { booking, buyer, correction } since V3, Upkeep, of_booking(booking), [];
     // Guests and friends only finish a sale or a transfer.
@@ -703,6 +718,8 @@ impl CommandKind {
             }
             Self::HoldCart { cart, .. } => check_cart(cart),
             Self::ImportOrders { orders, .. } => check_batch(orders),
+            Self::HoldForSeason { hold, .. } => hold.check(),
+            Self::LinkSeason { booking, parts, cards } => check_link(*booking, parts, cards),
             Self::Life(life) => life.check(),
             Self::ReleasePlaces { places, .. } => check_places(places),
             Self::BlockSeats { seats, reason, .. } => {

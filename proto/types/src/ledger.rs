@@ -6,6 +6,7 @@ use rowlock_proto::ids::{BookingId, UserId};
 use crate::money::Tender;
 use crate::money::combined::CombinedOrder;
 use crate::money::moves::Move;
+use crate::money::seasons::SeasonDate;
 use crate::wire::{FromWire, IntoWire};
 
 #[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
@@ -28,6 +29,7 @@ pub struct LedgerView {
     pub charged_for: Option<BookingId>,
     pub held_by: Option<UserId>,
     pub combined: Option<CombinedOrder>,
+    pub season: Option<SeasonDate>,
 }
 
 /// A refund that was paid at the desk with a named tender.

@@ -93,15 +93,36 @@ pub async fn descendants(
     Ok(found)
 }
 
-/// Returns all other orders that moves link to `order`, in either direction and over any number of steps.
+/// Returns all other orders that moves link to `order`, in either direction and over any number of steps. The dates of a
+/// season ticket are linked too.
 pub async fn relatives(app: &App, order: &StoredOrder) -> Result<Vec<StoredOrder>, Error> {
     let mut first = order.clone();
     for _ in 0..ORDERS_MAX {
         let Some(earlier) = predecessor(app, &first, &first.ledger).await? else { break };
         first = earlier.order;
     }
-    let later = descendants(app, &first, |_| true).await?.into_iter().map(|it| it.order);
-    Ok(std::iter::once(first).chain(later).filter(|it| it.id != order.id).collect())
+    let dates = Box::pin(season_dates(app, first)).await?;
+    let mut all = Vec::new();
+    for date in dates {
+        let later = descendants(app, &date, |_| true).await?.into_iter().map(|it| it.order);
+        all.extend(std::iter::once(date).chain(later).filter(|it| it.id != order.id));
+    }
+    Ok(all)
+}
+
+/// Returns all dates of the season ticket of `order`, paid or not. That is only itself for any other order.
+pub async fn season_dates(app: &App, order: StoredOrder) -> Result<Vec<StoredOrder>, Error> {
+    let mut all = vec![order];
+    // A part names the lead, which names all parts.
+    for at in 0..2 {
+        let Some(date) = all.get(at).and_then(|it| it.ledger.season.clone()) else { break };
+        for id in date.lead.into_iter().chain(date.parts) {
+            if all.iter().all(|it| it.id != id) {
+                all.extend(optional(app.inventory.order(id).await)?.map(|it| it.value));
+            }
+        }
+    }
+    Ok(all)
 }
 
 /// Returns all bookings that are paid together with `order`, the lead first. That is only itself for most orders.

@@ -161,7 +161,7 @@ pub async fn is_allowed_best_effort(
 
 /// Returns the resource if the caller has the permission for its event. `missing` is the problem for a resource that
 /// doesn't exist.
-async fn authorise_resource<T>(
+pub(crate) async fn authorise_resource<T>(
     app: &App,
     caller: &Caller,
     permission: Permission,

@@ -1,4 +1,4 @@
-//! Barcodes that another system printed on imported tickets.
+//! Barcodes that another system printed on imported tickets, and season cards.
 //!
 //! An old barcode stands for its ticket's first code, of version 0. So it ends exactly when that code does, and the
 //! two admit once together.
@@ -14,6 +14,7 @@ use rowlock_client::types::{Booking, BookingId, EventId};
 use rowlock_proto::ErrorCode;
 
 use crate::app::App;
+use crate::seasons::holds::may_be_of_season;
 
 /// Returns what each code stands for, if it is an old barcode of the event. There may be 1,000 codes.
 pub async fn resolve(
@@ -56,9 +57,11 @@ pub async fn resolve(
 pub struct OldBarcodes(BTreeMap<BookingId, EarlierImport>);
 
 impl OldBarcodes {
-    /// Asks the cluster only if one of the bookings was imported.
+    /// Asks the cluster only if one of the bookings may have such a barcode.
     pub async fn of(app: &App, event: EventId, bookings: &[Booking]) -> Result<Self, Problem> {
-        let imported = bookings.iter().filter(|booking| booking.old_order_number().is_some());
+        let imported = bookings
+            .iter()
+            .filter(|booking| booking.old_order_number().is_some() || may_be_of_season(booking));
         let numbers: BTreeSet<u32> = imported.map(|booking| booking.id.locator().seq()).collect();
         let orders = match numbers.first().zip(numbers.last()) {
             Some((first, &last)) => app.inventory.imported_orders(event, first - 1, last).await?,

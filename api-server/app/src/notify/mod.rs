@@ -67,6 +67,7 @@ use crate::brand::language::{email_language, order_language};
 use crate::delivery::email_budget::BookingEmail;
 use crate::delivery::email_queue::{Job, Outcome, Place, Priority};
 use crate::money::risk_checks;
+use crate::seasons::holds::is_open_renewal;
 
 /// Lease of a consumer: the other servers take over from a dead process after this time.
 const LEASE: Duration = Duration::from_secs(20);
@@ -496,7 +497,7 @@ pub async fn send_tickets_again(
     by_staff: bool,
 ) -> Result<(), Problem> {
     let conflict = |what: &str| Problem::new(ErrorCode::BookingStateConflict, what);
-    if order.state != BookingState::Confirmed {
+    if order.state != BookingState::Confirmed && !is_open_renewal(order) {
         return Err(conflict("the booking has no tickets"));
     }
     if !sold_by::notifies(app, order).await? {

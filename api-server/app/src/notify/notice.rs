@@ -11,7 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::combined::{dates_with_tickets, have_one_buyer};
 use super::details::Details;
-use super::templates::{Notification, combined_email};
+use super::templates::{Notification, combined_email, renewal_email, season_email};
 use super::ticket_change::{StoredUser, TicketChange};
 use super::trigger::{Reschedule, Trigger};
 use super::{none_if_missing, unavailable};
@@ -22,6 +22,10 @@ use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
 use crate::delivery::email_queue::{Job, Outcome, Priority};
 use crate::money::bill::Bill;
+use crate::seasons::Season;
+use crate::seasons::cards;
+use crate::seasons::holds::SeasonTicket;
+use crate::seasons::holds::is_open_renewal;
 use crate::tickets::printed::Printer;
 
 #[derive(Deserialize, Serialize)]
@@ -101,7 +105,8 @@ impl Notice {
             // The request has counted it, so that it could be refused.
             Trigger::Resent { .. } => false,
             _ if Owner::of(order).is_organiser() => true,
-            Trigger::Offered | Trigger::TooLate | Trigger::Received { .. } => false,
+            Trigger::Offered => order.ledger.season.is_some(),
+            Trigger::TooLate | Trigger::Received { .. } => false,
             Trigger::Sold => moved_from(order, &order.ledger).is_some(),
             Trigger::Refunded { .. } | Trigger::PaidBack { .. } => !matches!(
                 self.trigger.refund_kind(order, &order.ledger),
@@ -141,6 +146,11 @@ impl Notice {
             || app.email_budget.admit(seller_of(event), &trigger.dedup_key(order, recipient)).await;
         if !self.is_admitted {
             return Ok(Written::OverBudget);
+        }
+        let brings_cards =
+            matches!(trigger, Trigger::Sold | Trigger::Resent { .. }) && cards::cover(order);
+        if brings_cards || is_open_renewal(order) {
+            return Box::pin(write_season(app, (order, event), trigger, to)).await;
         }
         if self.with_other_dates {
             return Box::pin(write_combined(app, (order, event), to)).await;
@@ -186,6 +196,32 @@ impl Notice {
 async fn read_printer(app: &App, order: &StoredOrder, event: Event) -> Result<Printer, Error> {
     let printer = Printer::read(app, event, order.booking.clone()).await;
     printer.map_err(|problem| unavailable(problem.code().as_str()))
+}
+
+/// Writes the offer of a renewal, or the cards of a season ticket that is sold.
+async fn write_season(
+    app: &App,
+    (order, event): (&StoredOrder, &Event),
+    trigger: Trigger,
+    to: String,
+) -> Result<Written, Error> {
+    let printer = read_printer(app, order, event.clone()).await?;
+    let language = order_language(app, event, order, attributes_of(order)).await;
+    let email = if let Some(record) =
+        order.ledger.season.as_ref().filter(|_| !order.state.was_sold())
+    {
+        let season = Season::cached(app, &record.season).await?;
+        season.and_then(|it| language.sync_scope(|| renewal_email(app, to, &it, (order, &printer))))
+    } else {
+        let (ticket, own, order) =
+            (SeasonTicket::read(app, order).await?, app.clone(), order.clone());
+        let write = move || ticket.map(|it| season_email(&own, to, &it, (&order, &printer)));
+        app.render(move || language.sync_scope(write))
+            .await
+            .map_err(|problem| unavailable(problem.code().as_str()))?
+    };
+    let dedup_key = Some(trigger.dedup_key(order, order.user));
+    Ok(email.map_or(Written::NoAddress, |it| Written::Email(Box::new(Email { dedup_key, ..it }))))
 }
 
 async fn write_combined(

@@ -1,6 +1,7 @@
 //! Templates of notifications about orders, for email and SMS.
 
 mod combined;
+mod seasons;
 mod words;
 
 use api_base::email::{Attachment, Email};
@@ -17,6 +18,7 @@ use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, BookingState, Event, EventState, UserId};
 
 pub(super) use self::combined::combined_email;
+pub(super) use self::seasons::{renewal_email, season_email};
 use self::words::{Words, date_of};
 use super::details::{Details, OtherOrder};
 use super::ticket_change::TicketChange;

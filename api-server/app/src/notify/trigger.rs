@@ -14,10 +14,11 @@ use rowlock_client::types::{
     UserId,
 };
 use rowlock_client::waitlist::WaitlistChange;
-use rowlock_client::{exchange, imports, plan_changes};
+use rowlock_client::{exchange, imports, plan_changes, seasons};
 use serde::{Deserialize, Serialize};
 
 use super::ticket_change::TicketChange;
+use crate::seasons::holds::is_open_renewal;
 
 /// Reason for a notification. The queue of emails stores its names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
@@ -26,7 +27,7 @@ pub(super) enum Trigger {
     Sold,
     /// The tickets are sent again, at somebody's request. `nonce` keeps mail programs from dropping it as a duplicate.
     Resent { nonce: u64 },
-    /// Places became free, and are held for the user.
+    /// Places are held for the user: from the waitlist, or to renew a season ticket.
     Offered,
     /// A ticket was transferred to the user.
     Received { place: u32, version: u32 },
@@ -145,6 +146,9 @@ fn booking_trigger(change: &Change) -> Option<(BookingId, Trigger)> {
         ChangeKind::Waitlist { change: WaitlistChange::Offered { booking, .. }, .. } => {
             (booking, Trigger::Offered)
         }
+        ChangeKind::SeatsHeld { booking, .. } if change.command == seasons::HOLD_COMMAND => {
+            (booking, Trigger::Offered)
+        }
         ChangeKind::TicketTransferred { booking, place, version, .. } => {
             (booking, Trigger::Received { place: *place, version: *version })
         }
@@ -225,8 +229,9 @@ impl Trigger {
             Self::Sold => is_sold && !are_tickets_withheld(order),
             Self::Changed(change) if change.needs_no_notice(order, Owner::of(order)) => false,
             Self::Changed(TicketChange::Refunded { .. }) => true,
+            Self::Resent { .. } | Self::Offered if is_open_renewal(order) => true,
             Self::Resent { .. } | Self::Changed(_) | Self::Received { .. } => is_sold,
-            Self::Offered => order.state == BookingState::Held,
+            Self::Offered => order.state == BookingState::Held && ledger.season.is_none(),
             Self::Refunded { .. } => {
                 let parts = self.refund_parts(order);
                 // Any other refund that is paid by now gets only the email that says so.

@@ -21,6 +21,7 @@ use crate::notify;
 use crate::orders::corrections::{self, Choice};
 use crate::orders::linked_buyers::{LinkedBuyers, changed_buyer};
 use crate::orders::personal_data;
+use crate::seasons::holds::is_open_renewal;
 use crate::tickets::{friends, new_codes};
 
 const ADDRESS_CHARS_MAX: usize = 500;
@@ -341,7 +342,8 @@ async fn follow_change(
     let tickets = if needs_codes { new_codes::tickets_of(after, after.user) } else { Vec::new() };
     let raised =
         new_codes::raise_versions(app, after, after.user, &tickets, request.step_key()).await;
-    if is_sold && new.is_some() && (old != new || recalls) {
+    let needs_link = is_open_renewal(before) && caller.user != before.user;
+    if (is_sold || needs_link) && new.is_some() && (old != new || recalls) {
         // The email comes after the new codes, which it carries. If it fails, the seller can send the tickets again.
         drop(notify::send_tickets(app, after.id));
     }

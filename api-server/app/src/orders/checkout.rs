@@ -27,6 +27,7 @@ use crate::layout::Layout;
 use crate::money::payment::combined;
 use crate::money::payment::pay::{self, Paid, Payment};
 use crate::orders::{buyer_details, buyers};
+use crate::seasons;
 
 /// Time after a purchase in which its form can stand in for the guest's token.
 const REPEAT_MS: u64 = 10 * 60 * 1_000;
@@ -163,13 +164,17 @@ pub async fn can_combine(app: &App, hold: &Booking) -> bool {
 pub async fn pay(
     call: &Call,
     hold: Box<Answered<Booking>>,
-    parts: Vec<(Booking, Caller)>,
+    mut parts: Vec<(Booking, Caller)>,
     method: String,
     amount: Decimal,
     fingerprint: [u8; 32],
 ) -> Result<Paid, Problem> {
     let Call { app, caller, request } = call;
     buyers::before_purchase(call, &hold.value).await?;
+    if parts.is_empty() {
+        let dates = Box::pin(seasons::holds::parts_to_pay(app, &hold.value)).await?;
+        parts.extend(dates.into_iter().map(|it| (it, caller.clone())));
+    }
     for (part, caller) in &parts {
         Box::pin(buyers::before_purchase(&Call { caller: caller.clone(), ..call.clone() }, part))
             .await?;

@@ -14,6 +14,7 @@ use crate::money::payment::combined;
 use crate::money::tender::{NewSale, TenderKind};
 use crate::orders::holds::{NewHold, with_metrics};
 use crate::orders::{buyer_details, buyers};
+use crate::seasons;
 use crate::terms::codes;
 
 /// Holds places for the organiser, with the caller as the clerk.
@@ -94,6 +95,9 @@ pub async fn sell(
             return Err(Permission::Sell.not_allowed());
         }
         parts.push(found.value.booking);
+    }
+    if parts.is_empty() {
+        parts = Box::pin(seasons::holds::parts_to_pay(app, &booking)).await?;
     }
     combined::check(app, &booking, &parts).await?;
     let sale = sale.validate(&booking)?;

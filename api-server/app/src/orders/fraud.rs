@@ -10,6 +10,7 @@ use rowlock_client::types::{Booking, BookingState, EventId, Named};
 use rowlock_client::{Answered, Principal};
 use rowlock_proto::ErrorCode;
 
+use crate::access::{self, Permission, linked};
 use crate::app::{App, Call};
 use crate::money::payment::refunds::pay_owed;
 use crate::notify;
@@ -97,22 +98,56 @@ pub async fn flagged(
     Ok(found)
 }
 
-/// Records a verdict. A legitimate order gets its tickets, and any other is refunded.
+/// Records a verdict. A legitimate order gets its tickets, and any other is refunded. The verdict is about the payment,
+/// so it also applies to the other dates that it paid for, if the caller manages them.
 pub async fn review(
     call: &Call,
     booking: Booking,
     fine: bool,
 ) -> Result<Answered<Booking>, Problem> {
-    let Call { app, caller, request } = call;
+    let Call { app, caller, .. } = call;
     if booking.extras.risk.is_none() || !booking.state.was_paid() {
         let detail = "only paid orders that a fraud rule has flagged can be reviewed";
         return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
     }
-    let seller = Principal::seller(caller.user);
+    let mut others =
+        Box::pin(linked::sold_together(app, app.inventory.order(booking.id).await?.value)).await?;
+    others.retain(|it| it.id != booking.id && it.state.was_paid());
+    // The named order goes last, so that it still awaits review after a crash.
+    for other in &others {
+        let is_waiting =
+            other.extras.risk.as_ref().is_some_and(|it| RiskStatus::of(it) == RiskStatus::Waiting);
+        if !access::is_allowed_for_event(app, caller, Permission::Manage, other.event).await? {
+            continue;
+        }
+        let decided = async {
+            if !fine {
+                refund(call, other).await?;
+            }
+            if is_waiting {
+                // A season ticket has one email.
+                judge(call, other, fine, other.ledger.season.is_none()).await?;
+            }
+            Ok::<_, Problem>(())
+        };
+        // A date that refuses, such as one whose tickets are used, must not stop the rest.
+        if let Err(problem) = Box::pin(decided).await
+            && problem.status().is_server_error()
+        {
+            return Err(problem.after_side_effect());
+        }
+    }
     // P6: refund first, then record the verdict. If the server crashes in between, the order still
     // awaits review and is reviewed again.
-    if !fine && booking.state == BookingState::Confirmed {
-        let all = Named { places: &[], seats: &[] };
+    if !fine {
+        refund(call, &booking).await?;
+    }
+    judge(call, &booking, fine, true).await
+}
+
+async fn refund(Call { app, caller, request }: &Call, booking: &Booking) -> Result<(), Problem> {
+    if booking.state == BookingState::Confirmed {
+        let (all, seller) = (Named { places: &[], seats: &[] }, Principal::seller(caller.user));
         let refund = app.inventory.refund_places(
             booking.id,
             all,
@@ -121,14 +156,26 @@ pub async fn review(
             seller,
             request.key(),
         );
-        let decided = refund.await.map_err(|error| Problem::of_booking(error, &booking))?;
+        let decided = refund.await.map_err(|error| Problem::of_booking(error, booking))?;
         let _work = app.running_payments.enter(booking.id);
         // A refund that can't be paid now stays owed. The reconciler pays it later.
         pay_owed(app, &decided.value.booking).await;
     }
-    let reviewed = app.inventory.judge_order(booking.id, fine, seller, request.key()).await;
-    let reviewed = reviewed.map_err(|error| Problem::of_booking(error, &booking))?;
-    if fine && booking.state == BookingState::Confirmed {
+    Ok(())
+}
+
+async fn judge(
+    Call { app, caller, request }: &Call,
+    booking: &Booking,
+    fine: bool,
+    sends_tickets: bool,
+) -> Result<Answered<Booking>, Problem> {
+    let reviewed = app
+        .inventory
+        .judge_order(booking.id, fine, Principal::seller(caller.user), request.key())
+        .await;
+    let reviewed = reviewed.map_err(|error| Problem::of_booking(error, booking))?;
+    if fine && sends_tickets && booking.state == BookingState::Confirmed {
         let sent = notify::send_approved_tickets(app, booking.id).await;
         sent.map_err(|error| Problem::from(error).after_side_effect())?;
     }

@@ -27,6 +27,8 @@ use crate::orders::buyer_details;
 use crate::orders::buyers::{GuestPlaces, cart_size, require_eligible};
 use crate::places::validate_places;
 use crate::request::Request;
+use crate::seasons::Season;
+use crate::seasons::holds::{self as season_holds, SeasonTicket, Sold};
 use crate::telemetry::metrics::BookingStatus;
 use crate::terms::codes;
 
@@ -78,6 +80,27 @@ impl Customer {
         Ok(event)
     }
 
+    /// Holds the cart on all dates of a season. Also returns the token with which a guest pays.
+    pub async fn hold_season(
+        &self,
+        season: &Season,
+        cart: &Cart,
+    ) -> Result<(Answered<SeasonTicket>, Option<String>), Problem> {
+        let app = &self.call.app;
+        let email = self.buyer.as_ref().map(|buyer| buyer.email.as_str()).filter(|_| self.is_guest);
+        if let Some(email) = email {
+            rate_limit::check_account(&app.limiter, Policy::GuestAccount, email).await?;
+        }
+        let held =
+            season_holds::hold(&self.call, season, cart, self.buyer.clone(), Sold::Online).await;
+        if let (Some(email), Err(_)) = (email, &held) {
+            rate_limit::refund(&app.limiter, Policy::GuestAccount, email);
+        }
+        let held = held?;
+        let token = email.map(|email| orders::token(app, held.value.lead().id, email));
+        Ok((held, token))
+    }
+
     /// Holds the cart within the limits for guests, and stores the buyer.
     pub async fn hold(
         &self,
@@ -110,7 +133,7 @@ impl Customer {
             // Release the hold, unless the check failed temporarily and the guest can retry with the same idempotency key.
             // If the release fails, the hold expires by itself.
             if problem.code() == ErrorCode::LimitExceeded || !request.repeatable {
-                drop(Box::pin(release(&self.call, held.value.id)).await);
+                drop(Box::pin(release(&self.call, &held.value)).await);
                 return Err(problem);
             }
             return Err(problem.after_side_effect());
@@ -213,10 +236,13 @@ pub(super) async fn with_metrics(
     }
 }
 
-/// Releases a hold. If the release's outcome is unknown, reads the booking to learn whether it took effect.
-pub async fn release(call: &Call, id: BookingId) -> Result<Position, Error> {
-    let Call { app, caller, request } = call;
-
+/// Releases the caller's hold, with the other dates of its season ticket. If the release's outcome is unknown, reads the
+/// booking to learn whether it took effect.
+pub async fn release(call: &Call, hold: &Booking) -> Result<Position, Error> {
+    let (Call { app, caller, request }, id) = (call, hold.id);
+    if let Some(ticket) = Box::pin(SeasonTicket::read(app, hold)).await? {
+        return Box::pin(season_holds::release(call, &ticket)).await;
+    }
     match app.inventory.release(id, caller.user, request.step_key()).await {
         Ok(released) => Ok(released.at),
         Err(Error::Unknown) => {
@@ -242,7 +268,12 @@ pub async fn release_places(
 pub async fn extend(call: &Call, id: BookingId) -> Result<Answered<Booking>, Problem> {
     let Call { app, caller, request } = call;
     match app.inventory.extend_hold(id, caller.user, request.key()).await {
-        Ok(extended) => Ok(extended),
+        Ok(extended) => {
+            Box::pin(season_holds::extend_others(call, &extended.value))
+                .await
+                .map_err(|_| Error::Unknown)?;
+            Ok(extended)
+        }
         // A hold can be extended only once, so the refusal may mean that this is a retry of the
         // request that extended it.
         Err(refused) => {

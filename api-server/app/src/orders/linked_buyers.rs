@@ -38,7 +38,9 @@ impl<'a> LinkedBuyers<'a> {
     pub(super) async fn find(&mut self) -> Result<Vec<(StoredOrder, bool)>, Problem> {
         let Call { app, caller, .. } = self.call;
         let mut orders = Vec::new();
-        if !self.named.state.was_sold() {
+        // The dates of an unpaid season ticket get a changed buyer when they are paid.
+        let erases_season = self.new.is_none() && self.named.ledger.season.is_some();
+        if !self.named.state.was_sold() && !erases_season {
             return Ok(orders);
         }
         let now = app.inventory.order(self.named.id).await?.value;

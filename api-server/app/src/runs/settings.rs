@@ -32,6 +32,7 @@ use crate::app::attributes::{AttributePatch, Attributes};
 use crate::app::{App, Call};
 use crate::events::code_dates::{self, CodeKind, MovedEnd};
 use crate::events::late_sales;
+use crate::seasons;
 use crate::terms::codes::{self, ExistingCodes};
 use crate::terms::pricing::removed_taxed_fee;
 
@@ -92,6 +93,7 @@ impl Part {
     pub(super) fn of_attribute(key: &str) -> Option<Self> {
         match key {
             RUN_ATTRIBUTE | ANNOUNCED_MAP => None,
+            _ if key.starts_with(seasons::ID_PREFIX) => None,
             "transfers" => Some(Self::Transfers),
             _ => Some(Self::Details),
         }
@@ -142,7 +144,13 @@ impl Settings {
         ));
         let ((details, attributes, terms, blocked), (buyer_rules, risk, waitlist, waiting_room)) =
             try_join(sale, buyers).await?;
-        let (terms, price_rules) = terms.value;
+        let (mut terms, price_rules) = terms.value;
+        // A season's dates are fixed, so no other date gets its channel.
+        terms.channels.retain(|(it, ..)| {
+            !attributes
+                .iter()
+                .any(|(key, name)| key.starts_with(seasons::ID_PREFIX) && name == it.name)
+        });
         let has_codes = !terms.channels.is_empty();
         Ok(Box::new(Self {
             now: time::now(details.at),

@@ -81,7 +81,7 @@ async fn complete(
     };
     if let Some(problem) = refusal {
         // If the release fails, the hold expires by itself.
-        drop(holds::release(call, id).await);
+        drop(holds::release(call, &held.value).await);
         return Err(problem);
     }
     Ok(app.inventory.booking(id).await?)

@@ -15,6 +15,7 @@ use super::reading;
 use crate::app::{App, Call};
 use crate::events::managed::position_of;
 use crate::fields::{CODE_BYTES_MAX, check_text, check_unique};
+use crate::seasons::guards;
 use crate::terms::codes::{self, ExistingCodes};
 
 /// Maximum access codes added or revoked per request; the core has the same limit.
@@ -68,12 +69,14 @@ pub async fn put_channel(
     channel: Channel,
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
+    guards::require_ordinary_channel(app, event, &channel.name).await?;
     let changed = app.inventory.put_channel(event, channel, caller.user, request.key());
     position_of(event, changed.await)
 }
 
 pub async fn release_channel(call: &Call, event: EventId, name: &str) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
+    guards::require_ordinary_channel(app, event, name).await?;
     let changed = app.inventory.release_channel(event, name, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -85,6 +88,7 @@ pub async fn allocate_seats(
     seats: &[u32],
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
+    guards::require_no_renewal(app, event, seats).await?;
     let changed = app.inventory.keep_seats(event, channel, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -95,6 +99,7 @@ pub async fn deallocate_seats(
     seats: &[u32],
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
+    guards::require_no_renewal(app, event, seats).await?;
     let changed = app.inventory.free_seats(event, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -141,6 +146,7 @@ pub async fn add_codes(
     };
     check_codes(&codes)?;
     let uses_max = parse_limit("maxUses", max_uses)?;
+    guards::require_ordinary_channel(app, event, channel).await?;
     let mut existing = ExistingCodes::access_codes(app, event).await?;
     let codes = codes.iter().map(|code| existing.add(code));
     let mut codes = codes.collect::<Result<Vec<_>, _>>()?;
@@ -171,6 +177,7 @@ pub async fn block_seats(
     reason: &str,
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
+    guards::require_no_renewal(app, event, seats).await?;
     let changed = app.inventory.block_seats(event, seats, reason, caller.user, request.key());
     position_of(event, changed.await)
 }

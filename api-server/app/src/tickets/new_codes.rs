@@ -8,10 +8,12 @@ use rowlock_client::types::{Booking, RequestKey, UserId};
 use rowlock_proto::ErrorCode;
 
 use crate::access::holding::Holding;
+use crate::access::linked;
 use crate::access::order::VisibleOrder;
 use crate::app::{App, Call};
 use crate::auth::orders;
 use crate::limits::rate_limit::{self, Policy};
+use crate::seasons::holds::may_be_of_season;
 use crate::tickets::transfers::was_sent_by;
 
 #[derive(Debug)]
@@ -30,6 +32,7 @@ pub async fn renew(call: &Call, holding: &Holding) -> Result<Renewed, Problem> {
         require_link(call, holding, &app.inventory.order(id).await?.value)?;
     }
     Box::pin(replace_codes(call, holding)).await?;
+    Box::pin(end_season_cards(call, holding)).await.map_err(Problem::after_side_effect)?;
     let read = async {
         let found = app.inventory.order(id).await?;
         // Somebody else may have asked for new codes meanwhile, to lock this caller out.
@@ -84,6 +87,26 @@ async fn replace_codes(call: &Call, holding: &Holding) -> Result<(), Problem> {
         return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
     }
     tracing::info!(booking = %id, by = %caller.user, "tickets got new codes");
+    Ok(())
+}
+
+/// The lost email of a season ticket also admits on its other dates.
+async fn end_season_cards(
+    call: &Call,
+    Holding { order, holder, .. }: &Holding,
+) -> Result<(), Problem> {
+    let Call { app, request, .. } = call;
+    if *holder != order.user || !may_be_of_season(order) {
+        return Ok(());
+    }
+    for date in linked::season_dates(app, app.inventory.order(order.id).await?.value).await? {
+        if date.id != order.id && buyer_email(&date) == buyer_email(order) {
+            let mut due = tickets_of(&date, *holder);
+            // A card stands only for a first code, so a repeat finds nothing to do.
+            due.retain(|it| it.1 == 0);
+            raise_versions(app, &date, *holder, &due, request.step_key()).await?;
+        }
+    }
     Ok(())
 }
 

@@ -146,9 +146,17 @@ impl Printer {
         tickets: &[Ticket<'_>],
         paper: PageSize,
     ) -> impl FnOnce() -> Result<Vec<u8>, RenderError> + Send + use<> {
-        let Self { event, booking, brand, .. } = self;
         let is_buyer = tickets.iter().all(Ticket::is_with_buyer);
-        let tickets: Vec<_> = tickets.iter().map(|&it| self.ticket(signer, it)).collect();
+        self.pdf_of(tickets.iter().map(|&it| self.ticket(signer, it)).collect(), is_buyer, paper)
+    }
+
+    pub(crate) fn pdf_of(
+        &self,
+        tickets: Vec<PrintedTicket>,
+        is_buyer: bool,
+        paper: PageSize,
+    ) -> impl FnOnce() -> Result<Vec<u8>, RenderError> + Send + use<> {
+        let Self { event, booking, brand, .. } = self;
         let seller =
             self.seller.iter().flat_map(|it| it.lines().into_iter().chain(it.terms_line()));
         let letterhead = Letterhead {

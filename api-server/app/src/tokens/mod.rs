@@ -312,6 +312,14 @@ impl Tokens {
         derive_from_root(&self.secret, purpose, parts)
     }
 
+    /// Like [`Self::derive_secret`], with the current key and then with each older one.
+    pub(crate) fn derive_secrets(&self, purpose: &str, parts: &[&[u8]]) -> Vec<[u8; 32]> {
+        std::iter::once(&self.secret)
+            .chain(&self.older)
+            .map(|it| derive_from_root(it, purpose, parts))
+            .collect()
+    }
+
     /// Returns true if `secret` was derived from `parts`, with any of the keys: links must stay valid after a key
     /// rotation.
     pub(crate) fn is_derived_secret(

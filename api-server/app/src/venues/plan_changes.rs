@@ -16,6 +16,7 @@ use super::seating_plans::{Source, invalid_plan};
 use crate::app::{App, Call};
 use crate::layout::Layout;
 use crate::request::is_replay;
+use crate::seasons::guards;
 
 /// The whole edited plan, in one of the formats of `POST /venues`.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -101,6 +102,8 @@ pub async fn preview(app: &App, event: &Event, edited: EditedPlan) -> Result<Pre
             format!("lacks more than {SEATS_MAX} seats; remove them in several changes"),
         ));
     }
+    let changed = [&plan.change.removed[..], &plan.change.recategorised].concat();
+    Box::pin(guards::require_no_renewal(app, event.id, &changed)).await?;
     Ok(Preview { current, plan, notes })
 }
 

@@ -133,13 +133,7 @@ impl Signer {
 
     /// Returns the ticket's QR code as a data URL: `data:image/png;base64,…`.
     pub fn png_data_url(&self, contents: &Payload) -> String {
-        match png(&self.code(contents)) {
-            Ok(bytes) => format!("data:image/png;base64,{}", STANDARD.encode(bytes)),
-            Err(error) => {
-                tracing::error!(%error, "failed to render a ticket's QR code");
-                String::new()
-            }
-        }
+        png_data_url(&self.code(contents))
     }
 
     pub fn public_key(&self) -> VerifyingKey {
@@ -169,6 +163,17 @@ pub fn png(code: &str) -> Result<Vec<u8>, RenderError> {
         LazyLock::new(|| Cache::new(CACHED_CODES_MAX));
     let draw = |code: &String| Ok(picture::png(&*Grid::of(code)?)?.into());
     PICTURES.try_get(code.to_owned(), draw).map(Vec::from)
+}
+
+/// Like [`png()`], as a data URL; empty if that fails.
+pub fn png_data_url(code: &str) -> String {
+    match png(code) {
+        Ok(bytes) => format!("data:image/png;base64,{}", STANDARD.encode(bytes)),
+        Err(error) => {
+            tracing::error!(%error, "failed to render a ticket's QR code");
+            String::new()
+        }
+    }
 }
 
 /// Renders a ticket's code as a QR code in SVG format.

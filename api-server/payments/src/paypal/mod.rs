@@ -38,6 +38,7 @@ use tokio::time::Instant;
 
 use self::signature::SignatureHeaders;
 use self::wire::{Capture, Order, Part, Report, Token, WireDispute};
+pub use self::wire::{METHOD, REFUND_MS_MAX};
 use crate::provider::{
     ActivePayment, Activity, Answer, Charge, Dispute, Error, Intent, IntentChain, IntentState,
     NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
@@ -345,13 +346,13 @@ impl Provider for PayPal {
         self.config.url != PAYPAL_URL
     }
     fn supports_method(&self, method: &str) -> bool {
-        method == wire::METHOD
+        method == METHOD
     }
     fn owns(&self, id: &str) -> bool {
         is_valid_id(id)
     }
     fn offered_methods(&self) -> &[(&'static str, &'static str)] {
-        &[(wire::METHOD, "PayPal")]
+        &[(METHOD, "PayPal")]
     }
     fn can_charge(&self, _method: &str, amount: u64, currency: &str) -> bool {
         wire::can_charge(amount, currency)

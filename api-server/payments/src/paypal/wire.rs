@@ -22,7 +22,9 @@ const SUPPORTED: &[&str] = &[
 ];
 const INVOICE_ID_CHARS_MAX: usize = 127;
 /// PayPal's only payment method.
-pub(super) const METHOD: &str = "paypal";
+pub const METHOD: &str = "paypal";
+/// PayPal refuses to refund an older payment.
+pub const REFUND_MS_MAX: u64 = 180 * 24 * 60 * 60 * 1_000;
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Token {

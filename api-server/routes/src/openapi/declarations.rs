@@ -7,11 +7,12 @@ use serde_json::{Value, json};
 pub const IDEMPOTENCY_KEY: &str = "Idempotency-Key";
 
 /// The parameters that name a route's resource, each with the code for one that is missing or hidden.
-const NOT_FOUND: [(&str, &str); 5] = [
+const NOT_FOUND: [(&str, &str); 6] = [
     ("eventId", "event-not-found"),
     ("bookingId", "booking-not-found"),
     ("ticketId", "ticket-not-found"),
     ("venueId", "venue-not-found"),
+    ("seasonId", "season-not-found"),
     ("organisationId", "organisation-not-found"),
 ];
 

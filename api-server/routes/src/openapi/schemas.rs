@@ -6,7 +6,8 @@ const SCHEMAS: &str = "/components/schemas";
 /// Suffix of the Rust types that are API views of core types. It is stripped from schema names.
 const SUFFIX: &str = "View";
 /// Timestamp fields whose names don't end in `At` or `Date`.
-const TIME_FIELDS: [&str; 6] = ["at", "date", "from", "until", "revealBy", "lateSince"];
+const TIME_FIELDS: [&str; 8] =
+    ["at", "date", "from", "until", "keepUntil", "renewUntil", "revealBy", "lateSince"];
 
 pub(super) fn reference(name: &str) -> Value {
     json!({"$ref": format!("#{SCHEMAS}/{name}")})

@@ -117,5 +117,5 @@ pub(crate) async fn get(call: Call, order: VisibleOrder) -> Result<Response, Pro
     responses((status = 204, description = "The seats are free again"),
         (status = 409, description = "booking-expired, booking-state-conflict")))]
 pub(crate) async fn release(call: Call, hold: Answered<Booking>) -> Result<Response, Problem> {
-    Ok(reply::no_content(holds::release(&call, hold.value.id).await?))
+    Ok(reply::no_content(holds::release(&call, &hold.value).await?))
 }

@@ -66,7 +66,7 @@ struct DoorListTicketView {
     status: TicketStatus,
     /// Number of times that the ticket was transferred. Codes with a lower version are no longer valid.
     version: u32,
-    /// Only for an imported ticket, while its old barcode is valid: the first 16 bytes, in hexadecimal, of the SHA-256 of
+    /// Only while an old barcode or a season card admits instead: the first 16 bytes, in hexadecimal, of the SHA-256 of
     /// the event's id, a colon and the barcode.
     #[serde(skip_serializing_if = "Option::is_none")]
     old_barcode_hash: Option<String>,

@@ -33,7 +33,7 @@ pub(crate) const DOOR_BYTES_MAX: usize = 64;
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct Scan {
-    /// The content of the ticket's QR code, or the old barcode of an imported ticket, which needs `eventId`. Exactly one of `code`, `ticketId` and `bookingReference` is required.
+    /// The content of the ticket's QR code, or a season card or the old barcode of an imported ticket, which need `eventId`. Exactly one of `code`, `ticketId` and `bookingReference` is required.
     code: Option<String>,
     /// The id of the ticket, for visitors who can't show their code.
     ticket_id: Option<String>,
@@ -69,7 +69,7 @@ impl Scan {
 #[derive(Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 pub(crate) struct ExitScan {
-    /// The content of the ticket's QR code, or the old barcode of an imported ticket, which needs `eventId`. Exactly one of `code`, `ticketId` and `bookingReference` is required.
+    /// The content of the ticket's QR code, or a season card or the old barcode of an imported ticket, which need `eventId`. Exactly one of `code`, `ticketId` and `bookingReference` is required.
     code: Option<String>,
     ticket_id: Option<String>,
     booking_reference: Option<String>,

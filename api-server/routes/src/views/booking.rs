@@ -158,6 +158,9 @@ pub(crate) struct BookingView {
     /// Present while the booking is being paid together with those of other dates, and once it was.
     #[serde(skip_serializing_if = "Option::is_none")]
     combined: Option<CombinedView>,
+    /// Present if the booking is a date of a season ticket. `GET /bookings/{bookingId}/season` has the others.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    season_id: Option<String>,
     /// Why details of refunds and moves are missing. A change is answered all the same, since it has happened.
     #[serde(skip)]
     failed_read: Option<Box<rowlock_client::Error>>,
@@ -298,6 +301,7 @@ impl BookingView {
             moved_to: Vec::new(),
             moved_from: None,
             combined: None,
+            season_id: None,
             failed_read: None,
             carried_online: None,
             selling_clerk: None,
@@ -346,6 +350,7 @@ impl BookingView {
             view.carried = payment.is_carried(&ledger).then_some(true);
         }
         self.combined = ledger.combined.as_deref().map(CombinedView::of);
+        self.season_id = ledger.season.as_ref().map(|it| it.season.clone());
         let to = Box::pin(linked::successors(app, booking, &ledger)).await?;
         let from = Box::pin(linked::predecessor(app, booking, &ledger)).await?;
         self.moved_to = to.into_iter().map(MovedView::of).collect();

@@ -15,8 +15,8 @@ use axum::response::Response;
 use maud::{Markup, html};
 use rowlock_client::types::Event;
 
-use crate::browse::dates;
 use crate::browse::sale::{Sale, Shown};
+use crate::browse::{dates, season};
 use crate::layout::links::with_links;
 use crate::layout::organiser;
 use crate::layout::template::{self, Notice, Page};
@@ -62,12 +62,13 @@ pub(crate) async fn show(
         alternative::notice(visitor, &sale.selection, (&sale.seats(), &sale.layout), &sale.prices);
     let dates = dates::choice(app, visitor, event).await;
     let next = dates::next_instead_of(app, &sale).await;
-    let links = web::Links::current();
+    let seasons = Box::pin(season::links(app, id)).await;
     let content = html! {
         (sale.own.notice())
         @if let Some(gone) = gone { (gone) } @else { (template::optional_notice(notice)) }
         (render_hero(visitor, &sale, &address))
         (dates)
+        (seasons)
         (sale.obstacles(visitor))
         @if let Some(next) = next {
             p { a.button.main href={ "/events/" (next.id) } {
@@ -76,14 +77,21 @@ pub(crate) async fn show(
         }
         @if sale.is_ahead() {
             (sale.picker(visitor, Shown::InShop))
-            // The browser fetches the modules in parallel, instead of one after another.
-            @for module in MODULES { link rel="modulepreload" href=(links.to(module)); }
-            script type="module" src=(links.to("shop/event.js")) {}
+            (picker_script())
         }
         (render_details(&sale, &address, seller.as_ref()))
     };
     let page = Page::new(&event.spec.name).preview_of(event).style("shop/event.css");
     Ok(reads.with_age_header(page.render(visitor, Notice::status_of(notice), &content)))
+}
+
+pub(super) fn picker_script() -> Markup {
+    let links = web::Links::current();
+    html! {
+        // The browser fetches the modules in parallel, instead of one after another.
+        @for module in MODULES { link rel="modulepreload" href=(links.to(module)); }
+        script type="module" src=(links.to("shop/event.js")) {}
+    }
 }
 
 /// Returns the hall's street and city; only the city if it has no street, or can't be read now.

@@ -9,14 +9,14 @@ use api_base::problem::Problem;
 use api_domain::owner::buyer_email;
 use api_http::Path;
 use axum::response::Response;
-use rowlock_client::types::EventId;
+use rowlock_client::types::{Booking, EventId};
 use rowlock_proto::ErrorCode;
 
 use crate::layout::feedback;
 use crate::selection::Selection;
 use crate::selection::reservation::Reservation;
 use crate::session::redirects::{redirect, redirect_to_sign_in};
-use crate::session::visitor::SubmittedForm;
+use crate::session::visitor::{SubmittedForm, Visitor};
 
 /// Holds the selection and redirects to the checkout.
 pub(crate) async fn submit(
@@ -60,14 +60,24 @@ async fn hold(
     let caller = visitor.caller.clone().unwrap_or_else(|| visitor.guest(app, nonce));
     let (booking, is_new) =
         reservation.replace(app, &caller, event, &form_data.request, selection).await?;
+    Ok(to_checkout(app, visitor, &booking, is_new))
+}
+
+/// Redirects to the checkout of a hold, with the cookies that open it.
+pub(super) fn to_checkout(
+    app: &App,
+    visitor: &Visitor,
+    booking: &Booking,
+    is_new: bool,
+) -> Response {
     let mut response = redirect(&format!("/bookings/{}", booking.id));
     if is_new && visitor.caller.is_none() {
-        let email = buyer_email(&booking).unwrap_or_default();
+        let email = buyer_email(booking).unwrap_or_default();
         visitor.store_order_token(&mut response, &orders::token(app, booking.id, email));
         visitor.note_made(app, &mut response, booking.id);
     }
     let mut visitor = visitor.clone();
-    visitor.note_hold(&booking, app.index.now());
+    visitor.note_hold(booking, app.index.now());
     visitor.store_holds(&mut response);
-    Ok(response)
+    response
 }

@@ -8,4 +8,5 @@ pub mod hall;
 pub(crate) mod hold;
 pub(crate) mod offers;
 pub(crate) mod sale;
+pub(crate) mod season;
 pub(crate) mod seat_picker;

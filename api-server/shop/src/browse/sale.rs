@@ -6,6 +6,7 @@ use std::sync::Arc;
 
 use api_app::access::max_age::Reads;
 use api_app::access::sold_by;
+use api_app::app::App;
 use api_app::availability::Availability;
 use api_app::caches::seats::SeatSnapshot;
 use api_app::events::prices::PriceList;
@@ -13,6 +14,7 @@ use api_app::events::seats;
 use api_app::layout::Layout;
 use api_app::orders::{buyers, checkout};
 use api_app::places::SEATS_MAX;
+use api_app::seasons::{Season, stock};
 use api_base::i18n::{number, t};
 use api_base::problem::Problem;
 use api_base::query::encode;
@@ -94,6 +96,29 @@ impl Sale {
         let is_payable = checkout::takes_payments(app)
             || prices.range(&layout).is_some_and(|(lowest, _)| lowest == 0);
         Ok(Self { is_payable, found, layout, prices, own, selection, status, room, lack })
+    }
+
+    /// Returns the sale of a season that is open, as that of its next date.
+    pub(crate) async fn of_season(
+        app: &App,
+        visitor: &Visitor,
+        season: &Season,
+        selection: &Selection,
+    ) -> Result<Self, Problem> {
+        let found = Arc::new(stock::seats(app, season).await?);
+        let (event, own) =
+            (&found.seats.value.event, Reservation::of_season(app, visitor, season).await);
+        Ok(Self {
+            layout: app.layout_of(event).await?,
+            prices: PriceList::plain(event),
+            selection: own.preselect(selection),
+            status: EventStatus::OnSale,
+            room: None,
+            lack: None,
+            is_payable: checkout::takes_payments(app),
+            found,
+            own,
+        })
     }
 
     pub(crate) fn event(&self) -> &Event {
@@ -225,7 +250,7 @@ impl Sale {
             || seat_picker::shows_seats(layout, section)
             || !selection.seats.is_empty();
         html! {
-            form.picker.seatless[is_seatless] method="post" action={ "/events/" (event.id) "/hold" } {
+            form.picker.seatless[is_seatless] method="post" action={ (selection.page(event.id)) "/hold" } {
                 @if shown == Shown::InShop { (template::form_token_field(visitor)) }
                 (template::nonce_field())
                 @if let Some(section) = section { input type="hidden" name="section" value=(section); }
@@ -233,9 +258,11 @@ impl Sale {
                 div.side {
                     section.offers {
                         (offers)
-                        details open[!selection.code.is_empty()] {
-                            summary { (t!("Do you have an access code?")) }
-                            (access_code_field(&selection.code))
+                        @if selection.season.is_none() {
+                            details open[!selection.code.is_empty()] {
+                                summary { (t!("Do you have an access code?")) }
+                                (access_code_field(&selection.code))
+                            }
                         }
                     }
                     // Without scripts, the list of sections has nothing to submit.
@@ -276,15 +303,22 @@ impl Sale {
         };
         let chosen: &[u32] = if self.may_hold() { &self.selection.seats } else { &[] };
         let limit = Some(spec.max_seats_per_user as usize).filter(|limit| *limit != 0);
+        let (live, when) = match self.selection.season {
+            Some(_) => (None, t!("Season ticket").to_owned()),
+            None => (
+                Some(format!("/api/v1/events/{}/seats/stream?runLength=true", event.id)),
+                time::display_at_venue(spec.date_ms, &spec.time_zone),
+            ),
+        };
         html! {
             div #map hidden data-map=(hall::path(event)) data-available=(PreEscaped(&available.bitmap))
-                data-live={ "/api/v1/events/" (event.id) "/seats/stream?runLength=true" } data-status=(self.status.as_str())
+                data-live=[live] data-status=(self.status.as_str())
                 data-prices=(dotted(&self.prices.all())) data-currency=(spec.currency)
                 data-adds-up[self.prices.adds_up()] data-quote={ "/api/v1/events/" (event.id) "/quote" }
                 data-chosen=(dotted(chosen)) data-own=(dotted(self.own.seats()))
                 data-most=(limit.unwrap_or(SEATS_MAX).min(SEATS_MAX))
                 data-section=[&self.selection.section] data-stage=(stage) data-name=(spec.name)
-                data-when=(time::display_at_venue(spec.date_ms, &spec.time_zone)) {}
+                data-when=(when) {}
         }
     }
 }

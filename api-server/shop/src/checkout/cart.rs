@@ -8,6 +8,7 @@ use api_app::events::refund_rule;
 use api_app::identity::caller::Caller;
 use api_app::money::bill::Bill;
 use api_app::orders::checkout;
+use api_app::seasons::holds::SeasonTicket;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::time;
@@ -33,6 +34,16 @@ pub(crate) struct OtherDate {
 pub(crate) struct Cart(pub(crate) Vec<OtherDate>);
 
 impl Cart {
+    /// Returns the further dates of a season ticket. Whoever owns its lead owns them.
+    pub(crate) fn of_season(ticket: &SeasonTicket, owner: &Caller) -> Self {
+        let dates = ticket.parts().iter().map(|(order, event)| OtherDate {
+            hold: order.booking.clone(),
+            event: Event::clone(event),
+            owner: owner.clone(),
+        });
+        Self(dates.collect())
+    }
+
     /// Returns the holds to show with `lead`: those of its running payment, or else all that can join it.
     pub(crate) async fn of_page(
         app: &App,
@@ -40,13 +51,17 @@ impl Cart {
         (lead, event): (&Booking, &Event),
         running: Option<&CombinedOrder>,
     ) -> Result<Self, Problem> {
+        if let Some(ticket) = Box::pin(SeasonTicket::read(app, lead)).await? {
+            return Ok(Self::of_season(&ticket, caller));
+        }
         let mut ids = Vec::from_iter(running.iter().flat_map(|it| it.parts()).map(|it| it.booking));
         if lead.state == BookingState::Held {
             ids.extend(visitor.held.iter().filter(|it| it.event != event.id).map(|it| it.booking));
         }
         let mut cart = Self::default();
         for id in ids {
-            let Some((hold, owner)) = Box::pin(Reservation::own(app, visitor, id)).await else {
+            let Some((hold, owner)) = Box::pin(Reservation::own(app, visitor, id, None)).await
+            else {
                 continue;
             };
             let other = find::event_of(app, &hold).await?;
@@ -64,11 +79,22 @@ impl Cart {
     }
 
     /// Returns the holds that a form names; `None` if one is not the visitor's, or no longer as it was shown.
-    pub(crate) async fn of_form(app: &App, form: &SubmittedForm) -> Result<Option<Self>, Problem> {
+    pub(crate) async fn of_form(
+        app: &App,
+        form: &SubmittedForm,
+        (lead, caller): (&Booking, &Caller),
+    ) -> Result<Option<Self>, Problem> {
+        if let Some(ticket) = Box::pin(SeasonTicket::open(app, lead)).await? {
+            let cart = Self::of_season(&ticket, caller);
+            let is_shown =
+                |it: &OtherDate| !shown::other_date(&it.hold, &it.event).differs_from(form);
+            return Ok((cart.0.len() == form.get_all(FIELD).len() && cart.0.iter().all(is_shown))
+                .then_some(cart));
+        }
         let (mut cart, visitor) = (Self::default(), &form.visitor);
         for id in form.get_all(FIELD).iter().take(BOOKINGS_MAX) {
             let Ok(booking) = id.parse() else { return Ok(None) };
-            let mut own = Box::pin(Reservation::own(app, visitor, booking)).await;
+            let mut own = Box::pin(Reservation::own(app, visitor, booking, None)).await;
             if own.is_none()
                 && let Some(email) = form.find("email")
                 && let Some(guest) = Box::pin(checkout::repeating_guest(app, id, email, |it| {

@@ -24,6 +24,7 @@ pub(crate) async fn render(
     app: &App,
     visitor: &Visitor,
     booking: &Booking,
+    season: Option<&str>,
     notice: Option<&Notice>,
 ) -> Result<Response, Problem> {
     let reads = MaxAge::CURRENT.reads(app, booking.event);
@@ -31,7 +32,8 @@ pub(crate) async fn render(
     let (seats, layout) = (&found.seats.value, find::layout_for(app, booking).await?);
     let (event, now_ms) = (&seats.event, time::now(found.seats.at).ms());
     let prices = PriceList::read(&reads, event).await?;
-    let selection = Selection::of_booking(booking);
+    let selection =
+        Selection { season: season.map(str::to_owned), ..Selection::of_booking(booking) };
     let sale = EventStatus::of(event, place_counts::places_left(event, now_ms), now_ms);
     // A hold from a presale needs its access code again, which the event's page asks for.
     let can_hold = sale == EventStatus::OnSale && booking.extras.channel.is_empty();
@@ -48,15 +50,15 @@ pub(crate) async fn render(
             Some(doubt) => { (template::notice(&doubt.text)) }
             None => { p { (t!("You haven't been charged.")) } }
         }
-        (render_heading(event, &TicketDays::default(), None))
+        @if season.is_some() { h2 { (booking.extras.channel) } } @else { (render_heading(event, &TicketDays::default(), None)) }
         ul.plain.lapsed { @for kind in selection.places() { li { (place_markup(&layout, kind)) } } }
         @if can_hold {
             (gone.unwrap_or_else(|| selection.form(visitor, event.id, t!("Reserve these seats again"))))
-        } @else if sale == EventStatus::SoldOut {
+        } @else if sale == EventStatus::SoldOut && season.is_none() {
             a.button.main href={ "/events/" (event.id) "/waitlist" } { (t!("Join the waitlist")) }
         }
-        a.button href={ "/events/" (event.id) } {
-            @if can_hold { (t!("Choose other seats")) } @else { (t!("To the event")) }
+        a.button href=(selection.page(event.id)) {
+            @if can_hold || season.is_some() { (t!("Choose other seats")) } @else { (t!("To the event")) }
         }
     };
     let page = Page::new(title).style("shop/checkout.css");

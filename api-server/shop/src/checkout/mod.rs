@@ -7,6 +7,7 @@ pub(crate) mod cart;
 pub(crate) mod lapsed;
 mod other_dates;
 pub(crate) mod page;
+mod season;
 pub(crate) mod shown;
 pub(crate) mod three_d_secure;
 pub(crate) mod ticket_types;

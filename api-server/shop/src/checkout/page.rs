@@ -9,6 +9,7 @@ use api_app::identity::caller::Caller;
 use api_app::money::payment::pay::declined_problem;
 use api_app::orders::checkout::{Checkout, PaymentMethods};
 use api_app::pictures::Poster;
+use api_app::seasons::holds::{SeasonTicket, can_refund};
 use api_base::i18n::{t, translate};
 use api_base::problem::Problem;
 use api_base::query::encode;
@@ -19,7 +20,7 @@ use maud::{Markup, html};
 use rowlock_client::types::{Booking, BookingState, Event};
 
 use crate::checkout::cart::Cart;
-use crate::checkout::{bill, buyer, card_form, other_dates, shown};
+use crate::checkout::{bill, buyer, card_form, other_dates, season, shown};
 use crate::layout::feedback::{self, Feedback, Part};
 use crate::layout::order_summary;
 use crate::layout::template::{self, Notice, Page};
@@ -43,48 +44,60 @@ pub(crate) async fn render(
     };
     let checkout = Checkout::read(app, booking, event).await?;
     let Checkout { event, seller, .. } = &checkout;
-    let cart = &Box::pin(Cart::of_page(
-        app,
-        (visitor, caller),
-        (booking, event),
-        ledger.combined.as_deref(),
-    ))
-    .await?;
-    let total = cart.total_with(booking);
-    let bills = Box::pin(cart.render(app, visitor, booking)).await?;
-    let has_more_dates =
-        app.index.dates_of_run(event.id).len() > 1 && booking.state == BookingState::Held;
-    let further = html! {
-        (bills)
-        @if !cart.0.is_empty() {
-            div.total.further-date {
-                (t!("Total for {0} dates", cart.0.len() + 1)) span.number { (money::display(total, &booking.currency)) }
-            }
+    let ticket = Box::pin(SeasonTicket::open(app, booking)).await?;
+    let is_renewal = ticket.as_ref().is_some_and(|it| it.record.renewal);
+    let cart = &match &ticket {
+        Some(ticket) => Cart::of_season(ticket, caller),
+        None => {
+            Box::pin(Cart::of_page(
+                app,
+                (visitor, caller),
+                (booking, event),
+                ledger.combined.as_deref(),
+            ))
+            .await?
         }
-        @if has_more_dates { p { a href={ "/events/" (event.id) } { (t!("Add another date")) } } }
     };
-    let order = render_order(visitor, booking, &checkout, feedback, &further);
+    let total = cart.total_with(booking);
+    let order = match &ticket {
+        Some(ticket) => season::order(ticket, &checkout.layout, feedback),
+        None => render_order(
+            visitor,
+            booking,
+            &checkout,
+            feedback,
+            &Box::pin(further_dates(app, visitor, booking, cart)).await?,
+        ),
+    };
     let first_due = cart
         .holds()
         .fold(booking, |first, it| if it.expires_ms < first.expires_ms { it } else { first });
     let buyer_fields = buyer::fields(app, (visitor, caller), booking, feedback).await;
-    let ways = PaymentMethods::of(app, total, &booking.currency);
+    let mut ways = PaymentMethods::of(app, total, &booking.currency);
+    ways.offered.retain(|(method, _)| {
+        ticket.is_none() || cart.0.iter().all(|it| can_refund(app, method, &it.event))
+    });
+    let title = if is_renewal { t!("Renew your season ticket") } else { t!("Checkout") };
     let (path, left_s) =
         (format!("/bookings/{}", booking.id), remaining_s(first_due, checkout.now.ms()));
     let other_dates = other_dates::questions(app, visitor, booking, event, cart).await;
     let content = html! {
         div.checkout {
-            (extend_form(visitor, booking, cart))
+            @if !is_renewal { (extend_form(visitor, booking, cart)) }
             header.line.apart {
-                h1 { (t!("Checkout")) }
-                p.clock #clock data-changes {
-                    (t!("Your seats are reserved for "))
-                    (template::countdown(first_due.expires_ms, &event.spec.time_zone, left_s, &path))
+                h1 { (title) }
+                @if is_renewal {
+                    p { (t!("We are keeping your seats until {0}. After that, they go on sale.", time::display(booking.expires_ms, &event.spec.time_zone))) }
+                } @else {
+                    p.clock #clock data-changes {
+                        (t!("Your seats are reserved for "))
+                        (template::countdown(first_due.expires_ms, &event.spec.time_zone, left_s, &path))
+                    }
                 }
             }
             (feedback.render(Part::Page))
             (other_dates)
-            @if !cart.0.is_empty() && booking.state == BookingState::Held {
+            @if ticket.is_none() && !cart.0.is_empty() && booking.state == BookingState::Held {
                 p.notice.other-date { (t!("You have reserved {0} dates, and pay for them together. Remove any that you don't want.", cart.0.len() + 1)) }
             }
             div.steps {
@@ -110,7 +123,9 @@ pub(crate) async fn render(
                 form.cancel #cancel method="post" action={ (path) "/release" } data-changes {
                     (shown::places(booking))
                     (template::form_token_field(visitor))
-                    @if let Some(other) = cart.holds().next() {
+                    @if let Some(ticket) = &ticket {
+                        (season::cancel(ticket))
+                    } @else if let Some(other) = cart.holds().next() {
                         input type="hidden" name="next" value={ "/bookings/" (other.id) };
                         button.text type="submit" { (t!("Remove {0}", time::display_at_venue(event.spec.date_ms, &event.spec.time_zone))) }
                     } @else {
@@ -121,11 +136,31 @@ pub(crate) async fn render(
         }
     };
     let clock = html! { (t!("Reserved")) " " strong.number data-clock { (template::clock_digits(left_s)) } };
-    let page = Page::new(t!("Checkout")).style("shop/checkout.css").script("shop/checkout.js");
-    let page = page.clock(clock).render(visitor, status, &content);
+    let page = Page::new(title).style("shop/checkout.css").script("shop/checkout.js");
+    let page = if is_renewal { page } else { page.clock(clock) }.render(visitor, status, &content);
     Ok(match &ways.cards {
         Some(cards) => card_form::with_content_security_policy(page, cards),
         None => page,
+    })
+}
+
+async fn further_dates(
+    app: &App,
+    visitor: &Visitor,
+    booking: &Booking,
+    cart: &Cart,
+) -> Result<Markup, Problem> {
+    let bills = cart.render(app, visitor, booking).await?;
+    let has_more_dates =
+        app.index.dates_of_run(booking.event).len() > 1 && booking.state == BookingState::Held;
+    Ok(html! {
+        (bills)
+        @if !cart.0.is_empty() {
+            div.total.further-date {
+                (t!("Total for {0} dates", cart.0.len() + 1)) span.number { (money::display(cart.total_with(booking), &booking.currency)) }
+            }
+        }
+        @if has_more_dates { p { a href={ "/events/" (booking.event) } { (t!("Add another date")) } } }
     })
 }
 

@@ -50,7 +50,7 @@ pub(crate) async fn release(app: App, order: BookingForm) -> Response {
         return refusal;
     }
     let call = order.call(&app);
-    if let Err(error) = holds::release(&call, order.booking.id).await {
+    if let Err(error) = holds::release(&call, &order.booking).await {
         return order.respond::<()>(Part::Page, Err(Problem::of_booking(error, &order.booking)));
     }
     let BookingForm { booking, mut form_data, .. } = order;
@@ -63,7 +63,9 @@ pub(crate) async fn release(app: App, order: BookingForm) -> Response {
 
 pub(crate) async fn extend(app: App, order: BookingForm) -> Response {
     let extended = async {
-        let cart = Cart::of_form(&app, &order.form_data).await?.unwrap_or_default();
+        let cart = Cart::of_form(&app, &order.form_data, (&order.booking, &order.caller))
+            .await?
+            .unwrap_or_default();
         let others = cart.0.iter().map(|it| (it.hold.id, order.call_for(&app, it)));
         for (id, call) in
             Vec::from_iter([(order.booking.id, order.call(&app))].into_iter().chain(others))

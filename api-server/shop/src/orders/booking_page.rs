@@ -23,12 +23,21 @@ pub(crate) async fn show(
     if let Some(combined) = order.value.as_open_part() {
         return Ok(redirect(&format!("/bookings/{}", combined.lead)));
     }
+    let season = order.value.ledger.season.clone();
+    if let Some(lead) =
+        season.as_ref().and_then(|it| it.lead).filter(|_| order.value.state == BookingState::Held)
+    {
+        return Ok(redirect(&format!("/bookings/{lead}")));
+    }
     if let Some(combined) = order.value.as_lead().filter(|it| it.payment.is_some()) {
         visitor.held.retain(|held| combined.parts().all(|it| it.booking != held.booking));
     }
     let (found, event) = load::order_with_event(&app, order).await?;
     let booking = &found.value.booking;
-    visitor.note_hold(booking, time::now(found.at));
+    // A renewal needs no countdown on other pages, and no other choice of seats may replace it.
+    if !season.as_ref().is_some_and(|it| it.renewal) {
+        visitor.note_hold(booking, time::now(found.at));
+    }
     // Another tab may have paid since a payment was refused.
     let is_paid = booking.state == BookingState::Confirmed;
     let flash = visitor
@@ -48,7 +57,14 @@ pub(crate) async fn show(
             Box::pin(page::render(app, (visitor, caller), (&found.value, event), feedback)).await?
         }
         BookingState::Released | BookingState::Expired => {
-            Box::pin(lapsed::render(app, visitor, booking, notice)).await?
+            Box::pin(lapsed::render(
+                app,
+                visitor,
+                booking,
+                season.as_ref().map(|it| &*it.season),
+                notice,
+            ))
+            .await?
         }
     };
     visitor.store_holds(&mut page);

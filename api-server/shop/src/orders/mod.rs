@@ -11,6 +11,7 @@ pub(crate) mod order_page;
 pub(crate) mod payment;
 pub(crate) mod payment_return;
 pub(crate) mod returns;
+pub(crate) mod season_cards;
 pub(crate) mod ticket_audience;
 pub(crate) mod ticket_cards;
 pub(crate) mod ticket_files;

@@ -24,6 +24,7 @@ use tokio::time::timeout;
 use crate::layout::order_summary;
 use crate::layout::template::{self, Notice};
 use crate::orders::history::History;
+use crate::orders::season_cards;
 use crate::orders::ticket_cards::{self, Card, Tickets};
 use crate::session::visitor::Visitor;
 
@@ -59,6 +60,9 @@ async fn other_dates(
     (visitor, caller): (&Visitor, &Caller),
     order: &Order,
 ) -> Option<Markup> {
+    if order.ledger.season.is_some() {
+        return season_cards::render(app, (visitor, caller), order).await;
+    }
     order.ledger.combined.as_ref()?;
     let mut dates = Vec::new();
     for it in linked::paid_together(app, find::order(app, &order.id.to_string()).await.ok()?.value)

@@ -62,7 +62,7 @@ pub(crate) async fn pay(app: App, mut order: BookingForm) -> Response {
     let mut cart = Cart::default();
     let mut response = Box::pin(complete_and_pay(&app, &mut order, &mut cart)).await;
     for OtherDate { hold, owner, .. } in &cart.0 {
-        if let Some(email) = buyer_email(hold).filter(|_| owner.order.is_some()) {
+        if let Some(email) = buyer_email(hold).filter(|_| owner.order == Some(hold.id)) {
             order.form_data.visitor.replace_order_token(orders::token(&app, hold.id, email));
         }
     }
@@ -72,7 +72,7 @@ pub(crate) async fn pay(app: App, mut order: BookingForm) -> Response {
 }
 
 async fn complete_and_pay(app: &App, order: &mut BookingForm, cart: &mut Cart) -> Response {
-    match Box::pin(Cart::of_form(app, &order.form_data)).await {
+    match Box::pin(Cart::of_form(app, &order.form_data, (&order.booking, &order.caller))).await {
         Ok(Some(named)) => *cart = named,
         Ok(None) => return order.show(changed_order(&order.booking)),
         failed => return order.respond(Part::Payment, failed),

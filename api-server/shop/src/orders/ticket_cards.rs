@@ -12,6 +12,7 @@ use api_domain::status::TicketStatus;
 use api_domain::ticket::{Action, Ticket};
 use maud::{Markup, html};
 use rowlock_client::types::UserId;
+use rowlock_proto::BookingId;
 use sha2::{Digest as _, Sha256};
 
 use crate::layout::links::with_links;
@@ -20,7 +21,7 @@ use crate::layout::template;
 use crate::session::visitor::Visitor;
 
 /// Time after the end of an event for which a device keeps its tickets. Many events have no end time.
-const OFFLINE_MS: u64 = 2 * 24 * 60 * 60 * 1_000;
+pub(super) const OFFLINE_MS: u64 = 2 * 24 * 60 * 60 * 1_000;
 
 /// A ticket as one viewer sees it.
 pub(crate) struct Card<'a> {
@@ -49,6 +50,12 @@ impl<'a> Card<'a> {
     }
 }
 
+/// A guest's link redirects to the order's page, so offline it has to be recognised. Its hash opens nothing.
+pub(super) fn link_hash(visitor: &Visitor, booking: BookingId) -> Option<String> {
+    let token = visitor.order_token(booking).filter(|_| visitor.here.starts_with("/bookings/"))?;
+    Some(hex::encode(Sha256::digest(format!("/orders/{token}"))))
+}
+
 /// The tickets of one page.
 pub(crate) struct Tickets<'a> {
     pub(crate) app: &'a App,
@@ -75,11 +82,7 @@ impl Tickets<'_> {
         let last = self.days().attendances(&printer.event).pop().filter(|_| has_codes);
         let until_ms =
             last.map(|it| it.starts_ms.saturating_add(it.duration_ms).saturating_add(OFFLINE_MS));
-        // A guest's link redirects to the order's page, so offline it has to be recognised. Its hash opens nothing.
-        let token = visitor
-            .order_token(printer.booking.id)
-            .filter(|_| visitor.here.starts_with("/bookings/"));
-        let link = token.map(|token| hex::encode(Sha256::digest(format!("/orders/{token}"))));
+        let link = link_hash(visitor, printer.booking.id);
         html! {
             ul.plain.tickets tabindex="0" aria-label=(t!("Tickets")) data-offline-until=[until_ms] data-link=[link] {
                 @for (index, card) in cards.iter().enumerate() { (self.card(index, card, &actions(card))) }

@@ -45,6 +45,8 @@ pub(crate) struct Selection {
     pub(crate) types: Vec<String>,
     /// Access code, such as for a presale. Empty if there is none.
     pub(crate) code: String,
+    /// The season for all of whose dates the places are chosen.
+    pub(crate) season: Option<String>,
 }
 
 impl Selection {
@@ -64,6 +66,7 @@ impl Selection {
                 .map(|text| text.split(TYPE_SEPARATOR).map(str::to_owned).collect())
                 .unwrap_or_default(),
             code: query.get("code").unwrap_or("").to_owned(),
+            season: None,
         }
     }
 
@@ -86,6 +89,7 @@ impl Selection {
             areas: Vec::new(),
             types: form_data.get_all("type"),
             code: form_data.get("code").to_owned(),
+            season: None,
         };
         let mut checked = Ok(());
         for (name, value) in form_data.fields() {
@@ -141,7 +145,7 @@ impl Selection {
     /// Renders a form with one button, which holds the selection.
     pub(crate) fn form(&self, visitor: &Visitor, event: EventId, label: &str) -> Markup {
         html! {
-            form method="post" action={ "/events/" (event) "/hold" } {
+            form method="post" action={ (self.page(event)) "/hold" } {
                 (template::form_token_field(visitor))
                 (template::nonce_field())
                 input type="hidden" name="code" value=(self.code);
@@ -164,6 +168,13 @@ impl Selection {
         self.seats.iter().map(|&seat| PlaceKind::Seat(seat)).chain(standing)
     }
 
+    /// Returns the path of the page on which the places are chosen.
+    pub(crate) fn page(&self, event: EventId) -> String {
+        self.season
+            .as_ref()
+            .map_or_else(|| format!("/events/{event}"), |id| format!("/seasons/{id}"))
+    }
+
     /// Returns the URL of the event's page with this selection.
     pub(crate) fn path(&self, event: EventId) -> String {
         let seats: Vec<String> = self.seats.iter().map(u32::to_string).collect();
@@ -181,7 +192,7 @@ impl Selection {
         let set: Vec<String> =
             set.map(|(name, value)| format!("{name}={}", encode(value))).collect();
         let query = if set.is_empty() { String::new() } else { format!("?{}", set.join("&")) };
-        format!("/events/{event}{query}")
+        self.page(event) + &query
     }
 
     /// Like `path`, but the URL also asks to hold the places once the visitor has signed in.

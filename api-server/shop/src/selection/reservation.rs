@@ -21,8 +21,10 @@ use api_app::orders::exchanges::change_hold;
 use api_app::orders::holds;
 use api_app::places::SEATS_MAX;
 use api_app::request::Request;
+use api_app::seasons::Season;
 use api_base::i18n::{many, t};
 use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
 use api_domain::places::{PlaceKind, place_count, places};
 use maud::{Markup, html};
 use rowlock_client::types::{Booking, BookingId, BookingState, EventId, SeatState, Seats};
@@ -38,21 +40,36 @@ pub(crate) struct Reservation(Option<(Booking, Caller)>);
 impl Reservation {
     /// Finds the hold that the visitor's cookie names. One that can't be read counts as none.
     pub(crate) async fn find(app: &App, visitor: &Visitor, event: EventId) -> Self {
-        Self(Box::pin(Self::read(app, visitor, event)).await)
+        Self(Box::pin(Self::read(app, visitor, event, None)).await)
     }
 
-    async fn read(app: &App, visitor: &Visitor, event: EventId) -> Option<(Booking, Caller)> {
+    /// Like [`Self::find`], for the first date of a season ticket.
+    pub(crate) async fn of_season(app: &App, visitor: &Visitor, season: &Season) -> Self {
+        Self(Box::pin(Self::read(app, visitor, season.next().id, Some(&season.id))).await)
+    }
+
+    pub(crate) const fn get(&self) -> Option<&(Booking, Caller)> {
+        self.0.as_ref()
+    }
+
+    async fn read(
+        app: &App,
+        visitor: &Visitor,
+        event: EventId,
+        season: Option<&str>,
+    ) -> Option<(Booking, Caller)> {
         let id = visitor.held.iter().find(|it| it.event == event)?.booking;
-        let (booking, caller) = Self::own(app, visitor, id).await?;
+        let (booking, caller) = Self::own(app, visitor, id, season).await?;
         let is_live = matches!(booking.state, BookingState::Held | BookingState::Paying);
         (is_live && booking.event == event).then_some((booking, caller))
     }
 
-    /// Returns a booking in any state, if the visitor's token or session owns it.
+    /// Returns a booking in any state, if the visitor's token or session owns it, and it is of this season or of none.
     pub(crate) async fn own(
         app: &App,
         visitor: &Visitor,
         id: BookingId,
+        season: Option<&str>,
     ) -> Option<(Booking, Caller)> {
         let (caller, found) = match visitor.order_token(id) {
             Some(token) => {
@@ -63,8 +80,9 @@ impl Reservation {
                 (visitor.account.clone()?, access::find::order(app, &id.to_string()).await.ok()?)
             }
         };
-        let booking = access::require_own_order(app, found, &caller).await.ok()?.value.booking;
-        Some((booking, caller))
+        let StoredOrder { booking, ledger, .. } =
+            access::require_own_order(app, found, &caller).await.ok()?.value;
+        (ledger.season.as_ref().map(|it| &*it.season) == season).then_some((booking, caller))
     }
 
     /// Returns the hold, unless it is being paid.
@@ -150,7 +168,7 @@ impl Reservation {
             Err(problem) => problem,
         };
         let shares_a_seat = selection.seats.iter().any(|seat| old.seats.contains(seat));
-        let release = || Box::pin(holds::release(owner, old.id));
+        let release = || Box::pin(holds::release(owner, old));
         let releases_first = match refusal.code {
             ErrorCode::BookingExpired | ErrorCode::BookingStateConflict => false,
             ErrorCode::PaymentInProgress if !shares_a_seat => false,

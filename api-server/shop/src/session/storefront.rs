@@ -5,6 +5,7 @@
 use api_app::access::find;
 use api_app::app::App;
 use api_app::brand::{self, READ_TIME_MAX};
+use api_app::seasons::Season;
 use axum::http::request::Parts;
 use axum::http::{HeaderValue, Method, StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
@@ -42,6 +43,7 @@ pub(crate) async fn at_path(
         match segments(path)? {
             ("o", slug) => brand::organisation_with_slug(app, slug).await.map(Some),
             ("events", id) => find::organiser_of_event(app, id.parse().ok()?).await.ok(),
+            ("seasons", id) => Some(Season::cached(app, id).await.ok()??.next().spec.organisation),
             ("bookings", id) => {
                 let id = id.parse().ok()?;
                 if order.as_ref().is_none_or(|known| known.value.id != id) {
@@ -58,7 +60,7 @@ pub(crate) async fn at_path(
 /// Returns a redirect to the installation if an organisation's host name is asked for another's page or event.
 pub async fn redirect_of_stranger(app: &App, parts: &Parts) -> Option<Response> {
     let path = parts.uri.path_and_query()?.as_str();
-    let is_public = matches!(segments(path), Some(("o" | "events", _)));
+    let is_public = matches!(segments(path), Some(("o" | "events" | "seasons", _)));
     if !is_public || parts.method != Method::GET {
         return None;
     }

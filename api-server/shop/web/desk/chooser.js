@@ -28,7 +28,7 @@ function categoryKey(hall, event, type) {
  * the first of which is the default, unless `nextType(names)` names another for a seat that joins seats of those types.
  * `pickSold(seat)` is called for a tap on a sold seat.
  */
-export function chooser({ event, hall, signal, changed, types = [], nextType = () => undefined, pickSold, may = "A", many = false, standing = true, most = PLACES_MAX, label = t("Choose seats") }) {
+export function chooser({ event, hall, signal, changed, types = [], nextType = () => undefined, pickSold, may = "A", many = false, standing = true, isLive = true, most = PLACES_MAX, label = t("Choose seats") }) {
   /** Ticket type of each chosen seat, by its index in the map. */
   const chosen = new Map();
   /** Number of people, by area and ticket type. */
@@ -82,7 +82,7 @@ export function chooser({ event, hall, signal, changed, types = [], nextType = (
   const showAreas = () => fill(areas, hall.areas.flatMap((area) => kinds.map((type) => areaField(area, type))));
   if (standing) showAreas();
 
-  if (event.status !== "DRAFT") {
+  if (isLive && event.status !== "DRAFT") {
     follow(event.id, hall, (seats) => {
       const lost = isOn ? seats.filter((seat) => chosen.has(seat.index) && !fits(seat)) : [];
       lost.forEach((seat) => chosen.delete(seat.index));

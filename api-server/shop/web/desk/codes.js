@@ -8,6 +8,7 @@ import { ask, badge, doing, download, field, form, say, select } from "../shared
 import { allDates, forEachDate } from "./all-dates.js";
 import { eventHead, reload } from "./parts.js";
 import { sumWords } from "./prices.js";
+import { seasonsOf } from "./seasons.js";
 
 /** Letters and digits without those that look alike. */
 const SIGNS = "ABCDEFGHJKLMNPQRSTUVWXYZ23456789";
@@ -24,6 +25,9 @@ export function makeCodes(many) {
 export default async function codes({ event: id, me }) {
   const [event, terms] = await Promise.all([api.get(`/events/${id}`), api.get(`/events/${id}/terms`, { limit: 1000 })]);
   const run = await allDates(event);
+  // A season's channel is changed with the season.
+  const seasons = terms.channels.length > 0 ? await seasonsOf(event.organisationId) : [];
+  terms.channels = terms.channels.filter(({ name }) => !seasons.some((it) => it.name === name && it.dates.some((date) => date.eventId === id)));
   /** Returns a checkbox, and `send(act)`, which calls `act` with the path of this date and, if it is ticked, of the others. */
   const forDates = () => {
     const { element, isOn } = run.box();

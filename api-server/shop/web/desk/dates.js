@@ -56,6 +56,7 @@ export default async function dates({ event: id, me }) {
         "section.stack",
         el("div.line.apart", el("h2", count(all.length, "date")), all.length > 1 && drafts.length > 0 && publish),
         event.runId && el("p.small", el("a", { href: `/runs/${event.runId}`, target: "_blank", rel: "noopener" }, t("Address of all dates"))),
+        others.length > 0 && el("p.small", el("a", { href: `#/seasons/new?event=${id}` }, t("Sell these dates as a season"))),
         el("div.card.flush.rows", all.map(row)),
         el(
           "div.line",

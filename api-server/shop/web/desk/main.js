@@ -32,6 +32,11 @@ const PAGES = [
   ["orders/:order", () => import("./order.js")],
   ["orders/:order/exchange", () => import("./exchange.js")],
   ["orders/:order/move", () => import("./move.js")],
+  ["seasons", () => import("./seasons.js")],
+  ["seasons/new", () => import("./new-season.js")],
+  ["seasons/:season", () => import("./season.js")],
+  ["seasons/:season/sell", () => import("./season-sell.js")],
+  ["seasons/:season/renewals", () => import("./renewals.js")],
   ["find", () => import("./find.js")],
   ["shifts", () => import("./shifts.js")],
   ["reports", () => import("./report.js")],
@@ -148,7 +153,7 @@ async function leave() {
 
 function frame(me, place) {
   const link = (to, words) => el("a", { href: `#/${to}`, "aria-current": place === to && "page" }, words);
-  fill(links, link("events", t("Events")), link("halls", t("Halls")), me.tills.length > 0 && link("shifts", t("Shifts")), (me.managed.length > 0 || me.isOrganiser) && link("reports", t("Reports")), link("team", t("Organisation")));
+  fill(links, link("events", t("Events")), me.tills.length > 0 && link("seasons", t("Seasons")), link("halls", t("Halls")), me.tills.length > 0 && link("shifts", t("Shifts")), (me.managed.length > 0 || me.isOrganiser) && link("reports", t("Reports")), link("team", t("Organisation")));
   links.querySelector("[aria-current]")?.scrollIntoView({ block: "nearest", inline: "center" });
   fill(account, el("span.soft.small.name", me.email ? personName(me) : me.id), el("button.text", { type: "button", onclick: leave }, t("Sign out")));
 }

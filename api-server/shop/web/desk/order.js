@@ -10,6 +10,7 @@ import { moveLinks, unfinishedMove } from "./move.js";
 import { bookingBadge, placesOf, reload, taxesOnTop } from "./parts.js";
 import { openPdf, printTickets } from "./print.js";
 import { refundAmount, refundList, refundTickets } from "./refund.js";
+import { seasonOfOrder } from "./season-ticket.js";
 import { personName } from "./who.js";
 
 const TENDERS = { cash: t("Cash"), card: t("Card at the desk"), invoice: t("Invoice"), complimentary: t("Complimentary"), free: t("Nothing to pay") };
@@ -34,7 +35,7 @@ export default async function order({ order: id, me }) {
     el("div.stack.tight", el("h1", personName(buyer)), el("p.line.soft", bookingBadge(booking.status, booking.movedTo), el("span.code", booking.bookingReference), when(booking.createdAt, event.timeZone))),
     unfinishedMove(booking),
     await moveLinks(booking),
-    booking.combined && (await paidTogether(booking)),
+    booking.seasonId ? await seasonOfOrder(booking, event) : booking.combined && (await paidTogether(booking)),
     el(
       "div.sides",
       el(

@@ -168,7 +168,8 @@ function best(event, hall, types, hold, feeChoice) {
   );
 }
 
-function payment(event, holds, total, cashStep, done) {
+/** Form that takes the money for holds, of which the first may have a `buyer` already. */
+export function payment(event, holds, total, cashStep, done) {
   const [booking, ...others] = holds;
   const due = (tender) => (tender === "cash" && others.length === 0 ? inCash(total, cashStep, event.currency) : total);
   const confirm = (sale) => api.post(`/bookings/${booking.bookingId}/confirm-direct`, { ...sale, ...(others.length > 0 && { withBookingIds: others.map((it) => it.bookingId) }) });
@@ -183,7 +184,7 @@ function payment(event, holds, total, cashStep, done) {
       await name(values);
       done(await confirm({ tender: "free" }));
     };
-    return form({ action: t("Confirm, nothing to pay"), sticky: true, send }, ...buyerFields());
+    return form({ action: t("Confirm, nothing to pay"), sticky: true, send }, ...buyerFields(booking.buyer));
   }
   const way = (value, words) => el("label.choice", el("input", { type: "radio", name: "tender", value, checked: value === "cash" }), words);
   const change = el("p.strong", { role: "status" });
@@ -209,7 +210,7 @@ function payment(event, holds, total, cashStep, done) {
     change,
     reference,
     reason,
-    ...buyerFields(),
+    ...buyerFields(booking.buyer),
   );
   const turn = () => {
     const { tender, given: cash } = it.elements;

@@ -327,8 +327,9 @@ export async function choosing(picker, { signal, isEmbedded = false, changed, st
   if (isEmbedded && gone.length > 0) lose(gone);
   tell();
 
-  // Live changes.
+  // Live changes. A season has none.
 
+  if (!place.dataset.live) return;
   watch(address(place.dataset.live), { signal, element: isEmbedded && picker }, ({ seats, areas: left, status, seatMapHash }) => {
     // Seats that are taken while the form is on its way may be this visitor's own.
     if (picker.hasAttribute("aria-busy")) return;

@@ -4,7 +4,7 @@ import { choosing } from "./choosing.js";
 
 /** Adds the choice to the sign-in links, so that it is restored after signing in. */
 function keepForSignIn(choice) {
-  for (const link of document.querySelectorAll("a[href*='next=%2Fevents']")) {
+  for (const link of document.querySelectorAll("a[href*='next=%2Fevents'], a[href*='next=%2Fseasons']")) {
     const there = new URL(link.href);
     const next = new URL(there.searchParams.get("next"), location.origin);
     for (const [name, value] of Object.entries(choice)) {

@@ -171,7 +171,8 @@ impl History<'_> {
         let valid = [&self.earlier, &self.orders].into_iter().flat_map(|it| self.valid_tickets(it));
         let held = Vec::from_iter(valid.filter(|it| it.0 == email.to).map(|it| picture(it.1)));
         assert!(
-            pictures(email).all(|it| held.contains(&&*it)),
+            email.subject.starts_with("Your season ticket")
+                || pictures(email).all(|it| held.contains(&&*it)),
             "{} got a code that is not theirs",
             email.to
         );
@@ -187,7 +188,9 @@ impl History<'_> {
         for (address, ticket) in self.valid_tickets(&self.orders) {
             let is_new =
                 !self.before.iter().flat_map(|it| &it.tickets).any(|it| it.code == ticket.code);
+            // The email for several dates shows no ticket codes.
             if is_new
+                && (self.orders.len() == 1 || !self.before.is_empty())
                 && !sent_to(&address).into_iter().flat_map(pictures).any(|it| it == picture(ticket))
             {
                 return Some(format!("{address} did not get the new code of {}", ticket.id));

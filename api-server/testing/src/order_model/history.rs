@@ -30,7 +30,7 @@ pub(super) struct History<'a> {
     random: Xoshiro256PlusPlus,
     pub(super) origin: Origin,
     pub(super) dates: Vec<Date>,
-    /// The first order, and those to which its tickets were moved.
+    /// The bookings of the first order, and those to which their tickets were moved.
     pub(super) orders: Vec<Order>,
     pub(super) accepted: Vec<Request>,
     pub(super) log: Vec<String>,

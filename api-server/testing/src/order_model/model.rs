@@ -145,6 +145,8 @@ pub(super) struct Order {
     pub(super) has_discount: bool,
     pub(super) is_paid_at_desk: bool,
     pub(super) moved_from: Option<usize>,
+    /// The code of each place's season card.
+    pub(super) cards: Vec<String>,
 
     /// All payments, carried ones included.
     pub(super) paid: i64,

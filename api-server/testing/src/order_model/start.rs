@@ -1,4 +1,4 @@
-//! The beginning of a history: a run of two dates, and one order.
+//! The beginning of a history: a run of two dates, and one order for either the first or both.
 
 use rowlock_client::types::BookingId;
 use serde_json::{Value, json};
@@ -33,8 +33,16 @@ impl History<'_> {
             Origin::Imported,
             Origin::Shop,
         ]);
+        let has_both_dates = self.seed % 4 == 3;
+        if has_both_dates {
+            self.origin = Origin::Account;
+        }
         self.log.push(format!("{:?}", self.origin));
         self.create_run().await;
+        if has_both_dates {
+            Box::pin(self.buy_both_dates()).await;
+            return Ok(());
+        }
         let count = self.pick([2, 3, 3]);
         let kinds = self.kinds(count);
         let address = match self.origin {
@@ -205,6 +213,70 @@ impl History<'_> {
             ));
         }
         Ok(order)
+    }
+
+    /// P11: one charge pays for a season ticket, or for two ordinary holds.
+    async fn buy_both_dates(&mut self) {
+        let (token, is_season) = (self.theatre.ann.clone(), self.seed % 8 == 7);
+        let mut orders = Vec::new();
+        if is_season {
+            orders = self.hold_season().await;
+        } else {
+            for date in 0..2 {
+                let kinds = self.kinds(2);
+                let cart =
+                    changed(self.cart(date, &kinds), &json!({"eventId": self.dates[date].id}));
+                let id = self.ask(&token, "POST /bookings", "", cart).await.id();
+                orders.push(self.order(id, date, &kinds));
+            }
+        }
+        let others = Vec::from_iter((!is_season).then_some(&orders[1].id));
+        let amount = dollars(orders.iter().map(Order::total).sum());
+        let paying =
+            json!({"paymentMethodId": "pm_card_visa", "amount": amount, "withBookingIds": others});
+        self.ask(&token, "POST /bookings/{}/payment", &orders[0].id, paying).await;
+        if is_season {
+            let cards = http!(self.theatre, bearer(token) GET ("/bookings/{}/season", orders[0].id) => .cards len 2);
+            orders.iter_mut().for_each(|it| it.cards = cards.texts("/cards/*/code"));
+        }
+        let address = Some(self.theatre.address("ann"));
+        let sold = |it: Order| Order {
+            paid: it.total(),
+            on_card: it.total(),
+            address: address.clone(),
+            ..it
+        };
+        self.orders.extend(orders.into_iter().map(sold));
+        self.expect_email(
+            0,
+            Holder::Buyer,
+            if is_season { "Your season ticket" } else { "Your tickets for 2 dates" },
+        );
+    }
+
+    /// Holds a seat and a standing place, at three quarters of their prices.
+    async fn hold_season(&mut self) -> Vec<Order> {
+        let (token, [first, second]) =
+            (self.theatre.ann.clone(), [0, 1].map(|it| self.dates[it].id.clone()));
+        let season = json!({"name": "Both", "eventIds": [first, second], "prices": {"Balcony": 60, "Floor": 36}});
+        let season = self.staff("POST /seasons", "", season).await.id();
+        let [seat, _] = [0, 1].map(|it| self.dates[it].seats.remove(0));
+        let cart =
+            json!({"seatIds": [seat], "areas": [{"areaId": self.dates[0].area, "quantity": 1}]});
+        if self.one_in(3) {
+            let id =
+                self.ask(&token, "POST /seasons/{}/bookings", &season, cart.clone()).await.id();
+            self.ask(&token, "DELETE /bookings/{}/season", &id, Value::Null).await;
+        }
+        let held = self.ask(&token, "POST /seasons/{}/bookings", &season, cart).await;
+        let kinds = [false, true].map(|is_standing| Kind { is_standing, is_child: false });
+        let order = |(date, id)| {
+            let mut order = self.order(id, date, &kinds);
+            order.terms = Terms { tax: order.terms.tax, ..Terms::default() };
+            order.tickets.iter_mut().for_each(|it| it.price = it.price * 3 / 4);
+            order
+        };
+        held.texts("/dates/*/bookingId").into_iter().enumerate().map(order).collect()
     }
 
     async fn sell_in_own_shop(&mut self, kinds: Vec<Kind>, address: &str) -> Order {

@@ -93,7 +93,7 @@ impl History<'_> {
         let shown = order.live().filter(|it| it.holder == Holder::Buyer && order.is_valid(it));
         let shown = Vec::from_iter(shown.map(|it| &it.code.as_ref().unwrap().1));
         assert_eq!(
-            page.text.matches(PICTURE).count(),
+            page.text.matches(PICTURE).count() - page.text.matches("<h2>Season card</h2>").count(),
             shown.len(),
             "codes on the page of {}",
             order.id
@@ -125,6 +125,17 @@ impl History<'_> {
     async fn check_door(&self, order: &Order) {
         let server = self.theatre;
         let scan = async |body: Value| http!(server, bearer(self.theatre.staff) POST "/tickets/redeem" {..body, "door": "South"});
+        for (ticket, card) in order.tickets.iter().zip(&order.cards) {
+            let admits = order.status(ticket) == "VALID" && ticket.old_codes.is_empty();
+            let answer = scan(json!({"code": card, "eventId": self.dates[order.date].id})).await;
+            answer.expect_status(
+                answer.status.is_success() == admits,
+                &"that of the ticket's first code",
+            );
+            if admits {
+                http!(server, bearer(self.theatre.staff) POST ("/tickets/{}/unredeem", ticket.id) => 200);
+            }
+        }
         for ticket in &order.tickets {
             for code in &ticket.old_codes {
                 assert!(

@@ -70,10 +70,10 @@ async fn members_find_events_of_their_organisation() {
     // An event without an organisation, which is not theirs.
     server.event().await;
     let path = format!("/organisations/{}/events", world.organisation);
-    let all = |reply: &Reply| reply.at("/pagination/total") == 5;
-    server.until_as("/events?status=ON_SALE", "admin", |it| it.list("/events").len() == 4).await;
+    let all = |reply: &Reply| reply.at("/pagination/total") == 7;
+    server.until_as("/events?status=ON_SALE", "admin", |it| it.list("/events").len() == 6).await;
     server.until_as("/events", "admin", all).await;
-    for (who, count) in [("olga", 3), ("max", 3), ("admin", 3), ("sam", 2), ("dora", 2)] {
+    for (who, count) in [("olga", 5), ("max", 5), ("admin", 5), ("sam", 4), ("dora", 4)] {
         let found = http!(server, who GET path
             => 200, .events len count, .events[0].organisationId == world.organisation);
         if who != "admin" {
@@ -97,7 +97,7 @@ async fn members_find_events_of_their_organisation() {
     let own =
         http!(server, "olga" POST "/users/me/api-keys" {"name": "x", "scopes": ["events:read"]});
     http!(server, token_in(site) GET path => 200);
-    http!(server, token_in(site) GET "/events" => 200, .events len 2);
+    http!(server, token_in(site) GET "/events" => 200, .events len 4);
     http!(server, token_in(own) GET path => 404);
     http!(server, token_in(own) GET "/events" => 200, .events len 0);
 }

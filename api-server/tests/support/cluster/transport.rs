@@ -184,7 +184,10 @@ fn is_step_of_payment(body: &Body) -> bool {
             | Command::AttachIntent(_)
             | Command::ConfirmPayment(_)
             | Command::FailPayment(_)
-            | Command::SettleRefund(_),
+            | Command::SettleRefund(_)
+            | Command::HoldForSeason(_)
+            | Command::LinkSeason(_)
+            | Command::Terms(_),
         ) => true,
         Some(Command::Money(money)) => matches!(
             money.kind,

@@ -34,7 +34,7 @@ impl Reader<'_> {
     }
 
     /// Returns the values of [`BUYER_FIELDS`] on a line.
-    fn person(&self, line: &Line) -> [String; 4] {
+    pub(super) fn person(&self, line: &Line) -> [String; 4] {
         // German lists have `Vorname` and `Name`, where the second is the last name.
         let name = match (self.list.column("firstname"), self.list.column("lastname")) {
             (Some(_), None)

@@ -179,8 +179,9 @@ fn inferred(field: &str) -> &'static str {
     }
 }
 
-/// Finds the columns that may have each field. The order number and the price must have one.
+/// Finds the columns that may have each of `fields`. The order number and the price must have one.
 pub(super) fn find(
+    fields: &[&'static str],
     headers: &StringRecord,
     mapping: &Mapping,
     currency: &str,
@@ -206,7 +207,7 @@ pub(super) fn find(
         words.filter_map(|word| free.iter().rfind(|it| is(&it.1, word))).map(|it| it.0).collect()
     };
     let (mut columns, mut errors) = (Vec::new(), PlanErrors::default());
-    for &field in FIELDS.iter().filter(|it| !is_basis(it)) {
+    for &field in fields.iter().filter(|it| !is_basis(it)) {
         let meaning = if field == "price" { price } else { field };
         let is_mapped = mapping.has(meaning);
         if matches!(field, "firstname" | "lastname" | "attendee")

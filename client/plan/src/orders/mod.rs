@@ -18,6 +18,7 @@ mod buyers;
 mod cells;
 mod columns;
 mod places;
+pub mod subscribers;
 mod target;
 mod validity;
 
@@ -203,7 +204,7 @@ pub fn read_for(
     target: Option<&Target>,
 ) -> Result<OrderList, PlanErrors> {
     let (table, mut columns) =
-        Table::find(text, |headers| columns::find(headers, mapping, currency))?;
+        Table::find(text, |headers| columns::find(FIELDS, headers, mapping, currency))?;
     let (headers, lines) = (table.headers(), || table.checked_lines().take(TICKETS_MAX).flatten());
     columns::confirm(&mut columns, headers, lines, target);
     let is_unused = |&(index, header): &(usize, &str)| {
@@ -222,12 +223,25 @@ pub fn read_for(
             && !named.contains(&(IGNORE, index))
             && list.columns.iter().all(|it| it.index != index)
     };
+    let unread = Unread::new((0..headers.len()).filter(is_unread));
+    let amounts = Amounts { basis, column, is_mapped, currency, target, partial: BTreeSet::new() };
+    read_lines(&table, list, map, unread, Some(amounts))
+}
+
+fn read_lines<'a>(
+    table: &Table<'_>,
+    list: OrderList,
+    map: &'a SeatMap,
+    unread: Unread,
+    amounts: Option<Amounts<'a>>,
+) -> Result<OrderList, PlanErrors> {
+    let (currency, target) = amounts.as_ref().map_or(("", None), |it| (it.currency, it.target));
     let statuses = list.columns.iter().filter(|it| it.field == "status");
     let mut reader = Reader {
         statuses: statuses.map(|it| (it.index, Form::of(it))).collect(),
-        starts: Starts::of(&list, lines(), target),
-        unread: Unread::new((0..headers.len()).filter(is_unread)),
-        amounts: Amounts { basis, column, is_mapped, currency, target, partial: BTreeSet::new() },
+        starts: Starts::of(&list, table.checked_lines().take(TICKETS_MAX).flatten(), target),
+        unread,
+        amounts,
         list,
         target,
         places: Places::of(map),
@@ -255,7 +269,7 @@ pub fn read_for(
     if reader.count == 0 {
         return Err(PlanErrors::one("", "the file has no line below its headers"));
     }
-    Ok(reader.finish(headers))
+    Ok(reader.finish(table.headers()))
 }
 
 struct Reader<'a> {
@@ -275,7 +289,8 @@ struct Reader<'a> {
     event_name: Option<String>,
     /// The index of each status column.
     statuses: Vec<(usize, Form)>,
-    amounts: Amounts<'a>,
+    /// `None` for a list of subscribers, which has neither prices nor order numbers.
+    amounts: Option<Amounts<'a>>,
     unread: Unread,
     /// The cells of each warning, by their column and their effect.
     warnings: BTreeMap<(usize, String), Cells>,
@@ -319,7 +334,9 @@ impl Reader<'_> {
     fn finish(mut self, headers: &StringRecord) -> OrderList {
         self.check_barcodes_together();
         let mut list = self.list;
-        self.amounts.apply(&mut list);
+        if let Some(amounts) = self.amounts {
+            amounts.apply(&mut list);
+        }
         for ((index, effect), Cells { first_line, count, values }) in self.warnings {
             let others = if values.len() > QUOTED_MAX { " and others" } else { "" };
             let values = Vec::from_iter(values.into_iter().take(QUOTED_MAX)).join(", ");
@@ -339,7 +356,11 @@ impl Reader<'_> {
 
     fn read_line(&mut self, line: &Line) {
         let before = self.list.problem_count;
-        let number = self.cell(line, "order");
+        let number = if self.amounts.is_some() {
+            self.cell(line, "order")
+        } else {
+            self.subscriber(line).into()
+        };
         let is_bare = || ["barcode", "seat"].iter().all(|it| self.cell(line, it).is_empty());
         if is_bare() && is_among(SUMS, &plain(&number)) {
             let column = self.list.column("order").map_or(0, |it| it.index);
@@ -348,6 +369,10 @@ impl Reader<'_> {
             return;
         }
         let checked = match &*number {
+            "" if self.amounts.is_none() => {
+                Err("the subscriber is missing; give an email address or a name".to_owned())
+            }
+            _ if self.amounts.is_none() => Ok(()),
             "" => Err("the order number is missing; every ticket needs one".to_owned()),
             number => cells::identifier(number, cells::NUMBER_BYTES_MAX),
         };
@@ -365,8 +390,8 @@ impl Reader<'_> {
             self.read_tickets(line, at);
             self.read_buyer(line, at);
             self.unread.observe(line);
-        } else {
-            self.amounts.partial.insert(at);
+        } else if let Some(amounts) = &mut self.amounts {
+            amounts.partial.insert(at);
         }
         self.list.orders[at].has_problem |= self.list.problem_count > before;
     }
@@ -448,6 +473,7 @@ impl Reader<'_> {
 
     /// Returns the line's amount. `is_continued` is true if its order has an earlier line.
     fn read_price(&mut self, line: &Line, is_continued: bool) -> u64 {
+        let Some(basis) = self.amounts.as_ref().map(|it| it.basis) else { return 0 };
         let currency = self.cell(line, "currency");
         if !currency.is_empty() && !money::is_sign_of(&currency, self.currency) {
             let reason =
@@ -455,7 +481,7 @@ impl Reader<'_> {
             self.refuse(line, "currency", reason);
         }
         let price = match &*self.cell(line, "price") {
-            "" if is_continued && self.amounts.basis == Basis::Order => Ok(0),
+            "" if is_continued && basis == Basis::Order => Ok(0),
             "" => Err("the price is missing; write 0 for a free ticket".to_owned()),
             text => money::parse(text, self.currency),
         };

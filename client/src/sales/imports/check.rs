@@ -55,7 +55,9 @@ impl Client {
         }
         // Seats are read first. An order that another run imports in between then counts as imported, not as taken.
         let seats = self.seats(event).await?.value;
-        let earlier = self.imported_orders(event, 0, u32::MAX).await?;
+        let mut earlier = self.imported_orders(event, 0, u32::MAX).await?;
+        // Season cards have no number.
+        earlier.retain(|it| !it.number.is_empty());
         let terms = self.terms(event, 0, 0).await?.value;
         if seats.event.state == EventState::Cancelled || seats.event.life.archived_ms != 0 {
             let detail = "the event is cancelled or archived, and takes no orders";

@@ -172,6 +172,8 @@ open_enum! { ErrorCode:
     RefundTooMuch, RefundLimitReached,
     TicketTypeExpired,
     SeatMapChanged,
+    SeasonNotFound,
+    SeasonIndivisible,
     PromotionUnknown, PromotionUsedUp, PromotionNotNow, PromotionDoesNotFit, TicketTypeUnknown,
     TicketTypeLimit, CapacityReached, CapacityInUse, EmailTaken, UserNotFound, WrongCredentials,
     CredentialsChanged, LinkUnknown, ApiKeyLimitReached, ApiKeyNotFound, SessionEnded,

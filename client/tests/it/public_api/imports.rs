@@ -141,3 +141,11 @@ functions! { orders::OrderList:
     fn is_inferred(it: &orders::OrderList, field: &str) -> bool;
     fn warn(it: &mut orders::OrderList, text: String) -> ();
 }
+
+constants! {
+    orders::subscribers::FIELDS: &[&str];
+}
+
+functions! { orders::subscribers:
+    fn read(text: &str, mapping: &plan::table::Mapping, map: &seat_map::SeatMap) -> Result<orders::OrderList, plan::PlanErrors>;
+}

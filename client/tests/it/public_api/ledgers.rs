@@ -3,6 +3,7 @@
 use rowlock_client::buyers::Order;
 use rowlock_client::combined;
 use rowlock_client::restores::{LostSale, LostSaleState};
+use rowlock_client::seasons;
 use rowlock_client::{ledger, refunds};
 
 use super::*;
@@ -137,4 +138,41 @@ functions! { Client:
     async join_parts(it: &Client, order: &combined::CombinedOrder) -> Result<Vec<Order>, combined::JoinError>;
     async abort_order(it: &Client, order: &combined::CombinedOrder) -> Result<(), Error>;
     async settle_parts(it: &Client, order: &combined::CombinedOrder) -> Result<bool, Error>;
+}
+
+implements! {
+    seasons::SeasonDate: [Data, Default];
+    seasons::SeasonHold: [Data];
+}
+
+constants! {
+    seasons::HOLD_COMMAND: &str;
+    seasons::RENEWAL_MS_MAX: u64;
+}
+
+public_fields! {
+    ledger::Ledger { season: Option<Box<seasons::SeasonDate>> }
+    seasons::SeasonDate {
+        season: String, lead: Option<BookingId>, parts: Vec<BookingId>, renewal: bool, seats: Vec<u32>, standing: Vec<u32>,
+        cards: Vec<[u8; 16]>,
+    }
+    seasons::SeasonHold {
+        user: UserId, desk: bool, channel: String, prices: Vec<u64>, until_ms: u64, buyer: Option<Buyer>, date: seasons::SeasonDate,
+    }
+}
+
+functions! { seasons::SeasonDate:
+    fn place_count(it: &seasons::SeasonDate) -> usize;
+}
+
+functions! { seasons::SeasonHold:
+    fn new(user: UserId, channel: String, prices: Vec<u64>, date: seasons::SeasonDate) -> seasons::SeasonHold;
+}
+
+functions! { Client:
+    async hold_for_season(it: &Client, event: EventId, hold: seasons::SeasonHold, by: Principal, key: RequestKey) -> Answer<Order>;
+    async link_season(
+        it: &Client, lead: BookingId, parts: Vec<BookingId>, cards: Vec<[u8; 16]>, by: Principal, key: RequestKey
+    ) -> Answer<Order>;
+    async channel_seats(it: &Client, event: EventId, channel: &str) -> Answer<Seats>;
 }

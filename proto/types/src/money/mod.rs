@@ -2,6 +2,7 @@
 
 pub mod combined;
 pub mod moves;
+pub mod seasons;
 
 use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};

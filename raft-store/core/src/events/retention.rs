@@ -81,7 +81,10 @@ impl Booking {
             | BookingState::Refunded
             | BookingState::Capturing => false,
         };
-        over && self.payment.is_none() && self.money.is_none() && !self.is_collected()
+        // An unpaid date of a season ticket has nothing else in its money record.
+        over && self.payment.is_none()
+            && (self.money.is_none() || self.season().is_some())
+            && !self.is_collected()
     }
 }
 
@@ -219,8 +222,11 @@ impl Context<'_> {
                 .booking_or_collected(seq)
                 .is_some_and(|booking| booking.expires_ms.saturating_add(KEPT_MS) <= clock_ms);
             if is_old && self.event.is_collectable(seq) {
-                self.event.collect_booking(seq);
                 let no = self.event.no();
+                if self.event.booking(seq).is_some_and(|it| it.money.is_some()) {
+                    self.outbox.touch(RecordKey::Money(no, self.block_of_booking(seq)));
+                }
+                self.event.collect_booking(seq);
                 self.put_buyer(seq, None);
                 self.drop_booking_attributes(seq);
                 self.put_address_note(seq, None);

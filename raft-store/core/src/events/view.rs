@@ -58,6 +58,7 @@ impl Event {
         if is_plain
             || !(booking.state().was_sold()
                 || booking.awaits_move()
+                || booking.season().is_some()
                 || booking.open_order().is_some())
         {
             return None;
@@ -76,6 +77,7 @@ impl Event {
             charged_for: booking.links().and_then(|it| it.charged_for),
             held_by: booking.held_by(),
             combined: booking.combined().cloned(),
+            season: booking.season().cloned(),
         }))
     }
 

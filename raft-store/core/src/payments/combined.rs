@@ -32,7 +32,7 @@ use rowlock_types::money::combined::{CombinedOrder, OrderPayment, OrderShare};
 use rowlock_types::{Answer, ChangeKind, Refusal, Tender};
 
 use super::fence::is_in_payment;
-use super::{Cause, NewRefund};
+use super::{Cause, NewRefund, seasons};
 use crate::events::context::Context;
 use crate::request::{check_seller, refuse, require};
 use crate::seats::booking::Booking;
@@ -114,8 +114,10 @@ impl Context<'_> {
         id: BookingId,
         order: CombinedOrder,
     ) -> Result<bool, Refusal> {
-        self.check_unsold(self.event.find_booking(id)?)?;
-        self.begin_payment(principal, key, id, own_share(&order))?;
+        let hold = self.event.find_booking(id)?;
+        self.check_unsold(hold)?;
+        seasons::check_order(hold, &order)?;
+        self.begin_attempt(principal, key, id, own_share(&order))?;
         let has_begun = self.event.find_booking(id)?.state() == BookingState::Paying;
         if has_begun {
             self.change_money(id.locator().seq(), |money| {

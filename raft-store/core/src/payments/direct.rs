@@ -33,6 +33,7 @@ impl Context<'_> {
             check_seller(principal)?;
         }
         self.check_unsold(booking)?;
+        booking.check_no_season()?;
         self.check_sale_continues(booking, booking.terms.desk || check_seller(principal).is_ok())?;
         self.event.check_no_grace_period()?;
         let given_away = sale.tender == Tender::Complimentary;

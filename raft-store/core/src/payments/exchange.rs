@@ -165,6 +165,9 @@ impl Context<'_> {
         order: &ExchangeOrder,
     ) -> Result<Swap, Refusal> {
         let sold = self.check_exchangeable(booking)?;
+        if !sold {
+            booking.check_no_season()?;
+        }
         let money = booking.money.as_deref();
         if money.is_some_and(|money| money.standing_chargebacks() > 0) {
             return Err(Refusal::of(ErrorCode::BookingDisputed));
@@ -205,7 +208,10 @@ impl Context<'_> {
         Ok(Swap {
             seq,
             user: booking.user,
-            terms: booking.terms,
+            // One date must not take a seat that is kept for the whole season.
+            terms: booking
+                .season()
+                .map_or(booking.terms, |_| BookingTerms { channel: 0, ..booking.terms }),
             stays: ExistingBooking { places: stays, given: count(given.len()), sold },
             when: if organiser { When::UnlessCancelled } else { When::OnSale },
             given,
@@ -357,6 +363,7 @@ impl Context<'_> {
             self.change_booking(seq, Booking::clear_intent);
         }
         let gone = if sold { BookingState::Refunded } else { BookingState::Released };
+        self.leave_season_channel(seq, &given);
         self.note_returned(id, going, gone);
         self.note_new_places(id, places, (user, sold), (amount, expires_ms));
         for (place, to) in passed_on {

@@ -61,6 +61,17 @@ impl Context<'_> {
         id: BookingId,
         amount: u64,
     ) -> Answer {
+        self.event.owned_booking(principal, id)?.check_no_season()?;
+        self.begin_attempt(principal, key, id, amount)
+    }
+
+    pub(super) fn begin_attempt(
+        &mut self,
+        principal: UserId,
+        key: RequestKey,
+        id: BookingId,
+        amount: u64,
+    ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         // P11: whoever continued this attempt would charge for one booking only.
         require(booking.open_order().is_none(), ErrorCode::PaymentInProgress)?;
@@ -100,7 +111,9 @@ impl Context<'_> {
             let refusal = Refusal { limit: total, ..Refusal::of(ErrorCode::AmountMismatch) };
             return Err(refusal);
         }
-        self.check_address_limits(booking, Step::Pay)?;
+        if !booking.season().is_some_and(|it| it.renewal) {
+            self.check_address_limits(booking, Step::Pay)?;
+        }
         let attempt = self.start_attempt(id, key, amount)?;
         self.payment_begun(id, attempt)
     }
@@ -287,6 +300,7 @@ impl Context<'_> {
             self.mark_waitlist_dirty();
         }
         self.finish_sale(seq, &before, places, intent);
+        self.activate_cards(seq);
         self.record_late_sale(seq);
     }
 

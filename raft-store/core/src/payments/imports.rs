@@ -187,7 +187,7 @@ impl Event {
         Ok(types)
     }
 
-    /// Returns the order that booking `seq` was imported from, or `None` if it was sold here.
+    /// Returns the order that booking `seq` was imported from, or its season cards without a number.
     pub(crate) fn earlier_import(&self, seq: u32) -> Option<EarlierImport> {
         let (booking, barcodes) = (self.booking(seq)?, self.imports.barcodes_of(seq)?);
         let (mut tickets, mut ended) = (Vec::new(), Vec::new());
@@ -203,7 +203,11 @@ impl Event {
                 ended.push(number);
             }
         }
-        let number = booking.direct_sale()?.reference.clone();
+        let number = booking
+            .direct_sale()
+            .filter(|_| booking.is_imported())
+            .map(|it| it.reference.clone())
+            .unwrap_or_default();
         Some(EarlierImport::new(booking.id, number, tickets, booking.fingerprint, ended))
     }
 }
@@ -228,7 +232,8 @@ fn area_lines(standing: &[ImportedTicket]) -> Vec<AreaLine> {
 pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
     for (seq, barcodes) in event.imports.after(0) {
         let fits = |booking: &Booking| {
-            booking.is_imported() && booking.granted_places().count() == barcodes.len()
+            (booking.is_imported() || booking.season().is_some())
+                && booking.granted_places().count() == barcodes.len()
         };
         if !event.booking(seq).is_some_and(fits) {
             found.push(format!(

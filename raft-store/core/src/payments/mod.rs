@@ -28,6 +28,7 @@ pub(crate) mod organiser_refunds;
 pub(crate) mod receipts;
 pub(crate) mod refunds;
 pub(crate) mod returns;
+mod seasons;
 pub mod shares;
 
 use rowlock_proto::ids::{BookingId, OrganisationId, RequestKey};

@@ -88,6 +88,7 @@ impl Context<'_> {
             return self.booking_answer(plan.new);
         }
         self.check_unsold(hold)?;
+        hold.check_no_season()?;
         require(hold.terms.desk, ErrorCode::NotAllowed)?;
         require(hold.attempt().checked_add(1) == Some(plan.attempt), ErrorCode::PaymentFenced)?;
         self.check_sale_continues(hold, true)?;

@@ -225,6 +225,7 @@ impl Context<'_> {
     /// Frees sold places, before their refund is recorded.
     pub(super) fn free_sold_places(&mut self, seq: u32, numbers: &[u32], whole: bool) -> Places {
         let charged = self.event.booking(seq).map_or(0, |booking| self.event.total_of(booking));
+        self.leave_season_channel(seq, numbers);
         let returned = if whole {
             self.remove_late_sale(seq);
             // A fully refunded booking still lists the places that it had, although it no longer owns them.

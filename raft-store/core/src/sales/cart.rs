@@ -103,6 +103,14 @@ impl Context<'_> {
         let (user, cutoff_ms) = (buyer.user(), self.days_cutoff_ms());
         check_seats_free(self.event, &cart.seats)?;
         let areas = check_areas(self.event, &cart.areas)?;
+        if matches!(buyer, Buyer::Subscriber { is_renewal: true, .. }) {
+            // These were the buyer's places before, so only the room for them counts.
+            self.event.check_allocations(&cart.seats, under.channel)?;
+            self.event.check_quotas(&cart.seats, &cart.areas, under.channel)?;
+            let types = self.event.resolve_type_names(&[], cart.count(), cutoff_ms)?;
+            self.event.check_capacities(&places_with_types(&cart.seats, &areas, &types))?;
+            return Ok(Choice { seats: cart.seats.clone(), areas, types, under });
+        }
         // An exchange that does not add places can't exceed the user's limit, so it skips that check.
         let grows = buyer.existing_booking().is_none_or(|stays| cart.count() > stays.given);
         if grows && !under.desk {
@@ -202,6 +210,7 @@ impl Context<'_> {
         }
         let seq = booking.seq();
         self.check_live_hold(booking)?;
+        booking.check_no_season()?;
         if let Some(place) = places.iter().find(|&&place| place >= booking.place_count()) {
             let limit = (*place).into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::PlaceUnknown) });
@@ -246,6 +255,8 @@ pub(crate) enum Buyer<'a> {
     New { user: UserId, code: &'a str },
     /// A clerk at the desk, with or without an access code.
     AtDesk { seller: UserId, code: &'a str },
+    /// The buyer of a season ticket, whose terms the caller has checked.
+    Subscriber { user: UserId, under: BookingTerms, is_renewal: bool },
     /// The owner of an existing booking, in an exchange. The booking keeps its terms.
     Owner { user: UserId, under: BookingTerms, stays: ExistingBooking, when: When },
 }
@@ -261,14 +272,16 @@ pub(crate) enum When {
 impl Buyer<'_> {
     const fn user(self) -> UserId {
         match self {
-            Self::New { user, .. } | Self::Owner { user, .. } => user,
+            Self::New { user, .. } | Self::Subscriber { user, .. } | Self::Owner { user, .. } => {
+                user
+            }
             Self::AtDesk { seller, .. } => seller,
         }
     }
 
     const fn existing_booking(self) -> Option<ExistingBooking> {
         match self {
-            Self::New { .. } | Self::AtDesk { .. } => None,
+            Self::New { .. } | Self::AtDesk { .. } | Self::Subscriber { .. } => None,
             Self::Owner { stays, .. } => Some(stays),
         }
     }
@@ -282,6 +295,7 @@ impl Buyer<'_> {
         let desk_has_own_end = version >= ClusterVersion::V2;
         match self {
             Self::New { code, .. } => check_sale(event, clock_ms, code),
+            Self::Subscriber { under, .. } => Ok(under),
             Self::AtDesk { code, .. } if desk_has_own_end => event.check_desk_sale(clock_ms, code),
             Self::Owner { under, stays, .. } if desk_has_own_end && under.desk && !stays.sold => {
                 event.check_desk_state(clock_ms)?;

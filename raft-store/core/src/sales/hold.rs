@@ -12,7 +12,7 @@ use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, BookingLocator, RequestKey, UserId};
 use rowlock_proto::shard::{hash64, mix64};
 use rowlock_types::{
-    Answer, AreaLine, BookingTerms, ChangeKind, Command, Refusal, Reply, check_seats,
+    Answer, AreaLine, BookingTerms, ChangeKind, Command, CommandKind, Refusal, Reply, check_seats,
 };
 
 use super::terms::validate::HoldRequest;
@@ -22,7 +22,8 @@ use crate::events::keys::KeyOwner;
 use crate::events::terms::window::check_sale;
 use crate::events::view::view_as_granted;
 use crate::request::{fingerprint, refuse, reject};
-use crate::seats::booking::{Booking, Extras, Grant, Places, seat_count};
+use crate::seats::booking::{Booking, Extras, Grant, Place, Places, seat_count};
+use crate::seats::priced_seats::PricedSeats;
 
 impl Context<'_> {
     /// Holds the seats that the request names.
@@ -75,9 +76,16 @@ impl Context<'_> {
             .ok_or_else(|| Refusal::of(ErrorCode::BookingLimitReached))?;
         let (user, key, seq) = (command.principal, command.key, id.locator().seq());
         let (index, created_ms) = (self.outbox.index, self.outbox.clock.now_ms);
-        let expires_ms = self.event.hold_expiry_ms(&command.kind, created_ms);
+        let mut expires_ms = self.event.hold_expiry_ms(&command.kind, created_ms);
         let counts: Vec<(u16, u32)> = areas.iter().map(|line| (line.area, line.count)).collect();
-        let (seats, areas) = self.event.price_places(seats, areas, types);
+        let (seats, areas) = if let CommandKind::HoldForSeason { hold, .. } = &command.kind {
+            if hold.until_ms != 0 {
+                expires_ms = hold.until_ms;
+            }
+            price_by_category(self.event, seats, areas, &hold.prices)
+        } else {
+            self.event.price_places(seats, areas, types)
+        };
         let grant = Grant { id, user, seats, key, fingerprint, index, created_ms, expires_ms };
         let mut booking = Booking::new(grant);
         let event = self.event.id;
@@ -195,6 +203,19 @@ impl Context<'_> {
         }
         Ok(())
     }
+}
+
+fn price_by_category(
+    event: &Event,
+    seats: &[u32],
+    areas: &[AreaLine],
+    prices: &[u64],
+) -> (PricedSeats, Vec<AreaLine>) {
+    let price = |place| {
+        event.category(place).and_then(|it| prices.get(usize::from(it))).copied().unwrap_or(0)
+    };
+    let lines = areas.iter().map(|it| AreaLine { price: price(Place::Area(it.area)), ..*it });
+    (PricedSeats::new(seats, seats.iter().map(|&seat| price(Place::Seat(seat)))), lines.collect())
 }
 
 fn granted_reply(event: &Event, booking: &Booking) -> Reply {

@@ -6,13 +6,15 @@
 //! - A provider is never asked to pay back more than it charged; the rest is paid at the desk.
 
 use rowlock_proto::BookingState;
+use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_types::imports::IMPORTED;
 use rowlock_types::ledger::{Payout, RefundDetail};
 use rowlock_types::money::combined::CombinedOrder;
+use rowlock_types::money::seasons::SeasonDate;
 use rowlock_types::money::{Chargeback, Paper, Receipt};
 use rowlock_types::moves::{Funds, Move, MoveState};
-use rowlock_types::{Refund, Tender};
+use rowlock_types::{Refund, Refusal, Tender};
 
 use super::booking::{Booking, Place};
 
@@ -67,6 +69,8 @@ pub struct Links {
     pub held_by: Option<UserId>,
     /// Present while the booking is being paid together with others, and once it was.
     pub combined: Option<Box<CombinedOrder>>,
+    /// Present if the booking is a date of a season ticket.
+    pub season: Option<Box<SeasonDate>>,
 }
 
 /// Changes to the price of a sold booking that don't come from its places, and the tenders of its refunds.
@@ -150,6 +154,15 @@ impl Booking {
 
     pub(crate) fn combined(&self) -> Option<&CombinedOrder> {
         self.links()?.combined.as_deref()
+    }
+
+    pub(crate) fn season(&self) -> Option<&SeasonDate> {
+        self.links()?.season.as_deref()
+    }
+
+    /// Refuses a date of a season ticket. Otherwise one date, or other places, could be had at the season's price.
+    pub(crate) fn check_no_season(&self) -> Result<(), Refusal> {
+        self.season().map_or(Ok(()), |_| Err(Refusal::of(ErrorCode::SeasonIndivisible)))
     }
 
     /// Returns the order for several dates that the booking's running payment attempt belongs to.

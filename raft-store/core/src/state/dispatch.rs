@@ -32,6 +32,12 @@ impl State {
             CommandKind::HoldCart { cart, .. } => {
                 self.event_context(found)?.hold_with_code(command, cart, "")
             }
+            CommandKind::HoldForSeason { hold, .. } => {
+                self.event_context(found)?.hold_for_season(command, hold)
+            }
+            CommandKind::LinkSeason { booking, parts, cards } => {
+                self.booking_context(found)?.link_season(principal, *booking, parts, cards)
+            }
             CommandKind::ExtendHold { booking } => {
                 self.booking_context(found)?.extend_hold(principal, key, *booking)
             }

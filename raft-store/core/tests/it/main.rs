@@ -41,6 +41,7 @@ mod requests;
 mod risk;
 mod rows;
 mod script;
+mod seasons;
 mod shifts;
 mod terms;
 mod waiting_room;

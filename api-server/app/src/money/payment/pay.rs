@@ -30,6 +30,7 @@ use super::reconcile::resume_step;
 use crate::app::App;
 use crate::money::risk_checks;
 use crate::request::Request;
+use crate::seasons::holds::{can_refund, may_be_of_season};
 
 /// Timeout for waiting on an attempt that another request began.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(15);
@@ -94,6 +95,17 @@ pub async fn pay_in_current_task(app: &App, mut payment: Payment) -> Result<Paid
         None => own_booking(app, id, user).await?,
     };
     combined::check(app, &found.value, &payment.parts).await?;
+    for part in &payment.parts {
+        if may_be_of_season(part)
+            && part.state == BookingState::Held
+            && !can_refund(app, &payment.method, &*app.cached_event(part.event).await?)
+        {
+            return Err(Problem::field(
+                "paymentMethodId",
+                "can't refund for as long as this season lasts; choose another",
+            ));
+        }
+    }
     let paid = Box::pin(pay_lead(app, &payment, found)).await?;
     if !payment.parts.is_empty() {
         let (Paid::Done(booking) | Paid::Action { booking, .. }) = &paid;

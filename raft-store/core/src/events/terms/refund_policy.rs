@@ -28,7 +28,8 @@ impl Terms {
 impl Event {
     /// The policy that the booking is under.
     pub fn refund_policy_of(&self, booking: &Booking) -> Option<RefundPolicy> {
-        let policies = &self.terms.as_deref()?.policies;
+        // Returning dates would leave the others at the season's price.
+        let policies = &self.terms.as_deref().filter(|_| booking.season().is_none())?.policies;
         policies.iter().rev().find(|set| set.index < booking.index)?.policy
     }
 }

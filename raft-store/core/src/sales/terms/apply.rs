@@ -311,6 +311,7 @@ impl Context<'_> {
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         self.check_live_hold(booking)?;
+        booking.check_no_season()?;
         self.retire_for_terms();
         let clock_ms = self.outbox.clock.now_ms;
         let booking = self.event.find_booking(id)?;

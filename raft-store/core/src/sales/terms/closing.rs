@@ -73,7 +73,7 @@ impl Context<'_> {
     }
 
     /// Marks the terms dirty and reschedules the next channel closing, after a change of channels or allocations.
-    pub(super) fn allocations_changed(&mut self) {
+    pub(crate) fn allocations_changed(&mut self) {
         self.event.retention.closes_ms = self.event.channel_closes_at();
         self.outbox.touch(RecordKey::Terms(self.event.no()));
         self.schedule_collection();

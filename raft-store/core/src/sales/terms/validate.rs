@@ -43,12 +43,7 @@ impl Event {
     pub(crate) fn check_terms(&self, asked: &HoldRequest<'_>) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref() else { return Ok(()) };
         let channel = asked.under.channel;
-        let allocated =
-            asked.seats.iter().copied().filter(|&seat| self.is_allocated_to_other(seat, channel));
-        let allocated: Vec<u32> = allocated.collect();
-        if !allocated.is_empty() {
-            reject(Refusal { seats: allocated, ..Refusal::of(ErrorCode::SeatKept) })?;
-        }
+        self.check_allocations(asked.seats, channel)?;
         self.check_limits(terms, asked)?;
         self.check_channel(terms, asked)?;
         self.check_quotas(asked.seats, asked.areas, channel)?;
@@ -57,6 +52,17 @@ impl Event {
             if !seats.is_empty() {
                 return reject(Refusal { seats, ..Refusal::of(ErrorCode::SingleSeatLeft) });
             }
+        }
+        Ok(())
+    }
+
+    /// Refuses seats that are allocated to another channel.
+    pub(crate) fn check_allocations(&self, seats: &[u32], channel: u8) -> Result<(), Refusal> {
+        let allocated =
+            seats.iter().copied().filter(|&seat| self.is_allocated_to_other(seat, channel));
+        let seats: Vec<u32> = allocated.collect();
+        if !seats.is_empty() {
+            reject(Refusal { seats, ..Refusal::of(ErrorCode::SeatKept) })?;
         }
         Ok(())
     }

@@ -87,7 +87,14 @@ impl State {
 
     /// Returns one `seat_state` byte per seat, in the order of the seat map.
     pub fn seats(&self, id: EventId) -> Option<Vec<u8>> {
+        self.channel_seats(id, "")
+    }
+
+    /// Like [`Self::seats`], for a buyer through this channel. An unknown one stands for the general sale.
+    pub fn channel_seats(&self, id: EventId, channel: &str) -> Option<Vec<u8>> {
         let event = self.events.get(&id)?;
+        let channel =
+            event.terms.as_deref().and_then(|terms| terms.channel_no(channel)).unwrap_or(0);
         let (kept, pending) = (
             event.reserves_for_waitlist(self.outbox.clock.now_ms),
             event.is_waitlist_pending(self.outbox.clock.now_ms),
@@ -95,13 +102,13 @@ impl State {
         let state = |seat: u32, owner: u32| match owner {
             0 if event.blocked().seats.contains_key(&seat) => seat_state::BLOCKED,
             0 if pending => seat_state::HELD,
-            0 if event.is_allocated_to_other(seat, 0) => seat_state::KEPT,
+            0 if event.is_allocated_to_other(seat, channel) => seat_state::KEPT,
             0 => seat_state::AVAILABLE,
             seq => match event.booking(seq) {
                 Some(booking) if booking.is_due(self.outbox.clock) && kept => seat_state::HELD,
                 Some(booking)
                     if booking.is_due(self.outbox.clock)
-                        && event.is_allocated_to_other(seat, 0) =>
+                        && event.is_allocated_to_other(seat, channel) =>
                 {
                     seat_state::KEPT
                 }

@@ -9,6 +9,7 @@ use rowlock_types::doors::{DoorCommand, Scan};
 use rowlock_types::email_queue::{EmailCommand, QueuedEmail};
 use rowlock_types::lifecycle::DayMove;
 use rowlock_types::money::combined::{OrderPayment, OrderShare};
+use rowlock_types::money::seasons::{SeasonDate, SeasonHold};
 use rowlock_types::money::{
     BookingRefund, ChargebackOrder, DeskPayment, DirectSale, ExchangeOrder, LostRefund, Paper,
     ReturnOrder,
@@ -109,6 +110,8 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         UnblockSeats { event: f.at(1), seats: f.at(2) },
         BlockPlaces { event: f.at(1), area: f.at(2), count: f.at(3), reason: f.at(4) },
         ReplaceMap { event: f.at(1), change: Box::new(MapChange { from: f.at(2), to: f.at(3), removed: f.at(4) }) },
+        HoldForSeason { event: f.at(1), hold: season_hold(f) },
+        LinkSeason { booking: f.at(1), parts: vec![f.at(2)], cards: vec![[3; 16]] },
         RefundPlaces { booking: f.at(1), refund: Box::new(refund(seats)) } for seats in seats(f),
         SettleRefund { booking: f.at(1), refund: f.at(2), reference: f.at(3) },
         TransferTicket { booking: f.at(1), place: f.at(2), version: f.at(3), to: f.at(4) },
@@ -309,6 +312,16 @@ fn door(f: Fill) -> Named<DoorCommand> {
         Merge { event: f.at(1), scans: f.list([scan(10), scan(20)]) },
         CheckOut { booking: f.at(1), place: f.at(2), seen_ms: f.at(3) },
     }
+}
+
+fn season_hold(f: Fill) -> Box<SeasonHold> {
+    let mut date = SeasonDate::default();
+    (date.season, date.lead, date.parts, date.renewal) = (f.at(2), f.at(3), vec![f.at(4)], f.at(5));
+    (date.seats, date.standing, date.cards) = (f.at(6), f.at(7), vec![[8; 16]]);
+    let mut hold = SeasonHold::new(f.at(9), f.at(10), f.at(11), date);
+    (hold.desk, hold.until_ms) = (f.at(12), f.at(13));
+    hold.buyer = f.some(Buyer { name: f.at(14), ..Buyer::default() });
+    Box::new(hold)
 }
 
 fn money(f: Fill) -> Named<MoneyCommand> {

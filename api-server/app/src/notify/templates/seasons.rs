@@ -1,0 +1,143 @@
+//! The emails of a season ticket: the offer to renew it, and its cards.
+
+use api_base::email::{Attachment, Email};
+use api_base::i18n::t;
+use api_base::{money, time};
+use api_documents::tickets::pdf::PageSize;
+use api_domain::owner::StoredOrder;
+use api_domain::places::places;
+use rowlock_client::types::Event;
+
+use super::{CODES_MAX, Notification, PDF};
+use crate::app::App;
+use crate::auth::orders;
+use crate::brand::email_body::{self, Block};
+use crate::events::refund_rule;
+use crate::notify::trigger::Trigger;
+use crate::seasons::holds::SeasonTicket;
+use crate::seasons::{Season, cards};
+use crate::tickets::printed::Printer;
+
+fn date_line(event: &Event) -> String {
+    format!(
+        "{} · {}",
+        time::display_at_venue(event.spec.date_ms, &event.spec.time_zone),
+        event.spec.name
+    )
+}
+
+impl Notification<'_> {
+    fn season_email(
+        &self,
+        email: Email,
+        mut blocks: Vec<Block>,
+        (order, printer): (&StoredOrder, &Printer),
+    ) -> Email {
+        let rule = refund_rule::text(order, &printer.event);
+        blocks.extend(self.small_print(printer, self.trigger.delivers_tickets(), Some(rule)));
+        email_body::write(
+            email,
+            &blocks,
+            (printer.organiser(), &printer.brand, printer.logo.as_ref()),
+        )
+    }
+}
+
+pub(in crate::notify) fn renewal_email(
+    app: &App,
+    to: String,
+    season: &Season,
+    (order, printer): (&StoredOrder, &Printer),
+) -> Option<Email> {
+    let Printer { event, layout, brand, .. } = printer;
+    let categories = Vec::from_iter(places(order).filter_map(|it| layout.category_of(it.kind)));
+    let of_date =
+        |shares: Vec<u64>| categories.iter().filter_map(|&it| shares.get(it as usize)).sum::<u64>();
+    let price = money::display(
+        season.remaining().map(|it| of_date(season.shares(it))).sum::<u64>(),
+        &order.currency,
+    );
+    let (dates, has_added_tax) =
+        (season.remaining().count(), order.total > places(order).map(|it| it.price).sum());
+    let heading = t!("Renew your season ticket");
+    let blocks = vec![
+        Block::Heading(heading.to_owned()),
+        Block::Text(t!(
+            "We are keeping your seats until {0}. After that, they go on sale.",
+            time::display(order.expires_ms, &event.spec.time_zone)
+        )),
+        Block::Event(season.name.clone(), vec![printer.location()]),
+        Block::List(places(order).map(|it| printer.place(it)).collect()),
+        Block::Text(if has_added_tax {
+            t!("{0} for {1} dates, plus tax", price, dates)
+        } else {
+            t!("{0} for {1} dates", price, dates)
+        }),
+        Block::Button(
+            heading,
+            format!("{}/orders/{}", brand.base_url, orders::current_token(app, order)?),
+        ),
+        Block::List(season.remaining().map(|it| date_line(it)).collect()),
+    ];
+    let email = Email { to, subject: format!("{heading}: {}", season.name), ..Email::default() };
+    Some(
+        Notification::new(app, Trigger::Offered, (order, event), order.user, &brand.base_url)
+            .season_email(email, blocks, (order, printer)),
+    )
+}
+
+pub(in crate::notify) fn season_email(
+    app: &App,
+    to: String,
+    ticket: &SeasonTicket,
+    (order, printer): (&StoredOrder, &Printer),
+) -> Email {
+    let notification = Notification::new(
+        app,
+        Trigger::Sold,
+        (order, &printer.event),
+        order.user,
+        &printer.brand.base_url,
+    );
+    let cards =
+        Vec::from_iter(cards::of(app, ticket, order).iter().map(|it| it.printed(ticket, printer)));
+    let (heading, amount) =
+        (t!("Your season ticket"), |minor: u64| money::display(minor, &order.currency));
+    let mut email =
+        Email { to, subject: format!("{heading}: {}", ticket.name()), ..Email::default() };
+    let mut blocks = vec![
+        Block::Heading(heading.to_owned()),
+        Block::Event(ticket.name().to_owned(), vec![printer.location()]),
+    ];
+    if !cards.is_empty() {
+        blocks.push(Block::Codes {
+            tickets: cards.iter().take(CODES_MAX).cloned().collect(),
+            note: t!("Show the same card at the door on every date.").to_owned(),
+            instead: places(order).map(|it| printer.place(it)).collect(),
+        });
+        match printer.pdf_of(cards, true, PageSize::A4)() {
+            Ok(bytes) => email.attachments.push(Attachment {
+                name: cards::file_name(ticket),
+                media_type: PDF.to_owned(),
+                content_id: None,
+                bytes,
+            }),
+            Err(error) => tracing::error!(%error, "failed to render season cards"),
+        }
+    }
+    let dates = ticket.dates.iter().filter(|it| it.0.state.owns_seats());
+    blocks.extend([
+        Block::Text(
+            t!("Can't come on a date? Open it in your order, and send its ticket to a friend.")
+                .to_owned(),
+        ),
+        Block::Button(t!("View your order"), notification.link()),
+        Block::Bill {
+            title: t!("Order {0}", ticket.lead().id.reference()),
+            items: dates.map(|(order, event)| (date_line(event), amount(order.total))).collect(),
+            total: (t!("Total").to_owned(), amount(ticket.total())),
+            taxes: Vec::new(),
+        },
+    ]);
+    notification.season_email(email, blocks, (order, printer))
+}

@@ -1,0 +1,380 @@
+//! Holds all dates of a season ticket, and keeps them together until they are paid.
+//!
+//! The code handles these failures:
+//! - A later date refuses: a new buyer's holds are released. A renewal stays, and is completed when it is opened again.
+//! - The server crashes, or two tabs do the same: the further dates have keys that follow from the lead.
+//! - A date is cancelled or begins before the payment: the lead is linked again. The payment's amount shows the change.
+
+use std::sync::Arc;
+
+use api_base::problem::Problem;
+use api_base::time;
+use api_domain::owner::StoredOrder;
+use api_domain::places::PlaceKind;
+use api_payments::paypal;
+use futures_util::future::{join_all, try_join_all};
+use rowlock_client::imports::barcode_hash;
+use rowlock_client::seasons::{SeasonDate, SeasonHold};
+use rowlock_client::types::{Booking, BookingId, BookingState, Buyer, Cart, Event, EventId};
+use rowlock_client::{Answered, CLUSTER, Error, Position};
+use rowlock_proto::ErrorCode;
+
+use super::stock::Plans;
+use super::{Season, SeasonStatus, cards};
+use crate::access::find::{event_with, optional};
+use crate::app::{App, Call};
+use crate::money::risk_checks;
+use crate::orders::buyers::{GuestPlaces, cart_size, require_eligible};
+use crate::places::SEATS_MAX;
+use crate::request::Request;
+
+/// True for every date of a season ticket, and for few other bookings. Only [`StoredOrder::ledger`] can tell them apart.
+pub fn may_be_of_season(booking: &Booking) -> bool {
+    !booking.extras.channel.is_empty() && booking.extras.money.is_some()
+}
+
+/// True for the lead of a renewal that waits for its payment.
+pub(crate) fn is_open_renewal(order: &StoredOrder) -> bool {
+    order.state == BookingState::Held
+        && order.ledger.season.as_ref().is_some_and(|it| it.renewal && it.lead.is_none())
+}
+
+/// Returns the places of a season ticket, by their numbers in each booking.
+pub fn places(date: &SeasonDate) -> impl Iterator<Item = PlaceKind> {
+    date.seats
+        .iter()
+        .copied()
+        .map(PlaceKind::Seat)
+        .chain(date.standing.iter().copied().map(PlaceKind::Area))
+}
+
+pub(super) fn ended() -> Problem {
+    Problem::new(
+        ErrorCode::SaleClosed,
+        "fewer than two dates of the season remain; buy single tickets",
+    )
+}
+
+/// The bookings of one season ticket.
+#[derive(Debug)]
+pub struct SeasonTicket {
+    /// As the lead records it.
+    pub record: SeasonDate,
+    /// The lead comes first.
+    pub dates: Vec<(StoredOrder, Arc<Event>)>,
+}
+
+impl SeasonTicket {
+    pub fn lead(&self) -> &StoredOrder {
+        &self.dates[0].0
+    }
+
+    pub fn parts(&self) -> &[(StoredOrder, Arc<Event>)] {
+        &self.dates[1..]
+    }
+
+    /// Returns the season's name.
+    pub fn name(&self) -> &str {
+        &self.lead().extras.channel
+    }
+
+    /// Returns the price of the dates that are not refunded.
+    pub fn total(&self) -> u64 {
+        self.dates
+            .iter()
+            .filter(|it| it.0.state != BookingState::Refunded)
+            .map(|it| it.0.total)
+            .sum()
+    }
+
+    /// Returns the season ticket that a booking is a date of.
+    pub async fn read(app: &App, booking: &Booking) -> Result<Option<Self>, Error> {
+        if !may_be_of_season(booking) {
+            return Ok(None);
+        }
+        let mut lead = app.inventory.order_with_event(booking.id).await?.value;
+        // If a restore has lost the lead, the date stands alone.
+        if let Some(id) = lead.ledger.season.as_ref().and_then(|it| it.lead)
+            && let Some(found) = read_order(app, id).await?
+        {
+            lead = found;
+        }
+        let Some(record) = lead.ledger.season.as_deref().cloned() else { return Ok(None) };
+        let reads = Vec::from_iter(record.parts.iter().map(|&it| read_order(app, it)));
+        let parts = try_join_all(reads).await?.into_iter().flatten();
+        let mut dates = Vec::new();
+        for order in [lead].into_iter().chain(parts) {
+            let event = Arc::new(event_with(app, &order).await?);
+            dates.push((order, event));
+        }
+        Ok(Some(Self { record, dates }))
+    }
+
+    /// Like [`Self::read`]. An unpaid one first gets a hold on each remaining date.
+    pub async fn open(app: &App, booking: &Booking) -> Result<Option<Self>, Problem> {
+        let Some(ticket) = Box::pin(Self::read(app, booking)).await? else { return Ok(None) };
+        let lead = ticket.lead();
+        if lead.state != BookingState::Held {
+            return Ok(Some(ticket));
+        }
+        let season = Season::read(app, &ticket.record.season).await?.value;
+        let is_complete = further_dates(&season, lead)
+            .map(|it| it.id)
+            .eq(ticket.parts().iter().map(|it| it.1.id));
+        if is_complete && !ticket.parts().is_empty() {
+            return Ok(Some(ticket));
+        }
+        Plans::read(app, &season).await?.check(&ticket.record)?;
+        Box::pin(complete(app, &season, lead)).await.map(Some)
+    }
+}
+
+async fn read_order(app: &App, id: BookingId) -> Result<Option<StoredOrder>, Error> {
+    Ok(optional(Box::pin(app.inventory.order_with_event(id)).await)?.map(|it| it.value))
+}
+
+fn further_dates<'a>(season: &'a Season, lead: &Booking) -> impl Iterator<Item = &'a Arc<Event>> {
+    season.remaining().filter(|it| it.id != lead.event)
+}
+
+/// Holds the further dates of a lead for as long as the lead, and links them to it.
+pub(super) async fn complete(
+    app: &App,
+    season: &Season,
+    lead: &StoredOrder,
+) -> Result<SeasonTicket, Problem> {
+    let record = lead.ledger.season.as_deref().ok_or_else(Problem::internal)?;
+    let request = Request::of_season(&season.id, lead.id.to_string());
+    let codes = cards::codes(app, lead, record);
+    let cards_of =
+        |event: EventId| Vec::from_iter(codes.iter().map(|code| barcode_hash(event, code)));
+    let dates = Vec::from_iter(further_dates(season, lead));
+    let holds = Vec::from_iter(dates.iter().map(|event| {
+        let mut date = record.clone();
+        (date.lead, date.parts, date.cards) = (Some(lead.id), Vec::new(), cards_of(event.id));
+        let mut hold = SeasonHold::new(lead.user, season.name.clone(), season.shares(event), date);
+        (hold.desk, hold.until_ms, hold.buyer) =
+            (lead.desk, lead.expires_ms, lead.extras.buyer.as_deref().cloned());
+        Box::pin(app.inventory.hold_for_season(event.id, hold, CLUSTER, request.key()))
+    }));
+    let (mut parts, mut failure) = (Vec::new(), dates.is_empty().then(ended));
+    for (held, event) in join_all(holds).await.into_iter().zip(dates) {
+        match held {
+            Ok(held) => parts.push((held.value, Arc::clone(event))),
+            Err(error) => {
+                let mut problem = Problem::of_event(error, lead.event);
+                if record.renewal && problem.code() == ErrorCode::SeatTaken {
+                    "a seat of this renewal is not free; ask the box office"
+                        .clone_into(&mut problem.detail);
+                }
+                failure.get_or_insert_with(|| on_date(problem, event));
+            }
+        }
+    }
+    let ids = Vec::from_iter(parts.iter().map(|it| it.0.id));
+    if let Some(problem) = failure {
+        if !record.renewal && problem.status().is_client_error() {
+            // Holds that can't be released expire.
+            drop(release_all(app, &request, lead.id, &ids).await);
+        }
+        return Err(problem.after_side_effect());
+    }
+    let linked = app
+        .inventory
+        .link_season(lead.id, ids, cards_of(lead.event), CLUSTER, request.step_key())
+        .await;
+    let lead = linked.map_err(|error| Problem::of_booking(error, lead).after_side_effect())?.value;
+    let first = season.dates.iter().find(|it| it.id == lead.event).ok_or_else(Problem::internal)?;
+    let record = lead.ledger.season.as_deref().cloned().unwrap_or_default();
+    parts.insert(0, (lead, Arc::clone(first)));
+    Ok(SeasonTicket { record, dates: parts })
+}
+
+pub(super) fn on_date(mut problem: Problem, event: &Event) -> Problem {
+    problem.detail =
+        format!("{}: {}", time::display(event.spec.date_ms, &event.spec.time_zone), problem.detail);
+    problem
+}
+
+/// Returns the record of a new season ticket for these places.
+pub(super) fn record_of(season: &Season, cart: &Cart) -> Result<SeasonDate, Problem> {
+    match cart_size(cart) as usize {
+        0 => return Err(Problem::new(ErrorCode::NoSeats, "choose at least one place")),
+        1..=SEATS_MAX => {}
+        _ => {
+            return Err(Problem::new(
+                ErrorCode::TooManySeats,
+                format!("a season ticket has at most {SEATS_MAX} places"),
+            ));
+        }
+    }
+    let mut record = SeasonDate::default();
+    (record.season, record.seats) = (season.id.clone(), cart.seats.clone());
+    record.standing = cart
+        .areas
+        .iter()
+        .flat_map(|&(area, count)| std::iter::repeat_n(area, count as usize))
+        .collect();
+    record.standing.sort_unstable();
+    Ok(record)
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Sold {
+    Online,
+    AtDesk,
+}
+
+async fn check_sale(
+    Call { app, caller, request }: &Call,
+    season: &Season,
+    cart: &Cart,
+    sold: Sold,
+) -> Result<GuestPlaces, Problem> {
+    match season.status() {
+        SeasonStatus::OnSale | SeasonStatus::Upcoming | SeasonStatus::Paused
+            if sold == Sold::AtDesk =>
+        {
+            return Ok(GuestPlaces::default());
+        }
+        SeasonStatus::OnSale => {}
+        SeasonStatus::Ended => return Err(ended()),
+        SeasonStatus::Upcoming => {
+            let detail =
+                format!("the sale of season tickets opens at {}", time::rfc3339(season.opens_ms));
+            return Err(Problem::new(ErrorCode::SaleNotOpen, detail));
+        }
+        SeasonStatus::Draft | SeasonStatus::Paused | SeasonStatus::Interrupted => {
+            return Err(Problem::new(
+                ErrorCode::SalePaused,
+                "the sale of season tickets is paused",
+            ));
+        }
+    }
+    for date in Vec::from_iter(season.remaining()) {
+        require_eligible(app, caller, date.id).await?;
+    }
+    risk_checks::before_hold(app, caller, season.next().id).await?;
+    GuestPlaces::reserve(app, caller, (season.next().id, None), request.key(), cart_size(cart))
+        .await
+}
+
+/// P4: returns the date on which this request has its lead already, which may no longer be the next one.
+async fn date_of_repeat<'a>(call: &Call, season: &'a Season) -> Result<Option<&'a Event>, Error> {
+    let Call { app, caller, request } = call;
+    if !request.repeatable {
+        return Ok(None);
+    }
+    for date in &season.dates {
+        if app.inventory.has_hold(date.id, caller.user, request.key()).await?.value {
+            return Ok(Some(date));
+        }
+        if season.includes(date) {
+            break;
+        }
+    }
+    Ok(None)
+}
+
+/// Holds the cart on all remaining dates for the caller, or on none.
+pub async fn hold(
+    call: &Call,
+    season: &Season,
+    cart: &Cart,
+    buyer: Option<Buyer>,
+    sold: Sold,
+) -> Result<Answered<SeasonTicket>, Problem> {
+    let Call { app, caller, request } = call;
+    let record = record_of(season, cart)?;
+    let (next, reserved) = match date_of_repeat(call, season).await? {
+        Some(date) => (date, GuestPlaces::default()),
+        None => {
+            Plans::read(app, season).await?.check(&record)?;
+            (season.next(), Box::pin(check_sale(call, season, cart, sold)).await?)
+        }
+    };
+    let mut hold = SeasonHold::new(caller.user, season.name.clone(), season.shares(next), record);
+    (hold.desk, hold.buyer) = (sold == Sold::AtDesk, buyer);
+    let held =
+        app.inventory.hold_for_season(next.id, hold, caller.principal(true), request.key()).await;
+    let held = held.map_err(|error| Problem::of_event(error, next.id));
+    reserved.settle(app, held.as_ref().map(|it| &it.value.booking));
+    let Answered { value: lead, at } = held?;
+    let value = if lead.ledger.season.as_ref().is_some_and(|it| !it.parts.is_empty()) {
+        let found = Box::pin(SeasonTicket::read(app, &lead)).await;
+        found.ok().flatten().ok_or(Error::Unknown)?
+    } else if lead.state == BookingState::Held {
+        Box::pin(complete(app, season, &lead)).await?
+    } else {
+        return Err(Problem::new(
+            ErrorCode::SeatTaken,
+            "the places could not be held on all dates",
+        ));
+    };
+    Ok(Answered { value, at })
+}
+
+/// Returns the holds that must be paid with `lead`, each with its buyer; none unless it leads a season ticket.
+pub(crate) async fn parts_to_pay(app: &App, lead: &Booking) -> Result<Vec<Booking>, Problem> {
+    let ticket = SeasonTicket::open(app, lead).await?.filter(|it| it.lead().id == lead.id);
+    // A renewal that was never opened has no parts, so its amount would look wrong.
+    if ticket.is_some() && lead.state == BookingState::Expired {
+        return Err(Problem::new(
+            ErrorCode::BookingExpired,
+            "the season ticket was not paid in time; nothing was charged",
+        ));
+    }
+    let mut parts =
+        Vec::from_iter(ticket.iter().flat_map(SeasonTicket::parts).map(|it| it.0.booking.clone()));
+    for part in &mut parts {
+        if part.state == BookingState::Held && part.extras.buyer != lead.extras.buyer {
+            *part = app
+                .inventory
+                .set_buyer_if_held(part, lead.extras.buyer.as_deref().cloned())
+                .await?
+                .value;
+        }
+    }
+    Ok(parts)
+}
+
+/// The lead goes first: once it is released, no payment can begin.
+async fn release_all(
+    app: &App,
+    request: &Request,
+    lead: BookingId,
+    parts: &[BookingId],
+) -> Result<Position, Error> {
+    let released = app.inventory.release(lead, CLUSTER, request.step_key()).await?;
+    let releases = Vec::from_iter(
+        parts.iter().map(|&it| app.inventory.release(it, CLUSTER, request.step_key())),
+    );
+    let is_known =
+        join_all(releases).await.into_iter().all(|it| matches!(it, Ok(_) | Err(Error::Refused(_))));
+    if is_known { Ok(released.at) } else { Err(Error::Unknown) }
+}
+
+/// Releases all dates of an unpaid season ticket. The caller must have the right to one.
+pub async fn release(call: &Call, ticket: &SeasonTicket) -> Result<Position, Error> {
+    release_all(&call.app, &call.request, ticket.lead().id, &ticket.record.parts).await
+}
+
+/// Extends the other dates, if the hold that was just extended is one of a season ticket.
+pub(crate) async fn extend_others(
+    Call { app, request, .. }: &Call,
+    hold: &Booking,
+) -> Result<(), Error> {
+    let dates = SeasonTicket::read(app, hold).await?.map(|it| it.dates).unwrap_or_default();
+    for (date, _) in &dates {
+        if !date.extras.extended {
+            optional(app.inventory.extend_hold(date.id, CLUSTER, request.step_key()).await)?;
+        }
+    }
+    Ok(())
+}
+
+/// False if the payment method could no longer refund a date of a season ticket when it is cancelled.
+pub fn can_refund(app: &App, method: &str, date: &Event) -> bool {
+    method != paypal::METHOD
+        || date.spec.date_ms <= app.index.now().ms().saturating_add(paypal::REFUND_MS_MAX)
+}

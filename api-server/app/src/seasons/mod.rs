@@ -1,0 +1,273 @@
+//! Seasons: the same places on several dates of one hall, at one price (decision 0097).
+//!
+//! A season is the attributes of a name. Each date has a channel with the season's name, in which seats may be kept for
+//! subscribers. A season ticket is an order for all remaining dates (P11).
+//!
+//! Invariants:
+//! - The dates never change, and neither does their order. The first that remains is held first, so buyers compete there.
+//! - A season exists only once every date has its channel.
+
+pub mod cards;
+pub(crate) mod guards;
+pub mod holds;
+pub mod renewals;
+pub mod setup;
+pub mod stock;
+pub mod subscribers;
+
+use std::str::FromStr;
+use std::sync::Arc;
+
+use api_base::problem::Problem;
+use api_base::time;
+use futures_util::future::try_join_all;
+use rowlock_client::types::{Event, EventId, EventState, OrganisationId};
+use rowlock_client::{Answered, Error};
+use rowlock_proto::ErrorCode;
+use rowlock_proto::currency::steps;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::access::{self, Permission};
+use crate::app::App;
+use crate::app::attributes::{Attributes, Holder};
+use crate::identity::caller::Caller;
+
+/// Begins a season's id. Each date has an attribute with that id as its key, and the season's name as its value.
+pub const ID_PREFIX: &str = "ssn-";
+
+/// Keys of a season's attributes. They are stored, so they never change. Lists are separated by spaces.
+mod key {
+    pub(super) const NAME: &str = "name";
+    pub(super) const DATES: &str = "dates";
+    pub(super) const PRICES: &str = "prices";
+    pub(super) const SEATS: &str = "seats";
+    pub(super) const AREAS: &str = "areas";
+    pub(super) const OPENS: &str = "opens";
+    pub(super) const KEPT_UNTIL: &str = "kept-until";
+    pub(super) const PAUSED: &str = "paused";
+    pub(super) const RENEWAL_DATE: &str = "renewal-date";
+    pub(super) const RENEW_UNTIL: &str = "renew-until";
+    pub(super) const REQUEST: &str = "request";
+}
+
+fn holder(id: &str) -> Holder {
+    Holder::name("season", id)
+}
+
+/// Returns the holder that lists an organisation's seasons: by id, each with the time of its last date.
+fn list_holder(organisation: Option<OrganisationId>) -> Holder {
+    Holder::name("seasons", &organisation.map(|it| it.to_string()).unwrap_or_default())
+}
+
+fn parse_list<T: FromStr>(stored: &Attributes, key: &str) -> Vec<T> {
+    stored.get(key).unwrap_or_default().split(' ').filter_map(|it| it.parse().ok()).collect()
+}
+
+fn not_found() -> Problem {
+    Problem::new(ErrorCode::SeasonNotFound, "there is no season with this id")
+}
+
+pub fn no_season_ticket() -> Problem {
+    Problem::new(ErrorCode::SeasonNotFound, "the booking is not a date of a season ticket")
+}
+
+/// `DRAFT`: a date is not published. `INTERRUPTED`: the date that held the renewals is gone, so offer them again.
+/// `PAUSED`: the season or one of its dates is not on sale. `ENDED`: fewer than two dates remain.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
+#[serde(rename_all = "SCREAMING_SNAKE_CASE")]
+pub enum SeasonStatus {
+    Draft,
+    Upcoming,
+    OnSale,
+    Paused,
+    Interrupted,
+    Ended,
+}
+
+#[derive(Clone, Debug)]
+pub struct Season {
+    pub id: String,
+    pub name: String,
+    /// At least two.
+    pub dates: Vec<Arc<Event>>,
+    /// The price of all dates, by category.
+    pub prices: Vec<u64>,
+    /// Start of the online sale, and end of the time in which seats are kept for subscribers; each may be 0.
+    pub opens_ms: u64,
+    pub kept_until_ms: u64,
+    pub is_paused: bool,
+    /// The date that holds the renewals, and their latest deadline.
+    pub renewals: Option<(EventId, u64)>,
+    /// Numbers of seats and areas in the plan that all dates had. Later ones may differ between dates.
+    common: (u32, u32),
+    now_ms: u64,
+}
+
+impl Season {
+    fn of(id: &str, stored: &Attributes, dates: Vec<Arc<Event>>, now_ms: u64) -> Self {
+        Self {
+            id: id.to_owned(),
+            name: stored.get(key::NAME).unwrap_or_default().to_owned(),
+            dates,
+            prices: parse_list(stored, key::PRICES),
+            opens_ms: stored.parse(key::OPENS).unwrap_or(0),
+            kept_until_ms: stored.parse(key::KEPT_UNTIL).unwrap_or(0),
+            is_paused: stored.has(key::PAUSED),
+            renewals: stored.parse(key::RENEWAL_DATE).zip(stored.parse(key::RENEW_UNTIL)),
+            common: stored.parse(key::SEATS).zip(stored.parse(key::AREAS)).unwrap_or_default(),
+            now_ms,
+        }
+    }
+
+    pub async fn read(app: &App, id: &str) -> Result<Answered<Self>, Problem> {
+        let stored = app.fresh_attributes(holder(id)).await?;
+        let reads = Vec::from_iter(
+            parse_list(&stored, key::DATES).into_iter().map(|it| app.replicas.event(it)),
+        );
+        let found = try_join_all(reads).await?;
+        let at = found.first().ok_or_else(not_found)?.at;
+        let dates = found.into_iter().map(|it| Arc::new(it.value)).collect();
+        Ok(Answered { value: Self::of(id, &stored, dates, time::now(at).ms()), at })
+    }
+
+    /// Returns the season as it was a moment ago, mostly without a read.
+    pub async fn cached(app: &App, id: &str) -> Result<Option<Self>, Error> {
+        let mut stored = app.attributes(holder(id)).await?;
+        if stored.is_empty() {
+            stored = app.fresh_attributes(holder(id)).await?;
+        }
+        let reads = Vec::from_iter(
+            parse_list(&stored, key::DATES).into_iter().map(|it| app.cached_event(it)),
+        );
+        let dates = try_join_all(reads).await?;
+        Ok((!dates.is_empty()).then(|| Self::of(id, &stored, dates, app.index.now().ms())))
+    }
+
+    /// Returns the season if the caller may see all its dates.
+    pub async fn visible(
+        app: &App,
+        id: &str,
+        caller: Option<&Caller>,
+    ) -> Result<Answered<Self>, Problem> {
+        let found = Self::read(app, id).await?;
+        for date in &found.value.dates {
+            let is_hidden = |problem: Problem| {
+                if problem.code() == ErrorCode::EventNotFound { not_found() } else { problem }
+            };
+            access::require_visible(app, caller, date).await.map_err(is_hidden)?;
+        }
+        Ok(found)
+    }
+
+    /// Returns the season if the caller has the permission for its dates.
+    pub async fn find(
+        app: &App,
+        id: &str,
+        caller: &Caller,
+        permission: Permission,
+    ) -> Result<Answered<Self>, Problem> {
+        let found = Self::read(app, id).await;
+        access::authorise_resource(app, caller, permission, found, |it| it.next().id, not_found())
+            .await
+    }
+
+    /// True if a new season ticket includes this date.
+    pub fn includes(&self, date: &Event) -> bool {
+        date.state != EventState::Cancelled && date.spec.date_ms > self.now_ms
+    }
+
+    pub fn remaining(&self) -> impl Iterator<Item = &Arc<Event>> {
+        self.dates.iter().filter(|it| self.includes(it))
+    }
+
+    /// Returns the first remaining date, or else the first.
+    pub fn next(&self) -> &Event {
+        self.remaining().next().unwrap_or(&self.dates[0])
+    }
+
+    /// Returns the deadline of the renewals, unless it has passed.
+    pub fn renewal_deadline_ms(&self) -> Option<u64> {
+        self.renewals.map(|it| it.1).filter(|&until_ms| until_ms > self.now_ms)
+    }
+
+    pub fn status(&self) -> SeasonStatus {
+        if self.remaining().count() < 2 {
+            SeasonStatus::Ended
+        } else if self.dates.iter().any(|it| it.state == EventState::Draft) {
+            SeasonStatus::Draft
+        } else if self
+            .renewals
+            .is_some_and(|(date, until_ms)| until_ms > self.now_ms && date != self.next().id)
+        {
+            SeasonStatus::Interrupted
+        } else if self.is_paused || self.remaining().any(|it| it.state != EventState::Published) {
+            SeasonStatus::Paused
+        } else if self.opens_ms > self.now_ms {
+            SeasonStatus::Upcoming
+        } else {
+            SeasonStatus::OnSale
+        }
+    }
+
+    /// Returns a date's share of each category's price.
+    pub fn shares(&self, date: &Event) -> Vec<u64> {
+        let at = self.dates.iter().position(|it| it.id == date.id).unwrap_or(0);
+        let step = steps(date.spec.currency.as_bytes()).charged;
+        self.prices
+            .iter()
+            .map(|&price| share(price, step, at as u64, self.dates.len() as u64))
+            .collect()
+    }
+}
+
+/// Divides a price evenly, in steps that a provider can refund. The first dates get what is left over.
+const fn share(price: u64, step: u64, at: u64, dates: u64) -> u64 {
+    let steps = price / step;
+    (steps / dates + (at < steps % dates) as u64) * step
+}
+
+/// Returns the seasons that an event is a date of, as they were a moment ago.
+pub async fn of_event(app: &App, event: EventId) -> Result<Vec<Season>, Error> {
+    let mut seasons = Vec::new();
+    let attributes = app.attributes(event).await?;
+    for id in
+        Vec::from_iter(attributes.iter().map(|it| it.0).filter(|it| it.starts_with(ID_PREFIX)))
+    {
+        seasons.extend(Box::pin(Season::cached(app, id)).await?);
+    }
+    Ok(seasons)
+}
+
+/// Returns the seasons of an organisation that the caller may see, the latest first.
+pub async fn list(
+    app: &App,
+    organisation: Option<OrganisationId>,
+    caller: Option<&Caller>,
+) -> Result<Vec<Season>, Problem> {
+    let listed = app.fresh_attributes(list_holder(organisation)).await?;
+    let mut seasons = Vec::new();
+    for id in Vec::from_iter(listed.iter().map(|it| it.0)) {
+        let Some(season) = Season::cached(app, id).await? else { continue };
+        let draft = season.dates.iter().find(|it| it.state == EventState::Draft);
+        if access::require_visible(app, caller, draft.unwrap_or(&season.dates[0])).await.is_ok() {
+            seasons.push(season);
+        }
+    }
+    seasons.sort_by_key(|it| std::cmp::Reverse(it.dates[0].spec.date_ms));
+    Ok(seasons)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn shares_add_up_to_the_price_in_whole_steps() {
+        for (price, step, expected) in
+            [(10_000, 1, [3_334, 3_333, 3_333]), (500, 100, [200, 200, 100]), (0, 1, [0; 3])]
+        {
+            assert_eq!([0, 1, 2].map(|at| share(price, step, at, 3)), expected);
+        }
+    }
+}

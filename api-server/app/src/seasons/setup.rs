@@ -1,0 +1,345 @@
+//! Sets a season up, and changes its sale.
+//!
+//! The code handles these failures:
+//! - A seat is taken on one date: it is kept on none.
+//! - A seat is sold while the others are being kept: the rest is kept without it.
+//! - The server crashes: there is no season yet. Its id follows from its name and first date, so any retry completes it.
+//!   Without one, the kept seats go on sale at their time.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use api_base::money::{self, Decimal};
+use api_base::problem::Problem;
+use api_base::time;
+use futures_util::future::try_join_all;
+use rowlock_client::attributes::SOLD_BY_API;
+use rowlock_client::combined::BOOKINGS_MAX;
+use rowlock_client::terms::Channel;
+use rowlock_client::types::{Event, EventId, EventState, SeatState};
+use rowlock_client::{Answered, Error};
+use rowlock_proto::ErrorCode;
+use rowlock_proto::currency::steps;
+use rowlock_types::SEATS_PER_BLOCKING_MAX;
+use rowlock_types::attributes::KEYS_MAX;
+use serde::Deserialize;
+use sha2::{Digest, Sha256};
+use utoipa::ToSchema;
+
+use super::{ID_PREFIX, Season, holder, key, list_holder, stock};
+use crate::access::{self, Permission};
+use crate::app::attributes::{AttributePatch, Attributes};
+use crate::app::{App, Call};
+use crate::events::details::parse_prices;
+use crate::fields::{CODE_BYTES_MAX, check_id, parse_time, parse_time_or_zero};
+use crate::layout::{Layout, indexes_of_sections};
+
+/// Attempts to keep seats, each without those that buyers took before it.
+const KEEP_TRIES: usize = 20;
+
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct NewSeason {
+    /// Also the name of its channel in each date's reports.
+    #[schema(min_length = 1, max_length = 64)]
+    name: String,
+    /// Future events with one organiser, currency, hall and seating plan. They can't be changed later.
+    #[schema(min_items = 2, max_items = 32)]
+    event_ids: Vec<String>,
+    /// The price of all dates, for each category that has places. Each date adds its taxes, and none of its fees.
+    #[schema(value_type = BTreeMap<String, f64>)]
+    prices: BTreeMap<String, Decimal>,
+    /// Start of the online sale; at once if omitted. The dates' own starts don't apply.
+    sale_start_date: Option<String>,
+    /// Until then, seats that are free on all dates are sold only as season tickets. If omitted, none are kept.
+    keep_until: Option<String>,
+    /// The sections whose seats are kept; all if omitted.
+    keep_sections: Option<Vec<String>>,
+}
+
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct SeasonChange {
+    /// For new season tickets. Refused while renewals are open.
+    #[schema(value_type = Option<BTreeMap<String, f64>>)]
+    prices: Option<BTreeMap<String, Decimal>>,
+    sale_start_date: Option<String>,
+    /// A time that has passed gives the kept seats to the sale of single tickets, for good.
+    keep_until: Option<String>,
+    /// Stops the online sale. Renewals and the desk go on.
+    paused: Option<bool>,
+}
+
+fn joined<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
+    Vec::from_iter(items.into_iter().map(|it| it.to_string())).join(" ")
+}
+
+fn stored_prices(
+    given: &BTreeMap<String, Decimal>,
+    layout: &Layout,
+    currency: &str,
+) -> Result<String, Problem> {
+    let (prices, step) =
+        (parse_prices(given, layout, currency)?, steps(currency.as_bytes()).charged);
+    if prices.iter().any(|it| it % step != 0) {
+        return Err(Problem::field(
+            "prices",
+            format!("must be multiples of {}", money::decimal(step, currency)),
+        ));
+    }
+    Ok(joined(prices))
+}
+
+/// Returns the dates in order, if the caller manages them all, and the time.
+async fn find_dates(
+    Call { app, caller, .. }: &Call,
+    ids: &[String],
+) -> Result<(Vec<Arc<Event>>, u64), Problem> {
+    if !(2..=BOOKINGS_MAX).contains(&ids.len()) {
+        return Err(Problem::field("eventIds", format!("must have 2 to {BOOKINGS_MAX} events")));
+    }
+    let (mut dates, mut now_ms) = (Vec::new(), 0);
+    for id in ids {
+        let found = access::event(app, id, caller, Permission::Manage).await?;
+        now_ms = time::now(found.at).ms();
+        dates.push(Arc::new(found.value));
+    }
+    dates.sort_by_key(|it| (it.spec.date_ms, it.id));
+    Ok((dates, now_ms))
+}
+
+async fn check_dates(app: &App, season: &Season) -> Result<(), Problem> {
+    let first = &season.dates[0].spec;
+    for (at, date) in season.dates.iter().enumerate() {
+        let channels = app.inventory.terms(date.id, 0, 0).await?.value.channels;
+        let fault = if season.dates[..at].iter().any(|it| it.id == date.id) {
+            "is listed twice"
+        } else if !season.includes(date) || date.state == EventState::Ended {
+            "is over or cancelled"
+        } else if (date.spec.organisation, &date.spec.currency)
+            != (first.organisation, &first.currency)
+        {
+            "has another organiser or currency than the first date"
+        } else if (date.spec.venue, date.spec.map) != (first.venue, first.map) {
+            "has another hall or seating plan than the first date"
+        } else if app.fresh_attributes(date.id).await?.has(SOLD_BY_API) {
+            "is sold by an own shop, which can't sell season tickets"
+        } else if channels.iter().any(|it| it.0.name == season.name)
+            && !app.fresh_attributes(date.id).await?.has(&season.id)
+        {
+            "has a season or channel of this name; choose another name"
+        } else {
+            continue;
+        };
+        let when = time::display(date.spec.date_ms, &date.spec.time_zone);
+        return Err(Problem::field(
+            "eventIds",
+            format!("has {} ({when}), which {fault}", date.spec.name),
+        ));
+    }
+    Ok(())
+}
+
+pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Problem> {
+    let Call { app, caller, request } = call;
+    let (dates, now_ms) = find_dates(call, &new.event_ids).await?;
+    check_id("name", &new.name, CODE_BYTES_MAX)?;
+    app.require_version_3("a season").await?;
+    let hash =
+        Sha256::new().chain_update(dates[0].id.to_bytes()).chain_update(&new.name).finalize();
+    let id = format!("{ID_PREFIX}{}", hex::encode(&hash[..12]));
+    match app.fresh_attributes(holder(&id)).await?.parse::<u128>(key::REQUEST) {
+        None => {}
+        Some(known) if known == request.id() => return Season::read(app, &id).await,
+        Some(_) => {
+            return Err(Problem::new(
+                ErrorCode::AlreadyExists,
+                "these dates have a season of this name",
+            )
+            .with("field", "name".into()));
+        }
+    }
+    let layout = app.layout_of(&dates[0]).await?;
+    let stored = [
+        (key::NAME, new.name),
+        (key::DATES, joined(dates.iter().map(|it| it.id))),
+        (key::PRICES, stored_prices(&new.prices, &layout, &dates[0].spec.currency)?),
+        (key::SEATS, layout.seat_count().to_string()),
+        (key::AREAS, layout.map.areas.len().to_string()),
+        (
+            key::OPENS,
+            parse_time_or_zero("saleStartDate", new.sale_start_date.as_deref())?.to_string(),
+        ),
+        (key::KEPT_UNTIL, parse_time_or_zero("keepUntil", new.keep_until.as_deref())?.to_string()),
+        (key::REQUEST, request.id().to_string()),
+    ];
+    let stored = Attributes::from_iter(stored.map(|(key, value)| (key.to_owned(), value)));
+    let season = Season::of(&id, &stored, dates, now_ms);
+    check_dates(app, &season).await?;
+    let mut seats = Vec::new();
+    if new.keep_until.is_some() || new.keep_sections.is_some() {
+        seats = seats_to_keep(app, &season, &layout, new.keep_sections.as_deref()).await?;
+    }
+    add_to_list(call, &season).await?;
+    let finish = async {
+        for date in &season.dates {
+            let mark = AttributePatch::default().set(&id, &season.name);
+            app.set_attributes(date.id, mark, caller.user, request.step_key()).await?;
+        }
+        put_channels(call, &season, season.kept_until_ms).await?;
+        keep(call, &season, &seats).await?;
+        let patch = AttributePatch::from(&stored).only_if(key::REQUEST, None);
+        app.set_attributes(holder(&id), patch, caller.user, request.step_key()).await?;
+        Season::read(app, &id).await
+    };
+    Box::pin(finish).await.map_err(Problem::after_side_effect)
+}
+
+async fn seats_to_keep(
+    app: &App,
+    season: &Season,
+    layout: &Layout,
+    sections: Option<&[String]>,
+) -> Result<Vec<u32>, Problem> {
+    if season.kept_until_ms <= season.now_ms {
+        return Err(Problem::field("keepUntil", "must be a time in the future"));
+    }
+    let chosen =
+        sections.map(|it| indexes_of_sections("keepSections", it, &layout.map)).transpose()?;
+    let states = stock::seats(app, season).await?.seats.value.states;
+    let sections = (0..)
+        .zip(layout.sections())
+        .filter(|(at, _)| chosen.as_ref().is_none_or(|it| it.contains(at)));
+    let seats = sections.flat_map(|(_, (_, seats))| seats.indexes.clone());
+    Ok(seats
+        .filter(|&it| states.get(it) == Some(&SeatState::Available))
+        .flat_map(u32::try_from)
+        .collect())
+}
+
+/// A full list drops the season that ended first, which keeps its address.
+async fn add_to_list(Call { app, caller, request }: &Call, season: &Season) -> Result<(), Problem> {
+    let list = list_holder(season.next().spec.organisation);
+    let listed = app.fresh_attributes(list).await?;
+    let mut patch = AttributePatch::default()
+        .set_or_remove(&season.id, season.dates.last().map(|it| it.spec.date_ms));
+    if listed.iter().count() >= KEYS_MAX && !listed.has(&season.id) {
+        let first = listed
+            .iter()
+            .filter_map(|(id, ends_ms)| Some((ends_ms.parse::<u64>().ok()?, id)))
+            .min();
+        let full = || {
+            Problem::invalid(format!(
+                "an organiser can have {KEYS_MAX} seasons that have not ended"
+            ))
+        };
+        patch = patch.remove(first.filter(|it| it.0 < season.now_ms).ok_or_else(full)?.1);
+    }
+    Ok(app.set_attributes(list, patch, caller.user, request.step_key()).await?)
+}
+
+/// Gives each remaining date the season's channel, which keeps its seats until this time.
+pub(super) async fn put_channels(
+    call: &Call,
+    season: &Season,
+    until_ms: u64,
+) -> Result<(), Problem> {
+    let Call { app, caller, request } = call;
+    for date in Vec::from_iter(season.remaining()) {
+        let channel = Channel {
+            name: season.name.clone(),
+            closes_ms: until_ms.min(date.spec.date_ms),
+            ..Channel::default()
+        };
+        match app.inventory.put_channel(date.id, channel, caller.user, request.step_key()).await {
+            Ok(_) => {}
+            Err(error) if error.code() == Some(ErrorCode::ChannelExists) => {
+                let detail = "the season's seats have gone on sale as single tickets, and can't be kept again";
+                return Err(Problem::new(ErrorCode::ChannelClosed, detail));
+            }
+            Err(error) => return Err(Problem::of_event(error, date.id).after_side_effect()),
+        }
+    }
+    Ok(())
+}
+
+/// Keeps seats for the season on all remaining dates. Returns those that a date has lost meanwhile.
+pub(super) async fn keep(
+    call: &Call,
+    season: &Season,
+    seats: &[u32],
+) -> Result<BTreeSet<u32>, Problem> {
+    let mut lost = BTreeSet::new();
+    for seats in seats.chunks(SEATS_PER_BLOCKING_MAX) {
+        let dates =
+            Vec::from_iter(season.remaining().map(|it| keep_on(call, it.id, &season.name, seats)));
+        lost.extend(try_join_all(dates).await?.into_iter().flatten());
+    }
+    Ok(lost)
+}
+
+async fn keep_on(
+    call: &Call,
+    date: EventId,
+    channel: &str,
+    seats: &[u32],
+) -> Result<BTreeSet<u32>, Problem> {
+    let (Call { app, caller, request }, mut lost) = (call, BTreeSet::new());
+    for _ in 0..KEEP_TRIES {
+        let rest = Vec::from_iter(seats.iter().copied().filter(|it| !lost.contains(it)));
+        if rest.is_empty() {
+            return Ok(lost);
+        }
+        match app.inventory.keep_seats(date, channel, &rest, caller.user, request.step_key()).await
+        {
+            Ok(_) => return Ok(lost),
+            Err(Error::Refused(refusal)) if !refusal.seats.is_empty() => lost.extend(refusal.seats),
+            Err(error) => return Err(Problem::of_event(error, date)),
+        }
+    }
+    Err(Problem::new(
+        ErrorCode::SeatTaken,
+        "buyers keep taking the seats; pause the sale of the dates, and try again",
+    ))
+}
+
+pub async fn change(
+    call: &Call,
+    season: &Season,
+    change: SeasonChange,
+) -> Result<Answered<Season>, Problem> {
+    let (Call { app, caller, request }, next) = (call, season.next());
+    let (mut patch, deadline_ms) = (AttributePatch::default(), season.renewal_deadline_ms());
+    if let Some(given) = &change.prices {
+        let prices = stored_prices(given, &*app.layout_of(next).await?, &next.spec.currency)?;
+        if deadline_ms.is_some() && prices != joined(&season.prices) {
+            return Err(Problem::field(
+                "prices",
+                "can't change before the deadline of the renewals, which were offered at them",
+            ));
+        }
+        patch = patch.set(key::PRICES, prices);
+    }
+    if let Some(text) = &change.sale_start_date {
+        patch = patch.set(key::OPENS, parse_time("saleStartDate", text)?);
+    }
+    if let Some(is_paused) = change.paused {
+        patch = patch.set_or_remove(key::PAUSED, is_paused.then_some(true));
+    }
+    if let Some(text) = &change.keep_until {
+        let until_ms = parse_time("keepUntil", text)?.max(1);
+        if deadline_ms.is_some_and(|it| until_ms < it) {
+            return Err(Problem::field(
+                "keepUntil",
+                "must not be before the deadline of the renewals",
+            ));
+        }
+        put_channels(call, season, until_ms).await?;
+        patch = patch.set(key::KEPT_UNTIL, until_ms);
+    }
+    let finish = async {
+        app.set_attributes(holder(&season.id), patch, caller.user, request.key()).await?;
+        Season::read(app, &season.id).await
+    };
+    finish.await.map_err(Problem::after_side_effect)
+}

@@ -1,0 +1,117 @@
+//! The places that are free on all remaining dates of a season, and their prices.
+
+use std::sync::Arc;
+
+use api_base::problem::Problem;
+use api_domain::places::PlaceKind;
+use futures_util::future::try_join_all;
+use rowlock_client::seasons::SeasonDate;
+use rowlock_client::types::{Event, SeatState, Seats};
+use rowlock_client::{Answered, Error};
+use rowlock_proto::ErrorCode;
+
+use super::Season;
+use super::holds::{ended, places};
+use crate::app::App;
+use crate::caches::seats::SeatSnapshot;
+use crate::events::prices::PriceList;
+use crate::layout::Layout;
+
+/// The plans of the remaining dates, which may have been changed one by one.
+#[derive(Debug)]
+pub(super) struct Plans {
+    pub(super) next: Arc<Layout>,
+    /// Those that differ from `next`.
+    others: Vec<Arc<Layout>>,
+    common: (u32, u32),
+}
+
+impl Plans {
+    pub(super) async fn read(app: &App, season: &Season) -> Result<Self, Error> {
+        let next = season.next();
+        let others = season.remaining().filter(|it| it.spec.map != next.spec.map);
+        let others = Vec::from_iter(others.map(|it| app.layout_of(it)));
+        Ok(Self {
+            next: app.layout_of(next).await?,
+            others: try_join_all(others).await?,
+            common: season.common,
+        })
+    }
+
+    pub(super) fn check(&self, record: &SeasonDate) -> Result<(), Problem> {
+        if !places(record).all(|it| self.agree_on(it)) {
+            return Err(Problem::new(
+                ErrorCode::SeatTaken,
+                "a place is not the same in the seating plans of all dates",
+            ));
+        }
+        Ok(())
+    }
+
+    /// True if the place is the same on all dates, and has one category.
+    fn agree_on(&self, place: PlaceKind) -> bool {
+        let is_common = match place {
+            PlaceKind::Seat(seat) => seat < self.common.0,
+            PlaceKind::Area(area) => area < self.common.1,
+        };
+        self.others
+            .iter()
+            .all(|it| is_common && it.category_of(place) == self.next.category_of(place))
+    }
+}
+
+/// Returns the seats of each remaining date, as a subscriber may have them.
+pub(super) async fn seats_by_date(
+    app: &App,
+    season: &Season,
+) -> Result<Vec<Answered<Seats>>, Error> {
+    let reads = Vec::from_iter(
+        season.remaining().map(|it| app.replicas.channel_seats(it.id, &season.name)),
+    );
+    try_join_all(reads).await
+}
+
+/// Returns the next date's seats, of which only those are available that are so on all dates. Its name and prices are
+/// those of a season ticket.
+pub async fn seats(app: &App, season: &Season) -> Result<SeatSnapshot, Problem> {
+    let mut dates = seats_by_date(app, season).await?.into_iter();
+    let mut all = dates.next().ok_or_else(ended)?;
+    let (Seats { states, event }, plans) = (&mut all.value, Plans::read(app, season).await?);
+    for Answered { value: date, .. } in dates {
+        for (state, other) in
+            states.iter_mut().zip(date.states).filter(|it| *it.0 == SeatState::Available)
+        {
+            *state = other;
+        }
+        for (area, other) in event.areas.iter_mut().zip(&date.event.areas) {
+            area.blocked += area.available().saturating_sub(other.available());
+        }
+    }
+    for (_, state) in (0..).zip(states).filter(|it| !plans.agree_on(PlaceKind::Seat(it.0))) {
+        *state = SeatState::Blocked;
+    }
+    for (_, area) in (0..).zip(&mut event.areas).filter(|it| !plans.agree_on(PlaceKind::Area(it.0)))
+    {
+        area.blocked += area.available();
+    }
+    (event.spec.name, event.spec.prices) = (season.name.clone(), prices(app, season).await?);
+    Ok(SeatSnapshot::new(all))
+}
+
+/// Returns the price of the remaining dates by category, with the taxes that each adds.
+async fn prices(app: &App, season: &Season) -> Result<Vec<u64>, Error> {
+    let reads = Vec::from_iter(season.remaining().map(|it| prices_of_date(app, season, it)));
+    let dates = try_join_all(reads).await?;
+    Ok((0..season.prices.len())
+        .map(|category| dates.iter().map(|it| it.full(category)).sum())
+        .collect())
+}
+
+async fn prices_of_date(app: &App, season: &Season, date: &Event) -> Result<PriceList, Error> {
+    let (mut terms, rules) = app.replicas.terms_with_price_rules(date.id, 0, 0).await?.value;
+    terms.fees.clear();
+    terms.ticket_types.clear();
+    let mut priced = date.clone();
+    priced.spec.prices = season.shares(date);
+    Ok(PriceList::of(&priced, &terms, &rules))
+}

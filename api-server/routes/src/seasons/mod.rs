@@ -1,0 +1,225 @@
+//! Seasons: their dates, prices and free places.
+
+pub(crate) mod renewals;
+pub(crate) mod tickets;
+
+use std::collections::BTreeMap;
+
+use api_app::app::{App, Call};
+use api_app::identity::caller::Caller;
+use api_app::layout::Layout;
+use api_app::seasons::setup::{self, NewSeason, SeasonChange};
+use api_app::seasons::{self, Season, SeasonStatus, stock};
+use api_base::money::Amount;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::time;
+use api_http::{Json, Path, reply};
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::Answered;
+use rowlock_client::types::{EventState, SeatState, Seats};
+use rowlock_proto::SeatId;
+use serde::Serialize;
+use utoipa::ToSchema;
+
+use crate::endpoint::endpoints;
+use crate::places::areas::{self, AreaView};
+
+endpoints! {
+    create: AnyManager, Scope(EventsEdit), KiB(64), Keyed, on_repeat: ByHandler;
+    list: Viewer, AnyKey, NoBody, Safe;
+    get: Viewer, AnyKey, NoBody, Safe;
+    update: SeasonManager, Scope(EventsEdit), KiB(64), Keyed;
+    seats: Viewer, AnyKey, NoBody, Safe;
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = Season)]
+struct SeasonView {
+    id: String,
+    name: String,
+    status: SeasonStatus,
+    paused: bool,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    organisation_id: Option<String>,
+    venue_name: String,
+    /// The hall's time zone, or empty.
+    time_zone: String,
+    currency: String,
+    /// The price of all dates, by category.
+    #[schema(value_type = BTreeMap<String, f64>)]
+    prices: BTreeMap<String, Amount>,
+    prices_minor: BTreeMap<String, u64>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    sale_start_date: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    keep_until: Option<String>,
+    /// The deadline of the renewals, until it has passed.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    renew_until: Option<String>,
+    dates: Vec<DateView>,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = SeasonEvent)]
+struct DateView {
+    event_id: String,
+    name: String,
+    date: String,
+    cancelled: bool,
+    /// False once it has begun or is cancelled: a new season ticket leaves it out, and costs its share less.
+    included: bool,
+}
+
+fn by_category<T>(
+    layout: &Layout,
+    prices: &[u64],
+    value: impl Fn(u64) -> T,
+) -> BTreeMap<String, T> {
+    let entry = |it: u8| {
+        Some((layout.category_name(it.into()).to_owned(), value(*prices.get(usize::from(it))?)))
+    };
+    layout.categories_with_places().into_iter().filter_map(entry).collect()
+}
+
+impl SeasonView {
+    async fn of(app: &App, season: &Season) -> Result<Self, Problem> {
+        let (spec, layout) = (&season.next().spec, app.layout_of(season.next()).await?);
+        let if_set = |ms: u64| (ms != 0).then(|| time::rfc3339(ms));
+        let dates = season.dates.iter().map(|it| DateView {
+            event_id: it.id.to_string(),
+            name: it.spec.name.clone(),
+            date: time::rfc3339(it.spec.date_ms),
+            cancelled: it.state == EventState::Cancelled,
+            included: season.includes(it),
+        });
+        Ok(Self {
+            id: season.id.clone(),
+            name: season.name.clone(),
+            status: season.status(),
+            paused: season.is_paused,
+            organisation_id: spec.organisation.map(|it| it.to_string()),
+            venue_name: spec.venue_name.clone(),
+            time_zone: spec.time_zone.clone(),
+            currency: spec.currency.clone(),
+            prices: by_category(&layout, &season.prices, |it| Amount::new(it, &spec.currency)),
+            prices_minor: by_category(&layout, &season.prices, |it| it),
+            sale_start_date: if_set(season.opens_ms),
+            keep_until: if_set(season.kept_until_ms),
+            renew_until: season.renewal_deadline_ms().map(time::rfc3339),
+            dates: dates.collect(),
+        })
+    }
+}
+
+/// Create a season.
+///
+/// A season sells the same places on all its dates for one price, which is divided evenly among them. The caller must
+/// manage every date. Needs cluster version 3.
+#[utoipa::path(post, path = "/seasons", tag = "events", request_body = NewSeason,
+    responses((status = 201, description = "The season", body = SeasonView),
+        (status = 404, description = "event-not-found"),
+        (status = 409, description = "already-exists, channel-closed, seat-taken, terms-full, upgrade-not-finalized"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn create(call: Call, body: Json<NewSeason>) -> Result<Response, Problem> {
+    let Answered { value: season, at } = Box::pin(setup::create(&call, body.value)).await?;
+    let view = SeasonView::of(&call.app, &season).await.map_err(Problem::after_side_effect)?;
+    Ok(reply::created(at, &view, &format!("/seasons/{}", season.id)))
+}
+
+#[derive(Serialize, ToSchema)]
+struct SeasonList {
+    seasons: Vec<SeasonView>,
+}
+
+/// List an organiser's seasons.
+///
+/// Lists the latest 64, as they were a few seconds ago.
+#[utoipa::path(get, path = "/seasons", tag = "events",
+    params(("organisationId" = Option<String>, Query, description = "If omitted, the seasons of no organisation")),
+    responses((status = 200, description = "The seasons, the latest first", body = SeasonList),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn list(call: Call<Option<Caller>>, query: Query) -> Result<Response, Problem> {
+    let organisation = query.get("organisationId").map(str::parse).transpose();
+    let organisation = organisation
+        .map_err(|_| Problem::field("organisationId", "is not the id of an organisation"))?;
+    let mut seasons = Vec::new();
+    for season in seasons::list(&call.app, organisation, call.caller.as_ref()).await? {
+        seasons.push(SeasonView::of(&call.app, &season).await?);
+    }
+    Ok(reply::json(StatusCode::OK, &SeasonList { seasons }))
+}
+
+/// Get a season.
+///
+/// Only managers see it while one of its dates is a draft.
+#[utoipa::path(get, path = "/seasons/{seasonId}", tag = "events",
+    responses((status = 200, description = "The season", body = SeasonView)))]
+pub(crate) async fn get(
+    call: Call<Option<Caller>>,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let found = Season::visible(&call.app, &id, call.caller.as_ref()).await?;
+    Ok(reply::json_at(StatusCode::OK, found.at, &SeasonView::of(&call.app, &found.value).await?))
+}
+
+/// Change the sale of a season.
+///
+/// Its name and dates stay. Fields that are omitted keep their values.
+#[utoipa::path(patch, path = "/seasons/{seasonId}", tag = "events", request_body = SeasonChange,
+    responses((status = 200, description = "The season", body = SeasonView),
+        (status = 409, description = "channel-closed, event-state-conflict"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn update(
+    call: Call,
+    season: Answered<Season>,
+    body: Json<SeasonChange>,
+) -> Result<Response, Problem> {
+    let changed = setup::change(&call, &season.value, body.value).await?;
+    let view =
+        SeasonView::of(&call.app, &changed.value).await.map_err(Problem::after_side_effect)?;
+    Ok(reply::json_at(StatusCode::OK, changed.at, &view))
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct SeasonSeats<'a> {
+    /// The next date. The ids are those of its seats and areas, and its seat map has their labels.
+    event_id: String,
+    available_seat_ids: Vec<String>,
+    areas: Vec<AreaView<'a>>,
+    currency: &'a str,
+    /// The price of the remaining dates by category, with all taxes.
+    #[schema(value_type = BTreeMap<String, f64>)]
+    prices: BTreeMap<String, Amount>,
+    prices_minor: BTreeMap<String, u64>,
+}
+
+/// List the places of a season that are free.
+///
+/// A place counts if it is free on all remaining dates.
+#[utoipa::path(get, path = "/seasons/{seasonId}/seats", tag = "events",
+    responses((status = 200, description = "The places and their prices", body = SeasonSeats<'_>),
+        (status = 409, description = "sale-closed")))]
+pub(crate) async fn seats(
+    call: Call<Option<Caller>>,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let season = Season::visible(&call.app, &id, call.caller.as_ref()).await?.value;
+    let Answered { value: Seats { states, event }, at } =
+        stock::seats(&call.app, &season).await?.seats;
+    let (layout, spec) = (call.app.layout_of(&event).await?, &event.spec);
+    let free = (0..).zip(states).filter(|it| it.1 == SeatState::Available);
+    let view = SeasonSeats {
+        event_id: event.id.to_string(),
+        available_seat_ids: free.map(|it| SeatId::new(event.id, it.0).to_string()).collect(),
+        areas: areas::of_event(&event, &layout),
+        currency: &spec.currency,
+        prices: by_category(&layout, &spec.prices, |it| Amount::new(it, &spec.currency)),
+        prices_minor: by_category(&layout, &spec.prices, |it| it),
+    };
+    Ok(reply::json_at(StatusCode::OK, at, &view))
+}

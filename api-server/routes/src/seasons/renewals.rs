@@ -1,0 +1,78 @@
+//! Subscribers, and the renewal of their season tickets.
+
+use api_app::app::Call;
+use api_app::seasons::Season;
+use api_app::seasons::renewals::{self, NewRenewals, RenewalResults};
+use api_app::seasons::subscribers::{self, SubscriberList, SubscriberTable};
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_http::{Json, reply};
+use axum::http::StatusCode;
+use axum::response::Response;
+use rowlock_client::Answered;
+
+use crate::endpoint::endpoints;
+
+endpoints! {
+    list: SeasonSeller, Scope(BookingsRead), NoBody, Safe;
+    read_table: SeasonManager, Scope(BookingsImport), MiB(16), Keyed, cards: Cards::Whole, on_repeat: ByHandler;
+    offer: SeasonManager, Scope(BookingsImport), MiB(4), Keyed, on_repeat: ByHandler;
+}
+
+/// List the subscribers of a season.
+///
+/// Leaves out those with a chargeback, and places that were refunded on the last two dates.
+#[utoipa::path(get, path = "/seasons/{seasonId}/subscribers", tag = "bookings",
+    params(("renewing" = Option<bool>, Query, description = "true: instead, those whose renewal is still open"),
+        ("cursor" = Option<String>, Query, description = "`nextCursor` of the page before")),
+    responses((status = 200, description = "At most 500 subscribers", body = SubscriberList),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn list(
+    call: Call,
+    season: Answered<Season>,
+    query: Query,
+) -> Result<Response, Problem> {
+    let (is_renewing, after) = (query.flag("renewing")?, query.number("cursor")?.unwrap_or(0));
+    Ok(reply::json(
+        StatusCode::OK,
+        &subscribers::page(&call.app, &season.value, is_renewing, after).await?,
+    ))
+}
+
+/// Read a table of subscribers.
+///
+/// Matches its seats with the season's plan, and joins the lines of one email address. It changes nothing.
+#[utoipa::path(post, path = "/seasons/{seasonId}/read-subscribers", tag = "bookings", request_body = SubscriberTable,
+    responses((status = 200, description = "The subscribers, ready for their renewals", body = SubscriberList),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn read_table(
+    call: Call,
+    season: Answered<Season>,
+    body: Json<SubscriberTable>,
+) -> Result<Response, Problem> {
+    Ok(reply::json(
+        StatusCode::OK,
+        &subscribers::read_table(&call.app, &season.value, body.value).await?,
+    ))
+}
+
+/// Offer renewals.
+///
+/// Keeps each subscriber's places until the deadline, and emails them a link to pay. Nobody is charged automatically. Send
+/// a longer list in batches; a subscriber who is sent again gets no second offer. The season's `keepUntil` is raised to
+/// the deadline.
+#[utoipa::path(post, path = "/seasons/{seasonId}/renewals", tag = "bookings", request_body = NewRenewals,
+    params(("dryRun" = Option<bool>, Query, description = "true: only check the subscribers and their seats")),
+    responses((status = 200, description = "The outcome of the batch", body = RenewalResults),
+        (status = 409, description = "sale-closed, channel-closed, seat-taken, event-state-conflict"),
+        (status = 422, description = "invalid, idempotency-key-reused")))]
+pub(crate) async fn offer(
+    call: Call,
+    season: Answered<Season>,
+    query: Query,
+    body: Json<NewRenewals>,
+) -> Result<Response, Problem> {
+    let results =
+        Box::pin(renewals::offer(&call, &season.value, body.value, query.flag("dryRun")?)).await?;
+    Ok(reply::json(StatusCode::OK, &results))
+}

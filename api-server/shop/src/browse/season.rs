@@ -1,0 +1,168 @@
+//! A season's page, with one map for all its dates, and the form that holds a season ticket.
+
+use std::time::Duration;
+
+use api_app::access::sold_by;
+use api_app::app::{App, Call};
+use api_app::orders::holds::release;
+use api_app::seasons::holds::{self, Sold};
+use api_app::seasons::{self, Season, SeasonStatus};
+use api_base::i18n::t;
+use api_base::problem::Problem;
+use api_base::query::Query;
+use api_base::{money, time};
+use api_http::Path;
+use axum::response::Response;
+use maud::{Markup, html};
+use rowlock_client::types::{EventId, EventState};
+use rowlock_proto::ErrorCode;
+
+use crate::browse::event::picker_script;
+use crate::browse::hold::to_checkout;
+use crate::browse::sale::{Sale, Shown};
+use crate::layout::template::{self, Notice, Page};
+use crate::layout::{feedback, organiser};
+use crate::selection::Selection;
+use crate::selection::reservation::Reservation;
+use crate::session::redirects::{redirect, redirect_to_sign_in};
+use crate::session::visitor::{SubmittedForm, Visitor};
+
+/// An event's page does without its seasons rather than wait for another shard.
+const LINKS_TIME_MAX: Duration = Duration::from_millis(250);
+
+/// Links to the seasons on sale that include an event.
+pub(super) async fn links(app: &App, event: EventId) -> Markup {
+    let found = tokio::time::timeout(LINKS_TIME_MAX, seasons::of_event(app, event)).await;
+    html! {
+        @for season in found.iter().flatten().flatten().filter(|it| it.status() == SeasonStatus::OnSale) {
+            p.small { (t!("The same seat on {0} dates:", season.remaining().count())) " " a href={ "/seasons/" (season.id) } { (season.name) } }
+        }
+    }
+}
+
+pub(crate) async fn show(
+    app: App,
+    mut visitor: Visitor,
+    Path(id): Path<String>,
+    query: Query,
+) -> Result<Response, Problem> {
+    let notice = Notice::of_flash(visitor.flash.take().as_deref());
+    let season = Season::visible(&app, &id, visitor.caller.as_ref()).await?.value;
+    sold_by::require_page(&app, season.next().id).await?;
+    let (spec, status) = (&season.next().spec, season.status());
+    let selection = Selection { season: Some(id), ..Selection::of_query(&query) };
+    let mut sale = None;
+    if status == SeasonStatus::OnSale {
+        sale = Some(Box::pin(Sale::of_season(&app, &visitor, &season, &selection)).await?);
+    }
+    let (left, all) = (season.remaining().count(), season.dates.len());
+    let content = html! {
+        @if let Some(sale) = &sale { (sale.own.notice()) }
+        (template::optional_notice(notice.as_ref()))
+        header.hero {
+            div.what {
+                h1 { (season.name) }
+                p.when { (t!("Season ticket")) " · " a href="#dates" { (t!("{0} dates", all)) } }
+                p { (spec.venue_name) span.soft { ", " (spec.city) } }
+                div.soft { (organiser::link(&visitor)) }
+            }
+            @if let Some((lowest, highest)) = sale.as_ref().and_then(|it| it.prices.range(&it.layout)) {
+                @let price = money::display_short(lowest, &spec.currency);
+                p.from {
+                    strong { @if highest > lowest { (t!("from {0}", price)) } @else { (price) } }
+                    span.soft.small { (t!("including all fees")) }
+                }
+            }
+        }
+        @match status {
+            SeasonStatus::OnSale => { @if left < all { p.notice { (t!("You pay only for the {0} dates that remain.", left)) } } }
+            SeasonStatus::Upcoming => { p.notice { strong { (t!("The sale opens on {0}.", time::display(season.opens_ms, &spec.time_zone))) } } }
+            SeasonStatus::Paused | SeasonStatus::Interrupted => { p.notice.warn { strong { (t!("The sale is paused")) } } }
+            SeasonStatus::Draft => { p.notice.warn { (t!("Draft: only organisers see this.")) } }
+            SeasonStatus::Ended => { p.notice { (t!("This season ticket is no longer on sale.")) } }
+        }
+        @if let Some(sale) = &sale {
+            (sale.obstacles(&visitor))
+            @if sale.may_hold() { (sale.picker(&visitor, Shown::InShop)) (picker_script()) }
+        }
+        (render_dates(&season))
+    };
+    Ok(Page::new(&season.name).style("shop/event.css").render(
+        &visitor,
+        Notice::status_of(notice.as_ref()),
+        &content,
+    ))
+}
+
+fn render_dates(season: &Season) -> Markup {
+    html! {
+        section.about #dates {
+            div.stack {
+                h2 { (t!("Dates of this season")) }
+                ul.plain.stack.tight {
+                    @for date in &season.dates {
+                        li.soft[!season.includes(date)] {
+                            (time::display_at_venue(date.spec.date_ms, &date.spec.time_zone)) " · "
+                            a href={ "/events/" (date.id) } { (date.spec.name) }
+                            @if date.state == EventState::Cancelled { " " span.badge { (t!("Cancelled")) } }
+                        }
+                    }
+                }
+            }
+            p.card { (t!("The map shows the seats that are free on all dates. You pay once, and get one card for each seat. If a date is cancelled, its share is refunded.")) }
+        }
+    }
+}
+
+/// Holds the selection on all dates, and redirects to the checkout.
+pub(crate) async fn submit(
+    app: App,
+    form_data: SubmittedForm,
+    Path(id): Path<String>,
+) -> Result<Response, Problem> {
+    let season = Season::visible(&app, &id, form_data.visitor.caller.as_ref()).await?.value;
+    let event = season.next().id;
+    let (selection, checked) = Selection::of_form(&form_data, event);
+    let selection = Selection { season: Some(id), ..selection };
+    if let Some(section) = form_data.find("to") {
+        let section = Some(section.to_owned()).filter(|section| !section.is_empty());
+        return Ok(redirect(&Selection { section, ..selection }.path(event)));
+    }
+    let held = match checked {
+        Ok(()) if form_data.find("account").is_some() => {
+            Ok(redirect_to_sign_in(&selection.path(event)))
+        }
+        Ok(()) => Box::pin(hold(&app, &form_data, &season, &selection)).await,
+        Err(problem) => Err(problem),
+    };
+    Ok(held.unwrap_or_else(|problem| match problem.code {
+        ErrorCode::NotSignedIn => redirect_to_sign_in(&selection.path(event)),
+        _ => feedback::of_change(&problem).flash().at(&selection.path(event)),
+    }))
+}
+
+/// A season ticket can't be exchanged, so another choice releases the visitor's earlier one.
+async fn hold(
+    app: &App,
+    form_data: &SubmittedForm,
+    season: &Season,
+    selection: &Selection,
+) -> Result<Response, Problem> {
+    let (visitor, request) =
+        (&form_data.visitor, form_data.request.for_choice(&selection.path(season.next().id)));
+    let caller =
+        visitor.caller.clone().unwrap_or_else(|| visitor.guest(app, form_data.get("nonce")));
+    let call = Call { app: app.clone(), caller, request };
+    if let Some((old, owner)) = Reservation::of_season(app, visitor, season).await.get() {
+        let own = Selection::of_booking(old);
+        let has_seats = own.seats.len() == selection.seats.len()
+            && own.seats.iter().all(|it| selection.seats.contains(it));
+        if selection.is_empty() || (has_seats && own.areas == selection.areas) {
+            return Ok(to_checkout(app, visitor, old, false));
+        }
+        let released = release(&Call { caller: owner.clone(), ..call.clone() }, old).await;
+        released.map_err(|error| Problem::of_booking(error, old))?;
+    }
+    let held = Box::pin(holds::hold(&call, season, &selection.cart(), None, Sold::Online)).await?;
+    Ok(to_checkout(app, visitor, held.value.lead(), true))
+}

@@ -1,0 +1,113 @@
+// Offers renewals to the subscribers of an earlier season or of a spreadsheet: first a check, then batches with progress.
+
+import * as api from "../shared/api.js";
+import { el, fill } from "../shared/dom.js";
+import { local, moment, number, when } from "../shared/format.js";
+import { seatName } from "../shared/hall.js";
+import { t } from "../shared/texts.js";
+import { doing, field, figures, form, guardUnsaved, select } from "../shared/ui.js";
+import { encodingField, textOf } from "./file-text.js";
+import { seasonHead, seasonsOf } from "./seasons.js";
+
+/** @typedef {{ reference: string, name: string, email: string, places: { section: string, row: string, seatNumber: string }[] }} Subscriber */
+/** @typedef {{ subscribers: Subscriber[], problems: string[], notes: string[] }} List */
+
+const BATCH = 500;
+const LISTED_MAX = 200;
+
+/**
+ * @param {string} season
+ * @param {boolean} renewing
+ * @returns {Promise<List>}
+ */
+async function subscribersOf(season, renewing) {
+  const subscribers = [];
+  for (let cursor = "0"; cursor; ) {
+    const page = await api.get(`/seasons/${season}/subscribers`, { cursor, renewing });
+    subscribers.push(...page.subscribers);
+    cursor = page.nextCursor;
+  }
+  return { subscribers, problems: [], notes: [] };
+}
+
+/** @param {(string | Node)[]} items */
+const shortList = (items) => [
+  el("ul.small", items.slice(0, LISTED_MAX).map((it) => el("li", it))),
+  items.length > LISTED_MAX && el("p.soft", t("These are the first {0} of {1}.", LISTED_MAX, number(items.length))),
+];
+
+/** @param {string} season */
+async function standing(season) {
+  const [paid, open] = await Promise.all([subscribersOf(season, false), subscribersOf(season, true)]);
+  /** @param {Subscriber} it */
+  const line = (it) => el("span", el("a", { href: `#/orders/${it.reference}` }, it.name || it.email), ` · ${it.places.map((place) => (place.seatNumber ? seatName(place) : place.section)).join("; ")}`);
+  return [figures([[number(paid.subscribers.length), t("have paid")], [number(open.subscribers.length), t("have yet to renew")]]), shortList(open.subscribers.map(line))];
+}
+
+/** @param {{ season: string, me: import("./seasons.js").Staff, signal: AbortSignal }} route */
+export default async function renewals({ season: id, me, signal }) {
+  /** @type {import("./seasons.js").Season} */
+  const season = await api.get(`/seasons/${id}`);
+  const zone = season.timeZone || undefined;
+  const earlier = (await seasonsOf(season.organisationId)).filter((it) => it.id !== id);
+  const [result, now] = [el("div.stack", { "aria-live": "polite" }), el("div.stack", await standing(id))];
+
+  /**
+   * @param {List} list
+   * @param {string} renewUntil
+   * @param {boolean} dryRun
+   */
+  async function run(list, renewUntil, dryRun) {
+    const { subscribers } = list;
+    const bar = el("progress", { max: subscribers.length, value: 0, "aria-label": t("Renewals") });
+    const done = el("span.soft");
+    fill(result, bar, done);
+    guardUnsaved(bar, () => !dryRun);
+    const sums = { kept: 0, repeated: 0, problems: [...list.problems] };
+    try {
+      for (let at = 0; at < subscribers.length && !signal.aborted; at += BATCH) {
+        const batch = subscribers.slice(at, at + BATCH);
+        const { kept, repeated, refused } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { renewUntil, subscribers: batch });
+        sums.kept += kept;
+        sums.repeated += repeated;
+        for (const { index, detail } of refused) sums.problems.push(`${batch[index].name || batch[index].email || batch[index].reference}: ${detail}`);
+        bar.value = at + batch.length;
+        done.textContent = t("{0} of {1}", number(bar.value), number(subscribers.length));
+      }
+    } catch (problem) {
+      fill(result, !dryRun && el("p.notice.danger", t("This was interrupted. Check the list again to go on: nobody gets a second offer.")));
+      throw problem;
+    }
+    const withoutEmail = subscribers.filter((it) => !it.email).length;
+    fill(
+      result,
+      figures([[number(sums.kept), dryRun ? t("can be offered") : t("offered")], [number(sums.repeated), t("offered before")], [number(sums.problems.length), t("left out")]]),
+      shortList(sums.problems),
+      list.notes.map((note) => el("p.small.soft", note)),
+      withoutEmail > 0 && el("p.notice.warn", t("Without an email address: {0}. They can renew only at the desk.", number(withoutEmail))),
+      dryRun && sums.kept > 0 && [el("p", t("Their seats are kept until {0}, and each gets an email with a link to pay.", when(renewUntil, zone))), el("div", doing(t("Offer the renewals"), () => run(list, renewUntil, false), "main"))],
+    );
+    if (!dryRun) fill(now, await standing(id));
+  }
+
+  const source = select({ name: "source" }, [...earlier.map((it) => [it.id, it.name]), ["", t("A spreadsheet")]]);
+  const file = el("div.stack", field(t("CSV file"), { name: "table", type: "file", accept: ".csv,.tsv,.txt", required: true, hint: t("A line for each seat, with the columns name, email, section, row and seat.") }), encodingField());
+  /** @param {{ source: string, table: File, encoding: string, renewUntil: string }} values */
+  const send = async (values) => {
+    const list = values.source ? await subscribersOf(values.source, false) : await api.post(`/seasons/${id}/read-subscribers`, { table: await textOf(values.table, values.encoding) });
+    await run(list, moment(values.renewUntil, zone), true);
+  };
+  const check = form(
+    { action: t("Check the list"), main: false, send },
+    field(t("Subscribers from"), { as: source }),
+    file,
+    field(t("Deadline"), { name: "renewUntil", type: "datetime-local", required: true, value: season.renewUntil && local(season.renewUntil, zone), hint: t("Within 90 days. Seats that are not renewed then go on sale.") }),
+  );
+  const changed = () => {
+    file.hidden = source.value !== "";
+    if (!result.querySelector("progress")) fill(result);
+  };
+  check.addEventListener("change", changed);
+  changed();
+  return el("div.stack.wide", seasonHead(season, me, "/renewals"), el("div.sides.even", el("section.card.stack", el("h2", t("New renewals")), check, result), el("section.card.stack", el("h2", t("Subscribers")), now)));
+}

@@ -1,0 +1,36 @@
+// The season ticket of an order: its dates, its payment at the desk, and its cards.
+
+import * as api from "../shared/api.js";
+import { el } from "../shared/dom.js";
+import { count, money, when } from "../shared/format.js";
+import { t } from "../shared/texts.js";
+import { ask, doing } from "../shared/ui.js";
+import { bookingBadge, reload } from "./parts.js";
+import { openPdf } from "./print.js";
+import { payment } from "./sell.js";
+
+/** @typedef {{ bookingId: string, name: string, date: string, status: string }} SeasonBooking */
+
+/**
+ * @param {{ bookingId: string, status: string, buyer?: object }} booking
+ * @param {{ timeZone?: string, currency: string }} event
+ */
+export async function seasonOfOrder({ bookingId, status, buyer }, event) {
+  const path = `/bookings/${bookingId}/season`;
+  const release = status === "PENDING" && doing(t("Cancel order"), async () => {
+    if (!(await ask(t("Give up these seats?"), t("They become free on all dates."), { action: t("Give up the seats"), danger: true }))) return;
+    await api.remove(path);
+    reload();
+  }, "text");
+  const ticket = await api.get(path).catch((problem) => ({ problem }));
+  if (ticket.problem) return el("p.notice.danger", ticket.problem.message, release);
+  /** @param {SeasonBooking} it */
+  const date = (it) => el("li.line", el("a", { href: `#/orders/${it.bookingId}` }, `${when(it.date, event.timeZone)} · ${it.name}`), bookingBadge(it.status));
+  return el(
+    "section.card.stack",
+    el("div.line.apart", el("h2", `${t("Season ticket")}: `, el("a", { href: `#/seasons/${ticket.seasonId}` }, ticket.name)), el("strong.number", money(ticket.totalAmount, ticket.currency))),
+    el("details", el("summary", count(ticket.dates.length, "date")), el("ul.plain.stack.tight", ticket.dates.map(date))),
+    release && [el("p.soft", t("Reserved until {0}.", when(ticket.expiresAt, event.timeZone))), payment(event, [{ ...ticket, buyer }], ticket.totalAmount, undefined, reload), el("div", release)],
+    ticket.cards.length > 0 && el("div", doing(t("Print season cards"), () => openPdf(`${path}-cards.pdf`), "main")),
+  );
+}

@@ -1,0 +1,5 @@
+//! Seasons: their sale, their cards, their renewals, and how they meet the other operations.
+
+mod operations;
+mod renewals;
+mod sales;

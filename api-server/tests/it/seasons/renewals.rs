@@ -1,0 +1,206 @@
+//! Renewals, from an earlier season and from a table.
+
+use api_app::auth::orders::booking_of_token;
+use serde_json::json;
+
+use crate::harness::{Reply, Server, cash, visa};
+use crate::support::seasons::{DAY_MS, Season, dates, in_days, renewal_tokens, subscriber};
+
+async fn pay(server: &Server, token: &str, amount: f64) -> Reply {
+    http!(server, bearer(token) POST ("/bookings/{}/payment", booking_of_token(token).unwrap()) with visa(amount))
+}
+
+#[tokio::test]
+async fn seats_are_kept_until_the_deadline_and_then_go_on_sale() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    // Subscribers keep their seats, however many a new buyer may have.
+    http!(server, "organiser" PATCH ("/events/{}", season.events[1]) {"maxSeatsPerUser": 1} => 200);
+    let list = json!([subscriber("ann", &[1, 2]), subscriber("bo", &[3])]);
+    check!(season.offer(&list).await => .kept == 2);
+    assert_eq!(season.states().await, ["RRRAA", "BBBAA", "BBBAA"]);
+    check!(season.hold("cy", &[2]).await => 409 "seat-taken");
+    for change in
+        [json!({"prices": {"Balcony": 1, "Floor": 1}}), json!({"keepUntil": in_days(server, 1)})]
+    {
+        http!(server, "organiser" PATCH ("/seasons/{}", season.id) with change => 422 "invalid");
+    }
+    let (ann, bo) = (renewal_tokens(server, "ann").await, renewal_tokens(server, "bo").await);
+    server.cluster.advance(9 * DAY_MS);
+    check!(pay(server, &ann[0], 200.0).await => 200);
+    http!(server, "organiser" GET ("/seasons/{}/subscribers?renewing=true", season.id) => .subscribers len 1, .subscribers[0].name == "bo");
+    server.cluster.advance(DAY_MS + 60_000);
+    check!(pay(server, &bo[0], 100.0).await => .code == "booking-expired");
+    let last = &season.events[2];
+    http!(server, "cy" POST "/bookings" {"eventId": last, "seatIds": [server.seats(last).await[2]]} => 201);
+}
+
+#[tokio::test]
+async fn check_changes_nothing_and_a_repeat_offers_only_what_is_missing() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let single = server.book(&season.events[2], "dee").await;
+    let list = json!([
+        subscriber("ann", &[3]),
+        subscriber("bo", &[3]),
+        subscriber("cy", &[9]),
+        subscriber("di", &[1]),
+        subscriber("e d", &[2])
+    ]);
+    let (path, revision) =
+        (format!("/seasons/{}/renewals", season.id), server.cluster.revision().await);
+    let checked = http!(server, "organiser" POST "{path}?dryRun=true" {"renewUntil": in_days(server, 10), "subscribers": list} => .kept == 1);
+    assert_eq!(
+        checked.texts("/refused/*/code"),
+        ["seat-taken", "seat-unknown", "seat-taken", "invalid"]
+    );
+    http!(server, "organiser" POST path {"renewUntil": in_days(server, 31), "subscribers": list} => 422 "invalid", .field == "renewUntil");
+    assert_eq!(server.cluster.revision().await, revision);
+    check!(season.offer(&list).await => .kept == 1, .refused == checked.at("/refused"));
+    http!(server, "dee" DELETE "/bookings/{single}" => 204);
+    check!(season.offer(&list).await => .kept == 1, .repeated == 1);
+    assert_eq!(renewal_tokens(server, "ann").await.len(), 1);
+}
+
+#[tokio::test]
+async fn last_season_lists_its_own_seats_but_none_that_were_disputed_or_given_up() {
+    let server = &Server::new();
+    server.add_user("alice").await;
+    let old = Season::open(server).await;
+    let tickets =
+        [old.buy("alice", &[0, 1]).await, old.buy("bob", &[3]).await, old.buy("cy", &[4]).await];
+    let path = |who: usize, date| {
+        format!("/bookings/{}", tickets[who].text_at(&format!("/dates/{date}/bookingId")))
+    };
+    http!(server, "organiser" POST ("{}/exchange", path(0, 2)) {"givePlaces": [0], "seatIds": [server.seats(&old.events[2]).await[2]]} => 200);
+    http!(server, "organiser" POST ("{}/refund", path(0, 2)) {"places": [1], "reason": "ill"} => 200);
+    http!(server, "organiser" POST ("{}/chargebacks", path(1, 0)) {"reference": "arn", "amount": 300, "reason": "fraud"} => success);
+    for date in [1, 2] {
+        http!(server, "organiser" POST ("{}/refund", path(2, date)) {"reason": "moved away"} => 200);
+    }
+    let list =
+        http!(server, "organiser" GET ("/seasons/{}/subscribers", old.id) => .subscribers len 1);
+    let new = Season::open(server).await;
+    check!(new.offer(list.at("/subscribers")).await => .kept == 1);
+    check!(pay(server, &renewal_tokens(server, "alice").await[0], 200.0).await => 200);
+    assert_eq!(new.states().await, ["SSAAA"; 3]);
+}
+
+#[tokio::test]
+async fn table_is_grouped_by_subscriber_and_one_without_email_renews_at_the_desk() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let path = format!("/seasons/{}", season.id);
+    let table = "Vorname;Name;E-Mail;Block;Reihe;Platz\nAnn;Ek;Ann@example.org;BALCONY;A;1\nBo;Berg;;BALCONY;A;3\nAnn;Ek;ann@example.org;BALCONY;A;2\nCy;Lund;;FLOOR;Z;1";
+    let list = http!(server, "organiser" POST "{path}/read-subscribers" {"table": table}
+        => .subscribers len 2, .subscribers[0].name == "Ann Ek", .subscribers[0].places len 2, .problems len 1);
+    http!(server, "organiser" POST "{path}/read-subscribers" {"table": "Row,Seat\nA,1"} => 422 "invalid");
+    check!(season.offer(list.at("/subscribers")).await => .kept == 2);
+    let open = http!(server, "organiser" GET "{path}/subscribers?renewing=true");
+    let of = |name| {
+        open.list("/subscribers").iter().find(|it| it["name"] == name).unwrap()["reference"]
+            .as_str()
+            .unwrap()
+            .to_owned()
+    };
+    http!(server, "organiser" POST ("/bookings/{}/confirm-direct", of("Bo Berg")) with cash(100) => 200);
+    http!(server, "organiser" GET ("/bookings/{}/season", of("Bo Berg")) => .cards len 1);
+    http!(server, "organiser" DELETE ("/bookings/{}/season", of("Ann Ek")) => 204);
+    check!(season.free().await => .availableSeatIds len 4);
+}
+
+#[tokio::test]
+async fn cancelled_first_date_stops_the_sale_until_the_renewals_are_offered_again() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let list = json!([subscriber("ann", &[1]), subscriber("bo", &[2])]);
+    season.offer(&list).await;
+    let first = renewal_tokens(server, "ann").await.remove(0);
+    http!(server, bearer(first) GET ("/bookings/{}/season", booking_of_token(&first).unwrap()) => .dates len 3);
+    season.cancel(0).await;
+    check!(season.hold("cy", &[1]).await => 409 "sale-paused");
+    check!(season.offer(&list).await => .kept == 2);
+    http!(server, anyone GET ("/seasons/{}", season.id) => .status == "PAUSED");
+    let second = renewal_tokens(server, "ann").await.into_iter().find(|it| *it != first).unwrap();
+    check!(pay(server, &second, 66.66).await => 200);
+}
+
+#[tokio::test]
+async fn renewal_outlasts_a_date_that_refuses_for_a_while() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    season.offer(&json!([subscriber("ann", &[1])])).await;
+    let (token, last) = (renewal_tokens(server, "ann").await.remove(0), &season.events[2]);
+    let seats = &server.seats(last).await[..1];
+    let key = rowlock_client::types::RequestKey(7);
+    server
+        .app
+        .inventory
+        .block_seats(last.parse().unwrap(), &[0], "camera", rowlock_client::CLUSTER, key)
+        .await
+        .unwrap();
+    check!(pay(server, &token, 100.0).await => 409 "seat-taken");
+    http!(server, "organiser" POST "/events/{last}/unblock-seats" {"seatIds": seats} => success);
+    check!(pay(server, &token, 100.0).await => 200);
+}
+
+#[tokio::test]
+async fn standing_places_of_a_renewal_are_held_on_all_dates() {
+    let server = &Server::new();
+    let venue = http!(server, "organiser" POST "/venues" with api_testing::bodies::venue_with_floor() => 201).id();
+    let season = Season::of(server, dates(server, &venue, 2).await, json!({})).await;
+    let area = season.free().await;
+    let place = json!({"section": area.at("/areas/0/name")});
+    for _ in 0..2 {
+        check!(season.offer(&json!([{"email": "ann@example.org", "places": [place, place]}])).await => .refused len 0);
+    }
+    http!(server, "organiser" GET ("/events/{}/seats", season.events[1]) => .areas[0].available == area.at("/areas/0/available").as_u64().unwrap() - 2);
+    check!(pay(server, &renewal_tokens(server, "ann").await[0], 600.0).await => 200);
+}
+
+#[tokio::test]
+async fn changes_to_a_later_date_cannot_take_the_seat_of_a_renewal() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    season.offer(&json!([subscriber("ann", &[3])])).await;
+    let (date, seats) =
+        (format!("/events/{}", season.events[1]), server.seats(&season.events[1]).await);
+    http!(server, "organiser" DELETE "{date}/channels/Sundays" => .code == "season-indivisible");
+    http!(server, "organiser" PUT "{date}/channels/Sundays" {} => .code == "season-indivisible");
+    http!(server, "organiser" POST "{date}/channels/Sundays/codes" {"count": 1} => .code == "season-indivisible");
+    http!(server, "organiser" POST "{date}/free-seats" {"seatIds": [seats[2]]} => 409 "seat-taken");
+    http!(server, "organiser" POST "{date}/block-seats" {"seatIds": [seats[2]], "reason": "camera"} => 409 "seat-taken");
+    let plan = "section,row,seat,last-seat,category\nBALCONY,A,1,2,Balcony\nFLOOR,B,1,2,Floor";
+    http!(server, "organiser" PUT "{date}/seat-map" {"seatList": plan} => 409 "seat-taken");
+    http!(server, "organiser" POST "{date}/block-seats" {"seatIds": [seats[0]], "reason": "camera"} => success);
+    check!(pay(server, &renewal_tokens(server, "ann").await[0], 100.0).await => 200);
+}
+
+#[tokio::test]
+async fn declined_renewal_is_reported_as_such_and_erased_on_all_dates() {
+    let server = &Server::new();
+    let (season, list) = (Season::open(server).await, json!([subscriber("ann", &[1])]));
+    season.offer(&list).await;
+    let token = renewal_tokens(server, "ann").await.remove(0);
+    let path = format!("/bookings/{}", booking_of_token(&token).unwrap());
+    let ticket = http!(server, bearer(token) GET "{path}/season" => .dates len 3);
+    http!(server, "organiser" DELETE "{path}/season" => 204);
+    check!(season.offer(&list).await => .repeated == 0, .refused[0].code == "booking-expired");
+    http!(server, "organiser" DELETE "{path}/buyer" => success);
+    http!(server, "organiser" GET ("/bookings/{}", ticket.text_at("/dates/2/bookingId")) => .buyer.email == null);
+}
+
+#[tokio::test]
+async fn corrected_address_gets_the_link_and_can_get_it_again() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    season.offer(&json!([subscriber("typo", &[1])])).await;
+    let booking = booking_of_token(&renewal_tokens(server, "typo").await[0]).unwrap();
+    http!(server, "organiser" PUT "/bookings/{booking}/buyer" {"email": "ann@example.org"} => success);
+    http!(server, "organiser" POST "/bookings/{booking}/resend" => success);
+    // The old address has the offer, and a notice of the change.
+    server.until_emails(4).await;
+    let tokens = renewal_tokens(server, "ann").await;
+    assert_eq!(tokens.len(), 3, "two, and the offer, for which the test reads the feed again");
+    check!(pay(server, &tokens[0], 100.0).await => 200);
+}

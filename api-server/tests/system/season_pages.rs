@@ -1,0 +1,102 @@
+//! A season from its setup to its renewal, in a real browser.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use crate::browser::{Browser, Screen};
+use crate::support::seasons::{Season, dates, in_days, renewal_tokens};
+use crate::support::seat_map::server;
+
+#[tokio::test]
+async fn season_of_eight_dates_is_set_up_bought_and_refunds_a_cancelled_date() {
+    let server = server();
+    let events = dates(&server, &server.venue().await, 8).await;
+    server.until_found("", 8).await;
+    // Seven entries.
+    let mut desk = Browser::at_desk(&server, Screen::Desktop).await;
+    desk.click("Seasons").await;
+    desk.click("New season").await;
+    desk.fill("Name", "Sundays").await;
+    desk.click("All or none").await;
+    desk.fill("Balcony", "200").await;
+    desk.fill("Floor", "200").await;
+    desk.check("season-new").await;
+    desk.click("Create season").await;
+    desk.see("Seats that are free on all dates: 5").await;
+    desk.check("season-overview").await;
+
+    let mut phone = Browser::start(Screen::Phone).await;
+    phone.open(&format!("{}/events/{}", server.serve().await, events[3])).await;
+    phone.click("Sundays").await;
+    phone.see("Dates of this season").await;
+    phone.click("Best seats").await;
+    phone.check("season-map").await;
+    phone.click("Go to checkout").await;
+    phone.fill("Email", "bea@example.org").await;
+    phone.check("season-checkout").await;
+    phone.click("Pay $400.00").await;
+    phone.see("Season card").await;
+    phone.check("season-cards").await;
+
+    let sold = http!(server, "organiser" GET ("/events/{}/bookings", events[3]));
+    let intent = server
+        .cluster
+        .booking_now(sold.text_at("/bookings/0/bookingId").parse().unwrap())
+        .await
+        .intent;
+    let refunded = async || server.provider().charge_of(&intent).await.unwrap().refunded();
+    http!(server, "organiser" POST ("/events/{}/cancel", events[3]) => success);
+    server.reconcile_until(Duration::from_secs(3_600), async || refunded().await > 0).await;
+    assert_eq!(refunded().await, 5_000);
+    phone.run("document.querySelector('.season nav li:nth-child(4) a').click()").await;
+    phone.see("This event was cancelled").await;
+    phone.see("$50.00").await;
+    phone.check("season-cancelled-date").await;
+}
+
+#[tokio::test]
+async fn subscriber_of_the_desk_renews_in_two_taps() {
+    let server = server();
+    let old = Season::open(&server).await;
+    let new = Season::of(
+        &server,
+        dates(&server, &server.venue().await, 3).await,
+        json!({"name": "Next Sundays"}),
+    )
+    .await;
+    let mut desk = Browser::at_desk(&server, Screen::Desktop).await;
+    desk.click("Seasons").await;
+    desk.see("Next Sundays").await;
+    desk.check("season-list").await;
+    desk.run(&format!("location.hash = '#/seasons/{}/sell'", old.id)).await;
+    desk.click("Choose from a list").await;
+    desk.run("document.querySelector('.seat-list button').click()").await;
+    desk.check("season-sell").await;
+    desk.click("Reserve on all dates").await;
+    desk.see("Paid $100.00").await;
+    desk.run("document.querySelector('[name=email]').value = 'ann@example.org'").await;
+    desk.check("season-desk-payment").await;
+    desk.click("Paid $100.00").await;
+    desk.see("Print season cards").await;
+    desk.run(&format!("location.hash = '#/seasons/{}/renewals'", new.id)).await;
+    desk.fill("Deadline", &in_days(&server, 10)[..16]).await;
+    desk.click("Check the list").await;
+    desk.click("Offer the renewals").await;
+    desk.see("ann@example.org").await;
+    desk.check("season-renewals").await;
+
+    let mut phone = Browser::start(Screen::Phone).await;
+    phone
+        .open(&format!(
+            "{}/orders/{}",
+            server.serve().await,
+            renewal_tokens(&server, "ann").await[0]
+        ))
+        .await;
+    phone.see("Renew your season ticket").await;
+    phone.check("season-renewal").await;
+    phone.click("Pay $100.00").await;
+    phone.see("Season card").await;
+    assert_eq!(new.states().await, ["SAAAA"; 3]);
+}

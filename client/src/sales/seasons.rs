@@ -1,0 +1,55 @@
+//! Holds at a season's prices, which can only be paid together. Commands need cluster version 3.
+//!
+//! Hold the first date, then the others with it as their lead, and call [`Client::link_season`]. Then pay for them as in
+//! [`combined`](super::combined).
+
+use rowlock_proto::v1::command::Kind;
+use rowlock_proto::v1::query::Kind as Query;
+use rowlock_proto::v1::query_reply::Kind as Found;
+use rowlock_proto::v1::reply::Kind as Reply;
+use rowlock_proto::{BookingId, EventId, v1};
+pub use rowlock_types::money::seasons::{RENEWAL_MS_MAX, SeasonDate, SeasonHold};
+
+use crate::model::error::Error;
+use crate::model::principal::Principal;
+use crate::model::types::{Answered, Seats};
+use crate::sales::buyers::Order;
+use crate::transport::calls::commands;
+use crate::transport::client::Client;
+use crate::transport::wire::{IntoWire, case};
+
+/// Name in the feed of the command that holds a date.
+pub const HOLD_COMMAND: &str = "hold-for-season";
+
+impl Client {
+    commands! {
+        principal: impl Into<Principal>;
+
+        /// Holds one date of a season ticket, also before the event's sale opens. A repeat returns the booking as it is now.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
+        pub async fn hold_for_season(event: EventId, hold: SeasonHold) -> Order {
+            let SeasonHold { user, desk, channel, prices, until_ms, buyer, date, .. } = hold;
+            let (event, user) = (event.into_wire(), user.into_wire());
+            let (buyer, date) = (buyer.map(IntoWire::into_wire), Some(date.into_wire()));
+            Kind::HoldForSeason(v1::HoldForSeason { event, user, desk, channel, prices, until_ms, buyer, date })
+        } => case!(Reply::Booking);
+
+        /// Sets the holds that `lead` must be paid with, and the barcode hashes of its cards if it has none.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
+        pub async fn link_season(lead: BookingId, parts: Vec<BookingId>, cards: Vec<[u8; 16]>) -> Order {
+            Kind::LinkSeason(v1::LinkSeason { booking: lead.into_wire(), parts: parts.into_wire(), cards: cards.into_wire() })
+        } => case!(Reply::Booking);
+    }
+
+    /// Like [`Client::seats`], but the free seats that are kept for this channel are available.
+    pub async fn channel_seats(
+        &self,
+        event: EventId,
+        channel: &str,
+    ) -> Result<Answered<Seats>, Error> {
+        let ask = v1::GetChannelSeats { event: event.into_wire(), channel: channel.to_owned() };
+        self.read(event.slot(), Query::GetChannelSeats(ask), case!(Found::Seats)).await
+    }
+}

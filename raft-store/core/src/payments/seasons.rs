@@ -1,0 +1,170 @@
+//! Season tickets: orders for several dates (`combined.rs`) whose holds have the season's prices.
+//!
+//! ```text
+//! lead  HoldForSeason    holds the first date, for which buyers compete. A renewal waits here until it is opened
+//! part  HoldForSeason    holds another date, and names the lead
+//! lead  LinkSeason       names all parts. From here on it is paid like any order
+//! ```
+//!
+//! Invariants:
+//! - A lead is paid only with exactly its parts, and a part only with its lead.
+//! - Such a hold takes no promotion, and keeps its places. Its buyer can't return them.
+//! - A card admits only once its booking is sold, and stands for the first code of its place.
+//!
+//! The code handles these failures:
+//! - The server crashes before the link: the lead can't be paid. A repeat finds the holds by their keys, or they expire.
+//! - A date is cancelled before the payment: its hold ends, and the lead is linked again without it.
+//! - A delayed link names that date again: the order can't begin, or its part can't join. The lead is linked again.
+//! - A sold seat is given up on one date: it leaves the channel, in which nobody could buy that date alone.
+
+use std::collections::BTreeSet;
+
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingId, UserId};
+use rowlock_proto::shard::hash64;
+use rowlock_types::imports::BarcodeHash;
+use rowlock_types::money::combined::CombinedOrder;
+use rowlock_types::money::seasons::{RENEWAL_MS_MAX, SeasonHold, check_cards};
+use rowlock_types::terms::about;
+use rowlock_types::{
+    Answer, BookingTerms, ChangeKind, Command, EventState, Refusal, TermsChange, invalid,
+};
+
+use crate::events::catalogue::price_count_mismatch;
+use crate::events::context::Context;
+use crate::events::imports::Imports;
+use crate::events::keys::KeyOwner;
+use crate::events::terms::window::check_state;
+use crate::record_key::RecordKey;
+use crate::request::{check_seller, fingerprint, require};
+use crate::sales::cart::{Buyer, Choice, cart_fingerprint};
+use crate::seats::booking::{Booking, Place};
+
+/// Refuses an order that divides a season ticket.
+pub(super) fn check_order(booking: &Booking, order: &CombinedOrder) -> Result<(), Refusal> {
+    let Some(date) = booking.season() else { return Ok(()) };
+    let has_parts = || {
+        BTreeSet::from_iter(order.parts().map(|it| it.booking))
+            == date.parts.iter().copied().collect()
+    };
+    let is_whole = date
+        .lead
+        .map_or_else(|| order.lead == booking.id && has_parts(), |lead| lead == order.lead);
+    require(is_whole, ErrorCode::SeasonIndivisible)
+}
+
+impl Context<'_> {
+    /// A repeat is answered with the booking as it is now, whatever prices and expiry it asks for.
+    pub(crate) fn hold_for_season(&mut self, command: &Command, hold: &SeasonHold) -> Answer {
+        check_seller(command.principal)?;
+        let (date, cart) = (&hold.date, hold.date.cart());
+        let own = Command { principal: hold.user, ..command.clone() };
+        let lead = date.lead.map_or(0, |it| hash64(&it.to_bytes()));
+        let print = fingerprint(32, [cart_fingerprint(&cart, &date.season), lead].into_iter());
+        if let Some(answer) = self.remembered_answer(&own, print) {
+            let known = match self.event.key_owner((hold.user, own.key)) {
+                Some(KeyOwner::Booking(seq)) => {
+                    self.event.booking(seq).filter(|it| it.fingerprint == print)
+                }
+                Some(KeyOwner::Refusal(_)) | None => None,
+            };
+            return known.map_or(answer, |it| self.booking_answer(it.id));
+        }
+        if hold.prices.len() != self.event.spec.prices.len() {
+            return price_count_mismatch(self.event.spec.prices.len(), hold.prices.len());
+        }
+        let under = self.season_terms(hold)?;
+        self.serve_waitlist_first()?;
+        let buyer = Buyer::Subscriber { user: hold.user, under, is_renewal: date.renewal };
+        let Choice { seats, areas, types, .. } = match self.choose_places(buyer, &cart) {
+            Ok(choice) => choice,
+            // A renewal always has the same key, and is tried again once its obstacle has gone.
+            Err(refusal) if date.renewal => return Err(refusal),
+            Err(refusal) => return self.refuse_hold(&own, print, refusal),
+        };
+        let id = self.create_hold(&own, print, (&seats, &areas, &types), under)?;
+        let seq = id.locator().seq();
+        self.change_money(seq, |money| money.links.season = Some(Box::new(date.clone())));
+        self.put_buyer(seq, hold.buyer.as_ref());
+        self.booking_answer(id)
+    }
+
+    /// Season tickets are sold before single ones, so the event's start of sale does not apply.
+    fn season_terms(&self, hold: &SeasonHold) -> Result<BookingTerms, Refusal> {
+        let (event, now_ms) = (&*self.event, self.outbox.clock.now_ms);
+        let is_public = !hold.desk && !hold.date.renewal;
+        check_state(event, now_ms, !is_public)?;
+        if now_ms >= event.spec.date_ms {
+            return Err(Refusal {
+                limit: event.spec.date_ms,
+                ..Refusal::of(ErrorCode::SaleClosed)
+            });
+        }
+        if is_public {
+            self.check_pass(hold.user)?;
+        }
+        require(hold.until_ms == 0 || hold.until_ms > now_ms, ErrorCode::BookingExpired)?;
+        if hold.until_ms > now_ms.saturating_add(RENEWAL_MS_MAX) {
+            return Err(invalid("a season hold must end within 90 days"));
+        }
+        let channel = event.terms.as_deref().and_then(|terms| terms.channel_no(&hold.channel));
+        let channel = channel.ok_or_else(|| about(ErrorCode::ChannelNotFound, &hold.channel))?;
+        Ok(BookingTerms { channel, desk: hold.desk, no_fees: true, ..event.terms_for("")? })
+    }
+
+    pub(crate) fn link_season(
+        &mut self,
+        principal: UserId,
+        id: BookingId,
+        parts: &[BookingId],
+        cards: &[BarcodeHash],
+    ) -> Answer {
+        let lead = self.event.owned_booking(principal, id)?;
+        check_seller(principal)?;
+        let date = lead.season().filter(|it| it.lead.is_none());
+        let mut date =
+            date.ok_or_else(|| invalid("the booking is not the lead of a season ticket"))?.clone();
+        if date.parts != parts {
+            self.check_unsold(lead)?;
+            check_cards(cards, date.place_count())?;
+            date.parts = parts.to_vec();
+            if date.cards.is_empty() {
+                date.cards = cards.to_vec();
+            }
+            self.change_money(lead.seq(), |money| money.links.season = Some(Box::new(date)));
+        }
+        self.booking_answer(id)
+    }
+
+    /// Lets the cards of a booking that was just sold admit. One that another booking has already does not.
+    pub(super) fn activate_cards(&mut self, seq: u32) {
+        let date = self.event.booking(seq).and_then(Booking::season);
+        let Some(date) = date.filter(|it| !it.cards.is_empty()) else { return };
+        let unused =
+            |card: &BarcodeHash| self.event.imports.booking_with(card).is_none().then_some(*card);
+        let barcodes = date.cards.iter().map(unused).collect();
+        self.event.imports.insert(seq, barcodes);
+        self.outbox.touch(RecordKey::Imports(self.event.no(), Imports::block(seq)));
+    }
+
+    /// Takes the seats that a sold season ticket gives up out of its channel.
+    pub(super) fn leave_season_channel(&mut self, seq: u32, numbers: &[u32]) {
+        let booking = self.event.booking(seq).filter(|it| it.season().is_some());
+        let Some(booking) = booking.filter(|_| self.event.state != EventState::Cancelled) else {
+            return;
+        };
+        let mut seats =
+            Vec::from_iter(booking.all_places().filter_map(|(number, place, _)| match place {
+                Place::Seat(seat) => numbers.contains(&number).then_some(seat),
+                Place::Area(_) => None,
+            }));
+        seats.retain(|&seat| self.event.allocate(seat, None));
+        if !seats.is_empty() {
+            self.allocations_changed();
+            self.outbox.note(ChangeKind::Terms {
+                event: self.event.id,
+                change: TermsChange::SeatsFreed { seats },
+            });
+        }
+    }
+}
