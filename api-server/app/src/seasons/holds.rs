@@ -155,7 +155,8 @@ pub(super) async fn complete(
         let mut hold = SeasonHold::new(lead.user, season.name.clone(), season.shares(event), date);
         (hold.desk, hold.until_ms, hold.buyer) =
             (lead.desk, lead.expires_ms, lead.extras.buyer.as_deref().cloned());
-        Box::pin(app.inventory.hold_for_season(event.id, hold, CLUSTER, request.key()))
+        let key = Request::of_season(&season.id, format!("{} {}", lead.id, event.id)).key();
+        Box::pin(app.inventory.hold_for_season(event.id, hold, CLUSTER, key))
     }));
     let (mut parts, mut failure) = (Vec::new(), dates.is_empty().then(ended));
     for (held, event) in join_all(holds).await.into_iter().zip(dates) {

@@ -121,7 +121,7 @@ pub async fn page(
 ) -> Result<SubscriberList, Problem> {
     // Late buyers have the last date too.
     let last = season.dates.iter().rfind(|it| it.state != EventState::Cancelled);
-    let date = last.filter(|_| !is_renewing).map_or_else(|| season.next(), |it| it);
+    let date = last.filter(|_| !is_renewing).map_or_else(|| season.next(), AsRef::as_ref);
     let layout = app.layout_of(date).await?;
     let mut page = app.inventory.orders(date.id, after, PAGE_BOOKINGS).await?.value;
     let next_cursor =

@@ -58,7 +58,7 @@ async function seasonForm(events, run) {
   const sections = checkList(t("Sections to keep"), [...new Set(parts.map((it) => it.name))].map((name) => [name, name, true]));
   const keep = field(t("Keep seats for subscribers until"), { name: "keepUntil", type: "datetime-local", optional: true, hint: t("Until then they are not sold as single tickets. Seats that are taken on a date are left out.") });
   sections.element.hidden = true;
-  keep.addEventListener("input", () => (sections.element.hidden = !keep.querySelector("input").value));
+  keep.addEventListener("input", () => (sections.element.hidden = !keep.querySelector("input")?.value));
   /** @param {Record<string, string>} values */
   const send = async (values) => {
     const eventIds = dates.chosen();
@@ -76,7 +76,7 @@ async function seasonForm(events, run) {
   /** @param {{ name: string }} category */
   const price = ({ name }) => priceField(name, currency, { hint: t("A single ticket costs {0}.", money(prices[name], currency)) });
   return form(
-    { action: t("Create season"), send, sticky: true },
+    { draft: undefined, cancel: undefined, action: t("Create season"), send, sticky: true },
     field(t("Name"), { name: "name", required: true, maxlength: 64, hint: t("The name and the dates can't be changed later.") }),
     dates.element,
     el("fieldset.stack.tight", el("legend", t("Price of all dates")), el("div.columns", categories(hall).map(price))),

@@ -98,7 +98,7 @@ export default async function renewals({ season: id, me, signal }) {
     await run(list, moment(values.renewUntil, zone), true);
   };
   const check = form(
-    { action: t("Check the list"), main: false, send },
+    { draft: undefined, cancel: undefined, action: t("Check the list"), main: false, send },
     field(t("Subscribers from"), { as: source }),
     file,
     field(t("Deadline"), { name: "renewUntil", type: "datetime-local", required: true, value: season.renewUntil && local(season.renewUntil, zone), hint: t("Within 90 days. Seats that are not renewed then go on sale.") }),

@@ -27,7 +27,7 @@ function settings(season) {
     "section.card.stack",
     el("div.line.apart", el("h2", t("Price of all dates")), doing(season.paused ? t("Resume the sale") : t("Pause the sale"), () => save({ paused: !season.paused }))),
     form(
-      { action: t("Save"), send },
+      { draft: undefined, cancel: undefined, action: t("Save"), send },
       el("div.columns", Object.entries(season.prices).map(([name, value]) => priceField(name, season.currency, { value }))),
       field(t("Online sale opens"), { name: "saleStartDate", type: "datetime-local", value: times.saleStartDate, required: Boolean(times.saleStartDate), optional: !times.saleStartDate }),
       times.keepUntil && field(t("Keep seats for subscribers until"), { name: "keepUntil", type: "datetime-local", value: times.keepUntil, required: true }),
