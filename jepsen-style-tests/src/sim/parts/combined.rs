@@ -1,7 +1,9 @@
 //! Scripts of orders for several dates (P11), whose events lie in any shards.
 
-use futures_util::future::join3;
+use futures_util::future::{join, join3};
 use rowlock_client::combined::{CombinedOrder, OrderShare};
+use rowlock_client::seasons::{SeasonDate, SeasonHold};
+use rowlock_client::terms::Channel;
 use rowlock_client::{CLUSTER, Client};
 use rowlock_proto::{BookingState, ErrorCode, UserId};
 
@@ -19,8 +21,11 @@ async fn begin(it: &Runner, client: &Client) -> Result<CombinedOrder, Stop> {
     let order = CombinedOrder::new(shares[0].booking, 1, shares);
     let lead = it.send(|key| client.begin_order(order.lead, &order.shares, user, key)).await?;
     expect("begun order", lead.as_lead(), Some(&order))?;
+    // With the right amounts, a late copy of this would begin a second attempt once the first has failed.
+    let wrong =
+        Vec::from_iter(order.shares.iter().map(|it| OrderShare::new(it.booking, PRICE + 1)));
     refused(
-        it.send(|key| client.begin_order(order.lead, &order.shares, user, key)).await,
+        it.send(|key| client.begin_order(order.lead, &wrong, user, key)).await,
         ErrorCode::PaymentInProgress,
     )?;
     Ok(order)
@@ -67,9 +72,10 @@ pub(super) async fn at_desk(it: &Runner, client: &Client) -> Result<(), Stop> {
     let order = begin(it, client).await?;
     let [lead, part, lost] = [0, 1, 2].map(|at| order.shares[at].booking);
     let sell = |amount| it.send(move |key| client.sell_order(lead, 1, cash(amount), CLUSTER, key));
-    refused(sell(3 * PRICE).await, ErrorCode::PaymentFenced)?;
+    // Late copies of these two must be refused also once the order is prepared.
+    refused(sell(2 * PRICE).await, ErrorCode::PaymentFenced)?;
     refused(
-        it.send(|key| client.attach_intent(lead, 1, "early", CLUSTER, key)).await,
+        it.send(|key| client.attach_intent(lead, 2, "early", CLUSTER, key)).await,
         ErrorCode::PaymentFenced,
     )?;
     refused(
@@ -95,4 +101,58 @@ pub(super) async fn at_desk(it: &Runner, client: &Client) -> Result<(), Stop> {
     any_refusal(it.send(|key| client.refund_part(lead, lost, STAFF, key)).await)?;
     it.send(|key| client.refund_part(lead, lost, CLUSTER, key)).await?;
     expect("P6: owed", ask(|| client.event_money(sold.event)).await?.value.owed, PRICE)
+}
+
+/// A season ticket competes with a single ticket for its seat on the second date.
+pub(super) async fn season(it: &Runner, client: &Client) -> Result<(), Stop> {
+    const SHARE: u64 = PRICE / 2;
+    let (user, rival, dice) = (UserId(it.id()), UserId(it.id()), it.id());
+    let (first, second) = (it.event(client).await?, it.event(client).await?);
+    let channel = &Channel { name: "Season".to_owned(), ..Channel::default() };
+    for event in [first, second] {
+        it.send(|key| client.put_channel(event, channel.clone(), STAFF, key)).await?;
+    }
+    let categories = ask(|| client.event(first)).await?.value.spec.prices.len();
+    let hold = |event, lead| {
+        let mut date = SeasonDate::default();
+        (date.season, date.lead, date.seats, date.cards) =
+            (channel.name.clone(), lead, vec![0], vec![[1; 16]]);
+        let hold = SeasonHold::new(user, channel.name.clone(), vec![SHARE; categories], date);
+        it.send(move |key| client.hold_for_season(event, hold.clone(), CLUSTER, key))
+    };
+    let lead = hold(first, None).await?.id;
+    refused(
+        it.send(|key| client.begin_payment(lead, SHARE, user, key)).await,
+        ErrorCode::SeasonIndivisible,
+    )?;
+    let single = async {
+        for _ in 0..dice % 2 {
+            ask(|| client.booking(lead)).await?;
+        }
+        it.send(|key| client.hold(second, &[0], rival, key)).await
+    };
+    let (part, single) = Box::pin(join(hold(second, Some(lead)), single)).await;
+    if refusal(single)?.is_none() {
+        return refused(part, ErrorCode::SeatTaken);
+    }
+    let part = part?.id;
+    any_refusal(it.send(|key| client.link_season(lead, vec![part], Vec::new(), user, key)).await)?;
+    it.send(|key| client.link_season(lead, vec![part], Vec::new(), CLUSTER, key)).await?;
+    let order =
+        &CombinedOrder::new(lead, 1, [lead, part].map(|it| OrderShare::new(it, SHARE)).into());
+    it.send(|key| client.begin_order(lead, &order.shares, user, key)).await?;
+    it.send(|key| client.join_order(part, lead, 1, SHARE, CLUSTER, key)).await?;
+    it.send(|key| client.prepare_order(lead, 1, CLUSTER, key)).await?;
+    it.send(|key| client.sell_order(lead, 1, cash(2 * SHARE), CLUSTER, key)).await?;
+    ask(|| client.settle_parts(order)).await?;
+    for (event, booking) in [(first, lead), (second, part)] {
+        expect("P11: a date's share", ask(|| client.event_money(event)).await?.value.cash, SHARE)?;
+        let found = ask(|| client.orders_with_barcodes(event, vec![[1; 16]])).await?.value;
+        expect(
+            "the card's booking",
+            Vec::from_iter(found.iter().map(|it| it.booking)),
+            vec![booking],
+        )?;
+    }
+    Ok(())
 }

@@ -38,6 +38,7 @@ pub(super) fn open(people: People) -> RunningWorkload {
             |it, client| Box::pin(released_hold(it, client)),
             |it, client| Box::pin(combined::contested(it, client)),
             |it, client| Box::pin(combined::at_desk(it, client)),
+            |it, client| Box::pin(combined::season(it, client)),
         ],
     )
 }
