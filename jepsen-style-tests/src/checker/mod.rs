@@ -10,6 +10,7 @@
 //! - [`engine`]: seats, keys and money of shops with their own payments.
 //! - [`delivery`]: each owed email and webhook message arrives.
 //! - [`money`]: P6, by the ledger of a payment provider.
+//! - [`seasons`]: P11, orders for several dates are whole, and their shares add up to the charge.
 //! - [`final_state`]: everything acknowledged is there at the end, and each seat has one owner.
 //! - [`crowd`], [`waitlist`], [`queue`], [`conservation`], [`user_list`], [`office`], [`accounts`]: the answers of other
 //!   workloads, each with a record of its own.
@@ -40,6 +41,7 @@ pub mod refusals;
 pub mod restore;
 pub mod retry;
 pub mod search;
+pub mod seasons;
 pub mod setup;
 pub mod tickets;
 pub mod user_cache;

@@ -119,7 +119,7 @@ struct RunArgs {
     /// Only these kinds of fault. All unless given.
     #[arg(long, alias = "faults", value_delimiter = ',')]
     only: Vec<Kind>,
-    /// Workloads to run in addition to `cart`. By default `tickets`, `orders`, `engine`, `delivery`, and three that the seed picks.
+    /// Workloads to run in addition to `cart`. By default `tickets`, `orders`, `engine`, `delivery`, `seasons`, and three that the seed picks.
     #[arg(long, value_delimiter = ',', value_parser = workload)]
     workload: Vec<Workload>,
     /// Nodes keep no user in memory (--user-cache-mib 0), and the workload `accounts` is added. The verdict counts loads

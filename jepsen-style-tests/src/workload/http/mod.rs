@@ -44,6 +44,7 @@ register! {
     mod delivery;
     mod engine;
     mod orders;
+    mod seasons;
 }
 
 /// The API servers of a run, and the test doubles that they call.

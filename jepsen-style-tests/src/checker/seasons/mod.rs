@@ -1,0 +1,125 @@
+//! P11: no order is sold in part, no seat twice, and the shares of an order add up to its charge.
+
+use std::collections::BTreeSet;
+
+use serde::{Deserialize, Serialize};
+
+use super::Violation;
+use super::cases::Cases;
+use super::record::{Call, End};
+use crate::history::faults::FaultLog;
+
+const CHECK: &str = "seasons";
+
+#[derive(Debug, Serialize, Deserialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Ask {
+    /// Its method and path.
+    Request(String),
+    /// The sale of one season. Its answer has all orders, once they have settled.
+    Sale,
+}
+
+/// A season ticket or a single one, as the cluster and the provider have it.
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Order {
+    pub lead: String,
+    /// The number of dates that it is for.
+    pub size: usize,
+    /// True if its buyer was told that it is paid.
+    pub is_acknowledged: bool,
+    /// The provider's charges less its refunds.
+    pub balance: i64,
+    pub dates: Vec<Date>,
+}
+
+#[derive(Clone, Debug, Default, Serialize, Deserialize)]
+pub struct Date {
+    pub event: String,
+    pub seats: Vec<u32>,
+    pub was_sold: bool,
+    pub is_paying: bool,
+    /// Its price, if it was sold and its event is not cancelled.
+    pub share: i64,
+}
+
+/// Returns what is wrong with the orders of one season.
+pub fn faults_of(orders: &[Order]) -> Vec<String> {
+    let (mut found, mut taken) = (Vec::new(), BTreeSet::new());
+    for Order { lead, size, is_acknowledged, balance, dates } in orders {
+        let sold = Vec::from_iter(dates.iter().filter(|it| it.was_sold));
+        if sold.len() != *size && (*is_acknowledged || !sold.is_empty()) {
+            found.push(format!("P11: {} of the {size} dates of {lead} are sold", sold.len()));
+        }
+        if dates.iter().any(|it| it.is_paying) {
+            found.push(format!("P6: the payment of {lead} never ends"));
+        }
+        let shares: i64 = dates.iter().map(|it| it.share).sum();
+        if shares != *balance {
+            found.push(format!(
+                "P11: the shares of {lead} add up to {shares}, and its charge is {balance}"
+            ));
+        }
+        for (event, seat) in
+            sold.iter().flat_map(|it| it.seats.iter().map(|seat| (&it.event, seat)))
+        {
+            if !taken.insert((event, seat)) {
+                found.push(format!("P1: seat {seat} of {event} is sold twice"));
+            }
+        }
+    }
+    found
+}
+
+pub fn check(calls: &[Call<Ask, Vec<Order>>], _: &FaultLog, cases: &mut Cases) -> Vec<Violation> {
+    let mut found = Vec::new();
+    for call in calls.iter().filter(|it| matches!(it.ask, Ask::Sale)) {
+        let faults = match &call.end {
+            End::Done(orders) => {
+                cases.count(CHECK, "orders", orders.len());
+                faults_of(orders)
+            }
+            end => vec![format!("a sale ended as {end:?}")],
+        };
+        found.extend(faults.into_iter().map(|it| Violation::new(CHECK, it).at(call.end_ns)));
+    }
+    found
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn divided_lost_unbalanced_stuck_and_doubled_orders_are_each_found() {
+        let date = |event: &str| Date {
+            event: event.to_owned(),
+            seats: vec![1],
+            was_sold: true,
+            is_paying: false,
+            share: 40,
+        };
+        let whole = || Order {
+            size: 2,
+            balance: 80,
+            dates: vec![date("a"), date("b")],
+            ..Order::default()
+        };
+        assert_eq!(faults_of(&[whole()]), [""; 0]);
+        for (orders, words) in [
+            (vec![Order { size: 3, ..whole() }], "2 of the 3"),
+            (vec![Order { size: 2, is_acknowledged: true, ..Order::default() }], "0 of the 2"),
+            (vec![Order { balance: 120, ..whole() }], "add up to 80"),
+            (
+                vec![Order {
+                    dates: vec![Date { is_paying: true, ..Date::default() }],
+                    ..Order::default()
+                }],
+                "never ends",
+            ),
+            (vec![whole(), whole()], "sold twice"),
+        ] {
+            assert!(faults_of(&orders)[0].contains(words), "{words}");
+        }
+    }
+}
