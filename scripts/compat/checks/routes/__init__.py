@@ -7,7 +7,7 @@ request. Confirm a new step with the release's own programs (`check RELEASE --on
 
 from collections.abc import Callable, Iterator
 
-from compat.checks.routes import accounts, events, organisations, providers, queues, sales, shops, terms
+from compat.checks.routes import accounts, events, organisations, providers, queues, sales, seasons, shops, terms
 from compat.checks.routes.coverage import uncovered
 from compat.checks.routes.writer import Writer
 from compat.checks.session import Session
@@ -21,6 +21,7 @@ STEPS: list[Callable[[Writer], None]] = [
     *sales.STEPS,
     *queues.STEPS,
     *shops.STEPS,
+    *seasons.STEPS,
     *providers.STEPS,
 ]
 
