@@ -22,10 +22,8 @@ use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
 use crate::delivery::email_queue::{Job, Outcome, Priority};
 use crate::money::bill::Bill;
-use crate::seasons::Season;
-use crate::seasons::cards;
-use crate::seasons::holds::SeasonTicket;
-use crate::seasons::holds::is_open_renewal;
+use crate::seasons::holds::{SeasonTicket, is_open_renewal};
+use crate::seasons::{Season, cards};
 use crate::tickets::printed::Printer;
 
 #[derive(Deserialize, Serialize)]

@@ -25,10 +25,11 @@ use crate::limits::rate_limit::{self, Policy};
 use crate::money::risk_checks;
 use crate::orders::buyer_details;
 use crate::orders::buyers::{GuestPlaces, cart_size, require_eligible};
+use crate::orders::season_sales::{self, Sold};
 use crate::places::validate_places;
 use crate::request::Request;
 use crate::seasons::Season;
-use crate::seasons::holds::{self as season_holds, SeasonTicket, Sold};
+use crate::seasons::holds::{self as season_holds, SeasonTicket};
 use crate::telemetry::metrics::BookingStatus;
 use crate::terms::codes;
 
@@ -92,7 +93,7 @@ impl Customer {
             rate_limit::check_account(&app.limiter, Policy::GuestAccount, email).await?;
         }
         let held =
-            season_holds::hold(&self.call, season, cart, self.buyer.clone(), Sold::Online).await;
+            season_sales::hold(&self.call, season, cart, self.buyer.clone(), Sold::Online).await;
         if let (Some(email), Err(_)) = (email, &held) {
             rate_limit::refund(&app.limiter, Policy::GuestAccount, email);
         }

@@ -15,6 +15,8 @@ pub mod moves;
 pub mod own;
 pub mod personal_data;
 pub mod quotes;
+pub mod renewals;
 pub mod search;
+pub mod season_sales;
 pub mod seat_history;
 pub mod user_lists;

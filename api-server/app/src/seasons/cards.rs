@@ -4,29 +4,20 @@
 //! offline doors, and ends for one date when that ticket is sent on, exchanged, moved or refunded.
 
 use api_base::i18n::t;
-use api_base::problem::Problem;
 use api_base::time;
-use api_documents::tickets::pdf::PageSize;
 use api_documents::tickets::png_data_url;
-use api_documents::tickets::printed::PrintedTicket;
 use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::places::PlaceKind;
 use api_domain::status::RiskStatus;
 use api_domain::ticket::{Ticket, are_tickets_withheld};
-use api_payments::test_mode::is_test_payment;
 use rowlock_client::imports::barcode_hash;
 use rowlock_client::seasons::SeasonDate;
 use rowlock_client::types::{Booking, BookingState, Event};
-use rowlock_proto::ErrorCode;
 use sha2::{Digest, Sha256};
 
 use super::holds::{SeasonTicket, places};
 use crate::app::App;
-use crate::brand::language::print_language;
-use crate::download::Download;
 use crate::identity::caller::Caller;
-use crate::layout::SeatLabel;
-use crate::tickets::printed::Printer;
 
 /// Letters that a scanner types alike on English, French and German keyboards.
 const LETTERS: &[u8; 16] = b"BCDEFGHJKLNPRSTU";
@@ -131,47 +122,4 @@ impl Card<'_> {
             t!("{0} dates, {1} to {2}", self.dates.len(), first, last)
         }
     }
-
-    pub fn printed(&self, ticket: &SeasonTicket, printer: &Printer) -> PrintedTicket {
-        let (spec, seat) = (&printer.event.spec, SeatLabel::of_place(&printer.layout, self.place));
-        PrintedTicket {
-            event: ticket.name().to_owned(),
-            when: self.period(),
-            venue: spec.venue_name.clone(),
-            street: printer.street.clone(),
-            city: spec.city.clone(),
-            section: seat.section,
-            row: seat.row,
-            seat: seat.number_with_notes,
-            ticket_type: t!("Season card").to_owned(),
-            reference: ticket.lead().id.reference().to_string(),
-            code: self.code.clone(),
-            test: is_test_payment(&ticket.lead().intent),
-            ..PrintedTicket::default()
-        }
-    }
-}
-
-pub(crate) fn file_name(ticket: &SeasonTicket) -> String {
-    format!("season-{}.pdf", ticket.lead().id.reference())
-}
-
-/// Returns the cards that the caller may see as a PDF.
-pub async fn download(app: &App, own: &Booking, caller: &Caller) -> Result<Download, Problem> {
-    let ticket = SeasonTicket::read(app, own).await?.ok_or_else(super::no_season_ticket)?;
-    let cards = shown_to(app, &ticket, own, caller);
-    if cards.is_empty() {
-        let detail = "there is no card to show: it is unpaid, no longer valid, or was bought online by somebody else";
-        return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
-    }
-    let event = Event::clone(&*app.cached_event(own.event).await?);
-    let language = print_language(app, &event, own, None).await;
-    let printer = Box::pin(Printer::read(app, event, own.clone())).await?;
-    let printed = || cards.iter().map(|it| it.printed(&ticket, &printer)).collect();
-    let render = language.sync_scope(|| printer.pdf_of(printed(), true, PageSize::A4));
-    let bytes = app.render(move || language.sync_scope(render)).await?.map_err(|error| {
-        tracing::error!(%error, "failed to render season cards");
-        Problem::internal()
-    })?;
-    Ok(Download { media_type: "application/pdf", name: file_name(&ticket), bytes })
 }

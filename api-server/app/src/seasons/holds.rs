@@ -15,17 +15,14 @@ use api_payments::paypal;
 use futures_util::future::{join_all, try_join_all};
 use rowlock_client::imports::barcode_hash;
 use rowlock_client::seasons::{SeasonDate, SeasonHold};
-use rowlock_client::types::{Booking, BookingId, BookingState, Buyer, Cart, Event, EventId};
-use rowlock_client::{Answered, CLUSTER, Error, Position};
+use rowlock_client::types::{Booking, BookingId, BookingState, Event, EventId};
+use rowlock_client::{CLUSTER, Error, Position};
 use rowlock_proto::ErrorCode;
 
 use super::stock::Plans;
-use super::{Season, SeasonStatus, cards};
+use super::{Season, cards};
 use crate::access::find::{event_with, optional};
 use crate::app::{App, Call};
-use crate::money::risk_checks;
-use crate::orders::buyers::{GuestPlaces, cart_size, require_eligible};
-use crate::places::SEATS_MAX;
 use crate::request::Request;
 
 /// True for every date of a season ticket, and for few other bookings. Only [`StoredOrder::ledger`] can tell them apart.
@@ -48,7 +45,7 @@ pub fn places(date: &SeasonDate) -> impl Iterator<Item = PlaceKind> {
         .chain(date.standing.iter().copied().map(PlaceKind::Area))
 }
 
-pub(super) fn ended() -> Problem {
+pub(crate) fn ended() -> Problem {
     Problem::new(
         ErrorCode::SaleClosed,
         "fewer than two dates of the season remain; buy single tickets",
@@ -138,7 +135,7 @@ fn further_dates<'a>(season: &'a Season, lead: &Booking) -> impl Iterator<Item =
 }
 
 /// Holds the further dates of a lead for as long as the lead, and links them to it.
-pub(super) async fn complete(
+pub(crate) async fn complete(
     app: &App,
     season: &Season,
     lead: &StoredOrder,
@@ -191,128 +188,10 @@ pub(super) async fn complete(
     Ok(SeasonTicket { record, dates: parts })
 }
 
-pub(super) fn on_date(mut problem: Problem, event: &Event) -> Problem {
+pub(crate) fn on_date(mut problem: Problem, event: &Event) -> Problem {
     problem.detail =
         format!("{}: {}", time::display(event.spec.date_ms, &event.spec.time_zone), problem.detail);
     problem
-}
-
-/// Returns the record of a new season ticket for these places.
-pub(super) fn record_of(season: &Season, cart: &Cart) -> Result<SeasonDate, Problem> {
-    match cart_size(cart) as usize {
-        0 => return Err(Problem::new(ErrorCode::NoSeats, "choose at least one place")),
-        1..=SEATS_MAX => {}
-        _ => {
-            return Err(Problem::new(
-                ErrorCode::TooManySeats,
-                format!("a season ticket has at most {SEATS_MAX} places"),
-            ));
-        }
-    }
-    let mut record = SeasonDate::default();
-    (record.season, record.seats) = (season.id.clone(), cart.seats.clone());
-    record.standing = cart
-        .areas
-        .iter()
-        .flat_map(|&(area, count)| std::iter::repeat_n(area, count as usize))
-        .collect();
-    record.standing.sort_unstable();
-    Ok(record)
-}
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Sold {
-    Online,
-    AtDesk,
-}
-
-async fn check_sale(
-    Call { app, caller, request }: &Call,
-    season: &Season,
-    cart: &Cart,
-    sold: Sold,
-) -> Result<GuestPlaces, Problem> {
-    match season.status() {
-        SeasonStatus::OnSale | SeasonStatus::Upcoming | SeasonStatus::Paused
-            if sold == Sold::AtDesk =>
-        {
-            return Ok(GuestPlaces::default());
-        }
-        SeasonStatus::OnSale => {}
-        SeasonStatus::Ended => return Err(ended()),
-        SeasonStatus::Upcoming => {
-            let detail =
-                format!("the sale of season tickets opens at {}", time::rfc3339(season.opens_ms));
-            return Err(Problem::new(ErrorCode::SaleNotOpen, detail));
-        }
-        SeasonStatus::Draft | SeasonStatus::Paused | SeasonStatus::Interrupted => {
-            return Err(Problem::new(
-                ErrorCode::SalePaused,
-                "the sale of season tickets is paused",
-            ));
-        }
-    }
-    for date in Vec::from_iter(season.remaining()) {
-        require_eligible(app, caller, date.id).await?;
-    }
-    risk_checks::before_hold(app, caller, season.next().id).await?;
-    GuestPlaces::reserve(app, caller, (season.next().id, None), request.key(), cart_size(cart))
-        .await
-}
-
-/// P4: returns the date on which this request has its lead already, which may no longer be the next one.
-async fn date_of_repeat<'a>(call: &Call, season: &'a Season) -> Result<Option<&'a Event>, Error> {
-    let Call { app, caller, request } = call;
-    if !request.repeatable {
-        return Ok(None);
-    }
-    for date in &season.dates {
-        if app.inventory.has_hold(date.id, caller.user, request.key()).await?.value {
-            return Ok(Some(date));
-        }
-        if season.includes(date) {
-            break;
-        }
-    }
-    Ok(None)
-}
-
-/// Holds the cart on all remaining dates for the caller, or on none.
-pub async fn hold(
-    call: &Call,
-    season: &Season,
-    cart: &Cart,
-    buyer: Option<Buyer>,
-    sold: Sold,
-) -> Result<Answered<SeasonTicket>, Problem> {
-    let Call { app, caller, request } = call;
-    let record = record_of(season, cart)?;
-    let (next, reserved) = match date_of_repeat(call, season).await? {
-        Some(date) => (date, GuestPlaces::default()),
-        None => {
-            Plans::read(app, season).await?.check(&record)?;
-            (season.next(), Box::pin(check_sale(call, season, cart, sold)).await?)
-        }
-    };
-    let mut hold = SeasonHold::new(caller.user, season.name.clone(), season.shares(next), record);
-    (hold.desk, hold.buyer) = (sold == Sold::AtDesk, buyer);
-    let held =
-        app.inventory.hold_for_season(next.id, hold, caller.principal(true), request.key()).await;
-    let held = held.map_err(|error| Problem::of_event(error, next.id));
-    reserved.settle(app, held.as_ref().map(|it| &it.value.booking));
-    let Answered { value: lead, at } = held?;
-    let value = if lead.ledger.season.as_ref().is_some_and(|it| !it.parts.is_empty()) {
-        let found = Box::pin(SeasonTicket::read(app, &lead)).await;
-        found.ok().flatten().ok_or(Error::Unknown)?
-    } else if lead.state == BookingState::Held {
-        Box::pin(complete(app, season, &lead)).await?
-    } else {
-        return Err(Problem::new(
-            ErrorCode::SeatTaken,
-            "the places could not be held on all dates",
-        ));
-    };
-    Ok(Answered { value, at })
 }
 
 /// Returns the holds that must be paid with `lead`, each with its buyer; none unless it leads a season ticket.

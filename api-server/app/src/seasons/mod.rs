@@ -10,7 +10,6 @@
 pub mod cards;
 pub(crate) mod guards;
 pub mod holds;
-pub mod renewals;
 pub mod setup;
 pub mod stock;
 pub mod subscribers;
@@ -37,21 +36,21 @@ use crate::identity::caller::Caller;
 pub const ID_PREFIX: &str = "ssn-";
 
 /// Keys of a season's attributes. They are stored, so they never change. Lists are separated by spaces.
-mod key {
-    pub(super) const NAME: &str = "name";
-    pub(super) const DATES: &str = "dates";
-    pub(super) const PRICES: &str = "prices";
-    pub(super) const SEATS: &str = "seats";
-    pub(super) const AREAS: &str = "areas";
-    pub(super) const OPENS: &str = "opens";
-    pub(super) const KEPT_UNTIL: &str = "kept-until";
-    pub(super) const PAUSED: &str = "paused";
-    pub(super) const RENEWAL_DATE: &str = "renewal-date";
-    pub(super) const RENEW_UNTIL: &str = "renew-until";
-    pub(super) const REQUEST: &str = "request";
+pub(crate) mod key {
+    pub(crate) const NAME: &str = "name";
+    pub(crate) const DATES: &str = "dates";
+    pub(crate) const PRICES: &str = "prices";
+    pub(crate) const SEATS: &str = "seats";
+    pub(crate) const AREAS: &str = "areas";
+    pub(crate) const OPENS: &str = "opens";
+    pub(crate) const KEPT_UNTIL: &str = "kept-until";
+    pub(crate) const PAUSED: &str = "paused";
+    pub(crate) const RENEWAL_DATE: &str = "renewal-date";
+    pub(crate) const RENEW_UNTIL: &str = "renew-until";
+    pub(crate) const REQUEST: &str = "request";
 }
 
-fn holder(id: &str) -> Holder {
+pub(crate) fn holder(id: &str) -> Holder {
     Holder::name("season", id)
 }
 
@@ -101,7 +100,7 @@ pub struct Season {
     pub renewals: Option<(EventId, u64)>,
     /// Numbers of seats and areas in the plan that all dates had. Later ones may differ between dates.
     common: (u32, u32),
-    now_ms: u64,
+    pub(crate) now_ms: u64,
 }
 
 impl Season {

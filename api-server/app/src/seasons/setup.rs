@@ -239,7 +239,7 @@ async fn add_to_list(Call { app, caller, request }: &Call, season: &Season) -> R
 }
 
 /// Gives each remaining date the season's channel, which keeps its seats until this time.
-pub(super) async fn put_channels(
+pub(crate) async fn put_channels(
     call: &Call,
     season: &Season,
     until_ms: u64,
@@ -264,7 +264,7 @@ pub(super) async fn put_channels(
 }
 
 /// Keeps seats for the season on all remaining dates. Returns those that a date has lost meanwhile.
-pub(super) async fn keep(
+pub(crate) async fn keep(
     call: &Call,
     season: &Season,
     seats: &[u32],

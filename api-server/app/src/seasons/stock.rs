@@ -19,15 +19,15 @@ use crate::layout::Layout;
 
 /// The plans of the remaining dates, which may have been changed one by one.
 #[derive(Debug)]
-pub(super) struct Plans {
-    pub(super) next: Arc<Layout>,
+pub(crate) struct Plans {
+    pub(crate) next: Arc<Layout>,
     /// Those that differ from `next`.
     others: Vec<Arc<Layout>>,
     common: (u32, u32),
 }
 
 impl Plans {
-    pub(super) async fn read(app: &App, season: &Season) -> Result<Self, Error> {
+    pub(crate) async fn read(app: &App, season: &Season) -> Result<Self, Error> {
         let next = season.next();
         let others = season.remaining().filter(|it| it.spec.map != next.spec.map);
         let others = Vec::from_iter(others.map(|it| app.layout_of(it)));
@@ -38,7 +38,7 @@ impl Plans {
         })
     }
 
-    pub(super) fn check(&self, record: &SeasonDate) -> Result<(), Problem> {
+    pub(crate) fn check(&self, record: &SeasonDate) -> Result<(), Problem> {
         if !places(record).all(|it| self.agree_on(it)) {
             return Err(Problem::new(
                 ErrorCode::SeatTaken,
@@ -61,7 +61,7 @@ impl Plans {
 }
 
 /// Returns the seats of each remaining date, as a subscriber may have them.
-pub(super) async fn seats_by_date(
+pub(crate) async fn seats_by_date(
     app: &App,
     season: &Season,
 ) -> Result<Vec<Answered<Seats>>, Error> {

@@ -19,7 +19,7 @@ use crate::access::find::optional;
 use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
 
-pub(super) const PAGE_BOOKINGS: u32 = 500;
+pub(crate) const PAGE_BOOKINGS: u32 = 500;
 const CONCURRENT_READS_MAX: usize = 16;
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]

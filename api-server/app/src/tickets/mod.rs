@@ -8,4 +8,5 @@ pub mod new_codes;
 pub mod overview;
 pub mod people;
 pub mod printed;
+pub mod season_cards;
 pub mod transfers;

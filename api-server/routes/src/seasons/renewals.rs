@@ -1,8 +1,8 @@
 //! Subscribers, and the renewal of their season tickets.
 
 use api_app::app::Call;
+use api_app::orders::renewals::{self, NewRenewals, RenewalResults};
 use api_app::seasons::Season;
-use api_app::seasons::renewals::{self, NewRenewals, RenewalResults};
 use api_app::seasons::subscribers::{self, SubscriberList, SubscriberTable};
 use api_base::problem::Problem;
 use api_base::query::Query;

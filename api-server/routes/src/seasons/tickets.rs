@@ -5,8 +5,10 @@ use api_app::app::Call;
 use api_app::identity::caller::Caller;
 use api_app::layout::SeatLabel;
 use api_app::orders::holds::Customer;
-use api_app::seasons::holds::{self, SeasonTicket, Sold};
+use api_app::orders::season_sales::{self, Sold};
+use api_app::seasons::holds::{self, SeasonTicket};
 use api_app::seasons::{Season, cards, no_season_ticket};
+use api_app::tickets::season_cards;
 use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_base::time;
@@ -220,7 +222,8 @@ pub(crate) async fn hold_at_desk(
 ) -> Result<Response, Problem> {
     let cart = body.value.cart(&call, &season.value).await?;
     let buyer = body.value.buyer.map(NewBuyer::validate).transpose()?;
-    let held = Box::pin(holds::hold(&call, &season.value, &cart, buyer, Sold::AtDesk)).await?;
+    let held =
+        Box::pin(season_sales::hold(&call, &season.value, &cart, buyer, Sold::AtDesk)).await?;
     held_response(&call, held, None).await
 }
 
@@ -262,7 +265,7 @@ pub(crate) async fn release(call: Call, access: OrderAccess) -> Result<Response,
         (status = 404, description = "booking-not-found, season-not-found"),
         (status = 409, description = "booking-state-conflict")))]
 pub(crate) async fn download(call: Call, access: OrderAccess) -> Result<Response, Problem> {
-    Box::pin(cards::download(&call.app, &access.order.value, &call.caller))
+    Box::pin(season_cards::download(&call.app, &access.order.value, &call.caller))
         .await
         .map(reply::download)
 }

@@ -5,7 +5,7 @@ use std::time::Duration;
 use api_app::access::sold_by;
 use api_app::app::{App, Call};
 use api_app::orders::holds::release;
-use api_app::seasons::holds::{self, Sold};
+use api_app::orders::season_sales::{self, Sold};
 use api_app::seasons::{self, Season, SeasonStatus};
 use api_base::i18n::t;
 use api_base::problem::Problem;
@@ -163,6 +163,7 @@ async fn hold(
         let released = release(&Call { caller: owner.clone(), ..call.clone() }, old).await;
         released.map_err(|error| Problem::of_booking(error, old))?;
     }
-    let held = Box::pin(holds::hold(&call, season, &selection.cart(), None, Sold::Online)).await?;
+    let held =
+        Box::pin(season_sales::hold(&call, season, &selection.cart(), None, Sold::Online)).await?;
     Ok(to_checkout(app, visitor, held.value.lead(), true))
 }

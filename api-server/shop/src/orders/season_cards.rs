@@ -6,6 +6,7 @@ use api_app::identity::caller::Caller;
 use api_app::layout::SeatLabel;
 use api_app::seasons::cards;
 use api_app::seasons::holds::SeasonTicket;
+use api_app::tickets::season_cards;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::time;
@@ -94,5 +95,5 @@ pub(crate) async fn pdf(
     app: App,
     OwnOrder { order, caller, .. }: OwnOrder,
 ) -> Result<Response, Problem> {
-    Box::pin(cards::download(&app, &order.value, &caller)).await.map(reply::download)
+    Box::pin(season_cards::download(&app, &order.value, &caller)).await.map(reply::download)
 }

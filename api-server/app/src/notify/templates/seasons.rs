@@ -17,6 +17,7 @@ use crate::notify::trigger::Trigger;
 use crate::seasons::holds::SeasonTicket;
 use crate::seasons::{Season, cards};
 use crate::tickets::printed::Printer;
+use crate::tickets::season_cards;
 
 fn date_line(event: &Event) -> String {
     format!(
@@ -99,8 +100,9 @@ pub(in crate::notify) fn season_email(
         order.user,
         &printer.brand.base_url,
     );
-    let cards =
-        Vec::from_iter(cards::of(app, ticket, order).iter().map(|it| it.printed(ticket, printer)));
+    let cards = Vec::from_iter(
+        cards::of(app, ticket, order).iter().map(|it| season_cards::printed(it, ticket, printer)),
+    );
     let (heading, amount) =
         (t!("Your season ticket"), |minor: u64| money::display(minor, &order.currency));
     let mut email =
@@ -117,7 +119,7 @@ pub(in crate::notify) fn season_email(
         });
         match printer.pdf_of(cards, true, PageSize::A4)() {
             Ok(bytes) => email.attachments.push(Attachment {
-                name: cards::file_name(ticket),
+                name: season_cards::file_name(ticket),
                 media_type: PDF.to_owned(),
                 content_id: None,
                 bytes,

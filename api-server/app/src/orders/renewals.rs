@@ -21,17 +21,17 @@ use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::stock::{Plans, seats_by_date};
-use super::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber};
-use super::{Season, SeasonStatus, holder, holds, key, setup};
+use super::{buyer_details, season_sales};
 use crate::access::find::optional;
 use crate::app::Call;
 use crate::app::attributes::AttributePatch;
 use crate::fields::parse_time;
 use crate::layout::{Layout, SeatLabel};
-use crate::orders::buyer_details;
 use crate::places::SEATS_MAX;
 use crate::request::Request;
+use crate::seasons::stock::{Plans, seats_by_date};
+use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber};
+use crate::seasons::{Season, SeasonStatus, holder, holds, key, setup};
 
 const BATCH_MAX: usize = 500;
 const CONCURRENT_HOLDS_MAX: usize = 64;
@@ -120,7 +120,7 @@ impl Batch<'_> {
             (subscriber, self.season);
         let buyer =
             buyer_details::validate(Buyer { name, email: normal_email(&email), phone, address })?;
-        let mut record = holds::record_of(season, &cart_of(&self.plans.next, &places)?)?;
+        let mut record = season_sales::record_of(season, &cart_of(&self.plans.next, &places)?)?;
         record.renewal = true;
         self.plans.check(&record)?;
         let person = if buyer.email.is_empty() { &buyer.name } else { &buyer.email };
