@@ -21,7 +21,7 @@ use crate::layout::Layout;
 #[derive(Debug)]
 pub(crate) struct Plans {
     pub(crate) next: Arc<Layout>,
-    /// Those that differ from `next`.
+    /// This list omits plans that are equal to `next`.
     others: Vec<Arc<Layout>>,
     common: (u32, u32),
 }

@@ -1,4 +1,4 @@
-//! How a season ticket meets the operations on one of its dates.
+//! Tests scans, transfers, moves, refunds and other operations on one date of a season ticket.
 
 use std::time::Duration;
 
