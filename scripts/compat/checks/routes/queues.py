@@ -5,7 +5,7 @@ import time
 from compat.api import at
 from compat.checks.routes.writer import Writer
 from compat.story.venues import CITIES, seat_list, venue
-from compat.timing import MINUTE, rfc3339, sleep_past, wait_for
+from compat.timing import MINUTE, later_than, rfc3339, sleep_past, wait_for
 
 
 def waitlist(api: Writer) -> None:
@@ -18,7 +18,7 @@ def waitlist(api: Writer) -> None:
     api.write("DELETE", base, "anna").then(base, {"position": 1}, "ben")
     api.post(at(sale, "/refund"), "owner", {"places": [0], "reason": "ill"})
     offer = wait_for("an offer", lambda: api.get(base, "ben").get("offer"))
-    api.write("POST", base + "/accept", "ben").then(at(offer), {"expiresAt": lambda it: it > offer["expiresAt"]})
+    api.write("POST", base + "/accept", "ben").then(at(offer), {"expiresAt": later_than(offer["expiresAt"])})
 
 
 def waiting_room(api: Writer) -> None:

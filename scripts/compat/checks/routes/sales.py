@@ -5,7 +5,7 @@ import time
 from compat.api import at, payment
 from compat.checks.routes.patterns import has
 from compat.checks.routes.writer import Writer
-from compat.timing import rfc3339, wait_for
+from compat.timing import later_than, rfc3339, wait_for
 
 CONFIRMED, VALID, REDEEMED = ({"status": it} for it in ["CONFIRMED", "VALID", "REDEEMED"])
 
@@ -15,7 +15,7 @@ def holds_and_payments(api: Writer) -> None:
     seats = api.free_seats(event, 3)
     hold = api.write("POST", "/bookings", "anna", {"eventId": event, "seatIds": seats})
     held = hold.then("/bookings/{bookingId}", {"seats": [{"id": it} for it in seats]})
-    api.write("POST", at(held, "/extend"), "anna").then(at(held), {"expiresAt": lambda it: it > held["expiresAt"]})
+    api.write("POST", at(held, "/extend"), "anna").then(at(held), {"expiresAt": later_than(held["expiresAt"])})
     released = api.write("POST", at(held, "/release"), "anna", {"places": [2]})
     held = released.then(at(held), {"seats": [{"id": it} for it in seats[:2]]})
     api.write("POST", at(held, "/payment"), "anna", payment(held)).then(at(held), CONFIRMED | {"tickets": [VALID] * 2})
