@@ -42,6 +42,8 @@ use crate::workload::{self, standalone};
 /// Longest time from the end of all callers until followers have received everything.
 const FOLLOWED_MAX: Duration = Duration::from_secs(60);
 const READS_MAX: Duration = Duration::from_secs(60);
+/// A shard follows a majority of clocks that jump this far. Its holds then last until true time has caught up.
+const CLOCK_AHEAD_MAX: Duration = Duration::from_secs(5 * 60);
 
 named_enum! {
     /// One kind of callers.
@@ -171,7 +173,7 @@ impl Parts {
     ) -> (Analysis, Records) {
         let (mut found, mut records) = (Analysis::default(), Records::new());
         for (part, playing) in self.playing {
-            let checked = playing.end(world, client).await.and_then(|(record, ends)| {
+            let checked = playing.end(world, client, clocks).await.and_then(|(record, ends)| {
                 let lines = records.entry(part).or_insert(record.entries());
                 Ok(match part {
                     Part::Standalone(name) => {
@@ -243,9 +245,14 @@ impl Playing {
         mut self,
         world: &World,
         client: &Client,
+        clocks: Clocks,
     ) -> Result<(Arc<Record>, BTreeMap<u32, u64>), Failed> {
         if let Self::Callers(running) = &mut self {
-            running.read_last(client, Instant::now() + READS_MAX).await?;
+            let limit = match clocks {
+                Clocks::One => READS_MAX,
+                Clocks::Any => READS_MAX + CLOCK_AHEAD_MAX,
+            };
+            running.read_last(client, Instant::now() + limit).await?;
         }
         let ends = world.revisions().into_iter().collect();
         let record = match self {
