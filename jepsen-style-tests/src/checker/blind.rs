@@ -57,6 +57,8 @@ fn by_seat(operations: &[&Operation]) -> Option<BTreeMap<u32, Vec<Operation>>> {
         }
     }
     let mut seats: BTreeMap<u32, Vec<Operation>> = BTreeMap::new();
+    // Refused reads name no seat, as on a replica that does not have the event yet.
+    let mut of_event = Vec::new();
     for &operation in operations {
         let value = &operation.value;
         match (&value.seats[..], &value.state) {
@@ -64,6 +66,10 @@ fn by_seat(operations: &[&Operation]) -> Option<BTreeMap<u32, Vec<Operation>>> {
             ([], _) => {
                 let unanswered = operation.outcome == Outcome::Unknown && operation.looks();
                 if unanswered || operation.outcome == Outcome::Undecided {
+                    continue;
+                }
+                if operation.looks() && value.booking.is_none() {
+                    of_event.push(operation.clone());
                     continue;
                 }
                 let seat = named.get(value.booking.as_deref()?)?;
@@ -82,7 +88,10 @@ fn by_seat(operations: &[&Operation]) -> Option<BTreeMap<u32, Vec<Operation>>> {
             _ => return None,
         }
     }
-    Some(seats)
+    for own in seats.values_mut() {
+        own.extend_from_slice(&of_event);
+    }
+    (!seats.is_empty()).then_some(seats)
 }
 
 /// Returns the violation of one event or seat, if there is one.

@@ -86,6 +86,7 @@ pub const CHECKS: &[(&str, &str)] = &[
     ("engine", "shops with their own provider get each seat once, and no charge without seats"),
     ("shops", "each order's charges less its refunds are the price of its seats"),
     ("orders", "after each step, every view of an order matches the order model"),
+    ("seasons", "an order for several dates is sold whole, and its shares add up to its charge"),
     ("emails", "each owed email arrives, and no other"),
     ("background-emails", "emails that only a request causes arrive, unless the server is killed"),
     ("webhooks", "each owed message arrives, signed and in order, and no other"),

@@ -2,7 +2,7 @@
 
 use rowlock_client::types::{Booking, Confirmed, Named, RefundDecided};
 use rowlock_client::{Answered, Client, Error};
-use rowlock_proto::{BookingId, RequestKey, UserId};
+use rowlock_proto::{BookingId, BookingState, ErrorCode, RequestKey, UserId};
 
 /// Pays a hold, from begin to confirm, under keys derived from the hold's key.
 pub async fn pay(
@@ -31,6 +31,22 @@ pub async fn buy(
         Confirmed::Sold(booking) => Ok(Answered { value: booking, at: paid.at }),
         // The places were gone before the payment: the buyer has none, and is owed a refund.
         Confirmed::RefundDue(_) => Err(Error::Unknown),
+    }
+}
+
+/// Like [`buy`], for callers that repeat it. The fence refuses the intent once an earlier call has sold the booking.
+pub async fn buy_or_find(
+    client: &Client,
+    held: &Booking,
+    owner: UserId,
+    key: RequestKey,
+) -> Result<Answered<Booking>, Error> {
+    match buy(client, held, owner, key).await {
+        Err(error) if error.code() == Some(ErrorCode::PaymentFenced) => {
+            let found = client.booking(held.id).await?;
+            if found.value.state == BookingState::Confirmed { Ok(found) } else { Err(error) }
+        }
+        bought => bought,
     }
 }
 

@@ -2,7 +2,7 @@
 
 use rowlock_jepsen::checker::feed::{Evidence, Line};
 use rowlock_jepsen::checker::{Violation, blind, witness};
-use rowlock_jepsen::history::{BookingState, Function, Observed};
+use rowlock_jepsen::history::{BookingState, Function, Observed, Outcome, Value};
 use rowlock_proto::RequestKey;
 
 use crate::script::{Script, move_to};
@@ -306,6 +306,11 @@ fn p9_a_stale_read_of_one_register_among_many() {
         h.hold(&format!("owner-{seat}"), &[seat], 0, 10);
     }
     h.release("owner-3", 20, 30);
+    // A refusal that names no seat must not join the searches of all seats into one.
+    let early = h.op(Function::Read, "", 0, 5);
+    early.outcome = Outcome::Refused;
+    early.value =
+        Value { stale: true, refused: Some("event-not-found".to_owned()), ..Value::default() };
     let read = h.read("H", 40, 50);
     read.value.seats = vec![3];
     let found = h.violations();

@@ -181,7 +181,17 @@ impl<'a> History<'a> {
     }
 
     pub(super) async fn staff(&mut self, route: &'static str, ids: &str, body: Value) -> Reply {
-        self.ask(&self.theatre.staff, route, ids, body).await
+        let since = Instant::now();
+        loop {
+            let reply = self.ask(&self.theatre.staff, route, ids, body.clone()).await;
+            // A change of a run answers 200 although a date's shard was unavailable, and its caller sends it again.
+            let is_unsettled = |date: &Value| date["problem"]["status"].as_u64() >= Some(500);
+            let has_unsettled =
+                route.contains("/dates") && reply.list("/dates").iter().any(is_unsettled);
+            if !has_unsettled || !keep_waiting(since, self.theatre.servers.lag_max()).await {
+                return reply;
+            }
+        }
     }
 
     pub(super) fn order_ids(&self) -> Vec<BookingId> {

@@ -20,6 +20,9 @@ const MEET_MAX: Duration = Duration::from_secs(2);
 /// Direction of a path: from one node to another.
 type Way = (u64, u64);
 
+/// Nodes that have just restarted may be silent for longer than a cut lasts, so it is repeated.
+const CUTS_MAX: usize = 4;
+
 /// Location of the bytes of a cut path.
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Cut {
@@ -56,16 +59,23 @@ async fn cut(cluster: &Cluster, aim: &Aim, ways: &[Way], how: Cut) -> Result<(),
     }
     let packets: Vec<Packets> =
         ways.flat_map(|(from, to)| cluster.network.packets(from, to)).collect();
-    let loss = Loss::begin(&packets, Share::All).map_err(Error::Tool)?;
-    aim.wait().await;
-    let lost = loss.end().map_err(Error::Tool)?;
-    tracing::debug!(lost, "dropped packets during a partition");
-    if lost == 0 {
-        return Err(Error::Tool("the partition dropped no packets".to_owned()));
-    }
+    drop_packets(aim, &packets, Share::All).await?;
     // Otherwise the next fault could find more nodes cut off than it expects.
     tokio::time::sleep(MEET_MAX).await;
     Ok(())
+}
+
+async fn drop_packets(aim: &Aim, packets: &[Packets], share: Share) -> Result<(), Error> {
+    for _ in 0..CUTS_MAX {
+        let loss = Loss::begin(packets, share).map_err(Error::Tool)?;
+        aim.wait().await;
+        let lost = loss.end().map_err(Error::Tool)?;
+        tracing::debug!(lost, "dropped packets");
+        if lost > 0 {
+            return Ok(());
+        }
+    }
+    Err(Error::Tool("no packet was dropped".to_owned()))
 }
 
 /// Sets all paths of a node, to its peers and to clients.
@@ -157,12 +167,6 @@ pub(super) async fn lose_packets(cluster: &Cluster, aim: &Aim) -> Targets {
     let ports = std::iter::once(address.socket.port()).chain(dialled);
     let packets: Vec<Packets> =
         ports.flat_map(|port| [Packets::To(port), Packets::From(port)]).collect();
-    let loss = Loss::begin(&packets, Share::ThreeOfTen).map_err(Error::Tool)?;
-    aim.wait().await;
-    let lost = loss.end().map_err(Error::Tool)?;
-    tracing::debug!(lost, "dropped packets of a node");
-    if lost == 0 {
-        return Err(Error::Tool("no packet was lost".to_owned()));
-    }
+    drop_packets(aim, &packets, Share::ThreeOfTen).await?;
     Ok(vec![node])
 }

@@ -140,7 +140,7 @@ impl Markers {
 async fn buy(client: &Client, event: EventId, seat: u32, buyer: UserId) -> Result<Booking, Error> {
     let (seats, key) = ([seat], RequestKey(buyer.0));
     let held = insist(deadline(), || client.hold(event, &seats, buyer, key)).await?.value;
-    Ok(insist(deadline(), || pay::buy(client, &held, buyer, key)).await?.value)
+    Ok(insist(deadline(), || pay::buy_or_find(client, &held, buyer, key)).await?.value)
 }
 
 fn if_found<T>(answer: Result<T, Error>) -> Result<Option<T>, Error> {

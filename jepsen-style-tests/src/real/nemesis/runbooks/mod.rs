@@ -186,7 +186,7 @@ async fn buy(
     let (user, key, seats) = (UserId(name), RequestKey(name), [seat]);
     let deadline = Instant::now() + STEP_MAX;
     let held = insist(deadline, || client.hold(event, &seats, user, key)).await?.value;
-    insist(deadline, || pay::buy(client, &held, user, key)).await?;
+    insist(deadline, || pay::buy_or_find(client, &held, user, key)).await?;
     Ok(held.id)
 }
 
