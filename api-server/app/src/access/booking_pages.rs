@@ -3,6 +3,7 @@
 use api_base::problem::Problem;
 use api_domain::owner::{Owner, StoredOrder};
 use api_domain::status::BookingStatus;
+use rowlock_client::Error;
 use rowlock_client::types::{Booking, EventId, Page};
 
 use crate::app::App;
@@ -15,6 +16,18 @@ pub const PAGE_BOOKINGS: usize = 1_000;
 pub struct BookingPage {
     pub bookings: Vec<Booking>,
     pub next: Option<u32>,
+}
+
+/// Returns up to `limit` orders after sequence number `after`, and the number to continue after.
+pub(crate) async fn read_orders(
+    app: &App,
+    event: EventId,
+    after: u32,
+    limit: u32,
+) -> Result<(Vec<StoredOrder>, Option<u32>), Error> {
+    let Page { items, more } = app.inventory.orders(event, after, limit).await?.value;
+    let next = items.last().filter(|_| more).map(|it| it.id.locator().seq());
+    Ok((items, next))
 }
 
 /// Returns up to `max` bookings after sequence number `after`, optionally filtered by status.

@@ -10,6 +10,7 @@ use sha2::{Digest as _, Sha256};
 use utoipa::ToSchema;
 
 use super::managed::position_of;
+use super::season_attributes::require_sale_until_deadline;
 use crate::app::{App, Call};
 use crate::events::late_sales;
 use crate::fields::{REASON_BYTES_MAX, check_text, parse_time, parse_time_or_zero};
@@ -74,6 +75,7 @@ pub async fn resume(call: &Call, event: EventId) -> Result<Position, Problem> {
 }
 
 pub async fn end(call: &Call, event: EventId) -> Result<Position, Problem> {
+    Box::pin(require_sale_until_deadline(&call.app, event, 0)).await?;
     position_of(
         event,
         call.app.inventory.end_sales(event, call.caller.user, call.request.key()).await,

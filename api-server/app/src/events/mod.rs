@@ -13,5 +13,6 @@ pub mod refund_rule;
 mod reschedule;
 pub(crate) mod run_times;
 pub mod search;
+pub(crate) mod season_attributes;
 pub mod seats;
 pub mod taxes;

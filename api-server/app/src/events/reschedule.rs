@@ -12,6 +12,7 @@ use rowlock_proto::version::ClusterVersion;
 
 use super::code_dates::{self, MovedEnd};
 use super::run_times;
+use super::season_attributes::require_sale_until_deadline;
 use crate::app::{App, Call};
 
 /// Applies the patch to the event, and returns warnings about what has moved with its date.
@@ -25,6 +26,7 @@ pub(super) async fn update_event(
         apply(call, event, EventPatch { date_ms: None, ..patch }).await?;
         return Ok(Vec::new());
     };
+    Box::pin(require_sale_until_deadline(&call.app, event.id, date_ms)).await?;
     let terms = || call.app.inventory.terms(event.id, 0, 0);
     let before = terms().await?.value;
     Box::pin(run_times::move_date(call, event, date_ms, Box::pin(apply(call, event, patch))))

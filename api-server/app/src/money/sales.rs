@@ -1,4 +1,4 @@
-//! Sales reports by event, day, category of seats, ticket type, or rate of tax.
+//! Sales reports by event, day, channel, category of seats, ticket type, or rate of tax.
 //!
 //! Money is what was really moved, as the cluster records it for each booking: charges by providers and payments at
 //! the desk, refunds that were decided, and chargebacks. So the sums are those of the event (`GET
@@ -7,7 +7,7 @@
 //! booking's money is split by the value of its places, with their discounts, fees and taxes. By rate of tax, money is
 //! the price of the bookings that are sold now; untaxed amounts and return fees have a line without a name.
 //!
-//! By day, category and ticket type, the rows add up to the total. In rows by category and ticket type, releases have
+//! Except by tax, the rows add up to the total. In rows by category and ticket type, releases have
 //! published the price of the places that are still sold as `gross`, so all income is named `income` there.
 
 use std::collections::BTreeMap;
@@ -34,6 +34,7 @@ const PAGE_BOOKINGS: u32 = 1_000;
 pub enum GroupBy {
     Event,
     Day,
+    Channel,
     Category,
     TicketType,
     Tax,
@@ -160,6 +161,7 @@ impl<'a> ReportBuilder<'a> {
         self.add_taxes(booking, ledger, its);
         match self.by {
             GroupBy::Event | GroupBy::Tax => {}
+            GroupBy::Channel => self.row_mut(booking.extras.channel.clone()).add(its),
             // The booking was charged but never sold: its income and refund count on the same day, and cancel out.
             GroupBy::Day if its.bookings == 0 => {
                 self.row_mut(self.day(booking.created_ms)).add(its)
@@ -253,7 +255,7 @@ impl<'a> ReportBuilder<'a> {
         let (event, spec) = (self.event.id.to_string(), &self.event.spec);
         let rows = match self.by {
             GroupBy::Event | GroupBy::Tax => vec![(event.clone(), self.total)],
-            GroupBy::Day | GroupBy::Category | GroupBy::TicketType => {
+            GroupBy::Day | GroupBy::Channel | GroupBy::Category | GroupBy::TicketType => {
                 self.rows.into_iter().collect()
             }
         };
@@ -314,6 +316,7 @@ pub fn to_csv(csv: Csv, reports: &[Report], by: GroupBy) -> String {
     match by {
         GroupBy::Event => {}
         GroupBy::Day => names.push("day"),
+        GroupBy::Channel => names.push("channel"),
         GroupBy::Category => names.push("category"),
         GroupBy::TicketType => names.push("ticket_type"),
         GroupBy::Tax => return taxes_to_csv(csv, reports),

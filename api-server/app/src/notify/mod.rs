@@ -59,6 +59,7 @@ use tokio_util::sync::CancellationToken;
 use self::notice::{Notice, Queued, Written, attributes_of, read_order};
 use self::templates::Notification;
 use self::trigger::{Batch, PassedOver, Reschedule, Trigger};
+use crate::access::booking_pages::read_orders;
 use crate::access::sold_by;
 use crate::app::App;
 use crate::app::supervisor::supervise;
@@ -244,14 +245,13 @@ impl Notifier {
         let Some(event) = event.filter(|it| it.spec.date_ms == reschedule.to_ms) else {
             return Ok((None, Ok(Outcome::Done)));
         };
-        let page = self.app.inventory.orders(id, after, limit).await?.value;
-        let next = page.items.last().filter(|_| page.more).map(|last| last.id.locator().seq());
+        let (orders, next) = read_orders(&self.app, id, after, limit).await?;
         let (event, trigger) = (&event, Trigger::Rescheduled(reschedule));
         let notify = |order: StoredOrder| {
             async move { self.notify_recipients(&order, event, trigger, NOBODY).await }.boxed()
         };
         let delayed = self.lock_sent_keys().delayed;
-        let sent = run_all(page.items.into_iter().map(notify).collect(), self.window()).await;
+        let sent = run_all(orders.into_iter().map(notify).collect(), self.window()).await;
         let outcome = match next {
             None => Outcome::Done,
             Some(_) if self.lock_sent_keys().delayed > delayed => Outcome::OverBudget,

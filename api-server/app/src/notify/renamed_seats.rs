@@ -18,6 +18,7 @@ use tokio::time::Instant;
 use super::ticket_change::TicketChange;
 use super::trigger::Trigger;
 use super::{NOBODY, Notifier, PAGE_BOOKINGS, Transport, none_if_missing, run_all};
+use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 use crate::app::attributes::AttributePatch;
 
@@ -53,10 +54,10 @@ impl Notifier {
         let mut next = (!seats.is_empty()).then_some(0);
         while let Some(after) = next {
             let began = Instant::now();
-            let page = self.app.inventory.orders(event.id, after, PAGE_BOOKINGS).await?.value;
-            next = page.items.last().filter(|_| page.more).map(|last| last.id.locator().seq());
+            let orders;
+            (orders, next) = read_orders(&self.app, event.id, after, PAGE_BOOKINGS).await?;
             let mut tasks = Vec::new();
-            for order in &page.items {
+            for order in &orders {
                 let renamed = Ticket::as_stored(order).filter(|it| {
                     !it.is_void()
                         && matches!(it.place.kind, PlaceKind::Seat(seat) if seats.contains(&seat))

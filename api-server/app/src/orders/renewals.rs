@@ -15,16 +15,17 @@ use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::key::normal_email;
 use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonHold};
-use rowlock_client::types::{BookingState, Buyer, Cart, RequestKey, SeatState, Seats};
+use rowlock_client::types::{BookingState, Buyer, Cart, EventState, RequestKey, SeatState, Seats};
 use rowlock_client::{Answered, CLUSTER, subject};
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{buyer_details, season_sales};
+use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
-use crate::app::Call;
 use crate::app::attributes::AttributePatch;
+use crate::app::{App, Call};
 use crate::fields::parse_time;
 use crate::layout::{Layout, SeatLabel};
 use crate::places::SEATS_MAX;
@@ -162,9 +163,23 @@ impl Batch<'_> {
 }
 
 impl Renewal {
+    /// True if it was paid while an earlier date held the renewals.
+    async fn was_paid_earlier(&self, app: &App, season: &Season) -> Result<bool, Problem> {
+        for date in Vec::from_iter(season.dates.iter().take_while(|it| !season.includes(it))) {
+            let found = holds::earlier_booking(app, date.id, (self.hold.clone(), self.key)).await?;
+            if found.is_some_and(|it| it.state.was_sold()) {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
     /// Returns true if it is new.
     async fn offer(self, call: &Call, season: &Season, is_dry_run: bool) -> Result<bool, Problem> {
         let (Call { app, caller, .. }, next) = (call, season.next().id);
+        if Box::pin(self.was_paid_earlier(app, season)).await? {
+            return Ok(false);
+        }
         if self.obstacle.is_some() || is_dry_run {
             let is_new = !app.inventory.has_hold(next, self.hold.user, self.key).await?.value;
             if !is_new && self.obstacle.is_none() && !self.hold.date.seats.is_empty() {
@@ -207,6 +222,16 @@ pub async fn offer(
             ErrorCode::EventStateConflict,
             "publish all dates of the season first",
         ));
+    }
+    if let Some(date) = season.remaining().find(|it| it.state == EventState::Ended) {
+        let ended = Problem::new(
+            ErrorCode::SaleClosed,
+            "the sale has ended, so nobody could pay a renewal",
+        );
+        return Err(holds::on_date(ended, date));
+    }
+    if (1..=season.now_ms).contains(&season.kept_until_ms) {
+        return Err(setup::no_longer_kept());
     }
     if until_ms <= season.now_ms
         || until_ms > (season.now_ms + RENEWAL_MS_MAX).min(season.next().spec.date_ms)
@@ -263,9 +288,9 @@ async fn release_orphans(Call { app, request, .. }: &Call, season: &Season) -> R
     for date in Vec::from_iter(season.remaining()) {
         let mut next = Some(0);
         while let Some(after) = next {
-            let page = app.inventory.orders(date.id, after, PAGE_BOOKINGS).await?.value;
-            next = page.items.last().filter(|_| page.more).map(|it| it.id.locator().seq());
-            let orphans = page.items.iter().filter(|order| {
+            let orders;
+            (orders, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
+            let orphans = orders.iter().filter(|order| {
                 let record =
                     order.ledger.season.as_deref().filter(|_| order.state == BookingState::Held);
                 record.is_some_and(|it| it.season == season.id && it.renewal && it.lead.is_some())

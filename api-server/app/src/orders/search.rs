@@ -123,6 +123,23 @@ pub async fn moved_among(
     Ok(moved)
 }
 
+/// Returns the lead of each of an event's bookings that is paid together with other dates.
+pub async fn leads_of(
+    app: &App,
+    bookings: &[(Booking, PersonView)],
+) -> Result<BTreeMap<BookingId, BookingId>, Error> {
+    let ids =
+        Vec::from_iter(bookings.iter().filter(|it| it.0.extras.money.is_some()).map(|it| it.0.id));
+    let mut leads = BTreeMap::new();
+    for ids in ids.chunks(LISTINGS_MAX) {
+        let orders = app.inventory.orders_by_id(ids).await?.value;
+        leads.extend(
+            orders.iter().filter_map(|it| Some((it.id, it.ledger.combined.as_ref()?.lead))),
+        );
+    }
+    Ok(leads)
+}
+
 /// Returns up to `max` bookings after sequence number `after` that `search` finds, and
 /// the number to continue after. Large events take several requests to search.
 pub async fn search_bookings(

@@ -11,6 +11,7 @@ use rowlock_proto::ErrorCode;
 use super::holds::is_open_renewal;
 use super::subscribers::PAGE_BOOKINGS;
 use super::{Season, of_event};
+use crate::access::booking_pages::read_orders;
 use crate::app::App;
 use crate::layout::SeatLabel;
 
@@ -43,9 +44,9 @@ pub(crate) async fn require_no_renewal(
         let first = season.next();
         let mut next = (season.renewal_deadline_ms().is_some() && first.id != event).then_some(0);
         while let Some(after) = next {
-            let page = app.inventory.orders(first.id, after, PAGE_BOOKINGS).await?.value;
-            next = page.items.last().filter(|_| page.more).map(|it| it.id.locator().seq());
-            let kept = page.items.iter().filter(|it| is_open_renewal(it)).find_map(|order| {
+            let orders;
+            (orders, next) = read_orders(app, first.id, after, PAGE_BOOKINGS).await?;
+            let kept = orders.iter().filter(|it| is_open_renewal(it)).find_map(|order| {
                 let record = order.ledger.season.as_ref().filter(|it| it.season == season.id)?;
                 Some((order.id.reference(), *record.seats.iter().find(|it| seats.contains(it))?))
             });

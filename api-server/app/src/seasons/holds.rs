@@ -15,7 +15,7 @@ use api_payments::paypal;
 use futures_util::future::{join_all, try_join_all};
 use rowlock_client::imports::barcode_hash;
 use rowlock_client::seasons::{SeasonDate, SeasonHold};
-use rowlock_client::types::{Booking, BookingId, BookingState, Event, EventId};
+use rowlock_client::types::{Booking, BookingId, BookingState, Event, EventId, RequestKey};
 use rowlock_client::{CLUSTER, Error, Position};
 use rowlock_proto::ErrorCode;
 
@@ -134,6 +134,33 @@ fn further_dates<'a>(season: &'a Season, lead: &Booking) -> impl Iterator<Item =
     season.remaining().filter(|it| it.id != lead.event)
 }
 
+fn part_hold(
+    season: &Season,
+    lead: &StoredOrder,
+    record: &SeasonDate,
+    event: &Event,
+) -> (SeasonHold, RequestKey) {
+    let mut date = record.clone();
+    (date.lead, date.parts) = (Some(lead.id), Vec::new());
+    let mut hold = SeasonHold::new(lead.user, season.name.clone(), season.shares(event), date);
+    (hold.desk, hold.until_ms, hold.buyer) =
+        (lead.desk, lead.expires_ms, lead.extras.buyer.as_deref().cloned());
+    (hold, Request::of_season(&season.id, format!("{} {}", lead.id, event.id)).key())
+}
+
+/// Returns the booking that this hold has made before. Only a repeat of the command names it.
+pub(crate) async fn earlier_booking(
+    app: &App,
+    event: EventId,
+    (hold, key): (SeasonHold, RequestKey),
+) -> Result<Option<StoredOrder>, Error> {
+    if !app.inventory.has_hold(event, hold.user, key).await?.value {
+        return Ok(None);
+    }
+    Ok(optional(Box::pin(app.inventory.hold_for_season(event, hold, CLUSTER, key)).await)?
+        .map(|it| it.value))
+}
+
 /// Holds the further dates of a lead for as long as the lead, and links them to it.
 pub(crate) async fn complete(
     app: &App,
@@ -147,12 +174,8 @@ pub(crate) async fn complete(
         |event: EventId| Vec::from_iter(codes.iter().map(|code| barcode_hash(event, code)));
     let dates = Vec::from_iter(further_dates(season, lead));
     let holds = Vec::from_iter(dates.iter().map(|event| {
-        let mut date = record.clone();
-        (date.lead, date.parts, date.cards) = (Some(lead.id), Vec::new(), cards_of(event.id));
-        let mut hold = SeasonHold::new(lead.user, season.name.clone(), season.shares(event), date);
-        (hold.desk, hold.until_ms, hold.buyer) =
-            (lead.desk, lead.expires_ms, lead.extras.buyer.as_deref().cloned());
-        let key = Request::of_season(&season.id, format!("{} {}", lead.id, event.id)).key();
+        let (mut hold, key) = part_hold(season, lead, record, event);
+        hold.date.cards = cards_of(event.id);
         Box::pin(app.inventory.hold_for_season(event.id, hold, CLUSTER, key))
     }));
     let (mut parts, mut failure) = (Vec::new(), dates.is_empty().then(ended));
@@ -236,7 +259,18 @@ async fn release_all(
 
 /// Releases all dates of an unpaid season ticket. The caller must have the right to one.
 pub async fn release(call: &Call, ticket: &SeasonTicket) -> Result<Position, Error> {
-    release_all(&call.app, &call.request, ticket.lead().id, &ticket.record.parts).await
+    let (Call { app, request, .. }, lead) = (call, ticket.lead());
+    let mut parts = ticket.record.parts.clone();
+    // If one date has refused, the others are held although the lead names none.
+    if parts.is_empty()
+        && let Some(season) = Box::pin(Season::cached(app, &ticket.record.season)).await?
+    {
+        let reads = Vec::from_iter(further_dates(&season, lead).map(|date| {
+            earlier_booking(app, date.id, part_hold(&season, lead, &ticket.record, date))
+        }));
+        parts.extend(try_join_all(reads).await?.into_iter().flatten().map(|it| it.id));
+    }
+    release_all(app, request, lead.id, &parts).await
 }
 
 /// Extends the other dates, if the hold that was just extended is one of a season ticket.

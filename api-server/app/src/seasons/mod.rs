@@ -30,29 +30,9 @@ use utoipa::ToSchema;
 use crate::access::{self, Permission};
 use crate::app::App;
 use crate::app::attributes::{Attributes, Holder};
+pub use crate::events::season_attributes::ID_PREFIX;
+pub(crate) use crate::events::season_attributes::{holder, key};
 use crate::identity::caller::Caller;
-
-/// Begins a season's id. Each date has an attribute with that id as its key, and the season's name as its value.
-pub const ID_PREFIX: &str = "ssn-";
-
-/// Keys of a season's attributes. They are stored, so they never change. Lists are separated by spaces.
-pub(crate) mod key {
-    pub(crate) const NAME: &str = "name";
-    pub(crate) const DATES: &str = "dates";
-    pub(crate) const PRICES: &str = "prices";
-    pub(crate) const SEATS: &str = "seats";
-    pub(crate) const AREAS: &str = "areas";
-    pub(crate) const OPENS: &str = "opens";
-    pub(crate) const KEPT_UNTIL: &str = "kept-until";
-    pub(crate) const PAUSED: &str = "paused";
-    pub(crate) const RENEWAL_DATE: &str = "renewal-date";
-    pub(crate) const RENEW_UNTIL: &str = "renew-until";
-    pub(crate) const REQUEST: &str = "request";
-}
-
-pub(crate) fn holder(id: &str) -> Holder {
-    Holder::name("season", id)
-}
 
 /// Returns the holder that lists an organisation's seasons: by id, each with the time of its last date.
 fn list_holder(organisation: Option<OrganisationId>) -> Holder {
@@ -228,8 +208,19 @@ const fn share(price: u64, step: u64, at: u64, dates: u64) -> u64 {
 
 /// Returns the seasons that an event is a date of, as they were a moment ago.
 pub async fn of_event(app: &App, event: EventId) -> Result<Vec<Season>, Error> {
+    named_in(app, &*app.attributes(event).await?).await
+}
+
+/// Returns the seasons of an organisation, drafts too, as they were a moment ago.
+pub async fn of_organisation(
+    app: &App,
+    organisation: OrganisationId,
+) -> Result<Vec<Season>, Error> {
+    named_in(app, &*app.attributes(list_holder(Some(organisation))).await?).await
+}
+
+async fn named_in(app: &App, attributes: &Attributes) -> Result<Vec<Season>, Error> {
     let mut seasons = Vec::new();
-    let attributes = app.attributes(event).await?;
     for id in
         Vec::from_iter(attributes.iter().map(|it| it.0).filter(|it| it.starts_with(ID_PREFIX)))
     {
@@ -246,8 +237,7 @@ pub async fn list(
 ) -> Result<Vec<Season>, Problem> {
     let listed = app.fresh_attributes(list_holder(organisation)).await?;
     let mut seasons = Vec::new();
-    for id in Vec::from_iter(listed.iter().map(|it| it.0)) {
-        let Some(season) = Season::cached(app, id).await? else { continue };
+    for season in named_in(app, &listed).await? {
         let draft = season.dates.iter().find(|it| it.state == EventState::Draft);
         if access::require_visible(app, caller, draft.unwrap_or(&season.dates[0])).await.is_ok() {
             seasons.push(season);

@@ -12,6 +12,7 @@ use std::sync::Arc;
 use api_base::money::{self, Decimal};
 use api_base::problem::Problem;
 use api_base::time;
+use api_domain::places::PlaceKind;
 use futures_util::future::try_join_all;
 use rowlock_client::attributes::SOLD_BY_API;
 use rowlock_client::combined::BOOKINGS_MAX;
@@ -32,7 +33,7 @@ use crate::app::attributes::{AttributePatch, Attributes};
 use crate::app::{App, Call};
 use crate::events::details::parse_prices;
 use crate::fields::{CODE_BYTES_MAX, check_id, parse_time, parse_time_or_zero};
-use crate::layout::{Layout, indexes_of_sections};
+use crate::layout::{Layout, SeatLabel, indexes_of_sections};
 
 /// Attempts to keep seats, each without those that buyers took before it.
 const KEEP_TRIES: usize = 20;
@@ -108,7 +109,22 @@ async fn find_dates(
     Ok((dates, now_ms))
 }
 
-async fn check_dates(app: &App, season: &Season) -> Result<(), Problem> {
+/// True if the plans have the same categories, and the same labels for the places that all dates have.
+fn are_labelled_alike(first: &Layout, other: &Layout, (seats, areas): (u32, u32)) -> bool {
+    let label = |layout, place| {
+        let SeatLabel { section, row, seat_number, .. } = SeatLabel::of_place(layout, place);
+        (section, row, seat_number)
+    };
+    let mut places = (0..seats).map(PlaceKind::Seat).chain((0..areas).map(PlaceKind::Area));
+    first.map.categories.iter().map(|it| &it.name).eq(other
+        .map
+        .categories
+        .iter()
+        .map(|it| &it.name))
+        && places.all(|it| label(first, it) == label(other, it))
+}
+
+async fn check_dates(app: &App, season: &Season, layouts: &[Arc<Layout>]) -> Result<(), Problem> {
     let first = &season.dates[0].spec;
     for (at, date) in season.dates.iter().enumerate() {
         let channels = app.inventory.terms(date.id, 0, 0).await?.value.channels;
@@ -120,8 +136,12 @@ async fn check_dates(app: &App, season: &Season) -> Result<(), Problem> {
             != (first.organisation, &first.currency)
         {
             "has another organiser or currency than the first date"
-        } else if (date.spec.venue, date.spec.map) != (first.venue, first.map) {
-            "has another hall or seating plan than the first date"
+        } else if date.spec.venue != first.venue {
+            "is in another hall than the first date"
+        } else if date.spec.map != first.map
+            && !are_labelled_alike(&layouts[0], &layouts[at], season.common)
+        {
+            "has other names for its seats or categories than the first date"
         } else if app.fresh_attributes(date.id).await?.has(SOLD_BY_API) {
             "is sold by an own shop, which can't sell season tickets"
         } else if channels.iter().any(|it| it.0.name == season.name)
@@ -159,13 +179,15 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
             .with("field", "name".into()));
         }
     }
-    let layout = app.layout_of(&dates[0]).await?;
+    let layouts = try_join_all(Vec::from_iter(dates.iter().map(|it| app.layout_of(it)))).await?;
+    let fewest =
+        |count: fn(&Layout) -> usize| layouts.iter().map(|it| count(it)).min().unwrap_or(0);
     let stored = [
         (key::NAME, new.name),
         (key::DATES, joined(dates.iter().map(|it| it.id))),
-        (key::PRICES, stored_prices(&new.prices, &layout, &dates[0].spec.currency)?),
-        (key::SEATS, layout.seat_count().to_string()),
-        (key::AREAS, layout.map.areas.len().to_string()),
+        (key::PRICES, stored_prices(&new.prices, &layouts[0], &dates[0].spec.currency)?),
+        (key::SEATS, fewest(Layout::seat_count).to_string()),
+        (key::AREAS, fewest(|it| it.map.areas.len()).to_string()),
         (
             key::OPENS,
             parse_time_or_zero("saleStartDate", new.sale_start_date.as_deref())?.to_string(),
@@ -175,10 +197,10 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
     ];
     let stored = Attributes::from_iter(stored.map(|(key, value)| (key.to_owned(), value)));
     let season = Season::of(&id, &stored, dates, now_ms);
-    check_dates(app, &season).await?;
+    check_dates(app, &season, &layouts).await?;
     let mut seats = Vec::new();
     if new.keep_until.is_some() || new.keep_sections.is_some() {
-        seats = seats_to_keep(app, &season, &layout, new.keep_sections.as_deref()).await?;
+        seats = seats_to_keep(app, &season, &layouts[0], new.keep_sections.as_deref()).await?;
     }
     add_to_list(call, &season).await?;
     let finish = async {
@@ -238,6 +260,11 @@ async fn add_to_list(Call { app, caller, request }: &Call, season: &Season) -> R
     Ok(app.set_attributes(list, patch, caller.user, request.step_key()).await?)
 }
 
+pub(crate) fn no_longer_kept() -> Problem {
+    let detail = "the season's seats have gone on sale as single tickets, and can't be kept again";
+    Problem::new(ErrorCode::ChannelClosed, detail)
+}
+
 /// Gives each remaining date the season's channel, which keeps its seats until this time.
 pub(crate) async fn put_channels(
     call: &Call,
@@ -254,8 +281,7 @@ pub(crate) async fn put_channels(
         match app.inventory.put_channel(date.id, channel, caller.user, request.step_key()).await {
             Ok(_) => {}
             Err(error) if error.code() == Some(ErrorCode::ChannelExists) => {
-                let detail = "the season's seats have gone on sale as single tickets, and can't be kept again";
-                return Err(Problem::new(ErrorCode::ChannelClosed, detail));
+                return Err(no_longer_kept());
             }
             Err(error) => return Err(Problem::of_event(error, date.id).after_side_effect()),
         }

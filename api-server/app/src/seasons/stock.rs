@@ -17,6 +17,14 @@ use crate::caches::seats::SeatSnapshot;
 use crate::events::prices::PriceList;
 use crate::layout::Layout;
 
+/// True if the place is among the first `seats` seats or `areas` areas, which all dates began with.
+pub(super) const fn is_common((seats, areas): (u32, u32), place: PlaceKind) -> bool {
+    match place {
+        PlaceKind::Seat(seat) => seat < seats,
+        PlaceKind::Area(area) => area < areas,
+    }
+}
+
 /// The plans of the remaining dates, which may have been changed one by one.
 #[derive(Debug)]
 pub(crate) struct Plans {
@@ -50,13 +58,9 @@ impl Plans {
 
     /// True if the place is the same on all dates, and has one category.
     fn agree_on(&self, place: PlaceKind) -> bool {
-        let is_common = match place {
-            PlaceKind::Seat(seat) => seat < self.common.0,
-            PlaceKind::Area(area) => area < self.common.1,
-        };
-        self.others
-            .iter()
-            .all(|it| is_common && it.category_of(place) == self.next.category_of(place))
+        self.others.iter().all(|it| {
+            is_common(self.common, place) && it.category_of(place) == self.next.category_of(place)
+        })
     }
 }
 

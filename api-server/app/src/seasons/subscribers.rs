@@ -3,18 +3,20 @@
 use api_base::problem::Problem;
 use api_domain::movements::standing_chargebacks;
 use api_domain::owner::{Contact, Owner, StoredOrder};
-use api_domain::places::PlaceKind;
+use api_domain::places::{PlaceKind, places as booked_places};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::Error;
 use rowlock_client::plan::orders::{Order, subscribers};
 use rowlock_client::plan::table::Mapping;
-use rowlock_client::types::{BookingState, EventState};
+use rowlock_client::types::{BookingState, Event, EventState};
 use rowlock_types::ledger::RefundKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::Season;
 use super::holds::{SeasonTicket, places};
+use super::stock::is_common;
+use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
@@ -71,20 +73,35 @@ fn is_refunded(order: &StoredOrder, place: u32) -> bool {
     order.ledger.refund_details.iter().any(|it| is_given_up(it.kind) && it.places.contains(&place))
 }
 
-/// A place counts unless it was refunded on the last two dates: one refund is a courtesy, and more end the subscription.
-async fn subscriber(app: &App, layout: &Layout, last: StoredOrder) -> Result<Subscriber, Error> {
-    let mut all = Vec::from_iter((0..).zip(last.ledger.season.iter().flat_map(|it| places(it))));
-    if all.iter().any(|it| is_refunded(&last, it.0))
-        && let Some(ticket) = Box::pin(SeasonTicket::read(app, &last)).await?
+/// A refund or an exchange counts only if the last two dates have it: on one date it is a courtesy.
+async fn subscribed_places(app: &App, last: &StoredOrder) -> Result<Vec<PlaceKind>, Error> {
+    let current = |order: &StoredOrder| Vec::from_iter(booked_places(order).map(|it| it.kind));
+    let mut bought = Vec::from_iter((0..).zip(last.ledger.season.iter().flat_map(|it| places(it))));
+    let is_exchanged = booked_places(last).any(|it| !bought.contains(&(it.number, it.kind)));
+    if (is_exchanged || bought.iter().any(|it| is_refunded(last, it.0)))
+        && let Some(ticket) = Box::pin(SeasonTicket::read(app, last)).await?
     {
         let before = ticket
             .dates
             .iter()
             .rfind(|it| it.0.id != last.id && it.1.state != EventState::Cancelled);
-        all.retain(|it| {
-            !is_refunded(&last, it.0) || before.is_some_and(|date| !is_refunded(&date.0, it.0))
+        let (now, earlier) = (current(last), before.map(|it| current(&it.0)).unwrap_or_default());
+        if is_exchanged && now.len() == earlier.len() && now.iter().all(|it| earlier.contains(it)) {
+            return Ok(now);
+        }
+        bought.retain(|it| {
+            !is_refunded(last, it.0) || before.is_some_and(|date| !is_refunded(&date.0, it.0))
         });
     }
+    Ok(bought.into_iter().map(|it| it.1).collect())
+}
+
+async fn subscriber(
+    app: &App,
+    label: &(impl Fn(PlaceKind) -> SubscribedPlace + Sync),
+    last: StoredOrder,
+) -> Result<Subscriber, Error> {
+    let places = subscribed_places(app, &last).await?.into_iter().map(label).collect();
     let mut buyer = last.extras.buyer.as_deref().cloned().unwrap_or_default();
     if let Contact::User(user) = Owner::of(&last).contact(&last, last.user)
         && let Some(found) = optional(app.inventory.user(user).await)?
@@ -108,7 +125,7 @@ async fn subscriber(app: &App, layout: &Layout, last: StoredOrder) -> Result<Sub
         email: buyer.email,
         phone: buyer.phone,
         address: buyer.address,
-        places: all.into_iter().map(|it| SubscribedPlace::of(layout, it.1)).collect(),
+        places,
     })
 }
 
@@ -122,11 +139,17 @@ pub async fn page(
     // Late buyers have the last date too.
     let last = season.dates.iter().rfind(|it| it.state != EventState::Cancelled);
     let date = last.filter(|_| !is_renewing).map_or_else(|| season.next(), AsRef::as_ref);
-    let layout = app.layout_of(date).await?;
-    let mut page = app.inventory.orders(date.id, after, PAGE_BOOKINGS).await?.value;
-    let next_cursor =
-        page.items.last().filter(|_| page.more).map(|it| it.id.locator().seq().to_string());
-    page.items.retain(|order| {
+    // Next season will have the labels of most dates, and not those of one that was rearranged.
+    let sharing =
+        |date: &Event| season.dates.iter().filter(|it| it.spec.map == date.spec.map).count();
+    let usual = season.dates.iter().max_by_key(|it| sharing(it)).map_or(date, AsRef::as_ref);
+    let (own, usual) = (app.layout_of(date).await?, app.layout_of(usual).await?);
+    let label = |place| {
+        SubscribedPlace::of(if is_common(season.common, place) { &usual } else { &own }, place)
+    };
+    let (mut orders, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
+    let next_cursor = next.map(|it| it.to_string());
+    orders.retain(|order| {
         match order.ledger.season.as_deref().filter(|it| it.season == season.id) {
             Some(it) if is_renewing => {
                 it.renewal && order.state.owns_seats() && order.state != BookingState::Confirmed
@@ -135,7 +158,7 @@ pub async fn page(
             None => false,
         }
     });
-    let reads = Vec::from_iter(page.items.into_iter().map(|it| subscriber(app, &layout, it)));
+    let reads = Vec::from_iter(orders.into_iter().map(|it| subscriber(app, &label, it)));
     let mut subscribers: Vec<Subscriber> =
         stream::iter(reads).buffered(CONCURRENT_READS_MAX).try_collect().await?;
     subscribers.retain(|it| !it.places.is_empty());

@@ -6,7 +6,7 @@ use api_base::problem::Problem;
 use rowlock_client::Answered;
 use rowlock_client::plan::change::{PlanChange, Renames};
 use rowlock_client::plan_changes::{PlanPreview, SEATS_MAX};
-use rowlock_client::types::{Event, Position};
+use rowlock_client::types::{Event, EventState, Position};
 use rowlock_proto::ErrorCode;
 use serde::Deserialize;
 use serde_json::value::RawValue;
@@ -17,6 +17,8 @@ use crate::app::{App, Call};
 use crate::layout::Layout;
 use crate::request::is_replay;
 use crate::seasons::guards;
+
+const CLOSED: &str = "the event is cancelled or over, so its plan can't change";
 
 /// The whole edited plan, in one of the formats of `POST /venues`.
 #[derive(Debug, Deserialize, ToSchema)]
@@ -73,6 +75,9 @@ pub struct Preview {
 }
 
 pub async fn preview(app: &App, event: &Event, edited: EditedPlan) -> Result<Preview, Problem> {
+    if event.state == EventState::Cancelled {
+        return Err(Problem::new(ErrorCode::EventStateConflict, CLOSED));
+    }
     if edited.based_on.is_some_and(|it| it != event.spec.map.to_string()) {
         let detail = "the event's plan has changed since basedOn; read it, and edit it again";
         return Err(Problem::new(ErrorCode::SeatMapChanged, detail));
@@ -137,9 +142,7 @@ pub async fn change(
             Some(ErrorCode::CapacityInUse) => {
                 "a standing area would have fewer places than are held, sold or blocked"
             }
-            Some(ErrorCode::EventStateConflict) => {
-                "the event is cancelled or over, so its plan can't change"
-            }
+            Some(ErrorCode::EventStateConflict) => CLOSED,
             // An earlier step may have noted the announced map.
             _ => return Problem::of_event(error, event.id).after_side_effect(),
         };

@@ -50,7 +50,7 @@ struct EventSalesView {
 #[derive(Serialize, ToSchema)]
 #[schema(as = SalesRow)]
 struct RowView {
-    /// A day such as 2026-11-24, a price category, or a ticket type.
+    /// A day such as 2026-11-24, a price category, a ticket type, or a channel or season (empty for the public sale).
     name: String,
     #[serde(flatten)]
     sums: SumsView,
@@ -132,7 +132,11 @@ impl EventSalesView {
         let currency = report.currency;
         let row = |(name, sums): (String, Sums)| RowView {
             name,
-            sums: SumsView::of(&sums, &currency, by != GroupBy::Day),
+            sums: SumsView::of(
+                &sums,
+                &currency,
+                matches!(by, GroupBy::Category | GroupBy::TicketType),
+            ),
         };
         let rows =
             if matches!(by, GroupBy::Event | GroupBy::Tax) { Vec::new() } else { report.rows };
@@ -154,7 +158,7 @@ impl EventSalesView {
 
 /// Get a sales report.
 ///
-/// The report is grouped by event, day, category, ticket type or tax rate, and is available as JSON or CSV.
+/// The report is grouped by event, day, channel, category, ticket type or tax rate, and is available as JSON or CSV.
 ///
 /// Its totals match those of `GET /events/{eventId}/money`. In a report by day, each sale, refund and chargeback counts
 /// on the day on which it happened, in the venue's time zone.
@@ -168,11 +172,12 @@ pub(crate) async fn report(call: Call<Unchecked>, query: Query) -> Result<Respon
     let by = match query.get("by") {
         None | Some("event") => GroupBy::Event,
         Some("day") => GroupBy::Day,
+        Some("channel") => GroupBy::Channel,
         Some("category") => GroupBy::Category,
         Some("ticket-type") => GroupBy::TicketType,
         Some("tax") => GroupBy::Tax,
         Some(_) => {
-            let detail = "must be event, day, category, ticket-type or tax";
+            let detail = "must be event, day, channel, category, ticket-type or tax";
             return Err(Problem::field("by", detail));
         }
     };

@@ -1,5 +1,6 @@
 //! Lists, searches and exports an event's bookings with their buyers.
 
+use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use api_app::access::booking_pages::{PAGE_BOOKINGS, read_page};
@@ -7,7 +8,7 @@ use api_app::access::find;
 use api_app::app::{App, Call};
 use api_app::layout::{Layout, SeatLabel};
 use api_app::money::csv::Csv;
-use api_app::orders::search::{OrderSearch, moved_among, search_bookings, with_buyers};
+use api_app::orders::search::{OrderSearch, leads_of, moved_among, search_bookings, with_buyers};
 use api_app::tickets::people::PersonView;
 use api_base::money::{Amount, decimal};
 use api_base::problem::Problem;
@@ -56,6 +57,9 @@ struct EventBookingsView {
 struct EventBookingView {
     booking_id: String,
     booking_reference: String,
+    /// The number of the whole order, if the booking is paid together with other dates.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    lead_booking_reference: Option<String>,
     /// The order's number in the system that sold it. Only imported bookings have it.
     #[serde(skip_serializing_if = "Option::is_none")]
     old_order_number: Option<String>,
@@ -78,10 +82,16 @@ struct EventBookingView {
 }
 
 impl EventBookingView {
-    fn of((booking, buyer): (Booking, PersonView), moved: &[BookingId], layout: &Layout) -> Self {
+    fn of(
+        (booking, buyer): (Booking, PersonView),
+        moved: &[BookingId],
+        leads: &BTreeMap<BookingId, BookingId>,
+        layout: &Layout,
+    ) -> Self {
         Self {
             booking_id: booking.id.to_string(),
             booking_reference: booking.id.reference().to_string(),
+            lead_booking_reference: leads.get(&booking.id).map(|it| it.reference().to_string()),
             old_order_number: booking.old_order_number().map(str::to_owned),
             status: BookingStatus::of(booking.state),
             moved: moved.contains(&booking.id),
@@ -112,7 +122,12 @@ const COLUMNS: [&str; 13] = [
     "address",
 ];
 
-fn csv_line(csv: Csv, (booking, buyer): &(Booking, PersonView), layout: &Layout) -> String {
+fn csv_line(
+    csv: Csv,
+    (booking, buyer): &(Booking, PersonView),
+    lead: Option<String>,
+    layout: &Layout,
+) -> String {
     let seats = places(booking).map(|place| {
         let label = SeatLabel::of_place(layout, place.kind);
         if label.row.is_empty() {
@@ -138,7 +153,7 @@ fn csv_line(csv: Csv, (booking, buyer): &(Booking, PersonView), layout: &Layout)
         cell(&buyer.phone),
         cell(&buyer.address),
     ];
-    csv.line(&cells)
+    csv.line(&Vec::from_iter(cells.into_iter().chain(lead)))
 }
 
 /// A CSV export of all bookings of an event. It is streamed, so it starts at once and keeps only
@@ -149,9 +164,29 @@ struct CsvExport {
     event: EventId,
     status_filter: Option<BookingStatus>,
     layout: Arc<Layout>,
+    with_leads: bool,
 }
 
 impl CsvExport {
+    fn header(&self) -> String {
+        self.csv.header(&Vec::from_iter(
+            COLUMNS.into_iter().chain(self.with_leads.then_some("leadReference")),
+        ))
+    }
+
+    async fn lines(&self, bookings: Vec<Booking>) -> Result<String, Problem> {
+        let bookings = with_buyers(&self.app, bookings).await?;
+        let leads =
+            if self.with_leads { Some(leads_of(&self.app, &bookings).await?) } else { None };
+        let lead_of = |id| {
+            Some(leads.as_ref()?.get(&id).map(|it| it.reference().to_string()).unwrap_or_default())
+        };
+        Ok(bookings
+            .iter()
+            .map(|it| csv_line(self.csv, it, lead_of(it.0.id), &self.layout))
+            .collect())
+    }
+
     /// Returns the CSV lines of one page of bookings, and the sequence number to continue after.
     async fn read_csv_page(&self, after: u32) -> Result<(String, Option<u32>), Problem> {
         // Filter after reading: matching bookings may be far apart, and a page must stay bounded.
@@ -161,16 +196,14 @@ impl CsvExport {
             self.status_filter
                 .is_none_or(|status_filter| status_filter == BookingStatus::of(it.state))
         });
-        let bookings = with_buyers(&self.app, bookings).await?;
-        let lines = bookings.iter().map(|it| csv_line(self.csv, it, &self.layout)).collect();
-        Ok((lines, found.next))
+        Ok((self.lines(bookings).await?, found.next))
     }
 
     async fn into_streamed_response(self, after: u32) -> Result<Response, Problem> {
         // An error on the first page gets a normal error response. A later error aborts the
         // transfer, so that a partial file can't be mistaken for a complete one.
         let (first, next) = self.read_csv_page(after).await?;
-        let head = self.csv.header(&COLUMNS);
+        let head = self.header();
         let rest = stream::try_unfold((self, next), |(table, next)| async move {
             let Some(after) = next else { return Ok(None) };
             let part = table.read_csv_page(after).await;
@@ -203,6 +236,7 @@ impl CsvExport {
         ("seatId" = Option<String>, Query, description = "Only bookings that have this seat. Pages are as for `q`"),
         ("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
         ("limit" = Option<usize>, Query, minimum = 1, maximum = 500, description = "How many bookings a page has; 100 by default. Without it a CSV has all"),
+        ("leadReference" = Option<bool>, Query, description = "Adds a column to the CSV with the number of each order for several dates"),
         TableParams),
     responses((status = 200, description = "The bookings, the oldest first", content(
             (EventBookingsView = "application/json"), (String = "text/csv"))),
@@ -215,6 +249,7 @@ pub(crate) async fn list(
     let event = event.value.id;
     let status_filter = query.one_of("status", &BookingStatus::NAMES, BookingStatus::parse)?;
     let csv = Csv::from_query(&query)?;
+    let with_leads = query.flag("leadReference")?;
     let limit = query.limit(LIMIT, LIMIT_MAX)?;
     let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
     let after: u32 = query.get("cursor").map_or(Ok(0), |cursor| cursor.parse().map_err(unknown))?;
@@ -238,17 +273,16 @@ pub(crate) async fn list(
         let found = search_bookings(&app, event, status_filter, &search, after, limit).await?;
         return list_response(&app, found, &layout).await;
     }
-    if let (Some(csv), None) = (csv, query.get("limit")) {
-        return CsvExport { app, csv, event, status_filter, layout }
-            .into_streamed_response(after)
-            .await;
+    if let Some(csv) = csv {
+        let export = CsvExport { app, csv, event, status_filter, layout, with_leads };
+        if query.get("limit").is_none() {
+            return export.into_streamed_response(after).await;
+        }
+        let found = read_page(&export.app, event, status_filter, after, limit).await?;
+        return Ok(reply::csv(export.header() + &export.lines(found.bookings).await?, FILE_NAME));
     }
     let found = read_page(&app, event, status_filter, after, limit).await?;
     let bookings = with_buyers(&app, found.bookings).await?;
-    if let Some(csv) = csv {
-        let lines: String = bookings.iter().map(|it| csv_line(csv, it, &layout)).collect();
-        return Ok(reply::csv(csv.header(&COLUMNS) + &lines, FILE_NAME));
-    }
     list_response(&app, (bookings, found.next), &layout).await
 }
 
@@ -258,8 +292,9 @@ async fn list_response(
     layout: &Layout,
 ) -> Result<Response, Problem> {
     let moved = moved_among(app, &bookings).await?;
+    let leads = leads_of(app, &bookings).await?;
     let bookings =
-        bookings.into_iter().map(|it| EventBookingView::of(it, &moved, layout)).collect();
+        bookings.into_iter().map(|it| EventBookingView::of(it, &moved, &leads, layout)).collect();
     let next_cursor = next.map(|next| next.to_string());
     Ok(reply::private(reply::json(StatusCode::OK, &EventBookingsView { bookings, next_cursor })))
 }

@@ -112,7 +112,7 @@ values! {
     /// Size of a PDF's pages.
     Paper = ["a4", "phone"];
     /// Grouping of a sales report. The report has one row per group.
-    SalesGroup = ["event", "day", "category", "ticket-type", "tax"];
+    SalesGroup = ["event", "day", "category", "ticket-type", "tax", "channel"];
     /// Sort order of search results. `relevance` sorts by date if there is no `q`. `price` sorts by the cheapest place,
     /// and `popularity` by the share of places taken.
     EventSort = Order::ALL.map(|(_, word)| word);

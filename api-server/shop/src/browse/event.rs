@@ -5,7 +5,7 @@ use api_app::access::max_age::MaxAge;
 use api_app::app::App;
 use api_app::brand::seller::Seller;
 use api_app::pictures::Poster;
-use api_app::venues;
+use api_app::{seasons, venues};
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::query::{Query, encode};
@@ -62,7 +62,7 @@ pub(crate) async fn show(
         alternative::notice(visitor, &sale.selection, (&sale.seats(), &sale.layout), &sale.prices);
     let dates = dates::choice(app, visitor, event).await;
     let next = dates::next_instead_of(app, &sale).await;
-    let seasons = Box::pin(season::links(app, id)).await;
+    let seasons = Box::pin(season::links(seasons::of_event(app, id))).await;
     let content = html! {
         (sale.own.notice())
         @if let Some(gone) = gone { (gone) } @else { (template::optional_notice(notice)) }

@@ -3,6 +3,7 @@
 use api_app::app::App;
 use api_app::events::{prices, search};
 use api_app::pictures::Poster;
+use api_app::seasons;
 use api_base::i18n::{many, t};
 use api_base::money::{self, Decimal};
 use api_base::position::with_age;
@@ -19,6 +20,7 @@ use futures_util::future::join_all;
 use maud::{Markup, html};
 use rowlock_client::types::{Event, OrganisationId};
 
+use super::season;
 use crate::layout::organiser;
 use crate::layout::template::Page;
 use crate::session::redirects::redirect;
@@ -58,8 +60,13 @@ pub(crate) async fn list(app: App, visitor: Visitor, query: Query) -> Result<Res
     let cards = join_all(found.hits.iter().map(|hit| result_card(&app, hit))).await;
     let (choices, home) = (filter_choices(&app, &visitor).await?, visitor.home());
     let is_searched = ["q", "when"].iter().chain(&FILTERS).any(|name| query.get(name).is_some());
+    let seasons = match visitor.storefront {
+        Some(id) => Box::pin(season::links(seasons::of_organisation(&app, id))).await,
+        None => Markup::default(),
+    };
     let content = html! {
         @if visitor.storefront.is_some() { (organiser::banner(&visitor)) } @else { h1 { (t!("Events")) } }
+        (seasons)
         (search_form(&home, &query, choices))
         p.unseen #found role="status" {}
         div.stack.wide #results data-found=(many!(found.total, "{0} event", "{0} events")) {

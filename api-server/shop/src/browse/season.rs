@@ -6,7 +6,7 @@ use api_app::access::sold_by;
 use api_app::app::{App, Call};
 use api_app::orders::holds::release;
 use api_app::orders::season_sales::{self, Sold};
-use api_app::seasons::{self, Season, SeasonStatus};
+use api_app::seasons::{Season, SeasonStatus};
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -14,7 +14,8 @@ use api_base::{money, time};
 use api_http::Path;
 use axum::response::Response;
 use maud::{Markup, html};
-use rowlock_client::types::{EventId, EventState};
+use rowlock_client::Error;
+use rowlock_client::types::EventState;
 use rowlock_proto::ErrorCode;
 
 use crate::browse::event::picker_script;
@@ -27,12 +28,12 @@ use crate::selection::reservation::Reservation;
 use crate::session::redirects::{redirect, redirect_to_sign_in};
 use crate::session::visitor::{SubmittedForm, Visitor};
 
-/// An event's page does without its seasons rather than wait for another shard.
+/// A page does without its seasons rather than wait for another shard.
 const LINKS_TIME_MAX: Duration = Duration::from_millis(250);
 
-/// Links to the seasons on sale that include an event.
-pub(super) async fn links(app: &App, event: EventId) -> Markup {
-    let found = tokio::time::timeout(LINKS_TIME_MAX, seasons::of_event(app, event)).await;
+/// Links to those of the seasons that are on sale.
+pub(super) async fn links(seasons: impl Future<Output = Result<Vec<Season>, Error>>) -> Markup {
+    let found = tokio::time::timeout(LINKS_TIME_MAX, seasons).await;
     html! {
         @for season in found.iter().flatten().flatten().filter(|it| it.status() == SeasonStatus::OnSale) {
             p.small { (t!("The same seat on {0} dates:", season.remaining().count())) " " a href={ "/seasons/" (season.id) } { (season.name) } }

@@ -19,7 +19,7 @@ export default async function events({ query, me }) {
   const next = new URLSearchParams({ ...(past && { when: "past" }), cursor: pagination.nextCursor ?? "" });
   return el(
     "div.stack.wide",
-    el("div.line.apart", el("h1", t("Events")), el("div.line", el("a.button", { href: "#/events/import" }, t("Import a season")), el("a.button.main", { href: "#/events/new" }, t("New event")))),
+    el("div.line.apart", el("h1", t("Events")), el("div.line", el("a.button", { href: "#/events/import" }, t("Import a schedule")), el("a.button.main", { href: "#/events/new" }, t("New event")))),
     el(
       "nav.tabs",
       { "aria-label": t("Which events") },
@@ -63,7 +63,7 @@ async function firstSteps(me) {
       step(halls > 0, founded && halls === 0, t("Your hall"), t("Rows of seats, standing room, or both. A plan that you have can be uploaded."), "#/halls/new", t("Describe it")),
       step(false, halls > 0, t("Your event"), t("Date, poster and prices. You can preview it, and nobody else sees it before you publish it."), "#/events/new", t("Create it")),
     ),
-    halls > 0 && el("p", el("a", { href: "#/events/import" }, t("Import a season"))),
+    halls > 0 && el("p", el("a", { href: "#/events/import" }, t("Import a schedule"))),
     !founded && el("p.soft", t("Do colleagues sell here already? Ask one of them to invite you, and follow the link in the email.")),
   );
 }

@@ -17,7 +17,7 @@ const MEANINGS = [["date", t("Date")], ["time", t("Begins")], ["name", t("Name")
 export default async function importEvents({ me }) {
   const { venues } = await api.get("/venues", { limit: 100 });
   if (venues.length === 0) {
-    return el("section.card.narrow.stack", el("h1", t("Import a season")), el("p", t("First describe the hall: its seats, or its standing room.")), el("p", el("a.button.main", { href: "#/halls/new" }, t("Describe the hall"))));
+    return el("section.card.narrow.stack", el("h1", t("Import a schedule")), el("p", t("First describe the hall: its seats, or its standing room.")), el("p", el("a.button.main", { href: "#/halls/new" }, t("Describe the hall"))));
   }
   const halls = select({ name: "venueId", required: true }, venues.map((hall) => [hall.id, `${hall.name}, ${hall.city}`]));
   const file = el("input", { type: "file", name: "file", required: true, accept: ".csv,.tsv,.txt" });
@@ -89,7 +89,7 @@ export default async function importEvents({ me }) {
     mapping.hidden = true;
   });
   const questions = await Promise.all(me.managed.map(({ id }) => contactQuestion(id, me)));
-  return el("div.stack.wide.readable", el("h1", t("Import a season")), questions, fields, preview);
+  return el("div.stack.wide.readable", el("h1", t("Import a schedule")), questions, fields, preview);
 }
 
 /** Returns the filled-in values as the query of `POST /events/import`. */

@@ -64,10 +64,10 @@ export default async function orders({ event: id, me, query }) {
   status.addEventListener("change", () => search.requestSubmit());
   await look({ status: status.value });
   const table = doing(t("Download as table"), async () => {
-    download(await api.file(`/events/${id}/bookings`, { format: "csv", separator: separator() }), `${event.name}, orders.csv`);
+    download(await api.file(`/events/${id}/bookings`, { format: "csv", leadReference: true, separator: separator() }), `${event.name}, orders.csv`);
   });
-  const sales = doing(t("Download sales by day"), async () => {
-    download(await api.file("/reports/sales", { events: id, by: "day", format: "csv", separator: separator() }), `${event.name}, sales.csv`);
+  const sales = (label, by) => me.manages(event) && doing(label, async () => {
+    download(await api.file("/reports/sales", { events: id, by, format: "csv", separator: separator() }), `${event.name}, sales.csv`);
   });
-  return el("div.stack.wide", eventHead(event, me, "orders"), el("section.card.stack", search), list, el("div.line", table, me.manages(event) && sales, me.manages(event) && el("a.button", { href: `#/events/${id}/write` }, t("Email buyers")), me.manages(event) && el("a.button", { href: `#/events/${id}/import` }, t("Import orders"))));
+  return el("div.stack.wide", eventHead(event, me, "orders"), el("section.card.stack", search), list, el("div.line", table, sales(t("Download sales by day"), "day"), sales(t("Download sales by season or presale"), "channel"), me.manages(event) && el("a.button", { href: `#/events/${id}/write` }, t("Email buyers")), me.manages(event) && el("a.button", { href: `#/events/${id}/import` }, t("Import orders"))));
 }

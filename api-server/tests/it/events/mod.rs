@@ -5,7 +5,7 @@ mod cancellations;
 mod catalogue;
 pub(crate) mod live;
 mod multi_day;
-mod plan_changes;
+pub(crate) mod plan_changes;
 pub(crate) mod run_changes;
 mod runs;
 pub(crate) mod search;

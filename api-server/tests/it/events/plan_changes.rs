@@ -1,12 +1,14 @@
 //! Changes of an event's seating plan, and how they meet the other operations.
 
+use std::sync::Arc;
+
 use serde_json::{Value, json};
 
 use crate::harness::Server;
 use crate::support::ticket_emails::{ANN, Theatre};
 
 /// The usual hall, with this row and this first and last seat on the balcony.
-fn plan(row: &str, seats: &str) -> Value {
+pub(crate) fn plan(row: &str, seats: &str) -> Value {
     let list = format!(
         "section,row,seat,last-seat,category\nBALCONY,{row},{seats},Balcony\nFLOOR,B,1,2,Floor"
     );
@@ -108,6 +110,7 @@ async fn another_hall_an_outdated_edit_and_a_cancelled_event_are_refused() {
     http!(server, "organiser" PUT path {..plan("A", "1,3"), "basedOn": seen.at("/seatMapHash")} => 409 "seat-map-changed");
     http!(server, "organiser" POST "/events/{event}/cancel" => success);
     http!(server, "organiser" PUT path with plan("A", "1,5") => 409 "event-state-conflict");
+    http!(server, "organiser" PUT "{path}?dryRun=true" with plan("A", "1,5") => 409 "event-state-conflict");
 }
 
 #[tokio::test]
@@ -127,4 +130,17 @@ async fn blocked_seats_reach_another_date_by_label_and_a_new_date_takes_the_plan
     http!(server, anyone GET "/events/{other}/seats?status=BLOCKED" => .seats len 1, .seats[0].seatNumber == "4");
     let third = add("2099-12-17T19:00:00Z").await;
     http!(server, anyone GET "/events/{third}/seats?status=BLOCKED" => .seats len 2, .seats[0].seatNumber == "1");
+}
+
+#[tokio::test]
+async fn change_that_a_restore_lost_gives_the_same_seats_when_it_is_repeated() {
+    let (server, event) = Server::with_event().await;
+    let sold = server.buy(&event, "alice").await;
+    let restored = Server::over(server.cluster.restored().await, Arc::clone(&server.app.provider));
+    for server in [&server, &restored] {
+        change(server, &event, plan("AA", "1,4")).await;
+    }
+    let before = http!(server, anyone GET "/events/{event}/seats");
+    http!(restored, anyone GET "/events/{event}/seats" => .seats == before.at("/seats"));
+    http!(restored, "alice" GET "/bookings/{sold}" => .seats[0].row == "AA");
 }

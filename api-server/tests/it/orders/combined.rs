@@ -375,3 +375,29 @@ async fn order_that_a_restore_divided_sells_the_joined_part_and_refunds_the_lost
     cart.cancel(0).await;
     cart.until_refunded(32_000).await;
 }
+
+#[tokio::test]
+async fn booking_list_of_each_date_names_the_whole_order() {
+    let cart = Cart::sold().await;
+    let number = cart.id(0).reference().to_string();
+    for event in &cart.events {
+        http!(cart.server, "organiser" GET "/events/{event}/bookings" => .bookings[0].leadBookingReference == number);
+        let last_cell = format!(",{number}\r\n");
+        http!(cart.server, "organiser" GET "/events/{event}/bookings?format=csv&leadReference=true" => has last_cell);
+    }
+}
+
+#[tokio::test]
+async fn offer_of_a_waitlist_can_be_paid_with_another_date() {
+    let (server, event, seats) = Server::with_seats().await;
+    let all = http!(server, "bob" POST "/bookings" {"eventId": event, "seatIds": seats} => 201);
+    let waitlist = format!("/events/{event}/waitlist");
+    http!(server, "organiser" PUT waitlist {"open": true, "offerSeconds": 1800} => success);
+    http!(server, "alice" POST waitlist {"quantity": 1} => success);
+    http!(server, "bob" POST "/bookings/{all}/release" {"places": [0]} => success);
+    let waiter = http!(server, "alice" GET waitlist => 200);
+    let (offer, lead) =
+        (waiter.text_at("/offer/bookingId"), server.book(&server.event().await, "alice").await);
+    http!(server, "alice" POST "/bookings/{lead}/payment" {..visa(240), "withBookingIds": [offer]} => 200);
+    http!(server, "alice" GET "/bookings/{offer}" => .status == "CONFIRMED");
+}

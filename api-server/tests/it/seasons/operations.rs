@@ -5,8 +5,9 @@ use std::time::Duration;
 use rowlock_client::imports::barcode_hash;
 use serde_json::json;
 
+use crate::events::plan_changes::plan;
 use crate::harness::{Reply, Server};
-use crate::support::seasons::{DAY_MS, Season, dates, in_days};
+use crate::support::seasons::{DAY_MS, Season, body, dates, in_days};
 
 fn booking(ticket: &Reply, date: usize) -> &str {
     ticket.text_at(&format!("/dates/{date}/bookingId"))
@@ -67,7 +68,7 @@ async fn customer_cannot_return_a_date_and_exchanges_only_to_public_seats() {
 }
 
 #[tokio::test]
-async fn cancelled_date_refunds_its_share_and_a_refunded_seat_goes_to_the_waitlist() {
+async fn p6_cancelled_date_refunds_its_share_and_a_refunded_seat_goes_to_the_waitlist() {
     let server = &Server::new();
     let season = Season::of(
         server,
@@ -116,8 +117,7 @@ async fn waiting_room_and_limit_of_one_date_also_stop_the_season() {
 async fn seat_that_one_plan_adds_is_not_sold_for_the_season() {
     let server = &Server::new();
     let season = Season::open(server).await;
-    let plan = "section,row,seat,last-seat,category\nBALCONY,A,1,4,Balcony\nFLOOR,B,1,2,Floor";
-    http!(server, "organiser" PUT ("/events/{}/seat-map", season.events[0]) {"seatList": plan} => 204);
+    http!(server, "organiser" PUT ("/events/{}/seat-map", season.events[0]) with plan("A", "1,4") => 204);
     check!(season.free().await => .availableSeatIds len 5);
     check!(season.hold("alice", &[5]).await => 409 "seat-taken");
     season.buy("alice", &[2]).await;
@@ -140,6 +140,8 @@ async fn corrected_or_deleted_buyer_changes_on_all_dates() {
         {"seatIds": server.seats(&season.events[1]).await[..1], "buyer": {"email": "typo@example.org"}} => 201);
     server.pay_as(&held, held.token()).await;
     let ticket = http!(server, bearer(held.token()) GET "/bookings/{held}/season" => .cards len 1);
+    // That would transfer the whole season ticket.
+    http!(server, bearer(held.token()) PUT "/bookings/{held}/buyer" {"email": "friend@example.org"} => 403);
     let (buyer, last) = (format!("/bookings/{}/buyer", booking(&ticket, 1)), booking(&ticket, 2));
     http!(server, "organiser" PUT buyer {"email": "bea@example.org"} => success);
     http!(server, "organiser" GET "/bookings/{last}" => .buyer.email == "bea@example.org");
@@ -178,4 +180,43 @@ async fn fraud_verdict_on_one_date_decides_all_and_the_card_waits_for_it() {
         );
         assert_eq!(season.states().await, [states; 3]);
     }
+}
+
+#[tokio::test]
+async fn report_by_channel_separates_season_tickets_from_single_ones() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    season.buy("alice", &[2]).await;
+    server.buy(&season.events[1], "bob").await;
+    let path = format!("/reports/sales?events={}&by=channel", season.events[1]);
+    http!(server, "organiser" GET path => .events[0].rows[0].name == "", .events[0].rows[0].gross == 160.0,
+        .events[0].rows[1].name == "Sundays", .events[0].rows[1].gross == 33.33, .events[0].total.gross == 193.33);
+    http!(server, "organiser" GET "{path}&format=csv" => has ["event,name,channel,", ",Sundays,USD,1,0,1,33.33,"]);
+}
+
+#[tokio::test]
+async fn date_with_an_added_seat_can_join_a_season_and_one_with_other_labels_cannot() {
+    let (server, venue) = &Server::with_venue().await;
+    let mut events = dates(server, venue, 3).await;
+    http!(server, "organiser" PUT ("/events/{}/seat-map", events[0]) with plan("A", "1,4") => 204);
+    http!(server, "organiser" PUT ("/events/{}/seat-map", events[2]) with plan("AA", "1,3") => 204);
+    http!(server, "organiser" POST "/seasons" with body(&events) => 422 "invalid", .field == "eventIds");
+    events.pop();
+    let season = Season::of(server, events, json!({"keepUntil": in_days(server, 20)})).await;
+    season.buy("alice", &[2]).await;
+    assert_eq!(season.states().await, ["BBSBBA", "BBSBB"]);
+}
+
+#[tokio::test]
+async fn subscriber_who_changed_seats_for_good_is_listed_with_the_new_one_by_its_usual_label() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let ticket = season.buy("alice", &[0]).await;
+    for date in [1, 2] {
+        let seats = server.seats(&season.events[date]).await;
+        http!(server, "organiser" POST ("/bookings/{}/exchange", booking(&ticket, date)) {"seatIds": [seats[2]]} => 200);
+    }
+    http!(server, "organiser" PUT ("/events/{}/seat-map", season.events[2]) with plan("AA", "1,3") => 204);
+    http!(server, "organiser" GET ("/seasons/{}/subscribers", season.id)
+        => .subscribers[0].places len 1, .subscribers[0].places[0].row == "A", .subscribers[0].places[0].seatNumber == "3");
 }

@@ -1,6 +1,10 @@
 //! Renewals, from an earlier season and from a table.
 
+use std::sync::Arc;
+
 use api_app::auth::orders::booking_of_token;
+use rowlock_client::CLUSTER;
+use rowlock_client::types::RequestKey;
 use serde_json::json;
 
 use crate::harness::{Reply, Server, cash, visa};
@@ -10,8 +14,18 @@ async fn pay(server: &Server, token: &str, amount: f64) -> Reply {
     http!(server, bearer(token) POST ("/bookings/{}/payment", booking_of_token(token).unwrap()) with visa(amount))
 }
 
+/// Uses the client crate, since the API refuses to block the seat of a renewal.
+async fn block_first_seat(server: &Server, event: &str) {
+    server
+        .app
+        .inventory
+        .block_seats(event.parse().unwrap(), &[0], "camera", CLUSTER, RequestKey(7))
+        .await
+        .unwrap();
+}
+
 #[tokio::test]
-async fn seats_are_kept_until_the_deadline_and_then_go_on_sale() {
+async fn p5_seats_are_kept_until_the_deadline_and_then_go_on_sale() {
     let server = &Server::new();
     let season = Season::open(server).await;
     // Subscribers keep their seats, however many a new buyer may have.
@@ -31,12 +45,14 @@ async fn seats_are_kept_until_the_deadline_and_then_go_on_sale() {
     http!(server, "organiser" GET ("/seasons/{}/subscribers?renewing=true", season.id) => .subscribers len 1, .subscribers[0].name == "bo");
     server.cluster.advance(DAY_MS + 60_000);
     check!(pay(server, &bo[0], 100.0).await => .code == "booking-expired");
+    http!(server, "organiser" POST ("/seasons/{}/renewals?dryRun=true", season.id) {"renewUntil": in_days(server, 1), "subscribers": list}
+        => .code == "channel-closed");
     let last = &season.events[2];
     http!(server, "cy" POST "/bookings" {"eventId": last, "seatIds": [server.seats(last).await[2]]} => 201);
 }
 
 #[tokio::test]
-async fn check_changes_nothing_and_a_repeat_offers_only_what_is_missing() {
+async fn p4_check_changes_nothing_and_a_repeat_offers_only_what_is_missing() {
     let server = &Server::new();
     let season = Season::open(server).await;
     let single = server.book(&season.events[2], "dee").await;
@@ -132,13 +148,7 @@ async fn renewal_outlasts_a_date_that_refuses_for_a_while() {
     season.offer(&json!([subscriber("ann", &[1])])).await;
     let (token, last) = (renewal_tokens(server, "ann").await.remove(0), &season.events[2]);
     let seats = &server.seats(last).await[..1];
-    let key = rowlock_client::types::RequestKey(7);
-    server
-        .app
-        .inventory
-        .block_seats(last.parse().unwrap(), &[0], "camera", rowlock_client::CLUSTER, key)
-        .await
-        .unwrap();
+    block_first_seat(server, last).await;
     check!(pay(server, &token, 100.0).await => 409 "seat-taken");
     http!(server, "organiser" POST "/events/{last}/unblock-seats" {"seatIds": seats} => success);
     check!(pay(server, &token, 100.0).await => 200);
@@ -203,4 +213,60 @@ async fn corrected_address_gets_the_link_and_can_get_it_again() {
     let tokens = renewal_tokens(server, "ann").await;
     assert_eq!(tokens.len(), 3, "two, and the offer, for which the test reads the feed again");
     check!(pay(server, &tokens[0], 100.0).await => 200);
+}
+
+#[tokio::test]
+async fn renewal_that_one_date_refused_is_released_on_the_others() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    season.offer(&json!([subscriber("ann", &[1, 2])])).await;
+    let token = renewal_tokens(server, "ann").await.remove(0);
+    block_first_seat(server, &season.events[2]).await;
+    check!(pay(server, &token, 200.0).await => 409 "seat-taken");
+    assert_eq!(season.states().await, ["RRAAA", "RRAAA", "BBAAA"]);
+    http!(server, "organiser" DELETE ("/bookings/{}/season", booking_of_token(&token).unwrap()) => 204);
+    check!(season.hold("ann", &[1, 2]).await => 201);
+}
+
+#[tokio::test]
+async fn p4_renewal_paid_before_its_first_date_was_cancelled_is_not_offered_again() {
+    let server = &Server::new();
+    let venue = http!(server, "organiser" POST "/venues" with api_testing::bodies::venue_with_floor() => 201).id();
+    let season = Season::of(server, dates(server, &venue, 3).await, json!({})).await;
+    // A standing place has no seat that would be in the way of a second offer.
+    let place = json!({"section": season.free().await.at("/areas/0/name")});
+    let list = json!([{"email": "ann@example.org", "places": [place]}, {"email": "bo@example.org", "places": [place]}]);
+    season.offer(&list).await;
+    check!(pay(server, &renewal_tokens(server, "ann").await[0], 300.0).await => 200);
+    season.cancel(0).await;
+    check!(season.offer(&list).await => .kept == 1, .repeated == 1, .refused len 0);
+}
+
+#[tokio::test]
+async fn date_stays_on_sale_until_the_deadline_and_one_that_has_ended_prevents_an_offer() {
+    let server = &Server::new();
+    let (season, list) = (Season::open(server).await, json!([subscriber("ann", &[1])]));
+    season.offer(&list).await;
+    let date = format!("/events/{}", season.events[1]);
+    http!(server, "organiser" POST "{date}/end" => 409 "event-state-conflict");
+    http!(server, "organiser" PATCH date {"date": in_days(server, 9)} => 409 "event-state-conflict");
+    http!(server, "organiser" PATCH date {"date": in_days(server, 11)} => 200);
+    check!(pay(server, &renewal_tokens(server, "ann").await[0], 100.0).await => 200);
+
+    let other = Season::open(server).await;
+    http!(server, "organiser" POST ("/events/{}/end", other.events[1]) => success);
+    check!(other.offer(&list).await => .code == "sale-closed");
+}
+
+#[tokio::test]
+async fn list_that_is_offered_after_a_restore_adds_only_the_lost_renewals() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let list = json!([subscriber("ann", &[1]), subscriber("bo", &[2])]);
+    season.offer(&json!([list[0]])).await;
+    let restored = &Server::over(server.cluster.restored().await, Arc::clone(&server.app.provider));
+    season.offer(&list).await;
+    let season = Season { server: restored, ..season };
+    check!(season.offer(&list).await => .kept == 1, .repeated == 1, .refused len 0);
+    assert_eq!(season.states().await, ["RRAAA", "BBAAA", "BBAAA"]);
 }

@@ -8,6 +8,7 @@ use serde_json::json;
 use crate::cluster::Cluster;
 use crate::crash_points::CrashPoint;
 use crate::harness::{Server, cash, visa};
+use crate::support::brands;
 use crate::support::seasons::{DAY_MS, Season, body, dates, in_days};
 
 #[tokio::test]
@@ -39,7 +40,7 @@ async fn p11_season_ticket_has_one_charge_one_email_and_no_fees() {
 }
 
 #[tokio::test]
-async fn seat_that_is_taken_on_one_date_is_not_offered_and_holds_no_other() {
+async fn p1_seat_that_is_taken_on_one_date_is_not_offered_and_holds_no_other() {
     let server = &Server::new();
     let season = Season::open(server).await;
     server.buy(&season.events[1], "bob").await;
@@ -126,8 +127,9 @@ async fn season_with_unfit_dates_is_refused_and_changes_nothing() {
     let (server, venue) = &Server::with_venue().await;
     let events = dates(server, venue, 2).await;
     let other_currency = server.event_with(venue, json!({"currency": "EUR"})).await;
+    let own_shop = server.event_with(venue, json!({"soldBy": "api"})).await;
     let (other_hall, revision) = (server.event().await, server.cluster.revision().await);
-    for second in [&other_currency, &other_hall, &events[0]] {
+    for second in [&other_currency, &own_shop, &other_hall, &events[0]] {
         http!(server, "organiser" POST "/seasons" {..body(&events), "eventIds": [events[0], second]} => 422 "invalid", .field == "eventIds");
     }
     http!(server, "organiser" POST "/seasons" {..body(&events), "keepSections": ["FLOOR"]} => 422 "invalid", .field == "keepUntil");
@@ -143,7 +145,7 @@ async fn season_with_unfit_dates_is_refused_and_changes_nothing() {
 }
 
 #[tokio::test]
-async fn server_that_dies_at_any_call_leaves_a_setup_and_a_hold_that_a_repeat_completes() {
+async fn p4_server_that_dies_at_any_call_leaves_a_setup_and_a_hold_that_a_repeat_completes() {
     let (first, venue) = Server::with_venue().await;
     let events = dates(&first, &venue, 2).await;
     let (seats, until) = (first.seats(&events[0]).await, in_days(&first, 20));
@@ -173,4 +175,18 @@ async fn server_that_dies_at_any_call_leaves_a_setup_and_a_hold_that_a_repeat_co
         );
     }
     panic!("the requests never ended");
+}
+
+#[tokio::test]
+async fn organisers_page_links_to_a_season_only_while_it_is_on_sale() {
+    let server = &Server::new();
+    let organisation = brands::found(server, "Quay").await;
+    let (venue, mut events) = (server.venue().await, Vec::new());
+    for _ in 0..2 {
+        events.push(server.event_with(&venue, json!({"organisationId": organisation})).await);
+    }
+    let link = format!("/seasons/{}", Season::of(server, events, json!({})).await.id);
+    http!(server, anyone GET root "/o/{organisation}" => has link);
+    http!(server, "organiser" PATCH link {"paused": true} => 200);
+    http!(server, anyone GET root "/o/{organisation}" => 200, lacks link);
 }

@@ -30,7 +30,7 @@ use super::reconcile::resume_step;
 use crate::app::App;
 use crate::money::risk_checks;
 use crate::request::Request;
-use crate::seasons::holds::{can_refund, may_be_of_season};
+use crate::seasons::holds::can_refund;
 
 /// Timeout for waiting on an attempt that another request began.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(15);
@@ -96,9 +96,9 @@ pub async fn pay_in_current_task(app: &App, mut payment: Payment) -> Result<Paid
     };
     combined::check(app, &found.value, &payment.parts).await?;
     for part in &payment.parts {
-        if may_be_of_season(part)
-            && part.state == BookingState::Held
+        if part.state == BookingState::Held
             && !can_refund(app, &payment.method, &*app.cached_event(part.event).await?)
+            && Box::pin(app.inventory.order(part.id)).await?.value.ledger.season.is_some()
         {
             return Err(Problem::field(
                 "paymentMethodId",

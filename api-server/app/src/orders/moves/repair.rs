@@ -25,6 +25,7 @@ use rowlock_proto::backup::restores;
 use rowlock_proto::version::ClusterVersion;
 use tokio_util::sync::CancellationToken;
 
+use crate::access::booking_pages::read_orders;
 use crate::access::{find, linked};
 use crate::app::App;
 use crate::app::supervisor::supervise;
@@ -101,9 +102,9 @@ async fn check_shard(app: &App, shard: ShardId) -> Result<bool, Error> {
 async fn check_event(app: &App, event: EventId) -> Result<(), Error> {
     let mut after = Some(0);
     while let Some(seq) = after {
-        let page = app.inventory.orders(event, seq, PAGE).await?.value;
-        after = page.items.last().filter(|_| page.more).map(|it| it.id.locator().seq());
-        for order in page.items {
+        let orders;
+        (orders, after) = read_orders(app, event, seq, PAGE).await?;
+        for order in orders {
             for done in &order.ledger.moves {
                 // Attempt 0 completed a move of an earlier version, which the new order does not record.
                 if done.state == MoveState::Done && done.plan.attempt > 0 {
