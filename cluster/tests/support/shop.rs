@@ -106,10 +106,13 @@ pub(crate) async fn event(shop: &Shop, organiser: &str) -> String {
 }
 
 pub(crate) async fn event_with(shop: &Shop, organiser: &str, seats: usize) -> String {
-    let venue = venue(shop, organiser, seats).await;
+    event_at(shop, organiser, &venue(shop, organiser, seats).await).await
+}
+
+pub(crate) async fn event_at(shop: &Shop, organiser: &str, venue: &Value) -> String {
     let event = json!({
         "name": "Ariadne auf Naxos", "description": "An opera", "category": "opera",
-        "venueId": text(&venue, "/id"), "date": "2099-12-15T19:00:00Z",
+        "venueId": text(venue, "/id"), "date": "2099-12-15T19:00:00Z",
         "saleStartDate": "2020-01-01T00:00:00Z", "currency": "USD", "prices": {"Stalls": 80},
     });
     let event = shop.post("/events", organiser, event, 201).await;

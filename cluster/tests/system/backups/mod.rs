@@ -8,6 +8,7 @@ pub(crate) mod lost_majority;
 mod point_in_time;
 mod restore;
 mod restored;
+mod seasons;
 mod service;
 mod shard_ends;
 mod unreliable_store;
