@@ -18,7 +18,7 @@ pub struct Args {
 
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Verb {
-    /// Import a season from a table, or concerts from the New York Philharmonic's performance history.
+    /// Import a schedule from a table, or concerts from the New York Philharmonic's performance history.
     ///
     /// A table (CSV, xlsx or ods) has one line for each event, with columns such as date, time and name, or
     /// home and away, and also hall, and "price A" for category A. Times are in the hall's time zone. The archive's

@@ -125,7 +125,7 @@ pub enum Command {
     Log(log::Args),
     /// Import venues, and export their plans.
     Venue(venue::Args),
-    /// Import a season of events from a spreadsheet or a concert archive.
+    /// Import events, or change the seating plan of one.
     Event(event::Args),
     /// Import orders that another system has sold.
     Order(order::Args),
