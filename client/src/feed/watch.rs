@@ -189,9 +189,10 @@ impl Watch {
             }
             Err(_) => {}
         }
+        let shard = self.shard.0 as usize;
+        self.client.search_if_unreachable(&map, shard);
         self.elsewhere().await;
-        let denial = usize::try_from(self.shard.0).ok().and_then(|shard| map.denial(shard));
-        denial
+        map.denial(shard)
             .map_or(Ok(()), |cause| Err(WatchError::Unreadable(format!("access denied: {cause}"))))
     }
 

@@ -33,6 +33,8 @@ const FOLLOWER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Timeout for getting the map from one node.
 const MAP_TIMEOUT: Duration = Duration::from_secs(2);
 const CONNECT_PAUSE: Duration = Duration::from_millis(50);
+/// Pause between two searches for a shard that can't be reached.
+const SEARCH_PAUSE: Duration = Duration::from_secs(1);
 
 /// An answer that is a reply to a command, or the result of a query.
 pub(crate) type Decided = Box<v1::Answer>;
@@ -94,6 +96,8 @@ struct Inner {
     map: RwLock<Arc<ShardMap>>,
     /// One caller fetches the map; callers that come meanwhile use the result.
     fetching: tokio::sync::Mutex<()>,
+    /// Held during a search for a shard, and the pause after it.
+    searching: Arc<tokio::sync::Mutex<()>>,
     feeds: SharedFeeds,
     freshness: Freshness,
 }
@@ -174,6 +178,7 @@ impl Client {
             jitter: AtomicU32::new(seed),
             map: RwLock::new(Arc::new(map)),
             fetching: tokio::sync::Mutex::new(()),
+            searching: Arc::default(),
             feeds: SharedFeeds::default(),
             freshness: Freshness::new(),
         };
@@ -275,6 +280,21 @@ impl Client {
         }
     }
 
+    /// Fetches the map if the shard's nodes can't be reached: they may all have been replaced, and then none says so. It
+    /// runs in the background, because asking dead nodes can take longer than any call.
+    pub(crate) fn search_if_unreachable(&self, map: &Arc<ShardMap>, shard: usize) {
+        if map.reaches_majority(shard) {
+            return;
+        }
+        let Ok(turn) = Arc::clone(&self.inner.searching).try_lock_owned() else { return };
+        let (client, stale) = (self.clone(), Arc::clone(map));
+        tokio::spawn(async move {
+            client.refetch(&stale).await;
+            tokio::time::sleep(SEARCH_PAUSE).await;
+            drop(turn);
+        });
+    }
+
     pub(crate) fn shared_feeds(&self) -> &SharedFeeds {
         &self.inner.feeds
     }
@@ -368,6 +388,7 @@ impl Client {
                 }
                 Step::NextReplica { pause } => {
                     map.pass_on(shard, node.id);
+                    self.search_if_unreachable(&map, shard);
                     pause
                 }
                 Step::Same { pause } => pause,

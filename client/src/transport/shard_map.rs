@@ -134,6 +134,14 @@ impl ShardMap {
         if 2 * causes.len() > replicas.len() { causes.pop() } else { None }
     }
 
+    /// Returns true if this client is connected to most replicas of the shard.
+    pub(crate) fn reaches_majority(&self, shard: usize) -> bool {
+        let replicas = &self.shards[shard].replicas;
+        let up =
+            replicas.iter().filter(|&&node| self.nodes[node].connection.health() == Health::Up);
+        2 * up.count() > replicas.len()
+    }
+
     pub(crate) fn guess(&self, shard: usize) -> &Node {
         let shard = &self.shards[shard];
         let guess = shard.guess.load(Ordering::Relaxed) % shard.replicas.len();

@@ -93,6 +93,12 @@ async fn the_leader_is_followed_and_remembered() {
 }
 
 #[tokio::test]
+async fn call_finds_a_shard_whose_known_nodes_are_all_gone() {
+    let (client, _gone) = fake::moved_cluster(vec![each(grant)]).await;
+    assert_eq!(hold(&client, 3).await, Ok(vec![3]));
+}
+
+#[tokio::test]
 async fn call_reaches_the_majority_past_an_old_leader_and_its_follower() {
     // An old leader that has restarted knows no leader, and does not report the shard as down.
     for down in [true, false] {

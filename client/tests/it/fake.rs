@@ -9,7 +9,7 @@ use rowlock_client::types::BookingId;
 use rowlock_client::{Client, Config};
 use rowlock_proto::v1;
 use rowlock_proto::v1::inventory_server::{Inventory, InventoryServer};
-use tokio::net::TcpListener;
+use tokio::net::{TcpListener, TcpSocket};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::{ReceiverStream, TcpListenerStream};
 use tonic::{Request, Response, Status, Streaming};
@@ -44,6 +44,26 @@ struct Node {
 /// Starts a node for each of the scripts, all replicas of the one shard, and a client. The map names the first as the
 /// leader.
 pub(crate) async fn cluster(scripts: Vec<Scripts>) -> Client {
+    connect(start(scripts).await.0).await
+}
+
+/// Like [`cluster`], but the client's map has the shard on a node that is gone. The socket keeps its port closed.
+pub(crate) async fn moved_cluster(scripts: Vec<Scripts>) -> (Client, TcpSocket) {
+    let (endpoints, map) = start(scripts).await;
+    let gone = TcpSocket::new_v4().unwrap();
+    gone.bind(([127, 0, 0, 1], 0).into()).unwrap();
+    let later = v1::ClusterMap { epoch: 2, ..map.lock().unwrap().clone() };
+    map.lock().unwrap().nodes[0].addr = gone.local_addr().unwrap().to_string();
+    let client = connect(endpoints).await;
+    *map.lock().unwrap() = later;
+    (client, gone)
+}
+
+async fn connect(endpoints: Vec<String>) -> Client {
+    Client::connect(Config { endpoints, ..Config::default() }).await.unwrap()
+}
+
+async fn start(scripts: Vec<Scripts>) -> (Vec<String>, Arc<Mutex<v1::ClusterMap>>) {
     let map = Arc::new(Mutex::new(v1::ClusterMap::default()));
     let mut nodes = Vec::new();
     for (id, scripts) in (1..).zip(scripts) {
@@ -67,7 +87,7 @@ pub(crate) async fn cluster(scripts: Vec<Scripts>) -> Client {
         shards: vec![v1::ShardEntry { shard: 0, replicas, leader_node: 1 }],
         slots: Bytes::from(vec![0; 2 * 4096]),
     };
-    Client::connect(Config { endpoints, ..Config::default() }).await.unwrap()
+    (endpoints, map)
 }
 
 #[tonic::async_trait]

@@ -41,6 +41,14 @@ async fn a_feed_goes_on_elsewhere_without_gap_or_repetition() {
 }
 
 #[tokio::test]
+async fn feed_finds_a_shard_whose_known_nodes_are_all_gone() {
+    let (client, _gone) = fake::moved_cluster(vec![scripts(|_| Ok(vec![batch(&[1])]))]).await;
+    let mut watch = client.watch(ShardId(0), 0);
+    let next = tokio::time::timeout(Duration::from_secs(10), watch.next()).await;
+    assert_eq!(next.unwrap().unwrap().changes[0].revision, 1);
+}
+
+#[tokio::test]
 async fn a_compacted_feed_says_from_where_it_can_be_had() {
     let client = fake::cluster(vec![scripts(|_| {
         let mut status = Status::failed_precondition("compacted");
