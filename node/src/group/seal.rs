@@ -22,7 +22,10 @@ use prost::Message as _;
 use rowlock_proto::v1;
 use rowlock_proto::v1::seal::Stage;
 use rowlock_types::access::UserKind;
-use rowlock_types::{CommandKind as Kind, OrganisationCommand as Organisation, legacy};
+use rowlock_types::risk::RiskCommand;
+use rowlock_types::{
+    CommandKind as Kind, MoneyCommand as Money, OrganisationCommand as Organisation, legacy,
+};
 use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
 
 use crate::base::meta::write_synced;
@@ -135,6 +138,9 @@ fn is_of_a_consumer(command: &Kind) -> bool {
     // The consumer of users' lists registers a user for each guest, under a name that no address has.
     matches!(command, Kind::RegisterUser { doc, .. } if legacy::user_kind(&doc.email) == UserKind::Guest)
         || matches!(command, Kind::AddUser { kind, .. } if **kind == UserKind::Guest)
+        // Before tickets are emailed, the other dates of a sold order follow its lead, and the sale is scored.
+        || matches!(command, Kind::Money(Money::SettlePart { .. } | Money::RefundPart { .. }))
+        || matches!(command, Kind::Risk(RiskCommand::Note { .. }))
         || matches!(
             command,
             Kind::Consumer(_)
@@ -198,6 +204,20 @@ mod tests {
         assert!(!node.refuses_query(&read));
         node.change(dir.path(), seal(1, Stage::Sealed)).await.unwrap();
         assert!(node.refuses_query(&read) && !node.refuses_query(&Query::Consumers));
+    }
+
+    #[tokio::test]
+    async fn draining_admits_what_a_ticket_email_waits_for_but_no_new_sale() {
+        let (dir, node) = (tempfile::tempdir().unwrap(), Seal::default());
+        let [booking, lead] = [1, 2].map(rowlock_proto::BookingId);
+        let commands = [
+            Kind::Money(Money::SettlePart { booking, lead, attempt: 1, payment: None }),
+            Kind::Money(Money::RefundPart { booking: lead, part: booking }),
+            Kind::Risk(RiskCommand::Note { booking, reasons: Vec::new(), look: true }),
+            Kind::Money(Money::PrepareOrder { booking: lead, attempt: 1 }),
+        ];
+        node.change(dir.path(), seal(1, Stage::Draining)).await.unwrap();
+        assert_eq!(commands.each_ref().map(|it| node.refuses(it)), [false, false, false, true]);
     }
 
     #[tokio::test]
