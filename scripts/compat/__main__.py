@@ -89,7 +89,9 @@ def main() -> int:
     try:
         if arguments.command == "record" or arguments.only != ["sources"]:
             programs.require()
-        with tempfile.TemporaryDirectory(prefix="rowlock-compat-") as folder:
+        # A record contains this path, and TMPDIR may have a user's name in it.
+        parent = "/tmp" if arguments.command == "record" else None
+        with tempfile.TemporaryDirectory(prefix="rowlock-compat-", dir=parent) as folder:
             scratch = Path(folder).resolve()
             if arguments.command == "record":
                 recording.record(programs, arguments.release, arguments.seed, scratch)

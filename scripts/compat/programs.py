@@ -18,9 +18,8 @@ STOP_TIMEOUT = 10
 
 def environment() -> dict[str, str]:
     """Returns the environment without the caller's proxies and settings for Rowlock, which could name other hosts."""
-    return {
-        key: value for key, value in os.environ.items() if not re.match(r"ROWLOCK_|RUST_LOG|\w+_PROXY$", key.upper())
-    }
+    left_out = re.compile(r"ROWLOCK_(?!TOOLS$)|RUST_LOG|\w+_PROXY$")
+    return {key: value for key, value in os.environ.items() if not left_out.match(key.upper())}
 
 
 @dataclass(frozen=True)

@@ -11,7 +11,8 @@ CUSTOMER, LIST = "patron", "/users/me/bookings?limit=100"
 def moved_orders_join_their_customers_list(session: Session) -> list[Finding]:
     """Later steps expect them among the recorded orders. An exception would have to repeat the whole lists."""
     moved = {it["body"]["toBookingId"] for it in session.record["repeats"] if it["path"].endswith("/move")}
-    if not moved:
+    # From version 3 on, a move keeps its owner, so the record lists these orders already.
+    if not moved or session.record["clusterVersion"] >= 3:
         return []
 
     def listed(path: str) -> list[tuple[int, JsonObject]]:

@@ -4,6 +4,7 @@ Earlier chapters leave its corrected buyers, guests, friends and finished reques
 """
 
 from compat.api import at, payment
+from compat.commands import money
 from compat.story.client import Story
 from compat.story.theatre import desk_hold, play, scan
 from compat.story.venues import seat_list, venue
@@ -71,5 +72,6 @@ def own_shop(story: Story) -> None:
     held = story.post(f"/events/{event}/holds", "ownShop", order)
     story.post(at(held, "/attempts"), "ownShop", {"amountMinor": held["totalMinor"]})
     story.put(at(held, "/attempts/1/intent"), "ownShop", {"intent": "pay-1"})
+    money(story.playground, held, {"reportUnresolved": 1})
     story.post(at(held, "/attempts/1/confirm"), "ownShop", {"intent": "pay-1"})
     story.keep(base + "/orders/order-1", "ownShop", ignore=["qrCode"])

@@ -1,4 +1,4 @@
-"""What format 2 adds to sales: rules for buyers, sent tickets, visits, imported orders, taxes, rounding and refunds."""
+"""Sales from format 2 on: rules for buyers, sent tickets, visits, imported orders, taxes, rounding and refunds."""
 
 from compat.api import at
 from compat.story.client import Story
@@ -12,6 +12,16 @@ def guest_sale(story: Story, event: str, who: str, address: str) -> Json:
     held = story.hold(event, None, 2, buyer={"name": story.title("Guest"), "email": address})
     story.callers[who] = {"secret": held["orderToken"]}
     return story.pay(held, who)
+
+
+def corrected_addresses(story: Story) -> None:
+    event = play(story, "Comedy of Errors")
+    for who, choice, admits in [("kept", "keepCodes", True), ("recalled", "recallTickets", False)]:
+        sale = card_sale(story, event, 1)
+        sale = story.put(at(sale, "/buyer"), "director", {"email": story.address(f"wrong-{who}")})
+        buyer = {"name": story.title("Guest"), "email": story.address(who), choice: True}
+        story.put(at(sale, "/buyer"), "director", buyer)
+        scan(story, event, sale["tickets"][0]["code"], admits)
 
 
 def buyer_rules(story: Story) -> None:

@@ -1,0 +1,77 @@
+"""Sends commands to the nodes over gRPC, and finds those that their logs lack."""
+
+import base64
+import json
+import re
+import subprocess
+import uuid
+
+from compat.errors import Failure
+from compat.playground import Playground
+from compat.programs import environment
+from compat.records import REPOSITORY
+from compat.timing import TIMEOUT, wait_for
+from compat.values import JsonObject
+
+DIGITS = str.maketrans("0123456789abcdefghjkmnpqrstvwxyz", "0123456789abcdefghijklmnopqrstuv")
+ENTRIES_MAX = 1000
+
+
+def bits(text: str) -> int:
+    return int(text.partition("-")[2].translate(DIGITS), 32)
+
+
+def encoded(number: int) -> str:
+    return base64.b64encode(number.to_bytes(16)).decode()
+
+
+def wire_id(text: str) -> str:
+    return encoded(bits(text))
+
+
+def execute(playground: Playground, slot: int, kind: JsonObject) -> None:
+    """Sends a command that must be accepted, with the API server's certificate."""
+    command = {"principal": encoded(0), "key": encoded(uuid.uuid4().int)} | kind
+    certs = playground.folder / "certs"
+    flags = {
+        "protocol": "grpc",
+        "schema": REPOSITORY / "proto/proto",
+        "cacert": certs / "ca.crt",
+        "cert": certs / "api-playground.crt",
+        "key": certs / "api-playground.key",
+        "data": json.dumps({"slot": slot, "timeoutMs": 10_000, "command": command}),
+    }
+    buf = [str(REPOSITORY / ".ci/tool"), "buf", "curl", *(f"--{flag}={value}" for flag, value in flags.items())]
+
+    def leader_accepts() -> bool:
+        for node in (it for it in range(3) if playground.is_running(f"node-{it + 1}")):
+            url = f"https://127.0.0.1:{playground.ports.first_grpc + node}/rowlock.v1.Inventory/Execute"
+            done = subprocess.run([*buf, url], capture_output=True, text=True, timeout=TIMEOUT, env=environment())
+            if done.returncode or "refusal" in (answer := json.loads(done.stdout)):
+                raise Failure(f"{kind}: {done.stdout}{done.stderr}")
+            if "reply" in answer:
+                return True
+        return False
+
+    wait_for("a leader", leader_accepts)
+
+
+def money(playground: Playground, booking: JsonObject, kind: JsonObject) -> None:
+    # A booking's id begins with the twelve bits of its slot.
+    execute(playground, bits(booking["bookingId"]) >> 116, {"money": {"booking": wire_id(booking["bookingId"])} | kind})
+
+
+def added_in(version: int) -> set[str]:
+    table = (REPOSITORY / "proto/types/src/command.rs").read_text(encoding="utf-8")
+    return set(re.findall(rf'"([a-z-]+)"[^"]*? since V{version},', table))
+
+
+def logged(playground: Playground, shards: int) -> set[str]:
+    names: set[str] = set()
+    for shard in range(shards):
+        first, has_more = 1, True
+        while has_more:
+            entries = playground.rowctl("log", "show", shard, "--from", first, "--count", ENTRIES_MAX)
+            names.update(command["name"] for entry in entries for command in entry["commands"])
+            first, has_more = first + ENTRIES_MAX, len(entries) == ENTRIES_MAX
+    return names
