@@ -88,6 +88,7 @@ bench:
 	python3 scripts/bench-failover
 	bash scripts/bench-engine
 	python3 scripts/bench-backup
+	python3 scripts/bench-renewals
 
 # `make jepsen SEEDS=100 JEPSEN="--minutes 3"` for a short one. The store and the decoders come first, for some minutes.
 SEEDS ?= 1000
