@@ -158,11 +158,26 @@ async fn emails(server: &Server, subject: &str) -> Vec<Part> {
     all.filter(|it| it.header("Subject").starts_with(subject)).collect()
 }
 
+/// Swaps the numbers of the first and the third seat, so that labels and indexes no longer agree with other dates.
+async fn renumber(server: &Server, date: &str) {
+    let hall = http!(server, anyone GET "/events/{date}/seats");
+    let cells = |at: usize| {
+        ["section", "row", "seatNumber"].map(|it| hall.text_at(&format!("/seats/{at}/{it}")))
+    };
+    let map = http!(server, anyone GET "/events/{date}/seat-map" => .categories len 1);
+    let line = |at| format!("{},{}", cells(at).join(","), map.text_at("/categories/0/name"));
+    let lines = Vec::from_iter((0..hall.list("/seats").len()).map(line));
+    let renames = [(0, 2), (2, 0)].map(|(old, new)| json!({"old": cells(old), "new": cells(new)}));
+    let list = format!("section,row,seat,category\n{}", lines.join("\n"));
+    http!(server, "admin" PUT "/events/{date}/seat-map" {"seatList": list, "renames": renames} => 204);
+}
+
 async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
     let event = http!(server, anyone GET ("/events/{}", dates[0]));
     http!(server, "admin" PATCH ("/organisations/{}", event.text_at("/organisationId")) {"language": "en"} => 200);
     server.add_user("alice").await;
     server.buy(&dates[0], "alice").await;
+    renumber(server, &dates[10]).await;
     page.click("Sell").await;
     page.click("Choose from a list").await;
     page.click("Seat 1,").await;
@@ -178,6 +193,8 @@ async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
     page.see("Apr 3, 2099").await;
     page.see("Paid online · €51.00").await;
     page.check("moved").await;
+    let sold = http!(server, "admin" GET ("/events/{}/seats?status=SOLD", dates[10]));
+    assert_eq!(sold.texts("/seats/*/seatNumber"), ["2", "1"]);
     let available = async |at: usize| http!(server, "alice" GET ("/events/{}", dates[at]));
     assert!(
         available(0).await.at("/availableSeats") == 96
