@@ -42,7 +42,7 @@ pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
           orders that a review rejected later.", "Void and reject them again."),
         ("booking references", "From cluster version 3 on, numbers skip ahead, so references (`BKG-…`) and ids of lost bookings are not used again.",
          "If `rowctl upgrade status` shows an earlier version, finalise before you sell."),
-        ("events", "Later events, edits, prices, blocked seats and cancellations are undone.",
+        ("events", "Later events, edits, prices, plans, seasons, renewals, blocked seats and cancellations are undone.",
          "Repeat them. Cancelling again pays no refund twice."),
         ("grace periods", "A cancellation that was pending is pending again for 24 hours, even if it was taken back or carried out later.",
          "Open each paused event in the desk, and choose Take back or Cancel now."),
