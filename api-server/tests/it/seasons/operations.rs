@@ -140,7 +140,7 @@ async fn corrected_or_deleted_buyer_changes_on_all_dates() {
         {"seatIds": server.seats(&season.events[1]).await[..1], "buyer": {"email": "typo@example.org"}} => 201);
     server.pay_as(&held, held.token()).await;
     let ticket = http!(server, bearer(held.token()) GET "/bookings/{held}/season" => .cards len 1);
-    // That would transfer the whole season ticket.
+    // A guest may not change the address, since a new one would transfer the season ticket.
     http!(server, bearer(held.token()) PUT "/bookings/{held}/buyer" {"email": "friend@example.org"} => 403);
     let (buyer, last) = (format!("/bookings/{}/buyer", booking(&ticket, 1)), booking(&ticket, 2));
     http!(server, "organiser" PUT buyer {"email": "bea@example.org"} => success);
