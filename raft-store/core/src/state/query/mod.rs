@@ -120,8 +120,9 @@ impl State {
         // Every visitor's page needs this, so only the seats that may differ from a free one are looked up.
         let free = if pending { seat_state::HELD } else { seat_state::AVAILABLE };
         let mut states = vec![free; event.layout.categories.len()];
-        let allocated = event.terms.iter().flat_map(|terms| terms.allocated.keys());
-        let set_aside = event.blocked().seats.keys().chain(allocated).map(|&seat| (seat, 0));
+        let allocated = event.terms.iter().flat_map(|terms| &terms.allocated);
+        let of_others = allocated.filter(|&(_, &by)| by != channel).map(|(seat, _)| seat);
+        let set_aside = event.blocked().seats.keys().chain(of_others).map(|&seat| (seat, 0));
         set_aside.chain(event.seats().stored_owners().owned()).for_each(|(seat, owner)| {
             if let Some(byte) = states.get_mut(seat as usize) {
                 *byte = state(seat, owner);
