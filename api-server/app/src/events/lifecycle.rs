@@ -115,6 +115,9 @@ pub async fn set_end(call: &Call, event: &Event, new: SaleEnd) -> Result<(), Pro
     let ends_ms = parse_time_or_zero("saleEndDate", sale_end_date.flatten().as_deref())?;
     let desk_ms = desk_sale_end_date.map(|it| parse_time_or_zero("deskSaleEndDate", it.as_deref()));
     let desk_ms = desk_ms.transpose()?;
+    if ends_ms != 0 {
+        Box::pin(require_sale_until_deadline(app, event.id, ends_ms)).await?;
+    }
     // The desk comes first, so that a cluster of version 1 refuses the request before it changes anything.
     if let Some(desk_ms) = desk_ms
         && desk_ms != app.inventory.event_details(event.id).await?.value.desk_ends_ms

@@ -12,7 +12,7 @@ use rowlock_proto::version::ClusterVersion;
 
 use super::code_dates::{self, MovedEnd};
 use super::run_times;
-use super::season_attributes::require_sale_until_deadline;
+use super::season_attributes::{require_sale_until_deadline, season_sale_end_ms};
 use crate::app::{App, Call};
 
 /// Applies the patch to the event, and returns warnings about what has moved with its date.
@@ -26,7 +26,9 @@ pub(super) async fn update_event(
         apply(call, event, EventPatch { date_ms: None, ..patch }).await?;
         return Ok(Vec::new());
     };
-    Box::pin(require_sale_until_deadline(&call.app, event.id, date_ms)).await?;
+    // The end of the sale moves with the date.
+    let ends_ms = date_ms.saturating_sub(event.spec.date_ms - season_sale_end_ms(event));
+    Box::pin(require_sale_until_deadline(&call.app, event.id, ends_ms)).await?;
     let terms = || call.app.inventory.terms(event.id, 0, 0);
     let before = terms().await?.value;
     Box::pin(run_times::move_date(call, event, date_ms, Box::pin(apply(call, event, patch))))

@@ -2,7 +2,7 @@
 
 use api_base::problem::Problem;
 use api_base::time;
-use rowlock_client::types::EventId;
+use rowlock_client::types::{Event, EventId};
 use rowlock_proto::ErrorCode;
 
 use crate::app::App;
@@ -30,8 +30,16 @@ pub(crate) fn holder(id: &str) -> Holder {
     Holder::name("season", id)
 }
 
+/// Returns the time from which no season ticket can include this date: its start, or an earlier end of its sale.
+pub(crate) fn season_sale_end_ms(date: &Event) -> u64 {
+    match date.life.sale_ends_ms {
+        0 => date.spec.date_ms,
+        ends_ms => ends_ms.min(date.spec.date_ms),
+    }
+}
+
 /// Refuses to end the sale of a coming date at `ends_ms` if subscribers may still renew after that.
-pub(super) async fn require_sale_until_deadline(
+pub(crate) async fn require_sale_until_deadline(
     app: &App,
     event: EventId,
     ends_ms: u64,

@@ -26,6 +26,7 @@ use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 use crate::app::attributes::AttributePatch;
 use crate::app::{App, Call};
+use crate::events::season_attributes::season_sale_end_ms;
 use crate::fields::parse_time;
 use crate::layout::{Layout, SeatLabel};
 use crate::places::SEATS_MAX;
@@ -240,6 +241,10 @@ pub async fn offer(
             "renewUntil",
             "must be within the next 90 days, and before the season's next date",
         ));
+    }
+    if let Some(date) = season.remaining().find(|it| season_sale_end_ms(it) < until_ms) {
+        let late = Problem::field("renewUntil", "must not be after the end of this date's sale");
+        return Err(holds::on_date(late, date));
     }
     if !is_dry_run && season.status() == SeasonStatus::Interrupted {
         Box::pin(release_orphans(call, season)).await.map_err(Problem::after_side_effect)?;

@@ -32,6 +32,7 @@ use crate::app::attributes::{AttributePatch, Attributes};
 use crate::app::{App, Call};
 use crate::events::code_dates::{self, CodeKind, MovedEnd};
 use crate::events::late_sales;
+use crate::events::season_attributes::require_sale_until_deadline;
 use crate::seasons;
 use crate::terms::codes::{self, ExistingCodes};
 use crate::terms::pricing::removed_taxed_fee;
@@ -357,6 +358,10 @@ impl Copying<'_> {
     async fn times(&self) -> Result<(), Problem> {
         let Self { app, id, user, .. } = *self;
         let (from, to) = (&self.from.details, &self.to.details);
+        let ends_ms = self.shift().with_date(from.event.life.sale_ends_ms)?;
+        if ends_ms != 0 {
+            Box::pin(require_sale_until_deadline(app, id, ends_ms)).await?;
+        }
         let times = (from.event.life.doors_before_ms, from.event.life.lasts_ms);
         if times != (to.event.life.doors_before_ms, to.event.life.lasts_ms) {
             app.inventory.set_event_times(id, times, user, self.key()).await?;
@@ -365,7 +370,6 @@ impl Copying<'_> {
         if desk_ends_ms != to.desk_ends_ms {
             app.inventory.set_desk_sale_end(id, desk_ends_ms, user, self.key()).await?;
         }
-        let ends_ms = self.shift().with_date(from.event.life.sale_ends_ms)?;
         if ends_ms != to.event.life.sale_ends_ms {
             app.inventory.set_sale_end(id, ends_ms, user, self.key()).await?;
         }

@@ -259,6 +259,33 @@ async fn date_stays_on_sale_until_the_deadline_and_one_that_has_ended_prevents_a
 }
 
 #[tokio::test]
+async fn sale_end_before_the_deadline_is_refused_when_it_is_set_moved_or_copied() {
+    let server = &Server::new();
+    let first = dates(server, &server.venue().await, 1).await.remove(0);
+    let added = http!(server, "organiser" POST "/events/{first}/dates" {"dates": [in_days(server, 37), in_days(server, 44)]} => 200);
+    let events = added.texts("/dates/*/eventId");
+    for event in &events {
+        http!(server, "organiser" POST "/events/{event}/publish" => success);
+    }
+    let (season, list) =
+        (Season::of(server, events, json!({})).await, json!([subscriber("ann", &[1])]));
+    let date = format!("/events/{}", season.events[0]);
+    let end_in = |days| json!({"saleEndDate": in_days(server, days)});
+    http!(server, "organiser" PUT "{date}/sale-end" with end_in(9) => 200);
+    check!(season.offer(&list).await => 422 "invalid", .field == "renewUntil");
+    http!(server, "organiser" PUT "{date}/sale-end" with end_in(11) => 200);
+    check!(season.offer(&list).await => .kept == 1);
+
+    http!(server, "organiser" PUT "{date}/sale-end" with end_in(9) => 409 "event-state-conflict");
+    http!(server, "organiser" PATCH date {"date": in_days(server, 35)} => 409 "event-state-conflict");
+    http!(server, "organiser" PUT "/events/{first}/sale-end" with end_in(1) => 200);
+    http!(server, "organiser" POST "/events/{first}/dates/apply" {"parts": ["times"]} => .failed == 1);
+    server.cluster.advance(9 * DAY_MS + 60_000);
+    http!(server, "organiser" PUT ("/events/{}/sale-end", season.events[1]) {"saleEndDate": null} => 200);
+    check!(pay(server, &renewal_tokens(server, "ann").await[0], 100.0).await => 200);
+}
+
+#[tokio::test]
 async fn list_that_is_offered_after_a_restore_adds_only_the_lost_renewals() {
     let server = &Server::new();
     let season = Season::open(server).await;
