@@ -13,6 +13,7 @@ pub(crate) mod external_users;
 pub(crate) mod guests;
 pub(crate) mod harness;
 pub(crate) mod issuer_sign_in;
+pub(crate) mod live_provider;
 pub(crate) mod multi_day_events;
 pub(crate) mod orders;
 pub(crate) mod own_shop;

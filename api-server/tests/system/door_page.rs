@@ -2,6 +2,7 @@
 
 use std::io::Write as _;
 use std::path::Path;
+use std::sync::Arc;
 
 use qrcode::{Color, EcLevel, QrCode};
 use serde_json::json;
@@ -11,7 +12,9 @@ use tokio::sync::watch;
 use crate::browser::{Browser, Screen};
 use crate::harness::{Reply, Server, listen};
 use crate::support::door_links::House;
+use crate::support::live_provider::Live;
 use crate::support::orders::{NAMES, SEARCHES};
+use crate::support::seasons::Season;
 
 /// Width and height of the film's frames, and frames per second.
 const EDGE: usize = 400;
@@ -290,6 +293,22 @@ async fn door_admits_old_barcodes_online_and_offline() {
     let first = phone.run("document.querySelector('.recent li').innerText").await;
     assert!(first.as_str().unwrap().contains("FLOOR · row B · seat 1"), "{first}");
     phone.check("door-let-in-twice").await;
+}
+
+#[tokio::test]
+async fn offline_door_of_a_live_shop_refuses_a_season_card_from_test_mode() {
+    let server = Server::new();
+    let season = Season::open(&server).await;
+    let ticket = season.buy("alice", &[0]).await;
+    let live = Server::over(server.cluster.clone(), Arc::new(Live));
+    let network = Network::to(&live.serve().await).await;
+    let mut phone = Browser::start(Screen::Phone).await;
+    open_door(&mut phone, &live, &network.url, &season.events[1]).await;
+    phone.click("Start scanning").await;
+    phone.see("0 of 1").await;
+    network.works.send_replace(false);
+    phone.type_keys(&format!("{}\r", ticket.text_at("/cards/0/code"))).await;
+    phone.see("This is a test ticket").await;
 }
 
 /// Counts the tickets of the door list that the phone has stored.

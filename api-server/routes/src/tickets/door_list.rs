@@ -4,6 +4,7 @@ use api_app::access::booking_pages::read_page;
 use api_app::app::Call;
 use api_app::doors::list::DoorList;
 use api_app::layout::SeatLabel;
+use api_app::tickets::printed::code_payload;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::{time, words};
@@ -70,6 +71,9 @@ struct DoorListTicketView {
     /// the event's id, a colon and the barcode.
     #[serde(skip_serializing_if = "Option::is_none")]
     old_barcode_hash: Option<String>,
+    /// True if it was paid in test mode, which a season card or a name does not show. Missing otherwise.
+    #[serde(skip_serializing_if = "std::ops::Not::not")]
+    is_test: bool,
     #[serde(skip_serializing_if = "Option::is_none")]
     redeemed_at: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -122,6 +126,7 @@ impl DoorListTicketView {
             status: ticket.status_for(holder),
             version: place.version(),
             old_barcode_hash: list.old_barcodes.hash_of(ticket),
+            is_test: code_payload(ticket).test,
             redeemed_at: ticket.admission().map(|it| time::rfc3339(it.at_ms)),
             door: ticket.admission().map(|it| it.door.to_owned()),
             came: ticket.is_used(),

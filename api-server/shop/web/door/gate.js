@@ -204,7 +204,7 @@ export async function admit(text, typed = false) {
   if (ticket && (await isSigned(ticket, keys))) return record(await ask({ code: ticket.code }, ticket));
   const imported = await withOldBarcode(text);
   // An old barcode stands for the first code of its ticket.
-  if (imported) return record(await ask({ code: text.trim() }, { ticketId: imported.ticketId, eventId: at.event.id, version: 0 }));
+  if (imported) return record(await ask({ code: text.trim() }, { ...imported, eventId: at.event.id, version: 0 }));
   // The server can correct letters that a keyboard changed, and knows keys and old barcodes that are newer than this phone's.
   if (at.online && text.trim()) return record(await ask({ code: text.trim() }, null));
   if (ticket) return record(refused(t("This ticket was not signed by this shop.")));

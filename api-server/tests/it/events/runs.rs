@@ -452,7 +452,7 @@ async fn order_paid_in_test_mode_is_not_moved_to_real_tickets() {
     let theatre = Theatre::new().await;
     let (date, order) = (theatre.add("2099-04-03T19:30").await, theatre.order().await);
     let body = json!({"toBookingId": theatre.hold(&date, &[0, 1]).await});
-    let provider = std::sync::Arc::new(crate::payments::three_d_secure::Live);
+    let provider = std::sync::Arc::new(crate::support::live_provider::Live);
     let live =
         Theatre { server: Server::over(theatre.server.cluster.clone(), provider), ..theatre };
     check!(live.move_as("sam", &order, body).await => 409 "ticket-void");

@@ -25,7 +25,7 @@ async fn p7_card_admits_once_on_each_date_together_with_its_ticket() {
     for (date, event) in season.events.iter().enumerate() {
         let hash =
             hex::encode(barcode_hash(event.parse().unwrap(), ticket.text_at("/cards/0/code")));
-        http!(server, "organiser" GET "/events/{event}/door-list" => .tickets[0].oldBarcodeHash == hash);
+        http!(server, "organiser" GET "/events/{event}/door-list" => .tickets[0].oldBarcodeHash == hash, .tickets[0].isTest == true);
         let own = http!(server, "alice" GET ("/bookings/{}", booking(&ticket, date)));
         check!(scan(&season, &ticket, date).await => 200);
         check!(scan(&season, &ticket, date).await => 409 "ticket-redeemed");
