@@ -11,12 +11,14 @@ use rowlock_core::{Config, State};
 
 use super::fixture::BOUND_MS;
 use super::goldens::file::{self, Entry, Layout, hex, unhex};
+use super::goldens::world_of;
 use super::script::world_after;
 
 const FILE: &str = "tests/goldens/v1-logs.txt";
 
-/// Scripts whose logs are recorded. Together they cover every area of the core.
+/// Scripts and golden states whose logs are recorded. Together they cover every area of the core.
 const SCRIPTS: &[&str] = &[
+    "access.txt",
     "buyers_limits.txt",
     "cancel_refunds.txt",
     "capture.txt",
@@ -25,6 +27,7 @@ const SCRIPTS: &[&str] = &[
     "check_out_passes.txt",
     "desk_end.txt",
     "doors.txt",
+    "email_queue.txt",
     "exchange_paid.txt",
     "expired_days.txt",
     "expiry.txt",
@@ -32,12 +35,18 @@ const SCRIPTS: &[&str] = &[
     "grace_period_repeats.txt",
     "grace_period_states.txt",
     "grace_period_waiting.txt",
+    "if_held.txt",
     "late_success.txt",
+    "moves.txt",
     "organisations.txt",
     "promotion_refund.txt",
     "queue.txt",
     "refund.txt",
     "reschedule.txt",
+    "unresolved_payments.txt",
+    "v3-combined.txt",
+    "v3-plan-changes.txt",
+    "v3-seasons.txt",
     "waitlist.txt",
 ];
 
@@ -54,7 +63,7 @@ pub(crate) const LOGS: Layout = Layout {
 };
 
 fn record(script: &str) -> String {
-    let world = world_after(script);
+    let world = world_of(script).unwrap_or_else(|| world_after(script));
     let entries: Vec<String> = world.log.iter().map(|entry| hex(entry)).collect();
     format!("{}\ndigest {}", entries.join("\n"), hex(&world.state.digest()))
 }

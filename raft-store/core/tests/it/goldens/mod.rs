@@ -29,11 +29,11 @@ use rowlock_types::{
 
 use self::directory::{accounts, consumers, organisations, sms, user_lists, webhooks};
 use self::events::{
-    blocked, doors, grace_period, lifecycle, requests, retention, sale_ends, time_zones,
-    venue_corrections,
+    blocked, doors, grace_period, lifecycle, plan_changes, requests, retention, sale_ends,
+    time_zones, venue_corrections,
 };
 use self::file::{LINES, hex, unhex};
-use self::payments::{adjustments, exchange, imports, money, moves, returns};
+use self::payments::{adjustments, combined, exchange, imports, money, moves, returns, seasons};
 use self::sales::{buyers, desk, risk, terms, waiting_room, waitlist};
 use crate::fixture::{World, booking, map_hash, spec};
 
@@ -293,7 +293,7 @@ macro_rules! golden {
     };
 }
 
-const GOLDENS: [Golden; 30] = [
+const GOLDENS: [Golden; 33] = [
     Golden { file: "v1.txt", commands, changes, world, kinds: &[0, 1, 2, 3, 4, 5, 6, 7] },
     Golden {
         file: "v1-places.txt",
@@ -321,6 +321,9 @@ const GOLDENS: [Golden; 30] = [
     golden!("v2-adjustments.txt", adjustments, &[0, 1, 4, 5, 6, 9, 11, 13, 15, 35]),
     golden!("v1-requests.txt", requests, &[0, 1, 3, 4, 12, 28]),
     golden!("v3-moves.txt", moves, &[0, 1, 4, 5, 6, 9, 15, 35]),
+    golden!("v3-combined.txt", combined, &[0, 1, 4, 5, 6, 9, 15, 35, 36]),
+    golden!("v3-seasons.txt", seasons, &[0, 1, 4, 5, 6, 9, 11, 13, 15, 35, 36, 53]),
+    golden!("v3-plan-changes.txt", plan_changes, &[0, 1, 4, 5, 6, 8, 28, 35]),
     golden!("v1-returns.txt", returns, &[0, 1, 4, 5, 6, 9, 11, 15]),
     golden!("v1-texts.txt", sms, &[0, 1, 3, 4, 12]),
     golden!("v1-accounts.txt", accounts, &[0, 1, 3, 4, 12]),
@@ -337,6 +340,11 @@ const GOLDENS: [Golden; 30] = [
     golden!("v1-buyers.txt", buyers, &[0, 1, 4, 5, 6, 29]),
     golden!("v1-risk.txt", risk, &[0, 1, 4, 5, 6, 40]),
 ];
+
+/// Returns the state of a golden file, with the log that led to it.
+pub(crate) fn world_of(file: &str) -> Option<World> {
+    GOLDENS.iter().find(|golden| golden.file == file).map(|golden| (golden.world)())
+}
 
 fn records(state: &State) -> BTreeMap<Vec<u8>, Vec<u8>> {
     let keys = state.record_keys().into_iter();

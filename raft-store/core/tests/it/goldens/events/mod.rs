@@ -5,6 +5,7 @@ pub(super) mod doors;
 pub(super) mod grace_period;
 pub(super) mod lifecycle;
 mod numbering;
+pub(super) mod plan_changes;
 pub(super) mod requests;
 pub(super) mod retention;
 pub(super) mod sale_ends;

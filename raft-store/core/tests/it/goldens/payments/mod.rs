@@ -1,9 +1,11 @@
 //! Samples for the golden files of payments, refunds, receipts and imported orders.
 
 pub(super) mod adjustments;
+pub(super) mod combined;
 pub(super) mod exchange;
 pub(super) mod imports;
 pub(super) mod money;
 pub(super) mod moves;
 pub(super) mod receipts;
 pub(super) mod returns;
+pub(super) mod seasons;
