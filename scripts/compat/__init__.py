@@ -9,9 +9,10 @@ The package uses the standard library only, and reaches the programs as a user d
     openapi.py, surface.py             what counts as a difference in routes, flags, JSON output and metrics
     help_text.py                       reads commands and flags from --help
     frozen.py                          what counts as a difference in goldens, commands and the client API
+    interfaces.py, rowctl_tour.py      the same for the libraries and the chart, and for rowctl's results
     exceptions.py, exceptions.toml     corrected wrong results
     report.py                          counts and prints findings
-    programs.py, playground.py, ports.py, api_server.py, api.py, webhooks.py, mocks.py
+    programs.py, playground.py, ports.py, api_server.py, api.py, webhooks.py, mocks.py, mail_server.py
                                        run the programs and talk to them
 
 Invariants:

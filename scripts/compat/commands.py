@@ -15,6 +15,7 @@ from compat.values import JsonObject
 
 DIGITS = str.maketrans("0123456789abcdefghjkmnpqrstvwxyz", "0123456789abcdefghijklmnopqrstuv")
 ENTRIES_MAX = 1000
+SLOTS = 4096
 
 
 def bits(text: str) -> int:
@@ -29,9 +30,22 @@ def wire_id(text: str) -> str:
     return encoded(bits(text))
 
 
+def slot_of(name: bytes) -> int:
+    """FNV-1a and the finaliser of MurmurHash3, as in `proto/src/shard.rs`."""
+    value = 0xCBF29CE484222325
+    for byte in name:
+        value = (value ^ byte) * 0x100000001B3 % 2**64
+    for factor in (0xFF51AFD7ED558CCD, 0xC4CEB9FE1A85EC53, 1):
+        value = (value ^ value >> 33) * factor % 2**64
+    return value % SLOTS
+
+
 def execute(playground: Playground, slot: int, kind: JsonObject) -> None:
-    """Sends a command that must be accepted, with the API server's certificate."""
-    command = {"principal": encoded(0), "key": encoded(uuid.uuid4().int)} | kind
+    call(playground, slot, {"command": {"principal": encoded(0), "key": encoded(uuid.uuid4().int)} | kind})
+
+
+def call(playground: Playground, slot: int, body: JsonObject) -> JsonObject:
+    """Sends a command or query that must be accepted, with the API server's certificate."""
     certs = playground.folder / "certs"
     flags = {
         "protocol": "grpc",
@@ -39,21 +53,21 @@ def execute(playground: Playground, slot: int, kind: JsonObject) -> None:
         "cacert": certs / "ca.crt",
         "cert": certs / "api-playground.crt",
         "key": certs / "api-playground.key",
-        "data": json.dumps({"slot": slot, "timeoutMs": 10_000, "command": command}),
+        "data": json.dumps({"slot": slot, "timeoutMs": 10_000} | body),
     }
     buf = [str(REPOSITORY / ".ci/tool"), "buf", "curl", *(f"--{flag}={value}" for flag, value in flags.items())]
 
-    def leader_accepts() -> bool:
+    def leader_accepts() -> JsonObject | None:
         for node in (it for it in range(3) if playground.is_running(f"node-{it + 1}")):
             url = f"https://127.0.0.1:{playground.ports.first_grpc + node}/rowlock.v1.Inventory/Execute"
             done = subprocess.run([*buf, url], capture_output=True, text=True, timeout=TIMEOUT, env=environment())
             if done.returncode or "refusal" in (answer := json.loads(done.stdout)):
-                raise Failure(f"{kind}: {done.stdout}{done.stderr}")
-            if "reply" in answer:
-                return True
-        return False
+                raise Failure(f"{body}: {done.stdout}{done.stderr}")
+            if "reply" in answer or "result" in answer:
+                return dict(answer)
+        return None
 
-    wait_for("a leader", leader_accepts)
+    return wait_for("a leader", leader_accepts)
 
 
 def money(playground: Playground, booking: JsonObject, kind: JsonObject) -> None:

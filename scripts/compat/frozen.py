@@ -14,7 +14,7 @@ FILE = "frozen.json.xz"
 # Records name the table of commands by this path. It is in one of the files that match the pattern.
 COMMANDS, COMMAND_FILES = "proto/types/src/command_code.rs", "proto/types/src/command*.rs"
 CORE_GOLDENS, PUBLIC_API = "raft-store/core/tests/goldens", "client/tests/it/public_api"
-GOLDENS = [CORE_GOLDENS, "node/tests/goldens", PUBLIC_API]
+GOLDENS = [CORE_GOLDENS, "node/tests/goldens", "jepsen-style-tests/tests/goldens", PUBLIC_API]
 # These have samples of all cluster versions. The core's other golden files belong to the version in their name.
 GROWING = ["v1-every-change.txt", "v1-every-command.txt", "v1-logs.txt"]
 NOT_LISTS = ["complete.rs", "decoded_changes.rs", "macros.rs"]

@@ -33,17 +33,22 @@ class Programs:
                 "run `make build`, or name another folder with --programs"
             )
 
-    def run(self, name: str, *arguments: object) -> str:
-        """Runs a program, and returns its output."""
+    def attempt(self, name: str, *arguments: object, home: Path | None = None) -> subprocess.CompletedProcess[str]:
+        """Runs a program that may fail. With `home`, it works in that folder and keeps its contexts there."""
         words = [str(argument) for argument in arguments]
-        command = " ".join([name, *words[:2]])
+        env = environment() | {"ROWLOCK_CONFIG": str(home / "contexts.toml") if home else ""}
         try:
-            done = subprocess.run(
-                [self.folder / name, *words], capture_output=True, text=True, timeout=RUN_TIMEOUT, env=environment()
+            return subprocess.run(
+                [self.folder / name, *words], capture_output=True, text=True, timeout=RUN_TIMEOUT, env=env, cwd=home
             )
         except subprocess.TimeoutExpired as error:
-            raise Failure(f"{command} timed out after {RUN_TIMEOUT} s") from error
+            raise Failure(f"{' '.join([name, *words[:2]])} timed out after {RUN_TIMEOUT} s") from error
+
+    def run(self, name: str, *arguments: object) -> str:
+        """Runs a program, and returns its output."""
+        done = self.attempt(name, *arguments)
         if done.returncode:
+            command = " ".join(map(str, [name, *arguments[:2]]))
             raise Failure(f"{command} exited with {done.returncode}: {(done.stderr + done.stdout).strip()[-600:]}")
         return done.stdout
 

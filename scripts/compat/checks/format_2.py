@@ -54,9 +54,9 @@ def grace_period_goes_on_or_ends(session: Session) -> Iterator[Finding]:
     base = f"/events/{pending['event']}"
     left = datetime.datetime.fromisoformat(pending["cancelsAt"]).timestamp() - time.time()
     if session.is_restored or left > MARGIN:
-        deadline = session.get(base, "rival")["pendingCancellation"]["cancelsAt"]
+        shown = wait_for("the manager's view", lambda: session.get(base, "rival").get("pendingCancellation"))
         if not session.is_restored:
-            yield from expect("the end of the grace period", deadline, pending["cancelsAt"])
+            yield from expect("the end of the grace period", shown["cancelsAt"], pending["cancelsAt"])
         yield from expect("an event that is spared", session.post(base + "/uncancel", "rival")["status"], "ON_SALE")
     elif left < 0:
         wait_for("a refund", lambda: session.get(pending["booking"], "rival")["status"] == "REFUNDED")

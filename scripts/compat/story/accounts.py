@@ -1,6 +1,11 @@
 """Accounts, sessions, passwords and personal API keys."""
 
+import shutil
+from urllib.parse import parse_qsl, urlsplit
+
+from compat import mocks, ports
 from compat.api import credentials
+from compat.api_server import other_server
 from compat.story.client import Story
 
 
@@ -57,3 +62,23 @@ def personal_keys(story: Story) -> None:
     story.keep(f"/users/{story.callers['anna']['id']}/api-keys", "admin")
     story.keep("/users/me/bookings", "anna's key")
     story.refused("GET", "/users/me/bookings", "anna's revoked key")
+
+
+def identities(story: Story) -> None:
+    """An OpenID identity joins an account, through a second API server that knows its issuer."""
+    story.register("linked")
+    folder = story.playground.folder
+    redirect = {"redirectUri": "https://shop.example/sign-in/oidc/callback"}
+    claims = {"sub": "linked-1", "email": story.callers["linked"]["email"], "email_verified": True}
+
+    with ports.reserve() as reserved, mocks.serving(reserved) as mock:
+        issuer = {"oidc-sign-in-issuer": f"{mock.url}/issuer", "oidc-client-id": mocks.CLIENT}
+        with other_server(story, issuer | {"pictures": folder / "pictures"}, name="sign-in"):
+            start = story.post("/auth/oidc/start", None, redirect)
+            query = dict(parse_qsl(urlsplit(start["authorizationUrl"]).query))
+            mock.claims = claims | {"nonce": query["nonce"]}
+            returned = {"attempt": start["attempt"], "state": query["state"], "code": "code-1"}
+            story.post("/auth/oidc/finish", None, redirect | returned)
+
+    shutil.rmtree(folder / "sign-in")
+    story.keep("/users/me/identities", "linked")

@@ -10,7 +10,7 @@ from compat.story.theatre import desk_hold, play, scan
 from compat.story.venues import seat_list, venue
 from compat.timing import DAY, rfc3339
 
-RENEWAL = 30 * DAY
+RENEWAL = 89 * DAY
 
 
 def several_dates_and_moves(story: Story) -> None:
@@ -26,6 +26,10 @@ def several_dates_and_moves(story: Story) -> None:
     cash = {"tender": "cash", "amount": 80, "reference": "till 1", "withBookingIds": [second["bookingId"]]}
     story.post(at(first, "/confirm-direct"), "director", cash)
 
+    lead, part = (story.hold(event, "subscriber", 1) for event in events[:2])
+    story.post(at(lead, "/payment"), "subscriber", both | {"amount": 80, "withBookingIds": [part["bookingId"]]})
+    story["combined"] = [at(lead), at(part)]
+
 
 def season_with_renewals(story: Story) -> None:
     events = [play(story, "Cycle", lapses=RENEWAL) for _ in range(3)]
@@ -35,7 +39,9 @@ def season_with_renewals(story: Story) -> None:
     subscribers = [{"email": email, "places": [place]} for email, place in zip(addresses, places, strict=True)]
     offer = {"renewUntil": rfc3339(story.began + RENEWAL), "subscribers": subscribers}
     story.post(base + "/renewals", "director", offer)
-    waiting = story.get(base + "/subscribers?renewing=true", "director")["subscribers"][0]
+    waiting, undecided = story.get(base + "/subscribers?renewing=true", "director")["subscribers"]
+    renewal = story.get(f"/bookings/{undecided['reference']}", "director")
+    story["renewal"] = {"season": base, "booking": at(renewal), "seat": renewal["seats"][0]["id"]}
     cash = {"tender": "cash", "amount": 100, "reference": "till 1"}
     story.post(f"/bookings/{waiting['reference']}/confirm-direct", "director", cash)
     free = story.get(base + "/seats")["availableSeatIds"]
@@ -51,12 +57,33 @@ def season_with_renewals(story: Story) -> None:
         story.keep(path, "director", story.until(RENEWAL))
 
 
+def season_with_kept_seats(story: Story) -> None:
+    events = [play(story, "Quartets") for _ in range(2)]
+    kept = {"keepSections": ["Stalls"], "keepUntil": story.date(-10)}
+    season = story.post(
+        "/seasons", "director", {"name": "Quartets", "eventIds": events, "prices": {"Stalls": 70}} | kept
+    )
+
+    story["keptSeason"] = f"/seasons/{season['id']}"
+    for page in ["", "/seats"]:
+        story.keep(story["keptSeason"] + page, "director")
+    story.refused("POST", "/bookings", "fan-0", {"eventId": events[0], "bestAvailable": {"quantity": 1}})
+
+
 def changed_plan(story: Story) -> None:
     city = ("Basel", "CH", "Europe/Zurich", 47.5596, 7.5886)
     venue(story, "attic", "director", city, ["Stalls"], organisationId=story["theatre"], seatList=seat_list(2, 4))
     event = story.event("Reading", "attic", "director", currency="CHF")
     sale = story.buy(event, "subscriber", 2)
     story.put(f"/events/{event}/seat-map", "director", {"seatList": seat_list(3, 4)})
+
+    # The sold row gets another name, and the added one goes again.
+    removed = story.free_seats(event, 12)[-1]
+    renames = [{"old": ["Stalls", "1"], "new": ["Stalls", "A"]}]
+    plan = {"seatList": seat_list(2, 5).replace("Stalls,1,", "Stalls,A,"), "renames": renames}
+    story.put(f"/events/{event}/seat-map", "director", plan)
+    story.refused("POST", "/bookings", "fan-0", {"eventId": event, "seatIds": [removed]})
+
     story.keep(f"/events/{event}/seat-map")
     seat = story.get(at(sale), "subscriber")["seats"][0]["id"]
     story.keep(f"/events/{event}/seats/{seat}/history", "director")

@@ -12,7 +12,7 @@ from compat.checks.session import Session
 from compat.checks.steps import reporting
 from compat.story import organisations, venues
 from compat.story.client import Story
-from compat.timing import wait_for
+from compat.timing import read_until, wait_for
 from compat.values import Json, JsonObject, full, short
 
 T = TypeVar("T")
@@ -79,8 +79,13 @@ class Write:
     def then(self, path: str, pattern: Json, who: str | None = None) -> Json:
         """Checks a GET, or its status if it is refused. `path` may name fields of the answer, which is returned."""
         path = path.format_map(self.answer.body or {})
-        read = self.writer.ask("GET", path, who or self.who)
-        return self.expect(f"GET {path}", read.body if read.status < 300 else read.status, pattern)
+
+        def read() -> Json:
+            answer = self.writer.ask("GET", path, who or self.who)
+            return answer.body if answer.status < 300 else answer.status
+
+        deadline = self.writer.session.staff_view_deadline("GET", path, who or self.who)
+        return self.expect(f"GET {path}", read_until(lambda value: matches(value, pattern), read, deadline), pattern)
 
     def causes(self, what: str, find: Callable[[], T | None]) -> T:
         """Waits for an effect that follows the answer, and returns what `find` found."""
