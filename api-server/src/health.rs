@@ -21,6 +21,10 @@ pub(crate) async fn readyz(Call { app, .. }: Call<()>) -> Result<String, Problem
     if app.is_stopping() {
         return Err(Problem::new(ErrorCode::Unavailable, "this server is stopping"));
     }
+    if app.index.has_failed() {
+        let detail = "this server has lost its search index; restart it to rebuild the index";
+        return Err(Problem::new(ErrorCode::Unavailable, detail));
+    }
     if !app.index.is_ready() {
         return Err(Problem::new(
             ErrorCode::Unavailable,

@@ -84,11 +84,13 @@ pub struct Found {
     pub typos: bool,
 }
 
+/// Latest version of each event, with its run, whether only the API sells it, and its revision.
+type QueuedEvents = BTreeMap<EventId, (Event, Option<EventId>, bool, u64)>;
+
 /// Changes that wait to be committed.
 #[derive(Debug, Default)]
 struct Queue {
-    /// Latest version of each event, with its run, whether only the API sells it, and its revision.
-    events: BTreeMap<EventId, (Event, Option<EventId>, bool, u64)>,
+    events: QueuedEvents,
     /// Times at which the queued changes were made, for the lag metrics.
     changed_ms: Vec<u64>,
     positions: Vec<Option<u64>>,
@@ -125,7 +127,7 @@ pub struct Index {
     pub commit_urgent: Notify,
     /// Notified when there is room in the queue.
     room: Notify,
-    /// True if the index can't be written any more, and falls behind.
+    /// True if the index can't catch up without a restart.
     has_failed: AtomicBool,
 }
 
@@ -314,8 +316,12 @@ impl Index {
     /// Returns true if every shard was read once, and can be searched.
     pub fn is_ready(&self) -> bool {
         let ready = lock(&self.ready);
-        !self.has_failed.load(Ordering::Relaxed)
-            && ready.0.len() >= usize::try_from(ready.1).unwrap_or(usize::MAX)
+        !self.has_failed() && ready.0.len() >= usize::try_from(ready.1).unwrap_or(usize::MAX)
+    }
+
+    /// Returns true if the index can't catch up without a restart. A full disk is no such failure.
+    pub fn has_failed(&self) -> bool {
+        self.has_failed.load(Ordering::Relaxed)
     }
 
     /// Marks the index as failed. Searches continue on its existing data, but this server is no longer ready.
@@ -398,7 +404,7 @@ impl Index {
     }
 
     /// Commits all queued changes, and makes them visible to searches. It blocks, so don't call it on a thread that
-    /// serves requests.
+    /// serves requests. After an error, the changes stay queued for the next call.
     pub fn commit(&self) -> tantivy::Result<()> {
         let mut storage = lock(&self.storage);
         let (events, changed_ms, positions, read) = {
@@ -411,21 +417,60 @@ impl Index {
             (events, changed_ms, queue.positions.clone(), read)
         };
         self.room.notify_waiters();
-        for (id, (event, run, is_sold_by_api, revision)) in &events {
-            let document = is_listed(event)
-                .then(|| self.fields.document(event, *run, *is_sold_by_api, *revision));
-            storage.replace(self.fields.key(*id), document)?;
+
+        if let Err(error) = self.write(&mut storage, &events, positions) {
+            storage.roll_back();
+            self.has_failed.store(storage.is_lost(), Ordering::Relaxed);
+            // After a restart on a full disk, the stored documents are old but complete.
+            if storage.positions.iter().all(Option::is_some) {
+                lock(&self.ready).0.extend(&read);
+            }
+            self.requeue(events, &changed_ms, read);
+            return Err(error);
         }
-        // An index in memory needs no commit for positions alone: searches would see no change.
-        if !events.is_empty() || (self.is_persistent && positions != storage.positions) {
-            storage.commit(positions)?;
-            self.publish(&storage)?;
-        }
+
+        self.has_failed.store(false, Ordering::Relaxed);
         self.lag.end_commit(&changed_ms);
         lock(&self.ready).0.extend(read);
         // A shard that finished loading during this commit may have been the last one, so the check is repeated.
         self.commit_if_all_loaded();
         Ok(())
+    }
+
+    fn write(
+        &self,
+        storage: &mut Storage,
+        events: &QueuedEvents,
+        positions: Vec<Option<u64>>,
+    ) -> tantivy::Result<()> {
+        for (id, (event, run, is_sold_by_api, revision)) in events {
+            let document = is_listed(event)
+                .then(|| self.fields.document(event, *run, *is_sold_by_api, *revision));
+            storage.replace(self.fields.key(*id), document)?;
+        }
+
+        // An index in memory needs no commit for positions alone: searches would see no change.
+        if !events.is_empty() || (self.is_persistent && positions != storage.positions) {
+            storage.commit(positions)?;
+            self.publish(storage)?;
+        }
+        Ok(())
+    }
+
+    /// Puts the changes of a failed commit back. Otherwise the next one would store feed positions beyond them.
+    fn requeue(&self, events: QueuedEvents, changed_ms: &[u64], read: BTreeSet<u32>) {
+        let mut queue = lock(&self.queue);
+        for (id, event) in events {
+            // A version that was queued meanwhile is newer.
+            queue.events.entry(id).or_insert(event);
+        }
+        queue.read.extend(read);
+
+        // The oldest time gives the lag. The others would pile up for as long as commits fail.
+        if let Some(&oldest_ms) = changed_ms.iter().min() {
+            self.lag.record_pending(oldest_ms);
+            queue.changed_ms.push(oldest_ms);
+        }
     }
 
     /// Merges all segments into one, so that a search reads only one term dictionary. Takes seconds, during which

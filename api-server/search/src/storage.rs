@@ -49,6 +49,8 @@ pub(crate) struct Storage {
     /// Feed positions of the last commit.
     pub(crate) positions: Vec<Option<u64>>,
     pub(crate) is_persistent: bool,
+    /// True until the files of a failed commit are deleted.
+    has_failed_commit: bool,
 }
 
 impl std::fmt::Debug for Storage {
@@ -138,7 +140,15 @@ impl Storage {
     fn of(index: Index, identity: Identity, is_persistent: bool) -> tantivy::Result<Self> {
         let reader = index.reader_builder().reload_policy(ReloadPolicy::Manual).try_into()?;
         let positions = (0..identity.shards).map(|_| None).collect();
-        let mut storage = Self { index, writer: None, reader, identity, positions, is_persistent };
+        let mut storage = Self {
+            index,
+            writer: None,
+            reader,
+            identity,
+            positions,
+            is_persistent,
+            has_failed_commit: false,
+        };
         if is_persistent {
             // Creating the writer also locks the directory.
             storage.writer()?;
@@ -159,6 +169,11 @@ impl Storage {
                 let mut merges = LogMergePolicy::default();
                 merges.set_del_docs_ratio_before_merge(DELETED_MAX);
                 writer.set_merge_policy(Box::new(merges));
+                if self.has_failed_commit {
+                    // Its files take up space, and have names that the next commit needs.
+                    writer.garbage_collect_files().wait()?;
+                    self.has_failed_commit = false;
+                }
                 writer
             }
         };
@@ -188,6 +203,17 @@ impl Storage {
         prepared.commit()?;
         self.positions = payload.positions;
         self.reader.reload()
+    }
+
+    /// Returns to the last commit. A writer is unusable after an error, so the next write makes a new one.
+    pub(crate) fn roll_back(&mut self) {
+        self.writer = None;
+        self.has_failed_commit = true;
+    }
+
+    /// Returns true if the last commit is gone, as when the directory was deleted.
+    pub(crate) fn is_lost(&self) -> bool {
+        !Index::exists(self.index.directory()).unwrap_or(false)
     }
 
     /// Releases the directory.

@@ -14,6 +14,8 @@ const COMMIT_INTERVAL_WHILE_LOADING: Duration = Duration::from_secs(3);
 /// Delay of a commit that only stores counts. A sale changes them all the time, and each commit writes and syncs a
 /// segment. After a crash, the feed is replayed from that much earlier.
 const COUNTS_COMMIT_DELAY: Duration = Duration::from_secs(10);
+/// Longest pause between two attempts at a commit that fails, as on a full disk.
+const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
 
 /// Commits until `stop`, and then one last time.
 pub(crate) async fn run(app: App, stop: CancellationToken) {
@@ -21,7 +23,7 @@ pub(crate) async fn run(app: App, stop: CancellationToken) {
     loop {
         let woken = stop.run_until_cancelled(commit_due(&app)).await;
         let began = Instant::now();
-        if !commit(&app).await || woken.is_none() {
+        if !commit(&app, &stop).await || woken.is_none() {
             app.index.close();
             return;
         }
@@ -63,20 +65,35 @@ fn merge_segments(app: &App) {
     }
 }
 
-/// Commits the index. Returns false if that fails: the index then accepts no more commits.
-async fn commit(app: &App) -> bool {
-    let index = app.clone();
-    match tokio::task::spawn_blocking(move || index.index.commit()).await {
-        Ok(Ok(())) => true,
-        Ok(Err(error)) => {
-            tracing::error!(%error, "writing the search index failed; it is not updated until a restart");
-            app.index.mark_failed();
-            false
+/// Commits the index, and retries until that succeeds. Returns false if no further commit may follow.
+async fn commit(app: &App, stop: &CancellationToken) -> bool {
+    let mut pause = COMMIT_INTERVAL;
+    let mut is_retry = false;
+    loop {
+        let committing = app.clone();
+        match tokio::task::spawn_blocking(move || committing.index.commit()).await {
+            Ok(Ok(())) => break,
+            Ok(Err(error)) if is_retry => {
+                tracing::debug!(%error, "writing the search index failed again")
+            }
+            Ok(Err(error)) => tracing::error!(%error, "writing the search index failed; retrying"),
+            // A panic has lost its batch, and a later commit would store feed positions beyond it.
+            Err(error) => {
+                tracing::error!(%error, "the search index's commit task failed");
+                app.index.mark_failed();
+                return false;
+            }
         }
-        Err(error) => {
-            tracing::error!(%error, "the search index's commit task failed");
-            app.index.mark_failed();
-            false
+
+        if stop.run_until_cancelled(tokio::time::sleep(pause)).await.is_none() {
+            return false;
         }
+        pause = RETRY_PAUSE_MAX.min(pause * 2);
+        is_retry = true;
     }
+
+    if is_retry {
+        tracing::info!("writing the search index works again");
+    }
+    true
 }

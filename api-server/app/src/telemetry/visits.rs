@@ -4,8 +4,9 @@
 //! `rowctl feed export --visits` adds the files to its data.
 
 use std::collections::BTreeMap;
-use std::fs::{self, OpenOptions};
+use std::fs::{self, File, OpenOptions};
 use std::io::{self, Write as _};
+use std::os::unix::fs::FileExt as _;
 use std::path::PathBuf;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
@@ -103,12 +104,31 @@ impl Visits {
         for (day, lines) in days {
             let dir = self.dir.join(day);
             fs::create_dir_all(&dir)?;
-            let mut file =
-                OpenOptions::new().append(true).create(true).open(dir.join(&self.name))?;
+            let mut file = OpenOptions::new()
+                .read(true)
+                .append(true)
+                .create(true)
+                .open(dir.join(&self.name))?;
+            cut_partial_line(&file)?;
             file.write_all(&lines)?;
         }
         Ok(())
     }
+}
+
+/// Removes the part of a line that a write to a full disk left. Joined to the next line, it would stop every export.
+fn cut_partial_line(file: &File) -> io::Result<()> {
+    let mut length = file.metadata()?.len();
+    while length > 0 {
+        let mut last = [0];
+        file.read_exact_at(&mut last, length - 1)?;
+        if last == *b"\n" {
+            break;
+        }
+        length -= 1;
+    }
+
+    file.set_len(length)
 }
 
 /// A search, or a page view of an event.
