@@ -1,5 +1,6 @@
 //! `rowlock-api`: arguments, log and signals; all else is in the library.
 
+use std::process::ExitCode;
 use std::time::Duration;
 
 use anyhow::Context;
@@ -7,6 +8,7 @@ use clap::CommandFactory;
 use rowlock_api_server::config::Config;
 use rowlock_api_server::run::run;
 use rowlock_process::log::{self, Level};
+use rowlock_process::{hangup, open_files, stderr};
 use tokio::signal::unix::{SignalKind, signal};
 use tokio_util::sync::CancellationToken;
 use tracing_subscriber::layer::Identity;
@@ -17,8 +19,16 @@ const DEBUG_LOG_TIME: Duration = Duration::from_secs(15 * 60);
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-#[tokio::main]
-async fn main() -> anyhow::Result<()> {
+fn main() -> ExitCode {
+    let _flush = stderr::start_queue();
+    let Err(error) = start() else { return ExitCode::SUCCESS };
+
+    // An error that `main` returned would bypass the queue, and could block the exit.
+    stderr::write_line(&format!("Error: {error:?}"));
+    ExitCode::FAILURE
+}
+
+fn start() -> anyhow::Result<()> {
     // Set by scripts/package.
     if let Some(dir) = std::env::var_os("ROWLOCK_MAN_PAGES") {
         return clap_mangen::generate_to(Config::command(), dir).context("write the man page");
@@ -27,7 +37,16 @@ async fn main() -> anyhow::Result<()> {
     if config.check_config {
         return Ok(());
     }
+
     let level = log::start("audit=info", Identity::new());
+    hangup::ignore();
+    open_files::raise_limit(open_files::SERVER_LIMIT_MIN);
+
+    serve_until_signal(config, level)
+}
+
+#[tokio::main]
+async fn serve_until_signal(config: Config, level: Level) -> anyhow::Result<()> {
     tokio::spawn(follow_log_signals(level).context("watch for SIGUSR1 and SIGUSR2")?);
     let stop = CancellationToken::new();
     let mut term = signal(SignalKind::terminate()).context("watch for SIGTERM")?;

@@ -58,6 +58,9 @@ const COMMIT_TIME_MAX: Duration = Duration::from_secs(5);
 /// Limit of open connections to the monitoring address.
 const MONITORING_CONNECTIONS_MAX: u32 = 100;
 
+/// File descriptors that clients' connections leave to the index, the cluster, providers and monitoring.
+const RESERVED_FILES_MAX: u64 = 512;
+
 /// Timeout for sending the last traces.
 const TRACES_TIME_MAX: Duration = Duration::from_secs(2);
 
@@ -218,7 +221,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
             close.cancel();
         }
     };
-    let serving = serve(listener, router(app.clone()), Limits::default(), close.clone());
+    let serving = serve(listener, router(app.clone()), public_limits(), close.clone());
     let watched = async {
         if let Some(monitoring) = monitoring {
             let limits = Limits { connections: MONITORING_CONNECTIONS_MAX, ..Limits::default() };
@@ -267,6 +270,17 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     }
     tracing::info!("stopped");
     Ok(())
+}
+
+/// Returns the limits of the public address. With few file descriptors, it accepts fewer connections, so that the
+/// server can still open what it needs to answer them.
+fn public_limits() -> Limits {
+    let files = rowlock_process::open_files::limit().unwrap_or(u64::MAX);
+    let reserved = RESERVED_FILES_MAX.min(files / 4);
+    let for_clients = u32::try_from(files - reserved).unwrap_or(u32::MAX);
+
+    let usual = Limits::default();
+    Limits { connections: usual.connections.min(for_clients), ..usual }
 }
 
 /// Returns the address and password of the store in which servers share their rate limits.

@@ -11,6 +11,7 @@ use rowlock_node::backup::{audit, divide, replay, survivor};
 use rowlock_node::config::Config;
 use rowlock_node::run::DiskFull;
 use rowlock_node::{join, log};
+use rowlock_process::{hangup, open_files, stderr};
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -31,7 +32,12 @@ fn main() -> ExitCode {
         _ => {}
     }
     let args = Args::parse();
+
+    let _flush = stderr::start_queue();
     log::start();
+    hangup::ignore();
+    open_files::raise_limit(open_files::SERVER_LIMIT_MIN);
+
     let args = match join::complete_args(args) {
         Ok(args) => args,
         Err(error) => {
@@ -64,6 +70,7 @@ fn start_again() {
     let Some(program) = args.next() else { return };
     tracing::warn!("restarting, using the reserved disk space");
     std::thread::sleep(RESTART_PAUSE);
+    stderr::flush();
     let error = Command::new(program).args(args).exec();
     tracing::error!(%error, "failed to restart");
 }

@@ -31,6 +31,11 @@ pub struct Args {
 }
 
 impl Args {
+    pub(super) fn is_service(&self) -> bool {
+        matches!(&self.action, Action::Run(_))
+            || matches!(&self.action, Action::Archive(args) if !args.once && !args.forget)
+    }
+
     /// Such a backup includes running nodes only if the command names them.
     pub(super) fn reads_stopped_nodes(&self) -> bool {
         matches!(&self.action, Action::Create(args) if !args.survivor.node_data.is_empty())

@@ -17,6 +17,19 @@ pub struct Args {
     command: Verb,
 }
 
+impl Args {
+    pub(super) fn is_service(&self) -> bool {
+        match &self.command {
+            Verb::Archive(args) => !args.once,
+            Verb::Export(args) => !args.once,
+            Verb::Publish(args) => !args.once,
+            Verb::Consumers | Verb::Unregister { .. } | Verb::Check { .. } | Verb::Republish(_) => {
+                false
+            }
+        }
+    }
+}
+
 #[derive(Clone, Debug, clap::Subcommand)]
 enum Verb {
     /// Show the named consumers of every shard: a shard keeps its feed for them.

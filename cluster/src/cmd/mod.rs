@@ -32,6 +32,7 @@ use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use rowlock_process::{hangup, open_files, stderr};
 use tracing_subscriber::EnvFilter;
 
 use self::diagnosis::{debug, doctor, log_level, top};
@@ -41,6 +42,9 @@ use crate::admin::{self, majority};
 use crate::context::{Context, Flags, Sources};
 use crate::error::Usage;
 use crate::load;
+
+/// A service has a few files and connections for each shard.
+const SERVICE_FILES_MIN: u64 = 1_024;
 
 #[derive(Clone, Debug, clap::Parser)]
 #[command(name = "rowctl", version = crate::version::BUILD.text, about = "Runs, checks and loads Rowlock clusters")]
@@ -153,6 +157,14 @@ pub enum Command {
     Completion(completion::Args),
 }
 
+impl Command {
+    /// True if the command works on a cluster's behalf until it is stopped.
+    fn is_service(&self) -> bool {
+        matches!(self, Self::Backup(args) if args.is_service())
+            || matches!(self, Self::Feed(args) if args.is_service())
+    }
+}
+
 /// Runs a command, and returns its exit code.
 pub fn main(cli: Cli) -> ExitCode {
     let wanted = rowlock_proto::log::filter(|name| std::env::var(name).ok());
@@ -160,11 +172,13 @@ pub fn main(cli: Cli) -> ExitCode {
     let filter = filter.unwrap_or_else(|| EnvFilter::new("warn"));
     tracing_subscriber::fmt()
         .with_env_filter(filter)
-        .with_writer(std::io::stderr)
+        .with_writer(|| stderr::Writer)
         .with_ansi(std::io::stderr().is_terminal())
         // Otherwise, a closed standard error would be reported on standard error, which panics.
         .log_internal_errors(false)
         .init();
+    let _flush = cli.command.is_service().then(prepare_service);
+
     let output = cli.output;
     // One thread: clients that wake together put their next calls into one message. Measured beside
     // a cluster on two cores: a third more holds at 64 clients, a tenth at 256.
@@ -181,6 +195,17 @@ pub fn main(cli: Cli) -> ExitCode {
             if error.is::<Usage>() { ExitCode::from(2) } else { ExitCode::FAILURE }
         }
     }
+}
+
+fn prepare_service() -> stderr::FlushGuard {
+    let flush = stderr::start_queue();
+    open_files::raise_limit(SERVICE_FILES_MIN);
+
+    // A service that somebody tries out in a terminal still ends with that terminal.
+    if !std::io::stderr().is_terminal() {
+        hangup::ignore();
+    }
+    flush
 }
 
 /// Runs a command. Returns `false` if it ran, but something is not clean.

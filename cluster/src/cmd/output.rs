@@ -56,8 +56,7 @@ impl Output {
 
     /// Prints a message for a person who is waiting.
     pub fn note(self, note: &str) {
-        // Nobody is left to tell if standard error is closed.
-        writeln!(std::io::stderr(), "{note}").ok();
+        rowlock_process::stderr::write_line(note);
     }
 
     /// Asks a question on the terminal, and returns the answer in lower case.

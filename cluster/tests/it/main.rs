@@ -10,5 +10,6 @@ mod playground;
 mod reference;
 #[path = "../support/mod.rs"]
 mod support;
+mod surroundings;
 mod upgrade;
 mod usage;

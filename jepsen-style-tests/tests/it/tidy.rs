@@ -38,7 +38,7 @@ const ARROWS: &[(&str, &str)] = &[
 ("api-testing", "proto client api-base api-payments api-search api-documents api-app"),
 ("api-server", "proto process location client registry api-base api-payments api-search api-documents api-app api-http
          api-routes api-shop"),
-("cluster", "proto tls location client registry"),
+("cluster", "proto tls process location client registry"),
 ("jepsen", "proto tls types core raft-store node client api-base api-payments api-documents api-app api-routes
          api-testing cluster"),
 ];

@@ -4,36 +4,15 @@ use std::time::Duration;
 
 use futures_util::{Stream, StreamExt as _};
 use nix::errno::Errno;
-use nix::sys::resource::{Resource, getrlimit, setrlimit};
+use rowlock_process::open_files::{SERVER_LIMIT_MIN, limit};
 use rowlock_raft_store::engine::OPEN_FILES_MAX;
 
-/// With a lower limit, many clients could use up the descriptors that RocksDB needs for its log, which stops the node.
-const WANTED_MIN: u64 = 10_000;
 /// Pause after a failed accept, so that other connections can close.
 const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
 
-/// Raises the limit as far as this process may. Many systems begin with 1,024 and allow far more.
-pub(crate) fn raise_limit() {
-    let raised = getrlimit(Resource::RLIMIT_NOFILE).and_then(|(_, allowed)| {
-        setrlimit(Resource::RLIMIT_NOFILE, allowed, allowed).map(|()| allowed)
-    });
-    match raised {
-        Ok(limit) if limit < WANTED_MIN => {
-            tracing::warn!(
-                limit,
-                wanted = WANTED_MIN,
-                "the limit of open files is low: raise it with ulimit -n or LimitNOFILE"
-            );
-        }
-        Ok(_) => {}
-        Err(error) => tracing::warn!(%error, "failed to raise the limit of open files"),
-    }
-}
-
 /// Returns how many files the store may keep open: half of the limit. The rest is for connections and logs.
 pub(crate) fn for_store() -> u32 {
-    let limit = getrlimit(Resource::RLIMIT_NOFILE).map_or(WANTED_MIN, |(limit, _)| limit);
-    store_share(limit)
+    store_share(limit().unwrap_or(SERVER_LIMIT_MIN))
 }
 
 fn store_share(limit: u64) -> u32 {
@@ -43,8 +22,7 @@ fn store_share(limit: u64) -> u32 {
 /// Returns the number of open files of this process, and the limit.
 pub(crate) fn count() -> std::io::Result<(u64, u64)> {
     let open = std::fs::read_dir("/proc/self/fd")?.count();
-    let (limit, _) = getrlimit(Resource::RLIMIT_NOFILE)?;
-    Ok((open as u64, limit))
+    Ok((open as u64, limit()?))
 }
 
 /// Pauses a listener when file descriptors or memory run out. Otherwise `accept` would fail again at once, in a busy
@@ -86,13 +64,5 @@ mod tests {
         assert_eq!([1_024, 4_000, 1 << 20, u64::MAX].map(store_share), [512, 2_000, 5_000, 5_000]);
         let (open, limit) = count().unwrap();
         assert!(open > 0 && open < limit, "{open} of {limit}");
-    }
-
-    #[test]
-    fn soft_limit_is_raised_to_the_hard_limit() {
-        let (_, allowed) = getrlimit(Resource::RLIMIT_NOFILE).unwrap();
-        setrlimit(Resource::RLIMIT_NOFILE, allowed - 1, allowed).unwrap();
-        raise_limit();
-        assert_eq!(getrlimit(Resource::RLIMIT_NOFILE).unwrap(), (allowed, allowed));
     }
 }

@@ -88,7 +88,6 @@ pub struct Node {
 
 /// Runs a node until a signal, a Stop call, or a fault. During a repair it starts again on an empty store.
 pub fn run(config: Config) -> anyhow::Result<()> {
-    open_files::raise_limit();
     let signals = runtime::Builder::new_current_thread().enable_all().build()?;
     signals.block_on(async {
         let mut terminate = signal(SignalKind::terminate()).context("listen for SIGTERM")?;

@@ -1,7 +1,11 @@
-//! Process metrics and the log level, which nodes and API servers have in common.
+//! What Rowlock's long-running processes have in common.
 //!
-//! Owns: the `process_*` metrics ([`metrics`]), and the log with a filter that can change at run time ([`log`]). Must
-//! not: decide who may read the metrics or change the filter.
+//! Owns: the `process_*` metrics ([`metrics`]), the log with a filter that can change at run time ([`log`]), a standard
+//! error that never blocks ([`stderr`]), the limit of [`open_files`], and SIGHUP ([`hangup`]). Must not: decide who may
+//! read the metrics or change the filter.
 
+pub mod hangup;
 pub mod log;
 pub mod metrics;
+pub mod open_files;
+pub mod stderr;

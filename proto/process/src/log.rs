@@ -47,11 +47,11 @@ pub struct Current {
 }
 
 /// Starts the log with the filter from the environment. The directives of `base` apply unless a filter names their
-/// targets. `also` gets the same events as standard error.
+/// targets. `also` gets the same events as standard error. A server calls [`crate::stderr::start_queue`] first.
 pub fn start(base: &'static str, also: impl Layer<Registry> + Send + Sync) -> Level {
     let (filter, level) = Level::new(base, log::filter(|name| std::env::var(name).ok()));
     let stderr = fmt::layer()
-        .with_writer(std::io::stderr)
+        .with_writer(|| crate::stderr::Writer)
         .with_ansi(std::io::stderr().is_terminal())
         // Otherwise a line that does not fit on a full disk would be reported on standard error, which panics.
         .log_internal_errors(false);

@@ -17,6 +17,7 @@ pub fn text() -> String {
     let start = boot.zip(seconds(22)).map(|(boot, since_boot)| boot + since_boot);
     let open = fs::read_dir("/proc/self/fd").ok().and_then(|all| u32::try_from(all.count()).ok());
     let open_max = number_after(&read("/proc/self/limits"), "Max open files");
+    let dropped = Some(crate::stderr::dropped_lines() as f64);
     let counter = |name, help, value| metric(name, "counter", "_total", help, value);
     let gauge = |name, help, value| metric(name, "gauge", "", help, value);
     [
@@ -27,6 +28,7 @@ pub fn text() -> String {
         gauge("threads", "Threads of the process", number_after(&status, "Threads:")),
         gauge("open_fds", "Open file descriptors", open.map(f64::from)),
         gauge("max_fds", "Limit of open file descriptors", open_max),
+        counter("log_lines_dropped", "Log lines that standard error did not take", dropped),
     ]
     .concat()
 }

@@ -25,11 +25,11 @@ pub(super) struct Args {
     every: u64,
     /// Stop once everything from before the start is archived.
     #[arg(long)]
-    once: bool,
+    pub(super) once: bool,
     /// Archive nothing, and tell the nodes that this archive has ended: they keep no entries for it any more, and
     /// its alerts end. Stop its archivers first. No file is deleted.
     #[arg(long, conflicts_with_all = ["once", "every"])]
-    forget: bool,
+    pub(super) forget: bool,
 }
 
 pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {

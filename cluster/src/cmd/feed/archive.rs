@@ -16,7 +16,7 @@ pub(super) struct Args {
     name: String,
     /// Stop once all changes from before the start are archived, instead of running until Ctrl-C.
     #[arg(long)]
-    once: bool,
+    pub(super) once: bool,
 }
 
 pub(super) async fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool> {

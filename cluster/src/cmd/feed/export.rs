@@ -18,7 +18,7 @@ pub(super) struct Args {
     name: String,
     /// Stop once all changes from before the start are exported, instead of running until Ctrl-C.
     #[arg(long)]
-    once: bool,
+    pub(super) once: bool,
     /// Interval at which the files of today are rewritten, in seconds.
     #[arg(long, value_name = "SECONDS", default_value_t = 600, value_parser = clap::value_parser!(u64).range(1..))]
     every: u64,

@@ -149,7 +149,7 @@ pub(super) struct Args {
     name: Option<String>,
     /// Stop once all events from before the start are published, instead of running until Ctrl-C.
     #[arg(long)]
-    once: bool,
+    pub(super) once: bool,
     /// File for events that the broker rejects permanently, such as those that are too long for it.
     #[arg(long, value_name = "FILE", default_value = "dead-letters.jsonl")]
     dead_letters: PathBuf,

@@ -36,8 +36,8 @@ const TEXT_FIELDS_OF_MODULES: &[(&str, &[&str])] = &[
     ("rowlock_node::membership::moves", &["to"]),
     ("rowlock_node::net::peer", &["reason"]),
     ("rowlock_node::grpc::raft::snapshot", &["from"]),
-    ("rowlock_node::base::open_files", &["error"]),
     ("rowlock_node::run", &["grpc", "metrics"]),
+    ("rowlock_process::open_files", &["error"]),
     ("rowlock_raft_store::engine::fault", &["what"]),
 ];
 
