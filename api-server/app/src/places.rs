@@ -13,6 +13,29 @@ pub const SEATS_MAX: usize = 100;
 const ECHOED_IDS_MAX: usize = 20;
 const ECHOED_ID_CHARS_MAX: usize = 64;
 
+/// A number of places that fits a booking, so that it is safe to allocate something for each.
+#[derive(Clone, Copy, Debug)]
+pub struct PlaceCount(usize);
+
+impl PlaceCount {
+    /// Checks the quantity that a request has in `field`.
+    pub fn new(field: &str, quantity: u32) -> Result<Self, Problem> {
+        match quantity as usize {
+            count @ 1..=SEATS_MAX => Ok(Self(count)),
+            _ => Err(Problem::field(field, format!("must be 1 to {SEATS_MAX}"))),
+        }
+    }
+
+    /// Counts the seats that [`parse_seat_ids`] has returned.
+    pub const fn of_seats(seats: &[u32]) -> Self {
+        Self(seats.len())
+    }
+
+    pub const fn get(self) -> usize {
+        self.0
+    }
+}
+
 /// Parses a booking's seat ids into indexes of `event`. The core validates them again.
 pub fn parse_seat_ids(event: EventId, ids: &[String]) -> Result<Vec<u32>, Problem> {
     parse_seat_ids_up_to(event, ids, SEATS_MAX)

@@ -1,7 +1,7 @@
 //! Standing areas: parses requests for places in them, and builds their views.
 
 use api_app::layout::Layout;
-use api_app::places::SEATS_MAX;
+use api_app::places::{PlaceCount, SEATS_MAX};
 use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_domain::places::{AreaId, PlaceKind, places, ticket_type_name};
@@ -58,14 +58,9 @@ pub(crate) fn parse_requests(
         if areas.iter().any(|(other, ..)| *other == area) {
             return Err(Problem::field("areas", "has the same area twice"));
         }
-        if request.quantity == 0 || request.quantity as usize > SEATS_MAX {
-            return Err(Problem::field("areas.quantity", format!("must be 1 to {SEATS_MAX}")));
-        }
-        let types = ticket_types_per_place(
-            "areas.ticketTypes",
-            request.ticket_types.as_deref(),
-            request.quantity,
-        )?;
+        let count = PlaceCount::new("areas.quantity", request.quantity)?;
+        let types =
+            ticket_types_per_place("areas.ticketTypes", request.ticket_types.as_deref(), count)?;
         areas.push((area, request.quantity, types));
     }
     // The cluster numbers places in request order but lists them in seat map order. Sorting the
@@ -78,13 +73,13 @@ pub(crate) fn parse_requests(
 pub(crate) fn ticket_types_per_place(
     field: &str,
     names: Option<&[String]>,
-    places: u32,
+    places: PlaceCount,
 ) -> Result<Vec<String>, Problem> {
-    let count = usize::try_from(places).unwrap_or(usize::MAX);
+    let count = places.get();
     match names {
         None => Ok(vec![String::new(); count]),
         Some(names) if names.len() != count => {
-            Err(Problem::field(field, format!("needs a name for each of the {places} places")))
+            Err(Problem::field(field, format!("needs a name for each of the {count} places")))
         }
         Some(names) if names.iter().any(|name| name.trim().is_empty()) => {
             Err(Problem::field(field, "must not have an empty name"))

@@ -3,7 +3,7 @@
 use api_app::access::find;
 use api_app::app::App;
 use api_app::layout::{indexes_of_names, indexes_of_sections};
-use api_app::places::SEATS_MAX;
+use api_app::places::PlaceCount;
 use api_base::money::Decimal;
 use api_base::problem::Problem;
 use rowlock_client::types::{Best, EventId, Together};
@@ -50,24 +50,14 @@ enum SeatProximity {
 }
 
 impl BestAvailable {
-    /// Returns one ticket type name per seat. If the request names no types, each name is the empty string.
-    pub(crate) fn ticket_type_names(&self) -> Result<Vec<String>, Problem> {
-        ticket_types_per_place(
-            "bestAvailable.ticketTypes",
-            self.ticket_types.as_deref(),
-            self.quantity,
-        )
-    }
+    /// Validates the request and converts it for the cluster. Also returns the name of each seat's ticket type.
+    pub(crate) async fn validate(
+        self,
+        app: &App,
+        event: EventId,
+    ) -> Result<(Best, Vec<String>), Problem> {
+        let count = PlaceCount::new("bestAvailable.quantity", self.quantity)?;
 
-    /// Validates the request and converts it for the cluster.
-    pub(crate) async fn validate(self, app: &App, event: EventId) -> Result<Best, Problem> {
-        let quantity = usize::try_from(self.quantity).unwrap_or(usize::MAX);
-        if quantity == 0 || quantity > SEATS_MAX {
-            return Err(Problem::field(
-                "bestAvailable.quantity",
-                format!("must be 1 to {SEATS_MAX}"),
-            ));
-        }
         let layout = find::layout_of(app, event).await?;
         let map = &layout.map;
         let price_max = match &self.max_price {
@@ -79,7 +69,7 @@ impl BestAvailable {
             }
         };
         let categories = map.categories.iter().map(|category| category.name.as_str());
-        Ok(Best {
+        let best = Best {
             quantity: self.quantity,
             categories: indexes_of_names("bestAvailable.categories", &self.categories, categories)?,
             sections: indexes_of_sections("bestAvailable.sections", &self.sections, map)?,
@@ -90,6 +80,9 @@ impl BestAvailable {
                 SeatProximity::Adjacent => Together::Adjacent,
             },
             accessible: self.accessible,
-        })
+        };
+
+        let names = self.ticket_types.as_deref();
+        Ok((best, ticket_types_per_place("bestAvailable.ticketTypes", names, count)?))
     }
 }

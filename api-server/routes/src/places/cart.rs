@@ -2,7 +2,7 @@
 
 use api_app::app::App;
 use api_app::orders::buyers::cart_size;
-use api_app::places::{SEATS_MAX, parse_seat_ids};
+use api_app::places::{PlaceCount, SEATS_MAX, parse_seat_ids};
 use api_base::problem::Problem;
 use rowlock_client::types::{Cart, EventId};
 use rowlock_proto::ErrorCode;
@@ -27,12 +27,12 @@ pub(crate) async fn parse_cart(
         let detail = "at least one of seatIds, bestAvailable and areas is required";
         return Err(Problem::new(ErrorCode::Malformed, detail));
     }
-    let seats = u32::try_from(cart.seats.len()).unwrap_or(u32::MAX);
+    let seats = PlaceCount::of_seats(&cart.seats);
     let mut types = ticket_types_per_place("ticketTypes", ticket_types, seats)?;
     if let Some(best) = best {
-        let part_types = best.ticket_type_names();
-        cart.best = Some(Box::pin(best.validate(app, event)).await?);
-        types.extend(part_types?);
+        let (best, part_types) = Box::pin(best.validate(app, event)).await?;
+        cart.best = Some(best);
+        types.extend(part_types);
     }
     for (area, count, part_types) in areas::parse_requests(event, areas.unwrap_or_default())? {
         cart.areas.push((area, count));
