@@ -1,4 +1,4 @@
-//! Access to query string parameters by name. An empty parameter counts as missing.
+//! Access to query string parameters by name. An empty parameter counts as missing, unless it restricts rights.
 
 use std::collections::BTreeMap;
 use std::fmt::Display;
@@ -9,7 +9,11 @@ use axum::http::Uri;
 use crate::problem::Problem;
 
 #[derive(Clone, Debug, Default)]
-pub struct Query(BTreeMap<String, String>);
+pub struct Query {
+    values: BTreeMap<String, String>,
+    /// Names of the parameters that were sent without a value.
+    empty: Vec<String>,
+}
 
 impl Query {
     /// Returns a parameter that must have one of these `names`.
@@ -29,12 +33,28 @@ impl Query {
         let uri: Uri = format!("/?{text}").parse().map_err(|_| unreadable())?;
         let pairs = axum::extract::Query::<Vec<(String, String)>>::try_from_uri(&uri);
         let axum::extract::Query(pairs) = pairs.map_err(|_| unreadable())?;
-        let set = pairs.into_iter().map(|(name, value)| (name, value.trim().to_owned()));
-        Ok(Self(set.filter(|(_, value)| !value.is_empty()).collect()))
+
+        let mut query = Self::default();
+        for (name, value) in pairs {
+            match value.trim() {
+                "" => query.empty.push(name),
+                value => _ = query.values.insert(name, value.to_owned()),
+            }
+        }
+        Ok(query)
     }
 
     pub fn get(&self, name: &str) -> Option<&str> {
-        self.0.get(name).map(String::as_str)
+        self.values.get(name).map(String::as_str)
+    }
+
+    /// Returns a parameter without which the caller has more rights. It is refused if empty, since the caller meant to
+    /// give those up.
+    pub fn restriction(&self, name: &str) -> Result<Option<&str>, Problem> {
+        if self.empty.iter().any(|empty| empty == name) {
+            return Err(Problem::field(name, "must not be empty"));
+        }
+        Ok(self.get(name))
     }
 
     pub fn number<T: FromStr>(&self, name: &str) -> Result<Option<T>, Problem> {
@@ -74,7 +94,7 @@ impl Query {
 
     /// Returns the query string with one parameter replaced.
     pub fn with(&self, name: &str, value: &str) -> String {
-        let mut all = self.0.clone();
+        let mut all = self.values.clone();
         all.insert(name.to_owned(), value.to_owned());
         let pairs = all.iter().map(|(name, value)| format!("{}={}", encode(name), encode(value)));
         pairs.collect::<Vec<_>>().join("&")

@@ -30,7 +30,7 @@ pub(crate) async fn resolve(
     key: Caller,
     scope: Scope,
 ) -> Result<(), Problem> {
-    let in_query = Query::read(incoming).await?.get(FIELD).map(str::to_owned);
+    let in_query = Query::read(incoming).await?.restriction(FIELD)?.map(str::to_owned);
     if !key.has_scope(scope) {
         let detail = format!("customer requires an API key with the scope {}", scope.as_str());
         return in_query.map_or(Ok(()), |_| Err(Problem::new(ErrorCode::NotAllowed, detail)));
@@ -41,6 +41,10 @@ pub(crate) async fn resolve(
         }
         (one, other) => one.or(other),
     };
+    if named.as_ref().is_some_and(|customer| customer.trim().is_empty()) {
+        return Err(Problem::field(FIELD, "must not be empty"));
+    }
+
     incoming.credentials = match find_customer(incoming, &key, named).await? {
         Some(customer) => Credentials::Valid(customer),
         None => match check_scopes(key, incoming.route.rules.keys) {

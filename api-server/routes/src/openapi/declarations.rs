@@ -82,7 +82,7 @@ fn parameters(route: &Declaration, listed: &[Value]) -> Vec<Value> {
     }
     if let Some(scope) = customer_scope(route) {
         let description = format!(
-            "The customer for whom an organisation's own shop acts. Its API key needs the scope {scope}"
+            "The customer for whom an organisation's own shop acts. Its API key gets 422 for an empty value, and needs the scope {scope}"
         );
         let schema = json!({"type": "string"});
         all.push(json!({"name": "customer", "in": "query", "description": description, "required": false, "schema": schema}));

@@ -6,10 +6,11 @@ use rowlock_api_server::declarations;
 use rowlock_client::engine::{BoxError, Engine, Payment, Provider, Recovered, Refund, Status};
 use rowlock_client::key::request_key;
 use rowlock_client::{CLUSTER, Client, subject};
-use serde_json::json;
+use serde_json::{Value, json};
 
 use super::open;
 use crate::harness::{event_body, venue_body};
+use crate::protocol::declarations::declared;
 use crate::route_cases::{Audience, route_cases};
 use crate::schemas;
 use crate::support::own_shop::{OwnShop, SCOPES, order};
@@ -62,6 +63,53 @@ async fn shared_routes_give_a_shop_nothing_of_other_buyers_or_organisations() {
         }
     }
     assert_eq!(server.cluster.changed_since(&before).await, []);
+}
+
+#[tokio::test]
+async fn empty_customer_is_refused_on_every_route_of_shops() {
+    let world = World::of_organisation().await;
+    let server = &world.server;
+    let own = OwnShop { organisation: world.organisation.clone(), ..OwnShop::default() };
+    let key = own.key(server, "manager", &Scope::ALL.map(Scope::as_str)).await;
+    let before = server.cluster.records().await;
+
+    for case in route_cases() {
+        if declared(&format!("{} /api/v1{}", case.method, case.path)).rules.shops == Shops::Never {
+            continue;
+        }
+        let path = case.path_in(&world).replace("?max=1", "");
+        let send = async |query: &str, body: Option<Value>| {
+            server
+                .call_with(case.method.clone(), &format!("{path}{query}"), key.token(), "", body)
+                .await
+        };
+
+        for query in ["?customer=", "?customer", "?customer=%20", "?customer=c-1&customer="] {
+            check!(send(query, case.body_in(&world)).await => 422 "invalid", .field == "customer");
+        }
+        for customer in [json!(""), json!(" "), Value::Null] {
+            check!(send("", Some(json!({"customer": customer}))).await => 422 "invalid", .field == "customer");
+        }
+    }
+    assert_eq!(server.cluster.changed_since(&before).await, []);
+}
+
+#[tokio::test]
+async fn empty_restriction_of_a_new_key_is_refused() {
+    let (server, shop, _) = open().await;
+    for (field, empty) in [
+        ("eventId", json!("")),
+        ("expiresAt", json!("")),
+        ("role", json!("")),
+        ("scopes", json!([])),
+    ] {
+        let mut key = json!({"name": "North", "role": "door", "scopes": ["tickets:redeem"]});
+        key[field] = empty;
+        for owner in ["/users/me".to_owned(), format!("/organisations/{}", shop.organisation)] {
+            let reply = http!(server, "admin" POST "{owner}/api-keys" with key.clone());
+            assert!(matches!(reply.status.as_u16(), 400 | 422), "{field}: {}", reply.text);
+        }
+    }
 }
 
 #[tokio::test]
