@@ -52,3 +52,10 @@ async fn history_of_a_contested_seat_is_paged_without_a_gap() {
         http!(server, "organiser" GET ("{path}?cursor={}", first.text_at("/nextCursor")) => 200);
     assert_eq!([first, second].map(|it| it.texts("/entries/*/bookingId")).concat(), made);
 }
+
+#[tokio::test]
+async fn history_after_the_highest_cursor_is_empty() {
+    let (server, event, seats) = Server::with_seats().await;
+    http!(server, "organiser" GET ("/events/{event}/seats/{}/history?cursor={}", seats[0], u32::MAX)
+        => 200, .entries len 0);
+}

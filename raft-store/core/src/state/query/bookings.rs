@@ -104,7 +104,7 @@ impl State {
         let event = self.whole_event(id)?;
         let (seats, mut page) = (BTreeSet::from_iter(seats), SeatHistory::default());
         let first = event.numbering().index_after(after_seq);
-        for (index, booking) in (first..).zip(event.bookings().iter_from(first as usize)) {
+        for (index, booking) in (first..=u32::MAX).zip(event.bookings().iter_from(first as usize)) {
             if page.entries.len() >= PAGE_MAX || (index - first) as usize >= SCAN_MAX {
                 page.next = Some(event.numbering().seq_at(index) - 1);
                 break;
