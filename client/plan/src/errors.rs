@@ -6,6 +6,8 @@ use std::fmt;
 pub(super) const PROBLEMS_MAX: usize = 100;
 /// Maximum number of problems that [`PlanErrors`] displays.
 pub(super) const PROBLEMS_SHOWN_MAX: usize = 8;
+/// A problem may quote a text of any length.
+const PROBLEM_BYTES_MAX: usize = 8 << 10;
 
 /// One error in a plan.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -42,7 +44,11 @@ impl PlanErrors {
     pub(super) fn push(&mut self, place: impl Into<String>, what: impl Into<String>) {
         self.total += 1;
         if self.problems.len() < PROBLEMS_MAX {
-            self.problems.push(Problem { place: place.into(), what: what.into() });
+            let mut what: String = what.into();
+            if what.len() > PROBLEM_BYTES_MAX {
+                what = format!("{}…", &what[..what.floor_char_boundary(PROBLEM_BYTES_MAX)]);
+            }
+            self.problems.push(Problem { place: place.into(), what });
         }
     }
     /// Appends the problems of `other`.

@@ -11,6 +11,12 @@ use crate::to_mm;
 /// Default side length of an area that has no outline, in plan units.
 const SIDE: f64 = 200.0;
 
+/// Returns the number of places in an area; `None` if it is only a drawing.
+pub(super) fn capacity(area: &file::Area) -> Option<u32> {
+    let of_standing = area.standing.0.as_ref().map(|standing| standing.capacity);
+    of_standing.or(area.capacity.0).filter(|&places| places > 0)
+}
+
 /// Converts a drawing to a standing area. Returns `None` if it has no capacity, and `Some(Err(reason))` if it has one
 /// but can't be sold.
 pub(super) fn to_standing_area(
@@ -19,7 +25,7 @@ pub(super) fn to_standing_area(
     categories: &BTreeMap<String, u8>,
 ) -> Option<Result<Area, String>> {
     let standing = area.standing.0.as_ref();
-    let capacity = standing.map(|it| it.capacity).or(area.capacity.0).filter(|&it| it > 0)?;
+    let capacity = capacity(area)?;
     let text = area.text.as_ref().and_then(|text| text.text.as_deref()).map(str::trim);
     let name = text.filter(|text| !text.is_empty()).unwrap_or(zone.0).to_owned();
     let category = standing.and_then(|it| it.category.as_ref()).or(area.category.0.as_ref());

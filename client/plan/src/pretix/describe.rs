@@ -1,40 +1,47 @@
 //! Applies a plan's `row_label` and `seat_label` patterns, such as `Box %s`, where they add something to the plain
 //! numbers.
 
-use rowlock_proto::seat_map::SeatMap;
+use rowlock_proto::seat_map::{SeatMap, TEXT_MAX};
 
 use crate::table::{is_among, plain};
 use crate::words::{self, Headers};
 use crate::{PlanErrors, labels};
 
-/// The descriptive labels of a row and its seats, which are to replace their numbers.
+/// The descriptive labels of a row and its seats, which are to replace their numbers. One that would be too long is `None`.
 #[derive(Debug)]
 pub(super) struct Described {
     pub(super) section: usize,
     pub(super) row: usize,
-    pub(super) label: String,
-    pub(super) seats: Vec<String>,
+    pub(super) label: Option<String>,
+    pub(super) seats: Vec<Option<String>>,
 }
 
 /// Returns a row's label: `pattern` with `number` substituted for `%s`. Words that mean "row" are removed, because
 /// every page prints that word itself. So `Box %s` gives `Box 1`, but `Row %s` gives `1`.
-pub(super) fn row_label(pattern: Option<&str>, number: &str) -> String {
+pub(super) fn row_label(pattern: Option<&str>, number: &str) -> Option<String> {
     expand_pattern(pattern, number, &words::ROW)
 }
 
 /// Returns a seat's label, like [`row_label`]. Words that mean "seat" are removed.
-pub(super) fn seat_label(pattern: Option<&str>, number: &str) -> String {
+pub(super) fn seat_label(pattern: Option<&str>, number: &str) -> Option<String> {
     expand_pattern(pattern, number, &words::SEAT)
 }
 
-fn expand_pattern(pattern: Option<&str>, number: &str, known: &Headers) -> String {
-    let text = pattern.unwrap_or_default().replace("%s", number);
+fn expand_pattern(pattern: Option<&str>, number: &str, known: &Headers) -> Option<String> {
+    // The length is a product, so it is checked before the label is built.
+    let pattern = pattern.unwrap_or_default();
+    let slots = pattern.matches("%s").count();
+    if pattern.len() - slots * "%s".len() + slots * number.len() > TEXT_MAX {
+        return None;
+    }
+
+    let text = pattern.replace("%s", number);
     let is_said = |word: &&str| {
         let word = plain(word);
         !is_among(known.first, &word) && !is_among(known.others, &word)
     };
     let rest: Vec<_> = text.split_whitespace().filter(is_said).collect();
-    if rest.is_empty() { number.to_owned() } else { rest.join(" ") }
+    Some(if rest.is_empty() { number.to_owned() } else { rest.join(" ") })
 }
 
 /// Replaces the numbers of `rows` and their seats with the descriptive labels. Returns false and leaves the map
@@ -45,9 +52,11 @@ pub(super) fn apply_labels(map: &mut SeatMap, rows: &[Described]) -> bool {
     for described in rows {
         let section = renamed.sections.get_mut(described.section);
         let Some(row) = section.and_then(|it| it.rows.get_mut(described.row)) else { continue };
-        labels::check_text(&described.label, "row_label", "", &mut errors);
-        row.label.clone_from(&described.label);
+        let Some(label) = &described.label else { return false };
+        labels::check_text(label, "row_label", "", &mut errors);
+        row.label.clone_from(label);
         for (seat, label) in row.seats.iter_mut().zip(&described.seats) {
+            let Some(label) = label else { return false };
             labels::check_text(label, "seat_label", "", &mut errors);
             seat.label.clone_from(label);
         }

@@ -1,9 +1,14 @@
 //! The JSON structure of a pretix plan. Every key is optional here, so that [`super`] can report a missing key together
-//! with its seat.
+//! with its seat. Inner lists are boxed, because a vector of one item has room for four.
 
 use std::fmt;
 
 use serde::de::{Deserialize, Deserializer, Error, Visitor};
+use serde_json::value::RawValue;
+
+/// Longest text that is read. Names have a lower limit with a better message. This one keeps a long text from being
+/// copied for each seat or area that it applies to.
+const TEXT_BYTES_MAX: usize = 1_024;
 
 #[derive(Debug, serde::Deserialize)]
 pub(super) struct Plan {
@@ -23,19 +28,22 @@ pub(crate) struct Size {
 
 #[derive(Debug, serde::Deserialize)]
 pub(super) struct Category {
+    #[serde(default, deserialize_with = "short_text")]
     pub(super) name: Option<String>,
+    #[serde(default, deserialize_with = "short_text")]
     pub(super) color: Option<String>,
 }
 
 #[derive(Debug, serde::Deserialize)]
 pub(super) struct Zone {
+    #[serde(default, deserialize_with = "short_text")]
     pub(super) name: Option<String>,
     pub(super) zone_id: Option<Label>,
     pub(super) position: Option<Position>,
     #[serde(default)]
-    pub(super) rows: Vec<Row>,
+    pub(super) rows: Box<[Row]>,
     #[serde(default)]
-    pub(super) areas: Vec<Area>,
+    pub(super) areas: Box<[Area]>,
 }
 
 #[derive(Debug, serde::Deserialize)]
@@ -49,7 +57,7 @@ pub(super) struct Row {
     pub(super) seat_label: Loose<Label>,
     pub(super) position: Option<Position>,
     #[serde(default)]
-    pub(super) seats: Vec<Seat>,
+    pub(super) seats: Box<[Seat]>,
 }
 
 #[derive(Debug, serde::Deserialize)]
@@ -64,6 +72,7 @@ pub(super) struct Seat {
     pub(super) companion: Option<Mark>,
     pub(super) restricted_view: Option<Mark>,
     pub(super) position: Option<Position>,
+    #[serde(default, deserialize_with = "short_text")]
     pub(super) category: Option<String>,
 }
 
@@ -117,27 +126,25 @@ pub(super) struct Standing {
 
 /// The value of a seat flag such as `wheelchair`. It is `Unclear` if the JSON value is not a boolean.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Deserialize)]
-#[serde(from = "LooseShape<bool>")]
+#[serde(from = "Loose<bool>")]
 pub(super) enum Mark {
     Yes,
     No,
     Unclear,
 }
 
-impl From<LooseShape<bool>> for Mark {
-    fn from(shape: LooseShape<bool>) -> Self {
-        match shape {
-            LooseShape::Right(true) => Self::Yes,
-            LooseShape::Right(false) => Self::No,
-            LooseShape::Other(_) => Self::Unclear,
+impl From<Loose<bool>> for Mark {
+    fn from(value: Loose<bool>) -> Self {
+        match value.0 {
+            Some(true) => Self::Yes,
+            Some(false) => Self::No,
+            None => Self::Unclear,
         }
     }
 }
 
 /// A leniently parsed value. It is `None` if the JSON value has the wrong type.
-#[derive(Clone, Debug, serde::Deserialize)]
-#[serde(from = "LooseShape<T>")]
-#[serde(bound = "T: Deserialize<'de>")]
+#[derive(Clone, Debug)]
 pub(super) struct Loose<T>(pub(super) Option<T>);
 
 impl<T> Default for Loose<T> {
@@ -146,51 +153,54 @@ impl<T> Default for Loose<T> {
     }
 }
 
-#[derive(serde::Deserialize)]
-#[serde(untagged)]
-enum LooseShape<T> {
-    Right(T),
-    Other(serde::de::IgnoredAny),
-}
-
-impl<T> From<LooseShape<T>> for Loose<T> {
-    fn from(shape: LooseShape<T>) -> Self {
-        match shape {
-            LooseShape::Right(value) => Self(Some(value)),
-            LooseShape::Other(_) => Self(None),
-        }
+impl<'de, T: Deserialize<'de>> Deserialize<'de> for Loose<T> {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        // An untagged enum would first build a tree of the value, up to forty times as large as its text.
+        let json = <&RawValue>::deserialize(deserializer)?.get();
+        Ok(Self(serde_json::from_str(json).ok()))
     }
 }
 
 /// The text of an area. The newer format stores it as an object, and the older one as a string.
-#[derive(Debug, serde::Deserialize)]
-#[serde(from = "AreaTextShape")]
+#[derive(Debug)]
 pub(super) struct AreaText {
     pub(super) text: Option<String>,
     pub(super) position: Option<Position>,
 }
 
-#[derive(serde::Deserialize)]
-#[serde(untagged)]
-enum AreaTextShape {
-    Plain(String),
-    Object {
-        text: Option<String>,
-        #[serde(default)]
-        position: Loose<Position>,
-    },
-    Other(serde::de::IgnoredAny),
+#[derive(Default, serde::Deserialize)]
+struct PlacedText {
+    text: Option<String>,
+    #[serde(default)]
+    position: Loose<Position>,
 }
 
-impl From<AreaTextShape> for AreaText {
-    fn from(shape: AreaTextShape) -> Self {
-        let (text, position) = match shape {
-            AreaTextShape::Plain(text) => (Some(text), None),
-            AreaTextShape::Object { text, position } => (text, position.0),
-            AreaTextShape::Other(_) => (None, None),
+impl<'de> Deserialize<'de> for AreaText {
+    fn deserialize<D: Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
+        let json = <&RawValue>::deserialize(deserializer)?.get();
+        let PlacedText { text, position } = if json.starts_with('{') {
+            serde_json::from_str(json).unwrap_or_default()
+        } else {
+            PlacedText { text: serde_json::from_str(json).ok(), position: Loose(None) }
         };
-        Self { text, position }
+
+        // A drawing may have a long text, of which only notes show anything.
+        let text = text.map(|text| text[..text.floor_char_boundary(TEXT_BYTES_MAX)].to_owned());
+        Ok(Self { text, position: position.0 })
     }
+}
+
+fn short_text<'de, D: Deserializer<'de>>(deserializer: D) -> Result<Option<String>, D::Error> {
+    let text = Option::<String>::deserialize(deserializer)?;
+    check_length::<D::Error>(text.as_deref().unwrap_or_default())?;
+    Ok(text)
+}
+
+fn check_length<E: Error>(text: &str) -> Result<(), E> {
+    if text.len() > TEXT_BYTES_MAX {
+        return Err(E::custom(format!("a name or label is {} bytes long", text.len())));
+    }
+    Ok(())
 }
 
 #[derive(Clone, Copy, Debug, Default, serde::Deserialize)]
@@ -218,6 +228,7 @@ impl<'de> Deserialize<'de> for Label {
                 f.write_str("a text or a whole number")
             }
             fn visit_str<E: Error>(self, text: &str) -> Result<Label, E> {
+                check_length::<E>(text)?;
                 Ok(Label(text.to_owned()))
             }
             fn visit_u64<E: Error>(self, number: u64) -> Result<Label, E> {

@@ -13,6 +13,7 @@
 
 mod areas;
 pub(super) mod colour;
+mod counts;
 mod describe;
 mod export;
 mod file;
@@ -23,7 +24,7 @@ pub use export::{Export, export};
 use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_proto::seat_map::{
-    Area, CATEGORIES_MAX, Category, Row, SEATS_MAX, Seat, SeatMap, Section, Shape, flag,
+    Area, CATEGORIES_MAX, Category, Row, Seat, SeatMap, Section, Shape, flag,
 };
 use serde_ignored::Path;
 
@@ -38,6 +39,9 @@ use focus::Sight;
 
 /// Maximum size of a plan, in bytes.
 pub const JSON_BYTES_MAX: usize = 32 << 20;
+
+/// The name of each standing area is compared with all others.
+const STANDING_AREAS_MAX: usize = 10_000;
 
 /// Space around the seats of a plan that states no size.
 const MARGIN_MM: i32 = 250;
@@ -55,22 +59,33 @@ pub fn parse_plan(json: &str) -> Result<Plan, PlanErrors> {
 /// Like [`parse_plan`], but also applies the plan's companion file, if there is one.
 pub fn parse_with(json: &str, companion: Option<&Companion>) -> Result<Plan, PlanErrors> {
     check_length(json, JSON_BYTES_MAX, "plan")?;
-    // `serde_json` limits the nesting depth itself, and its errors include the line and column.
-    let wrong =
-        |error: serde_json::Error| PlanErrors::one("", format!("not a seating plan: {error}"));
-    let mut input = serde_json::Deserializer::from_str(json.trim_start_matches('\u{feff}'));
+    let json = json.trim_start_matches('\u{feff}');
+    counts::check(json)?;
+
+    let mut input = serde_json::Deserializer::from_str(json);
     let mut unread = BTreeSet::new();
-    let mut see = |path: Path<'_>| unread.extend(describe_ignored_key(&path));
+    let mut see = |path: Path<'_>| {
+        unread.extend(describe_ignored_key(&path));
+        if unread.len() > KEYS_SHOWN_MAX {
+            unread.pop_last();
+        }
+    };
     let file: file::Plan =
         serde::Deserialize::deserialize(serde_ignored::Deserializer::new(&mut input, &mut see))
-            .map_err(wrong)?;
-    input.end().map_err(wrong)?;
+            .map_err(not_a_plan)?;
+    input.end().map_err(not_a_plan)?;
+
     let mut reading = Reading::default();
     if !unread.is_empty() {
-        let keys: Vec<_> = unread.into_iter().take(KEYS_SHOWN_MAX).collect();
+        let keys: Vec<_> = unread.into_iter().collect();
         reading.notes.push(format!("keys without a meaning were left out: {}", keys.join(", ")));
     }
     reading.convert_plan(file, companion)
+}
+
+/// `serde_json` limits the nesting depth itself, and its errors include the line and column.
+fn not_a_plan(error: serde_json::Error) -> PlanErrors {
+    PlanErrors::one("", format!("not a seating plan: {error}"))
 }
 
 /// Keys that matter only to drawings and editors. They are ignored without a note.
@@ -134,10 +149,10 @@ impl Reading {
         let seats: usize =
             file.zones.iter().flat_map(|zone| &zone.rows).map(|r| r.seats.len()).sum();
         let names_areas = companion.is_some_and(Companion::has_areas);
-        if seats > SEATS_MAX {
-            let what = format!("the plan has {seats} seats, but at most {SEATS_MAX} are allowed");
-            return Err(PlanErrors::one("", what));
-        }
+        let all_areas = file.zones.iter().flat_map(|zone| &zone.areas);
+        let standing = all_areas.filter_map(areas::capacity).count();
+        counts::check_count(standing, STANDING_AREAS_MAX, "standing areas")?;
+
         self.standing = (!names_areas).then(Vec::new);
         self.add_categories(file.categories);
         for (index, zone) in file.zones.into_iter().enumerate() {
@@ -432,17 +447,17 @@ impl Reading {
 }
 
 /// Returns the descriptive labels of a row and its seats, or `None` if all are equal to the numbers.
-fn descriptive_labels(row: &file::Row) -> Option<(String, Vec<String>)> {
+fn descriptive_labels(row: &file::Row) -> Option<(Option<String>, Vec<Option<String>>)> {
     let text = |label: &file::Loose<file::Label>| label.0.as_ref().map(|label| label.0.clone());
     let number = row.row_number.as_ref().map_or("", |label| label.0.as_str());
     let (of_row, of_seats) = (text(&row.row_label), text(&row.seat_label));
     let label = describe::row_label(of_row.as_deref(), number);
-    let mut differs = label != number;
+    let mut differs = label.as_deref() != Some(number);
     let seats = row.seats.iter().map(|seat| {
         let number = seat.seat_number.as_ref().map_or("", |label| label.0.as_str());
         let own = text(&seat.seat_label);
         let label = describe::seat_label(own.as_deref().or(of_seats.as_deref()), number);
-        differs |= label != number;
+        differs |= label.as_deref() != Some(number);
         label
     });
     let seats = seats.collect();
