@@ -3,12 +3,14 @@
 //! The generated server would hold whole batches of decoded calls and answers. Here each call is decoded just before
 //! it is queued, and each answer is encoded on its own: see [`rowlock_proto::batch`] and [`super::answer_bytes`].
 //!
-//! A call that is not valid protobuf ends the stream. The calls before it are still answered.
+//! A call that is not valid protobuf ends the stream, and so does a batch of too many calls. The calls before it are
+//! still answered.
 
 use std::future::{Ready, ready};
 use std::pin::pin;
 use std::sync::Arc;
 
+use bytes::Bytes;
 use futures_util::stream;
 use prost::{DecodeError, Message as _};
 use rowlock_proto::{batch, v1};
@@ -20,7 +22,8 @@ use tonic::server::{Grpc, StreamingService};
 use tonic::{Request, Response, Status, Streaming};
 
 use super::answer_bytes::answer_bytes;
-use super::inventory::{BoxStream, Intake, Service};
+use super::call_size::{self, Undecoded};
+use super::inventory::{BoxStream, Intake, Service, refuse};
 use super::reply;
 use crate::base::meta::CurrentMap;
 use crate::group::{Answer, AnswerTo, Answers, Connection, connection};
@@ -34,7 +37,7 @@ const ANSWERS_WAITING_MAX: usize = 65_536;
 
 /// Serves one stream.
 pub(super) async fn serve(service: Service, request: http::Request<Body>) -> http::Response<Body> {
-    let mut grpc = Grpc::new(batch::Codec)
+    let mut grpc = Grpc::new(Undecoded(batch::Codec))
         .max_decoding_message_size(MESSAGE_BYTES_MAX)
         .max_encoding_message_size(MESSAGE_BYTES_MAX);
     grpc.streaming(Exchange(service), request).await
@@ -42,12 +45,12 @@ pub(super) async fn serve(service: Service, request: http::Request<Body>) -> htt
 
 struct Exchange(Service);
 
-impl StreamingService<batch::Incoming> for Exchange {
+impl StreamingService<Bytes> for Exchange {
     type Response = batch::Outgoing;
     type ResponseStream = BoxStream<batch::Outgoing>;
     type Future = Ready<Result<Response<Self::ResponseStream>, Status>>;
 
-    fn call(&mut self, request: Request<Streaming<batch::Incoming>>) -> Self::Future {
+    fn call(&mut self, request: Request<Streaming<Bytes>>) -> Self::Future {
         let (connection, answers) = connection();
         let audit = CommandAudit::of(&request);
         tokio::spawn(read_calls(self.0.clone(), request, connection, audit.clone()));
@@ -69,7 +72,7 @@ impl StreamingService<batch::Incoming> for Exchange {
 /// Reads a client's calls until its stream ends.
 async fn read_calls(
     service: Service,
-    request: Request<Streaming<batch::Incoming>>,
+    request: Request<Streaming<Bytes>>,
     connection: Connection,
     audit: Option<Arc<CommandAudit>>,
 ) {
@@ -88,6 +91,7 @@ async fn read_calls(
             () = &mut shutdown => return,
         };
         let Ok(Some(batch)) = next else { return };
+        let Some(batch) = call_size::split(batch) else { return };
         if connection.waiting() > ANSWERS_WAITING_MAX {
             tracing::warn!("a client does not read its answers; stream ended");
             return;
@@ -108,6 +112,12 @@ fn take_calls(
     let mut intake = Intake::new(service, Instant::now());
     let mut counts = audit.map(CommandAudit::for_calls);
     for message in batch.messages {
+        let answer_to = AnswerTo::Connection(connection.clone());
+        if let Err(refusal) = call_size::check(&message) {
+            refuse(call_size::id_of(&message)?, answer_to, refusal);
+            continue;
+        }
+
         let bytes = message.len();
         let mut call = v1::Call::default();
         call.merge(message)?;
@@ -115,7 +125,7 @@ fn take_calls(
         if let Some(counts) = &mut counts {
             counts.record_call(&call);
         }
-        intake.take(call, bytes, AnswerTo::Connection(connection.clone()));
+        intake.take(call, bytes, answer_to);
     }
     Ok(())
 }

@@ -20,8 +20,8 @@ use tonic::server::{Grpc, NamedService, ServerStreamingService};
 use tonic::{Request, Response, Status};
 use tonic_prost::ProstDecoder;
 
-use super::exchange;
 use super::inventory::{BoxStream, Service};
+use super::{exchange, execute};
 use crate::group::FeedBatch;
 use crate::net::MESSAGE_BYTES_MAX;
 
@@ -81,7 +81,7 @@ impl Encoder for FeedCodec {
     }
 }
 
-/// Implements all of `Inventory`: the feeds itself, `Exchange` by [`exchange`], and the rest by the generated server.
+/// Implements all of `Inventory`: the feeds itself, calls by [`exchange`] and [`execute`], and the rest by the generated server.
 #[derive(Clone, Debug)]
 pub(crate) struct Feeds {
     service: Service,
@@ -114,6 +114,10 @@ impl tower::Service<http::Request<Body>> for Feeds {
         if request.uri().path() == EXCHANGE {
             let service = self.service.clone();
             return Box::pin(async move { Ok(exchange::serve(service, request).await) });
+        }
+        if request.uri().path() == execute::PATH {
+            let service = self.service.clone();
+            return Box::pin(async move { Ok(execute::serve(service, request).await) });
         }
         if request.uri().path() != WATCH {
             return self.others.call(request);

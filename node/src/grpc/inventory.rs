@@ -187,7 +187,7 @@ impl<'a> Intake<'a> {
     }
 }
 
-fn refuse(id: u64, answer_to: AnswerTo, refusal: Refusal) {
+pub(super) fn refuse(id: u64, answer_to: AnswerTo, refusal: Refusal) {
     answer_to.send(Answer { id, at: None, body: Body::Refusal(refusal) });
 }
 

@@ -5,10 +5,12 @@
 
 mod answer_bytes;
 mod backup;
+mod call_size;
 mod cluster;
 mod command;
 mod diagnosis;
 mod exchange;
+mod execute;
 mod feeds;
 mod inventory;
 mod legacy;

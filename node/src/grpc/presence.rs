@@ -22,6 +22,9 @@ type Servers = BTreeMap<String, (Instant, v1::ApiServer)>;
 pub(crate) struct Service(Mutex<Servers>);
 
 impl Service {
+    /// Larger requests are not decoded. Up to this size, the caller is told the limit of an announcement.
+    pub(crate) const MESSAGE_BYTES_MAX: usize = 16 * ANNOUNCEMENT_BYTES_MAX;
+
     fn lock(&self) -> MutexGuard<'_, Servers> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }

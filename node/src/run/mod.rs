@@ -533,7 +533,10 @@ impl Core {
                 .add_service(log_archive)
                 .add_service(repair)
                 .add_service(members)
-                .add_service(PresenceServer::new(grpc::Presence::default()))
+                .add_service(
+                    PresenceServer::new(grpc::Presence::default())
+                        .max_decoding_message_size(grpc::Presence::MESSAGE_BYTES_MAX),
+                )
                 .add_service(raft)
                 .serve_with_incoming_shutdown(connections, shutdown.clone().cancelled_owned()),
         );
