@@ -20,6 +20,8 @@ use crate::time;
 pub const MEDIA_TYPE: &str = "application/problem+json";
 /// Largest number of seats that one problem names.
 const SEATS_NAMED_MAX: usize = 100;
+/// A detail may quote the request, and is copied several times on its way out.
+const DETAIL_BYTES_MAX: usize = 8 << 10;
 const RETRY_AFTER_S: u32 = 1;
 /// Longer, since a person has to make room.
 const DISK_LOW_RETRY_AFTER_S: u64 = 10;
@@ -40,7 +42,12 @@ impl Problem {
             429 | 503 => Some(RETRY_AFTER_S),
             _ => None,
         };
-        Self { code, detail: detail.into(), extras: Map::new(), retry_after_s, at: None }
+
+        let mut detail: String = detail.into();
+        if detail.len() > DETAIL_BYTES_MAX {
+            detail = format!("{}…", &detail[..detail.floor_char_boundary(DETAIL_BYTES_MAX)]);
+        }
+        Self { code, detail, extras: Map::new(), retry_after_s, at: None }
     }
 
     pub const fn code(&self) -> ErrorCode {

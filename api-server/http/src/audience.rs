@@ -80,8 +80,6 @@ resource_audiences! {
         access::event(app, id, caller, Permission::Manage);
     /// Managers of the event.
     TermsManager(eventId) -> ManagedEvent = ManagedEvent::find(app, id, caller);
-    /// Managers of the season's dates.
-    SeasonManager(seasonId) -> Answered<Season> = Season::find(app, id, caller, Permission::Manage);
     /// Sellers and managers of the season's dates.
     SeasonSeller(seasonId) -> Answered<Season> = Season::find(app, id, caller, Permission::Sell);
     /// Sellers and managers of the event.
@@ -163,6 +161,16 @@ resource_audiences! {
         organisations::find_as_owner(app, caller, id);
     /// Administrators.
     OrganisationAdministrator(organisationId) -> ManagedOrganisation = organisations::find_as_admin(app, caller, id);
+}
+
+audience! {
+    /// Managers of the season's dates.
+    pub SeasonManager: Required, |incoming| -> Result<(Call, Answered<Season>), Problem> {
+        let caller = incoming.credentials.require()?;
+        let season = Season::find(&incoming.app, incoming.parameter("seasonId"), caller, Permission::Manage).await?;
+        incoming.charge_body_to(season.value.next().spec.organisation);
+        Ok((signed_in_call(incoming)?, season))
+    }
 }
 
 audience! {

@@ -1,15 +1,14 @@
-//! Reads a JSON body. Checks type, size, depth, card numbers, syntax and fields in this order, each with its own error.
+//! Reads a JSON body. Checks type, size, shape, card numbers, syntax and fields in this order, each with its own error.
 
 mod fields;
 mod messages;
 
 use crate::incoming::{Declaration, Incoming};
-use crate::rules::{Cards, OnRepeat};
+use crate::rules::{Cards, OnRepeat, ValueLimit};
 use axum::http::HeaderValue;
 use std::sync::{Arc, OnceLock};
 
 use api_base::problem::Problem;
-use axum::body::HttpBody as _;
 use axum::http::header;
 use bytes::{Bytes, BytesMut};
 use futures_util::StreamExt;
@@ -24,9 +23,7 @@ use self::fields::{FieldPath, RequestSchema, UNKNOWN_MAX};
 use crate::claim::{Claim, FREE_BYTES};
 use crate::drain::{Unread, drain};
 use crate::numbers::strip_zero_fractions;
-use crate::scan::DEPTH_MAX;
-use crate::scan::Found;
-use crate::scan::scan;
+use crate::scan::{DEPTH_MAX, Found, STRING_BYTES_MAX, scan};
 
 pub use self::fields::{resembles, with_ignored_fields};
 
@@ -61,18 +58,7 @@ pub(crate) struct UploadHash(pub(crate) Arc<OnceLock<[u8; 32]>>);
 impl Upload {
     pub fn take(incoming: &mut Incoming) -> Self {
         let content_type = incoming.parts.headers.get(header::CONTENT_TYPE).cloned();
-        let length = incoming
-            .parts
-            .headers
-            .get(header::CONTENT_LENGTH)
-            .and_then(|it| it.to_str().ok()?.parse().ok());
-        let length = incoming
-            .body
-            .0
-            .size_hint()
-            .exact()
-            .or(length)
-            .map(|it| usize::try_from(it).unwrap_or(usize::MAX));
+        let length = incoming.body_length();
         let is_hashed =
             incoming.key.is_some() && incoming.route.rules.on_repeat == OnRepeat::AfterHandler;
         let rules = &incoming.route.rules;
@@ -119,6 +105,24 @@ impl Upload {
             };
             chunk = next.map_err(|_| Problem::malformed("the body is incomplete"))?;
         }
+    }
+
+    /// Returns the body's SHA-256 without keeping it in memory; `None` if it is incomplete or too large.
+    pub(crate) async fn hash_and_discard(mut self) -> Option<[u8; 32]> {
+        let mut stream = std::mem::take(&mut self.body.0).into_data_stream();
+        let mut hasher = Sha256::new();
+        let mut seen = 0;
+
+        while let Some(chunk) = stream.next().await {
+            let chunk = chunk.ok()?;
+            seen += chunk.len();
+            if seen > self.route.rules.body.bytes() {
+                drain(stream, seen).await;
+                return None;
+            }
+            hasher.update(&chunk);
+        }
+        Some(hasher.finalize().into())
     }
 
     async fn make_room(&mut self, seen: usize) -> Result<(), Problem> {
@@ -224,7 +228,16 @@ fn check(
     if text.trim().is_empty() {
         return Err(Problem::malformed("the body is empty; a JSON object is expected"));
     }
-    scan(text, cards).map_err(|found| match found {
+    let limit = route.map_or(ValueLimit::USUAL, |route| route.rules.values);
+    let too_large = |detail: String| Problem::new(ErrorCode::TooLarge, detail);
+    scan(text, cards, limit).map_err(|found| match found {
+        Found::TooManyValues => too_large(format!("the body has more than {} values", limit.total)),
+        Found::TooManyItems => {
+            too_large(format!("a list or object has more than {} items", limit.items))
+        }
+        Found::StringTooLong => {
+            too_large(format!("a string is longer than {STRING_BYTES_MAX} bytes"))
+        }
         Found::TooDeep => Problem::malformed(format!("the body nests deeper than {DEPTH_MAX}")),
         Found::CardNumber => Problem::new(
             ErrorCode::CardNumberRefused,

@@ -10,7 +10,7 @@ use crate::rules::BodyLimit;
 /// Bodies up to this size need no reservation. The limit of concurrent requests bounds them.
 pub(crate) const FREE_BYTES: usize = 64 << 10;
 /// The least that a file counts for. A small picture can take long to decode, so this bounds the files in progress.
-const FILE_BYTES_MIN: usize = 4 << 20;
+pub(crate) const FILE_BYTES_MIN: usize = 4 << 20;
 
 /// The request and its body share the claim, so that the reservation also covers the handler's work.
 #[derive(Debug)]

@@ -9,15 +9,16 @@ use api_app::limits::address::Origin;
 use api_app::limits::body_budget::Sender;
 use api_app::request::Request;
 use api_base::problem::Problem;
+use axum::body::HttpBody as _;
 use axum::extract::{ConnectInfo, FromRequestParts as _, RawPathParams};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderName, Method};
+use axum::http::{HeaderMap, HeaderName, Method, header};
 use rowlock_client::Answered;
 use rowlock_client::buyers::Order;
 use rowlock_client::types::OrganisationId;
 use rowlock_proto::{BookingId, ErrorCode, EventId, TicketId};
 
-use crate::claim::{Claim, FREE_BYTES};
+use crate::claim::{Claim, FILE_BYTES_MIN, FREE_BYTES};
 use crate::drain::Unread;
 use crate::path::BASE;
 use crate::rules::{Idempotency, Rules};
@@ -139,6 +140,21 @@ impl Incoming {
                 read.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         }
         Ok(())
+    }
+
+    /// Returns the length that the client has stated for its body.
+    pub(crate) fn body_length(&self) -> Option<usize> {
+        let in_header =
+            || self.parts.headers.get(header::CONTENT_LENGTH)?.to_str().ok()?.parse().ok();
+        let length = self.body.0.size_hint().exact().or_else(in_header)?;
+        Some(usize::try_from(length).unwrap_or(usize::MAX))
+    }
+
+    /// True if the body may need room in the budget of large bodies.
+    pub(crate) fn may_have_large_body(&self) -> bool {
+        let limit = self.route.rules.body.bytes();
+        limit >= FILE_BYTES_MIN
+            || (limit > FREE_BYTES && self.body_length().is_none_or(|length| length > FREE_BYTES))
     }
 
     /// Returns the claim on the budget of bodies; `None` if the route takes only small ones.

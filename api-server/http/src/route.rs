@@ -7,6 +7,7 @@
 //!   token             401, or 403 for a key without the scope
 //!   Idempotency-Key   400
 //!   shop's customer   403, 404, 422 (`customers.rs`)
+//!   large body        403, 404: the audience is asked before such a body is read
 //!   inputs            400, 413, 415, 422. An `Upload` stays unread until the handler asks for it
 //!   repeat            from here on, the repeat of a success changes nothing and succeeds (`repeats.rs`)
 //!   audience          403, 404
@@ -18,6 +19,7 @@ use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
 use rowlock_proto::ErrorCode;
 
+use crate::body::Upload;
 use crate::customers;
 use crate::incoming::{Declaration, Incoming, Token};
 use crate::input::Input;
@@ -42,11 +44,13 @@ pub trait Audience {
 #[expect(missing_debug_implementations, reason = "a handler has no text")]
 pub struct Route {
     pub declaration: Declaration,
+    /// Returns the audience's refusal of a caller, if there is one.
+    screen: fn(&mut Incoming) -> BoxFuture<'_, Option<Response>>,
     handler: Box<dyn Fn(Incoming) -> BoxFuture<'static, Response> + Send + Sync>,
 }
 
 impl Route {
-    pub fn new<A: Audience, I>(
+    pub fn new<A: Audience + 'static, I>(
         method: Method,
         path: impl Into<String>,
         rules: Rules,
@@ -60,6 +64,7 @@ impl Route {
                 audience: A::DESCRIPTION,
                 rules,
             },
+            screen: refusal_by::<A>,
             handler: Box::new(move |incoming| handler.serve(incoming)),
         }
     }
@@ -75,6 +80,12 @@ impl Route {
         {
             return problem.into_response();
         }
+        if incoming.may_have_large_body()
+            && let Some(refusal) = (self.screen)(&mut incoming).await
+        {
+            return Box::pin(refuse_unread(incoming, refusal)).await;
+        }
+
         // After a failure nobody knows whose key it is. Handlers that serve their own repeats find that out again.
         let checks_key = self.declaration.rules.on_repeat == OnRepeat::ByHandler;
         let may_be_reuse = |response: &Response| {
@@ -84,6 +95,27 @@ impl Route {
         let app = incoming.app.clone();
         app.recent_requests.serve((self.handler)(incoming), may_be_reuse).await
     }
+}
+
+/// Asks an audience, and drops what it grants. That depends on the body's hash, and may be out of date after an upload.
+fn refusal_by<A: Audience + 'static>(incoming: &mut Incoming) -> BoxFuture<'_, Option<Response>> {
+    Box::pin(async move { A::admit(incoming).await.err().map(IntoResponse::into_response) })
+}
+
+/// Refuses a request without keeping its body. P4: the repeat of a success still gets the first response after its caller
+/// has lost the right, and the body's hash is enough to recognise it.
+async fn refuse_unread(mut incoming: Incoming, refusal: Response) -> Response {
+    let is_stored_by_hash = match incoming.route.rules.on_repeat {
+        OnRepeat::CurrentState | OnRepeat::FirstResponse => incoming.key.is_some(),
+        OnRepeat::AfterHandler | OnRepeat::ByHandler => false,
+    };
+    if !is_stored_by_hash {
+        return refusal;
+    }
+
+    let Some(hash) = Upload::take(&mut incoming).hash_and_discard().await else { return refusal };
+    let repeats = Repeats::of(&incoming);
+    repeats.serve(&hash, std::pin::pin!(async { refusal })).await
 }
 
 /// An async function of the arguments `Grant` and then `Inputs`.
@@ -141,7 +173,7 @@ pub mod vocabulary {
     pub use crate::rules::OnRepeat::*;
     pub use crate::rules::SessionCheck::*;
     pub use crate::rules::Shops::{AsCustomer, AsNamedCustomer, AsPayer};
-    pub use crate::rules::{Cards, OrderLinks, Rules};
+    pub use crate::rules::{Cards, OrderLinks, Rules, ValueLimit};
     pub use api_app::identity::scopes::Scope::*;
     pub use api_app::limits::rate_limit::Policy;
     pub use api_app::limits::rate_limit::RateLimit::*;

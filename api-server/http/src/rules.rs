@@ -9,6 +9,7 @@ pub struct Rules {
     pub keys: Keys,
     pub body: BodyLimit,
     pub idempotency: Idempotency,
+    pub values: ValueLimit,
     /// If true, the router refuses a key that was used with another JSON body. Routes turn it off if some of their
     /// requests, such as dry runs, must not use up the key; they call `RecentRequests::check` themselves.
     pub compares_bodies: bool,
@@ -29,6 +30,7 @@ impl Rules {
             keys,
             body,
             idempotency,
+            values: ValueLimit::USUAL,
             compares_bodies: true,
             on_repeat: OnRepeat::CurrentState,
             session: SessionCheck::Fresh,
@@ -66,6 +68,27 @@ impl BodyLimit {
             Self::MiB(count) => count << 20,
         }
     }
+}
+
+/// Enough for 500 renewals of 100 places each.
+const VALUES_MAX: usize = 250_000;
+/// As many as fit into a body of the usual 64 KiB.
+const ITEMS_MAX: usize = 32_768;
+/// Enough for 15 values for each seat of the largest plan.
+const PLAN_VALUES_MAX: usize = 3_000_000;
+const PLAN_ITEMS_MAX: usize = 250_000;
+
+/// Limits on the values of a JSON body. Its size alone does not bound memory: `{}` can become a struct of hundreds of bytes.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct ValueLimit {
+    pub total: usize,
+    /// Values in one list or object.
+    pub items: usize,
+}
+
+impl ValueLimit {
+    pub const USUAL: Self = Self { total: VALUES_MAX, items: ITEMS_MAX };
+    pub const PLAN: Self = Self { total: PLAN_VALUES_MAX, items: PLAN_ITEMS_MAX };
 }
 
 /// The source of a request's key. A key belongs to its caller and to a scope, in which `{name}` stands for a parameter

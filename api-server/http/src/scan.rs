@@ -1,23 +1,35 @@
-//! One pass over a JSON text before it is parsed: how deep it nests, and whether a string or number in it is a card
-//! number. It never stores or reports the content.
+//! One pass over a JSON text before it is parsed: how deep it nests, how many values it has, and whether a string or
+//! number in it is a card number. It never stores or reports the content.
 
 use crate::cards;
-use crate::rules::Cards;
+use crate::rules::{Cards, ValueLimit};
 
 /// Greatest depth to which a body may nest.
 pub(super) const DEPTH_MAX: usize = 32;
+/// Longest string, except for tables and for values of plain ASCII, such as a picture that an editor has embedded in a
+/// plan. The parser's errors quote a string in full, and escape other characters to six times their size.
+pub(super) const STRING_BYTES_MAX: usize = 1 << 20;
+/// The members of a body that have a whole CSV file.
+const TABLES: [&str; 3] = ["seatList", "orderList", "table"];
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Found {
     TooDeep,
+    TooManyValues,
+    TooManyItems,
+    StringTooLong,
     CardNumber,
 }
 
-pub(super) fn scan(text: &str, cards: Cards) -> Result<(), Found> {
+pub(super) fn scan(text: &str, cards: Cards, limit: ValueLimit) -> Result<(), Found> {
     let bytes = text.as_bytes();
     let (mut depth, mut at) = (0_usize, 0);
     // The previous string, and where it ended.
     let (mut previous, mut previous_end) = ("", 0);
+    // A value follows each opening bracket and each comma, so an empty list or object counts as having one.
+    let mut values = 0;
+    let mut items_by_depth = [0; DEPTH_MAX + 1];
+
     while at < bytes.len() {
         match bytes[at] {
             b'{' | b'[' => {
@@ -25,6 +37,16 @@ pub(super) fn scan(text: &str, cards: Cards) -> Result<(), Found> {
                 if depth > DEPTH_MAX {
                     return Err(Found::TooDeep);
                 }
+                items_by_depth[depth] = 1;
+                values += 1;
+                at += 1;
+            }
+            b',' => {
+                items_by_depth[depth] += 1;
+                if items_by_depth[depth] > limit.items {
+                    return Err(Found::TooManyItems);
+                }
+                values += 1;
                 at += 1;
             }
             b'}' | b']' => {
@@ -35,12 +57,20 @@ pub(super) fn scan(text: &str, cards: Cards) -> Result<(), Found> {
                 let start = at + 1;
                 at = end_of_string(bytes, start);
                 let raw = text.get(start..at.min(text.len())).unwrap_or("");
-                let is_exempt =
-                    matches!(
-                        (cards, previous),
-                        (Cards::OutsideCodes, "code")
-                            | (Cards::OutsideIds, "customer" | "reference" | "intent")
-                    ) && text.get(previous_end..start - 1).is_some_and(|it| it.trim() == ":");
+                let is_value =
+                    || text.get(previous_end..start - 1).is_some_and(|gap| gap.trim() == ":");
+                if raw.len() > STRING_BYTES_MAX {
+                    let is_table = depth == 1 && TABLES.contains(&previous);
+                    if !(is_value() && (is_table || is_plain(raw))) {
+                        return Err(Found::StringTooLong);
+                    }
+                }
+
+                let is_exempt = matches!(
+                    (cards, previous),
+                    (Cards::OutsideCodes, "code")
+                        | (Cards::OutsideIds, "customer" | "reference" | "intent")
+                ) && is_value();
                 if !is_exempt && matches_card_number(raw, cards) {
                     return Err(Found::CardNumber);
                 }
@@ -60,7 +90,12 @@ pub(super) fn scan(text: &str, cards: Cards) -> Result<(), Found> {
             _ => at += 1,
         }
     }
-    Ok(())
+
+    if values > limit.total { Err(Found::TooManyValues) } else { Ok(()) }
+}
+
+fn is_plain(raw: &str) -> bool {
+    raw.is_ascii() && !raw.contains('\\') && !raw.contains('\x7f')
 }
 
 /// Returns the index of the quote that ends the string, or of the text's end.
@@ -76,6 +111,11 @@ fn end_of_string(bytes: &[u8], mut at: usize) -> usize {
 }
 
 fn matches_card_number(raw: &str, cards: Cards) -> bool {
+    // Unescaping a table would take three copies of it.
+    if cards == Cards::Whole && raw.len() > STRING_BYTES_MAX {
+        return false;
+    }
+
     let is_match = |text: &str| match cards {
         Cards::Within | Cards::OutsideCodes | Cards::OutsideIds => {
             cards::contains_card_number(text)
@@ -95,6 +135,7 @@ mod tests {
 
     #[test]
     fn scan_finds_deep_nesting_and_card_numbers() {
+        let scan = |text: &str, cards| scan(text, cards, ValueLimit::USUAL);
         let deep = format!("{}{}", "[".repeat(33), "]".repeat(33));
         assert_eq!(scan(&deep, Cards::Within), Err(Found::TooDeep));
         let nested = r#"{"a":{"b":["x","4242 4242 4242 4242"]}}"#;

@@ -1,5 +1,6 @@
 //! The whole router, driven in this process over an inventory in memory.
 #![cfg(test)]
+#![recursion_limit = "256"]
 
 #[macro_use]
 extern crate api_testing;

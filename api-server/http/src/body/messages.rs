@@ -6,6 +6,9 @@ use serde_path_to_error::Segment;
 
 use super::fields::{FieldPath, RequestSchema, display_path};
 
+/// Bytes that are kept at each end of a long message.
+const END_BYTES_MAX: usize = 1_024;
+
 /// Serde's names for kinds of values, each with the words that error messages use instead.
 const KINDS: &[(&str, &str)] = &[
     ("a sequence", "an array"),
@@ -30,7 +33,7 @@ pub(super) fn problem(
 ) -> Problem {
     let place: FieldPath = error.path().iter().filter_map(path_step).collect();
     let error = error.into_inner();
-    let message = error.to_string();
+    let message = without_long_quote(error.to_string());
     if !error.is_data() {
         return Problem::malformed(message);
     }
@@ -49,6 +52,16 @@ pub(super) fn problem(
     }
     let place = display_path(&place);
     Problem::malformed(format!("{place}: {message}")).with("field", place.into())
+}
+
+/// Serde quotes a wrong string in full, in the middle of its message.
+fn without_long_quote(message: String) -> String {
+    if message.len() <= 2 * END_BYTES_MAX {
+        return message;
+    }
+    let start = &message[..message.floor_char_boundary(END_BYTES_MAX)];
+    let end = &message[message.ceil_char_boundary(message.len() - END_BYTES_MAX)..];
+    format!("{start}…{end}")
 }
 
 fn path_step(segment: &Segment) -> Option<String> {

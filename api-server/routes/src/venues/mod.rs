@@ -27,7 +27,8 @@ use crate::venues::seating_plans::PreviewView;
 
 endpoints! {
     list: SignedIn, Scope(EventsRead), NoBody, Safe;
-    create: AnyManager, Scope(EventsEdit), MiB(32), Keyed, cards: Cards::Whole, on_repeat: ByHandler;
+    create: AnyManager, Scope(EventsEdit), MiB(32), Keyed, cards: Cards::Whole, on_repeat: ByHandler,
+        values: ValueLimit::PLAN;
     get: Anyone, AnyKey, NoBody, Safe, session: Cached;
     update: VenueManager, Scope(EventsEdit), KiB(64), KeyedWithBody;
 }

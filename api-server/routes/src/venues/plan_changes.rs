@@ -19,7 +19,7 @@ use crate::endpoint::endpoints;
 use crate::schema::values;
 
 endpoints! {
-    change: EventManager, Scope(EventsEdit), MiB(32), KeyedWithBody, cards: Cards::Whole;
+    change: EventManager, Scope(EventsEdit), MiB(32), KeyedWithBody, cards: Cards::Whole, values: ValueLimit::PLAN;
 }
 
 const AFFECTED_MAX: usize = 10_000;

@@ -1,19 +1,23 @@
-//! The budget of memory for large bodies.
+//! Large bodies: who may send them, what they may contain, and their budget of memory.
 
 use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use api_app::limits::body_budget::{BodyBudget, Sender};
+use api_app::tokens::Role;
 use axum::body::Body;
-use axum::http::Request;
+use axum::http::{Method, Request};
 use futures_util::{future, stream};
 use image::ImageFormat;
 use rowlock_client::subject::user_id;
 use serde_json::json;
 use tokio::sync::Notify;
 
+use super::declarations::declared;
 use crate::harness::{Reply, Server};
+use crate::route_cases::{Audience, RouteCase, route_cases};
 use crate::support::brands::{found, halves};
+use crate::world::World;
 
 /// Counts the bodies that the server has begun to read.
 #[derive(Default)]
@@ -108,4 +112,95 @@ async fn body_of_a_refused_request_is_drained() {
         assert_eq!(server.raw(request.body(Body::from_stream(body)).unwrap()).await.status, status);
         received.await.expect("the body is read");
     }
+}
+
+/// Returns the routes that take more than the usual 64 KiB, with their limits.
+fn large_routes() -> impl Iterator<Item = (RouteCase, usize)> {
+    routes_with_limits().filter(|(_, limit)| *limit > 64 << 10)
+}
+
+fn routes_with_limits() -> impl Iterator<Item = (RouteCase, usize)> {
+    route_cases().into_iter().map(|case| {
+        let limit = declared(&format!("{} /api/v1{}", case.method, case.path)).rules.body.bytes();
+        (case, limit)
+    })
+}
+
+async fn send(world: &World, case: &RouteCase, caller: &str, body: Body) -> Reply {
+    let request = Request::builder()
+        .method(case.method.clone())
+        .uri(format!("/api/v1{}", case.path_in(world)))
+        .header("authorization", format!("Bearer {}", world.server.token_of(caller)))
+        .header("content-type", "application/json");
+    world.server.raw(request.body(body).unwrap()).await
+}
+
+/// Returns a body that states no length.
+fn chunked(bytes: Vec<u8>) -> Body {
+    Body::from_stream(stream::iter([std::io::Result::Ok(bytes)]))
+}
+
+/// The bodies are not UTF-8, which is noticed as soon as they are read. `scripts/extremes` sends valid ones.
+#[tokio::test]
+async fn every_route_reads_a_body_of_its_declared_limit() {
+    let world = World::new().await;
+    // A cancellation ignores its body, and would end the world's event.
+    let routes =
+        routes_with_limits().filter(|(case, limit)| *limit > 0 && !case.path.ends_with("/cancel"));
+
+    for (case, limit) in routes {
+        let caller = case.audience.sample_caller();
+        let small = send(&world, &case, caller, Body::from(vec![0xff_u8; 100])).await;
+        for body in [Body::from(vec![0xff_u8; limit]), chunked(vec![0xff; limit])] {
+            let large = send(&world, &case, caller, body).await;
+            assert_eq!(large.status, small.status, "{}: {}", case.path, large.text);
+        }
+    }
+}
+
+#[tokio::test]
+async fn stranger_is_refused_before_a_large_body_is_parsed() {
+    let world = World::new().await;
+    let is_open = |case: &RouteCase| matches!(case.audience, Audience::All | Audience::SignedIn);
+
+    for (case, _) in large_routes().filter(|(case, _)| !is_open(case)) {
+        for body in [Body::from(vec![b'['; 100_000]), chunked(vec![b'['; 100])] {
+            let reply = send(&world, &case, "mallory", body).await;
+            assert!(matches!(reply.status.as_u16(), 403 | 404), "{}: {}", case.path, reply.text);
+        }
+    }
+}
+
+#[tokio::test]
+async fn p4_repeat_of_a_large_body_succeeds_after_its_caller_has_lost_the_right() {
+    let (server, event, seats) = Server::with_seats().await;
+    let path = format!("/events/{event}/block-seats");
+    let block = async |role: Role, reason: &str| {
+        let body =
+            format!("{}{}", json!({"seatIds": [seats[0]], "reason": reason}), " ".repeat(100_000));
+        server
+            .call_with_text(Method::POST, &path, &server.token("olga", role), "k", Some(body))
+            .await
+    };
+
+    check!(block(Role::Organiser, "camera").await => 204);
+    check!(block(Role::Customer, "camera").await => 204);
+    check!(block(Role::Customer, "another").await => 403);
+}
+
+#[tokio::test]
+async fn body_with_more_values_than_any_valid_one_is_too_large() {
+    let world = World::new().await;
+    let path = format!("/seasons/{}/renewals?dryRun=true", world.season);
+    let token = world.server.token_of("organiser");
+    let offer = async |subscribers: usize, places: usize| {
+        let places = vec![r#"{"section":"A","row":"1","seatNumber":"1"}"#; places].join(",");
+        let list = vec![format!(r#"{{"places":[{places}]}}"#); subscribers].join(",");
+        let body = format!(r#"{{"renewUntil":"never","subscribers":[{list}]}}"#);
+        world.server.call_with_text(Method::POST, &path, &token, "", Some(body)).await
+    };
+
+    check!(offer(500, 100).await => .field == "renewUntil");
+    check!(offer(40_000, 0).await => 413 "too-large");
+    check!(offer(700, 100).await => 413 "too-large");
 }
