@@ -12,6 +12,7 @@ use api_app::limits::rate_limit::{Quotas, StoreConfig};
 use api_app::money::payment::reconcile::Reconciler;
 use api_app::money::payment::{after_restore, lost_sales};
 use api_app::notify::{self, Transport};
+use api_app::orders::moves::repair;
 use api_app::orders::user_lists;
 use api_app::organisations::webhooks;
 use api_app::telemetry::traces::Traces;
@@ -179,8 +180,8 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let searches = indexer::start(&app, &reconciler, &background);
     tokio::spawn(reconciler.run(app.clone(), background.clone()));
     tokio::spawn(lost_sales::run(app.clone(), background.clone()));
-    tokio::spawn(after_restore::run(app.clone(), background.clone()));
-    tokio::spawn(api_app::orders::moves::repair::run(app.clone(), background.clone()));
+    tokio::spawn(after_restore::run(app.clone(), repair::check_for_search, background.clone()));
+    tokio::spawn(repair::run(app.clone(), background.clone()));
     let watched = app.clone();
     let watch = move |_| watched.clone().watch_load().boxed();
     tokio::spawn(supervise(app.clone(), "overload", watch));

@@ -444,7 +444,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "{{ $value }} charges are for bookings that a restore lost"
+          summary: "{{ $value }} charges are for bookings that are lost"
           runbook: docs/operate/backups.md#lost-sales
 
       - alert: RestoreNotReconciled

@@ -1,4 +1,4 @@
-//! An operator's decisions about charges whose booking a restore lost. API servers pay the refunds, since only they
+//! An operator's decisions about charges whose booking is lost. API servers pay the refunds, since only they
 //! have the provider's keys.
 //!
 //! The code handles these failures:
@@ -49,6 +49,24 @@ impl List {
         let is_complete = !consumers.iter().any(|it| it.name.starts_with(RESTORE_CONSUMER));
         let sales = client.lost_sales(0).await.context("read the lost sales")?;
         Ok(Self { client, is_complete, sales })
+    }
+
+    /// Asks the API servers to compare the provider's payments since a time with the bookings.
+    pub(crate) async fn search(mut self, since: jiff::Timestamp) -> anyhow::Result<Self> {
+        let since_ms = since.as_millisecond().max(0);
+        let now_ms = jiff::Timestamp::now().as_millisecond();
+        if since_ms > now_ms {
+            usage!("--since is in the future; give a time before the loss");
+        }
+
+        // With its own name, a repeated search does not join one that is nearly done.
+        let marker = format!("{RESTORE_CONSUMER}{since_ms}-{now_ms}");
+        self.client
+            .register_consumer(ShardId(0), &marker, None)
+            .await
+            .context("request the search")?;
+        self.is_complete = false;
+        Ok(self)
     }
 
     /// Keeps the named sales, or without names all that are not settled.

@@ -103,7 +103,7 @@ pub enum Command {
     LogLevel(log_level::Args),
     /// Back up a cluster, archive its log, and restore any time into a new cluster.
     Backup(backup::Args),
-    /// List the charges whose booking a restore lost, and refund them or tick them off.
+    /// List the charges whose booking is lost, and refund them or tick them off.
     #[command(alias = "lost-sales")]
     LostSale(backup::lost_sale::Args),
     /// Show the nodes' clocks, or accept a time that they refuse.

@@ -6,6 +6,7 @@ mod contexts;
 mod conventions;
 mod imports;
 mod init;
+mod lost_sales;
 mod playground;
 mod reference;
 #[path = "../support/mod.rs"]

@@ -122,7 +122,7 @@ metrics! {
     consumer_lag: Family<ConsumerLabel, Gauge>,
     /// Age of the oldest change that a named consumer has not acknowledged, by log time
     consumer_lag_seconds: Family<ConsumerLabel, Gauge<f64, AtomicU64>>,
-    /// Charges whose booking a restore lost, and that are not settled; 0 unless this node leads shard 0
+    /// Charges whose booking is lost, and that are not settled; 0 unless this node leads shard 0
     lost_sales: Gauge,
     /// Correction to this node's clock, according to a majority
     clock_offset_seconds: Gauge<f64, AtomicU64>,

@@ -1,18 +1,14 @@
 //! Counts the lost sales that are not settled. As a metric, the count reaches alerts, and `rowctl doctor` under any
 //! role.
 
-use rowlock_proto::backup::restores;
 use rowlock_proto::lost_sales::{LostSale, PER_PAGE, page_name};
 use rowlock_types::attributes::Holder;
 
 use crate::group::Group;
 
-/// Returns 0 unless this replica leads the first shard of a restored cluster.
+/// Returns 0 unless this replica leads the first shard.
 pub(super) fn unsettled(group: &Group) -> usize {
-    if group.shard().0 != 0
-        || !group.is_leader()
-        || restores(group.state().progress().revision) == 0
-    {
+    if group.shard().0 != 0 || !group.is_leader() {
         return 0;
     }
     let mut count = 0;

@@ -52,7 +52,12 @@ impl App {
     async fn record_restore(&self, number: u64) -> Result<RestoreTimes, Error> {
         let (holder, key) = (Holder::name("restores", ""), number.to_string());
         let consumers = self.inventory.consumers(ShardId(0)).await?;
-        if consumers.value.iter().any(|it| it.name.starts_with(RESTORE_CONSUMER)) {
+        let mut moments = consumers
+            .value
+            .iter()
+            .filter_map(|consumer| consumer.name.strip_prefix(RESTORE_CONSUMER));
+        // The marker of a search has two times, and must not change the ids of messages.
+        if moments.any(|moment| !moment.contains('-')) {
             let patch = AttributePatch::default()
                 .only_if(&key, None)
                 .set(&key, api_base::time::now(consumers.at).ms())

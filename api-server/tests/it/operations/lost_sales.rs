@@ -1,4 +1,6 @@
-//! The list of charges whose booking a restore lost, and their refunds.
+//! The list of charges whose booking is lost, and their refunds.
+
+use std::sync::Arc;
 
 use api_app::money::payment::lost_sales::Worker;
 use api_app::orders::moves::repair;
@@ -28,6 +30,21 @@ async fn lose_one() -> (Psp, Server, LostSale) {
     let sale = list(&new).await.remove(0);
     assert_eq!((sale.booking.to_string(), sale.amount, sale.state), (paid.id(), PRICE, Open));
     (psp, new, sale)
+}
+
+/// Returns a server whose cluster lacks all that `old` does from now on, without having been restored.
+fn fork(old: &Server) -> Server {
+    Server::over(old.cluster.copy(), Arc::clone(&old.app.provider))
+}
+
+async fn search(server: &Server) {
+    server.cluster.register_consumer(ShardId(0), "restore-1-2", None).await.unwrap();
+    reconcile(server).await;
+}
+
+async fn tell_of_charge(server: &Server, intent: &str) {
+    let event = json!({"type": "payment_intent.succeeded", "data": {"object": {"id": intent, "object": "payment_intent"}}});
+    check!(tell(server, &event).await => success);
 }
 
 async fn list(server: &Server) -> Vec<LostSale> {
@@ -129,40 +146,56 @@ async fn charges_are_listed_once_across_pages_and_keep_their_decisions() {
 async fn charge_that_succeeds_after_the_comparison_is_listed_by_its_webhook() {
     let (psp, old) = on_stripe(ClusterVersion::V2).await;
     let (new, unrelated) =
-        (restore(&old).await, Server::with_provider(std::sync::Arc::clone(&old.app.provider)));
+        (restore(&old).await, Server::with_provider(Arc::clone(&old.app.provider)));
     reconcile(&new).await;
     let intent = psp.charge_manually(&BookingId(7).to_string(), PRICE);
-    let event = json!({"type": "payment_intent.succeeded", "data": {"object": {"id": intent, "object": "payment_intent"}}});
     for (server, count) in [(&new, 1), (&new, 1), (&unrelated, 0)] {
-        check!(tell(server, &event).await => success);
+        tell_of_charge(server, &intent).await;
         assert_eq!(list(server).await.len(), count);
     }
+
+    search(&unrelated).await;
+    let late = psp.charge_manually(&BookingId(8).to_string(), PRICE);
+    tell_of_charge(&unrelated, &late).await;
+    assert_eq!(list(&unrelated).await[1].payment, late);
 }
 
 #[tokio::test]
 async fn p6_charge_that_pays_for_a_moved_order_on_a_later_shard_is_not_refunded() {
-    let (psp, old) = on_stripe(ClusterVersion::V3).await;
-    let held = crate::orders::moves::hold(&old, &[0, 1]).await;
-    let new = restore(&old).await;
-    let lost = sell(&old).await;
-    http!(old, "organiser" POST "/bookings/{lost}/move" {"toBookingId": held.id(), "carryPayment": true} => 200);
-    // Only the new order's half of the move is restored.
-    let to = held.id().parse().unwrap();
-    let moved = old.cluster.order(to).await.unwrap().value;
-    let mut handover = Handover::default();
-    (handover.funds.provider, handover.intent, handover.charged_for) =
-        (PRICE, moved.intent.clone(), moved.ledger.charged_for);
-    new.cluster
-        .begin_move(to, moved.ledger.moves[0].plan.clone(), CLUSTER, request_key())
-        .await
-        .unwrap();
-    new.cluster.settle_move(to, 1, Some(handover), CLUSTER, request_key()).await.unwrap();
-    reconcile(&new).await;
-    decide(&new, Refunding).await;
-    assert_eq!(poll(&new).await, Refunding);
-    repair::run(new.app.clone(), CancellationToken::new()).await;
-    assert_eq!((poll(&new).await, psp.account(&lost.id()).refunded), (Open, 0));
-    assert!(list(&new).await[0].note.contains(&to.reference().to_string()));
+    for is_restored in [true, false] {
+        let (psp, old) = on_stripe(ClusterVersion::V3).await;
+        let held = crate::orders::moves::hold(&old, &[0, 1]).await;
+        let new = if is_restored { restore(&old).await } else { fork(&old) };
+        if !is_restored {
+            // A running server has made its own check before the loss.
+            repair::run(new.app.clone(), CancellationToken::new()).await;
+        }
+        let lost = sell(&old).await;
+        http!(old, "organiser" POST "/bookings/{lost}/move" {"toBookingId": held.id(), "carryPayment": true} => 200);
+        // Only the new order's half of the move is restored.
+        let to = held.id().parse().unwrap();
+        let moved = old.cluster.order(to).await.unwrap().value;
+        let mut handover = Handover::default();
+        (handover.funds.provider, handover.intent, handover.charged_for) =
+            (PRICE, moved.intent.clone(), moved.ledger.charged_for);
+        new.cluster
+            .begin_move(to, moved.ledger.moves[0].plan.clone(), CLUSTER, request_key())
+            .await
+            .unwrap();
+        new.cluster.settle_move(to, 1, Some(handover), CLUSTER, request_key()).await.unwrap();
+
+        if is_restored {
+            reconcile(&new).await;
+            decide(&new, Refunding).await;
+            assert_eq!(poll(&new).await, Refunding);
+            repair::run(new.app.clone(), CancellationToken::new()).await;
+        } else {
+            search(&new).await;
+            decide(&new, Refunding).await;
+        }
+        assert_eq!((poll(&new).await, psp.account(&lost.id()).refunded), (Open, 0));
+        assert!(list(&new).await[0].note.contains(&to.reference().to_string()));
+    }
 }
 
 #[tokio::test]
@@ -172,4 +205,57 @@ async fn reconciliation_ends_without_a_list_under_version_1() {
     sell(&old).await;
     reconcile(&new).await;
     assert_eq!(list(&new).await, []);
+}
+
+#[tokio::test]
+async fn p6_lost_sale_neither_changes_nor_opens_the_booking_that_got_its_number() {
+    let (psp, old) = on_stripe(ClusterVersion::V2).await;
+    let event = old.event().await;
+    let new = fork(&old);
+    let lost = old.buy(&event, "alice").await;
+    let held = new.book(&event, "bob").await;
+    let before = new.cluster.booking_now(held.id().parse().unwrap()).await;
+
+    search(&new).await;
+    let sale = list(&new).await.remove(0);
+    let reference = sale.booking.reference();
+    assert_eq!(reference, before.id.reference());
+
+    // `rowctl lost-sale resolve` sends this command.
+    new.cluster.release(sale.booking, CLUSTER, request_key()).await.unwrap_err();
+    tell_of_charge(&new, &sale.payment).await;
+    decide(&new, Refunding).await;
+    assert_eq!((poll(&new).await, refunded(&psp, &sale)), (Refunded, PRICE));
+    search(&new).await;
+    assert_eq!(new.cluster.booking_now(before.id).await, before);
+
+    let paid = check!(new.pay(&held, "bob").await => 200);
+    assert_ne!(paid.text_at("/paymentId"), sale.payment);
+    search(&new).await;
+    assert_eq!((list(&new).await.len(), psp.account(&held.id()).refunded), (1, 0));
+
+    let ticket = lost.text_at("/tickets/0/ticketId");
+    http!(new, "door" POST "/tickets/redeem" {"ticketId": ticket, "door": "West"} => 404);
+    http!(new, "alice" GET "/bookings/{lost}" => 404);
+    http!(new, "alice" GET "/bookings/{reference}" => 404);
+}
+
+#[tokio::test]
+async fn search_records_a_lost_refund_and_lists_no_payment_that_is_under_way() {
+    let (psp, old) = on_stripe(ClusterVersion::V2).await;
+    let returned = sell(&old).await;
+    let new = fork(&old);
+    http!(old, "organiser" POST "/bookings/{returned}/refund" {"places": [0, 1], "reason": "ill"} => 200);
+
+    let paying = new.book(&new.event().await, "bob").await;
+    let booking = paying.id().parse().unwrap();
+    let intent = psp.charge_manually(&paying.id(), PRICE);
+    new.cluster.begin_payment(booking, PRICE, CLUSTER, request_key()).await.unwrap();
+    new.cluster.attach_intent(booking, 1, &intent, CLUSTER, request_key()).await.unwrap();
+
+    search(&new).await;
+    assert_eq!(list(&new).await, []);
+    http!(new, "bob" GET "/bookings/{paying}" => .status == "CONFIRMED");
+    http!(new, "alice" GET "/bookings/{returned}" => .status == "REFUNDED");
+    assert_eq!(psp.account(&returned.id()).refunded, PRICE);
 }

@@ -4,13 +4,13 @@ use std::sync::Arc;
 
 use api_app::money::payment::after_restore;
 use api_app::money::payment::reconcile::reconcile_booking;
+use api_app::orders::moves::repair;
 use api_payments::provider::NewRefund;
 use api_payments::saga::ResumeReason;
 use rowlock_client::types::{BookingId, Named, OrganisationId, ShardId};
 use rowlock_client::{CLUSTER, key};
 use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
-use tokio_util::sync::CancellationToken;
 
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, TIMEOUT, event_body, venue_body};
@@ -27,7 +27,7 @@ pub(super) async fn restore(old: &Server) -> Server {
 }
 
 pub(super) async fn reconcile(server: &Server) {
-    let running = after_restore::run(server.app.clone(), CancellationToken::new());
+    let running = Box::pin(after_restore::reconcile(&server.app, repair::check_for_search));
     tokio::time::timeout(TIMEOUT, running).await.expect("the reconciliation ends");
     assert_eq!(server.cluster.consumers(ShardId(0)).await.unwrap().value, []);
     assert!(server.metrics().await.contains("\nrowlock_restore_pending 0\n"));

@@ -397,7 +397,7 @@ async fn p6_lost_refund_of_a_share_voids_only_its_own_order() {
     let new = carry(&server, &old, &[0], json!({"places": [1]})).await;
     let restored = Server::over(server.cluster.restored().await, Arc::clone(&server.app.provider));
     refund(&server, &new).await;
-    after_restore::run(restored.app.clone(), CancellationToken::new()).await;
+    Box::pin(after_restore::reconcile(&restored.app, repair::check_for_search)).await;
     http!(restored, "alice" GET "/bookings/{new}" => .status == "REFUNDED", .refunds[*].kind == ["RESTORED"]);
     http!(restored, "alice" GET "/bookings/{old}" => .status == "CONFIRMED");
     assert_eq!(server.ledger_lines("refund"), 1);

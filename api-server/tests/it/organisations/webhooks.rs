@@ -181,7 +181,8 @@ async fn two_restores_of_one_backup_give_their_messages_different_ids() {
         revisions.push(before);
         for by in [&new, &new.sibling()] {
             Dispatcher::new(by.app.clone()).changes(ShardId(0), &changes).await.unwrap();
-            api_app::money::payment::after_restore::run(by.app.clone(), Default::default()).await;
+            let check_moves = api_app::orders::moves::repair::check_for_search;
+            Box::pin(api_app::money::payment::after_restore::reconcile(&by.app, check_moves)).await;
         }
         let id = receiver.calls().pop().unwrap().id;
         http!(new.sibling(), "max" GET ("/organisations/{}/webhooks", hall.world.organisation) =>

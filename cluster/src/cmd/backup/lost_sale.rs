@@ -1,4 +1,4 @@
-//! `rowctl lost-sale`: charges whose booking a restore lost.
+//! `rowctl lost-sale`: charges whose booking is lost.
 
 use jiff::Timestamp;
 use rowlock_client::restores::{LostSale, LostSaleState};
@@ -23,6 +23,15 @@ enum Action {
         #[arg(long)]
         all: bool,
     },
+    /// Have the API servers search the provider's payments for lost sales and refunds.
+    ///
+    /// Run it after `node accept-loss` or `node repair --discard-fork`; a restore needs none. It returns at once, and
+    /// the list is incomplete until the search is done.
+    Search {
+        /// An RFC 3339 time before the first lost write.
+        #[arg(long, value_name = "TIME")]
+        since: Timestamp,
+    },
     /// Have the API servers refund charges. Exits with 1 unless all are settled.
     ///
     /// No charge is refunded twice. The refunds go on if this command is interrupted.
@@ -35,7 +44,7 @@ enum Action {
     },
     /// Tick charges off without a refund, for example after giving the customer new tickets.
     ///
-    /// If the backup still has the hold of such a sale, it is released.
+    /// If the cluster still has the hold of such a sale, it is released.
     Resolve {
         #[command(flatten)]
         sales: Selection,
@@ -67,6 +76,7 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
     let list = match &args.action {
         Action::List { all: true } => list,
         Action::List { all: false } => list.select(&[])?,
+        Action::Search { since } => list.search(*since).await?.select(&[])?,
         Action::Refund { sales, yes } => list.select(&sales.names)?.refund(context, *yes).await?,
         Action::Resolve { sales, note } => {
             let note = note.as_deref().unwrap_or_default();
@@ -75,12 +85,17 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
         Action::Reopen { names } => list.select(names)?.decide(LostSaleState::Open, "").await?,
     };
     let sales: Vec<Value> = list.sales.iter().map(fields).collect();
-    output.show(&json!({"complete": list.is_complete, "sales": sales}), |_| text(&list))?;
+    output.show(&json!({"complete": list.is_complete, "sales": sales}), |_| {
+        if matches!(args.action, Action::Search { .. }) {
+            return "The search is requested. Run `rowctl lost-sale list` until the list is complete.".to_owned();
+        }
+        text(&list)
+    })?;
     let is_settled = list.sales.iter().all(|it| it.state.is_settled());
     Ok(match args.action {
         Action::List { .. } => is_settled && list.is_complete,
         Action::Refund { .. } => is_settled,
-        Action::Resolve { .. } | Action::Reopen { .. } => true,
+        Action::Search { .. } | Action::Resolve { .. } | Action::Reopen { .. } => true,
     })
 }
 
@@ -114,6 +129,7 @@ fn text(list: &List) -> String {
     let has = |state| list.sales.iter().any(|it| it.state == state);
     if has(LostSaleState::Open) {
         text += "\n\nSettle the open ones with `rowctl lost-sale refund` or `rowctl lost-sale resolve`.";
+        text += "\nFind each customer by the payment: the reference may name another order by now.";
     }
     if has(LostSaleState::Refunding) {
         text += "\n\nAPI servers pay the requested refunds. Start one if none is running.";

@@ -4,6 +4,9 @@
 //! charges and refunds since the earliest moment, records lost refunds (`lost_refunds`), lists charges that no booking
 //! has (`lost_sales`), and unregisters the consumer. It starts no refund for a lost charge.
 //!
+//! `rowctl lost-sale search` asks for the same in a running cluster, with the consumer `restore-MOMENT-REQUESTED` in the
+//! first shard. A lost booking's number may be in use again there, so bookings are found only by their whole id.
+//!
 //! The code handles these failures:
 //! - The server dies: the name of the lease's holder has the progress, and the next holder continues there.
 //! - A slow server works on after its lease ended: recording a refund twice changes nothing.
@@ -15,6 +18,8 @@
 //! - Shards end at different times: the earliest marker moves to the first shard, which also has the list. So no backup
 //!   has an incomplete list without its marker.
 //! - A lost payment succeeds, or shows at the provider, only after the comparison: its webhook lists it.
+//! - More is lost during a comparison, in pages that it has read: each search is carried out in full, one at a time.
+//! - A sale is made meanwhile: its booking has the intent before the charge, and is read after the charge.
 
 use std::fmt;
 use std::time::Duration;
@@ -23,6 +28,7 @@ use api_base::time;
 use api_payments::provider::{self, ActivePayment, Charge, IntentState, with_timeout};
 use api_payments::saga::{ResumeReason, attached_intent_id};
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use rowlock_client::consumers::Consumer;
 use rowlock_client::key::request_key;
 use rowlock_client::restores::LostSale;
@@ -39,6 +45,7 @@ use super::provider_webhooks::is_already_paid;
 use super::reconcile::reconcile_booking;
 use super::shares;
 use crate::app::App;
+use crate::app::attributes::{AttributePatch, Holder};
 use crate::app::supervisor::supervise;
 
 /// The comparison begins this long before the restored moment, since the provider's clock may differ from the cluster's.
@@ -47,11 +54,18 @@ const LEASE: Duration = Duration::from_secs(30);
 const RENEW_AFTER: Duration = Duration::from_secs(10);
 /// Pause after a failure, and while another server has the lease.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
+/// Time between two checks for a new search. Each is one read of the first shard.
+const SEARCH_POLL: Duration = Duration::from_secs(5);
+/// Attribute with the time at which the last search began to read the provider's payments.
+const SEARCHED: &str = "searched-ms";
 /// Providers repeat a webhook for three days.
 const LATE_CHARGE_MS_MAX: u64 = 3 * 24 * 60 * 60 * 1_000;
 /// Longest time that a door waits for the provider.
 const CHECK_TIME_MAX: Duration = Duration::from_secs(2);
 const PAGE_BOOKINGS: u32 = 200;
+
+/// Repairs divided orders for the named search. The caller passes it in, since `orders` imports this module.
+pub type CheckMoves = for<'a> fn(&'a App, &'a str) -> BoxFuture<'a, Result<(), Error>>;
 
 /// Reason to read a page again later.
 #[derive(Debug, thiserror::Error)]
@@ -64,13 +78,32 @@ pub(super) enum Failure {
     StillPaying(BookingId),
 }
 
-/// A consumer that a restore registered.
+/// A consumer that a restore or a search registered.
 #[derive(Debug)]
 struct Marker {
     /// Start of the period to compare.
     since_ms: u64,
     shard: ShardId,
     consumer: Consumer,
+    is_search: bool,
+}
+
+impl Marker {
+    fn of(shard: ShardId, consumer: Consumer) -> Option<Self> {
+        let mut times = consumer.name.strip_prefix(RESTORE_CONSUMER)?.split('-');
+        let moment_ms: u64 = times.next()?.parse().ok()?;
+        let requested_ms = times.next().map(str::parse::<u64>).transpose().ok()?;
+
+        let is_search = requested_ms.is_some();
+        if times.next().is_some() || (is_search && shard != ShardId(0)) {
+            return None;
+        }
+        Some(Self { since_ms: moment_ms.saturating_sub(MARGIN_MS), shard, consumer, is_search })
+    }
+}
+
+fn searches_holder() -> Holder {
+    Holder::name("lost-sale-searches", "")
 }
 
 /// Progress of the comparison, as it is stored in the name of the lease's holder.
@@ -135,21 +168,37 @@ impl Progress {
     }
 }
 
-/// Runs until no restore is left to reconcile, or until `stop`.
-pub async fn run(app: App, stop: CancellationToken) {
+/// Runs until `stop`.
+pub async fn run(app: App, check_moves: CheckMoves, stop: CancellationToken) {
     supervise(app.clone(), "restore", move |_| {
         let (app, stop) = (app.clone(), stop.clone());
         async move {
-            Box::pin(stop.run_until_cancelled(reconcile(&app))).await;
+            Box::pin(stop.run_until_cancelled(watch(&app, check_moves))).await;
         }
         .boxed()
     })
     .await;
 }
 
-async fn reconcile(app: &App) {
+async fn watch(app: &App, check_moves: CheckMoves) {
+    loop {
+        Box::pin(reconcile(app, check_moves)).await;
+        while !has_marker(app).await {
+            tokio::time::sleep(SEARCH_POLL).await;
+        }
+    }
+}
+
+async fn has_marker(app: &App) -> bool {
+    let Ok(consumers) = app.inventory.consumers(ShardId(0)).await else { return false };
+    consumers.value.into_iter().any(|consumer| Marker::of(ShardId(0), consumer).is_some())
+}
+
+/// Returns once no restore or search is left to compare.
+pub async fn reconcile(app: &App, check_moves: CheckMoves) {
     let server = format!("api-{:08x}", rand::random::<u32>());
     let mut progress = Progress::default();
+    let mut marker_name = String::new();
     loop {
         let turn = async {
             let mut markers = read_markers(app).await?.into_iter();
@@ -158,9 +207,14 @@ async fn reconcile(app: &App) {
                 app.inventory.register_consumer(ShardId(0), &marker.consumer.name, None).await?;
                 return Ok(false);
             }
-            // The earliest marker covers the others, and each makes its shard keep the feed.
-            for other in markers {
+            // The earliest restore's marker covers the other restores, and each makes its shard keep the feed.
+            for other in markers.filter(|other| !other.is_search) {
                 app.inventory.unregister_consumer(other.shard, &other.consumer.name).await?;
+            }
+
+            if marker_name != marker.consumer.name {
+                marker_name.clone_from(&marker.consumer.name);
+                progress = Progress::default();
             }
             // Between two checkpoints there is no lease, so the progress that was read last is kept.
             if let Some(lease) = &marker.consumer.lease {
@@ -170,6 +224,9 @@ async fn reconcile(app: &App) {
             let (server, marker) = (server.as_str(), &marker);
             let mut turn = Turn { app, marker, server, holder, lease: 0, renewed: Instant::now() };
             turn.renew().await?;
+            if marker.is_search {
+                Box::pin(turn.prepare_search(check_moves)).await?;
+            }
             turn.work(&mut progress).await?;
             Ok::<_, Failure>(false)
         };
@@ -188,23 +245,22 @@ async fn reconcile(app: &App) {
     }
 }
 
-/// Returns the markers of all shards, the earliest first, and tells this server's requests whether there is one.
+/// Returns the markers of all shards in their order of work, and tells this server's requests whether there is one.
 async fn read_markers(app: &App) -> Result<Vec<Marker>, Error> {
     let mut markers = Vec::new();
     for shard in (0..app.inventory.shard_count()).map(ShardId) {
         let consumers = app.inventory.consumers(shard).await?;
+        markers
+            .extend(consumers.value.into_iter().filter_map(|consumer| Marker::of(shard, consumer)));
         if restores(consumers.at.revision) == 0 {
             break;
         }
         // Stores the time of the restore while its markers exist.
         app.restore_times(consumers.at.revision).await?;
-        markers.extend(consumers.value.into_iter().filter_map(|consumer| {
-            let moment_ms: u64 = consumer.name.strip_prefix(RESTORE_CONSUMER)?.parse().ok()?;
-            Some(Marker { since_ms: moment_ms.saturating_sub(MARGIN_MS), shard, consumer })
-        }));
     }
-    markers.sort_by_key(|marker| (marker.since_ms, marker.shard));
-    app.pending_restore.set(markers.first().map(|marker| marker.since_ms));
+    // A search that a backup caught half done must not stand in for the comparison after its restore.
+    markers.sort_by_key(|marker| (marker.is_search, marker.since_ms, marker.shard));
+    app.pending_restore.set(markers.iter().map(|marker| marker.since_ms).min());
     app.metrics.set_restore_pending(!markers.is_empty());
     Ok(markers)
 }
@@ -239,8 +295,25 @@ impl Turn<'_> {
         self.renew().await
     }
 
+    /// Checks the moves, and then has late webhooks list their charges. No charge may be listed before that check,
+    /// since it may pay for an order on a shard that lost nothing.
+    async fn prepare_search(&mut self, check_moves: CheckMoves) -> Result<(), Error> {
+        let (app, marker) = (self.app, self.marker);
+        let mut checking = check_moves(app, &marker.consumer.name);
+        loop {
+            match tokio::time::timeout(RENEW_AFTER, &mut checking).await {
+                Ok(checked) => break checked?,
+                Err(_) => self.renew().await?,
+            }
+        }
+
+        let now_ms = time::now(app.inventory.stats(ShardId(0)).await?.at).ms();
+        let patch = AttributePatch::default().set(SEARCHED, now_ms);
+        app.set_attributes(searches_holder(), patch, CLUSTER, request_key()).await
+    }
+
     async fn work(&mut self, saved: &mut Progress) -> Result<(), Failure> {
-        let (app, Marker { since_ms, shard, consumer }) = (self.app, self.marker);
+        let (app, Marker { since_ms, shard, consumer, .. }) = (self.app, self.marker);
         let (since, mut listed) = (time::rfc3339(*since_ms), Listed::default());
         let (mut progress, mut logged) = (saved.clone(), Instant::now());
         tracing::info!(
@@ -352,11 +425,15 @@ fn known<T>(answer: Result<T, provider::Error>) -> Result<Option<T>, Failure> {
     }
 }
 
-/// Lists a charge that a provider's webhook names and no booking has, if the cluster was restored recently.
+/// Lists a charge that a provider's webhook names and no booking has, if the cluster was restored or searched recently.
 pub(super) async fn check_late_charge(app: &App, intent: String) -> Result<(), Failure> {
     let now = app.inventory.stats(ShardId(0)).await?.at;
     let restored_ms = app.restore_times(now.revision).await?.of(now.revision);
-    if let Some(since_ms) = restored_ms.filter(|it| time::now(now).ms() < it + LATE_CHARGE_MS_MAX) {
+    let searched_ms = app.fresh_attributes(searches_holder()).await?.parse::<u64>(SEARCHED);
+
+    if let Some(since_ms) = restored_ms.max(searched_ms)
+        && time::now(now).ms() < since_ms + LATE_CHARGE_MS_MAX
+    {
         let payment = ActivePayment { intent, charged_for: None };
         compare_payment(app, &mut Listed::default(), &payment, since_ms).await?;
     }
@@ -451,7 +528,7 @@ fn count(app: &App, outcome: Outcome) {
 /// or a refund decided. If the provider does not answer in time, the booking stays as it is.
 pub async fn check_booking(app: &App, found: &Answered<Booking>) {
     let booking = &found.value;
-    if restores(found.at.revision) == 0
+    if (restores(found.at.revision) == 0 && app.pending_restore.since_ms().is_none())
         || booking.state != BookingState::Confirmed
         || attached_intent_id(&booking.intent).is_none()
         || is_foreign(app, booking)

@@ -1,4 +1,4 @@
-//! Lists the charges whose booking a restore lost, and pays the refunds that operators ask for with `rowctl lost-sale`.
+//! Lists the charges whose booking is lost, and pays the refunds that operators ask for with `rowctl lost-sale`.
 //! `rowlock_proto::lost_sales` has the states. Any number of servers may do each step at once.
 //!
 //! The code handles these failures:
@@ -24,7 +24,6 @@ use rowlock_client::restores::LostSaleState::{self, Booked, Open, Refunded, Refu
 use rowlock_client::types::{Booking, BookingId, BookingState, ShardId};
 use rowlock_client::{CLUSTER, Error};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::backup::restores;
 use rowlock_proto::version::ClusterVersion;
 use tokio_util::sync::CancellationToken;
 
@@ -33,7 +32,7 @@ use crate::app::attributes::{AttributePatch, Holder};
 use crate::app::supervisor::supervise;
 
 const POLL: Duration = Duration::from_secs(1);
-/// Pause while nothing is left to settle. A provider's late webhook may still add a charge.
+/// Pause while nothing is left to settle. A search or a provider's late webhook may still add a charge.
 const IDLE_POLL: Duration = Duration::from_secs(10);
 /// An entry that has not changed is checked again after this many polls.
 const POLLS_PER_RETRY: u32 = 20;
@@ -106,7 +105,7 @@ pub(crate) async fn note_move(app: &App, order: &Booking) -> Result<(), Error> {
     app.set_attributes(holder_of(&order.intent), patch, CLUSTER, request_key()).await
 }
 
-/// Runs until `stop`. Returns at once if the cluster was never restored.
+/// Runs until `stop`.
 pub async fn run(app: App, stop: CancellationToken) {
     supervise(app.clone(), "lost-sales", move |_| {
         let (app, stop) = (app.clone(), stop.clone());
@@ -120,10 +119,6 @@ pub async fn run(app: App, stop: CancellationToken) {
 
 async fn watch(app: &App) {
     loop {
-        let stats = app.inventory.stats(ShardId(0)).await;
-        if stats.is_ok_and(|it| restores(it.at.revision) == 0) {
-            return;
-        }
         let mut worker = Worker::default();
         for _ in 0..POLLS_PER_RETRY {
             let is_complete =

@@ -1,4 +1,5 @@
-//! Checks all moves and orders for several dates once cluster version 3 is in force, and again after each restore.
+//! Checks all moves and orders for several dates once cluster version 3 is in force, and again after each restore
+//! and for each search for lost sales.
 //!
 //! Every step can be repeated, by any number of servers. The code handles these cases:
 //! - An earlier version left a customer's new order with the desk: it is given to the customer, unless the desk has
@@ -15,6 +16,7 @@ use std::time::Duration;
 
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use rowlock_client::attributes::{AttributePatch, Holder};
 use rowlock_client::key::request_key;
 use rowlock_client::moves::{Move, MoveState};
@@ -35,6 +37,8 @@ const RETRY_AFTER: Duration = Duration::from_secs(5);
 const PAGE: u32 = 200;
 /// Attribute with the number of restores that a shard had when it was last checked.
 const CHECKED: &str = "restores";
+/// Attribute with the name of the last search for which a shard was checked.
+const CHECKED_FOR_SEARCH: &str = "search";
 
 /// Runs until all shards are checked, or until `stop`.
 pub async fn run(app: App, stop: CancellationToken) {
@@ -51,7 +55,7 @@ pub async fn run(app: App, stop: CancellationToken) {
 async fn check_until_done(app: &App) {
     for shard in (0..app.inventory.shard_count()).map(ShardId) {
         loop {
-            match Box::pin(check_shard(app, shard)).await {
+            match Box::pin(check_shard(app, shard, None)).await {
                 Ok(true) => break,
                 Ok(false) => {}
                 Err(error) => {
@@ -64,18 +68,30 @@ async fn check_until_done(app: &App) {
     app.pending_restore.are_moves_checked.store(true, Ordering::Release);
 }
 
+/// Checks each shard once for the named search. A shard that lost writes divides orders as a restore does.
+pub fn check_for_search<'a>(app: &'a App, search: &'a str) -> BoxFuture<'a, Result<(), Error>> {
+    Box::pin(async move {
+        for shard in (0..app.inventory.shard_count()).map(ShardId) {
+            Box::pin(check_shard(app, shard, Some(search))).await?;
+        }
+        Ok(())
+    })
+}
+
 /// Returns false if the upgrade is not finalised.
-async fn check_shard(app: &App, shard: ShardId) -> Result<bool, Error> {
+async fn check_shard(app: &App, shard: ShardId, search: Option<&str>) -> Result<bool, Error> {
     let inventory = &app.inventory;
     if inventory.cluster_version(shard).await? < ClusterVersion::V3 {
         return Ok(false);
     }
     let mut page = inventory.events_of(shard, None, PAGE).await?;
     let restored = restores(page.at.revision).to_string();
+    let (key, value) = match search {
+        Some(name) => (CHECKED_FOR_SEARCH, name),
+        None => (CHECKED, restored.as_str()),
+    };
     let mark = Holder::name("moves-checked", &shard.0.to_string());
-    if page.value.items.is_empty()
-        || inventory.attributes(mark).await?.get(CHECKED) == Some(restored.as_str())
-    {
+    if page.value.items.is_empty() || inventory.attributes(mark).await?.get(key) == Some(value) {
         return Ok(true);
     }
     loop {
@@ -89,13 +105,8 @@ async fn check_shard(app: &App, shard: ShardId) -> Result<bool, Error> {
         let Some(last) = page.value.items.last().filter(|_| page.value.more) else { break };
         page = inventory.events_of(shard, Some(last.id), PAGE).await?;
     }
-    app.set_attributes(
-        mark,
-        AttributePatch::default().set(CHECKED, restored),
-        CLUSTER,
-        request_key(),
-    )
-    .await?;
+    app.set_attributes(mark, AttributePatch::default().set(key, value), CLUSTER, request_key())
+        .await?;
     Ok(true)
 }
 

@@ -1,4 +1,4 @@
-//! Checks for customers who have paid for a booking that a restore lost.
+//! Checks for customers who have paid for a booking that is lost.
 
 use rowlock_proto::backup::RESTORE_CONSUMER;
 
@@ -14,7 +14,7 @@ impl Checks<'_> {
         let list = self.rowctl("lost-sale list");
         if count > 0.0 {
             let charges = if count > 1.0 { "charges have" } else { "charge has" };
-            let what = format!("{count} {charges} no booking since a restore");
+            let what = format!("{count} {charges} no booking");
             let why = "Those customers have paid, but their tickets are refused, and their seats are on sale again.";
             self.findings.push(
                 Finding::new("lost-sales", MANUAL, &what, why)
@@ -30,7 +30,7 @@ impl Checks<'_> {
             .any(|it| it.label("consumer").starts_with(RESTORE_CONSUMER))
         {
             let what =
-                "the payments since the restored moment are not compared with the provider's yet";
+                "the payments since a restore or a loss are not compared with the provider's yet";
             let why =
                 "Until an API server has done that, lost sales may be missing from their list.";
             let finding = Finding::new("restore-not-reconciled", MANUAL, what, why)
