@@ -15,6 +15,7 @@ pub(crate) mod harness;
 pub(crate) mod issuer_sign_in;
 pub(crate) mod live_provider;
 pub(crate) mod multi_day_events;
+pub(crate) mod order_model;
 pub(crate) mod orders;
 pub(crate) mod own_shop;
 pub(crate) mod rate_limits;

@@ -109,7 +109,7 @@ fn services_that_fail_at_once_still_say_why() {
     );
 
     for (program, flags, reason) in [
-        ("rowlock-api", api_flags, "Error: read --token-key"),
+        ("rowlock-api", api_flags, "No such file"),
         ("rowlock-node", node_flags.as_str(), "bad arguments"),
         ("rowctl", "feed publish", "exactly one of --nats and --kafka"),
     ] {

@@ -73,7 +73,13 @@ impl OldBarcodes {
     /// Returns the hash of a ticket's old barcode in hexadecimal, while that barcode is valid.
     pub fn hash_of(&self, ticket: Ticket<'_>) -> Option<String> {
         let Ticket { booking, place, .. } = ticket;
-        let imported = self.0.get(&booking.id)?.tickets.get(usize::try_from(place.number).ok()?)?;
-        imported.barcode.filter(|_| place.version() == 0 && !ticket.is_void()).map(hex::encode)
+        self.issued_hash(booking.id, place.number)
+            .filter(|_| place.version() == 0 && !ticket.is_void())
+    }
+
+    /// Returns the hash of the barcode with which a place was sold, even if that has ended.
+    pub(super) fn issued_hash(&self, booking: BookingId, place: u32) -> Option<String> {
+        let imported = self.0.get(&booking)?.tickets.get(usize::try_from(place).ok()?)?;
+        imported.barcode.map(hex::encode)
     }
 }

@@ -1,15 +1,14 @@
-//! The door list: lets door staff find visitors by name and recognise used tickets while offline.
+//! The door list: lets door staff find visitors by name and recognise used and invalid tickets while offline.
 
-use api_app::access::booking_pages::read_page;
-use api_app::app::Call;
-use api_app::doors::list::DoorList;
+use api_app::app::{App, Call};
+use api_app::doors::list::{DoorList, Ended, refusal};
 use api_app::layout::SeatLabel;
 use api_app::tickets::printed::code_payload;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::{time, words};
 use api_domain::places::ticket_type_name;
-use api_domain::status::{BookingStatus, TicketStatus};
+use api_domain::status::TicketStatus;
 use api_domain::ticket::Ticket;
 use api_http::reply;
 use axum::http::StatusCode;
@@ -37,6 +36,10 @@ const LIMIT_MAX: usize = 500;
 struct ListView {
     /// The tickets, in the order in which they were booked.
     tickets: Vec<DoorListTicketView>,
+    /// Tickets that were refunded, exchanged or moved, and cards that no longer admit. An offline door must refuse them.
+    /// Missing if the page has none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    ended: Vec<EndedView>,
     /// The event's ticket types. Missing if it has none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     ticket_types: Vec<TypeView>,
@@ -65,6 +68,10 @@ struct DoorListTicketView {
     ticket_type: Option<String>,
     #[schema(value_type = values::TicketStatus)]
     status: TicketStatus,
+    /// The error code that every scan of this ticket gets, such as `ticket-void` or `order-under-review`. Refuse the
+    /// ticket for any value, also an unknown one. Missing if only its days, its version and its use matter.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    refusal: Option<String>,
     /// Number of times that the ticket was transferred. Codes with a lower version are no longer valid.
     version: u32,
     /// Only while an old barcode or a season card admits instead: the first 16 bytes, in hexadecimal, of the SHA-256 of
@@ -91,6 +98,30 @@ struct DoorListTicketView {
 }
 
 #[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = DoorListEnded)]
+struct EndedView {
+    /// Missing if the ticket is still among `tickets`, and only its card has ended.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ticket_id: Option<String>,
+    /// The hash of its season card or old barcode, computed like `oldBarcodeHash`. Missing if it had none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    card_hash: Option<String>,
+    /// The reason as an error code, such as `ticket-void` or `ticket-replaced`.
+    refusal: String,
+}
+
+impl EndedView {
+    fn of(ended: Ended) -> Self {
+        Self {
+            ticket_id: ended.ticket.map(|id| id.to_string()),
+            card_hash: ended.card_hash,
+            refusal: ended.refusal.as_str().to_owned(),
+        }
+    }
+}
+
+#[derive(Serialize, ToSchema)]
 #[schema(as = DoorListTicketType)]
 struct TypeView {
     name: String,
@@ -106,7 +137,7 @@ struct DayView {
 }
 
 impl DoorListTicketView {
-    fn of(ticket: Ticket<'_>, list: &DoorList) -> Self {
+    fn of(app: &App, ticket: Ticket<'_>, list: &DoorList) -> Self {
         let day = |day: Day| DayView {
             from: time::rfc3339(day.from_ms),
             until: time::rfc3339(day.until_ms),
@@ -124,6 +155,7 @@ impl DoorListTicketView {
             seat: SeatLabel::of_place(&list.layout, place.kind),
             ticket_type: ticket_type_name(place.ticket_type),
             status: ticket.status_for(holder),
+            refusal: refusal(app, ticket).map(|code| code.as_str().to_owned()),
             version: place.version(),
             old_barcode_hash: list.old_barcodes.hash_of(ticket),
             is_test: code_payload(ticket).test,
@@ -140,7 +172,7 @@ impl DoorListTicketView {
 /// List the tickets of an event for a door.
 ///
 /// The list includes the holders' names, so that door staff can find visitors who can't show a code. An offline door
-/// also uses it to recognise tickets that were already used.
+/// also uses it to recognise tickets that were already used, or are no longer valid.
 #[utoipa::path(get, path = "/events/{eventId}/door-list", tag = "tickets",
     params(("cursor" = Option<String>, Query, description = "nextCursor of the previous page"),
         ("limit" = Option<usize>, Query, minimum = 1, maximum = 500, description = "How many bookings a page has; 200 by default")),
@@ -154,15 +186,22 @@ pub(crate) async fn list(
     let limit = query.limit(LIMIT, LIMIT_MAX)?;
     let unknown = |_| Problem::field("cursor", "must be the nextCursor of an earlier answer");
     let after: u32 = query.get("cursor").map_or(Ok(0), |cursor| cursor.parse().map_err(unknown))?;
-    let found = read_page(&app, event, Some(BookingStatus::Confirmed), after, limit).await?;
-    let next_cursor = found.next.map(|next| next.to_string());
-    let list = DoorList::read(&app, event, found.bookings).await?;
-    let tickets = list.tickets().map(|it| DoorListTicketView::of(it, &list)).collect();
+
+    let list = DoorList::read(&app, event, after, limit).await?;
+    let next_cursor = list.next.map(|next| next.to_string());
+    let tickets =
+        list.tickets().map(|ticket| DoorListTicketView::of(&app, ticket, &list)).collect();
+    let ended = list.ended().into_iter().map(EndedView::of).collect();
     let accepts_test_tickets = list.accepts_test_tickets;
     let types = list.terms.ticket_types.iter();
     let types =
         types.map(|(it, _)| TypeView { name: it.name.clone(), condition: it.condition.clone() });
-    let view =
-        ListView { tickets, ticket_types: types.collect(), accepts_test_tickets, next_cursor };
+    let view = ListView {
+        tickets,
+        ended,
+        ticket_types: types.collect(),
+        accepts_test_tickets,
+        next_cursor,
+    };
     Ok(reply::private(reply::json(StatusCode::OK, &view)))
 }

@@ -12,6 +12,7 @@ import * as words from "../shared/words.js";
 import * as api from "./api.js";
 import * as db from "./db.js";
 import { isSigned, parse } from "./code.js";
+import { refusalOf, wasOnEarlierDay } from "./verdict.js";
 
 /** Timeout for the server's answer, while a visitor waits. */
 const PATIENCE_MS = 3_000;
@@ -51,6 +52,12 @@ let list = new Map();
 const used = new Map();
 /** Ids of imported tickets, by the hashes of their old barcodes. */
 let oldBarcodes = new Map();
+/**
+ * Reasons to refuse, by ticket id and by the hash of an ended card. They have no names, and so outlast the door list
+ * when a session ends.
+ */
+let checks = new Map();
+let endedCards = new Map();
 /** Time from which the door list knows every use that this phone knew then; 0: none. */
 let listFrom = 0;
 /** Numbers of scans whose request to the server is under way. */
@@ -106,6 +113,8 @@ export async function open(event, door) {
   used.clear();
   for (const one of await db.all("used")) if (one.eventId === event.id) used.set(one.ticketId, one);
   keepList(await db.all("list"));
+  const stored = await db.get("settings", "checks");
+  keepChecks(stored?.eventId === event.id ? stored.rows : []);
   db.keep();
   changed();
   look();
@@ -121,6 +130,13 @@ function keepList(tickets) {
   oldBarcodes = new Map(tickets.filter((ticket) => ticket.oldBarcodeHash).map((ticket) => [ticket.oldBarcodeHash, ticket.ticketId]));
 }
 
+function keepChecks(rows) {
+  checks = new Map(rows.filter((row) => row.ticketId).map((row) => [row.ticketId, row]));
+  endedCards = new Map(rows.filter((row) => row.cardHash).map((row) => [row.cardHash, row]));
+}
+
+const rowOf = (ticketId) => checks.get(ticketId) ?? list.get(ticketId);
+
 /** Reads the keys and the door list, so that this phone can work offline. */
 export const prepare = () => (preparing ??= readAll().finally(() => (preparing = null)));
 
@@ -131,17 +147,22 @@ async function readAll() {
   keys = await api.call("GET", "/.well-known/ticket-keys.json");
   await db.put("settings", keys, "keys");
   const tickets = [];
+  const ended = [];
   let page = { nextCursor: "" };
   do {
     const cursor = page.nextCursor && `&cursor=${encodeURIComponent(page.nextCursor)}`;
     page = await api.call("GET", `/events/${event.id}/door-list?limit=500${cursor}`);
     tickets.push(...page.tickets);
+    for (const row of page.ended ?? []) ended.push(row);
   } while (page.nextCursor);
   if (at.event !== event) return;
   takesTests = page.acceptsTestTickets;
   ticketTypes = page.ticketTypes ?? [];
   listFrom = from;
   at.listedAt = Date.now();
+  const rows = [...tickets.map(({ ticketId, refusal, status, version, days }) => ({ ticketId, refusal, status, version, days })), ...ended];
+  keepChecks(rows);
+  await db.put("settings", { eventId: event.id, rows }, "checks");
   await db.replace("list", tickets);
   await db.put("settings", { at: at.listedAt, from, takesTests, ticketTypes }, "listed");
   keepList(tickets);
@@ -205,6 +226,8 @@ export async function admit(text, typed = false) {
   const imported = await withOldBarcode(text);
   // An old barcode stands for the first code of its ticket.
   if (imported) return record(await ask({ code: text.trim() }, { ...imported, eventId: at.event.id, version: 0 }));
+  const endedCard = await withEndedCard(text);
+  if (endedCard && !at.online) return record(refusedFor(endedCard.refusal));
   // The server can correct letters that a keyboard changed, and knows keys and old barcodes that are newer than this phone's.
   if (at.online && text.trim()) return record(await ask({ code: text.trim() }, null));
   if (ticket) return record(refused(t("This ticket was not signed by this shop.")));
@@ -212,21 +235,24 @@ export async function admit(text, typed = false) {
 }
 
 /** True if the door list has `text` as the barcode of a ticket that was sold in another system. */
-export const isOldBarcode = async (text) => Boolean(await withOldBarcode(text));
+export const isOldBarcode = async (text) => Boolean((await withOldBarcode(text)) ?? (await withEndedCard(text)));
 
 /** True if tickets of the door list have barcodes of another system. */
-export const hasOldBarcodes = () => oldBarcodes.size > 0;
+export const hasOldBarcodes = () => oldBarcodes.size > 0 || endedCards.size > 0;
 
 /** Returns the ticket of the door list whose old barcode is `text`. The list has only hashes. */
-async function withOldBarcode(text) {
+const withOldBarcode = async (text) => list.get(oldBarcodes.get(await cardHash(text)));
+const withEndedCard = async (text) => endedCards.get(await cardHash(text));
+
+async function cardHash(text) {
   if (!hasOldBarcodes()) return undefined;
   const hash = await crypto.subtle.digest("SHA-256", new TextEncoder().encode(`${at.event.id}:${text.trim()}`));
-  return list.get(oldBarcodes.get(Array.from(new Uint8Array(hash, 0, 16), (byte) => byte.toString(16).padStart(2, "0")).join("")));
+  return Array.from(new Uint8Array(hash, 0, 16), (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
 /** Judges a ticket of the door list. */
 export async function admitListed(ticketId) {
-  return record(await ask({ ticketId }, { ...list.get(ticketId), eventId: at.event.id }));
+  return record(await ask({ ticketId }, { ...list.get(ticketId), ticketId, eventId: at.event.id }));
 }
 
 /** Judges a booking by its reference. */
@@ -326,8 +352,6 @@ async function exit(ticketId, { hasLeft = false, wasFirst = false }) {
   await addToCounts(wasFirst ? -1 : 0, -1);
 }
 
-const isNow = ({ from, until }) => Date.parse(from) <= Date.now() && Date.now() < Date.parse(until);
-
 /** Returns the last use of a ticket, if that still counts. A pass for several days admits once on each. */
 function entry(ticketId) {
   const listed = list.get(ticketId);
@@ -335,21 +359,34 @@ function entry(ticketId) {
   // The visitor may have left, or come in, by another door since.
   const isOld = listed && own?.known < listFrom;
   const last = own && !isOld ? own : listed?.redeemedAt && { at: listed.redeemedAt, door: listed.door };
-  const today = listed?.days?.find(isNow);
-  return last && today && Date.parse(last.at) < Date.parse(today.from) ? undefined : last;
+  return last && wasOnEarlierDay(last.at, rowOf(ticketId), Date.now()) ? undefined : last;
 }
 
 /** Returns this phone's verdict on a ticket whose signature is valid. */
 function judge(ticket) {
+  const row = rowOf(ticket.ticketId);
+  const refusal = refusalOf(ticket, row, { eventId: at.event.id, takesTests, now: Date.now() });
+  if (refusal) return refusedFor(refusal, row);
+
   const listed = list.get(ticket.ticketId);
   const first = entry(ticket.ticketId);
-  if (ticket.eventId !== at.event.id) return { kind: "other" };
-  if (ticket.isTest && !takesTests) return refused(t("This is a test ticket: nobody paid for it."));
-  if (listed?.days && !listed.days.some(isNow)) return notToday(listed.days.find(({ from }) => Date.parse(from) > Date.now())?.from);
   if (first) return again(first, listed);
-  if (listed?.status === "VOID") return refused(t("This ticket is no longer valid."));
-  if (ticket.version < listed?.version) return refused(replaced());
-  return welcome(ticket.ticketId, listed?.seat);
+
+  const why = row ? undefined : t("Not on this phone's list. It may have been sold since.");
+  return { ...welcome(ticket.ticketId, listed?.seat), why };
+}
+
+/** Puts an offline refusal into words. A later server may give a reason that this page does not know. */
+function refusedFor(refusal, row) {
+  if (refusal === "ticket-of-another-event") return { kind: "other" };
+  if (refusal === "ticket-not-today") return notToday(row?.days?.find(({ from }) => Date.parse(from) > Date.now())?.from);
+
+  const why = {
+    "test-ticket": t("This is a test ticket: nobody paid for it."),
+    "ticket-replaced": replaced(),
+    "order-under-review": underReview(),
+  };
+  return refused(why[refusal] ?? t("This ticket is no longer valid."));
 }
 
 /** The door list lacks tickets that were sold since it was read, but has the conditions of all ticket types. */
@@ -367,6 +404,7 @@ const replaced = (reason) => ({
   RECALLED: t("This is an old code. The organiser returned the ticket to its buyer."),
   EXCHANGED: t("This is an old code. The ticket was exchanged for another seat."),
 })[reason] ?? t("This is an old code. The ticket was sent to a friend, exchanged or given a new code.");
+const underReview = () => t("This order is under review. Its tickets are not valid now.");
 const notToday = (from) => refused(from ? t("This ticket is valid from {0}.", day(from, at.event.timeZone)) : t("This ticket was for another day."));
 const again = (first, listed) => ({ kind: "again", time: first.at, door: first.door, seat: listed?.seat, name: listed?.name, ticketType: listed?.ticketType });
 
@@ -380,6 +418,7 @@ function explain({ code, message, problem }, listed) {
   const why = {
     "ticket-replaced": replaced(problem.reason),
     "ticket-void": t("This ticket is no longer valid: it was refunded, moved or cancelled."),
+    "order-under-review": underReview(),
     "ticket-not-redeemed": t("This visitor is not inside."),
     "ticket-not-found": t("This isn't one of our tickets."),
     "booking-not-found": t("There is no order with this reference."),

@@ -120,7 +120,7 @@ export function scanning({ leave }) {
       "li.line.apart",
       el("div.grow", el("p.strong", ticket.name || t("No name")), el("p.soft.small", `${[ticket.ticketType, places(ticket.seat)].filter(Boolean).join(" · ")} · `, el("span.nowrap", ticket.bookingReference)),
         !first && ticket.leftAt && el("p.small", t("Came, and left at {0}", time(ticket.leftAt)))),
-      ticket.status === "VOID" ? el("span.badge.danger", t("Not valid"))
+      ticket.refusal || ticket.status === "VOID" ? el("span.badge.danger", t("Not valid"))
         : first && gate.at.leaving ? el("button.main", { type: "button", onclick: admit }, t("Let out"))
         : first ? el("span.badge.warn", t("In since {0}", time(first.at)))
         : !gate.at.leaving && el("button.main", { type: "button", onclick: admit }, t("Let in")),

@@ -11,7 +11,7 @@ const FILES = [
   "shared/rowlock.css", "shared/dom.js", "shared/format.js", "shared/session.js", "shared/texts.js", "shared/german.json", "shared/ui.js",
   "shared/door-link.js", "shared/words.js", "door/typed.js",
   "door/door.css", "door/door.js", "door/entry.js", "door/scanning.js", "door/gate.js", "door/api.js", "door/db.js",
-  "door/code.js", "door/camera.js", "door/signals.js", "door/vendor/noble/ed25519.js",
+  "door/code.js", "door/verdict.js", "door/camera.js", "door/signals.js", "door/vendor/noble/ed25519.js",
 ];
 const BESIDE = [
   "door.webmanifest", "icon.svg", "icon-180.png",

@@ -12,6 +12,7 @@ use tokio::time::Instant;
 
 use super::model::{Date, Holder, Order, Origin};
 use super::theatre::Theatre;
+use super::tickets::DoorCase;
 use crate::transcript::{Call, Reply};
 
 #[derive(Clone, Debug)]
@@ -34,6 +35,7 @@ pub(super) struct History<'a> {
     pub(super) orders: Vec<Order>,
     pub(super) accepted: Vec<Request>,
     pub(super) log: Vec<String>,
+    pub(super) door_cases: Vec<DoorCase>,
     /// The orders before the last step.
     pub(super) before: Vec<Order>,
     /// The addresses that must hear of the last step, each with words of its email.
@@ -83,6 +85,7 @@ impl<'a> History<'a> {
             orders: Vec::new(),
             accepted: Vec::new(),
             log: Vec::new(),
+            door_cases: Vec::new(),
             before: Vec::new(),
             due_emails: Vec::new(),
             must_be_silent: false,

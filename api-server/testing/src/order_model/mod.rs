@@ -27,6 +27,7 @@ use futures_util::FutureExt as _;
 
 use self::history::History;
 pub use self::theatre::{Servers, Theatre};
+pub use self::tickets::DoorCase;
 
 const STEPS: usize = 12;
 
@@ -57,6 +58,8 @@ pub struct Report {
     pub accepted: Vec<&'static str>,
     /// The changes and the emails, in their order.
     pub log: Vec<String>,
+    /// Every scan after every step.
+    pub door_cases: Vec<DoorCase>,
     /// The model's orders at the end.
     pub state: String,
     pub stop: Option<Stop>,
@@ -88,6 +91,7 @@ impl Theatre<'_> {
             checked,
             accepted: history.accepted.iter().map(|it| it.route).collect(),
             state: format!("{:#?}", history.orders),
+            door_cases: history.door_cases,
             log: history.log,
             stop,
         }

@@ -4,8 +4,28 @@ use serde_json::{Value, json};
 
 use super::history::{History, items, printed_cents};
 use super::model::{Holder, Order, Origin};
+use crate::transcript::Reply;
 
 pub(super) const PICTURE: &str = "data:image/png;base64,";
+
+/// A scan, with the server's answer and all that an offline door would know.
+#[derive(Clone, Debug)]
+pub struct DoorCase {
+    pub event: String,
+    pub list: Value,
+    pub now_ms: u64,
+    /// Has a `code`, or the `ticketId` of a visitor who was found by name.
+    pub shown: Value,
+    /// The server's error code. It is empty if the visitor was admitted.
+    pub refusal: String,
+}
+
+impl DoorCase {
+    pub fn new(event: &str, list: Value, now_ms: u64, shown: Value, answer: &Reply) -> Self {
+        let refusal = if answer.status.is_success() { "" } else { answer.text_at("/code") };
+        Self { event: event.to_owned(), list, now_ms, shown, refusal: refusal.to_owned() }
+    }
+}
 
 /// Adds up the amounts that precede `end`.
 fn sum_before(text: &str, end: &str) -> i64 {
@@ -16,12 +36,15 @@ fn sum_before(text: &str, end: &str) -> i64 {
 
 impl History<'_> {
     pub(super) async fn check_tickets(&mut self) {
+        let lists = self.check_door_lists().await;
         for at in 0..self.orders.len() {
             self.check_holders(at).await;
             self.check_page(at).await;
-            self.check_door(&self.orders[at]).await;
+
+            let order = &self.orders[at];
+            let cases = self.check_door(order, &lists[order.date]).await;
+            self.door_cases.extend(cases);
         }
-        self.check_door_lists().await;
     }
 
     /// Returns the tickets that the API shows to a holder; `None` if they have no way to ask.
@@ -122,12 +145,19 @@ impl History<'_> {
     }
 
     /// Scans every code that was ever shown, and undoes the admissions.
-    async fn check_door(&self, order: &Order) {
+    async fn check_door(&self, order: &Order, list: &Value) -> Vec<DoorCase> {
         let server = self.theatre;
         let scan = async |body: Value| http!(server, bearer(self.theatre.staff) POST "/tickets/redeem" {..body, "door": "South"});
+        let mut cases = Vec::new();
+        let mut record = |shown: Value, answer: &Reply| {
+            let event = &self.dates[order.date].id;
+            cases.push(DoorCase::new(event, list.clone(), server.servers.now_ms(), shown, answer));
+        };
+
         for (ticket, card) in order.tickets.iter().zip(&order.cards) {
             let admits = order.status(ticket) == "VALID" && ticket.old_codes.is_empty();
             let answer = scan(json!({"code": card, "eventId": self.dates[order.date].id})).await;
+            record(json!({"code": card}), &answer);
             answer.expect_status(
                 answer.status.is_success() == admits,
                 &"that of the ticket's first code",
@@ -138,14 +168,14 @@ impl History<'_> {
         }
         for ticket in &order.tickets {
             for code in &ticket.old_codes {
-                assert!(
-                    scan(json!({"code": code})).await.status.is_client_error(),
-                    "an old code of {} admits",
-                    ticket.id
-                );
+                let answer = scan(json!({"code": code})).await;
+                record(json!({"code": code}), &answer);
+                assert!(answer.status.is_client_error(), "an old code of {} admits", ticket.id);
             }
+            let by_name = json!({"ticketId": ticket.id});
             let by_code = ticket.code.as_ref().map(|it| json!({"code": it.0}));
-            let answer = scan(by_code.unwrap_or_else(|| json!({"ticketId": ticket.id}))).await;
+            let answer = scan(by_code.clone().unwrap_or_else(|| by_name.clone())).await;
+            by_code.into_iter().chain([by_name]).for_each(|shown| record(shown, &answer));
             match order.status(ticket) {
                 _ if ticket.is_gone => {
                     answer.expect_status(answer.status.is_client_error(), &"4xx")
@@ -159,9 +189,12 @@ impl History<'_> {
                 }
             }
         }
+        cases
     }
 
-    async fn check_door_lists(&self) {
+    /// Returns the list of each date.
+    async fn check_door_lists(&self) -> Vec<Value> {
+        let mut lists = Vec::new();
         for (at, date) in self.dates.iter().enumerate() {
             let list = self.get(&format!("/events/{}/door-list", date.id)).await;
             let mut seen = Vec::from_iter(
@@ -175,6 +208,21 @@ impl History<'_> {
             seen.sort_unstable();
             expected.sort_unstable();
             assert_eq!(seen, expected, "the door list");
+
+            // One of the faults is an upgrade, during which a server without this field may answer.
+            let has_ended = self.theatre.servers.lag_max().is_zero();
+            let orders = self.orders.iter().filter(|order| has_ended && order.date == at);
+            for ticket in orders.flat_map(|order| &order.tickets) {
+                let is_ended =
+                    items(list.at("/ended")).iter().any(|row| row["ticketId"] == ticket.id);
+                assert_eq!(
+                    is_ended, ticket.is_gone,
+                    "{} among the door list's ended tickets",
+                    ticket.id
+                );
+            }
+            lists.push(list.json);
         }
+        lists
     }
 }

@@ -57,7 +57,8 @@ impl Takeover {
 
     async fn is_on_door_list(&self, barcode: &str) -> bool {
         let hash = barcode_hash(self.event.parse().unwrap(), barcode);
-        self.get("/events/{event}/door-list").await.text.contains(&hex::encode(hash))
+        let list = self.get("/events/{event}/door-list").await;
+        list.at("/tickets").to_string().contains(&hex::encode(hash))
     }
 
     async fn changes(&self) -> usize {

@@ -19,3 +19,23 @@ async fn door_page_shows_expected_visitors() {
     http!(server, "alice" GET "/events/{event}/door-list" => 403 "not-allowed");
     http!(server, "door" GET "/events/{event}/door-list?cursor=x" => 422 "invalid");
 }
+
+#[tokio::test]
+async fn refunded_orders_are_listed_as_ended_and_take_no_room_on_a_page() {
+    let (server, event, seats) = Server::with_seats().await;
+    let mut tickets = Vec::new();
+    for (seat, is_refunded) in seats.iter().zip([true, false, true]) {
+        let held =
+            http!(server, "alice" POST "/bookings" {"eventId": event, "seatIds": [seat]} => 201);
+        tickets.push(server.pay(&held, "alice").await.text_at("/tickets/0/ticketId").to_owned());
+        if is_refunded {
+            http!(server, "organiser" POST "/bookings/{held}/refund" {"reason": "ill"} => 200);
+        }
+    }
+
+    let first = http!(server, "door" GET "/events/{event}/door-list?limit=1"
+        => .tickets[*].ticketId == [tickets[1]], .ended == [{"ticketId": tickets[0], "refusal": "ticket-void"}]);
+    let cursor = first.text_at("/nextCursor");
+    http!(server, "door" GET "/events/{event}/door-list?limit=1&cursor={cursor}"
+        => .tickets == [], .ended[*].ticketId == [tickets[2]], .nextCursor == null);
+}

@@ -1,5 +1,7 @@
 //! The door's page in a real browser: a camera that sees tickets, and a network that is lost.
 
+mod verdicts;
+
 use std::io::Write as _;
 use std::path::Path;
 use std::sync::Arc;
@@ -309,6 +311,29 @@ async fn offline_door_of_a_live_shop_refuses_a_season_card_from_test_mode() {
     network.works.send_replace(false);
     phone.type_keys(&format!("{}\r", ticket.text_at("/cards/0/code"))).await;
     phone.see("This is a test ticket").await;
+}
+
+#[tokio::test]
+async fn offline_door_refuses_a_refunded_ticket_after_a_reload() {
+    let (server, event) = Server::with_event().await;
+    let paid = server.buy(&event, "alice").await;
+    http!(server, "organiser" POST "/bookings/{paid}/refund" {"places": [0], "reason": "ill"} => 200);
+    let network = Network::to(&server.serve().await).await;
+    let mut phone = Browser::start(Screen::Phone).await;
+    open_door(&mut phone, &server, &network.url, &event).await;
+    phone.click("Start scanning").await;
+    phone.see("0 of 1").await;
+    phone.run("navigator.serviceWorker.ready.then(() => true)").await;
+
+    network.works.send_replace(false);
+    phone.run("document.body.replaceChildren(); location.reload()").await;
+    phone.see("0 of 1").await;
+    phone.run("dispatchEvent(new Event('offline'))").await;
+
+    phone.type_keys(&format!("{}\r", paid.text_at("/tickets/0/code"))).await;
+    phone.see("This ticket is no longer valid.").await;
+    phone.type_keys(&format!("{}\r", paid.text_at("/tickets/1/code"))).await;
+    phone.see("Come in").await;
 }
 
 /// Counts the tickets of the door list that the phone has stored.

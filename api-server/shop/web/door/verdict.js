@@ -1,0 +1,55 @@
+// The rule by which an offline door refuses a ticket. docs/build/scanners.md gives the same rule for other scanners.
+//
+// The server says in the door list which tickets it refuses. This file adds only what depends on the code that is shown
+// and on the time, so a new reason for a refusal needs no change here.
+
+/**
+ * @typedef {{ from: string, until: string }} Day
+ * @typedef {{ refusal?: string, status?: string, version?: number, days?: Day[] }} Row An entry of `tickets` or `ended`.
+ * @typedef {{ eventId: string, version: number, isTest?: boolean }} Code
+ * @typedef {{ eventId: string, takesTests: boolean, now: number }} Door
+ */
+
+/**
+ * Returns the reason to refuse a code, whether or not it was used. Without a row, the ticket was sold after the list
+ * was read.
+ *
+ * @param {Code} code
+ * @param {Row | undefined} row
+ * @param {Door} door
+ * @returns {string | undefined} The server's error code, or `test-ticket`.
+ */
+export function refusalOf(code, row, door) {
+  if (code.eventId !== door.eventId) return "ticket-of-another-event";
+  if (code.isTest && !door.takesTests) return "test-ticket";
+  if (!row) return undefined;
+
+  if (row.refusal) return row.refusal;
+  // Lists of servers before 0.3.0 have only a status.
+  if (row.status === "VOID") return "ticket-void";
+  if (row.status === "UNDER_REVIEW") return "order-under-review";
+
+  if (row.days && currentDays(row, door.now).length === 0) return "ticket-not-today";
+  // A higher version was issued after the list was read.
+  if (code.version < (row.version ?? 0)) return "ticket-replaced";
+  return undefined;
+}
+
+/**
+ * Returns true if an admission no longer counts, because the ticket has a new day.
+ *
+ * @param {string} admittedAt
+ * @param {Row | undefined} row
+ * @param {number} now
+ */
+export function wasOnEarlierDay(admittedAt, row, now) {
+  return currentDays(row, now).some(({ from }) => Date.parse(admittedAt) < Date.parse(from));
+}
+
+/**
+ * @param {Row | undefined} row
+ * @param {number} now
+ */
+function currentDays(row, now) {
+  return (row?.days ?? []).filter(({ from, until }) => Date.parse(from) <= now && now < Date.parse(until));
+}

@@ -1,0 +1,130 @@
+//! Compares the verdicts of the door page without a network with the server's.
+//!
+//! Each case has a fresh door list, something that a visitor shows, and the server's answer to it. `verdicts.mjs`
+//! runs the page's scripts on them.
+
+use std::collections::BTreeSet;
+use std::path::Path;
+use std::process::Command;
+
+use api_testing::order_model::{DoorCase, Theatre};
+use serde_json::{Value, json};
+
+use crate::harness::Server;
+use crate::support::multi_day_events::Festival;
+use crate::support::order_model::InProcess;
+
+/// Together, these histories have every change and every answer that the test asks for.
+const SEEDS: [u64; 3] = [0, 1, 7];
+const HISTORIES_LONG: u64 = 100;
+
+/// Returns the beginnings of the page's verdicts that agree with the server's error code.
+fn agreeing_verdicts(refusal: &str) -> &'static [&'static str] {
+    const OLD_CODE: &str = "refused: This is an old code";
+    match refusal {
+        "" => &["welcome"],
+        // For an old code of a used ticket, both reasons are true.
+        "ticket-redeemed" => &["again", OLD_CODE],
+        "ticket-replaced" => &[OLD_CODE],
+        "ticket-void" => &["refused: This ticket is no longer valid"],
+        "order-under-review" => &["refused: This order is under review"],
+        "ticket-not-today" => {
+            &["refused: This ticket is valid from", "refused: This ticket was for another day"]
+        }
+        other => panic!("the server answered {other}"),
+    }
+}
+
+async fn check_page_agrees(server: &Server, cases: &[DoorCase]) {
+    let keys = http!(server, anyone GET root "/.well-known/ticket-keys.json" => 200).json;
+    let input = |case: &DoorCase| json!({"eventId": case.event, "list": case.list, "now": case.now_ms, "shown": case.shown});
+    let inputs: Vec<Value> = cases.iter().map(input).collect();
+    let dir = tempfile::tempdir().unwrap();
+    let file = dir.path().join("cases.json");
+    std::fs::write(&file, json!({"keys": keys, "cases": inputs}).to_string()).unwrap();
+
+    let mut node = Command::new(Path::new(env!("CARGO_MANIFEST_DIR")).join("../.ci/tool"));
+    node.args(["node", "tests/system/door_page/verdicts.mjs", "shop/web"])
+        .arg(dir.path())
+        .arg(file);
+    let verdicts = rowlock_testing::run(&mut node).exits(0).json();
+
+    for (index, case) in cases.iter().enumerate() {
+        let verdict = verdicts[index].as_str().unwrap();
+        let agrees =
+            agreeing_verdicts(&case.refusal).iter().any(|start| verdict.starts_with(start));
+        assert!(
+            agrees,
+            "the page says {verdict:?}, and the server {:?}: {}",
+            case.refusal,
+            input(case)
+        );
+    }
+}
+
+#[tokio::test]
+async fn p7_offline_door_agrees_with_the_server_after_each_step_of_an_order() {
+    let is_long = std::env::var_os("LONG").is_some();
+    let seeds = if is_long { (0..HISTORIES_LONG).collect() } else { SEEDS.to_vec() };
+    let servers = InProcess::new(None);
+    let theatre = Theatre::open(&servers, "example.com").await.unwrap();
+
+    let mut covered = BTreeSet::new();
+    for seed in seeds {
+        let report = theatre.run(seed, false).await;
+        assert_eq!(report.stop, None, "seed {seed}");
+
+        let routes = report.accepted.iter().copied();
+        let refusals = report.door_cases.iter().map(|case| case.refusal.as_str());
+        let seen: BTreeSet<String> = routes.chain(refusals).map(str::to_owned).collect();
+        eprintln!("seed {seed}, {} cases: {seen:?}", report.door_cases.len());
+        covered.extend(seen);
+
+        check_page_agrees(&servers.server, &report.door_cases).await;
+    }
+
+    for wanted in [
+        "POST /bookings/{}/refund",
+        "POST /bookings/{}/exchange",
+        "POST /bookings/{}/move",
+        "ticket-void",
+        "ticket-replaced",
+        "order-under-review",
+    ] {
+        assert!(
+            covered.contains(wanted),
+            "no history has {wanted}: choose SEEDS from a run with LONG=1"
+        );
+    }
+}
+
+#[tokio::test]
+async fn p7_offline_door_agrees_with_the_server_on_each_day_of_a_festival() {
+    let festival = Festival::new().await;
+    let Festival { server, event, .. } = &festival;
+    let mut codes = Vec::new();
+    for ticket_type in ["Friday", "Saturday", "Weekend pass"] {
+        let paid = server.pay(&festival.hold("anna", 1, ticket_type).await, "anna").await;
+        codes.push(paid.text_at("/tickets/0/code").to_owned());
+    }
+
+    let list = http!(server, "door" GET "/events/{event}/door-list" => 200);
+    let mut cases = Vec::new();
+    for next_day in list.texts("/tickets/2/days/*/until") {
+        // Each visitor tries twice.
+        for code in codes.iter().chain(&codes) {
+            let list = http!(server, "door" GET "/events/{event}/door-list" => 200).json;
+            let answer =
+                http!(server, "door" POST "/tickets/redeem" {"code": code, "door": "North"});
+            let (shown, now_ms) = (json!({"code": code}), server.cluster.clock_ms());
+            cases.push(DoorCase::new(event, list, now_ms, shown, &answer));
+        }
+
+        let next_day_ms =
+            next_day.parse::<jiff::Timestamp>().unwrap().as_millisecond().unsigned_abs();
+        server.cluster.advance(next_day_ms.saturating_sub(server.cluster.clock_ms()));
+    }
+
+    assert_eq!(cases.len(), 12);
+    check_page_agrees(server, &cases).await;
+}
