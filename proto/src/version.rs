@@ -14,10 +14,12 @@ impl ClusterVersion {
     pub const V1: Self = Self(1);
     /// The commands, records and rules of Rowlock 0.1.0.
     pub const V2: Self = Self(2);
-    /// The commands, records and rules of Rowlock 0.2.0. Earlier versions are released, and never change.
+    /// The commands, records and rules of Rowlock 0.2.0.
     pub const V3: Self = Self(3);
+    /// The commands, records and rules of Rowlock 0.3.0. Earlier versions are released, and never change.
+    pub const V4: Self = Self(4);
     /// The newest version that this build supports.
-    pub const NEWEST: Self = Self::V3;
+    pub const NEWEST: Self = Self::V4;
 
     /// Returns the version with this number. 0 is version 1, whose programs send no number.
     pub const fn of(number: u32) -> Self {
