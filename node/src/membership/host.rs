@@ -17,7 +17,6 @@ use rowlock_raft_store::runtime::on_this_machine;
 use rowlock_raft_store::store::{self, Store};
 use rowlock_raft_store::types::{Incarnation, Raft, ReplicaLocation};
 use rowlock_raft_store::{feed, snapshot};
-use tokio::runtime::{Handle, RuntimeFlavor};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
@@ -66,8 +65,6 @@ pub(crate) struct Opener {
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) groups: Arc<Groups>,
     pub(crate) shutdown: CancellationToken,
-    /// False only for a simulated node that is alone, and so never replicates.
-    pub(crate) can_have_peers: bool,
 }
 
 impl Opener {
@@ -99,13 +96,6 @@ impl Opener {
         let transports = Arc::clone(&self.transports);
         let factory = Factory { transports, shard, replica };
         let config = Arc::clone(&self.raft_config);
-        // Raft spawns its tasks on this runtime, since it is made here. With a second thread, an old replication stream
-        // could send a newer leader's commit index, and a follower would apply an overwritten entry (decision 0001).
-        anyhow::ensure!(
-            !self.can_have_peers
-                || Handle::current().runtime_flavor() == RuntimeFlavor::CurrentThread,
-            "this version of openraft is unsafe on several threads: use a current-thread runtime"
-        );
         let raft = Raft::new(replica.0, config, factory, log, machine).await?;
         let parts = Parts {
             shard,

@@ -10,8 +10,8 @@ use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
 use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
 use openraft::raft::{
-    AppendEntriesRequest, AppendEntriesResponse, SnapshotResponse, StreamAppendResult,
-    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
+    TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::{NodeId, ReplicaId, ShardId};
@@ -19,7 +19,7 @@ use rowlock_raft_store::snapshot::SnapshotData;
 use rowlock_raft_store::types::{ReplicaLocation, Snapshot, TypeConfig, Vote};
 
 use super::commits::PiggybackCommits;
-use super::transport::{Route, Transport, Transports, unreachable};
+use super::transport::{Requests, Route, Transport, Transports, unreachable};
 use super::wire;
 
 type Rpc = RPCError<TypeConfig>;
@@ -80,7 +80,7 @@ impl RaftNetworkV2<TypeConfig> for Network {
         &mut self,
         _request: AppendEntriesRequest<TypeConfig>,
         _option: RPCOption,
-    ) -> Result<AppendEntriesResponse<TypeConfig>, Rpc> {
+    ) -> Result<AppendResult<TypeConfig>, Rpc> {
         // Only the default `stream_append`, which is replaced below, would come here.
         Err(unreachable("appends are supported only in streams").into())
     }
@@ -89,24 +89,15 @@ impl RaftNetworkV2<TypeConfig> for Network {
         &'s mut self,
         input: S,
         _option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<StreamAppendResult<TypeConfig>, Rpc>>, Rpc>>
+    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, Rpc>>, Rpc>>
     where
         S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
     {
         // A stream may last for hours, so pings detect a dead node instead of a deadline.
         Box::pin(async move {
-            let append = |it: Arc<dyn Transport>| {
-                it.append(self.route, PiggybackCommits::new(Box::pin(input)))
-            };
-            match self.transport().and_then(append) {
-                Ok(results) => Ok(results as BoxStream<'s, _>),
-                Err(error) => {
-                    // Raft applies `backoff` inside the request stream, which is not polled yet. Without this pause the
-                    // leader would retry in a busy loop.
-                    tokio::time::sleep(RETRY_PAUSE).await;
-                    Err(error.into())
-                }
-            }
+            let requests: Requests = PiggybackCommits::new(Box::pin(input));
+            let results = self.transport()?.append(self.route, requests)?;
+            Ok(results as BoxStream<'s, _>)
         })
     }
 

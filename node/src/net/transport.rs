@@ -10,7 +10,7 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use futures_util::stream::BoxStream;
 use openraft::errors::{RPCError, Unreachable};
-use openraft::raft::{AppendEntriesRequest, SnapshotResponse, StreamAppendResult};
+use openraft::raft::{AppendEntriesRequest, AppendResult, SnapshotResponse};
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
 use rowlock_raft_store::types::{Incarnation, ReplicaLocation, Snapshot, TypeConfig, Vote};
@@ -27,7 +27,7 @@ use super::{snapshot, wire};
 pub(super) type Requests = PiggybackCommits<BoxStream<'static, AppendEntriesRequest<TypeConfig>>>;
 /// Results of the requests, in the same order. Polling them also sends the requests.
 pub(super) type Results = BoxStream<'static, Appended>;
-pub(super) type Appended = Result<StreamAppendResult<TypeConfig>, RPCError<TypeConfig>>;
+pub(super) type Appended = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>>;
 
 /// Transports to all other nodes. They change when nodes are added, removed or moved.
 #[derive(Debug, Default)]

@@ -5,8 +5,8 @@
 
 use bytes::Bytes;
 use openraft::raft::{
-    AppendEntriesRequest, SnapshotResponse, StreamAppendError, StreamAppendResult,
-    TransferLeaderError, TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
+    AppendEntriesRequest, AppendError, AppendResult, SnapshotResponse, TransferLeaderError,
+    TransferLeaderRequest, TransferLeaderResponse, VoteRequest, VoteResponse,
 };
 use prost::Message;
 
@@ -130,21 +130,22 @@ struct WireAppended {
     higher_vote: Option<WireVote>,
 }
 
-pub(crate) fn encode_appended(result: &StreamAppendResult<TypeConfig>) -> Bytes {
+pub(crate) fn encode_appended(result: &AppendResult<TypeConfig>) -> Bytes {
     let mut wire = WireAppended::default();
     match result {
         Ok(matched) => wire.matched = matched.as_ref().map(wire_log_id),
-        Err(StreamAppendError::Conflict(id)) => wire.conflict = Some(wire_log_id(id)),
-        Err(StreamAppendError::HigherVote(vote)) => wire.higher_vote = Some(wire_vote(vote)),
+        // Without the hint, the leader finds the last common entry by bisection.
+        Err(AppendError::Conflict { log_id, hint: _ }) => wire.conflict = Some(wire_log_id(log_id)),
+        Err(AppendError::HigherVote(vote)) => wire.higher_vote = Some(wire_vote(vote)),
     }
     wire.encode_to_vec().into()
 }
 
-pub(crate) fn decode_appended(body: Bytes) -> Result<StreamAppendResult<TypeConfig>, Error> {
+pub(crate) fn decode_appended(body: Bytes) -> Result<AppendResult<TypeConfig>, Error> {
     let wire = WireAppended::decode(body)?;
     Ok(match (wire.higher_vote, wire.conflict) {
-        (Some(vote), _) => Err(StreamAppendError::HigherVote(vote_of(vote))),
-        (None, Some(id)) => Err(StreamAppendError::Conflict(log_id_of(id))),
+        (Some(vote), _) => Err(AppendError::HigherVote(vote_of(vote))),
+        (None, Some(id)) => Err(AppendError::Conflict { log_id: log_id_of(id), hint: None }),
         (None, None) => Ok(wire.matched.map(log_id_of)),
     })
 }
@@ -156,7 +157,7 @@ struct WireVoting {
     vote: Option<WireVote>,
     #[prost(message, optional, tag = "2")]
     last_log: Option<WireLogId>,
-    /// In a request: the leader triggered this election.
+    /// In a request: the leader triggered this election. Nodes before 0.3.0 know only this flag.
     #[prost(bool, tag = "3")]
     leadership_transfer: bool,
     /// Answer: the vote is given.
@@ -165,22 +166,29 @@ struct WireVoting {
     /// In a transfer: the target replica.
     #[prost(uint64, tag = "5")]
     to: u64,
+    /// With `leadership_transfer`: the vote of that leader, whose lease alone the request overrides.
+    #[prost(message, optional, tag = "6")]
+    transfer_from: Option<WireVote>,
 }
 
 pub(crate) fn encode_vote(request: &VoteRequest<TypeConfig>) -> Bytes {
     let wire = WireVoting {
         vote: Some(wire_vote(&request.vote)),
         last_log: request.last_log_id.as_ref().map(wire_log_id),
-        leadership_transfer: request.leadership_transfer,
+        leadership_transfer: request.leadership_transfer_from.is_some(),
+        transfer_from: request.leadership_transfer_from.as_ref().map(wire_vote),
         ..WireVoting::default()
     };
     wire.encode_to_vec().into()
 }
 
-pub(crate) fn decode_vote(body: Bytes) -> Result<VoteRequest<TypeConfig>, Error> {
+/// A node before 0.3.0 does not say which leader handed over to it. Its request counts as authorised by `own_vote`, the
+/// leader that the receiver follows. Otherwise that leader's lease would make the handover fail.
+pub(crate) fn decode_vote(body: Bytes, own_vote: Vote) -> Result<VoteRequest<TypeConfig>, Error> {
     let wire = WireVoting::decode(body)?;
     let mut request = VoteRequest::new(vote(wire.vote)?, wire.last_log.map(log_id_of));
-    request.leadership_transfer = wire.leadership_transfer;
+    request.leadership_transfer_from =
+        wire.leadership_transfer.then(|| wire.transfer_from.map_or(own_vote, vote_of));
     Ok(request)
 }
 
@@ -294,9 +302,69 @@ pub(crate) fn decode_installed(body: Bytes) -> Result<SnapshotResponse<TypeConfi
 #[cfg(test)]
 mod tests {
     use openraft::EntryPayload as Payload;
+    use openraft::raft::ConflictHint;
     use rowlock_raft_store::types::{Entry, EntryPayload, Membership};
 
     use super::*;
+
+    /// Replica 2 asks for a vote in term 4, as release 0.2.0 writes it. Its log ends at [`LAST`].
+    const RELEASED_REQUEST: &[u8] = &[0x0a, 4, 8, 4, 16, 2, 0x12, 6, 8, 3, 16, 1, 24, 9];
+    /// What that release appends if the leader handed over.
+    const RELEASED_TRANSFER_FLAG: &[u8] = &[0x18, 1];
+    const LAST: LogId = LogId { leader_id: LeaderId { term: 3, node_id: 1 }, index: 9 };
+
+    fn vote_request(leadership_transfer_from: Option<Vote>) -> VoteRequest<TypeConfig> {
+        VoteRequest { vote: Vote::new(4, 2), last_log_id: Some(LAST), leadership_transfer_from }
+    }
+
+    #[test]
+    fn plain_vote_request_has_the_released_bytes_and_overrides_no_lease() {
+        assert_eq!(encode_vote(&vote_request(None)), RELEASED_REQUEST);
+
+        let decoded = decode_vote(RELEASED_REQUEST.into(), Vote::new_committed(3, 1));
+        assert_eq!(decoded.unwrap(), vote_request(None));
+    }
+
+    #[test]
+    fn handover_to_a_released_node_overrides_the_lease_of_the_receivers_leader() {
+        let leader = Vote::new_committed(3, 1);
+        let body = [RELEASED_REQUEST, RELEASED_TRANSFER_FLAG].concat();
+
+        assert_eq!(decode_vote(body.into(), leader).unwrap(), vote_request(Some(leader)));
+    }
+
+    #[test]
+    fn handover_keeps_the_released_flag_and_names_its_own_leader() {
+        let request = vote_request(Some(Vote::new_committed(3, 1)));
+        let body = encode_vote(&request);
+
+        let field_that_released_nodes_skip: &[u8] = &[0x32, 6, 8, 3, 16, 1, 24, 1];
+        assert_eq!(
+            body,
+            [RELEASED_REQUEST, RELEASED_TRANSFER_FLAG, field_that_released_nodes_skip].concat()
+        );
+
+        let later_leader = Vote::new_committed(3, 3);
+        assert_eq!(decode_vote(body, later_leader).unwrap(), request);
+    }
+
+    #[test]
+    fn answers_to_appends_have_the_released_bytes() {
+        let conflict = |hint| Err(AppendError::Conflict { log_id: LAST, hint });
+        let cases: [(AppendResult<TypeConfig>, &[u8]); 4] = [
+            (Ok(None), &[]),
+            (Ok(Some(LAST)), &[0x0a, 6, 8, 3, 16, 1, 24, 9]),
+            (conflict(None), &[0x12, 6, 8, 3, 16, 1, 24, 9]),
+            (Err(AppendError::HigherVote(Vote::new(4, 2))), &[0x1a, 4, 8, 4, 16, 2]),
+        ];
+        for (answer, bytes) in cases {
+            assert_eq!(encode_appended(&answer), bytes);
+            assert_eq!(decode_appended(bytes.into()).unwrap(), answer);
+        }
+
+        let hinted = conflict(Some(ConflictHint::new(vec![LAST])));
+        assert_eq!(encode_appended(&hinted), encode_appended(&conflict(None)));
+    }
 
     #[test]
     fn append_has_the_bytes_that_prost_would_write() {

@@ -5,6 +5,7 @@
 use bytes::Bytes;
 use prost::Message as _;
 use rowlock_proto::v1;
+use rowlock_raft_store::types::Vote;
 use rowlock_types::Command;
 
 use crate::grpc;
@@ -32,7 +33,7 @@ pub fn raft_message(bytes: &[u8]) -> Result<bool, String> {
     };
     let append = |body| Some(wire::encode_append(&wire::decode_append(body).ok()?));
     let appended = |body| Some(wire::encode_appended(&wire::decode_appended(body).ok()?));
-    let vote = |body| Some(wire::encode_vote(&wire::decode_vote(body).ok()?));
+    let vote = |body| Some(wire::encode_vote(&wire::decode_vote(body, Vote::new(1, 1)).ok()?));
     let voted = |body| Some(wire::encode_voted(&wire::decode_voted(body).ok()?));
     let transfer = |body| Some(wire::encode_transfer(&wire::decode_transfer(body).ok()?));
     let transferred = |body| Some(wire::encode_transferred(&wire::decode_transferred(body).ok()?));

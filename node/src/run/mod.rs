@@ -266,7 +266,6 @@ impl Core {
         let (groups, transports) = (Arc::<Groups>::default(), Arc::<Transports>::default());
         let (log_length, limits) = host::limits(config.test_limits);
         let opener = Opener {
-            can_have_peers: true,
             here: config.node,
             store: Arc::clone(&store),
             transports: Arc::clone(&transports),

@@ -224,7 +224,6 @@ impl Node {
         let (groups, transports) = (Arc::<Groups>::default(), Arc::<Transports>::default());
         let health = Arc::new(Health::new(config.disk.slow_sync(), Arc::clone(&metrics)));
         let opener = Opener {
-            can_have_peers: !others.is_empty(),
             here: config.node,
             store: Arc::clone(&store),
             transports: Arc::clone(&transports),

@@ -347,7 +347,7 @@ fn bounds(range: &impl RangeBounds<u64>) -> (u64, u64) {
 }
 
 impl RaftLogReader<TypeConfig> for GroupLog {
-    /// Reads in pieces of bounded size, so that a long replay needs no more memory than a short one.
+    /// Reads in pieces of bounded size. Raft collects them all before it applies the first (decision 0001).
     async fn entries_stream<R>(
         &mut self,
         range: R,

@@ -127,8 +127,11 @@ impl<'a> Reader<'a> {
             return Err(Error::Incarnations);
         }
         if configs.is_empty() && locations.is_empty() {
-            // A replica that does not know its members yet; openraft would refuse to build this membership.
+            // A replica that does not know its members yet.
             return Ok(Membership::default());
+        }
+        if configs.iter().any(BTreeSet::is_empty) {
+            return Err(Error::Membership("a set of voters is empty".to_owned()));
         }
         Membership::new(configs, locations).map_err(|error| Error::Membership(error.to_string()))
     }

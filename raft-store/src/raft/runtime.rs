@@ -4,8 +4,8 @@
 //!   the same ones each time.
 //! - *Machines*: a task belongs to the [`Machine`] of the task that started it. A paused machine runs none of its
 //!   tasks, and a dead one never will again, wherever each of them was: like a process after a SIGSTOP or a power cut.
-//! - *Order*: tokio's watch channel wakes its waiters in a random order; the one used here, openraft's own, wakes them
-//!   in the order in which they came.
+//! - *Order*: tokio's watch channel wakes its waiters in a random order; [`OrderedWatch`] wakes them in the order in
+//!   which they came.
 //!
 //! Outside a simulation there is no seed and no machine, and a task is tokio's own.
 
@@ -19,10 +19,11 @@ use std::time::Duration;
 
 use openraft::OptionalSend;
 use openraft_rt::AsyncRuntime;
-use openraft_rt_sim::SimWatch;
 use openraft_rt_tokio::{TokioInstant, TokioMpsc, TokioMutex, TokioOneshot, TokioRuntime};
 use rand::rngs::StdRng;
 use rand::{Rng, SeedableRng as _, TryRng};
+
+use crate::raft::watch::OrderedWatch;
 
 thread_local! {
     static SEEDED: RefCell<Option<StdRng>> = const { RefCell::new(None) };
@@ -180,7 +181,7 @@ impl AsyncRuntime for Runtime {
         <TokioRuntime as AsyncRuntime>::Timeout<R, T>;
     type ThreadLocalRng = Random;
     type Mpsc = TokioMpsc;
-    type Watch = SimWatch;
+    type Watch = OrderedWatch;
     type Oneshot = TokioOneshot;
     type Mutex<T: OptionalSend + 'static> = TokioMutex<T>;
 

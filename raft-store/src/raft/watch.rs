@@ -1,10 +1,12 @@
 //! A watch channel that wakes its receivers in the order in which they began to wait.
 //!
-//! Tokio's wakes them in a random order, so a simulated seed would not repeat if a channel has several. Openraft's
-//! ordered channel takes quadratic time, and a busy replica has thousands of waiting reads and feeds.
+//! Tokio's wakes them in a random order, so a simulated seed would not repeat if a channel has several. Raft uses
+//! this channel too, as [`OrderedWatch`].
 
 use std::sync::Arc;
 
+use openraft_rt::watch as raft_watch;
+use openraft_rt::{OptionalSend, OptionalSync, Watch, WatchReceiver, WatchSender};
 use tokio::sync::Notify;
 use tokio::sync::watch::error::RecvError;
 use tokio::sync::watch::{self, Ref};
@@ -23,13 +25,19 @@ impl Drop for Waiters {
 #[derive(Debug)]
 pub struct Sender<T> {
     value: watch::Sender<T>,
-    /// Dropped after `value`, so that the receivers find the channel closed.
-    waiters: Waiters,
+    /// Dropped after the last sender's `value`, so that the receivers find the channel closed.
+    waiters: Arc<Waiters>,
+}
+
+impl<T> Clone for Sender<T> {
+    fn clone(&self) -> Self {
+        Self { value: self.value.clone(), waiters: Arc::clone(&self.waiters) }
+    }
 }
 
 impl<T> Sender<T> {
     pub fn new(value: T) -> Self {
-        Self { value: watch::Sender::new(value), waiters: Waiters::default() }
+        Self { value: watch::Sender::new(value), waiters: Arc::default() }
     }
 
     pub fn borrow(&self) -> Ref<'_, T> {
@@ -53,6 +61,12 @@ pub struct Receiver<T> {
     waiters: Arc<Notify>,
 }
 
+impl<T> Clone for Receiver<T> {
+    fn clone(&self) -> Self {
+        Self { value: self.value.clone(), waiters: Arc::clone(&self.waiters) }
+    }
+}
+
 impl<T> Receiver<T> {
     pub fn borrow(&self) -> Ref<'_, T> {
         self.value.borrow()
@@ -66,7 +80,7 @@ impl<T> Receiver<T> {
         self.value.mark_changed();
     }
 
-    /// Waits for a value that was not seen yet. Fails once the sender is dropped.
+    /// Waits for a value that was not seen yet. Fails once all senders are dropped.
     pub async fn changed(&mut self) -> Result<(), RecvError> {
         loop {
             // This gets all notifications from now on, even before it is polled.
@@ -85,6 +99,60 @@ impl<T> Receiver<T> {
             self.changed().await?;
         }
         Ok(())
+    }
+}
+
+/// This channel, as openraft's runtime names it.
+#[derive(Debug)]
+pub struct OrderedWatch;
+
+impl Watch for OrderedWatch {
+    type Sender<T: OptionalSend + OptionalSync> = Sender<T>;
+    type Receiver<T: OptionalSend + OptionalSync> = Receiver<T>;
+    type Ref<'a, T: OptionalSend + 'a> = Ref<'a, T>;
+
+    fn channel<T: OptionalSend + OptionalSync>(value: T) -> (Sender<T>, Receiver<T>) {
+        let sender = Sender::new(value);
+        let receiver = sender.subscribe();
+        (sender, receiver)
+    }
+}
+
+impl<T: OptionalSend + OptionalSync> WatchSender<OrderedWatch, T> for Sender<T> {
+    fn send(&self, value: T) -> Result<(), raft_watch::SendError<T>> {
+        self.value.send(value).map_err(|unsent| raft_watch::SendError(unsent.0))?;
+        self.waiters.0.notify_waiters();
+        Ok(())
+    }
+
+    fn send_if_modified<F: FnOnce(&mut T) -> bool>(&self, modify: F) -> bool {
+        let is_modified = self.value.send_if_modified(modify);
+        if is_modified {
+            self.waiters.0.notify_waiters();
+        }
+        is_modified
+    }
+
+    fn borrow_watched(&self) -> Ref<'_, T> {
+        self.borrow()
+    }
+
+    fn subscribe(&self) -> Receiver<T> {
+        Self::subscribe(self)
+    }
+}
+
+impl<T: OptionalSend + OptionalSync> WatchReceiver<OrderedWatch, T> for Receiver<T> {
+    async fn changed(&mut self) -> Result<(), raft_watch::RecvError> {
+        Self::changed(self).await.map_err(|_| raft_watch::RecvError(()))
+    }
+
+    fn borrow_watched(&self) -> Ref<'_, T> {
+        self.borrow()
+    }
+
+    fn borrow_and_update(&mut self) -> Ref<'_, T> {
+        Self::borrow_and_update(self)
     }
 }
 
@@ -115,6 +183,23 @@ mod tests {
         }
         sender.send_replace(1);
         assert_eq!(Vec::from_iter(woken.try_iter()), Vec::from_iter(0..100));
+    }
+
+    #[test]
+    fn channel_closes_and_wakes_its_receiver_when_the_last_sender_is_dropped() {
+        let (first, mut receiver) = OrderedWatch::channel(0);
+        let second = first.clone();
+        let (wakes, woken) = mpsc::channel();
+        let waker = Waker::from(Arc::new(Numbered(0, wakes)));
+        let mut context = Context::from_waker(&waker);
+        let mut changed = pin!(receiver.changed());
+
+        drop(first);
+        assert!(changed.as_mut().poll(&mut context).is_pending());
+
+        drop(second);
+        assert_eq!(woken.try_iter().count(), 1);
+        assert!(matches!(changed.poll(&mut context), Poll::Ready(Err(_))));
     }
 
     #[test]

@@ -17,7 +17,8 @@ use futures_util::future::{BoxFuture, MaybeDone, maybe_done};
 use futures_util::stream::{self, FuturesUnordered};
 use futures_util::{FutureExt as _, Stream, StreamExt as _};
 use openraft::EntryPayload;
-use openraft::raft::{AppendEntriesRequest, StreamAppendResult};
+use openraft::async_runtime::WatchReceiver as _;
+use openraft::raft::{AppendEntriesRequest, AppendResult};
 use rowlock_proto::failure::FailureCode;
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::v1::raft_server::Raft;
@@ -150,7 +151,7 @@ struct Connection {
 }
 
 /// Raft's answer to one append. `None`: the group has stopped.
-type Appended = MaybeDone<BoxFuture<'static, Option<StreamAppendResult<TypeConfig>>>>;
+type Appended = MaybeDone<BoxFuture<'static, Option<AppendResult<TypeConfig>>>>;
 
 #[derive(Clone, Copy, PartialEq, Eq)]
 enum Phase {
@@ -182,11 +183,10 @@ impl AppendStream {
             self.phase = Phase::Draining;
             return;
         }
-        let (prev, last) = (request.prev_log_id, request.entries.last().map(|it| it.log_id));
+        let last = request.entries.last().map(|entry| entry.log_id);
         let append = async move {
             let _unacknowledged = last.map(|last| group.state().defer_apply(last.index));
-            let answer = group.raft().append_entries(request).await.ok()?;
-            Some(answer.into_stream_result(prev, last.or(prev)))
+            group.raft().append_entries(request).await.ok()
         };
         let mut appended = maybe_done(append.boxed());
         // The first poll queues the request at the core, and tokio's budget must not put that off. Only if the core's
@@ -381,7 +381,8 @@ async fn handle_request(group: &Group, kind: Kind, body: Bytes) -> Result<Option
             wire::encode_transferred(&answer.map_err(|error| error.to_string())?)
         }
         Kind::Vote | Kind::PreVote => {
-            let request = wire::decode_vote(body).map_err(|error| error.to_string())?;
+            let own_vote = raft.server_metrics().borrow_watched().vote;
+            let request = wire::decode_vote(body, own_vote).map_err(|error| error.to_string())?;
             let answer = if kind == Kind::Vote {
                 raft.vote(request).await
             } else {

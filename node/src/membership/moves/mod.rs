@@ -378,8 +378,7 @@ pub(crate) async fn advance(
 }
 
 /// Returns the conditions of a change: the members are still those of the entry `at`, and the `committed` entry is the
-/// current leader's. Before a leader's first commit, openraft would accept a change that can lose a committed membership
-/// (decision 0001).
+/// current leader's. So a step is never carried out in another term than the one in which it was planned.
 fn preconditions(at: Option<LogId>, committed: LogId) -> [Precondition<TypeConfig>; 2] {
     [
         Precondition::LastMembershipLogId { last_membership_log_id: at },
@@ -443,7 +442,6 @@ mod tests {
         let tuning = store::Tuning::default();
         let config = store::Config { dir: dir.to_owned(), identity, tuning };
         Opener {
-            can_have_peers: true,
             here: HERE,
             store: Arc::new(store::Store::open(config).unwrap()),
             transports: Arc::default(),
@@ -484,13 +482,6 @@ mod tests {
         assert!(groups.get(SHARD).is_some(), "others may not know yet that it is not wanted");
         replicas.delete_unwanted(&current, 3).await;
         assert!(groups.get(SHARD).is_none());
-    }
-
-    #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-    async fn replica_on_a_runtime_with_several_threads_is_refused() {
-        let dir = tempfile::tempdir().unwrap();
-        let refused = opener(dir.path()).join(SHARD).await.map(drop).unwrap_err();
-        assert!(refused.to_string().contains("unsafe on several threads"), "{refused}");
     }
 
     #[tokio::test]

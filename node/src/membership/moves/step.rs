@@ -4,7 +4,8 @@
 //! leader may die after any step, and any step may be repeated.
 //!
 //! The code handles these risks (P10; decisions 0019 and 0036):
-//! - Disjoint majorities: openraft uses joint consensus, and each change adds and removes at most one voter.
+//! - Disjoint majorities: openraft uses joint consensus wherever they are possible, and each change adds and removes at
+//!   most one voter.
 //! - An empty voter, so that one more failure stops the shard: a replica joins as a learner, and is promoted once it
 //!   has caught up.
 //! - A leader that removes itself and then restarts, after which nobody could be elected: it transfers leadership

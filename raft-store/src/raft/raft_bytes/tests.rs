@@ -121,3 +121,11 @@ fn entry_encoding_matches_golden_bytes() {
     want.extend_from_slice(b"batch");
     assert_eq!(bytes, want);
 }
+
+#[test]
+fn membership_with_an_empty_set_of_voters_is_refused() {
+    let one_empty_set_and_no_members = [0, 1, 0, 0, 0, 0];
+    let mut reader = Reader { rest: &one_empty_set_and_no_members, what: "membership" };
+
+    assert!(matches!(reader.membership(), Err(Error::Membership(_))));
+}

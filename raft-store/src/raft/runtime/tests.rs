@@ -66,3 +66,27 @@ fn a_seeded_thread_draws_the_same_numbers() {
     assert_ne!(draw(), first);
     seed(None);
 }
+
+#[test]
+fn watch_channel_passes_the_tests_of_openraft() {
+    type Suite = openraft_rt::testing::Suite<Runtime>;
+
+    simulated(async {
+        Suite::test_watch_init_value().await;
+        Suite::test_watch_overwrite_init_value().await;
+        Suite::test_watch_send_error_no_receiver().await;
+        Suite::test_watch_send_if_modified().await;
+        Suite::test_watch_wait_until_ge().await;
+        Suite::test_watch_wait_until().await;
+        Suite::test_watch_changed_marks_as_seen().await;
+        Suite::test_watch_borrow_and_update_marks_seen().await;
+        Suite::test_watch_changed_returns_immediately_when_unseen().await;
+        Suite::test_watch_changed_reports_final_value_before_close().await;
+        Suite::test_watch_multiple_borrow_then_changed().await;
+        Suite::test_watch_wait_loop_pattern().await;
+        Suite::test_watch_multiple_receivers().await;
+        Suite::test_watch_subscribe().await;
+        Suite::test_watch_send_if_different().await;
+        Suite::test_watch_send_if_greater().await;
+    });
+}
