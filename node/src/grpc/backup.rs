@@ -21,7 +21,6 @@ use bytes::Bytes;
 use futures_util::stream::{self, BoxStream, StreamExt as _};
 use openraft::async_runtime::WatchReceiver as _;
 use rowlock_proto::backup::REVISIONS_SKIPPED;
-use rowlock_proto::v1::backup_server::Backup;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::snapshot::{self, Restore, SnapshotReader, SnapshotReceiver};
@@ -31,6 +30,7 @@ use tokio::sync::Mutex;
 use tonic::{Request, Response, Status, Streaming};
 
 use self::staging::Staging;
+use super::service::serve;
 use super::status::{blocking, replica};
 use crate::backup::survivor::{self, Checkpoint, Saved, saved_moment};
 use crate::backup::{last_backup, restored_from};
@@ -75,15 +75,26 @@ pub(crate) struct Service {
 
 type Parts = BoxStream<'static, Result<v1::SavedPart, Status>>;
 
-#[tonic::async_trait]
-impl Backup for Service {
-    type SaveStream = Parts;
-    type SaveSurvivorStream = Parts;
+serve! {
+    v1::backup_server::Backup
+    where SaveStream = Parts, SaveSurvivorStream = Parts;
 
+    save(v1::SaveShardRequest) -> Parts;
+    survey(v1::SurveyRequest) -> v1::SurveyReply;
+    save_survivor(v1::SaveSurvivorRequest) -> Parts;
+    claim_restore(v1::ClaimRestoreRequest) -> v1::ClaimRestoreReply;
+    restore(Streaming<v1::RestorePart>) -> v1::RestoreReply;
+    stage(Streaming<v1::StagePart>) -> v1::StageReply;
+    begin(v1::BeginRequest) -> v1::RestoreReply;
+    finished(v1::BackupFinished) -> v1::BackupFinishedReply;
+    report_successor(v1::SuccessorReport) -> v1::SuccessorReportReply;
+}
+
+impl Service {
     async fn save(
         &self,
         request: Request<v1::SaveShardRequest>,
-    ) -> Result<Response<Self::SaveStream>, Status> {
+    ) -> Result<Response<Parts>, Status> {
         let v1::SaveShardRequest { shard, min_index } = request.into_inner();
         if replica(&self.groups, shard)?.condition().is_damaged() {
             return Err(Status::failed_precondition("the replica is damaged: see `rowctl doctor`"));
@@ -118,7 +129,7 @@ impl Backup for Service {
     async fn save_survivor(
         &self,
         request: Request<v1::SaveSurvivorRequest>,
-    ) -> Result<Response<Self::SaveSurvivorStream>, Status> {
+    ) -> Result<Response<Parts>, Status> {
         let shard = replica(&self.groups, request.into_inner().shard)?.shard();
         let turn = Arc::clone(&self.checkpointing).lock_owned().await;
         let (store, data) = (Arc::clone(&self.store), Arc::clone(&self.data));

@@ -7,7 +7,6 @@ use std::time::{Duration, Instant};
 use bytes::Bytes;
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
-use rowlock_proto::v1::cluster_server::Cluster;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::residency::{self, StateDigest};
@@ -16,6 +15,7 @@ use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
 use super::legacy::EarlierApiServers;
+use super::service::serve;
 use super::status::{blocking, replica};
 use crate::base::clock::Clock;
 use crate::base::meta::{CurrentMap, Marker};
@@ -55,8 +55,24 @@ pub(crate) struct Service {
     pub(crate) stop: CancellationToken,
 }
 
-#[tonic::async_trait]
-impl Cluster for Service {
+serve! {
+    v1::cluster_server::Cluster;
+
+    status(v1::StatusRequest) -> v1::StatusReply;
+    replica_digest(v1::DigestRequest) -> v1::DigestReply;
+    audit(v1::AuditRequest) -> v1::AuditReply;
+    list_shares(v1::SharesRequest) -> v1::SharesReply;
+    transfer_leader(v1::TransferLeaderRequest) -> v1::TransferLeaderReply;
+    drain_leaders(v1::DrainLeadersRequest) -> v1::DrainLeadersReply;
+    compact(v1::CompactRequest) -> v1::CompactReply;
+    set_take_over(v1::SetTakeOverRequest) -> v1::SetTakeOverReply;
+    clock(v1::ClockRequest) -> v1::ClockReply;
+    accept_time(v1::AcceptTimeRequest) -> v1::AcceptTimeReply;
+    raise_version(v1::RaiseVersionRequest) -> v1::RaiseVersionReply;
+    stop(v1::StopRequest) -> v1::StopReply;
+}
+
+impl Service {
     async fn status(
         &self,
         _request: Request<v1::StatusRequest>,

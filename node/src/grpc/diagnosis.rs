@@ -8,9 +8,9 @@ use bytes::Bytes;
 use rowlock_process::log::{Current, Level};
 use rowlock_proto::log::{Filter, SECONDS_MAX};
 use rowlock_proto::v1;
-use rowlock_proto::v1::diagnosis_server::Diagnosis;
 use tonic::{Request, Response, Status};
 
+use super::service::serve;
 use super::status::blocking;
 use crate::base::config::Config;
 use crate::base::{log, meta};
@@ -27,8 +27,17 @@ pub(crate) struct Service {
     pub(crate) started: Instant,
 }
 
-#[tonic::async_trait]
-impl Diagnosis for Service {
+serve! {
+    v1::diagnosis_server::Diagnosis;
+
+    metrics(v1::MetricsRequest) -> v1::MetricsReply;
+    busiest_events(v1::BusiestEventsRequest) -> v1::BusiestEventsReply;
+    collect(v1::CollectRequest) -> v1::CollectReply;
+    get_log_level(v1::GetLogLevelRequest) -> v1::LogLevel;
+    set_log_level(v1::SetLogLevelRequest) -> v1::LogLevel;
+}
+
+impl Service {
     async fn metrics(
         &self,
         _request: Request<v1::MetricsRequest>,

@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use futures_util::{Stream, StreamExt as _, stream};
 use prost::Message as _;
-use rowlock_proto::v1::inventory_server::Inventory;
 use rowlock_proto::{NodeId, ShardId, Slot, v1};
 use rowlock_types::{Refusal, malformed};
 use tokio::sync::oneshot;
@@ -17,6 +16,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::feeds::FeedMessage;
 use super::legacy::EarlierApiServers;
+use super::service::serve;
 use super::status::no_replica;
 use super::{command, reply};
 use crate::base::meta::{CurrentMap, Map, Replica, Shard};
@@ -199,16 +199,22 @@ fn trace(wire: v1::Trace) -> Option<Box<Trace>> {
 
 pub(super) type BoxStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
 
-#[tonic::async_trait]
-impl Inventory for Service {
-    type ExchangeStream = BoxStream<v1::AnswerBatch>;
-    type WatchStream = BoxStream<v1::WatchBatch>;
+serve! {
+    v1::inventory_server::Inventory
+    where ExchangeStream = BoxStream<v1::AnswerBatch>, WatchStream = BoxStream<v1::WatchBatch>;
 
+    exchange(Streaming<v1::CallBatch>) -> BoxStream<v1::AnswerBatch>;
+    execute(v1::Call) -> v1::Answer;
+    watch(v1::WatchRequest) -> BoxStream<v1::WatchBatch>;
+    get_map(v1::GetMapRequest) -> v1::ClusterMap;
+}
+
+impl Service {
     /// Clients are served by [`super::exchange`].
     async fn exchange(
         &self,
         _request: Request<Streaming<v1::CallBatch>>,
-    ) -> Result<Response<Self::ExchangeStream>, Status> {
+    ) -> Result<Response<BoxStream<v1::AnswerBatch>>, Status> {
         Err(Status::unimplemented("streams of calls are not served by the generated server"))
     }
 
@@ -235,7 +241,7 @@ impl Inventory for Service {
     async fn watch(
         &self,
         request: Request<v1::WatchRequest>,
-    ) -> Result<Response<Self::WatchStream>, Status> {
+    ) -> Result<Response<BoxStream<v1::WatchBatch>>, Status> {
         let batches = self.follow(&request.into_inner())?;
         Ok(Response::new(Box::pin(batches.map(|batch| batch?.decode()))))
     }

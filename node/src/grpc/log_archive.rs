@@ -16,12 +16,12 @@ use futures_util::stream::{self, BoxStream, StreamExt as _};
 use openraft::EntryPayload as Payload;
 use rowlock_core::codec;
 use rowlock_proto::v1;
-use rowlock_proto::v1::log_archive_server::LogArchive;
 use rowlock_raft_store::raft_bytes;
 use rowlock_raft_store::types::Entry;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
+use super::service::serve;
 use super::status::{blocking, replica};
 use crate::backup::log_archive::{ARCHIVES_MAX, Archives, Report, Reports, is_housekeeping};
 use crate::base::clock::Clock;
@@ -49,14 +49,23 @@ pub(crate) struct Service {
     pub(crate) shutdown: CancellationToken,
 }
 
-#[tonic::async_trait]
-impl LogArchive for Service {
-    type FollowStream = BoxStream<'static, Result<v1::LogPart, Status>>;
+type LogParts = BoxStream<'static, Result<v1::LogPart, Status>>;
 
+serve! {
+    v1::log_archive_server::LogArchive
+    where FollowStream = LogParts;
+
+    follow(v1::FollowLogRequest) -> LogParts;
+    report(v1::ArchiveReport) -> v1::ArchiveReportReply;
+    forget(v1::ForgetArchiveRequest) -> v1::ForgetArchiveReply;
+    set_seal(v1::SetSealRequest) -> v1::Seal;
+}
+
+impl Service {
     async fn follow(
         &self,
         request: Request<v1::FollowLogRequest>,
-    ) -> Result<Response<Self::FollowStream>, Status> {
+    ) -> Result<Response<LogParts>, Status> {
         let v1::FollowLogRequest { cluster, shard, from, pause_ms } = request.into_inner();
         if cluster[..] != self.cluster {
             return Err(Status::failed_precondition("this node belongs to another cluster"));

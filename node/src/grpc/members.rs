@@ -13,7 +13,6 @@ use openraft::ReadPolicy;
 use rowlock_proto::failure::FailureCode;
 use rowlock_proto::v1::change_request::Change;
 use rowlock_proto::v1::members_client::MembersClient;
-use rowlock_proto::v1::members_server::Members;
 use rowlock_proto::v1::{self, ClusterRecord, LookRequest};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId};
@@ -21,6 +20,7 @@ use tokio::time::timeout;
 use tonic::transport::Channel;
 use tonic::{Code, Request, Response, Status};
 
+use super::service::serve;
 use super::status::check_addressee;
 use crate::base::meta::{CurrentMap, Map};
 use crate::group::{Group, Groups};
@@ -49,8 +49,15 @@ pub(crate) struct Service {
     pub(crate) health: Arc<Health>,
 }
 
-#[tonic::async_trait]
-impl Members for Service {
+serve! {
+    v1::members_server::Members;
+
+    look(LookRequest) -> v1::LookReply;
+    change(v1::ChangeRequest) -> v1::ChangeReply;
+    open_replica(v1::OpenReplicaRequest) -> v1::OpenReplicaReply;
+}
+
+impl Service {
     async fn look(&self, request: Request<LookRequest>) -> Result<Response<v1::LookReply>, Status> {
         let known = request.into_inner().epoch;
         let map = Arc::clone(&self.map.borrow());

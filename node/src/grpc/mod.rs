@@ -20,6 +20,7 @@ mod presence;
 pub(crate) mod raft;
 mod repair;
 mod reply;
+mod service;
 mod status;
 
 pub(crate) use backup::Service as Backup;

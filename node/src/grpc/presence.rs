@@ -6,9 +6,10 @@ use std::time::Duration;
 
 use prost::Message as _;
 use rowlock_proto::v1;
-use rowlock_proto::v1::presence_server::Presence;
 use tokio::time::Instant;
 use tonic::{Request, Response, Status};
+
+use super::service::serve;
 
 const AGE_MAX: Duration = Duration::from_secs(600);
 /// Beyond it, the server that has been silent for the longest time is evicted.
@@ -49,8 +50,14 @@ impl Service {
     }
 }
 
-#[tonic::async_trait]
-impl Presence for Service {
+serve! {
+    v1::presence_server::Presence;
+
+    announce(v1::ApiServer) -> v1::ApiServers;
+    list_api_servers(v1::ListApiServersRequest) -> v1::ApiServers;
+}
+
+impl Service {
     async fn announce(
         &self,
         request: Request<v1::ApiServer>,

@@ -6,7 +6,6 @@ use bytes::Bytes;
 use openraft::EntryPayload as Payload;
 use rowlock_core::codec;
 use rowlock_proto::v1;
-use rowlock_proto::v1::repair_server::Repair;
 use rowlock_raft_store::reserve::Level;
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::types::{Entry, Snapshot};
@@ -14,6 +13,7 @@ use rowlock_types::Command;
 use tonic::{Request, Response, Status, Streaming};
 
 use super::backup::{damaged, next, push};
+use super::service::serve;
 use super::status::{blocking, check_addressee, replica};
 use crate::group::Groups;
 use crate::health::integrity::Integrity;
@@ -39,8 +39,19 @@ impl Service {
     }
 }
 
-#[tonic::async_trait]
-impl Repair for Service {
+serve! {
+    v1::repair_server::Repair;
+
+    read_log(v1::ReadLogRequest) -> v1::ReadLogReply;
+    prepare_skip(v1::PrepareSkipRequest) -> v1::PrepareSkipReply;
+    empty_entry(v1::EmptyEntryRequest) -> v1::EmptyEntryReply;
+    rebuild_replica(Streaming<v1::RebuildPart>) -> v1::RebuildReply;
+    check(v1::CheckRequest) -> v1::CheckReply;
+    digest_at_cut(v1::CutRequest) -> v1::CutDigest;
+    report_comparison(v1::Comparison) -> v1::ComparisonReply;
+}
+
+impl Service {
     async fn read_log(
         &self,
         request: Request<v1::ReadLogRequest>,

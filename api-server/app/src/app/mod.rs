@@ -166,7 +166,18 @@ impl Default for Options {
 
 /// A cheap handle to the server's state, which all clones share.
 #[derive(Clone, Debug)]
-pub struct App(Arc<Parts>);
+pub struct App(Arc<dyn HasParts>);
+
+/// Hides the fields of [`Parts`] from the compiler, which would walk them all to prove each handler `Send`.
+trait HasParts: std::fmt::Debug + Send + Sync {
+    fn parts(&self) -> &Parts;
+}
+
+impl HasParts for Parts {
+    fn parts(&self) -> &Parts {
+        self
+    }
+}
 
 /// The first argument of a use case. The router makes it for a caller who belongs to the route's audience.
 #[derive(Clone, Debug)]
@@ -453,6 +464,6 @@ async fn run_blocking<T: Send + 'static>(
 impl Deref for App {
     type Target = Parts;
     fn deref(&self) -> &Parts {
-        &self.0
+        self.0.parts()
     }
 }

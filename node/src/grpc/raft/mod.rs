@@ -21,7 +21,6 @@ use openraft::async_runtime::WatchReceiver as _;
 use openraft::raft::{AppendEntriesRequest, AppendResult};
 use rowlock_proto::failure::FailureCode;
 use rowlock_proto::v1::frame::Kind;
-use rowlock_proto::v1::raft_server::Raft;
 use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
 use rowlock_raft_store::types::{Entry, TypeConfig};
 use tokio::task::JoinHandle;
@@ -29,6 +28,7 @@ use tokio::task::coop::unconstrained;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status, Streaming};
 
+use super::service::serve;
 use crate::base::meta::CurrentMap;
 use crate::group::{Group, Groups};
 use crate::net::framed::{Framed, Side};
@@ -100,14 +100,21 @@ impl Service {
     }
 }
 
-#[tonic::async_trait]
-impl Raft for Service {
-    type FramesStream = Pin<Box<dyn Stream<Item = Result<v1::FrameBatch, Status>> + Send>>;
+type FrameBatches = Pin<Box<dyn Stream<Item = Result<v1::FrameBatch, Status>> + Send>>;
 
+serve! {
+    v1::raft_server::Raft
+    where FramesStream = FrameBatches;
+
+    frames(Streaming<v1::FrameBatch>) -> FrameBatches;
+    snapshot(Streaming<v1::SnapshotChunk>) -> v1::SnapshotAck;
+}
+
+impl Service {
     async fn frames(
         &self,
         request: Request<Streaming<v1::FrameBatch>>,
-    ) -> Result<Response<Self::FramesStream>, Status> {
+    ) -> Result<Response<FrameBatches>, Status> {
         let mut frames = request.into_inner();
         let first = tokio::time::timeout(HELLO_TIMEOUT, frames.message()).await;
         let first =
