@@ -28,8 +28,9 @@ TARGET = $${CARGO_TARGET_DIR:-target}
 COMPARISON = --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGET)"
 # Many tests wait for processes and timers, so it takes two for each core to keep the cores busy.
 TEST_THREADS ?= $(shell echo $$((2 * $$(nproc))))
-# The features that tests ask for. With them, all targets share what one of them has compiled.
-TEST_FEATURES = --features rowlock-raft-store/fault-injection,rowlock-raft-store/testing,rowlock-cluster/fault-injection
+# The features that tests ask for. With them, all targets share what one of them has compiled. They name
+# no package: `rowlock-cluster/…` would select that crate's dev-dependency on itself, which a build ignores.
+TEST_FEATURES = --features fault-injection,testing
 # The variables of `cargo clippy -- -Dwarnings`. With them, `cargo doc` does not check each crate again.
 AS_CLIPPY = RUSTC_WORKSPACE_WRAPPER="$$(rustc --print sysroot)/bin/clippy-driver" CLIPPY_ARGS=-Dwarnings__CLIPPY_HACKERY__
 

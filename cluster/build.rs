@@ -1,6 +1,7 @@
 //! Tells a program which commit it is built from. The build scripts of the other programs include this one.
 //!
 //! `ROWLOCK_COMMIT` names the commit where git can't, as in a container. Without both, the commit is `unknown`.
+//! Only optimised builds ask git: each commit would otherwise compile the programs and their tests again.
 
 use std::path::Path;
 use std::process::Command;
@@ -13,6 +14,10 @@ pub(crate) fn main() {
 }
 
 fn from_git() -> Option<String> {
+    if std::env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
+        return None;
+    }
+
     // An unpacked source archive may lie inside the repository of another project.
     git(&["ls-files", "--error-unmatch", "Cargo.toml"])?;
     // HEAD changes with the branch, and its log with each commit. A missing file would rerun this script every time.

@@ -59,6 +59,7 @@ const NAMED_BY: &[(&str, &[&str])] = &[
             "rowlock-registry",
             "rowlock-cluster",
             "rowlock-jepsen",
+            "rowlock-features",
         ],
     ),
     ("tantivy", &["rowlock-api-server-search"]),
