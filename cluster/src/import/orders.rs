@@ -104,7 +104,11 @@ pub(crate) async fn import(args: ImportArgs, context: &Context) -> anyhow::Resul
     let client = context.connect().await?;
     let event = client.event(event).await.with_context(|| format!("read event {event}"))?.value;
     let map = client.seat_map_of(&event).await.context("read the seat map")?;
-    let mut import = Import::read(&text, &columns.unwrap_or_default(), &event, &map)
+    let terms = client.terms(event.id, 0, 0).await.context("read the event's days")?.value;
+    let days = Vec::from_iter(terms.capacities.iter().filter_map(|(capacity, _)| capacity.day));
+
+    let mapping = columns.unwrap_or_default();
+    let mut import = Import::read_with_days(&text, &mapping, &event, &map, &days)
         .map_err(|errors| anyhow!("{errors}").context(format!("read {}", file.display())))?;
     drop(text);
     client.check_import(&mut import).await.context("check the orders")?;

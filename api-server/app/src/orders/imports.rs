@@ -90,10 +90,13 @@ async fn read(
     mapping: Mapping,
 ) -> Result<(Import, [u8; 32]), Problem> {
     let (layout, event) = (app.layout_of(event).await?, event.clone());
+    let terms = app.inventory.terms(event.id, 0, 0).await?.value;
+    let days = Vec::from_iter(terms.capacities.iter().filter_map(|(capacity, _)| capacity.day));
+
     let work = move || {
         let text = text::decode(&bytes, encoding)
             .map_err(|errors| Problem::malformed(errors.to_string()))?;
-        let import = Import::read(&text, &mapping, &event, &layout.map);
+        let import = Import::read_with_days(&text, &mapping, &event, &layout.map, &days);
         let import = import.map_err(|errors| {
             let headers = likely_headers(&text);
             let headers: Vec<&str> = headers.iter().filter(|header| !header.is_empty()).collect();

@@ -115,3 +115,27 @@ async fn amount_paid_for_several_tickets_is_imported_once() {
     }
     check!(it.orders().await => .bookings[*].totalAmount == [100.0]);
 }
+
+#[tokio::test]
+async fn mapped_price_with_a_booking_fee_is_stored_for_each_ticket() {
+    let gala = Gala::new().await;
+    let file =
+        "Order,Section,Row,Seat,Amount incl. booking fee\n1,BALCONY,A,1,42.00\n1,BALCONY,A,2,42.00";
+    check!(gala.import("columns=barcode=-,price=Amount incl. booking fee", file).await => 200);
+    check!(gala.orders().await => .bookings[*].totalAmount == [84.0]);
+}
+
+#[tokio::test]
+async fn tickets_for_each_day_are_imported_whether_an_end_or_a_capacity_names_it() {
+    let file = "Order,Area,Price,Barcode,Event date\n1,Pit,40,a,2099-12-15\n2,Pit,40,b,2099-12-16\n3,Pit,40,c,2099-12-17";
+    let second_day = json!({"name": "Day 2", "places": 5, "ticketTypes": ["Adult"],
+        "date": "2099-12-16"});
+    for (part, body) in [
+        ("times", json!({"endDate": "2099-12-17T01:00:00Z"})),
+        ("capacities", json!({"capacities": [second_day]})),
+    ] {
+        let gala = Gala::new().await;
+        http!(gala.server, "organiser" PUT ("/events/{}/{part}", gala.event) with body => 200);
+        check!(gala.import("", file).await => 200, .tickets == 2, .leftOutLines == 1);
+    }
+}

@@ -1,71 +1,18 @@
 //! Turns the amounts of an order list into the prices of its tickets.
 //!
-//! An amount is for one ticket, one line or one order. The mapping or the header says which. Where neither does, the
-//! amounts decide for the whole file, with a warning, or its lines of several tickets are refused. Totals are divided so that they add up exactly.
+//! `basis` decides what an amount is for. A guess gets a warning, and totals are divided so that they add up exactly.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 
-use csv::StringRecord;
 use rowlock_proto::ErrorCode;
 
-use super::{Column, Order, OrderList, Target, Ticket};
+use super::basis::{Basis, Evidence};
+use super::{Column, OrderList, Target, Ticket};
 use crate::money;
-use crate::table::{Mapping, shown};
-use crate::unread::mentions;
+use crate::table::shown;
 
-/// The fields that name the price's column, and also say what its amounts are for.
-pub(super) const FIELDS: [(&str, Basis); 3] =
-    [("unitprice", Basis::Ticket), ("total", Basis::Line), ("ordertotal", Basis::Order)];
-
-const PRICE: &str = "price|preis|prix|precio|prezzo|prijs";
-
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) enum Basis {
-    Ticket,
-    Line,
-    Order,
-    /// A header such as `Amount`.
-    TicketOrLine,
-    /// A header such as `Total`.
-    LineOrOrder,
-    /// A header such as `Amount paid`.
-    Any,
-}
-
-impl Basis {
-    pub(super) fn of(column: &Column, mapping: &Mapping, headers: &StringRecord) -> Self {
-        if let Some((_, stated)) = FIELDS.iter().find(|(field, _)| mapping.names_column(field)) {
-            return *stated;
-        }
-        let has = |words| mentions(&column.header, words);
-        let is_total = has("total|totaal|sum|summe|gesamt|sales|revenue|umsatz");
-        let is_price = has(PRICE);
-        // Eventbrite's `Total Paid` is what was paid for one attendee.
-        let is_by_attendee = headers.iter().any(|it| mentions(it, "attendee|teilnehmer"))
-            && has("totalpaid|gesamtzahlungsbetrag");
-        if has(
-            "each|unit|unitprice|perticket|perseat|perperson|einzel|stückpreis|proticket|prokarte",
-        ) {
-            Self::Ticket
-        } else if has("line|linetotal|item|position") || is_by_attendee {
-            if is_price && !is_total && !has("line") { Self::Ticket } else { Self::Line }
-        } else if has("order|booking|bestell|auftrag|invoice|rechnung|grand") {
-            if is_price && !is_total { Self::Any } else { Self::Order }
-        } else if is_total {
-            Self::LineOrOrder
-        } else if !is_price && has("paid|amountpaid|bezahlt|gezahlt") {
-            Self::Any
-        } else if is_price && !has("paid|pricepaid") {
-            Self::Ticket
-        } else {
-            Self::TicketOrLine
-        }
-    }
-
-    pub(super) const fn is_total(self) -> bool {
-        matches!(self, Self::Line | Self::Order | Self::LineOrOrder)
-    }
-}
+const EACH: &str = "the price of one ticket";
+const LINE: &str = "the total of its line";
 
 fn divide(total: u64, tickets: &mut [Ticket]) {
     let count = tickets.len() as u64;
@@ -79,6 +26,8 @@ pub(super) struct Amounts<'a> {
     pub(super) column: Column,
     /// True if the mapping names the column as `price`.
     pub(super) is_mapped: bool,
+    /// True if an order has its amount on only some of its lines.
+    pub(super) has_blanks: bool,
     pub(super) currency: &'a str,
     pub(super) target: Option<&'a Target>,
     /// Indexes of the orders of which a line was left out.
@@ -90,10 +39,19 @@ type Refusal = (u64, String);
 
 impl Amounts<'_> {
     /// Sets the price of each ticket, which until then is the amount of its line.
-    pub(super) fn apply(&self, list: &mut OrderList) {
+    pub(super) fn apply(mut self, list: &mut OrderList) {
         let mut orders = std::mem::take(&mut list.orders);
+        let evidence = Evidence {
+            header: &self.column.header,
+            is_mapped: self.is_mapped,
+            has_blanks: self.has_blanks,
+            orders: &orders,
+            target: self.target,
+        };
+        self.basis = evidence.correct(self.basis);
+        let is_total = evidence.has_line_totals(self.basis);
+
         let mut assumptions = BTreeSet::new();
-        let is_total = self.has_line_totals(&orders);
         for (at, order) in orders.iter_mut().enumerate().filter(|(_, it)| !it.tickets.is_empty()) {
             let priced = if self.basis == Basis::Order {
                 self.price_order(&mut order.tickets, self.partial.contains(&at))
@@ -106,14 +64,17 @@ impl Amounts<'_> {
             }
         }
         list.orders = orders;
-        if self.basis == Basis::Order {
+
+        if self.basis == Basis::Order && self.is_mapped {
+            assumptions.insert(("the total of an order", EACH, "unitprice"));
+        } else if self.basis == Basis::Order {
             list.notes.push(format!(
                 "{} is read as the total of an order, and divided evenly among its tickets.",
                 self.column
             ));
         }
         for (read_as, other, field) in assumptions {
-            let Self { column, .. } = self;
+            let column = &self.column;
             let text = format!(
                 "{column} is read as {read_as}. If it is {other}, map {field}={}.",
                 shown(&column.header)
@@ -123,54 +84,6 @@ impl Amounts<'_> {
             } else {
                 list.warn(text)
             }
-        }
-    }
-
-    /// Returns true if a line's amount is for all its tickets together, and `None` if the file leaves that open.
-    ///
-    /// Earlier releases took every amount for the price of one ticket. Under an unclear header that reading stays, unless
-    /// the amounts speak against it, or are unlike the event's prices and nothing in the file explains them.
-    fn has_line_totals(&self, orders: &[Order]) -> Option<bool> {
-        if !matches!(self.basis, Basis::TicketOrLine | Basis::Any) {
-            return Some(self.basis.is_total());
-        }
-        let lines = orders.iter().flat_map(|it| it.tickets.chunk_by(|a, b| a.line == b.line));
-        let lines = lines.map(|it| (&it[0], it.len() as u64)).filter(|it| it.0.price > 0);
-        // The price of one ticket under a reading. The right one gives the same prices for lines of different sizes.
-        let unit = |it: &Ticket, count: u64, is_total: bool| {
-            let price = if is_total { it.price / count } else { it.price };
-            (is_total, it.place.category, price)
-        };
-        let mut counts: BTreeMap<_, BTreeSet<u64>> = BTreeMap::new();
-        for (ticket, count) in lines.clone() {
-            for is_total in [false, true] {
-                counts.entry(unit(ticket, count, is_total)).or_default().insert(count);
-            }
-        }
-        let is_called_price = mentions(&self.column.header, PRICE)
-            || (self.is_mapped && self.basis == Basis::TicketOrLine);
-        let [mut for_each, mut for_total, mut is_above_list, mut is_near_list] = [false; 4];
-        for (ticket, count) in lines.filter(|it| it.1 > 1) {
-            let listed = self.list_price(ticket);
-            let [fits_each, fits_total] = [false, true].map(|is_total| {
-                let key @ (.., price) = unit(ticket, count, is_total);
-                listed == Some(price) || (counts[&key].len() > 1 && !(is_total && is_called_price))
-            });
-            // Fees and taxes don't add half to a price.
-            let is_too_high =
-                listed.is_some_and(|it| it > 0 && ticket.price >= it.saturating_add(it / 2));
-            for_each |= fits_each && !fits_total;
-            for_total |= !fits_each && (fits_total || (is_too_high && !is_called_price));
-            is_above_list |= listed.is_some_and(|it| ticket.price > it);
-            is_near_list |= listed.is_none_or(|it| ticket.price >= it / 2);
-        }
-        match (for_each, for_total) {
-            (false, true) => Some(true),
-            (true, false) => Some(false),
-            (false, false) => {
-                (is_called_price || (is_near_list && !is_above_list)).then_some(false)
-            }
-            (true, true) => is_called_price.then_some(false),
         }
     }
 
@@ -200,15 +113,14 @@ impl Amounts<'_> {
         is_total: Option<bool>,
         assumptions: &mut BTreeSet<(&'static str, &'static str, &'static str)>,
     ) -> Result<(), Refusal> {
-        const EACH: &str = "the price of one ticket";
-        const LINE: &str = "the total of its line";
         let (header, amount) = (shown(&self.column.header), |it| money::format(it, self.currency));
         if let [first, .., last] = &*tickets
             && matches!(self.basis, Basis::LineOrOrder | Basis::Any)
             && first.line != last.line
             && tickets.iter().all(|it| it.price == first.price && it.price > 0)
         {
-            if self.column.is_inferred && self.list_price(first) != Some(first.price) {
+            let list_price = self.target.and_then(|target| target.list_price(first));
+            if self.column.is_inferred && list_price != Some(first.price) {
                 return Err((
                     last.line,
                     format!(
@@ -242,10 +154,5 @@ impl Amounts<'_> {
             });
         }
         Ok(())
-    }
-
-    /// Returns the event's own price for a ticket's place.
-    fn list_price(&self, ticket: &Ticket) -> Option<u64> {
-        self.target?.prices.get(usize::from(ticket.place.category)).copied()
     }
 }

@@ -9,7 +9,7 @@ use std::fmt;
 use csv::StringRecord;
 
 use super::validity::is_status_header;
-use super::{Target, amounts, cells};
+use super::{Target, basis, cells};
 use crate::mapping::missing;
 use crate::table::{Line, Mapping, column_letters, is_among, plain, shown};
 use crate::unread::mentions;
@@ -191,7 +191,7 @@ pub(super) fn find(
         format!("price{currency}|preis{currency}|pricein{currency}|preisin{currency}");
     // A header that the mapping names and the file lacks is reported once, not for each field.
     let named = mapping.columns(headers)?;
-    let is_basis = |field: &str| amounts::FIELDS.iter().any(|it| it.0 == field);
+    let is_basis = |field: &str| basis::FIELDS.iter().any(|it| it.0 == field);
     let mut prices = named.iter().map(|it| it.0).filter(|&it| it == "price" || is_basis(it));
     let (price, None) = (prices.next().unwrap_or("price"), prices.next()) else {
         return Err(PlanErrors::one("", "map only one of price, unitprice, total and ordertotal"));

@@ -14,6 +14,7 @@
 //! - The lines of an order name different people: the first is the buyer. Different buyers are refused.
 
 mod amounts;
+mod basis;
 mod buyers;
 mod cells;
 mod columns;
@@ -30,7 +31,8 @@ use csv::StringRecord;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::SeatMap;
 
-use self::amounts::{Amounts, Basis};
+use self::amounts::Amounts;
+use self::basis::Basis;
 pub use self::columns::{Column, FIELDS};
 use self::places::Places;
 use self::target::Starts;
@@ -214,7 +216,7 @@ pub fn read_for(
     let unused = unused.map(|(_, header)| header.to_owned()).collect();
     let list = OrderList { columns, unused, ..OrderList::default() };
     let column = list.column("price").expect("the price's column is required").clone();
-    let (basis, is_mapped) = (Basis::of(&column, mapping, headers), mapping.has("price"));
+    let (basis, is_mapped) = (Basis::of(&column.header, mapping, headers), mapping.has("price"));
     let named = mapping.columns(headers)?;
     let is_unread = |&index: &usize| {
         let is_implied = (basis.is_total() && mentions(&headers[index], PARTS_OF_TOTAL))
@@ -224,7 +226,15 @@ pub fn read_for(
             && list.columns.iter().all(|it| it.index != index)
     };
     let unread = Unread::new((0..headers.len()).filter(is_unread));
-    let amounts = Amounts { basis, column, is_mapped, currency, target, partial: BTreeSet::new() };
+    let amounts = Amounts {
+        basis,
+        column,
+        is_mapped,
+        has_blanks: false,
+        currency,
+        target,
+        partial: BTreeSet::new(),
+    };
     read_lines(&table, list, map, unread, Some(amounts))
 }
 
@@ -473,15 +483,20 @@ impl Reader<'_> {
 
     /// Returns the line's amount. `is_continued` is true if its order has an earlier line.
     fn read_price(&mut self, line: &Line, is_continued: bool) -> u64 {
-        let Some(basis) = self.amounts.as_ref().map(|it| it.basis) else { return 0 };
+        let text = self.cell(line, "price");
+        let Some(amounts) = &mut self.amounts else { return 0 };
+        let is_on_other_line = text.is_empty() && is_continued && amounts.basis == Basis::Order;
+        amounts.has_blanks |= is_on_other_line;
+
         let currency = self.cell(line, "currency");
         if !currency.is_empty() && !money::is_sign_of(&currency, self.currency) {
             let reason =
                 format!("'{}' is not the event's currency, {}", shown(&currency), self.currency);
             self.refuse(line, "currency", reason);
         }
-        let price = match &*self.cell(line, "price") {
-            "" if is_continued && basis == Basis::Order => Ok(0),
+
+        let price = match &*text {
+            "" if is_on_other_line => Ok(0),
             "" => Err("the price is missing; write 0 for a free ticket".to_owned()),
             text => money::parse(text, self.currency),
         };

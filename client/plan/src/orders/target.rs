@@ -1,12 +1,13 @@
 //! Decides which lines of an order list are for the event into which it is imported.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::ops::Range;
 
 use jiff::civil::{Date, DateTime, Time};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
 
-use super::{OrderList, Reader};
+use super::{OrderList, Reader, Ticket};
 use crate::dates::{self, Habits, Order};
 use crate::table::{Line, plain, shown};
 
@@ -14,6 +15,8 @@ use crate::table::{Line, plain, shown};
 const DOORS_MAX: SignedDuration = SignedDuration::from_hours(2);
 /// Largest difference between UTC and the clock of a venue whose time zone is not known.
 const OFFSET_MAX: SignedDuration = SignedDuration::from_hours(14);
+/// An end up to this long after midnight belongs to the evening before. The next day may have its own performance.
+const NIGHT: SignedDuration = SignedDuration::from_hours(8);
 
 /// The event into which orders are imported.
 #[derive(Clone, Debug)]
@@ -24,30 +27,67 @@ pub struct Target {
     start_utc: DateTime,
     zone: Option<TimeZone>,
     /// The price of each category.
-    pub(super) prices: Vec<u64>,
+    prices: Vec<u64>,
+    /// The times in which the event takes place, by the venue's clock.
+    periods: Vec<Range<DateTime>>,
+}
+
+fn minute_at(ms: u64) -> Timestamp {
+    let second = i64::try_from(ms / 60_000 * 60).unwrap_or_default();
+    Timestamp::from_second(second).unwrap_or_default()
+}
+
+fn last_day_of(period: &Range<DateTime>) -> Date {
+    let last_evening = period.end.saturating_sub(NIGHT + SignedDuration::from_mins(1));
+    last_evening.max(period.start).date()
 }
 
 impl Target {
     /// `time_zone` is an IANA name, or empty. `prices` has one for each category of the seat map.
     pub fn new(name: &str, date_ms: u64, time_zone: &str, prices: &[u64]) -> Self {
-        let start = i64::try_from(date_ms / 60_000 * 60)
-            .ok()
-            .and_then(|it| Timestamp::from_second(it).ok());
-        let (start, zone) = (start.unwrap_or_default(), TimeZone::get(time_zone).ok());
+        let (start, zone) = (minute_at(date_ms), TimeZone::get(time_zone).ok());
         Self {
             name: name.to_owned(),
-
             start: zone.as_ref().unwrap_or(&TimeZone::UTC).to_datetime(start),
             start_utc: TimeZone::UTC.to_datetime(start),
             zone,
             prices: prices.to_vec(),
+            periods: Vec::new(),
         }
     }
 
-    /// Returns true if a cell has a day after the event's, and so is not the date of a purchase.
+    /// Adds a time in which the event takes place. If it has several days, the lines for each of them are imported.
+    #[must_use]
+    pub fn with_period(mut self, from_ms: u64, until_ms: u64) -> Self {
+        let local = |ms| self.zone.as_ref().unwrap_or(&TimeZone::UTC).to_datetime(minute_at(ms));
+        let period = local(from_ms)..local(until_ms);
+        self.periods.push(period);
+        self
+    }
+
+    /// Returns the event's own price for a ticket's place.
+    pub(super) fn list_price(&self, ticket: &Ticket) -> Option<u64> {
+        self.prices.get(usize::from(ticket.place.category)).copied()
+    }
+
+    fn last_day(&self) -> Date {
+        self.periods.iter().map(last_day_of).fold(self.start.date(), Date::max)
+    }
+
+    /// True if the event has several days, and takes place then. Within a single day, another time is another show.
+    fn is_during(&self, day: Date, time: Option<Time>) -> bool {
+        let includes = |period: &Range<DateTime>| match time {
+            Some(time) => (period.start.saturating_sub(DOORS_MAX)..period.end)
+                .contains(&day.to_datetime(time)),
+            None => (period.start.date()..=last_day_of(period)).contains(&day),
+        };
+        self.last_day() > self.start.date() && self.periods.iter().any(includes)
+    }
+
+    /// Returns true if a cell has a day after the event's last, and so is not the date of a purchase.
     pub(super) fn is_before(&self, cell: &str) -> bool {
         dates::parse_date(dates::split_time(cell).0, Order::Unknown)
-            .is_ok_and(|it| it > self.start.date())
+            .is_ok_and(|day| day > self.last_day())
     }
 
     fn compare(&self, (date, time): &Start, habits: &Habits) -> Fit {
@@ -87,6 +127,7 @@ impl Target {
         };
         match (apart.is_zero(), is_near) {
             (true, _) => Fit::Exact,
+            (false, _) if self.is_during(day, time) => Fit::During,
             (false, true) => Fit::Near,
             (false, false) => Fit::Other,
         }
@@ -106,6 +147,8 @@ enum Fit {
     Exact,
     /// It may be the event's start, in another zone or order of day and month, or the time of its doors.
     Near,
+    /// It lies within an event of several days. Such lines are imported beside those for the start.
+    During,
     Other,
     Unreadable,
 }
@@ -134,7 +177,7 @@ impl Starts {
         };
         let fits: BTreeMap<Start, Fit> = all.into_iter().map(compare).collect();
         let is_clear = |best: &Fit| match best {
-            Fit::Exact => true,
+            Fit::Exact | Fit::During => true,
             Fit::Near | Fit::Unreadable => fits.values().filter(|it| *it == best).count() == 1,
             Fit::Other => false,
         };
@@ -158,6 +201,12 @@ impl Reader<'_> {
         if fit == Fit::Exact {
             return true;
         }
+        if fit == Fit::During {
+            let effect = "The event has several days, so such lines are imported. Their ticket types decide on which days they admit.";
+            self.warn(line, column, effect);
+            return true;
+        }
+
         let ours = self
             .target
             .map(|it| {

@@ -173,9 +173,14 @@ fn limits_of_an_order_and_of_a_file_hold() {
 /// Reads a file for Tosca on 3 April 2027 at 19:30 in Berlin, at 40.00. Returns the prices or the refused columns, and
 /// the columns with warnings.
 fn outcome(text: &str, mapping: &str) -> String {
+    outcome_lasting(3, text, mapping)
+}
+
+fn outcome_lasting(hours: u64, text: &str, mapping: &str) -> String {
     let start: jiff::Timestamp = "2027-04-03T17:30:00Z".parse().unwrap();
-    let target =
-        Target::new("Tosca", start.as_millisecond().unsigned_abs(), "Europe/Berlin", &[4_000]);
+    let start_ms = start.as_millisecond().unsigned_abs();
+    let target = Target::new("Tosca", start_ms, "Europe/Berlin", &[4_000])
+        .with_period(start_ms, start_ms + hours * 3_600_000);
     let mapping = if mapping.is_empty() {
         Mapping::default()
     } else {
@@ -313,8 +318,8 @@ fn unclear_amount_is_read_one_way_for_the_whole_file() {
         ("2,80 2,30", "40 40 15 15 warned"),
         ("2,20 3,30", "10 10 10 10 10 warned"),
         ("1,20 2,40 2,80", "20 20 20 40 40 warned"),
-        ("3,45", "refused"),
-        ("2,10", "refused"),
+        ("3,45", "45 45 45 warned"),
+        ("2,10", "10 10 warned"),
         ("2,40 4,100", "refused"),
     ] {
         for header in ["Amount paid", "Amount", "Betrag", "Paid"] {
@@ -323,6 +328,73 @@ fn unclear_amount_is_read_one_way_for_the_whole_file() {
             let found = outcome(&text, "barcode=-");
             assert!(found.starts_with(&format!("{expected}:{header}")), "{text}: {found}");
         }
+    }
+}
+
+/// Each line has an order number, a quantity and an amount.
+#[test]
+fn mapped_price_is_for_one_ticket_unless_the_file_shows_a_total() {
+    for (header, lines, expected) in [
+        ("Amount incl. booking fee", "A,1,42 A,1,42", "42 42"),
+        ("Amount incl. booking fee", "A,1,84 A,1,84", "84 84"),
+        ("Amount incl. booking fee", "A,1,42 A,1,21", "42 21"),
+        ("Amount incl. booking fee", "A,1,42 A,1,0", "42 0"),
+        ("Amount incl. booking fee", "A,2,42", "42 42"),
+        ("Ticket + booking fee", "A,1,55 A,1,55", "55 55"),
+        ("Betrag inkl. Bestellgebühr", "A,1,55 A,1,55", "55 55"),
+        ("Total incl. booking fee", "A,1,42 A,1,42", "42 42"),
+        ("Invoice amount", "A,1,42 A,1,42", "42 42"),
+        ("Invoice amount", "A,1,70 A,1,70 B,1,70", "70 70 70"),
+        ("Booking total", "A,1,42 A,1,21", "42 21"),
+        ("Price incl. sales tax", "A,2,30", "30 30"),
+        ("Sales price", "A,2,30", "30 30"),
+        ("Item amount", "A,2,30", "30 30"),
+        ("Total", "A,2,44", "44 44"),
+        ("Total", "A,2,30 B,1,30", "30 30 30"),
+        ("Amount paid", "A,2,70", "70 70"),
+        ("Amount paid", "A,2,40 B,2,100", "40 40 100 100"),
+        // These are totals.
+        ("Amount incl. booking fee", "A,1,84 A,1,", "42 42"),
+        ("Amount incl. booking fee", "A,1,84 A,1,84 B,1,42", "42 42 42"),
+        ("Total incl. booking fee", "A,1,84 A,1,84", "42 42"),
+        ("Invoice amount", "A,1,60 A,1,60", "30 30"),
+        ("Order total", "A,1,40 A,1,40", "20 20"),
+        ("Order total", "A,1,80 A,1,80 B,1,80 B,1,8", "refused:Order total"),
+        ("Line total", "A,2,40", "20 20"),
+        ("Item amount", "A,2,84", "42 42"),
+        ("Gross sales", "A,2,60", "30 30"),
+        ("Total", "A,2,40 B,2,80", "20 20 40 40"),
+        ("Amount paid", "A,2,84", "42 42"),
+        ("Amount paid", "A,2,70 B,1,35", "35 35 35"),
+    ] {
+        let text = format!("Area,Order,Qty,{header}\nPit,{}", lines.replace(' ', "\nPit,"));
+        let found = outcome(&text, "barcode=-,price=#4");
+        assert_eq!(found.split(" warned").next(), Some(expected), "{text}");
+    }
+}
+
+/// The ticket for the first date costs 1.00, the next 2.00, and so on.
+#[test]
+fn lines_for_every_day_of_the_event_are_imported() {
+    for (hours, header, dates, expected) in [
+        (50, "Date", "2027-04-03,2027-04-04", "1 2"),
+        (50, "Date", "2027-04-03,2027-04-05,2027-04-06", "1 2"),
+        (50, "Event date", "2027-04-04", "1"),
+        (50, "Event date", "2027-04-02,2027-04-04", "2"),
+        (50, "Event date", "03/04/2027,04/04/2027,05/04/2027", "1 2 3"),
+        (50, "Event date", "2027-04-03 19:00,2027-04-04 11:00,2027-04-05 23:00", "1 2"),
+        (50, "Event date", "2027-04-06", "refused:Event date"),
+        (20, "Event date", "2027-04-03,2027-04-04", "1 2"),
+        // Days of purchase, one of them during the event.
+        (50, "Date", "2027-03-01,2027-04-04", "1 2"),
+        // One long night.
+        (9, "Event date", "2027-04-03,2027-04-04", "1"),
+        (9, "Event date", "2027-04-03 19:30,2027-04-03 22:00", "1"),
+    ] {
+        let mut lines = vec![format!("Order,Area,Price,{header}")];
+        lines.extend((1..).zip(dates.split(',')).map(|(at, date)| format!("{at},Pit,{at},{date}")));
+        let found = outcome_lasting(hours, &lines.join("\n"), "barcode=-");
+        assert_eq!(found.split(" warned").next(), Some(expected), "{hours} hours: {dates}");
     }
 }
 

@@ -31,6 +31,7 @@ pub use rowlock_types::imports::{
 use sha2::{Digest as _, Sha256};
 
 use crate::inventory::seat_map::SeatMap;
+use crate::inventory::terms::Day;
 use crate::model::error::{Error, Refusal};
 use crate::model::principal::Principal;
 use crate::model::types::{Answered, Booking, Buyer, Event, Page};
@@ -153,8 +154,25 @@ impl Import {
         event: &Event,
         map: &SeatMap,
     ) -> Result<Self, PlanErrors> {
+        Self::read_with_days(text, mapping, event, map, &[])
+    }
+
+    /// Like [`Self::read`], and also takes the lines for `days`: those of the event's capacities.
+    pub fn read_with_days(
+        text: &str,
+        mapping: &Mapping,
+        event: &Event,
+        map: &SeatMap,
+        days: &[Day],
+    ) -> Result<Self, PlanErrors> {
         let spec = &event.spec;
-        let target = orders::Target::new(&spec.name, spec.date_ms, &spec.time_zone, &spec.prices);
+        let mut target =
+            orders::Target::new(&spec.name, spec.date_ms, &spec.time_zone, &spec.prices)
+                .with_period(spec.date_ms, spec.date_ms.saturating_add(event.life.lasts_ms));
+        for day in days {
+            target = target.with_period(day.from_ms, day.until_ms);
+        }
+
         let mut list = orders::read_for(text, mapping, map, &spec.currency, Some(&target))?;
         let entry = |order| Entry::of(event.id, order);
         let unchecked: Vec<Entry> =

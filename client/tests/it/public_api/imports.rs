@@ -149,3 +149,13 @@ constants! {
 functions! { orders::subscribers:
     fn read(text: &str, mapping: &plan::table::Mapping, map: &seat_map::SeatMap) -> Result<orders::OrderList, plan::PlanErrors>;
 }
+
+functions! { orders::Target:
+    fn with_period(it: orders::Target, from_ms: u64, until_ms: u64) -> orders::Target;
+}
+
+functions! { imports::Import:
+    fn read_with_days(
+        text: &str, mapping: &plan::table::Mapping, event: &Event, map: &seat_map::SeatMap, days: &[rowlock_client::terms::Day],
+    ) -> Result<imports::Import, plan::PlanErrors>;
+}
