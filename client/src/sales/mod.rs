@@ -19,6 +19,7 @@ pub(crate) mod places;
 pub mod plan_changes;
 pub mod queue;
 pub mod refunds;
+mod renewals;
 pub mod returns;
 pub mod risk;
 pub mod seasons;

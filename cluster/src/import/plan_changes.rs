@@ -81,7 +81,8 @@ pub(crate) async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Resu
     let current = client.seat_map_of(&event).await.context("fetch the seat map")?;
     let change = PlanChange::between(&current, &plan.map, &renames)
         .map_err(|errors| anyhow!("{errors}").context("the plan is refused, nothing changed"))?;
-    let preview = client.preview_plan(&event, change).await.context("read the bookings")?;
+    let preview =
+        client.preview_plan(&event, change).await.context("check the plan against the bookings")?;
     let report = report(&current, &preview, plan.notes);
     if args.dry_run || report.conflicts > 0 {
         return Ok(report);

@@ -33,7 +33,7 @@ use crate::app::{App, Call};
 use crate::events::code_dates::{self, CodeKind, MovedEnd};
 use crate::events::late_sales;
 use crate::events::season_attributes::require_sale_until_deadline;
-use crate::seasons;
+use crate::seasons::{self, guards};
 use crate::terms::codes::{self, ExistingCodes};
 use crate::terms::pricing::removed_taxed_fee;
 
@@ -469,6 +469,10 @@ impl Copying<'_> {
             }
             let period = self.period(CodeKind::Channel, (it.opens_ms, it.closes_ms))?;
             let Some((opens_ms, closes_ms)) = period else { continue };
+
+            Box::pin(guards::require_ordinary_channel(app, id, &it.name)).await?;
+            guards::require_no_renewal(app, id, seats).await?;
+
             let channel = Channel { opens_ms, closes_ms, ..it.clone() };
             app.inventory.put_channel(id, channel, user, self.key()).await?;
             for seats in seats.chunks(SEATS_PER_COMMAND_MAX) {
@@ -513,6 +517,7 @@ impl Copying<'_> {
             if to.blocked.seats.contains(it) {
                 continue;
             }
+            guards::require_no_renewal(app, id, &it.seats).await?;
             for seats in it.seats.chunks(SEATS_PER_COMMAND_MAX) {
                 let set = app.inventory.block_seats(id, seats, &it.reason, user, self.key()).await;
                 set.map_err(|error| Problem::of_event(error, id))?;

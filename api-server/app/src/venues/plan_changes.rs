@@ -16,7 +16,6 @@ use super::seating_plans::{Source, invalid_plan};
 use crate::app::{App, Call};
 use crate::layout::Layout;
 use crate::request::is_replay;
-use crate::seasons::guards;
 
 const CLOSED: &str = "the event is cancelled or over, so its plan can't change";
 
@@ -107,8 +106,6 @@ pub async fn preview(app: &App, event: &Event, edited: EditedPlan) -> Result<Pre
             format!("lacks more than {SEATS_MAX} seats; remove them in several changes"),
         ));
     }
-    let changed = [&plan.change.removed[..], &plan.change.recategorised].concat();
-    Box::pin(guards::require_no_renewal(app, event.id, &changed)).await?;
     Ok(Preview { current, plan, notes })
 }
 

@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use api_app::auth::orders::booking_of_token;
 use rowlock_client::CLUSTER;
+use rowlock_client::plan::change::{PlanChange, Renames};
 use rowlock_client::types::RequestKey;
 use serde_json::json;
 
@@ -181,9 +182,57 @@ async fn changes_to_a_later_date_cannot_take_the_seat_of_a_renewal() {
     http!(server, "organiser" POST "{date}/free-seats" {"seatIds": [seats[2]]} => 409 "seat-taken");
     http!(server, "organiser" POST "{date}/block-seats" {"seatIds": [seats[2]], "reason": "camera"} => 409 "seat-taken");
     let plan = "section,row,seat,last-seat,category\nBALCONY,A,1,2,Balcony\nFLOOR,B,1,2,Floor";
-    http!(server, "organiser" PUT "{date}/seat-map" {"seatList": plan} => 409 "seat-taken");
+    http!(server, "organiser" PUT "{date}/seat-map" {"seatList": plan}
+        => 409 "seat-taken", .detail starts "BALCONY, row A, seat 3 is kept for renewal");
     http!(server, "organiser" POST "{date}/block-seats" {"seatIds": [seats[0]], "reason": "camera"} => success);
     check!(pay(server, &renewal_tokens(server, "ann").await[0], 100.0).await => 200);
+}
+
+#[tokio::test]
+async fn settings_copied_from_another_date_cannot_take_the_seat_of_a_renewal() {
+    let server = &Server::new();
+    let first = dates(server, &server.venue().await, 1).await.remove(0);
+    let added = http!(server, "organiser" POST "/events/{first}/dates"
+        {"dates": [in_days(server, 37), in_days(server, 44)], "publish": true} => 200);
+    let season = Season::of(server, added.texts("/dates/*/eventId"), json!({})).await;
+    check!(season.offer(&json!([subscriber("ann", &[1, 2])])).await => .kept == 1);
+    let (date, seats) = (format!("/events/{first}"), server.seats(&first).await);
+
+    http!(server, "organiser" POST "{date}/block-seats" {"seatIds": [seats[2]], "reason": "pillar"} => success);
+    http!(server, "organiser" POST "{date}/dates/apply" {"parts": ["blocked"]} => .failed == 0);
+    http!(server, "organiser" POST "{date}/block-seats" {"seatIds": [seats[0]], "reason": "camera"} => success);
+    http!(server, "organiser" POST "{date}/dates/apply" {"parts": ["blocked"]} => .failed == 2, has "kept for renewal");
+
+    http!(server, "organiser" PUT "{date}/channels/Press" {} => success);
+    http!(server, "organiser" POST "{date}/channels/Press/seats" {"seatIds": [seats[1]]} => success);
+    http!(server, "organiser" POST "{date}/dates/apply" {"parts": ["channels"]} => .failed == 2, has "kept for renewal");
+    http!(server, "organiser" DELETE "{date}/channels/Press" => success);
+
+    // A channel with the season's name would replace the season's own.
+    http!(server, "organiser" PUT "{date}/channels/Sundays" {} => success);
+    http!(server, "organiser" POST "{date}/dates/apply" {"parts": ["channels"]} => .failed == 2, has "belongs to a season");
+
+    check!(pay(server, &renewal_tokens(server, "ann").await[0], 200.0).await => 200);
+}
+
+/// `rowctl event change-plan` takes this path.
+#[tokio::test]
+async fn client_refuses_a_plan_without_the_seat_of_a_renewal_until_that_is_cancelled() {
+    let server = &Server::new();
+    let (season, client) = (Season::open(server).await, &server.app.inventory);
+    season.offer(&json!([subscriber("ann", &[3])])).await;
+    let event = client.event(season.events[1].parse().unwrap()).await.unwrap().value;
+    let current = client.seat_map_of(&event).await.unwrap();
+    let mut edited = current.clone();
+    edited.sections[0].rows[0].seats.pop();
+    let change = PlanChange::between(&current, &edited, &Renames::default()).unwrap();
+
+    let renewal = booking_of_token(&renewal_tokens(server, "ann").await[0]).unwrap();
+    let refusal = client.preview_plan(&event, change.clone()).await.unwrap_err();
+    check!(refusal.to_string() => has format!("seat 3 is kept for renewal {}", renewal.reference()));
+
+    http!(server, "organiser" DELETE "/bookings/{renewal}/season" => 204);
+    assert_eq!(client.preview_plan(&event, change).await.unwrap().change.removed, [2]);
 }
 
 #[tokio::test]

@@ -176,3 +176,7 @@ functions! { Client:
     ) -> Answer<Order>;
     async channel_seats(it: &Client, event: EventId, channel: &str) -> Answer<Seats>;
 }
+
+functions! { Client:
+    async require_no_renewal(it: &Client, event: EventId, seats: &[u32]) -> Result<(), Error>;
+}
