@@ -7,7 +7,7 @@ from . import schema
 from ._client import Client, Key
 from ._errors import InDoubt, NotDone, Refused
 from ._provider import Provider, Refund, check_id, check_name
-from ._saga import Paid, Saga, Step, log, outcome
+from ._saga import Paid, Saga, Step, amount_due, log, outcome
 
 State = Literal["held", "paying", "capturing", "confirmed", "released", "expired", "refund-due", "refunded"]
 
@@ -98,7 +98,8 @@ class Order:
 
         Another call continues an open payment, makes a new one after a decline, and never charges a paid order. An
         outage gives `open`. Raises `Refused` with `booking-expired`, `booking-state-conflict`, `amount-mismatch`,
-        `sale-closed`, or `payment-in-progress` during another provider's attempt. This call has then charged nothing.
+        `sale-closed`, or `payment-in-progress` during an attempt of another provider or for other orders. This call has
+        then charged nothing.
 
         With up to 31 `others` of the same customer, one charge sells all of the orders, or none.
         """
@@ -116,7 +117,10 @@ class Order:
             # Even if this call did nothing, an earlier one may have charged the order.
             log.warning("%s: the state of the payment is unknown: %s", self.id, error)
             return Paid("open", self)
-        return Saga(order, provider, "pay").run() if order._is_open_to(provider) else outcome(order._pay_owed(provider))
+
+        if order._is_open_to(provider):
+            return Saga(order, provider, "pay").run(self._mismatch(others, order))
+        return outcome(order._pay_owed(provider))
 
     def release(self) -> "Order":
         """Ends the hold, and frees its seats. Raises `Refused` if the order is paid, or being paid."""
@@ -171,6 +175,14 @@ class Order:
                 raise
             # A concurrent call has already ended this attempt.
             return self._reload()
+
+    def _mismatch(self, others: Sequence["Order"], running: "Order") -> Refused | None:
+        """Returns the refusal if the attempt is for another purchase. The server has compared any `others`."""
+        if not others and running.details.get("combined"):
+            return refusal(409, "payment-in-progress", "the order is being paid together with others")
+        if amount_due(running) != self.total + sum(other.total for other in others):
+            return refusal(422, "amount-mismatch", "the open payment is for another total; read the order again")
+        return None
 
     def _refund(self, provider: Provider, key: Key, body: schema.NewRefund) -> "Order":
         if self.state == "confirmed":

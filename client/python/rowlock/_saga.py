@@ -3,6 +3,7 @@
 - A crash before a payment is attached: nothing was charged. `pay` continues the attempt, or `recover` closes it.
 - A crash after that, or no answer: the order keeps its seats, and both resume from the provider's status.
 - Two calls at once: they share one attempt, and only the payment that is attached to it is charged.
+- The attempt is for other orders or another sum: `pay` only records its result, and never leads to its charge.
 - A slow process charges late: an attempt fails only once its payment is cancelled, or none can be attached.
 - The seats are gone after a charge: the order owes a refund until the provider has paid it.
 """
@@ -67,6 +68,11 @@ def outcome(order: "Order") -> Paid:
     return Paid("open" if order.attempt and order.attempt.is_open else "declined", order)
 
 
+def amount_due(order: "Order") -> int:
+    attempt = order.details.get("payment")
+    return attempt.get("amountMinor", order.total) if attempt else order.total
+
+
 class Saga:
     """Only `pay` may charge. `recover` gives an attempt up when the server calls it stale or overdue."""
 
@@ -76,14 +82,19 @@ class Saga:
         self.order, self.provider, self.may_charge = order, provider, by == "pay"
         # `order` may come to show a later attempt.
         self.attempt, self.payment = attempt["attempt"], attempt.get("intent")
-        amount = begun.get("amountMinor", order.total) if (begun := order.details.get("payment")) else order.total
-        self.planned = Payment(f"{order.id}:{self.attempt}", order.id, amount, order.currency)
+        self.planned = Payment(f"{order.id}:{self.attempt}", order.id, amount_due(order), order.currency)
         self.is_stale, self.is_overdue = by == "recover" and attempt["stale"], by == "recover" and attempt["overdue"]
 
-    def run(self) -> Paid:
+    def run(self, mismatch: Refused | None = None) -> Paid:
+        """Raises `mismatch` instead of charging, or of sending the customer to their bank."""
         try:
-            return self.finish(self.payment, self.provider.status(self.payment)) if self.payment else self.start()
-        except Exception:
+            status = self.provider.status(self.payment) if self.payment else Status("created")
+            if mismatch and status.kind in ("created", "action"):
+                raise mismatch
+            return self.finish(self.payment, status) if self.payment else self.start()
+        except Exception as error:
+            if error is mismatch:
+                raise
             log.exception("%s: attempt %s (payment %s) stays open", self.order.id, self.attempt, self.payment)
             return Paid("open", self.order)
 

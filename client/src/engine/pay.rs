@@ -6,6 +6,8 @@
 //! - A crash after that, or no answer: the order keeps its seats, and `pay` or `recover` resumes from the provider's state.
 //! - Two calls at once: they share one attempt, and only the one payment that is attached to it is charged. If `create`
 //!   fails for one of them, the attempt is closed before it fails, so the other can't charge it.
+//! - The open attempt is for other orders or another sum: the call neither charges it nor passes its challenge on. It
+//!   still records a result, since the page to which a customer returns may know only the first order.
 //! - The hold ends during the charge: the open attempt keeps the seats.
 //! - Another provider's attempt is open: its key and its intent have another name, so it is left alone.
 //! - A charge succeeds after its attempt has failed, and the seats are gone: the order owes a refund until it is paid.
@@ -70,7 +72,8 @@ impl Order {
     /// After an error, this call has charged nothing. A doubt is [`Paid::Open`], and never an error.
     ///
     /// - Refused with `booking-expired`; `booking-state-conflict` after a release; `amount-mismatch` if the total has
-    ///   changed since this order was read; `payment-in-progress` during another provider's attempt; or `sale-closed`.
+    ///   changed since this order was read; `payment-in-progress` during an attempt of another provider or for other
+    ///   orders; or `sale-closed`.
     /// - [`Error::NotDone`] if the cluster does not answer before the payment begins.
     pub async fn pay(&self, provider: &impl Provider) -> Result<Paid, Error> {
         self.pay_with(&[], provider).await
@@ -167,7 +170,29 @@ impl Order {
             (None, NO_INTENT) => SagaStep::Close,
             (None, _) => return Err(Error::refused(ErrorCode::PaymentInProgress, "")),
         };
+
+        if matches!(
+            step,
+            SagaStep::Create | SagaStep::Charge { .. } | SagaStep::End(Outcome::Action { .. })
+        ) {
+            self.check_same_purchase(others, &order)?;
+        }
         Ok(order.run_saga(provider, step).await)
+    }
+
+    /// Refuses unless the attempt of `running` is for what the caller asked to pay. The cluster has compared any `others`.
+    fn check_same_purchase(&self, others: &[Self], running: &Self) -> Result<(), Error> {
+        if others.is_empty() && running.details.ledger.combined.is_some() {
+            let detail = "the order is being paid together with others";
+            return Err(Error::refused(ErrorCode::PaymentInProgress, detail));
+        }
+
+        let sum = others.iter().fold(self.total, |sum, other| sum.saturating_add(other.total));
+        if sum != running.details.amount_due() {
+            let detail = "the open payment is for another total; read the order again";
+            return Err(Error::refused(ErrorCode::AmountMismatch, detail));
+        }
+        Ok(())
     }
 
     /// Carries out the steps of the open attempt, beginning with `step`.

@@ -1,7 +1,7 @@
 import { type Client, Key } from "./client.js";
 import { InDoubt, NotDone, Refused } from "./errors.js";
 import { checkId, checkName, type Provider, type Refund } from "./provider.js";
-import { outcome, type Paid, runSaga } from "./saga.js";
+import { amountDue, outcome, type Paid, runSaga } from "./saga.js";
 import type * as schema from "./schema.js";
 
 export interface Seat {
@@ -97,7 +97,7 @@ export class Order {
    * open payment, makes a new one after a decline, and never charges a paid order. An outage gives `open`.
    * With up to 31 `others` of the same customer, one charge sells all of the orders, or none.
    * @throws Refused with `booking-expired`, `booking-state-conflict`, `amount-mismatch`, `sale-closed`, or
-   * `payment-in-progress` during another provider's attempt. This call has then charged nothing.
+   * `payment-in-progress` during an attempt of another provider or for other orders. This call has then charged nothing.
    */
   async pay(provider: Provider, others: Order[] = []): Promise<Paid> {
     checkName(provider.name);
@@ -118,7 +118,9 @@ export class Order {
         const isCombined = others.length > 0 || order.details.combined;
         if (isCombined && (order.attempt?.number ?? 0) > number) return { kind: "open", order };
       }
-      if (order.isOpenTo(provider)) return await runSaga(this.#client, order, provider, "pay");
+      if (order.isOpenTo(provider)) {
+        return await runSaga(this.#client, order, provider, "pay", this.#mismatch(others, order));
+      }
       return outcome(await order.payOwed(provider));
     } catch (error) {
       // Even if this call did nothing, an earlier one may have charged the order.
@@ -126,6 +128,17 @@ export class Order {
       this.#client.log(`${this.id}: the state of the payment is unknown`, error);
       return { kind: "open", order: this };
     }
+  }
+
+  /** Returns the refusal if the attempt is for another purchase. The server has compared any `others`. */
+  #mismatch(others: Order[], running: Order): Refused | undefined {
+    if (others.length === 0 && running.details.combined) {
+      return refusal(409, "payment-in-progress", "the order is being paid together with others");
+    }
+    if (amountDue(running) !== others.reduce((sum, other) => sum + other.total, this.total)) {
+      return refusal(422, "amount-mismatch", "the open payment is for another total; read the order again");
+    }
+    return undefined;
   }
 
   /**

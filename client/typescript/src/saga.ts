@@ -3,6 +3,7 @@
 // - A crash before a payment is attached: nothing was charged. `pay` continues the attempt, or `recover` closes it.
 // - A crash after that, or no answer: the order keeps its seats, and both resume from the provider's status.
 // - Two calls at once: they share one attempt, and only the payment that is attached to it is charged.
+// - The attempt is for other orders or another sum: `pay` only records its result, and never leads to its charge.
 // - A slow process charges late: an attempt fails only once its payment is cancelled, or none can be attached.
 // - The seats are gone after a charge: the order owes a refund until the provider has paid it.
 
@@ -31,11 +32,25 @@ export function outcome(order: Order): Paid {
   return { kind: order.attempt?.isOpen ? "open" : "declined", order };
 }
 
-/** @internal Only `pay` may charge. `recover` gives an attempt up when the server calls it stale or overdue. */
-export async function runSaga(client: Client, order: Order, provider: Provider, by: "pay" | "recover"): Promise<Paid> {
+/** @internal */
+export function amountDue(order: Order): number {
+  return order.details.payment?.amountMinor ?? order.total;
+}
+
+/**
+ * @internal Only `pay` may charge. `recover` gives an attempt up when the server calls it stale or overdue.
+ * Throws `mismatch` instead of charging, or of sending the customer to their bank.
+ */
+export async function runSaga(
+  client: Client,
+  order: Order,
+  provider: Provider,
+  by: "pay" | "recover",
+  mismatch?: Refused,
+): Promise<Paid> {
   // `order` may come to show a later attempt.
   const { id, currency } = order;
-  const amount = order.details.payment?.amountMinor ?? order.total;
+  const amount = amountDue(order);
   const { number: attempt, payment: attached } = order.attempt as Attempt;
   const age = by === "recover" ? order.details.payment : undefined;
   let payment = attached;
@@ -61,7 +76,10 @@ export async function runSaga(client: Client, order: Order, provider: Provider, 
   }
 
   async function start(): Promise<Paid> {
-    if (payment) return finish(payment, await provider.status(payment));
+    const status: Status = payment ? await provider.status(payment) : { kind: "created" };
+    if (mismatch && (status.kind === "created" || status.kind === "action")) throw mismatch;
+    if (payment) return finish(payment, status);
+
     if (by === "recover") return age?.stale ? fail("abandoned") : outcome(order);
     try {
       payment = checkId(await provider.create({ key: `${id}:${attempt}`, order: id, amount, currency }));
@@ -111,6 +129,7 @@ export async function runSaga(client: Client, order: Order, provider: Provider, 
   }
 
   return start().catch((error) => {
+    if (mismatch && error === mismatch) throw mismatch;
     client.log(`${id}: attempt ${attempt} (payment ${payment ?? "none"}) stays open`, error);
     return { kind: "open", order };
   });

@@ -19,6 +19,7 @@ use crate::support::guests;
 use crate::support::own_shop::OwnShop;
 
 const LATER: Duration = Duration::from_secs(3_600);
+const CHALLENGED_CARD: &str = "pm_card_threeDSecure2Required";
 
 /// Alice's holds for three dates, of 160.00 each.
 struct Cart {
@@ -62,6 +63,13 @@ impl Cart {
 
     async fn pay(&self, method: &str, key: &str) -> Reply {
         self.pay_at(&self.server, method, key).await
+    }
+
+    /// The first of `dates` leads.
+    async fn pay_for(&self, dates: &[usize], method: &str) -> Reply {
+        let others = Vec::from_iter(dates[1..].iter().map(|&date| &self.holds[date]));
+        http!(self.server, "alice" POST ("/bookings/{}/payment", self.holds[dates[0]])
+            {"paymentMethodId": method, "amount": 160 * dates.len(), "withBookingIds": others})
     }
 
     async fn states(&self) -> Vec<BookingState> {
@@ -136,6 +144,47 @@ async fn declined_order_keeps_its_holds_and_a_challenged_one_sells_them_all() {
         {"clientSecret": asked.at("/action/clientSecret"), "success": true} => 200);
     assert_eq!(cart.states().await[..2], [BookingState::Confirmed; 2]);
     cart.until_refunded(16_000).await;
+}
+
+#[tokio::test]
+async fn request_for_other_dates_does_not_get_the_challenge_of_a_running_payment() {
+    let choices: [&[usize]; 6] = [&[0], &[0, 1], &[0, 2], &[0, 1, 2], &[1], &[1, 0]];
+    for running in [choices[0], choices[1], choices[3]] {
+        let cart = Cart::new().await;
+        let challenge = check!(cart.pay_for(running, CHALLENGED_CARD).await => 202);
+
+        for dates in
+            choices.into_iter().filter(|dates| *dates != running && running.contains(&dates[0]))
+        {
+            check!(cart.pay_for(dates, CHALLENGED_CARD).await => 409 "payment-in-progress");
+        }
+        check!(cart.pay_for(running, CHALLENGED_CARD).await => 202, .paymentId == challenge.at("/paymentId"));
+    }
+}
+
+#[tokio::test]
+async fn another_card_for_one_date_replaces_the_payment_for_all() {
+    let cart = Cart::new().await;
+    check!(cart.pay_for(&[0, 1, 2], CHALLENGED_CARD).await => 202);
+    check!(cart.pay_for(&[0], "pm_card_visa").await => 200);
+
+    assert_eq!(cart.charge().await, (16_000, 0));
+    assert_eq!(cart.states().await[1..], [BookingState::Held; 2]);
+}
+
+#[tokio::test]
+async fn request_for_one_date_follows_the_answered_challenge_for_all() {
+    for (is_approved, status, charged) in [(true, 200, 48_000), (false, 202, 0)] {
+        let (stripe, server) = Server::with_stripe(true).await;
+        let cart = Cart::on(server).await;
+        check!(cart.pay_for(&[0, 1, 2], CHALLENGED_CARD).await => 202);
+        stripe.authenticate_all(is_approved);
+
+        check!(cart.pay_for(&[0], CHALLENGED_CARD).await => status status);
+        assert_eq!(stripe.account(&cart.holds[0]).charged, charged);
+        let others = if is_approved { BookingState::Confirmed } else { BookingState::Held };
+        assert_eq!(cart.states().await[1..], [others; 2]);
+    }
 }
 
 #[tokio::test]

@@ -1,5 +1,11 @@
 //! Handles a request to pay: starts a payment attempt, or joins the one that is running.
 //!
+//! A request joins only an attempt for the same bookings and sum. Beside any other attempt:
+//! - That attempt is running, or waits for the customer: the request is refused, and never gets its challenge.
+//! - It has failed, or the customer has chosen another method: it is ended, and the request begins its own.
+//! - It has succeeded: the booking is paid, and nothing more is charged.
+//! - It replaces the attempt that the request was waiting for: they are compared again at each read.
+//!
 //! P4: the repeat of a success succeeds, also after a refund or an exchange. The provider stores the key of the request
 //! that paid. Any other request that found the booking paid is recorded in the cluster before it is answered:
 //! - The record may not have been written: the outcome is unknown, and the caller repeats the request.
@@ -10,6 +16,7 @@ use std::time::Duration;
 use api_base::money::{self, Decimal};
 use api_base::problem::Problem;
 use api_base::trace;
+use api_domain::owner::StoredOrder;
 use api_payments::provider::{Action, Intent, IntentState, with_timeout};
 use api_payments::saga::{
     ABANDONED, CANCELED, METHOD_UNKNOWN, NOT_AUTHENTICATED, NOT_CHARGEABLE, OVERTAKEN, Outcome,
@@ -371,12 +378,19 @@ async fn join_attempt(
 ) -> Result<Option<Paid>, Problem> {
     let mut pause = JOIN_PAUSE_MIN;
     let mut poll_at = Instant::now();
+    let mut is_other_purchase = false;
     loop {
-        let found = own_booking_in_payment(app, payment).await?;
+        let order = own_order_in_payment(app, payment).await?;
+        if matches!(order.value.state, BookingState::Paying | BookingState::Capturing) {
+            is_other_purchase = !is_same_purchase(payment, &order.value);
+        }
+
+        let found = order.map(|order| order.booking);
         let booking = &found.value;
         check_shown(payment, booking)?;
         match booking.state {
             BookingState::Confirmed => return Ok(Some(Paid::Done(found))),
+            BookingState::Held if is_other_purchase => return Ok(None),
             BookingState::Held
                 if booking.attempt >= attempt
                     && INTERRUPTED.contains(&booking.decline_reason.as_str()) =>
@@ -395,6 +409,7 @@ async fn join_attempt(
             }
             BookingState::Paying | BookingState::Capturing | BookingState::Held => {}
         }
+
         let in_payment =
             booking.state != BookingState::Held && attached_intent_id(&booking.intent).is_some();
         if in_payment && !app.running_payments.contains(booking.id) && Instant::now() >= poll_at {
@@ -402,10 +417,16 @@ async fn join_attempt(
             match poll_provider(app, payment, booking).await {
                 Progress::None => {}
                 Progress::Moved => continue,
+                Progress::Action(_) if is_other_purchase => {}
                 Progress::Action(action) => {
                     return Ok(Some(Paid::Action { booking: found, action }));
                 }
             }
+        }
+
+        if is_other_purchase {
+            let detail = "the booking is in a payment for other bookings or another amount; complete that one, or wait until it ends";
+            return Err(Problem::new(ErrorCode::PaymentInProgress, detail).retry_after(2));
         }
         if Instant::now() + pause >= deadline {
             return Err(in_progress_problem());
@@ -413,6 +434,18 @@ async fn join_attempt(
         tokio::time::sleep(pause).await;
         pause = (pause * 2).min(JOIN_PAUSE_MAX);
     }
+}
+
+/// True if the order's open attempt is for exactly the bookings and the sum of this request.
+fn is_same_purchase(payment: &Payment, running: &StoredOrder) -> bool {
+    let shares = combined::shares(running, &payment.parts);
+    let has_same_bookings = match &running.ledger.combined {
+        Some(order) => order.lead == running.id && order.has_bookings(&shares),
+        None => payment.parts.is_empty(),
+    };
+    has_same_bookings
+        && running.amount_due() == OrderShare::sum(&shares)
+        && check_amount(payment, running).is_ok()
 }
 
 enum Progress {
@@ -462,10 +495,21 @@ async fn own_booking_in_payment(
     app: &App,
     payment: &Payment,
 ) -> Result<Answered<Booking>, Problem> {
-    own_booking(app, payment.booking, payment.user).await.map_err(|problem| match problem.code() {
-        ErrorCode::Unavailable | ErrorCode::Overloaded => Error::Unknown.into(),
-        _ => problem,
-    })
+    Ok(own_order_in_payment(app, payment).await?.map(|order| order.booking))
+}
+
+async fn own_order_in_payment(
+    app: &App,
+    payment: &Payment,
+) -> Result<Answered<StoredOrder>, Problem> {
+    match app.inventory.order(payment.booking).await.map_err(Problem::from) {
+        Ok(found) if found.value.user == payment.user => Ok(found),
+        Ok(_) => Err(Problem::booking_not_found()),
+        Err(problem) => Err(match problem.code() {
+            ErrorCode::Unavailable | ErrorCode::Overloaded => Error::Unknown.into(),
+            _ => problem,
+        }),
+    }
 }
 
 /// Checks that the payment method is known and can charge the total. Runs before the hold is changed, and before an

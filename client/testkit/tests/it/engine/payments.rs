@@ -376,3 +376,32 @@ async fn p11_crash_at_any_point_of_an_order_sells_both_dates_or_none() {
         }
     }
 }
+
+#[tokio::test]
+async fn pay_for_one_order_records_a_payment_for_two_but_never_leads_to_it() {
+    let (shop, order, bank) = prepare(&Status::Action("https://bank.example".to_owned())).await;
+    let event = shop.engine.create_event(shop.hall, Key::of("other"), hamlet(&shop.cluster));
+    let event = event.await.unwrap();
+    let others = [event.hold(alice(), Key::of("second")).best(1).await.unwrap()];
+
+    for point in ["before create", "before charge", "after charge"] {
+        drop(bank.run_until(point, order.pay_with(&others, &bank)).await);
+        assert_eq!(told(order.pay(&bank).await), "payment-in-progress", "{point}");
+    }
+
+    bank.ledger().payments[0].1 = Status::Charged;
+    assert_eq!(told(order.pay(&bank).await), "sold");
+    assert_eq!(bank.balance(), order.total + others[0].total);
+}
+
+#[tokio::test]
+async fn pay_for_an_earlier_total_does_not_continue_the_open_payment() {
+    for point in ["before create", "before charge"] {
+        let (_shop, order, bank) = prepare(&Status::Charged).await;
+        let mut earlier = order.clone();
+        earlier.total -= 1;
+
+        drop(bank.run_until(point, order.pay(&bank)).await);
+        assert_eq!((told(earlier.pay(&bank).await), bank.balance()), ("amount-mismatch", 0));
+    }
+}
