@@ -752,6 +752,11 @@ class RefundOwed(TypedDict):
     eventId: str
     intent: str
     """The provider's id of the payment."""
+    key: NotRequired[str]
+    """
+    The idempotency key for the provider. Pay only under it, since the refund may have been paid already. Servers
+    before 0.3.0 don't send it.
+    """
     number: int
     """The refund's number in its booking."""
     provider: NotRequired[str | None]
@@ -1173,6 +1178,11 @@ class Refund(TypedDict):
 
 
 class RefundSettlement(TypedDict):
+    providerRefused: NotRequired[bool]
+    """
+    States that a shop's own provider has not paid this refund, and never will. Look its `key` up there first.
+    Such a refund takes a `tender` only with this, and only after a day.
+    """
     reference: str
     """The seller's own reference of the payment."""
     tender: NotRequired[RefundTender | None]

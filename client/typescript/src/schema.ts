@@ -1071,6 +1071,11 @@ export interface components {
             /** @description The provider's id of the payment. */
             intent: string;
             /**
+             * @description The idempotency key for the provider. Pay only under it, since the refund may have been paid already. Servers
+             *     before 0.3.0 don't send it.
+             */
+            key?: string;
+            /**
              * Format: uint32
              * @description The refund's number in its booking.
              */
@@ -1097,6 +1102,11 @@ export interface components {
          */
         RefundPayer: "PROVIDER" | "DESK";
         RefundSettlement: {
+            /**
+             * @description States that a shop's own provider has not paid this refund, and never will. Look its `key` up there first.
+             *     Such a refund takes a `tender` only with this, and only after a day.
+             */
+            providerRefused?: boolean;
             /** @description The seller's own reference of the payment. */
             reference: string;
             tender?: components["schemas"]["RefundTender"] | null;

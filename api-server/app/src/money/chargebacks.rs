@@ -5,6 +5,8 @@
 //! - Two servers record it at once: both compute the same parts, and an order takes a reference once.
 //! - A move is under way: it is finished first. If one begins meanwhile, the old order refuses, and all are read again.
 //! - The desk has paid out some of the money: that part is recorded too, from cluster version 3 on.
+//! - A shop has paid a refund, and not settled it: the chargeback is refused. It would cut that refund, and its reversal
+//!   would make the shop pay again under a new key.
 
 use api_base::problem::Problem;
 use api_domain::movements::{self, Totals};
@@ -17,18 +19,40 @@ use rowlock_proto::{ErrorCode, RequestKey};
 
 use crate::access::linked::{self, Linked};
 use crate::app::{App, Call};
+use crate::money::payment::refunds::{possibly_paid_problem, unsettled_foreign_refund};
 use crate::money::payment::shares;
 
 const ATTEMPTS_MAX: usize = 3;
 
+/// With `provider_refused`, the caller states that a shop's provider has paid none of the refunds that are owed.
 pub async fn record(
     call: &Call,
     booking: &Booking,
     order: ChargebackOrder,
+    provider_refused: bool,
 ) -> Result<Answered<Booking>, Problem> {
+    if !provider_refused {
+        Box::pin(require_settled_refunds(&call.app, booking.id, &order.reference)).await?;
+    }
+
     let seller = Principal::seller(call.caller.user);
     let done = Box::pin(mark(&call.app, booking.id, &order, seller, call.request.key())).await;
     done.map_err(|error| Problem::of_booking(error, booking))
+}
+
+async fn require_settled_refunds(app: &App, id: BookingId, reference: &str) -> Result<(), Problem> {
+    let all = holders(app, id).await?;
+    let is_repeat = all.iter().any(|holder| holder.part(reference).is_some());
+    if is_repeat {
+        return Ok(());
+    }
+
+    for Holder { order, .. } in &all {
+        if let Some(number) = unsettled_foreign_refund(app, order) {
+            return Err(possibly_paid_problem(order, number));
+        }
+    }
+    Ok(())
 }
 
 pub async fn reverse(

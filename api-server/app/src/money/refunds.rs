@@ -1,4 +1,10 @@
 //! Decides, quotes and settles refunds. `payment::refunds` has the provider pay them.
+//!
+//! An owed refund may have been paid. Before the desk pays one in a provider's place, the code handles these cases:
+//! - A server or a shop is still trying: the desk waits for a day.
+//! - Our provider has paid, and its answer was lost: it is asked again, and must refuse.
+//! - A shop's provider has paid, and its answer was lost: no server can ask it, so the manager must state its refusal.
+//! - The shop and the desk settle at once: the cluster accepts only the first.
 
 use api_base::problem::Problem;
 use api_base::time;
@@ -17,7 +23,7 @@ use crate::access::shop::is_paid_externally;
 use crate::app::{App, Call};
 use crate::fields::{REASON_BYTES_MAX, check_text};
 use crate::money::payment::after_restore;
-use crate::money::payment::refunds::{is_refused, pay_owed};
+use crate::money::payment::refunds::{AtProvider, pay_owed, possibly_paid_problem, request_again};
 use crate::money::receipts;
 
 /// Time allowed for the payment provider to pay a refund. After that, the refund may be settled manually.
@@ -121,26 +127,32 @@ pub async fn list(
         .map(|page| (page.lines, page.next_seq)))
 }
 
-/// Records that the organiser has paid a refund without the payment provider.
+/// Records that the organiser has paid a refund without the payment provider, or that a shop's provider has.
+/// With `provider_refused`, the caller states that a shop's provider has not paid it, and never will.
 pub async fn settle(
     call: &Call,
     found: Answered<Booking>,
     number: &str,
     reference: String,
     tender: Option<Tender>,
+    provider_refused: bool,
 ) -> Result<Answered<Booking>, Problem> {
     let Call { app, caller, request } = call;
     let (booking, now_ms) = (found.value, time::now(found.at).ms());
     let missing = || Problem::new(ErrorCode::RefundNotFound, "the booking has no such refund");
     let number: u32 = number.parse().map_err(|_| missing())?;
     check_text("reference", &reference, REASON_BYTES_MAX)?;
+    if provider_refused && tender.is_none() {
+        return Err(Problem::field("tender", "is required with providerRefused"));
+    }
+
     let refund = movements::refund(&booking, number);
-    // No server asks a shop's own provider, so there is no retry to wait for.
     let is_external = is_paid_externally(&booking) && refund.is_none_or(|it| !it.is_at_desk());
     if caller.shop.is_some() && (!is_external || tender.is_some()) {
         let detail = "a shop settles only what its own provider pays; this requires a manager, and the scope refunds:write";
         return Err(Problem::new(ErrorCode::NotAllowed, detail));
     }
+    // This reports the provider's own payment, and replaces nothing.
     if is_external && tender.is_none() {
         let by = caller.principal(caller.shop.is_none());
         return Ok(app
@@ -148,12 +160,11 @@ pub async fn settle(
             .settle_refund(booking.id, number, &reference, by, request.key())
             .await?);
     }
+
     let refund = refund.ok_or_else(missing)?;
-    let is_desk = refund.is_at_desk() || is_external;
+    let replaces_provider = !refund.is_at_desk() && (refund.is_owed() || !is_external);
     let manual_from_ms = refund.decided_ms.saturating_add(PROVIDER_TIME_MS);
-    // A refund that the provider pays may be settled manually only after a day of retries. By then
-    // the provider has reported whether it paid, so nobody is refunded twice.
-    if !is_desk && (now_ms < manual_from_ms || !refund.is_owed()) {
+    if replaces_provider && (now_ms < manual_from_ms || !refund.is_owed()) {
         let detail = format!(
             "the payment provider pays this refund; if it can't, you can settle it manually after {}",
             time::rfc3339(manual_from_ms)
@@ -165,11 +176,20 @@ pub async fn settle(
         let problem = Problem::new(ErrorCode::BookingStateConflict, detail);
         return Err(problem.with("refundId", json!(refund.reference)));
     }
-    if !is_desk && refund.is_owed() && !is_refused(app, &booking, number).await {
-        let detail =
-            "this refund can't be settled manually, because the payment provider may still pay it";
-        return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
+
+    if replaces_provider {
+        match request_again(app, &booking, refund).await {
+            AtProvider::MayBePaid => {
+                let detail = "this refund can't be settled manually, because the payment provider may still pay it";
+                return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
+            }
+            AtProvider::Foreign if tender.is_some() && !provider_refused => {
+                return Err(possibly_paid_problem(&booking, number));
+            }
+            AtProvider::Foreign | AtProvider::Refused => {}
+        }
     }
+
     let seller = Principal::seller(caller.user);
     let (id, key) = (booking.id, request.key());
     let settled = match tender {

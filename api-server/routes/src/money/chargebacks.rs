@@ -36,6 +36,10 @@ pub(crate) struct NewChargeback {
     /// If true, the booking's tickets are refused at the door until the chargeback is reversed.
     #[serde(default)]
     void_tickets: bool,
+    /// States that a shop's own provider has paid none of the refunds that the shop still owes. Without it, the
+    /// chargeback is refused until the shop has settled them.
+    #[serde(default)]
+    provider_refused: bool,
 }
 
 /// Record a chargeback.
@@ -54,7 +58,8 @@ pub(crate) async fn record(
     body: Json<NewChargeback>,
 ) -> Result<Response, Problem> {
     let booking = booking.value;
-    let NewChargeback { reference, amount, reason, void_tickets: void } = body.value;
+    let NewChargeback { reference, amount, reason, void_tickets: void, provider_refused } =
+        body.value;
     check_text("reference", &reference, NAME_BYTES_MAX)?;
     check_text("reason", &reason, NAME_BYTES_MAX)?;
     let amount = amount.minor(&booking.currency);
@@ -63,7 +68,7 @@ pub(crate) async fn record(
         return Err(Problem::field("amount", "must be more than 0"));
     }
     let order = ChargebackOrder { reference, amount, reason, void };
-    let marked = chargebacks::record(&call, &booking, order).await?;
+    let marked = chargebacks::record(&call, &booking, order, provider_refused).await?;
     booking_response(&call.app, &call.caller, marked).await
 }
 

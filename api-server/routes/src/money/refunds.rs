@@ -228,7 +228,7 @@ pub(crate) async fn list(
 }
 
 #[derive(Deserialize, ToSchema)]
-#[serde(deny_unknown_fields)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub(crate) struct RefundSettlement {
     /// The seller's own reference of the payment.
     #[schema(min_length = 1, max_length = 255)]
@@ -236,6 +236,10 @@ pub(crate) struct RefundSettlement {
     /// The tender in which the refund was paid, for the caller's shift. By default, that of the sale. Cash counts
     /// rounded to the currency's coins.
     tender: Option<RefundTender>,
+    /// States that a shop's own provider has not paid this refund, and never will. Look its `key` up there first.
+    /// Such a refund takes a `tender` only with this, and only after a day.
+    #[serde(default)]
+    provider_refused: bool,
 }
 
 /// Record that a refund was paid at the desk, or by your own provider.
@@ -259,8 +263,9 @@ pub(crate) async fn settle(
     Item(number): Item,
     body: Json<RefundSettlement>,
 ) -> Result<Response, Problem> {
-    let RefundSettlement { reference, tender } = body.value;
+    let RefundSettlement { reference, tender, provider_refused } = body.value;
+    let tender = tender.map(RefundTender::tender);
     let settled =
-        refunds::settle(&call, found, &number, reference, tender.map(RefundTender::tender)).await?;
+        refunds::settle(&call, found, &number, reference, tender, provider_refused).await?;
     booking_response(&call.app, &call.caller, settled).await
 }

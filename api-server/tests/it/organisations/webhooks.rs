@@ -422,6 +422,7 @@ async fn open_payment_and_owed_refund_go_once_to_endpoints_that_name_them() {
     let bodies = |it: &Receiver| json!({"all": it.calls().iter().map(body_of).collect::<Vec<_>>()});
     check!(bodies(&named) => .all[*].type == ["payment.unresolved", "refund.owed"], .all[0].data.attempt == 1,
         .all[*].data.intent == ["7", "7"], .all[*].data.provider == ["bank", "bank"],
+        .all[1].data.key == format!("{id}:refund:0"),
         .all[1].data.number == 0, .all[1].data.amountMinor == total, .all[1].data.bookingId == id.to_string());
     check!(bodies(&all).to_string() => has "booking.refunded", lacks ["payment.unresolved", "refund.owed"]);
 }

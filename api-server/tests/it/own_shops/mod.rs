@@ -2,6 +2,7 @@
 
 mod holds;
 mod payments;
+mod refunds;
 mod rights;
 
 use serde_json::json;

@@ -123,3 +123,17 @@ async fn server_without_a_provider_says_so_and_takes_no_test_card() {
     let mut browser = Browser::new(&server);
     http!(browser, GET "/events/{event}" => 200, has "takes no online payments", lacks "/hold\"");
 }
+
+#[tokio::test]
+async fn refund_of_a_foreign_payment_is_paid_in_cash_only_if_its_provider_refused() {
+    let server = Server::new();
+    let id = held(&server).await;
+    begin(&server, id, "own-1").await;
+    server.cluster.confirm_payment(id, 1, "own-1", CLUSTER, request_key()).await.unwrap();
+    http!(server, "organiser" POST "/bookings/{id}/refund" {"reason": "ill"} => .refunds[0].status == "OWED");
+    server.cluster.advance(25 * 3_600_000);
+
+    let settle = format!("/bookings/{id}/refunds/0/settle");
+    http!(server, "organiser" POST settle {"reference": "till", "tender": "cash"} => 409 "booking-state-conflict");
+    http!(server, "organiser" POST settle {"reference": "till", "tender": "cash", "providerRefused": true} => 200);
+}

@@ -15,6 +15,7 @@
 //! - Somebody has refunded manually, or the provider pays no fractions of this currency: `refund_plan` says how much is
 //!   asked for.
 
+use api_base::problem::Problem;
 use api_domain::movements::{self, Refund, Totals};
 use api_payments::provider::{Error, NewRefund, PriorRefunds, with_timeout};
 use api_payments::refund_plan::NOTHING_TO_PAY;
@@ -22,6 +23,7 @@ use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::life::LATE_REFUND;
 use rowlock_client::types::{Booking, BookingState};
+use rowlock_proto::ErrorCode;
 
 use super::refund_note::Note;
 use super::{ownership, shares};
@@ -79,6 +81,11 @@ pub(super) fn key_prefix(booking: &Booking) -> String {
     format!("{}:refund:", booking.id)
 }
 
+/// Returns the idempotency key under which every program asks its provider for this refund.
+pub(crate) fn refund_key(booking: &Booking, number: u32) -> String {
+    format!("{}{number}", key_prefix(booking))
+}
+
 /// Returns the ids of the provider's refunds that the booking has recorded, each with its number in the booking.
 pub(super) fn recorded_refunds(booking: &Booking) -> impl Iterator<Item = (&str, u32)> {
     provider_refunds(booking).flat_map(|it| it.provider_ids().map(move |id| (id, it.number)))
@@ -96,7 +103,7 @@ async fn request_refund(app: &App, booking: &Booking, refund: Refund<'_>) -> Res
         .await
         .map_err(|error| Error::no_response(error.to_string()))?;
     let new = NewRefund {
-        key: format!("{}{number}", key_prefix(booking)),
+        key: refund_key(booking, number),
         note: if is_latest { Note::of(booking).to_string() } else { String::new() },
         recorded: recorded_refunds(booking).map(|(id, number)| (id.to_owned(), number)).collect(),
         is_last: is_latest && booking.state == BookingState::Refunded,
@@ -108,16 +115,41 @@ async fn request_refund(app: &App, booking: &Booking, refund: Refund<'_>) -> Res
     with_timeout(app.provider.refund(new)).await
 }
 
-/// Requests an owed refund again, and returns true if the provider refuses it. A refund that is unpaid for a day may be
-/// settled in another way only after such a refusal: otherwise the customer could get the money twice. This request may
-/// also make the provider pay after all.
-pub async fn is_refused(app: &App, booking: &Booking, number: u32) -> bool {
-    let found = owed_refunds(booking).find(|it| it.number == number);
-    let Some(refund) = found else { return false };
-    matches!(
-        request_refund(app, booking, refund).await,
-        Err(Error::Refused(_) | Error::NoIntent(_))
-    )
+/// What is known about an owed refund at its provider.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum AtProvider {
+    Refused,
+    /// It is paid, pending or unanswered.
+    MayBePaid,
+    /// Only another program can ask, and it may have paid without recording that.
+    Foreign,
+}
+
+/// Requests an owed refund again, which may make the provider pay after all.
+pub(crate) async fn request_again(app: &App, booking: &Booking, refund: Refund<'_>) -> AtProvider {
+    match request_refund(app, booking, refund).await {
+        Err(Error::Refused(_)) => AtProvider::Refused,
+        Err(Error::NoIntent(_)) => AtProvider::Foreign,
+        Ok(_) | Err(Error::Pending(_) | Error::NoResponse(_) | Error::Down(_)) => {
+            AtProvider::MayBePaid
+        }
+    }
+}
+
+/// Returns the number of a refund that another program owes, and may have paid without recording that.
+pub(crate) fn unsettled_foreign_refund(app: &App, booking: &Booking) -> Option<u32> {
+    let owed = owed_refunds(booking).find(|refund| refund.amount > 0)?;
+    ownership::is_foreign(app, booking).then_some(owed.number)
+}
+
+/// Returns the refusal of anything that would replace such a refund.
+pub(crate) fn possibly_paid_problem(booking: &Booking, number: u32) -> Problem {
+    let key = refund_key(booking, number);
+    let detail = format!(
+        "the shop's provider may have paid refund {key}; let the shop settle it, or send providerRefused if the \
+         provider has refused it for good"
+    );
+    Problem::new(ErrorCode::BookingStateConflict, detail)
 }
 
 /// Pays the refunds that a booking owes. Returns the settled booking, or `None` if a refund is still owed.

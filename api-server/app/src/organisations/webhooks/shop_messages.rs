@@ -15,6 +15,7 @@ use crate::delivery::webhook_sender::message::{
     HOLD_EXPIRED, HoldExpired, PAYMENT_UNRESOLVED, PaymentUnresolved, REFUND_OWED, RefundOwed,
 };
 use crate::money::payment::ownership::is_foreign;
+use crate::money::payment::refunds::refund_key;
 
 /// Returns the type and booking of each message of a change. Ids depend on their order.
 pub(super) fn of(change: &Change) -> Vec<(&'static str, BookingId)> {
@@ -72,6 +73,7 @@ pub(super) async fn data(
     };
     let Some(booking) = booking.filter(|it| is_foreign(app, it)) else { return Ok(None) };
     let Some((number, amount_minor)) = owed_refund(&booking, first) else { return Ok(None) };
+    let key = refund_key(&booking, number);
     let ((provider, intent), currency) = (split_intent(&booking.intent), booking.currency);
     let data = RefundOwed {
         booking_id,
@@ -79,6 +81,7 @@ pub(super) async fn data(
         customer,
         reference,
         number,
+        key,
         provider,
         intent,
         amount_minor,
