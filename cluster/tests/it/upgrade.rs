@@ -41,9 +41,9 @@ fn old_playground_keeps_its_version_until_it_is_finalised_with_all_nodes_up() {
     cluster.json("playground restart-node --node 3");
     cluster.retry("status");
     cluster.run("upgrade finalize").exits(0).notes("There is no way back");
-    assert_eq!(formats(data), [3, 3, 3]);
+    assert_eq!(formats(data), [4, 4, 4]);
     assert_eq!(cluster.json("upgrade finalize")["stage"], "finalized");
-    assert_eq!(cluster.json("status")["shards"][0]["cluster_version"], 3);
+    assert_eq!(cluster.json("status")["shards"][0]["cluster_version"], 4);
     assert_eq!(cluster.json("verify")["ok"], true);
     let logs = [1, 2, 3].map(|node| cluster.log(node));
     let is_audit =
@@ -51,11 +51,14 @@ fn old_playground_keeps_its_version_until_it_is_finalised_with_all_nodes_up() {
     assert!(logs.concat().lines().any(is_audit));
 }
 
-/// Asks for a lease as an API server of cluster version 2 does. The connection ends with the runtime.
-fn connect_earlier_api_server(cluster: &Playground) -> (Runtime, Client) {
+/// The names under which API servers of releases 0.1.0 and 0.2.0 ask for leases.
+const HOLDER_V2: &str = "api-4711-0123456789abcdef";
+const HOLDER_V3: &str = "api-4712-0123456789abcdef-v3";
+
+/// Asks for a lease as an API server does. The connection ends with the runtime.
+fn connect_earlier_api_server(cluster: &Playground, holder: &str) -> (Runtime, Client) {
     let runtime = Runtime::new().unwrap();
     let client = runtime.block_on(cluster.client());
-    let holder = "api-4711-0123456789abcdef";
     let answer = runtime.block_on(client.lease_consumer(
         ShardId(0),
         CONSUMER,
@@ -68,15 +71,20 @@ fn connect_earlier_api_server(cluster: &Playground) -> (Runtime, Client) {
 
 #[test]
 fn finalize_is_refused_until_an_earlier_api_server_is_gone() {
-    let cluster = Playground::start("--nodes 1 --shards 1 --initial-cluster-version 2");
-    let earlier = connect_earlier_api_server(&cluster);
+    let cluster = Playground::start("--nodes 1 --shards 1 --initial-cluster-version 3");
+    let too_old = connect_earlier_api_server(&cluster, HOLDER_V2);
     cluster.run("upgrade finalize").exits(1).notes("the API server at 127.0.0.1 (pid 4711)");
-    let status = cluster.json("upgrade status");
-    assert_eq!((&status["stage"], &status["cluster_version"]), (&"upgrading".into(), &2.into()));
+    cluster.await_diagnosis(Some("api-server-outdated"));
 
-    drop(earlier);
+    drop(too_old);
+    let previous = connect_earlier_api_server(&cluster, HOLDER_V3);
+    cluster.run("upgrade finalize").exits(1).notes("the API server at 127.0.0.1 (pid 4712)");
+    let status = cluster.json("upgrade status");
+    assert_eq!((&status["stage"], &status["cluster_version"]), (&"upgrading".into(), &3.into()));
+
+    drop(previous);
     cluster.retry("upgrade finalize");
 
-    let _started_again = connect_earlier_api_server(&cluster);
+    let _started_again = connect_earlier_api_server(&cluster, HOLDER_V3);
     cluster.await_diagnosis(Some("api-server-outdated"));
 }

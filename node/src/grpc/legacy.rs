@@ -1,7 +1,7 @@
-//! Recognises API servers of releases before cluster version 3, which must be gone before that version is finalised.
+//! Recognises API servers of earlier releases, which must be gone before the newest cluster version is finalised.
 //!
-//! They don't tell a node their version. But each asks every shard for the lease of the users' lists every few seconds,
-//! as `api-PID-RANDOM`, and later releases add their cluster version to that name.
+//! Each server asks every shard for the lease of the users' lists every few seconds, as `api-PID-RANDOM`. From cluster
+//! version 3 on, that name ends with the newest version that the server supports, as in `-v3`.
 
 use std::collections::BTreeSet;
 use std::net::IpAddr;
@@ -9,6 +9,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
 use std::time::Duration;
 
 use rowlock_proto::v1;
+use rowlock_proto::version::ClusterVersion;
 use tokio::time::Instant;
 
 /// The stream of a machine that lost power stays open, so silence counts as having stopped.
@@ -56,6 +57,13 @@ fn pid_of(call: &v1::Call) -> Option<u32> {
     let Some(v1::call::Body::Command(command)) = &call.body else { return None };
     let Some(v1::command::Kind::Consumer(consumer)) = &command.kind else { return None };
     let Some(v1::consumer_command::Kind::Lease(lease)) = &consumer.kind else { return None };
-    let (pid, random) = lease.holder.strip_prefix("api-")?.split_once('-')?;
-    pid.parse().ok().filter(|_| consumer.name == "user-lists" && random.len() == 16)
+
+    let (pid, rest) = lease.holder.strip_prefix("api-")?.split_once('-')?;
+    let (random, version) = match rest.split_once("-v") {
+        Some((random, number)) => (random, ClusterVersion::of(number.parse().ok()?)),
+        None => (rest, ClusterVersion::V2),
+    };
+
+    let is_api_server = consumer.name == "user-lists" && random.len() == 16;
+    pid.parse().ok().filter(|_| is_api_server && version < ClusterVersion::NEWEST)
 }

@@ -11,16 +11,28 @@ use crate::admin::diagnosis::facts::{Facts, quoted};
 use crate::admin::diagnosis::printable;
 use crate::admin::upgrade::earlier_api_servers;
 use crate::table::{or_dash, row, table};
+use crate::version::BUILD;
 
 const KEYS_MANUAL: &str = "operate/security.md#missing-keys";
 
-/// Servers of earlier releases tell neither their version nor their keys.
+/// Servers before release 0.2.0 tell neither their version nor their keys.
 #[derive(Debug, Serialize)]
 pub(super) struct ApiServer {
     name: String,
     version: Option<String>,
     running: bool,
     keys_fit: Option<bool>,
+}
+
+/// Names the servers of earlier releases, if any is too old to announce itself.
+///
+/// Nodes name a server by its process, and announcements by its port, so only their numbers can be compared.
+pub(super) fn unannounced(facts: &Facts) -> BTreeSet<String> {
+    let earlier = earlier_api_servers(facts.later.readings().map(|(_, reading)| &reading.status));
+    let announced =
+        facts.api_servers.iter().filter(|server| !server.build.starts_with(BUILD.version));
+
+    if earlier.len() > announced.count() { earlier } else { BTreeSet::new() }
 }
 
 pub(super) fn list(facts: &Facts) -> Vec<ApiServer> {
@@ -30,8 +42,7 @@ pub(super) fn list(facts: &Facts) -> Vec<ApiServer> {
         running: is_running(it),
         keys_fit: Some(it.missing_keys.is_empty()),
     });
-    let earlier = earlier_api_servers(facts.later.readings().map(|(_, it)| &it.status)).into_iter();
-    let earlier = earlier.map(|name| ApiServer {
+    let earlier = unannounced(facts).into_iter().map(|name| ApiServer {
         name: printable(&name),
         version: None,
         running: true,

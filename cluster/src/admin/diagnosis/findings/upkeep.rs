@@ -3,6 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
+use rowlock_proto::version::ClusterVersion;
+
+use super::api_servers::unannounced;
 use super::{Checks, Finding, Severity, span};
 use crate::admin::diagnosis::metrics::Series;
 use crate::admin::majority::named;
@@ -131,11 +134,18 @@ impl<'a> Checks<'a> {
             builds.entry(build.trim().to_owned()).or_default().push(node);
         }
         let survey = Survey::of(&facts.map, &facts.later.known());
-        let outdated = earlier_api_servers(facts.later.readings().map(|(_, it)| &it.status));
-        if survey.stage == Stage::Finalized && !outdated.is_empty() {
+        let outdated = if survey.stage == Stage::Finalized {
+            earlier_api_servers(facts.later.readings().map(|(_, reading)| &reading.status))
+        } else if survey.cluster_version >= Some(ClusterVersion::V3.number()) {
+            // Every server that supports version 3 announces itself.
+            unannounced(facts)
+        } else {
+            BTreeSet::new()
+        };
+        if !outdated.is_empty() {
             let what = "an API server is older than the cluster version";
             let why =
-                "It mishandles the refunds of moved orders, and accepts links that have ended.";
+                "It doesn't know the rules in force, and can mishandle refunds, tickets and links.";
             let step = format!("Upgrade or stop it at {}", Vec::from_iter(outdated).join(", "));
             let finding =
                 Finding::new("api-server-outdated", "operate/upgrades.md#finalising", what, why);
