@@ -16,6 +16,8 @@ from compat.programs import Programs
 from compat.report import Report
 
 PACKAGE = Path(__file__).resolve().parent
+# The other parts mostly repeat those of the newest release, and would add minutes with every release.
+PARTS_OF_OLDER_RELEASES = ["sources", "data", "backup"]
 
 
 def parse_arguments() -> argparse.Namespace:
@@ -64,14 +66,10 @@ def check(programs: Programs, chosen: list[str], only: list[str] | None, full_va
     failed = []
     for report in reports:
         run = first_release.check if report.release == first_release.NAME else recorded_release.check
-        run(
-            programs,
-            records.RELEASES / report.release,
-            scratch / report.release,
-            only or recorded_release.PARTS,
-            report,
-        )
-        if not report.finish(is_complete=not only):
+        runs_all = chosen or os.environ.get("LONG") or report.release == records.newest_release()
+        parts = only or (recorded_release.PARTS if runs_all else PARTS_OF_OLDER_RELEASES)
+        run(programs, records.RELEASES / report.release, scratch / report.release, parts, report)
+        if not report.finish(is_complete=parts == recorded_release.PARTS):
             failed.append(report.release)
     if failed:
         raise Failure(f"this build is not compatible with {', '.join(failed)}; see scripts/compat/README.md")

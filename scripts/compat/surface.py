@@ -2,6 +2,7 @@
 
 import re
 from collections.abc import Iterator
+from functools import cache
 
 from compat import help_text
 from compat.api import exchange
@@ -21,6 +22,7 @@ READ_ONLY_COMMANDS = [
 ]
 
 
+@cache
 def flags(programs: Programs) -> list[str]:
     return sorted({fact for program in NAMES for fact in command_facts(programs, program)})
 
