@@ -85,7 +85,7 @@ pub fn number(field: u32) -> u32 {
     ClusterVersion::of(field).number()
 }
 
-/// Names the API servers that would mishandle the shared charges and ended links of cluster version 3.
+/// Names the API servers that support an earlier cluster version than a node that they are connected to.
 pub(crate) fn earlier_api_servers<'a>(
     nodes: impl Iterator<Item = &'a v1::StatusReply>,
 ) -> BTreeSet<String> {
@@ -383,17 +383,17 @@ mod tests {
 
     #[test]
     fn stage_and_obstacles_follow_from_the_nodes_reports() {
-        let (old, new) = (Some((0, 0, [0, 0])), Some((3, 1, [1, 1])));
-        let (previous, upgraded) = (Some((2, 2, [2, 2])), Some((3, 2, [2, 2])));
+        let (old, new) = (Some((0, 0, [0, 0])), Some((4, 1, [1, 1])));
+        let (previous, upgraded) = (Some((3, 3, [3, 3])), Some((4, 3, [3, 3])));
         for (nodes, stage, can_go_back, obstacle) in [
             ([old, old], Stage::Upgrading, true, "node 1 runs a program that supports only"),
             ([new, old], Stage::Upgrading, true, "node 2 runs a program that supports only"),
             ([new, None], Stage::Upgrading, false, "node 2 does not answer"),
             ([None, None], Stage::Unknown, false, "node 1 does not answer"),
             ([new, new], Stage::Ready, true, ""),
-            ([new, Some((3, 3, [1, 1]))], Stage::Finalizing, false, ""),
-            ([old, Some((3, 3, [3, 1]))], Stage::Finalizing, false, "node 1 runs a program"),
-            ([new, Some((3, 3, [3, 3]))], Stage::Finalized, false, ""),
+            ([new, Some((4, 4, [1, 1]))], Stage::Finalizing, false, ""),
+            ([old, Some((4, 4, [4, 1]))], Stage::Finalizing, false, "node 1 runs a program"),
+            ([new, Some((4, 4, [4, 4]))], Stage::Finalized, false, ""),
             ([upgraded, previous], Stage::Upgrading, true, "node 2 runs a program"),
             ([upgraded, upgraded], Stage::Ready, true, ""),
         ] {

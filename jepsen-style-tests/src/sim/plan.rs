@@ -361,7 +361,11 @@ impl Plan {
         }
         self.steps.sort_by_key(|step| step.at);
         let finalize_from = if random.random() { Duration::ZERO } else { at };
-        let from = if random.random() { ClusterVersion::V1 } else { ClusterVersion::V2 };
+        let from = match random.random() {
+            (true, _) => ClusterVersion::V1,
+            (false, true) => ClusterVersion::V2,
+            (false, false) => ClusterVersion::V3,
+        };
         Self { versions: Versions::Upgraded { from, finalize_from }, ..self }
     }
 

@@ -16,6 +16,7 @@ mod layers;
 mod office_histories;
 mod plain_histories;
 mod random_histories;
+mod released_flags;
 mod restore_histories;
 mod scenarios;
 mod script;

@@ -5,6 +5,7 @@ use rowlock_proto::v1::change_request::Change;
 use rowlock_proto::v1::cluster_client::ClusterClient;
 use rowlock_proto::v1::inventory_client::InventoryClient;
 use rowlock_proto::v1::members_client::MembersClient;
+use rowlock_proto::version::ClusterVersion;
 use tonic::{Code, Status};
 
 use crate::cluster::{CLUSTER, Cluster, SHARDS, channel, until};
@@ -84,7 +85,7 @@ async fn request_for_another_node_or_cluster_is_refused() {
         replicas: 1,
         clock_bound_ms: 250,
         incarnation: 7,
-        cluster_version_max: 3,
+        cluster_version_max: ClusterVersion::NEWEST.number(),
         cluster_version_initial: 3,
     };
     for (from, reason) in

@@ -4,6 +4,7 @@ use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::v1::inventory_client::InventoryClient;
 use rowlock_proto::v1::raft_client::RaftClient;
 use rowlock_proto::v1::{self, answer, call, query};
+use rowlock_proto::version::ClusterVersion;
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status, Streaming};
@@ -22,7 +23,7 @@ pub(crate) fn hello() -> v1::Hello {
         replicas: 3,
         clock_bound_ms: 250,
         incarnation: 5,
-        cluster_version_max: 3,
+        cluster_version_max: ClusterVersion::NEWEST.number(),
         cluster_version_initial: 3,
     }
 }

@@ -3,6 +3,7 @@ use std::time::Duration;
 use jiff::Timestamp;
 use rowlock_proto::backup::REVISIONS_SKIPPED;
 use rowlock_proto::v1;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_tls::Expiry;
 
 use super::{Report, Severity};
@@ -30,13 +31,13 @@ pub(in crate::admin::diagnosis) fn healthy() -> Facts {
             role: if node == u64::from(shard) + 1 { "leader" } else { "follower" }.to_owned(),
             applied_index: 9,
             revision: 100,
-            cluster_version: 3,
+            cluster_version: ClusterVersion::NEWEST.number(),
             ..Default::default()
         };
         let status = v1::StatusReply {
             node,
             version: "0.1.0".to_owned(),
-            cluster_version_max: 3,
+            cluster_version_max: ClusterVersion::NEWEST.number(),
             clock_checked: true,
             replicas: vec![replica(0), replica(1)],
             ..Default::default()
