@@ -174,8 +174,8 @@ def facts(programs: Programs, folder: Path) -> set[str]:
     ):
         for line in WITHOUT_A_CLUSTER.strip().splitlines():
             tour.run(line, on_cluster=False)
-        # Its verdict depends on the machine.
-        tour.run("doctor", with_exit_code=False)
+        # Its verdict depends on the machine. On a busy one, the nodes may not answer it in time.
+        wait_for("a diagnosis", lambda: tour.run("doctor", with_exit_code=False).get("api_servers"))
         tour.import_an_order(Api(playground, {"admin": {"role": "admin", "subject": "admin"}}))
         for line in ON_THE_CLUSTER.strip().splitlines():
             tour.run(line)
