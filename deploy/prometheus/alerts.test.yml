@@ -31,6 +31,31 @@ tests:
       - eval_time: 20m
         alertname: ManyElections
 
+  - name: a suspended node pages with the runbook of its cause
+    interval: 1m
+    input_series:
+      - series: 'rowlock_alarm{kind="store-in-doubt", instance="a"}'
+        values: "0 0 1x5"
+      - series: 'rowlock_alarm{kind="history-forked", instance="b"}'
+        values: "0 0 1x5"
+    alert_rule_test:
+      - eval_time: 1m
+        alertname: StoreInDoubt
+      - eval_time: 3m
+        alertname: StoreInDoubt
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a }
+            exp_annotations:
+              summary: "The node at a may have lost writes, and takes no part: run rowctl doctor"
+              runbook: docs/operate/disasters.md#a-store-in-doubt
+      - eval_time: 3m
+        alertname: HistoryForked
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: b }
+            exp_annotations:
+              summary: "The node at b has sales that its peers lack: keep its data, and run rowctl doctor"
+              runbook: docs/operate/disasters.md#two-histories
+
   - name: a damaged store pages once, not for each of its shards
     interval: 1m
     input_series:

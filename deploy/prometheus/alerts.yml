@@ -67,6 +67,24 @@ groups:
           summary: "The node at {{ $labels.instance }} has damaged data: run rowctl node repair with its id"
           runbook: docs/operate/disasters.md#a-damaged-replica
 
+      - alert: StoreInDoubt
+        expr: |
+          max by (instance) (rowlock_alarm{kind="store-in-doubt"}) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "The node at {{ $labels.instance }} may have lost writes, and takes no part: run rowctl doctor"
+          runbook: docs/operate/disasters.md#a-store-in-doubt
+
+      - alert: HistoryForked
+        expr: |
+          max by (instance) (rowlock_alarm{kind="history-forked"}) == 1
+        labels:
+          severity: critical
+        annotations:
+          summary: "The node at {{ $labels.instance }} has sales that its peers lack: keep its data, and run rowctl doctor"
+          runbook: docs/operate/disasters.md#two-histories
+
       - alert: ReplicasDiffer
         expr: |
           max by (shard) (rowlock_replicas_differ) == 1

@@ -255,6 +255,7 @@ fn apply_all(
     }
     for mut committed in entries.drain(..) {
         let answer = live.apply_or_halt(group, &mut committed)?;
+        group.log.record_committed(&committed.entry);
         if let Some(responder) = committed.responder {
             answers.push((responder, answer));
         }

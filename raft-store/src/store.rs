@@ -1,7 +1,10 @@
 //! The storage of one node: opened once, it hands out the groups.
 //!
-//! Owns: the engine, the log writer's and the write-behind thread, and the row with the store's identity. Must not:
+//! Owns: the engine, the threads that sync, flush and keep the mark, and the rows of the whole store. Must not:
 //! know Raft's configuration or the network.
+
+#[cfg(feature = "rocksdb")]
+mod directory;
 
 use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
@@ -15,12 +18,15 @@ use rowlock_proto::shard::ShardId;
 use rowlock_proto::version::ClusterVersion;
 use tokio::sync::watch;
 
+use crate::engine::doubt::Doubt;
 use crate::engine::fault::{Disk, Fault};
-use crate::engine::keys::{self, KeyRange, Space};
+use crate::engine::keys::{self, KeyRange, NodeRow, Space};
+use crate::engine::mark::{Marking, Upkeep};
 use crate::engine::reserve::{self, Reserve};
 use crate::engine::{self, Batch, Engine, OPEN_FILES_MAX, checksum};
 use crate::feed::Retention;
 use crate::feed::audit::ChangeBytes;
+use crate::log::history::Committed;
 use crate::log::log_writer::{LogWriter, Rounds, Totals};
 use crate::log::{GroupLog, Pins};
 use crate::raft::runtime::Random;
@@ -36,6 +42,7 @@ const VERSION: u8 = 2;
 /// Version without an incarnation. Such a row is not upgraded: its groups' memberships have no incarnations either, and
 /// an earlier build can still open the store.
 const VERSION_LEGACY: u8 = 1;
+const NODE_ROW_VERSION: u8 = 1;
 /// Smallest random id for a replica that joins later. Such ids are far above those of founding members, and still exact
 /// as a 64-bit float.
 const RANDOM_ID_MIN: u64 = 1 << 52;
@@ -83,6 +90,7 @@ pub struct Tuning {
     pub version_max: ClusterVersion,
     /// Disk space to keep in reserve. `None`: the store keeps none, and its disk always counts as having room.
     pub reserve: Option<reserve::Limits>,
+    pub marking: Marking,
     pub inventory: rowlock_core::Config,
 }
 
@@ -99,6 +107,7 @@ impl Default for Tuning {
             open_files_max: OPEN_FILES_MAX,
             version_max: ClusterVersion::NEWEST,
             reserve: None,
+            marking: Marking::Off,
             inventory: rowlock_core::Config::default(),
         }
     }
@@ -110,7 +119,10 @@ pub enum Error {
     #[error("create the data directory")]
     Dir(#[source] std::io::Error),
     #[error("open the storage engine")]
-    Engine(#[from] engine::Error),
+    Engine(#[source] engine::Error),
+    /// The store may lack writes that it acknowledged: nothing was changed.
+    #[error(transparent)]
+    InDoubt(#[from] Doubt),
     #[error("free disk space to open the store")]
     Reserve(#[source] std::io::Error),
     #[error("start a thread")]
@@ -134,11 +146,21 @@ pub enum Error {
     InUse(ShardId),
 }
 
+impl From<engine::Error> for Error {
+    fn from(error: engine::Error) -> Self {
+        if let engine::Error::InDoubt(doubt) = error {
+            Self::InDoubt(doubt)
+        } else {
+            Self::Engine(error)
+        }
+    }
+}
+
 #[cfg(feature = "rocksdb")]
 impl From<reserve::monitor::Error> for Error {
     fn from(error: reserve::monitor::Error) -> Self {
         match error {
-            reserve::monitor::Error::Engine(error) => Self::Engine(error),
+            reserve::monitor::Error::Engine(error) => error.into(),
             reserve::monitor::Error::Reserve(error) => Self::Reserve(error),
             reserve::monitor::Error::Thread(error) => Self::Thread(error),
         }
@@ -152,8 +174,17 @@ impl Error {
             Self::Engine(error) => error.is_damage(),
             Self::Fault(fault) => fault.is_damage(),
             Self::Checksum(error) => !matches!(error, checksum::Error::Version(_)),
-            Self::Short => true,
+            Self::Short | Self::InDoubt(_) => true,
             _ => false,
+        }
+    }
+
+    /// Returns the evidence, if the store is in doubt.
+    pub fn doubt(&self) -> Option<&Doubt> {
+        match self {
+            Self::InDoubt(doubt) => Some(doubt),
+            Self::Fault(fault) => fault.doubt(),
+            _ => None,
         }
     }
 }
@@ -161,6 +192,11 @@ impl Error {
 /// Returns true if the id is of a replica that its shard began with. Such an id is computed, not drawn.
 pub const fn is_founder(replica: ReplicaId) -> bool {
     replica.0 < RANDOM_ID_MIN
+}
+
+/// Returns a random number from the source that the store draws its own ids from.
+pub fn random_id() -> u64 {
+    Random.next_u64()
 }
 
 /// An opened group: the parts for `Raft::new` and the node's services.
@@ -196,6 +232,7 @@ pub struct Store {
     // Stopped and dropped in this order: state is flushed, then the last sync covers it.
     write_behind: Mutex<WriteBehind>,
     log_writer: LogWriter,
+    _mark_upkeep: Option<Upkeep>,
     reserve: Option<Reserve>,
     opened: Mutex<BTreeMap<ShardId, Opened>>,
 }
@@ -257,15 +294,27 @@ fn write_or_check_identity(
     disk: &Disk,
     expected: &Identity,
 ) -> Result<(Incarnation, Identity), Error> {
-    let Some(stored) = disk.get(Space::Meta, &keys::identity())? else {
-        let incarnation = Incarnation(Random.next_u64().max(Incarnation::LEGACY.0 + 1));
-        let mut batch = Batch::default();
-        put(incarnation, expected, &mut batch);
-        disk.write("write the identity", &batch)?;
-        disk.sync()?;
-        return Ok((incarnation, expected.clone()));
-    };
-    let (incarnation, found) = read(&stored)?;
+    let stored = disk.get(Space::Meta, &keys::identity())?;
+    let found = stored.map(|stored| read_own_identity(&stored, expected)).transpose()?;
+    if let Some(mark) = disk.engine().mark() {
+        let incarnation = found.as_ref().map(|(incarnation, _)| incarnation.0);
+        mark.check(incarnation, disk.synced_sequence())?;
+    }
+    if let Some(found) = found {
+        return Ok(found);
+    }
+
+    let incarnation = Incarnation(Random.next_u64().max(Incarnation::LEGACY.0 + 1));
+    let mut batch = Batch::default();
+    put(incarnation, expected, &mut batch);
+    disk.write("write the identity", &batch)?;
+    disk.sync()?;
+    Ok((incarnation, expected.clone()))
+}
+
+/// Decodes the identity row, and refuses that of another node or cluster.
+fn read_own_identity(stored: &[u8], expected: &Identity) -> Result<(Incarnation, Identity), Error> {
+    let (incarnation, found) = read(stored)?;
     if (found.cluster, found.node) == (expected.cluster, expected.node) {
         return Ok((incarnation, found));
     }
@@ -273,27 +322,16 @@ fn write_or_check_identity(
 }
 
 impl Store {
-    /// Opens the store in `config.dir`, or creates it.
-    #[cfg(feature = "rocksdb")]
-    pub fn open(config: Config) -> Result<Self, Error> {
-        use crate::engine::rocks::{RocksEngine, Setup};
-
-        std::fs::create_dir_all(&config.dir).map_err(Error::Dir)?;
-        let setup = Setup { open_files_max: config.tuning.open_files_max, ..Setup::default() };
-        let (engine, reserve) = match config.tuning.reserve {
-            Some(limits) => {
-                let (engine, reserve) = Reserve::open(&config.dir, setup, limits)?;
-                (engine, Some(reserve))
-            }
-            None => (Arc::new(RocksEngine::open_as(&config.dir, setup)?), None),
-        };
-        Ok(Self { reserve, ..Self::open_on(engine, config.identity, config.tuning)? })
-    }
-
     /// Fails, since a directory needs RocksDB. It spares callers conditional compilation of their own.
     #[cfg(not(feature = "rocksdb"))]
     pub fn open(_: Config) -> Result<Self, Error> {
         Err(Error::Dir(std::io::Error::other("this build lacks the feature `rocksdb`")))
+    }
+
+    /// Fails like [`Self::open`].
+    #[cfg(not(feature = "rocksdb"))]
+    pub fn check(config: &Config) -> Result<Option<Incarnation>, Error> {
+        Self::open(config.clone()).map(|store| Some(store.incarnation))
     }
 
     /// Opens the store on any engine.
@@ -328,6 +366,13 @@ impl Store {
     ) -> Result<Self, Error> {
         let disk = Disk::new(engine);
         let (incarnation, identity) = write_or_check_identity(&disk, &identity)?;
+        let disk = disk.with_mark(incarnation.0)?;
+
+        let has_mark_file = tuning.marking != Marking::Off;
+        let mark_upkeep = has_mark_file
+            .then(|| Upkeep::start(disk.clone()))
+            .transpose()
+            .map_err(Error::Thread)?;
         let log_writer = log_writer(disk.clone())?;
         let interval = tuning.flush_interval_ms.map(Duration::from_millis);
         let write_behind = WriteBehind::start(interval).map_err(Error::Thread)?;
@@ -339,6 +384,7 @@ impl Store {
             disk,
             write_behind: Mutex::new(write_behind),
             log_writer,
+            _mark_upkeep: mark_upkeep,
             reserve: None,
             opened: Mutex::default(),
         })
@@ -466,6 +512,46 @@ impl Store {
         self.disk.faults()
     }
 
+    /// Stops the store because of what another node knows: every later write fails.
+    pub fn put_in_doubt(&self, doubt: Doubt) {
+        self.disk.put_in_doubt(doubt);
+    }
+
+    /// Returns [`Engine::sequence`], as far as it is durable.
+    pub fn synced_sequence(&self) -> u64 {
+        self.disk.synced_sequence()
+    }
+
+    /// Returns what each open replica knows to be committed, in the order of its log.
+    pub fn histories(&self) -> BTreeMap<ShardId, Vec<Committed>> {
+        let history = |(&shard, opened): (&ShardId, &Opened)| match opened {
+            Opened::Open(group) => Some((shard, group.upgrade()?.log.history())),
+            Opened::Opening => None,
+        };
+        self.opened().iter().filter_map(history).collect()
+    }
+
+    pub fn read_row(&self, row: NodeRow) -> Result<Option<Vec<u8>>, Fault> {
+        let Some(stored) = self.disk.get(Space::Meta, &row.key())? else { return Ok(None) };
+        let body = checksum::verify(NODE_ROW_VERSION, &stored)
+            .map_err(|error| self.disk.raise_damage("read a row of the node", error))?;
+        Ok(Some(body.to_vec()))
+    }
+
+    /// Writes a row without a sync. It becomes durable no later than any entry or vote that follows it.
+    pub fn write_row(&self, row: NodeRow, body: &[u8]) -> Result<(), Fault> {
+        let mut batch = Batch::default();
+        batch.put_with(Space::Meta, &row.key(), |out| {
+            checksum::wrap(NODE_ROW_VERSION, out, |out| out.extend_from_slice(body));
+        });
+        self.disk.write("write a row of the node", &batch)
+    }
+
+    /// Blocks until all that was written is durable.
+    pub fn sync(&self) -> Result<(), Fault> {
+        self.disk.sync()
+    }
+
     /// Returns the pins that keep log entries for archives.
     pub fn pins(&self) -> Arc<Pins> {
         Arc::clone(&self.pins)
@@ -504,6 +590,7 @@ impl Store {
             group.flush()?;
             group.save_unapplied()?;
         }
-        self.disk.sync()
+        self.disk.sync()?;
+        self.disk.secure_mark()
     }
 }

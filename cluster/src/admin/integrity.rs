@@ -8,6 +8,8 @@ use crate::admin;
 
 pub const DAMAGED: &str = "replica-damaged";
 pub const DIFFER: &str = "replicas-differ";
+pub const IN_DOUBT: &str = "store-in-doubt";
+pub const FORKED: &str = "history-forked";
 
 /// Has all nodes check their files and compare their replicas. Afterwards their alarms are current. Returns the checks
 /// that could not be done, except those of nodes that are down or run an earlier version.
@@ -28,7 +30,10 @@ pub async fn findings(nodes: &[v1::NodeEntry]) -> Vec<String> {
     let statuses = join_all(nodes.iter().map(|node| admin::status(&node.addr))).await;
     let mut lines = Vec::new();
     for status in statuses.into_iter().flatten() {
-        let alarms = status.alarms.iter().filter(|it| it.kind == DAMAGED || it.kind == DIFFER);
+        let alarms = status
+            .alarms
+            .iter()
+            .filter(|alarm| [DAMAGED, DIFFER, IN_DOUBT, FORKED].contains(&&*alarm.kind));
         lines.extend(alarms.map(|it| format!("node {}: {}: {}", status.node, it.kind, it.detail)));
     }
     lines

@@ -60,9 +60,43 @@ pub(crate) async fn read(
         "halted" => replica.status.applied_index + 1,
         _ => (last + 1).saturating_sub(count.into()),
     };
-    let request = v1::ReadLogRequest { shard, from: from.unwrap_or(around), count, details };
+    let request = v1::ReadLogRequest {
+        shard,
+        from: from.unwrap_or(around),
+        count,
+        details,
+        truncated: false,
+    };
     let mut client = admin::repair(&replica.addr).await?;
     let found = client.read_log(request).await.map_err(admin::status_error)?.into_inner();
+    Ok(found.entries.into_iter().map(Entry::of).collect())
+}
+
+/// Reads the entries that later leaders have replaced on `node`.
+pub(crate) async fn read_truncated(
+    context: &Context,
+    node: u64,
+    shard: u32,
+    from: u64,
+    count: u32,
+    details: bool,
+) -> anyhow::Result<Vec<Entry>> {
+    let map = admin::map(&context.endpoints()?).await?;
+    let entry = map.nodes.iter().find(|entry| entry.node == node);
+    let addr =
+        &entry.with_context(|| format!("there is no node {node}: see `rowctl node list`"))?.addr;
+
+    let request = v1::ReadLogRequest { shard, from, count, details, truncated: true };
+    let found = admin::repair(addr)
+        .await?
+        .read_log(request)
+        .await
+        .map_err(admin::status_error)?
+        .into_inner();
+    ensure!(
+        found.truncated,
+        "node {node} runs an earlier release, which keeps no truncated entries"
+    );
     Ok(found.entries.into_iter().map(Entry::of).collect())
 }
 

@@ -2,6 +2,7 @@
 //!
 //! This file owns the calls to single nodes, which a routing client must not make.
 
+pub(crate) mod accept_loss;
 pub(crate) mod bookings;
 pub mod certs;
 pub(crate) mod clock;

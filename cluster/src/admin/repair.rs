@@ -20,7 +20,7 @@ use crate::context::Context;
 const PAUSE: Duration = Duration::from_millis(250);
 /// Shortest time between two lines about the same step.
 const NOTE_INTERVAL: Duration = Duration::from_secs(2);
-/// Time for which a node may be silent while it deletes its store and starts again.
+/// Time for which a node may be silent while it replaces its store and starts again.
 const SILENCE_MAX: Duration = Duration::from_secs(60);
 /// Time for which a repeated command waits for a silent node, which may be restarting by itself.
 const RESTART_WAIT: Duration = Duration::from_secs(10);
@@ -34,6 +34,10 @@ pub(crate) struct Args {
     /// Rebuild a running node even if the check finds no damage.
     #[arg(long)]
     pub(crate) force: bool,
+    /// Rebuild a node whose history has forked. The cluster gives up the sales that only this node has, so save them
+    /// first, as `rowctl doctor` says. The node keeps its old store until you delete it.
+    #[arg(long)]
+    pub(crate) discard_fork: bool,
     /// Return as soon as the repair has begun.
     #[arg(long)]
     pub(crate) no_wait: bool,
@@ -69,10 +73,18 @@ pub(crate) async fn repair(
     }
     integrity::findings(&nodes).await.iter().for_each(|line| context.reporter.note(line));
     let view = settled_view(&endpoints).await?;
+    // In this order, a node that restarts on its new store meanwhile is not taken for damaged.
     let store = store_of(&addr, &view, node).await;
     let status = admin::status(&addr).await.ok();
+
+    let fork = status.as_ref().and_then(|status| status.suspension.as_ref()?.fork);
+    if let Some(fork) = fork.filter(|fork| !fork.is_discarded) {
+        discard_fork(args, context, &addr, fork).await?;
+    }
+
     let is_damaged = status.as_ref().is_some_and(|status| {
-        status.alarms.iter().any(|alarm| alarm.kind == integrity::DAMAGED)
+        status.suspension.is_some()
+            || status.alarms.iter().any(|alarm| alarm.kind == integrity::DAMAGED)
             || status.replicas.iter().any(|replica| replica.role == "halted")
     });
     let stores = to_discard(&view, node, store, is_damaged || args.force);
@@ -109,6 +121,28 @@ pub(crate) async fn repair(
     let restart_wait = if is_under_way { RESTART_WAIT } else { Duration::ZERO };
     let stopped_from = store.is_none().then(|| Instant::now() + restart_wait);
     follow(context, node, &addr, epoch, stopped_from, start).await
+}
+
+async fn discard_fork(
+    args: &Args,
+    context: &Context,
+    addr: &str,
+    fork: v1::Fork,
+) -> anyhow::Result<()> {
+    let node = args.node;
+    let danger = format!(
+        "node {node} has another history of shard {}, and may have the only record of some sales",
+        fork.shard
+    );
+    anyhow::ensure!(
+        args.discard_fork,
+        "{danger}. Nothing was changed. Save it first, as `rowctl doctor` says. Then add --discard-fork"
+    );
+    context.reporter.confirm(&danger, "Discard that history?", args.yes)?;
+
+    let request = v1::DiscardForkRequest { node };
+    admin::repair(addr).await?.discard_fork(request).await.map_err(admin::status_error)?;
+    Ok(())
 }
 
 /// Returns a view in which every shard has a leader, or the last one if that takes too long.
@@ -207,6 +241,19 @@ async fn follow(
         let running = store_of(addr, &view, node).await;
         heard = running.map(|_| Instant::now()).or(heard);
         let step = step(&view, node, running);
+
+        // A node that was stopped learns of a fork only when it starts.
+        if step != Step::Done
+            && let Ok(v1::StatusReply { suspension: Some(suspension), .. }) =
+                admin::status(addr).await
+            && suspension.fork.is_some_and(|fork| !fork.is_discarded)
+        {
+            anyhow::bail!(
+                "node {node} keeps its store, because {}. Run `rowctl doctor`",
+                suspension.reason
+            );
+        }
+
         let mut note = match step {
             Step::Done => return Ok(Outcome::Repaired),
             Step::Removing { left } => format!("removing the old replicas: {left} shards to go"),
@@ -220,7 +267,7 @@ async fn follow(
                 heard = Some(Instant::now());
                 format!("started node {node}")
             }
-            Step::Starting => format!("node {node} is deleting its store and restarting"),
+            Step::Starting => format!("node {node} is setting its store aside and restarting"),
             Step::Copying { done, all, entries_missing } => {
                 format!(
                     "copying: {done} of {all} replicas are rebuilt, {entries_missing} log entries remain"

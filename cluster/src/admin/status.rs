@@ -143,12 +143,22 @@ fn cluster_problems(known: &Known) -> Vec<String> {
 
 /// Returns the problems that somebody has to look at.
 fn problems(known: &Known, shards: &[Shard]) -> Vec<String> {
+    let is_suspended =
+        |node| matches!(known.get(&node), Some(Some(status)) if status.suspension.is_some());
+
     let mut found = cluster_problems(known);
     for (node, status) in known {
         let Some(status) = status else {
             found.push(format!("node {node} does not answer"));
             continue;
         };
+        if let Some(suspension) = &status.suspension {
+            found.push(format!(
+                "node {node} takes no part, because {}; see rowctl doctor",
+                suspension.reason
+            ));
+            continue;
+        }
         if status.clock_jump_us > 0 {
             let ahead_s = status.clock_jump_us / 1_000_000;
             found.push(format!(
@@ -157,7 +167,7 @@ fn problems(known: &Known, shards: &[Shard]) -> Vec<String> {
         } else if !status.clock_checked {
             found.push(format!("node {node}: no majority confirms its clock"));
         }
-        let refused = status.refused_nodes.iter();
+        let refused = status.refused_nodes.iter().filter(|refused| !is_suspended(refused.node));
         found.extend(refused.map(|it| format!("nodes {node} and {}: {}", it.node, it.reason)));
     }
     for shard in shards {

@@ -49,7 +49,7 @@ pub struct Survey {
     pub cluster_version: Option<u32>,
     /// The newest version that this rowctl or any node supports.
     pub target_version: u32,
-    /// True if all nodes answer, and an earlier program would start on each.
+    /// True if all nodes answer, none is suspended, and an earlier program would start on each.
     pub can_go_back: bool,
     pub nodes: Vec<Node>,
     pub shards: Vec<Shard>,
@@ -148,8 +148,21 @@ impl Survey {
         } else {
             Stage::Upgrading
         };
-        let can_go_back =
-            matches!(stage, Stage::Upgrading | Stage::Ready) && nodes.iter().all(|node| node.alive);
+
+        // An earlier release would vote with a store in doubt.
+        let suspended: Vec<u64> = known
+            .values()
+            .flatten()
+            .filter(|status| status.suspension.is_some())
+            .map(|status| status.node)
+            .collect();
+        obstacles.extend(suspended.iter().map(|node| {
+            format!("node {node} takes no part because of its store: see rowctl doctor, and don't roll back before its repair")
+        }));
+
+        let can_go_back = matches!(stage, Stage::Upgrading | Stage::Ready)
+            && nodes.iter().all(|node| node.alive)
+            && suspended.is_empty();
         Self { stage, cluster_version, target_version, can_go_back, nodes, shards, obstacles }
     }
 

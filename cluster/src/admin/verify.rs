@@ -53,9 +53,27 @@ pub(crate) async fn run(context: &Context) -> anyhow::Result<Report> {
     let checking = Instant::now();
     // First, since an audit that reads a damaged block stops its node.
     report.problems = integrity::check_now(&map.nodes).await;
-    report.problems.extend(integrity::findings(&map.nodes).await);
-    let deadline = deadline + checking.elapsed();
-    let checks = map.shards.iter().map(|shard| check(&endpoints, &map, shard.shard, deadline));
+
+    // A suspended node has no replicas, so there is nothing to wait for.
+    let statuses = admin::statuses(&map).await.into_values().flatten();
+    let suspended: Vec<u64> =
+        statuses.filter(|status| status.suspension.is_some()).map(|status| status.node).collect();
+    let findings = integrity::findings(&map.nodes).await;
+    if findings.is_empty() && !suspended.is_empty() {
+        report
+            .problems
+            .push("a node's store was replaced during the check: run it again".to_owned());
+    }
+    report.problems.extend(findings);
+
+    let deadline = if suspended.is_empty() {
+        deadline + checking.elapsed()
+    } else {
+        Instant::now() + LISTEN_WAIT
+    };
+
+    let checks =
+        map.shards.iter().map(|shard| check(&endpoints, &map, shard.shard, &suspended, deadline));
     for (shard, problems) in futures_util::future::join_all(checks).await {
         report.shards.push(shard);
         report.problems.extend(problems);
@@ -84,8 +102,8 @@ struct Place {
     is_silent: bool,
 }
 
-/// Returns where the replicas of a shard are.
-fn places(map: &v1::ClusterMap, shard: u32) -> Vec<Place> {
+/// Returns where the replicas of a shard are, without those of suspended nodes.
+fn places(map: &v1::ClusterMap, shard: u32, suspended: &[u64]) -> Vec<Place> {
     let addr = |node| map.nodes.iter().find(|known| known.node == node).map(|it| it.addr.clone());
     let entry = map.shards.iter().find(|entry| entry.shard == shard);
     let replicas = entry.map_or(&[][..], |entry| &entry.replicas);
@@ -94,18 +112,19 @@ fn places(map: &v1::ClusterMap, shard: u32) -> Vec<Place> {
         addr: addr(it.node).unwrap_or_default(),
         is_silent: false,
     };
-    replicas.iter().map(place).collect()
+    replicas.iter().filter(|replica| !suspended.contains(&replica.node)).map(place).collect()
 }
 
 async fn check(
     endpoints: &[String],
     map: &v1::ClusterMap,
     id: u32,
+    suspended: &[u64],
     deadline: Instant,
 ) -> (Shard, Vec<String>) {
     let mut shard = Shard { id, ..Shard::default() };
-    let mut places = places(map, id);
-    let (digest, mut problems) = agree(endpoints, id, &mut places, deadline).await;
+    let mut places = places(map, id, suspended);
+    let (digest, mut problems) = agree(endpoints, id, &mut places, suspended, deadline).await;
     if let Some(digest) = digest {
         shard.revision = Some(digest.revision);
         shard.digest = Some(hex::encode(&digest.digest));
@@ -143,6 +162,7 @@ async fn agree(
     endpoints: &[String],
     shard: u32,
     places: &mut Vec<Place>,
+    suspended: &[u64],
     deadline: Instant,
 ) -> (Option<v1::DigestReply>, Vec<String>) {
     let (mut min_index, began) = (0, Instant::now());
@@ -188,7 +208,7 @@ async fn agree(
         tokio::time::sleep(POLL).await;
         // A replica may just have moved, and not every node has heard of it.
         if let Ok(map) = admin::map(endpoints).await {
-            *places = self::places(&map, shard);
+            *places = self::places(&map, shard, suspended);
         }
     }
 }

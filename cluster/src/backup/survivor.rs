@@ -35,6 +35,9 @@ use crate::admin::majority::named;
 use crate::reporter::Reporter;
 use crate::{admin, process};
 
+/// The file that marks a directory as a store that a repair has set aside.
+const KEPT_LABEL: &str = "kept.json";
+
 const WARNING: &str = "THIS BACKUP WAS MADE WITHOUT A MAJORITY, AND MAY LACK ACKNOWLEDGED WRITES. Bookings, payments, \
     refunds and scans that only the lost nodes had stored are missing, so their seats can be sold again. It may also \
     contain writes whose callers never got an answer. Once it is restored, the old nodes must never run again: they \
@@ -49,7 +52,7 @@ pub struct Args {
     #[arg(long)]
     pub from_survivor: bool,
     /// Data directory of a stopped node, which is read and not changed. Repeat it for several nodes. Running nodes are
-    /// asked too if --endpoints or --data names them.
+    /// asked too if --endpoints or --data names them, unless this is a store.kept-N.
     #[arg(long, value_name = "DIR", requires = "from_survivor")]
     pub node_data: Vec<PathBuf>,
     /// Take a shard from this backup or location if no replica survives, or if it has entries that the survivors lack.
@@ -142,12 +145,19 @@ pub async fn create(
     let began = Timestamp::now();
     let scratch = args.scratch.clone().unwrap_or_else(std::env::temp_dir);
     source::sweep(&scratch, reporter);
+
+    // A kept store is named in order to save what the cluster lacks, and the running nodes would outrank it.
+    let is_kept = args.node_data.iter().any(|data| data.join(KEPT_LABEL).exists());
+    let endpoints = if is_kept { &[] } else { endpoints };
+
     let mut survivors = running(endpoints, args.node_data.is_empty(), reporter).await?;
     for data in &args.node_data {
         reporter.note(&format!("copying {}", data.display()));
         let _copying = reporter.spinner("copying");
         let survivor = stopped(data, &scratch).await;
-        survivors.push(survivor.with_context(|| format!("read {}", data.display()))?);
+        survivors.push(survivor.with_context(|| {
+            format!("read {} (leave it out to go on without it)", data.display())
+        })?);
     }
     let surveys: Vec<_> = survivors.iter().map(|survivor| &survivor.survey).collect();
     let (cluster, count) = cluster_of(&surveys)?;
@@ -182,7 +192,10 @@ pub async fn create(
         for survivor in ranked(&surveys, shard).into_iter().map(|it| &survivors[it]) {
             let node = survivor.survey.node;
             let written = match survivor.open(shard).await {
-                Ok((last, _)) if earlier.is_some_and(|(_, _, it)| !last.includes(it)) => {
+                Ok((last, _))
+                    if !survivor.survey.is_forked
+                        && earlier.is_some_and(|(_, _, it)| !last.includes(it)) =>
+                {
                     problems.push(format!("node {node} lacks entries that the location has"));
                     continue;
                 }
@@ -195,6 +208,7 @@ pub async fn create(
                 Ok((last, (file, halted))) => {
                     problems
                         .extend(halted.map(|why| format!("the end of its log is left out: {why}")));
+                    problems.extend(caveat(&survivor.survey));
                     saved = Some((Some(node), last.leader, file));
                     break;
                 }
@@ -245,13 +259,25 @@ fn cluster_of(surveys: &[&v1::SurveyReply]) -> anyhow::Result<(String, u32)> {
     Ok((cluster, first.shards))
 }
 
-/// Returns the positions of the surveys that have a readable replica of the shard, the most advanced first.
+/// Returns the positions of the surveys that have a readable replica of the shard, the most advanced first. A
+/// forked store precedes all others: it was named in order to save what they lack.
 fn ranked(surveys: &[&v1::SurveyReply], shard: u32) -> Vec<usize> {
     let ends = surveys.iter().enumerate().filter_map(|(position, survey)| {
         let it = survey.replicas.iter().find(|it| it.shard == shard && it.error.is_empty())?;
-        Some((std::cmp::Reverse((it.term, it.leader, it.index)), position))
+        Some((std::cmp::Reverse((survey.is_forked, it.term, it.leader, it.index)), position))
     });
     ends.collect::<BTreeSet<_>>().into_iter().map(|(_, position)| position).collect()
+}
+
+/// Says what is known to be wrong with a survivor's store.
+fn caveat(survey: &v1::SurveyReply) -> Option<String> {
+    let v1::SurveyReply { node, doubt, is_forked, .. } = survey;
+    let effect = if *is_forked {
+        "the other nodes' later sales are missing"
+    } else {
+        "acknowledged writes are probably missing"
+    };
+    (!doubt.is_empty()).then(|| format!("{effect}: on node {node}, {doubt}"))
 }
 
 fn unreadable(surveys: &[&v1::SurveyReply], shard: u32) -> Vec<String> {
@@ -516,6 +542,7 @@ mod tests {
             shards: 4,
             replicas,
             incarnation: node,
+            ..v1::SurveyReply::default()
         }
     }
 

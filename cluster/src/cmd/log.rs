@@ -29,6 +29,9 @@ enum Action {
         /// Also show the commands' contents, which include names, addresses and password hashes of users.
         #[arg(long)]
         details: bool,
+        /// Show the entries that later leaders have replaced on --node, which keeps them for a week.
+        #[arg(long, requires = "node")]
+        truncated: bool,
     },
     /// Skip an entry that no replica can apply. Its commands have no effect.
     ///
@@ -47,8 +50,14 @@ enum Action {
 
 pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     match args.action {
-        Action::Show { shard, from, count, node, details } => {
-            let entries = log::read(context, shard, from, count, node, details).await?;
+        Action::Show { shard, from, count, node, details, truncated } => {
+            let entries = match node.filter(|_| truncated) {
+                Some(node) => {
+                    log::read_truncated(context, node, shard, from.unwrap_or(0), count, details)
+                        .await?
+                }
+                None => log::read(context, shard, from, count, node, details).await?,
+            };
             output.show(&entries, |entries| text(entries))?;
             Ok(true)
         }

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 use serde::Serialize;
 
 use crate::admin::diagnosis::printable;
-use crate::admin::maintenance;
 use crate::admin::nodes::{self, Expected, Node};
 use crate::admin::repair::{self, Outcome};
+use crate::admin::{accept_loss, maintenance};
 use crate::backup::mib;
 use crate::cmd::output::Output;
 use crate::context::Context;
@@ -95,10 +95,16 @@ enum Action {
     },
     /// Rebuild a damaged node from the other replicas, and wait until that is done.
     ///
-    /// The node keeps its id, flags and certificate. It deletes its store once no shard needs it, and gets a new copy.
+    /// The node keeps its id, flags and certificate. It sets its store aside once no shard needs it, and gets a new
+    /// copy.
     /// If the node has stopped or refuses to start, run this first, and then start it as usual. Sales go on meanwhile.
     /// If you interrupt this command, the repair goes on; run it again to follow it.
     Repair(repair::Args),
+    /// Let a node whose store is in doubt vote again. ACKNOWLEDGED WRITES MAY BE LOST.
+    ///
+    /// This is the last resort when the nodes that have those writes are gone for good, or there is only one node. It is
+    /// refused while the node can be repaired instead. The node keeps a copy of its store as it was.
+    AcceptLoss(accept_loss::Args),
     /// Compact a node's store, which frees the disk space of deleted and overwritten data.
     ///
     /// Nodes do this gradually by themselves; run it to get the space back at once. A replica that has moved away is
@@ -183,6 +189,16 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
             let outcome = Box::pin(repair::repair(&args, context, start)).await?;
             output.show(&Repaired { node: args.node, outcome }, text_of_repaired)?;
         }
+        Action::AcceptLoss(args) => {
+            Box::pin(accept_loss::run(&args, context)).await?;
+            let node = args.node;
+            say(
+                node,
+                format!(
+                    "node {node} takes part again. Look for lost sales: see \"A store in doubt\" in docs/operate/disasters.md"
+                ),
+            )?;
+        }
         Action::Compact { node } => {
             output.show(&maintenance::compact(context, node).await?, |it| {
                 let (before, after) = (mib(it.bytes_before), mib(it.bytes_after));
@@ -225,7 +241,7 @@ fn text_of_repaired(&Repaired { node, outcome }: &Repaired) -> String {
             format!("The repair of node {node} has started. Run {again} to see its progress.")
         }
         Outcome::WaitingForStart => format!(
-            "The shards no longer need the store of node {node}. Start the node as usual: it deletes the store, \
+            "The shards no longer need the store of node {node}. Start the node as usual: it sets the store aside, \
                  and gets a new copy. Then {again} shows the progress."
         ),
         Outcome::Repaired => {

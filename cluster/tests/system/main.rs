@@ -6,7 +6,7 @@ mod analytics;
 mod archive;
 mod backups;
 mod box_office;
-mod damaged_replica;
+mod damage;
 mod deployment;
 mod desk_ends;
 mod diagnosis;

@@ -9,6 +9,7 @@
 //! The code handles these failures:
 //! - The directory belongs to a running node, whose files change while they are copied: it is refused.
 //! - One replica is damaged: the store is opened anew for each shard, so the others can still be read.
+//! - The store is in doubt, or its newest log is damaged: it is read as far as it goes, and the caller is told.
 //! - An entry halts the replica: the state before it is saved, and the caller is told.
 //! - The process dies: a running node deletes the old checkpoint at its next start.
 
@@ -27,6 +28,8 @@ use prost::Message as _;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId, backup, v1};
 use rowlock_raft_store::audit::ChangeBytes;
+use rowlock_raft_store::engine::mark::Marking;
+use rowlock_raft_store::engine::wal;
 use rowlock_raft_store::reserve::Level;
 use rowlock_raft_store::snapshot::{BackupPoint, SnapshotReader};
 use rowlock_raft_store::store::{self, Identity, Store, Tuning};
@@ -36,6 +39,7 @@ use tokio::sync::OwnedMutexGuard;
 use crate::base::change_bytes::change_bytes;
 use crate::base::meta::{self, IdentityFile, Layout};
 use crate::base::version::VersionStore as _;
+use crate::health::integrity::{Suspension, kept_stores};
 
 /// The subcommand's name, given as the first argument.
 pub const NAME: &str = "read-survivor";
@@ -71,7 +75,15 @@ pub fn run(args: &Args) -> anyhow::Result<()> {
     match args.shard {
         None => {
             copy_files(&args.data.join("store"), &copy.dir)?;
-            backup::write_chunk(&copy.survey()?.encode_to_vec(), &mut out)?;
+            let loss = mend(&copy.dir).context("prepare the copy")?;
+
+            let doubt = copy.doubt_about(&args.data).unwrap_or_default();
+            let survey = v1::SurveyReply {
+                is_forked: doubt.fork.is_some(),
+                doubt: loss.unwrap_or(doubt.reason),
+                ..copy.survey()?
+            };
+            backup::write_chunk(&survey.encode_to_vec(), &mut out)?;
         }
         Some(shard) => {
             let Saved { first, mut reader } = copy.save(ShardId(shard))?;
@@ -101,6 +113,36 @@ fn copy_files(from: &Path, to: &Path) -> anyhow::Result<()> {
     }
     ensure!(!is_locked(from)?, running);
     Ok(())
+}
+
+/// Returns the highest number among the files with this prefix and suffix.
+fn newest_file(store: &Path, prefix: &str, suffix: &str) -> std::io::Result<Option<u64>> {
+    let mut newest = None;
+    for entry in fs::read_dir(store)? {
+        let name = entry?.file_name();
+        let digits = name.to_str().and_then(|name| name.strip_prefix(prefix)?.strip_suffix(suffix));
+        newest = newest.max(digits.and_then(|digits| digits.parse::<u64>().ok()));
+    }
+    Ok(newest)
+}
+
+/// Makes the copy of a damaged store fit to be opened, as far as that leaves a state that the store once had. Returns
+/// what was lost in doing so.
+fn mend(copy: &Path) -> std::io::Result<Option<String>> {
+    let current = copy.join("CURRENT");
+    let named = fs::read_to_string(&current).unwrap_or_default();
+    if !named.strip_suffix('\n').is_some_and(|name| copy.join(name).is_file())
+        && let Some(number) = newest_file(copy, "MANIFEST-", "")?
+    {
+        fs::write(current, format!("MANIFEST-{number:06}\n"))?;
+    }
+
+    // Cutting an older log would leave a hole before later writes.
+    let Some(number) = newest_file(copy, "", ".log")? else { return Ok(None) };
+    let name = format!("{number:06}.log");
+    let is_cut = wal::cut_at_damage(&copy.join(&name))?;
+    Ok(is_cut
+        .then(|| format!("the store's file {name} is damaged, and was read only up to the damage")))
 }
 
 /// Returns true if another process holds RocksDB's lock on the store. Takes no lock itself.
@@ -137,10 +179,27 @@ struct StoreCopy {
 }
 
 impl StoreCopy {
+    fn identity(&self) -> Identity {
+        Identity { cluster: self.layout.cluster.0, node: self.node, replicas: BTreeMap::new() }
+    }
+
+    /// Returns the reason why a node would not use the original of this copy.
+    fn doubt_about(&self, data: &Path) -> Option<Suspension> {
+        Suspension::load(data).ok().flatten().or_else(|| {
+            let tuning = Tuning {
+                marking: Marking::Checked,
+                open_files_max: OPEN_FILES_MAX,
+                ..Tuning::default()
+            };
+            let original =
+                store::Config { dir: data.join("store"), identity: self.identity(), tuning };
+            Some(Suspension::of(Store::check(&original).err()?.doubt()?, None))
+        })
+    }
+
     fn open(&self) -> anyhow::Result<Store> {
-        let Self { dir, node, layout } = self;
-        let identity =
-            Identity { cluster: layout.cluster.0, node: *node, replicas: BTreeMap::new() };
+        let Self { dir, layout, .. } = self;
+        let identity = self.identity();
         // The clock bound and the encoding of changes decide what the entries do, so they must be the node's.
         let tuning = Tuning {
             inventory: rowlock_core::Config { clock_bound_ms: layout.clock_bound_ms },
@@ -177,6 +236,7 @@ impl StoreCopy {
             shards: self.layout.shards,
             replicas: replicas.collect(),
             incarnation: incarnation.0,
+            ..v1::SurveyReply::default()
         })
     }
 
@@ -231,6 +291,31 @@ pub(crate) struct Checkpoint {
 }
 
 impl Checkpoint {
+    /// Copies the store that a suspended node keeps closed.
+    pub(crate) fn of_closed(
+        data: &Path,
+        node: NodeId,
+        layout: Layout,
+        turn: OwnedMutexGuard<()>,
+    ) -> anyhow::Result<Self> {
+        delete_checkpoint(data);
+        let checkpoint =
+            Self { copy: StoreCopy { dir: data.join(CHECKPOINT), node, layout }, _turn: turn };
+
+        kept_stores::copy_store(data, &checkpoint.copy.dir).context("copy the store")?;
+        mend(&checkpoint.copy.dir).context("prepare the copy")?;
+        Ok(checkpoint)
+    }
+
+    pub(crate) fn survey(&self) -> anyhow::Result<v1::SurveyReply> {
+        self.copy.survey()
+    }
+
+    /// Saves a shard. Keep the checkpoint until the shard is read.
+    pub(crate) fn into_saved(self, shard: ShardId) -> anyhow::Result<(Saved, Self)> {
+        Ok((self.copy.save(shard)?, self))
+    }
+
     /// Makes a checkpoint, and saves a shard from it. Keep the checkpoint until the shard is read.
     pub(crate) fn save(
         store: &Store,
@@ -251,7 +336,7 @@ impl Checkpoint {
             .engine()
             .checkpoint(&checkpoint.copy.dir)
             .context("make a checkpoint of the store")?;
-        Ok((checkpoint.copy.save(shard)?, checkpoint))
+        checkpoint.into_saved(shard)
     }
 }
 

@@ -120,6 +120,10 @@ pub struct Placement {
     /// nodes the same value [default: never].
     #[arg(long, value_name = "SECONDS", value_parser = clap::value_parser!(u64).range(1..=31_536_000))]
     pub rebuild_after_seconds: Option<u64>,
+    /// If this node's store has lost writes, wait for `rowctl node repair` instead of getting a new copy from the other
+    /// nodes.
+    #[arg(long)]
+    pub no_automatic_repair: bool,
 }
 
 /// Certificate files, and whether callers without TLS are accepted too.

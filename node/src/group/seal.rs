@@ -12,15 +12,17 @@
 //! - An entry is in flight: [`Seal::change`] returns after its answers, so the log then has all that was acknowledged.
 //! - An API server was forgotten: it can read nothing to act on at the payment provider, and is no longer ready.
 //! - The node restarts: the file is read before any group runs. If it is damaged, the node does not start.
+//! - The node has lost the file: it counts as sealed from its handshake with a sealed peer, which precedes any election.
 //! - Two operators seal at once: a seal never goes back to draining, and another one never replaces it.
 
+use std::collections::BTreeSet;
 use std::io::{self, ErrorKind};
 use std::path::Path;
-use std::sync::atomic::{AtomicI32, Ordering};
+use std::sync::PoisonError;
+use std::sync::atomic::{AtomicBool, AtomicI32, Ordering};
 
-use prost::Message as _;
-use rowlock_proto::v1;
 use rowlock_proto::v1::seal::Stage;
+use rowlock_proto::{NodeId, v1};
 use rowlock_types::access::UserKind;
 use rowlock_types::risk::RiskCommand;
 use rowlock_types::{
@@ -28,7 +30,7 @@ use rowlock_types::{
 };
 use tokio::sync::{Mutex, RwLock, RwLockReadGuard};
 
-use crate::base::meta::write_synced;
+use crate::base::meta::{read_checked, write_checked};
 use crate::group::Query;
 
 pub(crate) const ALARM: &str = "sealed";
@@ -42,16 +44,15 @@ pub(crate) struct Seal {
     current: Mutex<v1::Seal>,
     /// Held for reading by each proposer that has an entry in flight.
     proposing: RwLock<()>,
+    /// Peers that were sealed when they connected, while this node was not.
+    sealed_peers: std::sync::Mutex<BTreeSet<NodeId>>,
+    has_sealed_peer: AtomicBool,
 }
 
 impl Seal {
     /// Reads the stored seal, if there is one.
     pub(crate) async fn load(&self, data: &Path) -> io::Result<()> {
-        let seal = match std::fs::read(data.join(FILE)) {
-            Ok(bytes) => v1::Seal::decode(&bytes[..]).map_err(io::Error::other)?,
-            Err(error) if error.kind() == ErrorKind::NotFound => return Ok(()),
-            Err(error) => return Err(error),
-        };
+        let Some(seal) = read_checked::<v1::Seal>(data, FILE)? else { return Ok(()) };
         if seal.stage() == Stage::Open {
             return Err(io::Error::other("the file is damaged"));
         }
@@ -67,6 +68,10 @@ impl Seal {
         data: &Path,
         wanted: Option<v1::Seal>,
     ) -> io::Result<v1::Seal> {
+        if wanted.as_ref().is_some_and(|wanted| wanted.stage() == Stage::Open) {
+            self.change_sealed_peers(BTreeSet::clear);
+        }
+
         let mut current = self.current.lock().await;
         let is_allowed = |wanted: &v1::Seal| match (current.stage(), wanted.stage()) {
             (Stage::Open, next) => next != Stage::Open,
@@ -80,7 +85,7 @@ impl Seal {
                 std::fs::File::open(data)?.sync_all()?;
                 v1::Seal::default()
             } else {
-                write_synced(data, &data.join(FILE), &wanted.encode_to_vec())?;
+                write_checked(data, FILE, &wanted)?;
                 wanted
             };
             self.stage.store(current.stage, Ordering::SeqCst);
@@ -96,7 +101,38 @@ impl Seal {
         self.proposing.read().await
     }
 
+    /// Takes on the seal of a peer that connects.
+    pub(crate) fn follow_peer(&self, peer: NodeId) {
+        if self.own_stage() == Stage::Open {
+            tracing::warn!(%peer, "a peer is sealed: this node proposes no commands either");
+            self.change_sealed_peers(|peers| _ = peers.insert(peer));
+        }
+    }
+
+    /// Gives up the seal of a peer that no longer has one.
+    pub(crate) fn forget_peer(&self, peer: NodeId) {
+        self.change_sealed_peers(|peers| _ = peers.remove(&peer));
+    }
+
+    fn change_sealed_peers(&self, change: impl FnOnce(&mut BTreeSet<NodeId>)) {
+        let mut peers = self.sealed_peers.lock().unwrap_or_else(PoisonError::into_inner);
+        change(&mut peers);
+        self.has_sealed_peer.store(!peers.is_empty(), Ordering::SeqCst);
+    }
+
+    /// A seal that was taken on from a peer is not passed on, or two nodes could keep each other sealed.
+    pub(crate) fn is_sealed_here(&self) -> bool {
+        self.own_stage() == Stage::Sealed
+    }
+
     fn stage(&self) -> Stage {
+        match self.own_stage() {
+            Stage::Open if self.has_sealed_peer.load(Ordering::SeqCst) => Stage::Sealed,
+            own => own,
+        }
+    }
+
+    fn own_stage(&self) -> Stage {
         Stage::try_from(self.stage.load(Ordering::SeqCst)).unwrap_or(Stage::Sealed)
     }
 
@@ -218,6 +254,22 @@ mod tests {
         ];
         node.change(dir.path(), seal(1, Stage::Draining)).await.unwrap();
         assert_eq!(commands.each_ref().map(|it| node.refuses(it)), [false, false, false, true]);
+    }
+
+    #[tokio::test]
+    async fn node_that_lost_its_seal_sells_nothing_beside_a_sealed_peer_until_that_is_undone() {
+        let dir = tempfile::tempdir().unwrap();
+        let node = Seal::default();
+        let is_refused = || node.refuses(&Kind::ExpireDue { max: 1 });
+
+        node.follow_peer(NodeId(2));
+        assert!(is_refused() && !node.is_sealed_here());
+        node.forget_peer(NodeId(2));
+        assert!(!is_refused());
+
+        node.follow_peer(NodeId(2));
+        node.change(dir.path(), seal(1, Stage::Open)).await.unwrap();
+        assert!(!is_refused());
     }
 
     #[tokio::test]

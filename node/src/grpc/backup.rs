@@ -22,7 +22,7 @@ use futures_util::stream::{self, BoxStream, StreamExt as _};
 use openraft::async_runtime::WatchReceiver as _;
 use rowlock_proto::backup::REVISIONS_SKIPPED;
 use rowlock_proto::version::ClusterVersion;
-use rowlock_proto::{NodeId, v1};
+use rowlock_proto::{NodeId, ShardId, v1};
 use rowlock_raft_store::snapshot::{self, Restore, SnapshotReader, SnapshotReceiver};
 use rowlock_raft_store::store::Store;
 use rowlock_raft_store::types::{Incarnation, ReplicaLocation};
@@ -57,6 +57,8 @@ pub(crate) struct Service {
     pub(crate) map: CurrentMap,
     pub(crate) here: NodeId,
     pub(crate) incarnation: Incarnation,
+    /// The reason, if the node is suspended. Survivors are then read from a copy of its closed store.
+    pub(crate) suspended: Option<String>,
     pub(crate) groups: Arc<Groups>,
     pub(crate) clock: Arc<Clock>,
     pub(crate) transports: Arc<Transports>,
@@ -113,6 +115,14 @@ impl Service {
         &self,
         _request: Request<v1::SurveyRequest>,
     ) -> Result<Response<v1::SurveyReply>, Status> {
+        if let Some(reason) = &self.suspended {
+            let copy = self.copy_closed_store().await?;
+            let survey = blocking(move || copy.survey()).await?;
+            let survey =
+                survey.map_err(|error| Status::failed_precondition(format!("{error:#}")))?;
+            return Ok(Response::new(v1::SurveyReply { doubt: reason.clone(), ..survey }));
+        }
+
         let layout = self.map.borrow().layout;
         let surviving = |group: Arc<Group>| {
             Some(survivor::surviving(group.shard(), group.state().last_log_id()?))
@@ -123,18 +133,36 @@ impl Service {
             shards: layout.shards,
             replicas: self.groups.iter().filter_map(surviving).collect(),
             incarnation: self.incarnation.0,
+            ..v1::SurveyReply::default()
         }))
+    }
+
+    async fn copy_closed_store(&self) -> Result<Checkpoint, Status> {
+        let turn = Arc::clone(&self.checkpointing).lock_owned().await;
+        let data = Arc::clone(&self.data);
+        let here = self.here;
+        let layout = self.map.borrow().layout;
+
+        let copied = blocking(move || Checkpoint::of_closed(&data, here, layout, turn)).await?;
+        copied.map_err(|error| Status::failed_precondition(format!("{error:#}")))
     }
 
     async fn save_survivor(
         &self,
         request: Request<v1::SaveSurvivorRequest>,
     ) -> Result<Response<Parts>, Status> {
-        let shard = replica(&self.groups, request.into_inner().shard)?.shard();
-        let turn = Arc::clone(&self.checkpointing).lock_owned().await;
-        let (store, data) = (Arc::clone(&self.store), Arc::clone(&self.data));
-        let layout = self.map.borrow().layout;
-        let saved = blocking(move || Checkpoint::save(&store, &data, layout, shard, turn)).await?;
+        let shard = ShardId(request.into_inner().shard);
+        let saved = if self.suspended.is_some() {
+            let copy = self.copy_closed_store().await?;
+            blocking(move || copy.into_saved(shard)).await?
+        } else {
+            replica(&self.groups, shard.0)?;
+            let turn = Arc::clone(&self.checkpointing).lock_owned().await;
+            let (store, data) = (Arc::clone(&self.store), Arc::clone(&self.data));
+            let layout = self.map.borrow().layout;
+            blocking(move || Checkpoint::save(&store, &data, layout, shard, turn)).await?
+        };
+
         let (Saved { first, reader }, checkpoint) =
             saved.map_err(|error| Status::failed_precondition(format!("{error:#}")))?;
         tracing::info!(%shard, "reading this replica and its whole log for a backup");

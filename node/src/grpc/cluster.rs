@@ -90,6 +90,8 @@ impl Service {
             replicas: self.groups.iter().map(|group| replica_status(&group)).collect(),
             clock_jump_us: reading.jump_us,
             refused_nodes: self.peers.refused(),
+            suspension: self.integrity.reported_suspension(),
+            kept_stores: self.integrity.kept_stores(),
             take_over: self.take_over.get(),
             commit: crate::base::BUILD.commit.to_owned(),
             cluster_version_max: self.versions.supported.number(),

@@ -150,6 +150,7 @@ fn settings(config: &Config) -> Vec<v1::NodeSetting> {
         ("shards", config.shards.to_string()),
         ("replicas", config.replicas.to_string()),
         ("zone", config.placement.zone.clone().unwrap_or_default()),
+        ("no-automatic-repair", config.placement.no_automatic_repair.to_string()),
         ("rebuild-after-seconds", or_default(config.placement.rebuild_after_seconds)),
         ("bootstrap", config.bootstrap.to_string()),
         ("clock-bound-ms", config.clock_bound_ms().to_string()),

@@ -25,7 +25,7 @@ use super::status::check_addressee;
 use crate::base::meta::{CurrentMap, Map};
 use crate::group::{Group, Groups};
 use crate::health::Health;
-use crate::health::integrity::{repair, store_health};
+use crate::health::integrity::{Integrity, repair};
 use crate::membership::map_sync::{RECORD_SHARD, own_record, poll_peers, record_of};
 use crate::membership::moves::{Replicas, committed_members};
 use crate::membership::record::{self, Refused};
@@ -47,6 +47,7 @@ pub(crate) struct Service {
     pub(crate) replicas: Arc<Replicas>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) health: Arc<Health>,
+    pub(crate) integrity: Arc<Integrity>,
 }
 
 serve! {
@@ -72,7 +73,7 @@ impl Service {
             shards: map.layout.shards,
             replicas: map.layout.replicas,
             clock_bound_ms: map.layout.clock_bound_ms,
-            store: Some(store_health(&self.groups, self.here.incarnation.0)),
+            store: Some(self.integrity.store_health()),
             zone: map.zone(self.here.node).unwrap_or_default().to_owned(),
             leaders_drained: self.health.is_drained(),
             reached: map.zones.keys().map(|node| node.0).collect(),
@@ -115,6 +116,9 @@ impl Service {
         }
         if self.map.borrow().discarded_stores(self.here.node).contains(&self.here.incarnation.0) {
             return Err(Status::unavailable("the store is being replaced"));
+        }
+        if self.here.is_suspended() {
+            return Err(Status::unavailable("the store is in doubt"));
         }
         let replicas = Arc::clone(&self.replicas);
         // A task of its own, so that it is not cancelled half-way if the other side disconnects.
@@ -189,7 +193,7 @@ impl Service {
                     off_thread(&mut next, move |it| record::observe(it, &polled.zones)).await?;
                 }
             }
-            let node = self.decide(change, &mut next).await?;
+            let node = self.decide(change, group.state().version(), &mut next).await?;
             if next == now {
                 return Ok(v1::ChangeReply { record: Some(now), node });
             }
@@ -232,7 +236,8 @@ impl Service {
     async fn check_first(&self, change: &Change) -> Result<(), Status> {
         let lost = match change {
             Change::Replace(v1::ReplaceNode { node, .. })
-            | Change::Repair(v1::RepairNode { node, .. }) => *node,
+            | Change::Repair(v1::RepairNode { node, .. })
+            | Change::RepairAutomatically(v1::RepairNode { node, .. }) => *node,
             _ => 0,
         };
         for (node, members) in self.peers.all_members() {
@@ -277,7 +282,12 @@ impl Service {
 
     /// Applies a change to the record, or returns why it can't. Returns the id of the node that was added or took
     /// another's place, and 0 for other changes.
-    async fn decide(&self, change: &Change, next: &mut ClusterRecord) -> Result<u64, Status> {
+    async fn decide(
+        &self,
+        change: &Change,
+        version: ClusterVersion,
+        next: &mut ClusterRecord,
+    ) -> Result<u64, Status> {
         let decided = match change {
             Change::Add(v1::AddNode { addr }) => {
                 let addr = addr.clone();
@@ -288,7 +298,9 @@ impl Service {
             }
             Change::Remove(v1::RemoveNode { node }) => {
                 let map = Arc::clone(&self.map.borrow());
-                let shards = shards_on(&poll_peers(&map, &self.groups, &self.peers).await, *node)?;
+                let map = poll_peers(&map, &self.groups, &self.peers).await;
+                repair::check_fork(&map, NodeId(*node)).map_err(Status::failed_precondition)?;
+                let shards = shards_on(&map, *node)?;
                 let is_unused = shards == 0 && !self.is_up(NodeId(*node));
                 let node = *node;
                 let removed = match is_unused {
@@ -307,18 +319,27 @@ impl Service {
                 if next.nodes.iter().any(|known| known.node == *node) {
                     let map = Arc::clone(&self.map.borrow());
                     let map = self.poll_without(&map, NodeId(*node)).await;
+                    repair::check_fork(&map, NodeId(*node)).map_err(Status::failed_precondition)?;
                     check_without(&map, NodeId(*node), |node| self.is_up(node))?;
                 }
                 let (node, addr) = (*node, addr.clone());
                 off_thread(next, move |it| record::replace(it, node, &addr)).await?
             }
-            Change::Repair(v1::RepairNode { node, stores }) => {
+            Change::Repair(v1::RepairNode { node, stores })
+            | Change::RepairAutomatically(v1::RepairNode { node, stores }) => {
                 let map = Map { record: next.clone(), ..Map::clone(&self.map.borrow()) };
                 let mut map = self.poll_without(&map, NodeId(*node)).await;
-                let own = store_health(&self.groups, self.here.incarnation.0);
-                map.stores.insert(self.here.node, Some(own));
+                map.stores.insert(self.here.node, Some(self.integrity.store_health()));
+
+                repair::check_fork(&map, NodeId(*node)).map_err(Status::failed_precondition)?;
                 repair::check_peers(&map, NodeId(*node), |node| self.is_up(node))
                     .map_err(Status::failed_precondition)?;
+                if matches!(change, Change::RepairAutomatically(_)) {
+                    repair::check_automatic(&map, NodeId(*node))
+                        .map_err(Status::failed_precondition)?;
+                    repair::check_version(&map, version).map_err(Status::failed_precondition)?;
+                }
+
                 record::discard(next, *node, stores).map(|()| 0)
             }
             Change::Move(v1::MoveReplica { shard, from, to }) => {

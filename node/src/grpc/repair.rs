@@ -5,7 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use openraft::EntryPayload as Payload;
 use rowlock_core::codec;
-use rowlock_proto::v1;
+use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::reserve::Level;
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::types::{Entry, Snapshot};
@@ -16,7 +16,7 @@ use super::backup::{damaged, next, push};
 use super::service::serve;
 use super::status::{blocking, check_addressee, replica};
 use crate::group::Groups;
-use crate::health::integrity::Integrity;
+use crate::health::integrity::{Integrity, Witness};
 use crate::membership::moves::Replicas;
 use crate::net::LocalNode;
 
@@ -29,6 +29,7 @@ pub(crate) struct Service {
     pub(crate) groups: Arc<Groups>,
     pub(crate) here: LocalNode,
     pub(crate) integrity: Arc<Integrity>,
+    pub(crate) witness: Arc<Witness>,
     pub(crate) replicas: Arc<Replicas>,
 }
 
@@ -36,6 +37,14 @@ impl Service {
     fn state(&self, shard: u32) -> Result<StateHandle, Status> {
         let group = replica(&self.groups, shard)?;
         Ok(group.state().clone())
+    }
+
+    fn check_node(&self, node: u64) -> Result<(), Status> {
+        let here = self.here.node;
+        if here.0 == node {
+            return Ok(());
+        }
+        Err(Status::failed_precondition(format!("meant for node {node}, this is {here}")))
     }
 }
 
@@ -49,6 +58,9 @@ serve! {
     check(v1::CheckRequest) -> v1::CheckReply;
     digest_at_cut(v1::CutRequest) -> v1::CutDigest;
     report_comparison(v1::Comparison) -> v1::ComparisonReply;
+    exchange_marks(v1::Hello) -> v1::Hello;
+    accept_loss(v1::AcceptLossRequest) -> v1::AcceptLossReply;
+    discard_fork(v1::DiscardForkRequest) -> v1::DiscardForkReply;
 }
 
 impl Service {
@@ -56,13 +68,20 @@ impl Service {
         &self,
         request: Request<v1::ReadLogRequest>,
     ) -> Result<Response<v1::ReadLogReply>, Status> {
-        let v1::ReadLogRequest { shard, from, count, details } = request.into_inner();
+        let v1::ReadLogRequest { shard, from, count, details, truncated } = request.into_inner();
         let state = self.state(shard)?;
-        let to = from.saturating_add(count.min(ENTRIES_MAX).into());
-        let entries = blocking(move || state.log_entries(from, to)).await?;
+        let count = count.min(ENTRIES_MAX);
+
+        let read = move || match truncated {
+            true => state.truncated_entries(from),
+            false => state.log_entries(from, from.saturating_add(count.into())),
+        };
+        let entries = blocking(read).await?;
         let entries = entries.map_err(|fault| Status::internal(fault.to_string()))?;
-        let entries = entries.iter().map(|entry| shown(entry, details)).collect();
-        Ok(Response::new(v1::ReadLogReply { entries }))
+
+        let entries =
+            entries.iter().take(count as usize).map(|entry| shown(entry, details)).collect();
+        Ok(Response::new(v1::ReadLogReply { entries, truncated }))
     }
 
     async fn prepare_skip(
@@ -149,6 +168,39 @@ impl Service {
         check_addressee(&self.here, request.get_ref().from.as_ref())?;
         self.integrity.record(request.into_inner());
         Ok(Response::new(v1::ComparisonReply {}))
+    }
+
+    async fn exchange_marks(
+        &self,
+        request: Request<v1::Hello>,
+    ) -> Result<Response<v1::Hello>, Status> {
+        let theirs = request.into_inner();
+        check_addressee(&self.here, Some(&theirs))?;
+        self.witness.check(&theirs).map_err(Status::failed_precondition)?;
+
+        let mut ours = self.here.hello(NodeId(theirs.from_node));
+        self.witness.add_marks(&mut ours);
+        Ok(Response::new(ours))
+    }
+
+    async fn accept_loss(
+        &self,
+        request: Request<v1::AcceptLossRequest>,
+    ) -> Result<Response<v1::AcceptLossReply>, Status> {
+        self.check_node(request.get_ref().node)?;
+        let accepted = self.integrity.accept_loss().await;
+        accepted.map_err(|error| Status::failed_precondition(format!("{error:#}")))?;
+        Ok(Response::new(v1::AcceptLossReply {}))
+    }
+
+    async fn discard_fork(
+        &self,
+        request: Request<v1::DiscardForkRequest>,
+    ) -> Result<Response<v1::DiscardForkReply>, Status> {
+        self.check_node(request.get_ref().node)?;
+        let discarded = self.integrity.discard_fork().await;
+        discarded.map_err(|error| Status::failed_precondition(format!("{error:#}")))?;
+        Ok(Response::new(v1::DiscardForkReply {}))
     }
 }
 

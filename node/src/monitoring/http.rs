@@ -43,6 +43,8 @@ pub(crate) struct NodeState {
     pub(crate) clock: Arc<Clock>,
     pub(crate) metrics: Arc<Metrics>,
     pub(crate) store: Arc<Store>,
+    /// The reason, if the node takes no part because of its store.
+    pub(crate) suspended: Option<String>,
     /// The data directory.
     pub(crate) data: PathBuf,
     pub(crate) access: Arc<Access>,
@@ -141,6 +143,10 @@ fn loading() -> Response {
 /// loss of its disk. If it passed for ready, a rolling restart would go on to stop a second replica of its shards.
 async fn ready(State(loaded): State<Loaded>, RawQuery(query): RawQuery) -> Response {
     let Some(port) = loaded.get() else { return loading() };
+    if let Some(reason) = &port.suspended {
+        return (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")).into_response();
+    }
+
     let mut missing: Vec<String> = port
         .groups
         .iter()

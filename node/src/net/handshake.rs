@@ -19,6 +19,9 @@
 //!
 //! The handshake ([`check_incarnation`]) enforces the same rule earlier, and reports a violation to the operator. Only
 //! the handshake keeps a wiped node from bootstrapping a group again.
+//!
+//! An old copy of a disk has the right incarnation. So the handshake also carries [`Evidence`] of how much each store
+//! has synced and committed, and both nodes check theirs before the first frame.
 
 use std::sync::Arc;
 
@@ -38,6 +41,22 @@ pub(crate) struct LocalNode {
     pub(crate) node: NodeId,
     pub(crate) incarnation: Incarnation,
     pub(crate) versions: Arc<Versions>,
+    /// `None` in a simulation, which has no connections.
+    pub(crate) evidence: Option<Arc<dyn Evidence>>,
+}
+
+/// What this node knows about its own store and those of its peers.
+pub(crate) trait Evidence: std::fmt::Debug + Send + Sync {
+    /// Returns true if this node takes no part, and so connects to no other.
+    fn is_suspended(&self) -> bool;
+    fn add_to_handshake(&self, hello: &mut v1::Hello);
+    /// Compares this node's store with a peer's handshake. After an error, no frame may pass.
+    fn check_handshake(&self, hello: &v1::Hello) -> Result<(), String>;
+    fn remembered(&self, peer: NodeId) -> Option<v1::StoreMark>;
+    /// Records a peer's mark. The peer must have checked the remembered one first, since this replaces it.
+    fn remember(&self, peer: NodeId, mark: v1::StoreMark);
+    /// Puts a peer in doubt that lacks entries which it acknowledged when it had the mark `then`.
+    fn report_lost_entries(&self, peer: NodeId, then: v1::StoreMark);
 }
 
 /// Another node, as its handshake describes it.
@@ -61,6 +80,32 @@ impl LocalNode {
             incarnation: self.incarnation.0,
             cluster_version_max: self.versions.supported.number(),
             cluster_version_initial: self.versions.initial.number(),
+            ..v1::Hello::default()
+        }
+    }
+
+    /// Returns the first message of a stream of frames, or of a snapshot.
+    pub(crate) fn handshake(&self, there: NodeId) -> v1::Hello {
+        let mut hello = self.hello(there);
+        if let Some(evidence) = &self.evidence {
+            evidence.add_to_handshake(&mut hello);
+        }
+        hello
+    }
+
+    pub(crate) fn is_suspended(&self) -> bool {
+        self.evidence.as_ref().is_some_and(|evidence| evidence.is_suspended())
+    }
+
+    /// See [`Evidence::check_handshake`].
+    pub(crate) fn check_store(&self, hello: &v1::Hello) -> Result<(), String> {
+        self.evidence.as_ref().map_or(Ok(()), |evidence| evidence.check_handshake(hello))
+    }
+
+    /// See [`Evidence::remember`].
+    pub(crate) fn remember(&self, peer: NodeId, mark: Option<v1::StoreMark>) {
+        if let Some((evidence, mark)) = self.evidence.as_ref().zip(mark) {
+            evidence.remember(peer, mark);
         }
     }
 

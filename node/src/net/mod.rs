@@ -22,6 +22,7 @@
 //!   far behind can't use up the connection or the memory that the others need.
 
 pub(crate) mod access;
+pub(crate) mod acknowledged;
 mod commits;
 mod exchange;
 pub(crate) mod framed;

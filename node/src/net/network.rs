@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::Stream;
+use futures_util::{Stream, StreamExt as _};
 use openraft::OptionalSend;
 use openraft::base::{BoxFuture, BoxStream};
 use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
@@ -18,6 +18,7 @@ use rowlock_proto::{NodeId, ReplicaId, ShardId};
 use rowlock_raft_store::snapshot::SnapshotData;
 use rowlock_raft_store::types::{ReplicaLocation, Snapshot, TypeConfig, Vote};
 
+use super::acknowledged::{self, Acknowledged};
 use super::commits::PiggybackCommits;
 use super::transport::{Requests, Route, Transport, Transports, unreachable};
 use super::wire;
@@ -41,7 +42,12 @@ impl RaftNetworkFactory<TypeConfig> for Factory {
 
     async fn new_client(&mut self, target: u64, location: &ReplicaLocation) -> Network {
         let route = Route::new(self.shard, self.replica, target, location);
-        Network { transports: Arc::clone(&self.transports), node: NodeId(location.node), route }
+        Network {
+            transports: Arc::clone(&self.transports),
+            node: NodeId(location.node),
+            route,
+            acknowledged: None,
+        }
     }
 }
 
@@ -51,6 +57,8 @@ pub(crate) struct Network {
     transports: Arc<Transports>,
     node: NodeId,
     route: Route,
+    /// Raft makes a new connection for each term in which it leads.
+    acknowledged: Option<Acknowledged>,
 }
 
 impl Network {
@@ -96,8 +104,11 @@ impl RaftNetworkV2<TypeConfig> for Network {
         // A stream may last for hours, so pings detect a dead node instead of a deadline.
         Box::pin(async move {
             let requests: Requests = PiggybackCommits::new(Box::pin(input));
-            let results = self.transport()?.append(self.route, requests)?;
-            Ok(results as BoxStream<'s, _>)
+            let transport = self.transport()?;
+            let observer =
+                acknowledged::observer(&mut self.acknowledged, self.node, transport.evidence());
+            let results = transport.append(self.route, requests)?;
+            Ok(results.inspect(observer).boxed())
         })
     }
 

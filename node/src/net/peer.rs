@@ -124,7 +124,11 @@ impl Peer {
     }
 
     pub(super) fn hello(&self) -> v1::Hello {
-        self.here.hello(self.there)
+        self.here.handshake(self.there)
+    }
+
+    pub(super) const fn here(&self) -> &LocalNode {
+        &self.here
     }
 
     pub(super) fn is_connected(&self) -> bool {
@@ -167,6 +171,10 @@ impl Peer {
         set_port_closed: &(dyn Fn(bool) + Sync),
         shutdown: CancellationToken,
     ) {
+        if self.here.is_suspended() {
+            return;
+        }
+
         let (mut backoff, mut serial, mut was_up) = (BACKOFF_MIN, 0_u64, true);
         loop {
             serial += 1;
@@ -181,6 +189,10 @@ impl Peer {
             let was_live = self.lock().take().is_some();
             self.remote.send_replace(None);
             set_port_closed(matches!(ended, Ended::PortClosed));
+            // A node that was stopped may come back with other flags or a repaired store, but not with lost data.
+            if matches!(ended, Ended::PortClosed) {
+                self.set_refused(self.refused().filter(|refused| refused.wiped_node.is_some()));
+            }
             match ended {
                 // This lasts until an operator acts, so it is logged once, not at every try.
                 Ended::Refused(why) if self.refused().as_ref() != Some(&why) => {
@@ -327,7 +339,10 @@ impl Peer {
         let discarded = self.discarded.lock().unwrap_or_else(PoisonError::into_inner).clone();
         check_incarnation(groups, self.there, remote.incarnation, &discarded)
             .map_err(|reason| v1::RefusedNode { node, reason, wiped_node: Some(node) })?;
+        self.here.check_store(hello).map_err(refused)?;
+
         self.here.versions.adopt(hello).map_err(refused)?;
+        self.here.remember(self.there, hello.mark);
         Ok(remote)
     }
 

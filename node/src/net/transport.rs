@@ -19,7 +19,7 @@ use tokio::sync::futures::Notified;
 
 use super::commits::PiggybackCommits;
 use super::exchange::Appends;
-use super::handshake::RemoteNode;
+use super::handshake::{Evidence, RemoteNode};
 use super::peer::Peer;
 use super::{snapshot, wire};
 
@@ -115,6 +115,10 @@ pub(crate) trait Transport: std::fmt::Debug + Send + Sync {
     /// Returns true if there is a connection to that node.
     fn is_up(&self) -> bool;
 
+    fn evidence(&self) -> Option<Arc<dyn Evidence>> {
+        None
+    }
+
     /// Returns the body of the answer to one request.
     fn ask(
         &self,
@@ -163,6 +167,10 @@ impl Transport for Peer {
 
     fn is_up(&self) -> bool {
         self.is_connected()
+    }
+
+    fn evidence(&self) -> Option<Arc<dyn Evidence>> {
+        self.here().evidence.clone()
     }
 
     fn ask(

@@ -6,6 +6,7 @@
 
 pub mod fuzz;
 pub mod simulated;
+mod store;
 
 use std::io;
 use std::net::{SocketAddr, TcpListener};
@@ -27,8 +28,7 @@ use rowlock_proto::v1::presence_server::PresenceServer;
 use rowlock_proto::v1::raft_server::RaftServer;
 use rowlock_proto::v1::repair_server::RepairServer;
 use rowlock_proto::version::ClusterVersion;
-use rowlock_raft_store::reserve::{self, Volume, is_no_space};
-use rowlock_raft_store::store::{self, Store};
+use rowlock_raft_store::reserve::is_no_space;
 use rowlock_tls::Connection;
 use tokio::runtime;
 use tokio::signal::unix::{SignalKind, signal};
@@ -51,7 +51,7 @@ use crate::group::leader_transfer::transfer_all;
 use crate::group::{Collector, Groups, Sweeper};
 use crate::grpc;
 use crate::health::compaction::Compaction;
-use crate::health::integrity::{self, Integrity, repair};
+use crate::health::integrity::{self, Integrity, Suspension, Witness, kept_stores, repair};
 use crate::health::leader_rebalance::Rebalancer;
 use crate::health::remote::Remote;
 use crate::health::{Handover, Health};
@@ -66,7 +66,6 @@ use crate::net::{self, LocalNode, Peers, Transports};
 /// Timeouts of the shutdown steps.
 const DRAIN_WAIT_MAX: Duration = Duration::from_secs(3);
 const CONNECTIONS_WAIT_MAX: Duration = Duration::from_secs(2);
-const ROOM_POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Context of the error with which a serving node stops if a write met a full disk. Starting it again is worthwhile.
 #[derive(Debug, thiserror::Error)]
@@ -81,12 +80,16 @@ pub struct Node {
     stop: CancellationToken,
     /// Cancelled if the node stops because its store is to be replaced.
     released: CancellationToken,
+    /// Cancelled if the node stops because its suspension begins or ends.
+    reopen: CancellationToken,
+    _directory_lock: std::fs::File,
     ended: oneshot::Receiver<()>,
     raft: JoinHandle<anyhow::Result<()>>,
     admin: JoinHandle<anyhow::Result<()>>,
 }
 
-/// Runs a node until a signal, a Stop call, or a fault. During a repair it starts again on an empty store.
+/// Runs a node until a signal, a Stop call, or a fault. It starts again when its store is put in doubt, accepted or
+/// replaced.
 pub fn run(config: Config) -> anyhow::Result<()> {
     let signals = runtime::Builder::new_current_thread().enable_all().build()?;
     signals.block_on(async {
@@ -105,7 +108,9 @@ pub fn run(config: Config) -> anyhow::Result<()> {
                 _ = &mut node.ended => {}
             }
             let is_released = node.released.is_cancelled();
+            let reopens = node.reopen.is_cancelled();
             match node.stop() {
+                _ if reopens => continue,
                 _ if is_released => {}
                 Err(error) if repair::is_damage(&error) => {
                     let error = repair::explain(&config, error);
@@ -120,7 +125,8 @@ pub fn run(config: Config) -> anyhow::Result<()> {
                 }
                 ended => return ended,
             }
-            repair::discard_store(&config.data).context("delete the damaged store")?;
+            kept_stores::set_aside(&config.data, store::now_ms())
+                .context("set the old store aside")?;
         }
     })
 }
@@ -139,6 +145,7 @@ impl Node {
         let changed =
             meta::load_record(&config.data).context("read the cluster's record")?.is_some();
         claim(&config, changed).context("claim the data directory")?;
+        let directory_lock = store::lock_directory(&config.data)?;
         survivor::delete_checkpoint(&config.data);
         repair::delete_discarded(&config.data).context("delete a discarded store")?;
         let metrics_port = TcpListener::bind(config.metrics_listen)
@@ -149,6 +156,7 @@ impl Node {
         tracing::info!(version = %crate::base::BUILD, node = %config.node, cluster = %config.cluster, grpc = %grpc_addr, metrics = %metrics_addr, "starting");
 
         let (stop, released) = (CancellationToken::new(), CancellationToken::new());
+        let reopen = CancellationToken::new();
         let (ended_sender, ended) = oneshot::channel();
         let loaded = http::Loaded::default();
         let core = Core {
@@ -158,6 +166,7 @@ impl Node {
             metrics_addr,
             stop: stop.clone(),
             released: released.clone(),
+            reopen: reopen.clone(),
             loaded: Arc::clone(&loaded),
         };
         let raft = thread("raft", move |runtime| {
@@ -174,7 +183,17 @@ impl Node {
                 http::serve(loaded, listener, shutdown).await.context("serve the metrics port")
             })
         })?;
-        Ok(Self { grpc_addr, metrics_addr, stop, released, ended, raft, admin })
+        Ok(Self {
+            grpc_addr,
+            metrics_addr,
+            stop,
+            released,
+            reopen,
+            _directory_lock: directory_lock,
+            ended,
+            raft,
+            admin,
+        })
     }
 
     pub fn grpc_addr(&self) -> SocketAddr {
@@ -214,6 +233,7 @@ struct Core {
     metrics_addr: SocketAddr,
     stop: CancellationToken,
     released: CancellationToken,
+    reopen: CancellationToken,
     loaded: http::Loaded,
 }
 
@@ -242,7 +262,7 @@ impl Loops {
 
 impl Core {
     async fn run(self) -> anyhow::Result<()> {
-        let Self { config, access, grpc, metrics_addr, stop, released, loaded } = self;
+        let Self { config, access, grpc, metrics_addr, stop, released, reopen, loaded } = self;
         let started = Instant::now();
         let mut map = Map::load(&config)?;
         let zone = config.placement.zone.clone().unwrap_or_default();
@@ -254,7 +274,10 @@ impl Core {
         // Ends all tasks of the node, once its leaders have moved to other nodes.
         let shutdown = CancellationToken::new();
 
-        let store = Arc::new(open_store_when_room(&config, &map, &stop).await?);
+        let store::Opened { store, starts, suspension } =
+            store::open_when_room(&config, &map, &stop).await?;
+        let suspended = suspension.as_ref().map(|suspension| suspension.reason.clone());
+
         let health = Arc::new(Health::new(config.disk.slow_sync(), Arc::clone(&metrics)));
         health.seal.load(&config.data).await.context("read the file `sealed`")?;
         health.successors.load(&config.data);
@@ -299,11 +322,18 @@ impl Core {
             &groups.versions(),
         );
         let versions = Arc::new(versions.context("read the cluster version")?);
+        let witness = Arc::new(Witness::new(
+            Arc::clone(&store),
+            starts,
+            Arc::clone(&health.seal),
+            suspension.as_ref(),
+        ));
         let here = LocalNode {
             layout: map.layout,
             node: config.node,
             incarnation: store.incarnation(),
             versions: Arc::clone(&versions),
+            evidence: Some(Arc::<Witness>::clone(&witness)),
         };
         let panics = Panics(metrics.task_panics.clone());
         let (own, others) = (Arc::<Groups>::clone(&groups), Arc::clone(&transports));
@@ -311,10 +341,12 @@ impl Core {
         let peers =
             Arc::new(Peers::new(here.clone(), tls, own, others, panics.clone(), shutdown.clone()));
         peers.update(&map);
-        let integrity = Integrity::open(integrity::Parts {
+        let parts = integrity::Parts {
             here: config.node,
             data: config.data.clone(),
             pace: config.check,
+            repairs_automatically: !config.placement.no_automatic_repair,
+            witness: Arc::clone(&witness),
             store: Arc::clone(&store),
             groups: Arc::clone(&groups),
             peers: Arc::clone(&peers),
@@ -322,8 +354,10 @@ impl Core {
             metrics: Arc::clone(&metrics),
             map: current.clone(),
             released: released.clone(),
+            reopen: reopen.clone(),
             shutdown: shutdown.clone(),
-        });
+        };
+        let integrity = Integrity::open(parts, suspension);
         let mut loops = Loops { tasks: JoinSet::new(), panics, shutdown: shutdown.clone() };
         loops.supervise("integrity", Arc::clone(&integrity), |integrity, _| integrity.run());
         if config.bootstrap {
@@ -423,6 +457,7 @@ impl Core {
             store: Arc::clone(&store),
             data: config.data.clone(),
             access: Arc::clone(&access),
+            suspended: suspended.clone(),
             watchdog,
             has_caught_up: Arc::default(),
             rendering: Arc::default(),
@@ -431,7 +466,8 @@ impl Core {
             grpc::Diagnosis { node: port.clone(), config: Arc::new(config.clone()), started };
         assert!(loaded.set(port).is_ok(), "a node is loaded once");
 
-        let stopping = Arc::new(AtomicBool::new(false));
+        // The map still lists the replicas of a suspended node, so it sends clients to others as a stopping one does.
+        let stopping = Arc::new(AtomicBool::new(suspended.is_some()));
         let earlier_api_servers = grpc::EarlierApiServers::default();
         let inventory = grpc::Feeds::new(grpc::Inventory {
             earlier_api_servers: earlier_api_servers.clone(),
@@ -474,6 +510,7 @@ impl Core {
             map: current.clone(),
             here: config.node,
             incarnation: here.incarnation,
+            suspended,
             groups: Arc::clone(&groups),
             clock,
             transports,
@@ -491,7 +528,8 @@ impl Core {
         let repair = RepairServer::new(grpc::Repair {
             groups: Arc::clone(&groups),
             here: here.clone(),
-            integrity,
+            integrity: Arc::clone(&integrity),
+            witness,
             replicas: Arc::clone(&replicas),
         })
         .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
@@ -503,6 +541,7 @@ impl Core {
             replicas,
             peers,
             health,
+            integrity,
         });
         let authorize = AuthorizeLayer::new(current.clone());
         let service = grpc::Raft {
@@ -543,17 +582,28 @@ impl Core {
 
         let mut faults = store.faults();
         let fault = tokio::select! {
+            biased;
+            fault = faults.wait_for(Option::is_some) => fault.ok().and_then(|fault| fault.clone()),
             () = stop.cancelled() => None,
             () = released.cancelled() => None,
-            fault = faults.wait_for(Option::is_some) => fault.ok().and_then(|fault| fault.clone()),
+            () = reopen.cancelled() => None,
         };
         if let Some(fault) = fault {
+            if let Some(doubt) = fault.doubt() {
+                let saved = Suspension::of(doubt, Some(store.incarnation())).save(&config.data);
+                saved.with_context(|| format!("record that {doubt}"))?;
+                reopen.cancel();
+            }
+
             // The disk is unusable, so even a graceful shutdown is impossible.
             if is_no_space(&fault) {
                 return Err(anyhow::Error::new(fault).context(DiskFull));
             }
             return Err(anyhow::Error::new(fault).context("storage fault"));
         }
+
+        // Some loops end with this token, also if the node stops in order to start again.
+        stop.cancel();
         stopping.store(true, Ordering::Relaxed);
         transfer_all(&groups).await;
         shutdown.cancel();
@@ -597,40 +647,4 @@ fn divert_framed(
             other => Some(other),
         })
     })
-}
-
-/// Opens the store. If not even the reserve is enough for that, waits until there is room.
-async fn open_store_when_room(
-    config: &Config,
-    map: &Map,
-    stop: &CancellationToken,
-) -> anyhow::Result<Store> {
-    loop {
-        let error = match open_store(config, map) {
-            Err(error) if is_no_space(error.as_ref()) => error,
-            opened => return opened,
-        };
-        let data = config.data.display();
-        tracing::error!(%data, error = format!("{error:#}"), "the disk is full: the node starts once there is room");
-        let room = async {
-            loop {
-                tokio::time::sleep(ROOM_POLL_INTERVAL).await;
-                if Volume::of(&config.data).is_ok_and(|it| it.free_bytes >= reserve::OPEN_BYTES) {
-                    return;
-                }
-            }
-        };
-        stop.run_until_cancelled(room).await.ok_or(error)?;
-    }
-}
-
-fn open_store(config: &Config, map: &Map) -> anyhow::Result<Store> {
-    let identity = host::identity(config, map);
-    let open_files_max = open_files::for_store();
-    let tuning = store::Tuning {
-        open_files_max,
-        ..host::tuning(config, map.expected_replicas(config.node))
-    };
-    let config = store::Config { dir: config.data.join("store"), identity, tuning };
-    Store::open(config).context("open the store")
 }

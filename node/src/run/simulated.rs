@@ -248,6 +248,7 @@ impl Node {
             node: config.node,
             incarnation: store.incarnation(),
             versions: Arc::clone(&versions),
+            evidence: None,
         };
         for &there in &others {
             let (network, here) = (Arc::clone(&world.network), here.clone());

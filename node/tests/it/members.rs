@@ -87,6 +87,7 @@ async fn request_for_another_node_or_cluster_is_refused() {
         incarnation: 7,
         cluster_version_max: ClusterVersion::NEWEST.number(),
         cluster_version_initial: 3,
+        ..v1::Hello::default()
     };
     for (from, reason) in
         [(hello([9; 16], 1), "another cluster"), (hello(CLUSTER.0, 3), "meant for node 3")]

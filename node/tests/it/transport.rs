@@ -25,6 +25,7 @@ pub(crate) fn hello() -> v1::Hello {
         incarnation: 5,
         cluster_version_max: ClusterVersion::NEWEST.number(),
         cluster_version_initial: 3,
+        ..v1::Hello::default()
     }
 }
 

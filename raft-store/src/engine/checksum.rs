@@ -14,6 +14,11 @@ pub enum Error {
     Version(u8),
 }
 
+/// Returns the checksum alone, for formats that place it themselves.
+pub fn crc32(bytes: &[u8]) -> u32 {
+    crc32fast::hash(bytes)
+}
+
 /// Appends a checksum, the version and whatever `body` writes to `out`.
 pub fn wrap(version: u8, out: &mut Vec<u8>, body: impl FnOnce(&mut Vec<u8>)) {
     let start = out.len();

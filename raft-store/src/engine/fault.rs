@@ -6,11 +6,14 @@
 
 use std::panic::{AssertUnwindSafe, catch_unwind};
 use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, Ordering};
 
 use rowlock_core::fault_injection::{Bug, is_injected};
 use tokio::sync::watch;
 
+use crate::engine::doubt::Doubt;
 use crate::engine::keys::{KeyRange, Space};
+use crate::engine::mark::Mark;
 use crate::engine::{Batch, Engine, Error, View};
 
 /// Fault for which this node must stop. Clones share the cause.
@@ -29,6 +32,11 @@ impl Fault {
     pub const fn is_damage(&self) -> bool {
         self.is_damage
     }
+
+    /// Returns the evidence, if the store stopped because it is in doubt.
+    pub fn doubt(&self) -> Option<&Doubt> {
+        if let Some(Error::InDoubt(doubt)) = self.cause.downcast_ref() { Some(doubt) } else { None }
+    }
 }
 
 #[derive(Debug, thiserror::Error)]
@@ -46,11 +54,28 @@ impl From<Fault> for std::io::Error {
 pub(crate) struct Disk {
     engine: Arc<dyn Engine>,
     first: watch::Sender<Option<Fault>>,
+    /// Set if syncs write the mark, which belongs to this incarnation of the store.
+    marked_incarnation: Option<u64>,
+    /// The engine's sequence, as far as it is durable.
+    synced: Arc<AtomicU64>,
 }
 
 impl Disk {
     pub(crate) fn new(engine: Arc<dyn Engine>) -> Self {
-        Self { engine, first: watch::Sender::new(None) }
+        // An engine makes durable all that it finds when it opens.
+        let synced = Arc::new(AtomicU64::new(engine.sequence()));
+        Self { engine, first: watch::Sender::new(None), marked_incarnation: None, synced }
+    }
+
+    /// Writes the mark now, and after every later sync. The store's identity must be durable.
+    pub(crate) fn with_mark(self, incarnation: u64) -> Result<Self, Fault> {
+        let disk = Self { marked_incarnation: Some(incarnation), ..self };
+        disk.write_mark(disk.synced_sequence())?;
+        Ok(disk)
+    }
+
+    pub(crate) fn synced_sequence(&self) -> u64 {
+        self.synced.load(Ordering::SeqCst)
     }
 
     /// Returns a receiver that changes once: to the fault that stops this node.
@@ -122,11 +147,32 @@ impl Disk {
 
     pub(crate) fn sync(&self) -> Result<(), Fault> {
         self.check()?;
+
+        // Writes go on during the sync, so a number that is read afterwards could name one that is not durable.
+        let sequence = self.engine.sequence();
         let mut synced = self.engine.sync();
         if synced.is_err() && is_injected(Bug::SyncRetried) {
             synced = self.engine.sync();
         }
-        self.or_raise("sync the write-ahead log", synced)
+        self.or_raise("sync the write-ahead log", synced)?;
+
+        self.synced.fetch_max(sequence, Ordering::SeqCst);
+        self.write_mark(sequence)
+    }
+
+    fn write_mark(&self, sequence: u64) -> Result<(), Fault> {
+        let Some(incarnation) = self.marked_incarnation else { return Ok(()) };
+        self.or_raise("write the mark", self.engine.write_mark(Mark { incarnation, sequence }))
+    }
+
+    pub(crate) fn secure_mark(&self) -> Result<(), Fault> {
+        self.check()?;
+        self.or_raise("check the store's files", self.engine.secure_mark())
+    }
+
+    /// Stops the store because of what another node knows.
+    pub(crate) fn put_in_doubt(&self, doubt: Doubt) -> Fault {
+        self.raise("compare the store with another node", Error::InDoubt(doubt))
     }
 
     pub(crate) fn get(&self, space: Space, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {

@@ -14,7 +14,12 @@
 //!         group:4  5                                      checksummed position of the state that those rows reflect
 //!         group:4  6                                      checksummed index: no entry from it on was applied (unapplied.rs)
 //!         group:4  7                                      checksummed indexes of prepared skips (repair.rs)
+//!         group:4  8                                      checksummed log id: the last committed entry (history.rs)
+//!         group:4  9                                      checksummed first entries of recent leaders (history.rs)
+//!         group:4  10  index:8  term:8  leader:8          checksummed entry that was truncated (truncated.rs)
 //!         ffffffff 1                                      checksummed identity and incarnation of the store (store.rs)
+//!         ffffffff 2                                      checksummed list of the node's starts
+//!         ffffffff 3  node:8                              checksummed mark of another node's store
 //! state   group:4  generation:4  record key               record (codec: State::encode_record)
 //! feed    group:4  generation:4  last revision:8          checksummed changes (codec::encode_row)
 //! ```
@@ -23,6 +28,7 @@
 //! are big endian, so that they sort numerically. Installing a snapshot starts a new *generation* of a group's state,
 //! and the applied record says which one is current.
 
+use rowlock_proto::ids::NodeId;
 use rowlock_proto::shard::ShardId;
 
 /// A column family.
@@ -72,6 +78,26 @@ pub enum Meta {
     IndexStamp = 5,
     Unapplied = 6,
     Skips = 7,
+    Committed = 8,
+    LeaderStarts = 9,
+    /// Prefix of many rows.
+    Truncated = 10,
+}
+
+/// A row of the whole store whose content the node defines.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub enum NodeRow {
+    Starts,
+    PeerMark(NodeId),
+}
+
+impl NodeRow {
+    pub(crate) fn key(self) -> Vec<u8> {
+        match self {
+            Self::Starts => meta_row(STORE, 2).to_vec(),
+            Self::PeerMark(node) => [&meta_row(STORE, 3)[..], &node.0.to_be_bytes()].concat(),
+        }
+    }
 }
 
 /// Generation of a group's state, counted from 1. Installing a snapshot starts a new one.

@@ -10,6 +10,7 @@ use std::ops::Bound;
 use std::path::Path;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
+use super::mark::Mark;
 use super::{Batch, Engine, Error, Op, Rows, View};
 use crate::engine::keys::{self, KeyRange, Space};
 
@@ -46,6 +47,8 @@ struct Disk {
     log: Vec<u8>,
     /// Bytes of the log that survive a power cut.
     synced: usize,
+    /// Survives a power cut whole, which is the case that could put a sound store in doubt.
+    mark: Option<Mark>,
     rows: Spaces,
     /// Keys of entries that were written since the last sync.
     unsynced: BTreeSet<Vec<u8>>,
@@ -297,8 +300,20 @@ impl MemEngine {
         }
         new.log = old.log[..intact].to_vec();
         new.synced = new.log.len();
+        new.mark = old.mark;
         (new.silent_fault, new.free_bytes) = (old.silent_fault, old.free_bytes);
         Self { disk: Arc::new(Mutex::new(new)) }
+    }
+
+    /// Returns the disk without the writes after an earlier [`Engine::sequence`], synced or not. The mark stays.
+    pub fn without_writes_after(&self, sequence: u64) -> Self {
+        let shortened = self.copy();
+        {
+            let mut disk = shortened.disk();
+            disk.log.truncate(usize::try_from(sequence).unwrap_or(usize::MAX));
+            disk.synced = disk.log.len();
+        }
+        shortened.after_power_cut(Surviving::Everything)
     }
 
     /// Overwrites a value in place, as a fault of the disk or of our own code would.
@@ -381,6 +396,23 @@ impl Engine for MemEngine {
 
     fn view(&self) -> Result<Box<dyn View>, Error> {
         Ok(Box::new(MemView { rows: self.disk().rows.clone() }))
+    }
+
+    fn sequence(&self) -> u64 {
+        self.disk().log.len() as u64
+    }
+
+    fn mark(&self) -> Option<Mark> {
+        self.disk().mark
+    }
+
+    fn write_mark(&self, mark: Mark) -> Result<(), Error> {
+        let mut disk = self.disk();
+        // A disk that only pretends to sync loses the mark together with the log.
+        if disk.silent_fault != Some(SilentFault::SyncSkipped) && !disk.sync_failed {
+            disk.mark = Some(mark);
+        }
+        Ok(())
     }
 
     fn checkpoint(&self, _: &Path) -> Result<(), Error> {

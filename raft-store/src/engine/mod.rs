@@ -10,9 +10,11 @@
 
 mod batch;
 pub mod checksum;
+pub mod doubt;
 pub mod failpoint;
 pub mod fault;
 pub mod keys;
+pub mod mark;
 pub mod memory;
 pub mod reserve;
 #[cfg(feature = "rocksdb")]
@@ -27,7 +29,9 @@ use std::path::{Path, PathBuf};
 
 pub use batch::{Batch, Op};
 
+use crate::engine::doubt::Doubt;
 use crate::engine::keys::{KeyRange, Space};
+use crate::engine::mark::Mark;
 
 /// Default limit of the files that an engine keeps open.
 pub const OPEN_FILES_MAX: u32 = 5_000;
@@ -40,6 +44,10 @@ pub enum Error {
     Rocks(#[from] rocksdb::Error),
     #[error(transparent)]
     Log(#[from] wal::Error),
+    #[error(transparent)]
+    InDoubt(#[from] Doubt),
+    #[error("read or write the store's mark")]
+    Mark(#[source] std::io::Error),
     #[error("table {path} has {found} bytes instead of {expected}")]
     TableLength { path: PathBuf, found: u64, expected: u64 },
     #[error("a table or the manifest can't be opened")]
@@ -65,8 +73,12 @@ impl Error {
                 error.kind() == rocksdb::ErrorKind::Corruption || is_missing
             }
             Self::Log(error) => matches!(error, wal::Error::Damaged { .. }),
-            Self::TableLength { .. } | Self::TableSkipped => true,
-            Self::Compaction | Self::Thread(_) | Self::ViewGone | Self::Simulated(_) => false,
+            Self::TableLength { .. } | Self::TableSkipped | Self::InDoubt(_) => true,
+            Self::Compaction
+            | Self::Mark(_)
+            | Self::Thread(_)
+            | Self::ViewGone
+            | Self::Simulated(_) => false,
         }
     }
 
@@ -109,6 +121,22 @@ pub trait Engine: Debug + Send + Sync + 'static {
     fn view(&self) -> Result<Box<dyn View>, Error>;
     /// Copies everything to `dir`, which must not exist yet. The copy can be opened as a store of its own.
     fn checkpoint(&self, dir: &Path) -> Result<(), Error>;
+    /// Returns a number that grows with the writes, and is the same after a restart that finds all of them.
+    fn sequence(&self) -> u64 {
+        0
+    }
+    /// Returns the mark that the store must be compared with. A directory is compared before its engine opens.
+    fn mark(&self) -> Option<Mark> {
+        None
+    }
+    /// Raises the mark, without waiting for the disk. All that it names must be durable.
+    fn write_mark(&self, _mark: Mark) -> Result<(), Error> {
+        Ok(())
+    }
+    /// Confirms that the files which are being written still have their names, and syncs the mark.
+    fn secure_mark(&self) -> Result<(), Error> {
+        Ok(())
+    }
     /// Reads the engine's files past all caches, and verifies their checksums. Does not hold up writers. An error here
     /// does not affect other operations.
     fn check_files(&self, _pace: &mut Pace<'_>) -> Result<(), Error> {

@@ -16,6 +16,8 @@ use rocksdb::{
     Env, Options, ReadOptions, WriteBatch,
 };
 
+use super::mark::Mark;
+use super::mark::keeper::Keeper;
 use super::{Batch, Engine, Error, OPEN_FILES_MAX, Op, Pace, Rows, View, scrub, wal};
 use crate::engine::keys::{KeyRange, Space};
 
@@ -53,6 +55,7 @@ const FILTER_BITS_PER_KEY: f64 = 10.0;
 const OP_BYTES_MAX: usize = 12;
 const MEMTABLE_BYTES: &str = "rocksdb.cur-size-active-mem-table";
 const BACKGROUND_ERRORS: &str = "rocksdb.background-errors";
+const OLDEST_NEEDED_LOG: &str = "rocksdb.min-log-number-to-keep";
 const KEEP_LOGS: &str = "avoid_flush_during_recovery=true";
 /// A memtable remembers where it put the last row of each group, and starts there to search the place of the next.
 const HINT_BY_GROUP: &str = "memtable_insert_with_hint_prefix_extractor=fixed:4";
@@ -97,6 +100,8 @@ pub struct Setup {
     pub caller_flushes: bool,
     /// Opening keeps the write-ahead logs, instead of flushing their content to table files. They must be synced.
     pub keeps_logs: bool,
+    /// The engine keeps a mark beside its directory.
+    pub has_mark: bool,
 }
 
 impl Setup {
@@ -121,6 +126,7 @@ impl Default for Setup {
             open_files_max: OPEN_FILES_MAX,
             caller_flushes: false,
             keeps_logs: false,
+            has_mark: false,
         }
     }
 }
@@ -129,6 +135,7 @@ impl Default for Setup {
 pub struct RocksEngine {
     db: Arc<DB>,
     write_buffer_bytes: u64,
+    mark: Option<Keeper>,
 }
 
 impl fmt::Debug for RocksEngine {
@@ -235,6 +242,11 @@ pub(super) fn handle(db: &DB, space: Space) -> &ColumnFamily {
     db.cf_handle(space.name()).expect("every column family is opened with the database")
 }
 
+/// Returns the number below which all write-ahead logs are flushed, according to the manifest.
+pub(super) fn oldest_needed_log(db: &DB) -> Result<u64, Error> {
+    Ok(db.property_int_value(OLDEST_NEEDED_LOG)?.unwrap_or_default())
+}
+
 fn bounded(range: &KeyRange) -> ReadOptions {
     let mut options = ReadOptions::default();
     options.set_iterate_upper_bound(range.to.clone());
@@ -282,7 +294,9 @@ impl RocksEngine {
         let options = options(dir, setup)?;
         let db = Arc::new(DB::open_cf_descriptors(&options, dir, spaces)?);
         scrub::check_table_lengths(&db)?;
-        Ok(Self { db, write_buffer_bytes: setup.write_buffer_bytes as u64 })
+
+        let mark = setup.has_mark.then(|| Keeper::new(&db)).transpose()?;
+        Ok(Self { db, write_buffer_bytes: setup.write_buffer_bytes as u64, mark })
     }
 
     fn property(&self, space: Space, name: &str) -> u64 {
@@ -337,6 +351,8 @@ impl Engine for RocksEngine {
                     writes.put_cf(handle(&self.db, space), key, value);
                 }
                 Op::Delete { space, key } => writes.delete_cf(handle(&self.db, space), key),
+                // An empty range takes a sequence number when it is written, but none when the log is replayed.
+                Op::DeleteRange { from, to, .. } if from == to => {}
                 Op::DeleteRange { space, from, to } => {
                     writes.delete_range_cf(handle(&self.db, space), from, to);
                 }
@@ -377,6 +393,23 @@ impl Engine for RocksEngine {
     fn checkpoint(&self, dir: &Path) -> Result<(), Error> {
         self.sync()?;
         Ok(Checkpoint::new(&self.db)?.create_checkpoint(dir)?)
+    }
+
+    fn sequence(&self) -> u64 {
+        self.db.latest_sequence_number()
+    }
+
+    fn write_mark(&self, mark: Mark) -> Result<(), Error> {
+        let Some(keeper) = &self.mark else { return Ok(()) };
+        keeper.write(self.db.path(), mark).map_err(Error::Mark)
+    }
+
+    fn secure_mark(&self) -> Result<(), Error> {
+        let Some(keeper) = &self.mark else { return Ok(()) };
+        keeper.secure(&self.db)?;
+
+        // An idle store syncs nothing. What it last learnt of commits and of its peers should outlive the process.
+        Ok(self.db.flush_wal(false)?)
     }
 
     fn check_files(&self, pace: &mut Pace<'_>) -> Result<(), Error> {

@@ -57,21 +57,24 @@ pub(super) fn check(db: &DB, pace: &mut Pace<'_>) -> Result<(), Error> {
 
 /// Checks that each table has the length that the manifest records. RocksDB opens only some tables at its start.
 pub(super) fn check_table_lengths(db: &DB) -> Result<(), Error> {
-    without_deletions(db, || {
-        for table in db.live_files()? {
-            let path = db.path().join(table.name.trim_start_matches('/'));
-            let found = match fs::metadata(&path) {
-                Ok(about) => about.len(),
-                Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
-                Err(source) => return Err(wal::Error::Read { path, source }.into()),
-            };
-            let expected = table.size as u64;
-            if found != expected {
-                return Err(Error::TableLength { path, found, expected });
-            }
+    without_deletions(db, || compare_table_lengths(db))
+}
+
+/// Like [`check_table_lengths`], for a database that deletes no files meanwhile.
+pub(super) fn compare_table_lengths(db: &DB) -> Result<(), Error> {
+    for table in db.live_files()? {
+        let path = db.path().join(table.name.trim_start_matches('/'));
+        let found = match fs::metadata(&path) {
+            Ok(about) => about.len(),
+            Err(error) if error.kind() == io::ErrorKind::NotFound => 0,
+            Err(source) => return Err(wal::Error::Read { path, source }.into()),
+        };
+        let expected = table.size as u64;
+        if found != expected {
+            return Err(Error::TableLength { path, found, expected });
         }
-        Ok(())
-    })
+    }
+    Ok(())
 }
 
 fn without_deletions<T>(db: &DB, work: impl FnOnce() -> Result<T, Error>) -> Result<T, Error> {

@@ -196,6 +196,22 @@ pub fn check_log(path: &Path, mut log: impl Read) -> Result<Option<u64>, Error> 
     }
 }
 
+/// Cuts a damaged log off before its first invalid record, and returns true if it did. This loses synced writes, so it
+/// is only for a copy from which the rest is to be saved.
+pub fn cut_at_damage(path: &Path) -> io::Result<bool> {
+    let bytes = fs::read(path)?;
+    if check_log(path, &bytes[..]).is_ok() {
+        return Ok(false);
+    }
+
+    let end = bytes.chunks(BLOCK_BYTES).enumerate().find_map(|(number, block)| {
+        let in_block = check_block(block).unwrap_or_else(|bad| Some(bad.at))?;
+        Some(number * BLOCK_BYTES + in_block)
+    });
+    OpenOptions::new().write(true).open(path)?.set_len(end.unwrap_or(bytes.len()) as u64)?;
+    Ok(true)
+}
+
 /// Checks every log in `dir`, and truncates unwritten pages at their ends.
 pub fn check(dir: &Path) -> Result<(), Error> {
     let read_error = |source| Error::Read { path: dir.to_owned(), source };

@@ -1,6 +1,7 @@
 //! One group's log, as openraft writes and reads it.
 //!
-//! Owns: the group's rows of `log`, its vote and its purge mark, and a cache of the newest entries.
+//! Owns: the group's rows of `log`, its vote, its purge mark, what it knows to be committed,
+//! and a cache of the newest entries.
 //! Must not: sync (that is the log writer's) or know what a command is.
 //!
 //! Invariants:
@@ -8,9 +9,11 @@
 //! - An entry is readable when `append` returns, and durable when its callback says so.
 //! - No operation leaves the group's key range.
 
+pub mod history;
 pub mod log_writer;
 mod pins;
 mod tail;
+mod truncated;
 
 use std::fmt::Debug;
 use std::io;
@@ -19,6 +22,7 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use bytes::Bytes;
 use futures_util::Stream;
+use history::{Committed, History};
 use openraft::OptionalSend;
 use openraft::storage::{IOFlushed, LogState, RaftLogReader, RaftLogStorage};
 use pins::Sizes;
@@ -79,6 +83,7 @@ struct Memory {
     last: Option<LogId>,
     tail: Tail,
     sizes: Sizes,
+    history: History,
 }
 
 #[derive(Debug)]
@@ -128,14 +133,18 @@ fn read_meta<T>(
 }
 
 impl GroupLog {
-    /// Reads the end of the log, to check that it is complete. The state on disk has the entries before `applied_next`.
+    /// Reads the end of the log, to check that it is complete. The state on disk has the entries up to `applied`.
     pub(crate) fn open(
         group: ShardId,
         disk: Disk,
         syncer: Syncer,
         pins: Arc<Pins>,
-        applied_next: u64,
+        applied: Option<LogId>,
     ) -> Result<Self, Fault> {
+        let mut history = History::read(&disk, group)?;
+        history.advance_to(applied);
+
+        let applied_next = next_index(applied.as_ref());
         let vote = read_meta(&disk, group, Meta::Vote, "vote", raft_bytes::decode_vote)?;
         let purged =
             read_meta(&disk, group, Meta::Purged, "purge mark", raft_bytes::decode_log_id)?;
@@ -166,7 +175,7 @@ impl GroupLog {
         if let Some(corruption) = corruption {
             return Err(disk.raise_damage("open a log", corruption));
         }
-        let memory = Memory { vote, purged, last, tail: Tail::default(), sizes };
+        let memory = Memory { vote, purged, last, tail: Tail::default(), sizes, history };
         Ok(Self {
             shared: Arc::new(Shared { group, disk, syncer, pins, memory: Mutex::new(memory) }),
         })
@@ -183,6 +192,24 @@ impl GroupLog {
     /// Returns the last log id, or that of the last purged entry if the log is empty.
     pub fn last(&self) -> Option<LogId> {
         self.memory().last
+    }
+
+    pub(crate) fn last_committed(&self) -> Option<LogId> {
+        self.memory().history.last()
+    }
+
+    pub(crate) fn history(&self) -> Vec<Committed> {
+        self.memory().history.entries()
+    }
+
+    /// Remembers that an entry is committed. That reaches the disk with the next append.
+    pub(crate) fn record_committed(&self, entry: &Entry) {
+        self.memory().history.record(entry);
+    }
+
+    /// Adds to `batch` what was committed since the last append.
+    pub(crate) fn save_history(&self, batch: &mut Batch) {
+        self.memory().history.save(self.shared.group, batch);
     }
 
     /// Returns the indexes of the entries that are there.
@@ -226,6 +253,7 @@ impl GroupLog {
         memory.tail.drop_until(upto.index + 1);
         memory.sizes.drop_until(upto.index + 1);
         memory.purged = Some(upto);
+        memory.history.advance_to(Some(upto));
         memory.last = memory.last.max(Some(upto));
     }
 
@@ -451,7 +479,8 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
         let group = self.shared.group;
         let appended: Vec<Entry> = entries.into_iter().collect();
         let sizes = appended.iter().map(|entry| ROW_HEAD_BYTES + raft_bytes::payload_bytes(entry));
-        let mut batch = Batch::with_capacity(sizes.sum());
+        let mut batch = Batch::with_capacity(ROW_HEAD_BYTES + sizes.sum::<usize>());
+        self.save_history(&mut batch);
         // A log without entries or a purge mark may begin anywhere; any other must continue without a gap.
         let mut last = self.last();
         for entry in &appended {
@@ -489,6 +518,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
     async fn truncate_after(&mut self, last: Option<LogId>) -> Result<(), io::Error> {
         let from = next_index(last.as_ref());
         let mut batch = Batch::default();
+        self.keep_truncated(from, &mut batch)?;
         batch.delete_range(Space::Log, &keys::log_range(self.shared.group, from, u64::MAX));
         // Unsynced: whatever is appended next comes later in the same write-ahead log.
         self.shared.disk.write("truncate a log", &batch)?;

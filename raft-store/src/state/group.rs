@@ -246,7 +246,7 @@ impl Group {
             None => Applied::default(),
         };
         let applied_next = applied.log_id.map_or(0, |applied| applied.index + 1);
-        let log = GroupLog::open(id, disk.clone(), syncer.clone(), parts.pins, applied_next)?;
+        let log = GroupLog::open(id, disk.clone(), syncer.clone(), parts.pins, applied.log_id)?;
         let purged_next = log.purged().map_or(0, |purged| purged.index + 1);
         if purged_next > applied_next {
             let corruption = Corruption::Purged { purged: purged_next, applied: applied_next };
@@ -402,6 +402,7 @@ impl Group {
             );
         }
         applied.put(self.id, batch);
+        self.log.save_history(batch);
         index::put_stamp(self.id, &applied, batch);
         pause();
         self.disk.write("flush the shard's state", batch)?;

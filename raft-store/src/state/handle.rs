@@ -12,6 +12,7 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Change, Subject};
 
 use crate::engine::Pace;
+use crate::engine::doubt::Doubt;
 use crate::engine::fault::Fault;
 use crate::feed::{self, audit};
 use crate::raft::types::{Entry, LogId};
@@ -112,6 +113,26 @@ impl StateHandle {
     /// Marks the state as differing from that of a majority: it is then neither saved nor sent as a snapshot.
     pub fn set_diverged(&self, diverged: bool) {
         self.group.diverged.store(diverged, Ordering::Relaxed);
+    }
+
+    /// Returns the last entry that this replica knows to be committed. After a crash that is more than it has applied.
+    pub fn last_committed(&self) -> Option<LogId> {
+        self.group.log.last_committed()
+    }
+
+    /// Stops the whole store: every later write fails.
+    pub fn put_in_doubt(&self, doubt: Doubt) {
+        self.group.disk.put_in_doubt(doubt);
+    }
+
+    /// Returns entries that later leaders have replaced, from this index on and up to a limit in bytes.
+    pub fn truncated_entries(&self, from: u64) -> Result<Vec<Entry>, Fault> {
+        self.group.log.truncated(from)
+    }
+
+    /// Deletes such entries a week after the first call that finds them.
+    pub fn expire_truncated(&self, now_ms: u64) -> Result<(), Fault> {
+        self.group.log.expire_truncated(now_ms)
     }
 
     /// Loads the events whose sale begins soon.

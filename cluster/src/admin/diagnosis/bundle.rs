@@ -190,6 +190,12 @@ fn redact_status(status: v1::StatusReply) -> v1::StatusReply {
     v1::StatusReply {
         replicas: replicas.collect(),
         alarms: alarms.collect(),
+        suspension: status.suspension.map(|suspension| v1::Suspension {
+            obstacle: REDACTED.into(),
+            data_dir: REDACTED.into(),
+            ..suspension
+        }),
+        kept_stores: vec![REDACTED.into(); status.kept_stores.len()],
         node: status.node,
         cluster: status.cluster,
         version: status.version,

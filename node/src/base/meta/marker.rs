@@ -4,13 +4,13 @@
 //! backup, and is ignored by earlier programs.
 
 use std::fs::{self, File};
-use std::io::{self, ErrorKind};
+use std::io;
 use std::path::Path;
 use std::sync::{Mutex, PoisonError};
 
 use prost::Message;
 
-use super::write_synced;
+use super::{read_checked, write_checked};
 
 /// See the module. Readers never wait for the disk.
 #[derive(Debug)]
@@ -27,10 +27,8 @@ impl<T: Message + Default + Clone> Marker<T> {
 
     /// Reads the file. One that can't be read counts as absent, since no data depends on it.
     pub(crate) fn load(&self, data: &Path) {
-        let bytes = fs::read(data.join(self.file));
-        match bytes.and_then(|bytes| T::decode(&bytes[..]).map_err(io::Error::other)) {
-            Ok(value) => self.publish(Some(value)),
-            Err(error) if error.kind() == ErrorKind::NotFound => {}
+        match read_checked(data, self.file) {
+            Ok(value) => self.publish(value),
             Err(error) => tracing::warn!(file = self.file, %error, "ignoring an unreadable file"),
         }
     }
@@ -44,7 +42,7 @@ impl<T: Message + Default + Clone> Marker<T> {
         let _alone = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
         let path = data.join(self.file);
         if let Some(value) = &value {
-            write_synced(data, &path, &value.encode_to_vec())?;
+            write_checked(data, self.file, value)?;
         } else if path.try_exists()? {
             fs::remove_file(path)?;
             File::open(data)?.sync_all()?;

@@ -15,6 +15,7 @@
 //! - Replica ids are never used twice: a new placement of a group on a node takes a new id.
 //! - A data directory belongs to one node of one cluster for ever.
 
+mod checked_file;
 mod identity;
 mod map;
 mod marker;
@@ -24,6 +25,7 @@ use std::sync::Arc;
 
 use tokio::sync::watch;
 
+pub(crate) use checked_file::{read_checked, write_checked};
 pub(crate) use identity::{IdentityFile, claim, stored_layout, stored_shards, write_synced};
 pub(crate) use map::{Layout, Map, Replica, Shard};
 pub(crate) use marker::Marker;

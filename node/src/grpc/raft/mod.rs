@@ -3,6 +3,7 @@
 //! The task that reads a connection hands each append to its Raft core and collects the answers itself, so an entry
 //! passes no other task or channel on its way in or out. Answers that are ready together leave in one message.
 
+mod fork;
 pub(crate) mod simulated;
 mod snapshot;
 
@@ -65,6 +66,8 @@ impl Service {
         let map = Arc::clone(&self.map.borrow());
         check_incarnation(&*self.groups, there, remote.incarnation, map.discarded_stores(there))
             .map_err(|why| FailureCode::NodeWiped.attach(Status::failed_precondition(why)))?;
+        self.here.check_store(hello).map_err(Status::failed_precondition)?;
+
         self.here.versions.adopt(hello).map_err(Status::failed_precondition)?;
         Ok(there)
     }
@@ -88,9 +91,10 @@ impl Service {
             let first = tokio::time::timeout(HELLO_TIMEOUT, framed.next(&mut nothing)).await;
             let mut batch = first.ok()?.ok()??;
             let there = self.accept_handshake(batch.hello.as_ref()).ok()?;
-            let hello = v1::FrameBatch { hello: Some(self.here.hello(there)), frames: Vec::new() };
+            let hello =
+                v1::FrameBatch { hello: Some(self.here.handshake(there)), frames: Vec::new() };
             framed.push(&hello).ok()?;
-            let mut connection = Connection::new(self.clone(), there);
+            let mut connection = Connection::new(self.clone(), there, batch.hello.as_ref());
             while connection.receive(batch.frames).is_ok() {
                 batch = framed.next(&mut connection).await.ok()??;
             }
@@ -122,8 +126,8 @@ impl Service {
         let first =
             first.ok_or_else(|| Status::failed_precondition("the handshake message is missing"))?;
         let there = self.accept_handshake(first.hello.as_ref())?;
-        let mut connection = Connection::new(self.clone(), there);
-        let hello = v1::FrameBatch { hello: Some(self.here.hello(there)), frames: Vec::new() };
+        let mut connection = Connection::new(self.clone(), there, first.hello.as_ref());
+        let hello = v1::FrameBatch { hello: Some(self.here.handshake(there)), frames: Vec::new() };
         let mut frames = stream::iter([Ok(first)]).chain(frames);
         let answers = stream::poll_fn(move |cx| {
             while let Poll::Ready(next) = frames.poll_next_unpin(cx) {
@@ -150,6 +154,8 @@ impl Service {
 struct Connection {
     service: Service,
     there: NodeId,
+    /// The other node's mark, until its first frame shows that it has passed the one that was remembered here.
+    unconfirmed_mark: Option<v1::StoreMark>,
     /// Append streams, until END has passed in both directions.
     exchanges: BTreeMap<u64, AppendStream>,
     /// Single requests. Each has a task, so that a transfer of leadership outlives the connection.
@@ -239,14 +245,19 @@ fn fits(group: &Group, entry: &Entry) -> bool {
 }
 
 impl Connection {
-    fn new(service: Service, there: NodeId) -> Self {
+    fn new(service: Service, there: NodeId, hello: Option<&v1::Hello>) -> Self {
+        let unconfirmed_mark = hello.and_then(|hello| hello.mark);
         let (exchanges, requests) = (BTreeMap::new(), FuturesUnordered::new());
-        Self { service, there, exchanges, requests, answers: Vec::new() }
+        Self { service, there, unconfirmed_mark, exchanges, requests, answers: Vec::new() }
     }
 
     /// Hands frames to their groups; never waits. Poll the answers afterwards. After an error, the other side has to
     /// reconnect.
     fn receive(&mut self, frames: Vec<v1::Frame>) -> Result<(), ConnectionError> {
+        if !frames.is_empty() {
+            self.service.here.remember(self.there, self.unconfirmed_mark.take());
+        }
+
         let received = frames.into_iter().try_for_each(|frame| self.dispatch(frame));
         received.inspect_err(|why| tracing::warn!(node = %self.there, %why, "connection ended"))
     }
@@ -294,7 +305,14 @@ impl Connection {
             phase: Phase::Open,
             is_closed: false,
         });
+        let is_forked = |request: &AppendEntriesRequest<TypeConfig>| {
+            let entries = request.entries.iter().map(|entry| entry.log_id);
+            let named = request.prev_log_id.into_iter().chain(entries).chain(request.leader_commit);
+            !fork::admits(&group, self.there, &request.vote, named)
+        };
+
         match request {
+            Ok(request) if is_forked(&request) => {}
             Ok(request) if request.entries.iter().all(|entry| fits(&group, entry)) => {
                 stream.submit(group, request);
                 return Ok(());

@@ -28,7 +28,7 @@ pub(crate) async fn serve_simulated(service: &Service, request: Request) -> Opti
             };
             let kind = frame.kind();
             if kind == Kind::Append {
-                let mut connection = Connection::new(service.clone(), there);
+                let mut connection = Connection::new(service.clone(), there, None);
                 connection.receive(vec![frame]).ok()?;
                 let answer = connection.next().await?.frames.into_iter().next()?;
                 // A group that has stopped only ends the stream.
@@ -51,7 +51,7 @@ pub(crate) async fn serve_simulated(service: &Service, request: Request) -> Opti
                     break;
                 }
             }
-            let ack = snapshot::install(&group, receiver, &announced, vote).await.ok()?;
+            let ack = snapshot::install(&group, there, receiver, &announced, vote).await.ok()?;
             Some(Reply::Installed(ack.body))
         }
         Request::WallTime | Request::Call(_) | Request::Map => None,

@@ -3,7 +3,7 @@
 use std::sync::atomic::Ordering;
 use std::time::Duration;
 
-use rowlock_proto::v1;
+use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::raft_bytes;
 use rowlock_raft_store::reserve::Level;
 use rowlock_raft_store::snapshot::SnapshotReceiver;
@@ -11,7 +11,7 @@ use rowlock_raft_store::types::{Snapshot, SnapshotMeta, Vote};
 use tonic::{Status, Streaming};
 
 use crate::group::Group;
-use crate::grpc::raft::Service;
+use crate::grpc::raft::{Service, fork};
 use crate::net::snapshot::INSTALLED;
 use crate::net::wire;
 
@@ -56,7 +56,7 @@ pub(super) async fn receive(
             break;
         }
     }
-    let ack = install(&group, receiver, &announced, vote).await?;
+    let ack = install(&group, there, receiver, &announced, vote).await?;
     INSTALLED.fetch_add(1, Ordering::Relaxed);
     tracing::info!(shard = head.group, from = %there, "installed a snapshot");
     Ok(ack)
@@ -65,6 +65,7 @@ pub(super) async fn receive(
 /// Installs a received snapshot, if it is the one that was announced.
 pub(super) async fn install(
     group: &Group,
+    leader: NodeId,
     receiver: SnapshotReceiver,
     announced: &SnapshotMeta,
     vote: Vote,
@@ -73,6 +74,12 @@ pub(super) async fn install(
     if meta != *announced {
         return Err(Status::data_loss("the snapshot does not match its header"));
     }
+    if !fork::admits(group, leader, &vote, meta.last_log_id) {
+        return Err(Status::failed_precondition(
+            "the snapshot lacks entries that this replica has committed",
+        ));
+    }
+
     let snapshot = Snapshot { meta, snapshot: data };
     let installed = group.raft().install_full_snapshot(vote, snapshot).await;
     let answer = installed.map_err(|error| Status::unavailable(error.to_string()))?;

@@ -8,6 +8,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use futures_util::{StreamExt as _, stream};
 use rowlock_raft_store::engine::Pace;
+use rowlock_raft_store::reserve::Level;
 
 use super::Integrity;
 use crate::base::config::CheckPace;
@@ -96,11 +97,25 @@ impl Integrity {
                 tracing::warn!(error = format!("{error:#}"), "the store could not be checked");
             }
             pause = interval.max(began.elapsed() * PAUSE_FACTOR);
+
+            if self.parts.store.disk_usage().level == Level::Normal {
+                for group in
+                    self.parts.groups.iter().filter(|group| !group.condition().is_damaged())
+                {
+                    // A failure stops the node by itself.
+                    group.state().expire_truncated(self.now_ms()).ok();
+                }
+            }
         }
     }
 
     /// Checks at full speed. Once begun, the check is finished even if its caller leaves.
     pub(crate) async fn check_now(self: &Arc<Self>) -> anyhow::Result<()> {
+        // The store in memory would pass, and clear the findings about the real one.
+        if self.suspension().is_some() {
+            return Ok(());
+        }
+
         let alone = Arc::clone(&self.checks.requested).lock_owned().await;
         let this = Arc::clone(self);
         let checking = tokio::spawn(async move {

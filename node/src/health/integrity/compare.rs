@@ -7,7 +7,7 @@
 //! - The leader is the odd one: its digest counts no more than any other.
 //! - The replicas that answered differ, and no digest has a majority of all voters: none is called damaged.
 
-use std::sync::Arc;
+use std::sync::{Arc, PoisonError};
 use std::time::Duration;
 
 use anyhow::Context as _;
@@ -122,6 +122,10 @@ impl Integrity {
     pub(crate) fn record(&self, result: v1::Comparison) {
         let (outcome, v1::Comparison { replica, detail, .. }) = (result.outcome(), result);
         let own = self.parts.store.identity().replicas;
+        if outcome == Outcome::Agrees && own.values().any(|own| own.0 == replica) {
+            self.agreed.lock().unwrap_or_else(PoisonError::into_inner).insert(replica);
+        }
+
         self.update(|findings| {
             let was_outvoted = findings.replicas.get(&replica).is_some_and(|it| it.outvoted);
             match outcome {

@@ -1,4 +1,4 @@
-//! Finds damage in this node's store, keeps it from spreading, and replaces the store on an operator's order.
+//! Finds damage and loss in this node's store, keeps them from spreading, and replaces the store.
 //!
 //! Owns: the findings and their alarms, and the condition of each group. Must not: change the members of a shard
 //! (`moves` does), or add anything to a log.
@@ -6,21 +6,29 @@
 //! ```text
 //!   check.rs     files against their checksums ──┐
 //!   compare.rs   states against one another ─────┴─> findings ──> alarms; quarantine.rs: hand over, don't campaign
+//!   the store's mark ────────────────────────────┐
+//!   witness.rs   peers' marks and histories ─────┴─> suspension.rs: take no part ──> suspended.rs: order the repair
 //!   rowctl node repair ──> repair.rs: the record discards the store ──> leaders remove its replicas
-//!                      ──> the node deletes it, and starts again ──> leaders add new replicas
+//!                      ──> kept_stores.rs sets it aside, and the node starts again ──> leaders add new replicas
 //! ```
 //!
 //! Invariants:
 //! - A finding outlasts a restart, and ends only with the store or with a later check that finds nothing. For
 //!   files, that check must come after a restart.
 //! - A damaged replica keeps its vote and its log until a committed entry removes it (P3).
+//! - A store that may lack acknowledged writes has no vote, unless an operator accepts the loss (P3).
 
 mod check;
 mod compare;
+pub(crate) mod kept_stores;
 mod quarantine;
 pub(crate) mod repair;
+mod starts;
+mod suspended;
+mod suspension;
+mod witness;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -30,10 +38,13 @@ use rowlock_raft_store::store::Store;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
+pub(crate) use self::starts::Starts;
+pub(crate) use self::suspension::Suspension;
+pub(crate) use self::witness::Witness;
 use crate::base::clock::Clock;
 use crate::base::config::CheckPace;
 use crate::base::meta::{self, CurrentMap};
-use crate::base::metrics::Metrics;
+use crate::base::metrics::{KindLabel, Metrics};
 use crate::group::{Condition, Group, Groups};
 use crate::net::Peers;
 
@@ -89,7 +100,9 @@ pub(crate) struct Parts {
     pub(crate) here: NodeId,
     pub(crate) data: PathBuf,
     pub(crate) pace: CheckPace,
+    pub(crate) repairs_automatically: bool,
     pub(crate) store: Arc<Store>,
+    pub(crate) witness: Arc<Witness>,
     pub(crate) groups: Arc<Groups>,
     pub(crate) peers: Arc<Peers>,
     pub(crate) clock: Arc<Clock>,
@@ -97,6 +110,8 @@ pub(crate) struct Parts {
     pub(crate) map: CurrentMap,
     /// Cancelled here once the store is discarded and no shard needs it any more.
     pub(crate) released: CancellationToken,
+    /// Cancelled here once an operator has accepted the store, so that the node starts again on it.
+    pub(crate) reopen: CancellationToken,
     pub(crate) shutdown: CancellationToken,
 }
 
@@ -106,14 +121,39 @@ pub(crate) struct Integrity {
     parts: Parts,
     findings: Mutex<Findings>,
     checks: check::Checks,
+    /// If this is set, the store of `parts` is an empty one in memory.
+    suspension: Mutex<Option<Suspension>>,
+    /// Locked while an operator's decision about the suspension is carried out.
+    deciding: tokio::sync::Mutex<()>,
+    /// Replicas whose state has agreed with a majority since the node started.
+    agreed: Mutex<BTreeSet<u64>>,
+    /// Earlier stores that only an operator deletes.
+    kept_stores: Mutex<Vec<PathBuf>>,
 }
 
 impl Integrity {
     /// Quarantines what was found damaged before the node started. Call this before any group can campaign.
-    pub(crate) fn open(parts: Parts) -> Arc<Self> {
+    pub(crate) fn open(parts: Parts, suspension: Option<Suspension>) -> Arc<Self> {
+        let raised = suspension.as_ref().map(|suspension| suspension.alarm(parts.here).kind);
+        for kind in [suspension::IN_DOUBT, suspension::FORKED] {
+            parts
+                .metrics
+                .alarm
+                .get_or_create(&KindLabel { kind })
+                .set((raised.as_deref() == Some(kind)).into());
+        }
+
         let findings = Mutex::new(Findings::load(&parts.data));
         let checks = check::Checks::new(parts.pace);
-        let integrity = Arc::new(Self { parts, findings, checks });
+        let integrity = Arc::new(Self {
+            parts,
+            findings,
+            checks,
+            suspension: Mutex::new(suspension),
+            deciding: tokio::sync::Mutex::default(),
+            agreed: Mutex::default(),
+            kept_stores: Mutex::default(),
+        });
         integrity.set_conditions();
         integrity.log_alarms(&[]);
         integrity
@@ -121,8 +161,48 @@ impl Integrity {
 
     /// Runs the background checks and the quarantine until the node stops.
     pub(crate) async fn run(self: Arc<Self>) {
-        let both = async { tokio::join!(self.check_periodically(), self.quarantine()) };
-        self.parts.shutdown.run_until_cancelled(both).await;
+        let is_suspended = self.suspension().is_some();
+        let guard_store = async {
+            if is_suspended {
+                Box::pin(self.await_repair()).await;
+            } else {
+                tokio::join!(
+                    self.check_periodically(),
+                    self.quarantine(),
+                    self.exchange_marks_periodically()
+                );
+            }
+        };
+
+        let both = async { tokio::join!(guard_store, self.sweep_kept_stores_periodically()) };
+        self.parts.shutdown.run_until_cancelled(Box::pin(both)).await;
+    }
+
+    fn now_ms(&self) -> u64 {
+        self.parts.clock.wall_us() / 1_000
+    }
+
+    /// Returns the state of this node's store and replicas, as its peers need it.
+    pub(crate) fn store_health(&self) -> v1::StoreHealth {
+        let shards = |applies: fn(&Group) -> bool| {
+            self.parts
+                .groups
+                .iter()
+                .filter(|group| applies(group))
+                .map(|group| group.shard().0)
+                .collect()
+        };
+
+        v1::StoreHealth {
+            incarnation: self.parts.store.incarnation().0,
+            damaged_shards: shards(|group| group.condition().is_damaged()),
+            doubtful_shards: shards(|group| {
+                group.condition() == Condition::Disputed || group.state().progress().halted
+            }),
+            release: crate::base::BUILD.version.to_owned(),
+            suspension: self.reported_suspension(),
+            accepted_loss_ms: self.parts.witness.own_mark().accepted_loss_ms,
+        }
     }
 
     fn findings(&self) -> MutexGuard<'_, Findings> {
@@ -161,6 +241,10 @@ impl Integrity {
     }
 
     pub(crate) fn alarms(&self) -> Vec<v1::Alarm> {
+        if let Some(suspension) = &*self.suspension() {
+            return vec![suspension.alarm(self.parts.here)];
+        }
+
         let (node, is_discarded) = (self.parts.here, self.is_discarded());
         let findings = self.findings();
         let alarm = |kind: &str, shard, detail| v1::Alarm { kind: kind.to_owned(), detail, shard };
@@ -197,19 +281,5 @@ impl Integrity {
         for v1::Alarm { kind, shard, .. } in before.iter().filter(|it| !is_among(&now, it)) {
             tracing::info!(alarm = kind, shard, "alarm cleared");
         }
-    }
-}
-
-/// Returns the state of this node's replicas, as its peers need it.
-pub(crate) fn store_health(groups: &Groups, incarnation: u64) -> v1::StoreHealth {
-    let shards = |is_it: fn(&Group) -> bool| {
-        groups.iter().filter(|group| is_it(group)).map(|group| group.shard().0).collect()
-    };
-    v1::StoreHealth {
-        incarnation,
-        damaged_shards: shards(|group| group.condition().is_damaged()),
-        doubtful_shards: shards(|group| {
-            group.condition() == Condition::Disputed || group.state().progress().halted
-        }),
     }
 }

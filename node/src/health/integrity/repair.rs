@@ -2,17 +2,18 @@
 //!
 //! 1. The cluster record lists the store's incarnation as discarded, if [`check_peers`] allows that.
 //! 2. Each leader removes the replica in that store (`moves/step.rs`).
-//! 3. Once no shard has a member on the node ([`ask`]), the node deletes the store and starts again.
+//! 3. Once no shard has a member on the node ([`ask`]), the node sets the store aside (`kept_stores.rs`), and
+//!    starts again.
 //! 4. Each leader finds a wanted node without a replica, and adds one as in any move.
 //!
 //! The code handles these risks (P3, P10):
-//! - A replica that forgets votes or entries: the store is deleted only after committed entries have removed all its
+//! - A replica that forgets votes or entries: the store is replaced only after committed entries have removed all its
 //!   replicas. The new store has another incarnation, and its replicas have new ids.
 //! - A peer that fails after the order: no voter is removed unless a majority of the others is ready, so the damaged
 //!   replica keeps voting.
 //! - Two repairs at once: the second sees the first in the record, and does not count that node as healthy.
 //! - `rowctl`, a leader or the node dies at any step: the record and the logs say which step is next.
-//! - A crash during the deletion: the store is renamed first, so no part of it is ever opened.
+//! - A store with the only record of a sale: a fork needs a decision of its own ([`check_fork`]), and is never deleted.
 //! - A store that can't be opened, and so has no known incarnation: step 3 does not need it.
 //! - A leader with an outdated record adds a replica in the old store: it is removed like the others.
 
@@ -25,6 +26,7 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures_util::future::join_all;
 use rowlock_proto::v1::members_client::MembersClient;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::fault::Fault;
 use rowlock_raft_store::store;
@@ -37,7 +39,6 @@ use crate::base::meta::{self, Map};
 use crate::net;
 use crate::net::access::Access;
 
-const STORE: &str = "store";
 const DISCARDED: &str = "store.discarded";
 const RESPONSE_TIMEOUT: Duration = Duration::from_secs(1);
 /// Time for which a node that can't open its store waits for a repair that has begun.
@@ -66,6 +67,13 @@ pub(crate) fn check_peers(
         let wanted = map.wanted(shard.id);
         let flaw = |peer: NodeId| match map.stores.get(&peer).and_then(Option::as_ref) {
             None => Some("does not answer"),
+            Some(v1::StoreHealth { suspension: Some(suspension), .. }) => {
+                Some(if suspension.fork.is_some() {
+                    "has another history"
+                } else {
+                    "has a store in doubt"
+                })
+            }
             Some(_) if !is_connected(peer) => Some("is not connected"),
             Some(it) if map.discarded_stores(peer).contains(&it.incarnation) => {
                 Some("is being repaired")
@@ -93,7 +101,64 @@ pub(crate) fn check_peers(
     Ok(())
 }
 
-/// Answer to the question whether a node may delete its store.
+fn fork_of(health: &v1::StoreHealth) -> Option<&v1::Fork> {
+    health.suspension.as_ref()?.fork.as_ref()
+}
+
+/// Refuses to repair, replace or remove a node whose history has forked, until an operator has discarded that.
+pub(crate) fn check_fork(map: &Map, node: NodeId) -> Result<(), String> {
+    match map.stores.get(&node).and_then(Option::as_ref).and_then(fork_of) {
+        Some(fork) if !fork.is_discarded => Err(format!(
+            "node {node} has another history of shard {}, and may have the only record of some sales. Nothing was \
+             changed. Save it first, as `rowctl doctor` says. Then run `{} --discard-fork`",
+            fork.shard,
+            command(node)
+        )),
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Refuses a repair that `node` orders by itself, unless nothing else is amiss among the nodes that answer.
+pub(crate) fn check_automatic(map: &Map, node: NodeId) -> Result<(), String> {
+    for (peer, _) in map.others(node) {
+        let health = map.stores.get(&peer).map(|health| health.clone().unwrap_or_default());
+        if let Some(health) = &health {
+            if health.release != crate::base::BUILD.version {
+                return Err(format!("node {peer} runs another release"));
+            }
+            if fork_of(health).is_some() {
+                return Err(format!("the history of node {peer} has forked"));
+            }
+        }
+
+        let discarded = map.discarded_stores(peer);
+        let is_on_old_store = health.is_some_and(|health| discarded.contains(&health.incarnation));
+        let lacks_replicas = map.shards.iter().any(|shard| {
+            map.wanted(shard.id).contains(&peer.0) && shard.replica_on(peer).is_none()
+        });
+        if is_on_old_store || (!discarded.is_empty() && lacks_replicas) {
+            return Err(format!("node {peer} is being repaired"));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses an automatic repair that could meet an earlier release under the cluster version in force.
+pub(crate) fn check_version(map: &Map, in_force: ClusterVersion) -> Result<(), String> {
+    // A cluster record would keep the first release from starting again.
+    if in_force < ClusterVersion::V2 {
+        return Err("the upgrade is not finalised".to_owned());
+    }
+
+    match map.down().first() {
+        Some(silent) if in_force < ClusterVersion::NEWEST => {
+            Err(format!("node {silent} does not answer, and may run an earlier release"))
+        }
+        Some(_) | None => Ok(()),
+    }
+}
+
+/// Answer to the question whether a node may replace its store.
 #[derive(Clone, PartialEq, Debug)]
 pub(super) enum Release {
     /// No repair is under way.
@@ -109,26 +174,38 @@ pub(super) async fn ask(
     cluster: [u8; 16],
     others: Vec<(NodeId, MembersClient<Channel>)>,
 ) -> Release {
+    release(here, &look(cluster, others).await)
+}
+
+/// Returns the views of the other nodes that answer.
+pub(super) async fn look(
+    cluster: [u8; 16],
+    others: Vec<(NodeId, MembersClient<Channel>)>,
+) -> Vec<v1::LookReply> {
     let asked = others.into_iter().map(|(id, mut node)| async move {
         let asked = timeout(RESPONSE_TIMEOUT, node.look(v1::LookRequest { epoch: None }));
         let reply = asked.await.ok()?.ok()?.into_inner();
         (reply.cluster[..] == cluster && reply.node == id.0).then_some(reply)
     });
-    let replies: Vec<_> = join_all(asked).await.into_iter().flatten().collect();
-    release(here, &replies)
+    join_all(asked).await.into_iter().flatten().collect()
 }
 
-fn release(here: NodeId, replies: &[v1::LookReply]) -> Release {
+/// Returns the incarnations of the node's stores in which a leader reports a member.
+pub(super) fn stores_with_members(node: NodeId, replies: &[v1::LookReply]) -> BTreeSet<u64> {
+    let members = replies.iter().flat_map(|reply| &reply.led).flat_map(|shard| &shard.members);
+    members.filter(|member| member.node == node.0).map(|member| member.incarnation).collect()
+}
+
+pub(super) fn release(here: NodeId, replies: &[v1::LookReply]) -> Release {
     let record = replies.iter().filter_map(|it| it.record.as_ref()).max_by_key(|it| it.epoch);
     let Some(record) = record.filter(|record| record.epoch > 0) else { return Release::Needed };
     let Some(own) = record.nodes.iter().find(|it| it.node == here.0) else {
         return Release::Needed;
     };
-    let led = || replies.iter().flat_map(|reply| &reply.led);
-    let members = led().flat_map(|shard| &shard.members).filter(|member| member.node == here.0);
-    let stores: BTreeSet<u64> = members.map(|member| member.incarnation).collect();
+    let stores = stores_with_members(here, replies);
     // A shard without a leader may depend on this very store.
-    let reported: BTreeSet<u32> = led().map(|shard| shard.shard).collect();
+    let reported: BTreeSet<u32> =
+        replies.iter().flat_map(|reply| &reply.led).map(|shard| shard.shard).collect();
     let discarded = &own.discarded_stores;
     if stores.is_empty() && reported.len() == record.placements.len() {
         Release::Released(record.clone())
@@ -158,7 +235,7 @@ pub(crate) fn explain(config: &Config, error: anyhow::Error) -> anyhow::Error {
     ))
 }
 
-/// Returns true if a node that stopped on damage may delete its store. Waits if a repair is under way.
+/// Returns true if a node that stopped on damage may replace its store. Waits if a repair is under way.
 pub(crate) async fn await_release(config: &Config) -> anyhow::Result<bool> {
     let map = Map::load(config)?;
     let (tls, mut others) = (Access::open(config)?.tls, Vec::new());
@@ -181,15 +258,11 @@ pub(crate) async fn await_release(config: &Config) -> anyhow::Result<bool> {
     }
 }
 
-/// Deletes a store that is closed, and that no shard needs.
-pub(crate) fn discard_store(data: &Path) -> io::Result<()> {
-    tracing::warn!(
-        "no shard needs this store any more: deleting it, and starting with an empty one"
-    );
+/// Deletes a kept store. It is renamed first, so that a crash leaves no part of it under its name.
+pub(super) fn delete(data: &Path, kept: &Path) -> io::Result<()> {
     delete_discarded(data)?;
-    fs::rename(data.join(STORE), data.join(DISCARDED))?;
+    fs::rename(kept, data.join(DISCARDED))?;
     File::open(data)?.sync_all()?;
-    Findings::default().save(data);
     delete_discarded(data)
 }
 
@@ -259,6 +332,36 @@ mod tests {
         refused(check(3, &[], |map| drop(map.stores.insert(NodeId(2), None))), "earlier version");
         refused(check(2, &[], |_| {}), "1 healthy replicas of 2");
         refused(check(1, &[], |_| {}), "0 healthy replicas of 1");
+    }
+
+    #[test]
+    fn automatic_repair_waits_for_other_repairs_releases_and_forks() {
+        let obstacle = |discarded: &[u64], change: fn(&mut Map)| {
+            let mut found = Ok(());
+            check(5, discarded, |map| {
+                for health in map.stores.values_mut().flatten() {
+                    crate::base::BUILD.version.clone_into(&mut health.release);
+                }
+                change(map);
+                found = check_automatic(map, NodeId(1));
+            })
+            .expect("an operator may order it");
+            found.err().unwrap_or_default()
+        };
+        let fork = |map: &mut Map| {
+            second(map).suspension =
+                Some(v1::Suspension { fork: Some(v1::Fork::default()), ..Default::default() });
+        };
+
+        assert_eq!(obstacle(&[], |_| {}), "");
+        assert_eq!(obstacle(&[20], |_| {}), "node 2 is being repaired");
+        assert_eq!(
+            obstacle(&[21], |_| {}),
+            "node 2 is being repaired",
+            "its new store has no replicas yet"
+        );
+        assert_eq!(obstacle(&[], |map| second(map).release.clear()), "node 2 runs another release");
+        assert_eq!(obstacle(&[], fork), "the history of node 2 has forked");
     }
 
     /// `shards` has the stores of each shard that has a leader.

@@ -65,6 +65,9 @@ pub(super) const CALLS: &[Call] = &[
     unaudited("Repair/Check", &[Operator, ReadOnly]),
     unaudited("Repair/DigestAtCut", &[Node]),
     unaudited("Repair/ReportComparison", &[Node]),
+    unaudited("Repair/ExchangeMarks", &[Node]),
+    audited::<v1::AcceptLossRequest>("Repair/AcceptLoss", &[Operator]),
+    audited::<v1::DiscardForkRequest>("Repair/DiscardFork", &[Operator]),
 ];
 
 const PACKAGE: &str = "/rowlock.v1.";

@@ -58,6 +58,8 @@ pub enum Bug {
     GateForgotten,
     /// A follower that does not respond counts as having the entries, so replies are sent before a majority has them.
     SilenceCounted,
+    /// A store opens, and votes, although it has less than its mark says that it had synced.
+    MarkIgnored,
 }
 
 #[cfg(any(test, feature = "fault-injection"))]

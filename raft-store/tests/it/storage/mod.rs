@@ -9,6 +9,8 @@
 //! - `halt`: an entry that halts only some replicas, and their rebuild, cut at every step
 //! - `rocks`: what RocksDB leaves after a power cut
 //! - `damage`: files that are damaged while RocksDB runs; digests at a cut
+//! - `mark`: files that are lost, cut short or put back, in a closed store and under a running one
+//! - `fork`: what a replica remembers of its commits and of truncated entries
 //! - `write_behind`: when the state is written
 //! - `pins`: entries that are kept for an archive or for a snapshot's receiver, and a long log
 //! - `cold`: events that are left on disk, beside a replica that keeps all in memory
@@ -25,9 +27,11 @@ mod crash;
 mod damage;
 mod division;
 mod fault;
+mod fork;
 mod halt;
 mod history;
 mod install;
+mod mark;
 mod net;
 mod pinned_feed;
 mod pins;

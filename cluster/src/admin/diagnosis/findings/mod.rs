@@ -11,6 +11,7 @@ mod lost_sales;
 mod nodes;
 mod placement;
 mod shards;
+mod stores;
 #[cfg(test)]
 pub(super) mod tests;
 mod upkeep;
@@ -149,6 +150,7 @@ impl Report {
         if facts.later.readings().next().is_none() {
             checks.no_answer();
         } else {
+            checks.suspended_nodes();
             checks.lost_majority();
             checks.refused_nodes();
             checks.stuck_moves();
@@ -164,6 +166,7 @@ impl Report {
             checks.zone_majorities();
             checks.nodes_without_zone();
             checks.drained_leaders();
+            checks.kept_stores();
             checks.archives();
             checks.processes();
             checks.versions();

@@ -6,6 +6,7 @@ use rowlock_proto::v1;
 
 use super::{Checks, Finding, Severity, span};
 use crate::admin::diagnosis::facts::{Round, Silence};
+use crate::admin::integrity::{FORKED, IN_DOUBT};
 use crate::admin::majority::named;
 
 const UNREACHABLE: &str = "operate/monitoring.md#a-node-does-not-answer";
@@ -152,7 +153,9 @@ impl Checks<'_> {
         for &node in facts.later.0.keys() {
             // A starved node may have missed one of the two rounds.
             let Some(reading) = facts.later.get(node).or(facts.earlier.get(node)) else { continue };
-            for alarm in &reading.status.alarms {
+            // `stores.rs` explains these.
+            let is_suspension = |alarm: &v1::Alarm| [IN_DOUBT, FORKED].contains(&&*alarm.kind);
+            for alarm in reading.status.alarms.iter().filter(|alarm| !is_suspension(alarm)) {
                 by_kind.entry(&alarm.kind).or_default().push((node, alarm));
             }
         }

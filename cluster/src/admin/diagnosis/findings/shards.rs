@@ -28,7 +28,8 @@ impl Checks<'_> {
     }
 
     pub(super) fn lost_majority(&mut self) {
-        let lost = majority::lost(&self.facts.map, &self.facts.later.known());
+        let mut lost = majority::lost(&self.facts.map, &self.facts.later.known());
+        lost.retain(|lost| !self.explained_shards.contains(&lost.shard));
         if lost.is_empty() {
             return;
         }

@@ -12,7 +12,7 @@ use crate::support::playground::Playground;
 use crate::support::sale::Sale;
 
 /// Flips a byte in the middle of a node's largest write-ahead log.
-fn flip_a_byte(data: &Path, node: u64) {
+pub(super) fn flip_a_byte(data: &Path, node: u64) {
     let files = fs::read_dir(data.join(format!("node-{node}/store"))).unwrap();
     let logs = files.map(|file| file.unwrap().path());
     let logs = logs.filter(|path| path.extension().is_some_and(|end| end == "log"));
@@ -47,7 +47,7 @@ async fn p3_flipped_byte_is_found_and_repaired_in_a_running_and_in_a_stopped_nod
     let outcome = &cluster.json("node repair 2")["outcome"];
     assert!(outcome == "repaired" || outcome == "not-damaged", "{outcome}");
     assert_eq!(cluster.json("node repair 2")["outcome"], "not-damaged");
-    assert_eq!(cluster.log(2).matches("deleting it").count(), 1);
+    assert_eq!(cluster.log(2).matches("setting it aside").count(), 1);
 
     // The repaired node is needed for a majority from here on.
     cluster.kill(3);

@@ -1,0 +1,193 @@
+//! Lets a node whose store is in doubt take part again, when no majority is left to repair it from.
+
+use std::time::{Duration, Instant};
+
+use anyhow::{Context as _, bail, ensure};
+use rowlock_proto::v1;
+use tonic::Code;
+
+use crate::admin;
+use crate::admin::majority::named;
+use crate::admin::status::Known;
+use crate::context::Context;
+
+const PAUSE: Duration = Duration::from_millis(250);
+/// Time for the node to load its store.
+const START_WAIT_MAX: Duration = Duration::from_secs(120);
+
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct Args {
+    /// The node's id, as `rowctl node list` shows it.
+    pub(crate) node: u64,
+    /// Do not ask for confirmation. Required without a terminal.
+    #[arg(long, short)]
+    yes: bool,
+}
+
+/// Returns once the node runs on its store again.
+pub(crate) async fn run(args: &Args, context: &Context) -> anyhow::Result<()> {
+    let node = args.node;
+    let map = admin::map(&context.endpoints()?).await?;
+    let entry = map.nodes.iter().find(|entry| entry.node == node);
+    let addr =
+        &entry.with_context(|| format!("there is no node {node}: see `rowctl node list`"))?.addr;
+
+    let statuses = admin::statuses(&map).await;
+    let Some(Some(status)) = statuses.get(&node) else {
+        bail!("node {node} does not answer: start it first")
+    };
+    let Some(suspension) = &status.suspension else {
+        bail!("the store of node {node} is not in doubt")
+    };
+
+    if !suspension.can_be_repaired && suspension.fork.is_none() {
+        let _comparing = context.reporter.spinner("comparing the stores");
+        check_order(node, &map, &survey_all(&map, &statuses).await?)?;
+    }
+
+    let silent: Vec<u64> =
+        statuses.iter().filter(|(_, status)| status.is_none()).map(|(&node, _)| node).collect();
+    confirm(args, context, suspension, &silent)?;
+
+    let request = v1::AcceptLossRequest { node };
+    admin::repair(addr).await?.accept_loss(request).await.map_err(admin::status_error)?;
+
+    let _starting = context.reporter.spinner("opening the store");
+    let deadline = Instant::now() + START_WAIT_MAX;
+    loop {
+        tokio::time::sleep(PAUSE).await;
+        match admin::status(addr).await.map(|status| status.suspension) {
+            Ok(None) => return Ok(()),
+            Ok(Some(again)) => bail!(
+                "node {node} has stopped again, because {}. Run `rowctl doctor`",
+                again.reason
+            ),
+            Err(_) => ensure!(
+                Instant::now() < deadline,
+                "the loss is accepted, but node {node} does not answer yet: check its log"
+            ),
+        }
+    }
+}
+
+/// Returns the ends of the logs on all nodes that answer. A fork is decided separately, and is left out.
+async fn survey_all(
+    map: &v1::ClusterMap,
+    statuses: &Known,
+) -> anyhow::Result<Vec<v1::SurveyReply>> {
+    let mut surveys = Vec::new();
+    for entry in &map.nodes {
+        let Some(Some(status)) = statuses.get(&entry.node) else { continue };
+        if status.suspension.as_ref().is_some_and(|suspension| suspension.fork.is_some()) {
+            continue;
+        }
+
+        match admin::backup(&entry.addr).await?.survey(v1::SurveyRequest {}).await {
+            Ok(survey) => surveys.push(survey.into_inner()),
+            // Its store can't be opened.
+            Err(status) if status.code() == Code::FailedPrecondition => {}
+            Err(status) => {
+                return Err(admin::status_error(status)
+                    .context(format!("read the store of node {}", entry.node)));
+            }
+        }
+    }
+    Ok(surveys)
+}
+
+/// Refuses to give a shard its majority back while a node that is still in doubt has more of it than all who would vote.
+fn check_order(node: u64, map: &v1::ClusterMap, surveys: &[v1::SurveyReply]) -> anyhow::Result<()> {
+    for shard in &map.shards {
+        let mut voters = Vec::new();
+        let mut in_doubt = Vec::new();
+        for survey in surveys {
+            let Some(log) = survey.replicas.iter().find(|replica| replica.shard == shard.shard)
+            else {
+                continue;
+            };
+            let side = if survey.doubt.is_empty() || survey.node == node {
+                &mut voters
+            } else {
+                &mut in_doubt
+            };
+            side.push(((log.term, log.leader, log.index), survey.node));
+        }
+
+        let completes_majority = voters.len() == shard.replicas.len() / 2 + 1
+            && voters.iter().any(|&(_, voter)| voter == node);
+        if let Some(&(best_end, best)) = in_doubt.iter().max()
+            && completes_majority
+            && voters.iter().all(|&(end, _)| end < best_end)
+        {
+            bail!(
+                "node {best} has later writes of shard {}, which this would lose. Nothing was changed. Run `rowctl node \
+                 accept-loss {best}` first. If that is refused too, only `rowctl backup create --from-survivor` and a \
+                 restore keep the most of each shard",
+                shard.shard
+            );
+        }
+    }
+    Ok(())
+}
+
+/// Unlike older questions, this one stops a script too.
+fn confirm(
+    args: &Args,
+    context: &Context,
+    suspension: &v1::Suspension,
+    silent: &[u64],
+) -> anyhow::Result<()> {
+    let node = args.node;
+    context.reporter.note(&format!(
+        "warning: on node {node}, {}. PAID ORDERS MAY BE GONE, AND THEIR SEATS CAN BE SOLD AGAIN",
+        suspension.reason
+    ));
+    if !silent.is_empty() {
+        context.reporter.note(&format!(
+            "{} may have those orders: start what still has its disk instead",
+            named("node", silent)
+        ));
+    }
+
+    if !args.yes {
+        let answer = (context.reporter.ask)(&format!("Accept the loss on node {node}?"))
+            .context("read the answer")?;
+        ensure!(
+            answer == Some(true),
+            "nothing was changed; --yes accepts the loss without a question"
+        );
+    }
+    Ok(())
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Accepts a node of three, each with the index at which its log ends and whether it is in doubt.
+    fn accept(node: u64, nodes: [(u64, bool); 3]) -> anyhow::Result<()> {
+        let shard =
+            v1::ShardEntry { replicas: vec![v1::ReplicaEntry::default(); 3], ..Default::default() };
+        let surveys = (1..).zip(nodes).map(|(node, (index, is_in_doubt))| v1::SurveyReply {
+            node,
+            doubt: if is_in_doubt { "short" } else { "" }.to_owned(),
+            replicas: vec![v1::SurvivingReplica { index, ..Default::default() }],
+            ..Default::default()
+        });
+        check_order(
+            node,
+            &v1::ClusterMap { shards: vec![shard], ..Default::default() },
+            &surveys.collect::<Vec<_>>(),
+        )
+    }
+
+    #[test]
+    fn p3_majority_is_not_restored_without_the_node_that_has_most() {
+        accept(1, [(5, true), (5, true), (8, true)]).unwrap();
+        accept(3, [(5, false), (5, true), (8, true)]).unwrap();
+        accept(2, [(8, false), (5, true), (8, true)]).unwrap();
+
+        let refused = accept(2, [(5, false), (5, true), (8, true)]).unwrap_err().to_string();
+        assert!(refused.contains("accept-loss 3` first"), "{refused}");
+    }
+}

@@ -1,0 +1,130 @@
+//! Checks of stores that are in doubt, have forked, or were kept after a repair.
+
+use std::collections::BTreeSet;
+
+use rowlock_proto::v1;
+
+use super::{Checks, Finding, Severity};
+use crate::admin::diagnosis::facts::quoted;
+use crate::admin::integrity::{FORKED, IN_DOUBT};
+
+/// Returns the command that backs up a closed store.
+fn rescue(node: u64, dir: &str) -> String {
+    format!("rowctl backup create --from-survivor --node-data {} rescue-{node}", quoted(dir))
+}
+
+impl Checks<'_> {
+    pub(super) fn suspended_nodes(&mut self) {
+        let facts = self.facts;
+        // A node that restarts on its new store may miss the second round.
+        let suspension_of = |&node: &u64| {
+            let reading = facts.later.get(node).or(facts.earlier.get(node))?;
+            Some((node, reading.status.suspension.as_ref()?))
+        };
+        let mut suspended: Vec<_> = facts.later.0.keys().filter_map(suspension_of).collect();
+        // A fork must be saved before anything else is decided.
+        suspended.sort_by_key(|(_, suspension)| suspension.fork.is_none());
+
+        for (node, suspension) in suspended {
+            let shards = self.shards_on(node);
+            let finding = match suspension.fork {
+                Some(fork) => self.forked(node, suspension).shards([fork.shard]),
+                None => self.in_doubt(node, suspension).shards(shards.iter().copied()),
+            };
+            self.findings.push(finding.nodes([node]));
+
+            self.explained_nodes.insert(node);
+            if !suspension.can_be_repaired {
+                self.explained_shards.extend(shards);
+            }
+        }
+    }
+
+    fn forked(&self, node: u64, suspension: &v1::Suspension) -> Finding {
+        let what = format!("{} has another history than its peers", self.node(node));
+        let why = format!(
+            "On node {node}, {}. A majority went on without acknowledged writes, so seats may be sold twice. The node \
+             has stopped all its replicas, and may have the only record of the first sales. Nothing merges by itself.",
+            suspension.reason
+        );
+        let discard = match suspension.can_be_repaired {
+            true => "Then go on with the history of the other nodes. This node keeps its old store",
+            false => {
+                "Then give the other nodes a majority again, as the findings below say, and go on with their history"
+            }
+        };
+
+        Finding::new(FORKED, "operate/disasters.md#two-histories", &what, &why)
+            .step("Stop selling until you know which seats are affected: pause the events, or stop the API servers", "systemctl stop rowlock-api")
+            .step("On its machine, save this node's history. The manual says how to read it", &rescue(node, &suspension.data_dir))
+            .step(discard, &self.rowctl(&format!("node repair {node} --discard-fork")))
+            .step("Restart the API servers, and list the charges that have no booking any more", &self.rowctl("lost-sale search --since TIME"))
+    }
+
+    fn in_doubt(&self, node: u64, suspension: &v1::Suspension) -> Finding {
+        let what = format!("the store of {} may lack writes that it acknowledged", self.node(node));
+        let outlook = match &*suspension.obstacle {
+            _ if !suspension.can_be_repaired => {
+                "Its shards have no healthy majority without it, and wait".to_owned()
+            }
+            "" => "Its repair is under way".to_owned(),
+            obstacle => format!("It does not repair itself, because {obstacle}"),
+        };
+        let why = format!(
+            "On node {node}, {}. So it neither votes nor answers. {outlook}. Don't roll it back: releases before 0.3.0 would vote.",
+            suspension.reason
+        );
+        let mut finding =
+            Finding::new(IN_DOUBT, "operate/disasters.md#a-store-in-doubt", &what, &why);
+
+        if suspension.can_be_repaired {
+            return finding.step(
+                "Rebuild it from the other nodes, which have all writes",
+                &self.rowctl(&format!("node repair {node}")),
+            );
+        }
+
+        for peer in self.silent_peers(node) {
+            let action =
+                format!("Bring back node {peer}, which may have the only copy of those writes");
+            finding = finding.step(&action, &self.start(peer));
+        }
+        finding
+            .step(
+                "If no other node can be brought back, save what all nodes have, and restore that into a new cluster", &self.rowctl("backup create --from-survivor rescue"),
+            )
+            .step(
+                "Or keep this cluster, at the risk of selling seats twice, and let the node vote with what it has",
+                &self.rowctl(&format!("node accept-loss {node}")),
+            )
+    }
+
+    /// Returns the nodes that share a shard with `node`, and do not answer.
+    fn silent_peers(&self, node: u64) -> BTreeSet<u64> {
+        let shards = self.shards_on(node);
+        let silent =
+            self.facts.later.0.iter().filter(|(_, answer)| answer.is_err()).map(|(&peer, _)| peer);
+        silent.filter(|&peer| !self.shards_on(peer).is_disjoint(&shards)).collect()
+    }
+
+    pub(super) fn kept_stores(&mut self) {
+        let facts = self.facts;
+        for (node, reading) in facts.later.readings() {
+            for dir in &reading.status.kept_stores {
+                let what = format!("{} keeps an earlier store in {dir}", self.node(node));
+                let why = "It may have sales that the cluster lacks, so the node never deletes it. It takes disk space, and has personal data.";
+                let finding = Finding::new(
+                    "store-kept",
+                    "operate/disasters.md#kept-stores",
+                    &what,
+                    why,
+                )
+                .step(
+                    "On its machine, save it. Delete the directory once its sales are settled",
+                    &rescue(node, dir),
+                );
+                self.findings.push(finding.severity(Severity::Advice).nodes([node]));
+            }
+        }
+    }
+}

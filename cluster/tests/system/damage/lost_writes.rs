@@ -1,0 +1,275 @@
+//! "A store in doubt" and "Two histories" of docs/operate/disasters.md.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::path::{Path, PathBuf};
+use std::process::Command;
+
+use rowlock_client::types::{BookingId, EventId, UserId};
+use rowlock_client::{Error, key};
+use rowlock_testing::eventually;
+use serde_json::{Value, json};
+
+use crate::support::playground::{Playground, connect};
+use crate::support::sale::{make_events, stored_bookings};
+
+/// A cluster with one shard and one event.
+struct Theatre {
+    cluster: Playground,
+    event: EventId,
+}
+
+impl Theatre {
+    async fn open(nodes: u64) -> Self {
+        let cluster = Playground::start(&format!("--apis 0 --shards 1 --nodes {nodes}"));
+        let event = make_events(&cluster.client().await, 1, 100).await[0];
+        Self { cluster, event }
+    }
+
+    fn dir(&self, node: u64) -> PathBuf {
+        self.cluster.data.join(format!("node-{node}"))
+    }
+
+    fn start(&self, node: u64) {
+        eventually(
+            || {
+                self.cluster.run(&format!("playground restart-node --node {node}"));
+                self.cluster.run("status --output json").stdout
+            },
+            |status| {
+                let status: Value = serde_json::from_str(status).unwrap_or_default();
+                status["nodes"][usize::try_from(node - 1).unwrap()]["alive"] == true
+            },
+        );
+    }
+
+    async fn try_hold(&self, via: u64, seat: u32) -> Result<BookingId, Error> {
+        let client = connect(self.cluster.addr(via), Some(self.cluster.tls())).await;
+        Ok(client.hold(self.event, &[seat], UserId(7), key::request_key()).await?.value.id)
+    }
+
+    async fn hold(&self, via: u64, seat: u32) -> BookingId {
+        self.try_hold(via, seat).await.unwrap()
+    }
+
+    async fn assert_taken(&self, via: u64, seat: u32) {
+        let answer = self.try_hold(via, seat).await;
+        assert!(matches!(answer, Err(Error::Refused(_))), "seat {seat}: {answer:?}");
+    }
+
+    /// Copies the directory of a stopped node.
+    fn save_copy(&self, node: u64) {
+        let copied = Command::new("cp")
+            .arg("-a")
+            .arg(self.dir(node))
+            .arg(self.dir(node).with_extension("copy"))
+            .status();
+        assert!(copied.unwrap().success());
+    }
+
+    fn put_copy_back(&self, node: u64) {
+        fs::remove_dir_all(self.dir(node)).unwrap();
+        fs::rename(self.dir(node).with_extension("copy"), self.dir(node)).unwrap();
+    }
+
+    fn delete_logs(&self, node: u64) {
+        for name in
+            files(&self.dir(node).join("store")).keys().filter(|name| name.ends_with(".log"))
+        {
+            fs::remove_file(self.dir(node).join("store").join(name)).unwrap();
+        }
+    }
+
+    /// Waits until a node that has set its store aside votes again.
+    fn await_repair(&self, node: u64) {
+        self.cluster.logged(node, &["setting it aside"]);
+        self.cluster.retry("shard list --wait");
+        self.cluster.retry("verify");
+    }
+}
+
+fn files(dir: &Path) -> BTreeMap<String, Vec<u8>> {
+    let entries = fs::read_dir(dir).unwrap().map(Result::unwrap);
+    entries
+        .map(|entry| (entry.file_name().into_string().unwrap(), fs::read(entry.path()).unwrap()))
+        .collect()
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_node_without_its_log_waits_for_the_only_copy_and_then_repairs_itself_once_a_day() {
+    let theatre = Theatre::open(3).await;
+    let cluster = &theatre.cluster;
+    cluster.kill(3);
+    theatre.start(3);
+    cluster.kill(2);
+    theatre.hold(1, 5).await;
+
+    cluster.kill(3);
+    cluster.kill(1);
+    theatre.delete_logs(3);
+    let damaged = files(&theatre.dir(3).join("store"));
+    theatre.start(2);
+    theatre.start(3);
+
+    let cause = cluster.await_diagnosis(Some("store-in-doubt"));
+    assert_eq!(cause["nodes"], json!([3]));
+    assert!(
+        cause["steps"][0]["run"].as_str().unwrap().contains("restart-node --node 1"),
+        "{cause}"
+    );
+    cluster.run("status").exits(1).says("shard 0 has no leader");
+
+    theatre.start(1);
+    theatre.await_repair(3);
+    theatre.assert_taken(3, 5).await;
+    assert!(files(&theatre.dir(3).join("store.kept-1/store")) == damaged, "the store was changed");
+
+    cluster.kill(3);
+    theatre.delete_logs(3);
+    theatre.start(3);
+    cluster.logged(3, &["less than a day ago"]);
+    eventually(
+        || cluster.run("status --output json").json(),
+        |status| status["shards"][0]["leader"].is_u64(),
+    );
+    cluster.run("node accept-loss 3 --yes").exits(1).says("no loss has to be accepted");
+    assert_eq!(cluster.json("node repair 3")["outcome"], "repaired");
+    assert!(theatre.dir(3).join("store.kept-2/store/CURRENT").exists());
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_old_copy_of_a_directory_and_a_directory_deleted_under_its_node_are_repaired() {
+    let theatre = Theatre::open(3).await;
+    let cluster = &theatre.cluster;
+    cluster.kill(3);
+    theatre.save_copy(3);
+    theatre.start(3);
+    theatre.hold(1, 5).await;
+    cluster.retry("verify");
+
+    cluster.kill(3);
+    theatre.put_copy_back(3);
+    theatre.start(3);
+    cluster.logged(3, &["store-in-doubt", "old copy"]);
+    theatre.await_repair(3);
+
+    fs::rename(theatre.dir(2), cluster.dir.join("deleted")).unwrap();
+    cluster.logged(2, &["store-in-doubt"]);
+    theatre.await_repair(2);
+
+    cluster.kill(1);
+    theatre.assert_taken(2, 5).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_only_record_of_a_sale_survives_a_fork_and_every_repair() {
+    let theatre = Theatre::open(3).await;
+    let cluster = &theatre.cluster;
+    cluster.retry("verify");
+
+    // Node 2 never sees the start in which node 3 acknowledges the holds, so it can't tell that the copy is old.
+    cluster.kill(2);
+    cluster.kill(3);
+    theatre.save_copy(3);
+    theatre.start(3);
+    let mut first_holds = Vec::new();
+    for seat in 0..4 {
+        first_holds.push(theatre.hold(1, seat).await);
+    }
+
+    cluster.kill(1);
+    cluster.kill(3);
+    theatre.put_copy_back(3);
+    // Several elections give the majority the later term.
+    theatre.start(2);
+    for seat in 0..4 {
+        theatre.start(3);
+        theatre.hold(2, 50 + seat).await;
+        cluster.kill(2);
+        cluster.kill(3);
+        theatre.start(2);
+    }
+
+    theatre.start(1);
+    assert_eq!(cluster.await_diagnosis(Some("history-forked"))["nodes"], json!([1]));
+    theatre.start(3);
+    theatre.hold(2, 60).await;
+
+    let verdict = cluster.run("verify").exits(1).text();
+    assert!(verdict.contains("two histories") && !verdict.contains("damaged"), "{verdict}");
+    cluster.run("node repair 1 --force").exits(1).says("--discard-fork");
+    cluster.run("node replace 1").exits(1).says("--discard-fork");
+    assert_eq!(cluster.json("node repair 1 --discard-fork")["outcome"], "repaired");
+
+    // The running nodes are further along, but the backup has the history that was asked for.
+    let kept = theatre.dir(1).join("store.kept-1");
+    cluster
+        .run(&format!("backup create --from-survivor --node-data {} rescue", kept.display()))
+        .exits(0);
+    cluster.stop();
+    let rescued = cluster.sibling("rescued");
+    rescued.up("--apis 0 --nodes 1 --restore rescue").exits(0);
+    assert_eq!(
+        stored_bookings(&rescued.client().await, &[theatre.event]).await,
+        first_holds.into_iter().collect()
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn single_node_serves_nothing_until_its_file_is_back_or_the_loss_is_accepted() {
+    let theatre = Theatre::open(1).await;
+    let cluster = &theatre.cluster;
+    theatre.hold(1, 5).await;
+
+    cluster.kill(1);
+    let current = theatre.dir(1).join("store/CURRENT");
+    fs::rename(&current, cluster.dir.join("CURRENT")).unwrap();
+    theatre.start(1);
+    cluster.run("verify").exits(1).says("CURRENT is missing");
+    cluster.run("node accept-loss 1 --yes").exits(1).says("can't be opened");
+
+    cluster.kill(1);
+    fs::rename(cluster.dir.join("CURRENT"), &current).unwrap();
+    theatre.start(1);
+    theatre.hold(1, 6).await;
+
+    cluster.kill(1);
+    theatre.delete_logs(1);
+    theatre.start(1);
+    cluster
+        .run("backup create --from-survivor rescue")
+        .exits(0)
+        .says("acknowledged writes are probably missing");
+    cluster.run("upgrade status --output json").says("don't roll back");
+    cluster.run("node accept-loss 1").exits(1).says("--yes");
+    cluster.run("node accept-loss 1 --yes").exits(0);
+
+    theatre.assert_taken(1, 5).await;
+    theatre.hold(1, 6).await;
+    cluster.run("doctor").says("store.kept-1");
+
+    // A damaged log keeps the node from starting, but not the rest of its store from being saved.
+    cluster.kill(1);
+    super::damaged_replica::flip_a_byte(&cluster.data, 1);
+    let rescue =
+        format!("backup create --from-survivor --node-data {} rest", theatre.dir(1).display());
+    cluster.run(&rescue).exits(0).says("read only up to the damage");
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn accepted_node_catches_up_from_a_leader_that_saw_it_go_backwards() {
+    let theatre = Theatre::open(3).await;
+    let cluster = &theatre.cluster;
+    cluster.kill(3);
+    theatre.start(3);
+    cluster.kill(2);
+    theatre.hold(1, 5).await;
+
+    cluster.kill(3);
+    theatre.delete_logs(3);
+    theatre.start(3);
+    cluster.run("node accept-loss 3 --yes").exits(0).says("node 2 may have those orders");
+
+    theatre.hold(1, 6).await;
+    theatre.assert_taken(1, 5).await;
+}

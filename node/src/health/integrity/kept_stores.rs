@@ -1,0 +1,304 @@
+//! Earlier stores of this node, which a repair has replaced.
+//!
+//! Each is in a directory `store.kept-N` that is laid out like a data directory, so `rowctl backup create
+//! --from-survivor --node-data` reads it. Earlier releases ignore these names.
+//!
+//! A store that may have sales of its own stays until an operator deletes it: one that forked, differed from the
+//! majority, was accepted with a loss, or was replaced from a peer that was. Any other is deleted after a week, once the
+//! new store has been compared with its peers, and sooner only if the space is needed.
+//!
+//! A crash between two renames leaves a mark without a store. The node is then suspended, finds that no shard needs it,
+//! and sets the rest aside.
+
+use std::fs::{self, File};
+use std::io::{self, ErrorKind};
+use std::path::{Path, PathBuf};
+use std::sync::{Arc, PoisonError};
+use std::time::Duration;
+
+use rowlock_raft_store::reserve::{Level, Volume};
+use serde::{Deserialize, Serialize};
+
+use super::suspension::{self, Suspension};
+use super::{Findings, Integrity, repair};
+use crate::base::meta;
+
+pub(super) const STORE: &str = "store";
+const MARK: &str = "store.mark";
+const IDENTITY: &str = "node.json";
+const PREFIX: &str = "store.kept-";
+const LABEL: &str = "kept.json";
+const KEPT_MS: u64 = 7 * 24 * 3_600_000;
+const INTERVAL: Duration = Duration::from_secs(2);
+/// Free space that a second store needs beside its own size, unless that is more than an eighth of the disk.
+const MARGIN_BYTES: u64 = 2 << 30;
+
+/// Says how long a store is kept. One without a label is never deleted.
+#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+struct Label {
+    since_ms: u64,
+    may_have_own_sales: bool,
+    /// An operator ordered the repair, although the new store does not fit beside this one.
+    lacks_room: bool,
+}
+
+impl Label {
+    fn load(dir: &Path) -> Option<Self> {
+        serde_json::from_slice(&fs::read(dir.join(LABEL)).ok()?).ok()
+    }
+
+    fn save(self, dir: &Path) -> io::Result<()> {
+        meta::write_synced(dir, &dir.join(LABEL), &serde_json::to_vec_pretty(&self)?)
+    }
+
+    fn is_expired(self, now: Circumstances) -> bool {
+        let is_due = now.is_disk_low || now.time_ms >= self.since_ms + KEPT_MS;
+        !self.may_have_own_sales && (self.lacks_room || (now.is_new_store_verified && is_due))
+    }
+}
+
+#[derive(Clone, Copy, Debug)]
+struct Circumstances {
+    time_ms: u64,
+    is_new_store_verified: bool,
+    is_disk_low: bool,
+    has_peer_accepted_loss: bool,
+}
+
+fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
+    match result {
+        Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
+        result => result.map(Some),
+    }
+}
+
+/// Returns the kept stores with their numbers, oldest first.
+fn list(data: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
+    let mut kept = Vec::new();
+    for entry in fs::read_dir(data)? {
+        let name = entry?.file_name();
+        let number = name.to_str().and_then(|name| name.strip_prefix(PREFIX)?.parse::<u64>().ok());
+        kept.extend(number.map(|number| (number, data.join(&name))));
+    }
+    kept.sort();
+    Ok(kept)
+}
+
+fn copy_synced(from: &Path, to: &Path) -> io::Result<()> {
+    fs::copy(from, to)?;
+    File::open(to)?.sync_all()
+}
+
+fn create(data: &Path, label: Label) -> io::Result<PathBuf> {
+    let number = list(data)?.last().map_or(1, |(newest, _)| newest + 1);
+    let dir = data.join(format!("{PREFIX}{number}"));
+
+    fs::create_dir(&dir)?;
+    unless_missing(copy_synced(&data.join(IDENTITY), &dir.join(IDENTITY)))?;
+    label.save(&dir)?;
+    File::open(data)?.sync_all()?;
+    Ok(dir)
+}
+
+/// Returns true if a store of the present one's size fits beside it.
+pub(super) fn has_room_for_another(data: &Path) -> io::Result<bool> {
+    let mut store_bytes = 0;
+    for file in unless_missing(fs::read_dir(data.join(STORE)))?.into_iter().flatten() {
+        store_bytes += file?.metadata()?.len();
+    }
+
+    let Volume { free_bytes, total_bytes, .. } = Volume::of(data)?;
+    Ok(free_bytes >= store_bytes + MARGIN_BYTES.min(total_bytes / 8))
+}
+
+/// Moves a store that is closed, and that no shard needs, out of the way of a new one.
+pub(crate) fn set_aside(data: &Path, now_ms: u64) -> io::Result<()> {
+    let has_forked = Suspension::load(data)?.is_some_and(|suspension| suspension.fork.is_some());
+    let has_differed = !Findings::load(data).replicas.is_empty();
+    let lacks_room = !has_room_for_another(data)?;
+    if lacks_room {
+        // Even a directory needs space. The new store makes its own reserve.
+        unless_missing(fs::remove_file(data.join("store.reserve")))?;
+    }
+
+    let dir = create(
+        data,
+        Label { since_ms: now_ms, may_have_own_sales: has_forked || has_differed, lacks_room },
+    )?;
+    tracing::warn!(to = %dir.display(), "no shard needs this store any more: setting it aside, and starting with an empty one");
+
+    // The store goes first: without its mark or the record of the doubt, it would pass for sound.
+    for name in [STORE, MARK, suspension::FILE] {
+        unless_missing(fs::rename(data.join(name), dir.join(name)))?;
+        File::open(&dir)?.sync_all()?;
+        File::open(data)?.sync_all()?;
+    }
+    Findings::default().save(data);
+    Ok(())
+}
+
+/// Keeps a copy of a closed store that is about to be used again.
+pub(super) fn keep_copy(data: &Path, now_ms: u64) -> io::Result<()> {
+    let dir =
+        create(data, Label { since_ms: now_ms, may_have_own_sales: true, lacks_room: false })?;
+    copy_store(data, &dir.join(STORE))?;
+
+    for name in [MARK, suspension::FILE] {
+        unless_missing(copy_synced(&data.join(name), &dir.join(name)))?;
+    }
+    File::open(dir)?.sync_all()
+}
+
+/// Copies the closed store of a data directory to a new directory on the same disk.
+pub(crate) fn copy_store(data: &Path, copy: &Path) -> io::Result<()> {
+    fs::create_dir(copy)?;
+
+    for file in fs::read_dir(data.join(STORE))? {
+        let file = file?;
+        let from = file.path();
+        let to = copy.join(file.file_name());
+
+        // Tables never change, so both stores can share them.
+        let is_shared =
+            from.extension().is_some_and(|end| end == "sst") && fs::hard_link(&from, &to).is_ok();
+        if !is_shared && from.is_file() {
+            copy_synced(&from, &to)?;
+        }
+    }
+    File::open(copy)?.sync_all()
+}
+
+/// Deletes the stores that have expired, and returns those that never will.
+fn sweep(data: &Path, now: Option<Circumstances>) -> io::Result<Vec<PathBuf>> {
+    let mut permanent = Vec::new();
+    for (_, dir) in list(data)? {
+        let Some(label) = Label::load(&dir).filter(|label| !label.may_have_own_sales) else {
+            permanent.push(dir);
+            continue;
+        };
+        let Some(now) = now else { continue };
+
+        if now.has_peer_accepted_loss {
+            Label { may_have_own_sales: true, ..label }.save(&dir)?;
+            permanent.push(dir);
+        } else if label.is_expired(now) {
+            tracing::info!(dir = %dir.display(), "deleting a store that a repair has replaced");
+            repair::delete(data, &dir)?;
+        }
+    }
+    Ok(permanent)
+}
+
+impl Integrity {
+    pub(super) async fn sweep_kept_stores_periodically(&self) {
+        loop {
+            let now = self.circumstances();
+            let data = self.parts.data.clone();
+            match tokio::task::spawn_blocking(move || sweep(&data, now)).await {
+                Ok(Ok(permanent)) => {
+                    *self.kept_stores.lock().unwrap_or_else(PoisonError::into_inner) = permanent
+                }
+                failed => tracing::debug!(?failed, "failed to sweep the kept stores; will retry"),
+            }
+            tokio::time::sleep(INTERVAL).await;
+        }
+    }
+
+    /// Returns `None` while nothing may be deleted: this node is suspended, or too few peers have said how they are.
+    fn circumstances(&self) -> Option<Circumstances> {
+        let here = self.parts.here;
+        let map = Arc::clone(&self.parts.map.borrow());
+        if self.suspension().is_some() || repair::check_peers(&map, here, |_| true).is_err() {
+            return None;
+        }
+
+        let agreed = self.agreed.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut wanted = map.shards.iter().filter(|shard| map.wanted(shard.id).contains(&here.0));
+        Some(Circumstances {
+            time_ms: self.now_ms(),
+            is_new_store_verified: wanted.all(|shard| {
+                self.parts
+                    .groups
+                    .get(shard.id)
+                    .is_some_and(|group| agreed.contains(&group.replica().0))
+            }),
+            is_disk_low: self.parts.store.disk_usage().level > Level::Normal,
+            has_peer_accepted_loss: map
+                .stores
+                .values()
+                .flatten()
+                .any(|peer| peer.accepted_loss_ms > 0),
+        })
+    }
+
+    /// Returns the directories of the stores that only an operator deletes.
+    pub(crate) fn kept_stores(&self) -> Vec<String> {
+        let kept = self.kept_stores.lock().unwrap_or_else(PoisonError::into_inner);
+        kept.iter()
+            .map(|dir| std::path::absolute(dir).as_ref().unwrap_or(dir).display().to_string())
+            .collect()
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use rowlock_proto::{NodeId, ShardId};
+    use rowlock_raft_store::engine::doubt::Doubt;
+
+    use super::*;
+
+    const A_WEEK_LATER: Circumstances = Circumstances {
+        time_ms: KEPT_MS,
+        is_new_store_verified: true,
+        is_disk_low: false,
+        has_peer_accepted_loss: false,
+    };
+
+    /// Sets a store aside that has one file with this content, on a disk with room.
+    fn replace_store(data: &Path, content: &str) {
+        fs::create_dir(data.join(STORE)).unwrap();
+        fs::write(data.join("store/file"), content).unwrap();
+        set_aside(data, 0).unwrap();
+
+        let (_, dir) = list(data).unwrap().pop().unwrap();
+        Label { lacks_room: false, ..Label::load(&dir).unwrap() }.save(&dir).unwrap();
+    }
+
+    fn left_after(data: &Path, now: Circumstances) -> Vec<String> {
+        sweep(data, Some(now)).unwrap();
+        let content =
+            |(_, dir): (u64, PathBuf)| fs::read_to_string(dir.join("store/file")).unwrap();
+        list(data).unwrap().into_iter().map(content).collect()
+    }
+
+    #[test]
+    fn p3_kept_store_outlives_its_successors_verification_and_a_fork_is_never_deleted() {
+        let dir = tempfile::tempdir().unwrap();
+        let data = dir.path();
+        let fork = Doubt::Forked { shard: ShardId(0), index: 7, other: NodeId(2) };
+        Suspension::of(&fork, None).save(data).unwrap();
+        replace_store(data, "forked");
+        replace_store(data, "in doubt");
+
+        let unverified =
+            Circumstances { is_new_store_verified: false, is_disk_low: true, ..A_WEEK_LATER };
+        assert_eq!(left_after(data, unverified), ["forked", "in doubt"]);
+        assert_eq!(
+            left_after(data, Circumstances { time_ms: 1, ..A_WEEK_LATER }),
+            ["forked", "in doubt"]
+        );
+        assert_eq!(left_after(data, A_WEEK_LATER), ["forked"]);
+    }
+
+    #[test]
+    fn p3_store_that_was_replaced_from_a_peer_with_an_accepted_loss_is_never_deleted() {
+        let dir = tempfile::tempdir().unwrap();
+        replace_store(dir.path(), "old");
+
+        assert_eq!(
+            left_after(dir.path(), Circumstances { has_peer_accepted_loss: true, ..A_WEEK_LATER }),
+            ["old"]
+        );
+        assert_eq!(left_after(dir.path(), A_WEEK_LATER), ["old"]);
+    }
+}

@@ -1,0 +1,289 @@
+//! Remembers the marks of other nodes, and checks this node's store against what they remember and have committed.
+//!
+//! ```text
+//!   handshake        marks, histories, seal      before any vote or entry passes between two nodes
+//!   once a second    marks, seal
+//! ```
+//!
+//! Each node judges only itself. It asks the peers that are there, since waiting for all would keep two of three nodes
+//! from starting.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use prost::Message as _;
+use rowlock_proto::{NodeId, ShardId, v1};
+use rowlock_raft_store::engine::doubt::Doubt;
+use rowlock_raft_store::keys::NodeRow;
+use rowlock_raft_store::log::history::{Committed, LEADER_STARTS_MAX, fork_index};
+use rowlock_raft_store::reserve::Level;
+use rowlock_raft_store::store::Store;
+use rowlock_raft_store::types::{LeaderId, LogId};
+
+use super::Integrity;
+use super::starts::Starts;
+use super::suspension::Suspension;
+use crate::group::seal::Seal;
+use crate::net::handshake::Evidence;
+
+const INTERVAL: Duration = Duration::from_secs(1);
+
+/// See the module.
+#[derive(Debug)]
+pub(crate) struct Witness {
+    store: Arc<Store>,
+    starts: Starts,
+    seal: Arc<Seal>,
+    /// The reason, if this node is suspended.
+    suspended: Option<String>,
+    /// A cache of the store's rows.
+    peers: Mutex<BTreeMap<NodeId, Option<v1::StoreMark>>>,
+}
+
+fn to_wire(entry: &Committed) -> v1::CommittedEntry {
+    let LogId { leader_id, index } = entry.id;
+    v1::CommittedEntry {
+        term: leader_id.term,
+        leader: leader_id.node_id,
+        index,
+        checksum: entry.checksum,
+    }
+}
+
+fn from_wire(entry: &v1::CommittedEntry) -> Committed {
+    let leader_id = LeaderId { term: entry.term, node_id: entry.leader };
+    Committed { id: LogId { leader_id, index: entry.index }, checksum: entry.checksum }
+}
+
+fn refusal(here: u64, reason: &dyn std::fmt::Display) -> String {
+    format!("node {here} takes no part, because {reason}. Run `rowctl doctor`")
+}
+
+impl Witness {
+    pub(crate) fn new(
+        store: Arc<Store>,
+        starts: Starts,
+        seal: Arc<Seal>,
+        suspension: Option<&Suspension>,
+    ) -> Self {
+        let suspended = suspension.map(|suspension| suspension.reason.clone());
+        Self { store, starts, seal, suspended, peers: Mutex::default() }
+    }
+
+    fn peers(&self) -> MutexGuard<'_, BTreeMap<NodeId, Option<v1::StoreMark>>> {
+        self.peers.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn own_mark(&self) -> v1::StoreMark {
+        self.starts.mark_at(self.store.synced_sequence())
+    }
+
+    pub(crate) fn add_marks(&self, hello: &mut v1::Hello) {
+        hello.mark = Some(self.own_mark());
+        hello.remembered = self.remembered(NodeId(hello.to_node));
+        hello.sealed = self.seal.is_sealed_here();
+    }
+
+    /// Stops the store if a peer's message shows that it is incomplete, or that its history was overwritten.
+    pub(crate) fn check(&self, hello: &v1::Hello) -> Result<(), String> {
+        if let Some(reason) = &self.suspended {
+            return Err(refusal(hello.to_node, reason));
+        }
+
+        // A fork comes first, since only that keeps the store from being repaired automatically.
+        if let Some(doubt) = self.find_fork(hello).or_else(|| self.find_loss(hello)) {
+            let refusal = refusal(hello.to_node, &doubt);
+            self.store.put_in_doubt(doubt);
+            return Err(refusal);
+        }
+
+        if !hello.sealed {
+            self.seal.forget_peer(NodeId(hello.from_node));
+        }
+        Ok(())
+    }
+
+    fn find_loss(&self, hello: &v1::Hello) -> Option<Doubt> {
+        let is_complete =
+            self.starts.include(hello.remembered.as_ref()?, self.store.synced_sequence());
+        (!is_complete).then_some(Doubt::OldCopy { witness: NodeId(hello.from_node) })
+    }
+
+    fn find_fork(&self, hello: &v1::Hello) -> Option<Doubt> {
+        if hello.histories.is_empty() {
+            return None;
+        }
+
+        let own = self.store.histories();
+        hello.histories.iter().find_map(|history| {
+            let shard = ShardId(history.shard);
+            let ours = own.get(&shard)?;
+            let theirs: Vec<_> =
+                history.entries.iter().take(LEADER_STARTS_MAX + 1).map(from_wire).collect();
+
+            // Both nodes see the fork. The one that Raft would overwrite stops.
+            if ours.last()?.id > theirs.last()?.id {
+                return None;
+            }
+            Some(Doubt::Forked {
+                shard,
+                index: fork_index(ours, &theirs)?,
+                other: NodeId(hello.from_node),
+            })
+        })
+    }
+}
+
+impl Evidence for Witness {
+    fn is_suspended(&self) -> bool {
+        self.suspended.is_some()
+    }
+
+    fn add_to_handshake(&self, hello: &mut v1::Hello) {
+        self.add_marks(hello);
+        for (shard, entries) in self.store.histories() {
+            hello.histories.push(v1::ShardHistory {
+                shard: shard.0,
+                entries: entries.iter().map(to_wire).collect(),
+            });
+        }
+    }
+
+    fn check_handshake(&self, hello: &v1::Hello) -> Result<(), String> {
+        self.check(hello)?;
+        if hello.sealed {
+            self.seal.follow_peer(NodeId(hello.from_node));
+        }
+        Ok(())
+    }
+
+    fn remembered(&self, peer: NodeId) -> Option<v1::StoreMark> {
+        *self.peers().entry(peer).or_insert_with(|| {
+            // A failed read stops the node by itself, and so does a failed write below.
+            let stored = self.store.read_row(NodeRow::PeerMark(peer)).ok()??;
+            v1::StoreMark::decode(&stored[..]).ok()
+        })
+    }
+
+    fn remember(&self, peer: NodeId, mark: v1::StoreMark) {
+        let known = self.remembered(peer).filter(|known| known.incarnation == mark.incarnation);
+        let age = |mark: v1::StoreMark| (mark.accepted_loss_ms, mark.start, mark.sequence);
+        if known.is_some_and(|known| age(known) >= age(mark)) {
+            return;
+        }
+        self.peers().insert(peer, Some(mark));
+
+        // The last of a full disk is kept for votes.
+        let is_new_start = known.is_none_or(|known| known.start_id != mark.start_id);
+        if is_new_start || self.store.disk_usage().level == Level::Normal {
+            self.store.write_row(NodeRow::PeerMark(peer), &mark.encode_to_vec()).ok();
+        }
+    }
+
+    fn report_lost_entries(&self, peer: NodeId, then: v1::StoreMark) {
+        let Some(now) = self.remembered(peer) else { return };
+        if (now.incarnation, now.accepted_loss_ms) == (then.incarnation, then.accepted_loss_ms) {
+            // No store reaches this sequence, so the peer fails its next check.
+            self.remember(peer, v1::StoreMark { sequence: u64::MAX, ..now });
+        }
+    }
+}
+
+impl Integrity {
+    pub(super) async fn exchange_marks_periodically(&self) {
+        let mut accepted_losses = BTreeMap::new();
+        loop {
+            tokio::time::sleep(INTERVAL).await;
+            let map = Arc::clone(&self.parts.map.borrow());
+            let connected: Vec<NodeId> = map
+                .others(self.parts.here)
+                .map(|(node, _)| node)
+                .filter(|&node| self.parts.peers.is_up(node))
+                .collect();
+
+            let exchanges: Vec<_> =
+                connected.iter().map(|&peer| self.exchange_marks(peer)).collect();
+            for (peer, mark) in connected.into_iter().zip(join_all(exchanges).await) {
+                let Some(mark) = mark.filter(|mark| mark.accepted_loss_ms > 0) else { continue };
+                if accepted_losses.insert(peer, mark.accepted_loss_ms)
+                    != Some(mark.accepted_loss_ms)
+                {
+                    self.let_catch_up(peer).await;
+                }
+            }
+        }
+    }
+
+    /// Returns the peer's mark, or `None` if it does not answer, refuses, or runs an earlier release.
+    async fn exchange_marks(&self, peer: NodeId) -> Option<v1::StoreMark> {
+        let witness = &self.parts.witness;
+        let mut hello = self.parts.peers.hello(peer);
+        witness.add_marks(&mut hello);
+        let incarnation = hello.remembered?.incarnation;
+
+        let mut there = self.parts.peers.repair(peer)?;
+        let reply = tokio::time::timeout(INTERVAL, there.exchange_marks(hello))
+            .await
+            .ok()?
+            .ok()?
+            .into_inner();
+        witness.check(&reply).ok()?;
+
+        // Only a handshake can tell a repaired store from a wiped one.
+        let mark = reply.mark.filter(|mark| mark.incarnation == incarnation)?;
+        witness.remember(peer, mark);
+        Some(mark)
+    }
+
+    /// Lets this node's leaders send a peer the entries again whose loss an operator has accepted.
+    async fn let_catch_up(&self, peer: NodeId) {
+        for group in self.parts.groups.iter() {
+            if let Some(replica) = group.voter_on(peer) {
+                // Raft refuses this unless the replica leads, and a later leader has nothing to forget.
+                drop(group.raft().trigger().allow_next_revert(&replica.0, true).await);
+            }
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::raft::AppendError;
+    use rowlock_raft_store::engine::memory::MemEngine;
+    use rowlock_raft_store::store::{Identity, Tuning};
+
+    use super::*;
+    use crate::net::acknowledged::observer;
+
+    fn witness(node: u64) -> Arc<Witness> {
+        let identity = Identity { cluster: [0; 16], node: NodeId(node), replicas: BTreeMap::new() };
+        let store =
+            Store::open_on(Arc::new(MemEngine::new()), identity, Tuning::default()).unwrap();
+        let starts = Starts::record(&store, None).unwrap();
+        Arc::new(Witness::new(Arc::new(store), starts, Arc::default(), None))
+    }
+
+    #[test]
+    fn p3_follower_that_rejects_an_entry_which_it_acknowledged_is_put_in_doubt() {
+        let [leader, follower] = [1, 2].map(witness);
+        leader.remember(NodeId(2), follower.own_mark());
+        let at = |index| LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index };
+        let conflict = |index| Err(AppendError::Conflict { log_id: at(index), hint: None });
+
+        let mut acknowledged = None;
+        for (answer, is_sound) in
+            [(Ok(Some(at(7))), true), (conflict(8), true), (conflict(7), false)]
+        {
+            observer(&mut acknowledged, NodeId(2), Some(Arc::<Witness>::clone(&leader)))(&Ok(
+                answer,
+            ));
+
+            let mut hello = v1::Hello { from_node: 1, to_node: 2, ..v1::Hello::default() };
+            leader.add_marks(&mut hello);
+            assert_eq!(follower.check(&hello).is_ok(), is_sound);
+            assert_eq!(follower.store.sync().is_ok(), is_sound);
+        }
+    }
+}

@@ -1,0 +1,22 @@
+//! Evidence that a store must take no part in its shards, although all its checksums are right.
+
+use rowlock_proto::ids::NodeId;
+use rowlock_proto::shard::ShardId;
+
+/// Reason why a store must neither vote nor answer.
+#[derive(Clone, PartialEq, Eq, Debug, thiserror::Error)]
+pub enum Doubt {
+    #[error("the store ends at write {found}, but it had synced {marked} writes")]
+    BelowMark { found: u64, marked: u64 },
+    #[error("the store's file {name} is missing, or shorter than it was")]
+    FileLost { name: String },
+    #[error("the store is missing or empty, but it had data before")]
+    Emptied,
+    #[error("the store is an old copy: node {witness} has seen a later state of it")]
+    OldCopy { witness: NodeId },
+    #[error(
+        "shard {shard} has two histories: this node has committed an entry at log index {index}, where node {other} \
+         has a different one"
+    )]
+    Forked { shard: ShardId, index: u64, other: NodeId },
+}

@@ -1,0 +1,103 @@
+//! The mark: a record, outside the database, of how much the database must contain (decision 0098).
+//!
+//! Checksums find wrong bytes, but not missing ones. A write-ahead log that was cut short looks like one that a crash
+//! has torn, and a replica that voted with it could elect a leader that lacks acknowledged entries (P3).
+//!
+//! ```text
+//!   sync     read the engine's sequence ──> sync its log ──> write the mark ──> acknowledge
+//!   opening  read the mark ──> open read-only ──> compare ──> open for writing        inspect.rs
+//!   running  once a second: are the files still there? ──> sync the mark              keeper.rs
+//! ```
+//!
+//! Invariant: the mark may lag, but it never leads. It names only what is durable already, so it needs no sync of its
+//! own before an acknowledgement. After a killed process it is exact. After a power cut it is only older, and so puts no
+//! sound store in doubt.
+
+#[cfg(feature = "rocksdb")]
+pub(crate) mod file;
+#[cfg(feature = "rocksdb")]
+pub(crate) mod inspect;
+#[cfg(feature = "rocksdb")]
+pub(crate) mod keeper;
+
+use std::sync::mpsc::{self, RecvTimeoutError};
+use std::thread::JoinHandle;
+use std::time::Duration;
+
+use rowlock_core::fault_injection::{Bug, is_injected};
+
+use crate::engine::doubt::Doubt;
+use crate::engine::fault::Disk;
+
+const UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
+
+/// Whether a store in a directory has a mark beside it.
+#[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
+pub enum Marking {
+    /// For copies and scratch stores, which never vote.
+    #[default]
+    Off,
+    /// The store opens only if it has all that its mark names.
+    Checked,
+    /// An operator has accepted the store as it is, and it gets a new mark.
+    Accepted,
+}
+
+/// A lower bound of what a store has synced.
+#[derive(Clone, Copy, PartialEq, Eq, Debug)]
+pub struct Mark {
+    pub incarnation: u64,
+    /// See [`super::Engine::sequence`].
+    pub sequence: u64,
+}
+
+impl Mark {
+    /// Checks a store that has this incarnation, if any, and ends at `sequence`.
+    pub(crate) fn check(self, incarnation: Option<u64>, sequence: u64) -> Result<(), Doubt> {
+        if is_injected(Bug::MarkIgnored) {
+            return Ok(());
+        }
+
+        match incarnation {
+            None => Err(Doubt::Emptied),
+            Some(incarnation) if incarnation == self.incarnation && sequence < self.sequence => {
+                Err(Doubt::BelowMark { found: sequence, marked: self.sequence })
+            }
+            // A release without marks leaves the old one behind when it repairs a store. Peers check the incarnation.
+            Some(_) => Ok(()),
+        }
+    }
+}
+
+/// The thread that calls [`super::Engine::secure_mark`]. Dropping this ends it.
+#[derive(Debug)]
+pub(crate) struct Upkeep {
+    /// Dropping the sender ends the thread.
+    stop: Option<mpsc::Sender<()>>,
+    thread: Option<JoinHandle<()>>,
+}
+
+impl Upkeep {
+    pub(crate) fn start(disk: Disk) -> std::io::Result<Self> {
+        let (stop, stopped) = mpsc::channel();
+        let thread = std::thread::Builder::new().name("mark".to_owned()).spawn(move || {
+            while stopped.recv_timeout(UPKEEP_INTERVAL) == Err(RecvTimeoutError::Timeout) {
+                // The fault is recorded in `disk`, where the node sees it.
+                if disk.secure_mark().is_err() {
+                    return;
+                }
+            }
+        })?;
+
+        Ok(Self { stop: Some(stop), thread: Some(thread) })
+    }
+}
+
+impl Drop for Upkeep {
+    fn drop(&mut self) {
+        self.stop = None;
+        if let Some(thread) = self.thread.take() {
+            thread.join().ok();
+        }
+    }
+}

@@ -1,0 +1,273 @@
+//! A store that has lost files, or parts of them, opens whole or is refused and left unchanged.
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::ops::Range;
+use std::path::Path;
+
+use rowlock_raft_store::engine::doubt::Doubt;
+use rowlock_raft_store::engine::mark::Marking;
+use rowlock_raft_store::engine::rocks::Setup;
+use rowlock_raft_store::manual_driver;
+use rowlock_raft_store::store::{self, Config, Store, Tuning};
+use tempfile::TempDir;
+
+use super::replica::{Replica, STORY, entry, identity, manual_flush, run};
+
+const MARK: &str = "store.mark";
+const PAGE_BYTES: usize = 4 << 10;
+
+/// The files of a data directory, by their relative paths.
+type Image = BTreeMap<String, Vec<u8>>;
+
+/// Of an open store, this reads what a killed process would leave.
+fn read_image(data: &Path) -> Image {
+    let mut image = Image::new();
+    for dir in [data.to_owned(), data.join("store")] {
+        for path in fs::read_dir(dir).into_iter().flatten().map(|file| file.unwrap().path()) {
+            if let Ok(bytes) = fs::read(&path) {
+                image.insert(path.strip_prefix(data).unwrap().display().to_string(), bytes);
+            }
+        }
+    }
+    image
+}
+
+fn write_image(image: &Image) -> TempDir {
+    let data = TempDir::new().unwrap();
+    for (name, bytes) in image {
+        let path = data.path().join(name);
+        fs::create_dir_all(path.parent().unwrap()).unwrap();
+        fs::write(path, bytes).unwrap();
+    }
+    data
+}
+
+fn open_as(data: &Path, marking: Marking, setup: Setup) -> Result<Replica, store::Error> {
+    let tuning = Tuning { marking, ..manual_flush() };
+    Replica::of(
+        Store::open_with(Config { dir: data.join("store"), identity: identity(1), tuning }, setup)?,
+        1,
+    )
+}
+
+fn open(data: &Path) -> Result<Replica, store::Error> {
+    open_as(data, Marking::Checked, Setup::default())
+}
+
+fn acknowledge(replica: &mut Replica, indexes: Range<u64>) {
+    for index in indexes {
+        run(replica.append(vec![entry(index)])).unwrap();
+    }
+}
+
+fn indexes(mut replica: Replica) -> Vec<u64> {
+    run(manual_driver::entries(&mut replica.log))
+        .unwrap()
+        .iter()
+        .map(|entry| entry.log_id.index)
+        .collect()
+}
+
+/// Returns the offsets at which the records of a short log or manifest begin.
+fn record_starts(bytes: &[u8]) -> Vec<usize> {
+    let next = |&at: &usize| {
+        Some(at + 7 + usize::from(u16::from_le_bytes([*bytes.get(at + 4)?, *bytes.get(at + 5)?])))
+    };
+    std::iter::successors(Some(0), next).take_while(|&at| at < bytes.len()).collect()
+}
+
+/// Returns the damaged versions of a file. `None`: it is deleted.
+fn damages(name: &str, bytes: &[u8], older: Option<&Vec<u8>>) -> Vec<(String, Option<Vec<u8>>)> {
+    let mut all = vec![("deleted".to_owned(), None), ("emptied".to_owned(), Some(Vec::new()))];
+    all.extend(
+        older
+            .filter(|older| *older != bytes)
+            .map(|older| ("older version".to_owned(), Some(older.clone()))),
+    );
+    let Some(last) = bytes.len().checked_sub(1) else { return all };
+
+    let has_records = name.ends_with(".log") || name.contains("MANIFEST");
+    let mut ends = if has_records { record_starts(bytes) } else { vec![bytes.len() / 2] };
+    if has_records {
+        ends.extend([last, last / PAGE_BYTES * PAGE_BYTES]);
+    }
+    for end in ends {
+        let mut zeroed = bytes.to_vec();
+        zeroed[end..].fill(0);
+        all.push((format!("zeroed from {end}"), Some(zeroed)));
+        all.push((format!("cut at {end}"), Some(bytes[..end].to_vec())));
+    }
+
+    let mut flipped = bytes.to_vec();
+    flipped[last] ^= 1;
+    all.push(("last byte flipped".to_owned(), Some(flipped)));
+    all
+}
+
+/// Starts twice on a damaged image. Returns true if it was refused.
+fn check_two_starts(image: &Image, case: &str) -> bool {
+    let data = write_image(image);
+    let [first, second] = [1, 2].map(|start| match open(data.path()) {
+        Ok(replica) => {
+            assert_eq!(indexes(replica), Vec::from_iter(0..STORY), "{case}, start {start}");
+            false
+        }
+        Err(error) => {
+            assert!(error.is_damage(), "{case}: {error:?}");
+            assert!(
+                read_image(data.path()) == *image,
+                "{case}: start {start} changed a file, and failed with {error:?}"
+            );
+            true
+        }
+    });
+
+    assert_eq!(first, second, "{case}");
+    first
+}
+
+/// Damages each file of an image in every way, and all of them together.
+fn check_every_damage(sound: &Image, older: &Image) {
+    assert!(!check_two_starts(sound, "no damage"));
+
+    for (name, bytes) in sound.iter().filter(|(name, _)| !name.contains("/LO")) {
+        for (damage, content) in damages(name, bytes, older.get(name)) {
+            let mut image = sound.clone();
+            image.remove(name);
+            image.extend(content.map(|content| (name.clone(), content)));
+
+            let is_refused = check_two_starts(&image, &format!("{name} {damage}"));
+            assert!(!is_refused || name != MARK, "a sound store is refused with its mark {damage}");
+        }
+    }
+
+    for (case, mut image) in [("no store", Image::new()), ("older store", older.clone())] {
+        image.insert(MARK.to_owned(), sound[MARK].clone());
+        assert!(check_two_starts(&image, case));
+    }
+}
+
+/// Lives through the story, with a restart and optionally a flush. Returns the replica and an earlier image.
+fn live(data: &Path, keeps_logs: bool) -> (Replica, Image) {
+    acknowledge(&mut open(data).unwrap(), 0..28);
+
+    let mut replica =
+        open_as(data, Marking::Checked, Setup { keeps_logs, ..Setup::default() }).unwrap();
+    acknowledge(&mut replica, 28..32);
+    let older = read_image(data);
+    if !keeps_logs {
+        replica.store.engine().compact().unwrap();
+    }
+
+    acknowledge(&mut replica, 32..STORY);
+    (replica, older)
+}
+
+#[test]
+fn p3_killed_store_with_any_damaged_file_is_whole_or_refused_and_unchanged() {
+    let data = TempDir::new().unwrap();
+    let (_replica, older) = live(data.path(), false);
+    check_every_damage(&read_image(data.path()), &older);
+}
+
+#[test]
+fn p3_closed_store_with_any_damaged_file_is_whole_or_refused_and_unchanged() {
+    let data = TempDir::new().unwrap();
+    let (replica, older) = live(data.path(), false);
+    replica.store.close().unwrap();
+    drop(replica);
+    check_every_damage(&read_image(data.path()), &older);
+}
+
+#[test]
+fn p3_store_with_an_older_log_and_any_damaged_file_is_whole_or_refused_and_unchanged() {
+    let data = TempDir::new().unwrap();
+    let (_replica, older) = live(data.path(), true);
+    let image = read_image(data.path());
+
+    assert_eq!(image.keys().filter(|name| name.ends_with(".log")).count(), 2);
+    check_every_damage(&image, &older);
+}
+
+#[test]
+fn p3_store_without_a_mark_is_never_created_over_its_tables() {
+    let data = TempDir::new().unwrap();
+    drop(live(data.path(), false));
+
+    let mut image = read_image(data.path());
+    image.retain(|name, _| name != MARK && name != "store/CURRENT");
+    assert!(check_two_starts(&image, "no mark and no CURRENT"));
+}
+
+#[test]
+fn writes_and_repairs_by_a_release_without_marks_put_no_store_in_doubt() {
+    let data = TempDir::new().unwrap();
+    let earlier_release = || open_as(data.path(), Marking::Off, Setup::default()).unwrap();
+    acknowledge(&mut earlier_release(), 0..10);
+    acknowledge(&mut open(data.path()).unwrap(), 10..20);
+    acknowledge(&mut earlier_release(), 20..30);
+    assert_eq!(indexes(open(data.path()).unwrap()).len(), 30);
+
+    fs::remove_dir_all(data.path().join("store")).unwrap();
+    acknowledge(&mut earlier_release(), 0..2);
+    for _ in 0..2 {
+        assert_eq!(indexes(open(data.path()).unwrap()), [0, 1]);
+    }
+}
+
+#[test]
+fn accepted_store_gets_a_lower_mark_but_a_missing_one_is_not_accepted() {
+    let data = TempDir::new().unwrap();
+    let (_replica, mut older) = live(data.path(), true);
+    older.insert(MARK.to_owned(), read_image(data.path())[MARK].clone());
+    let data = write_image(&older);
+    let accept = || open_as(data.path(), Marking::Accepted, Setup::default());
+
+    assert!(matches!(open(data.path()).unwrap_err().doubt(), Some(Doubt::BelowMark { .. })));
+    drop(accept().unwrap());
+    assert_eq!(indexes(open(data.path()).unwrap()).len(), 32);
+
+    fs::remove_dir_all(data.path().join("store")).unwrap();
+    assert_eq!(accept().unwrap_err().doubt(), Some(&Doubt::Emptied));
+}
+
+#[test]
+fn p3_log_and_mark_that_are_deleted_or_cut_under_a_running_store_are_saved_from_memory() {
+    let ways: [fn(&Path) -> std::io::Result<()>; 3] = [
+        |path| fs::remove_file(path),
+        |path| fs::write(path, ""),
+        |path| fs::File::options().write(true).open(path)?.set_len(100),
+    ];
+    for clean_up in ways {
+        let data = TempDir::new().unwrap();
+        let (mut replica, _) = live(data.path(), false);
+        replica.store.engine().secure_mark().unwrap();
+        for name in
+            read_image(data.path()).keys().filter(|name| name.ends_with(".log") || *name == MARK)
+        {
+            clean_up(&data.path().join(name)).unwrap();
+        }
+
+        // This gives a log that was cut short its length again.
+        acknowledge(&mut replica, STORY..STORY + 1);
+        replica.store.close().unwrap();
+        drop(replica);
+        assert!(!read_image(data.path())[MARK].is_empty());
+        assert_eq!(indexes(open(data.path()).unwrap()), Vec::from_iter(0..=STORY));
+    }
+}
+
+#[test]
+fn p3_store_whose_directory_is_deleted_stops_acknowledging() {
+    let data = TempDir::new().unwrap();
+    let mut replica = open(data.path()).unwrap();
+    acknowledge(&mut replica, 0..2);
+
+    fs::remove_dir_all(data.path().join("store")).unwrap();
+    let mut faults = replica.store.faults();
+    let fault = run(faults.wait_for(Option::is_some)).unwrap().clone().unwrap();
+
+    assert!(fault.doubt().is_some(), "{fault:?}");
+    run(replica.append(vec![entry(2)])).unwrap_err();
+}
