@@ -324,6 +324,14 @@ impl History<'_> {
         self.orders[at].renew_codes();
         self.orders[at].end_link();
         self.expect_email(at, Holder::Buyer, "New ticket codes");
+
+        // A lost season card would still admit on the other dates.
+        if order.is_of_season() {
+            self.orders
+                .iter_mut()
+                .filter(|date| date.is_of_season())
+                .for_each(Order::end_season_cards);
+        }
         Some(())
     }
 
