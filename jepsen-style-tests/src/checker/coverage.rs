@@ -6,10 +6,12 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use super::Violation;
-use crate::history::Outcome;
-use crate::history::faults::FaultLog;
+use crate::history::faults::{Fault, FaultLog, Kind};
+use crate::history::{Asked, Outcome};
 
-const CHECK: &str = "coverage";
+pub const CHECK: &str = "coverage";
+/// A fault's effects, such as a restart or an election, outlast it. Operations within this time still meet it.
+const RECOVERY_NS: u64 = 1_000_000_000;
 /// Number of requests of which at least one must have been done.
 const HEARD_AFTER: usize = 50;
 /// Share of operations that must be answered with done, in hundredths.
@@ -60,10 +62,33 @@ pub fn missed(faults: Vec<String>) -> impl Iterator<Item = Violation> {
     faults.into_iter().map(|what| Violation::new(CHECK, what))
 }
 
-/// Returns a violation if a run did fewer operations a second than `least`.
-pub fn slow(rate: u64, least: u64) -> Option<Violation> {
-    let what = format!("{rate} operations a second, less than {least}");
-    (rate < least).then(|| Violation::new(CHECK, what))
+/// Counts the operations that were in flight during each kind of fault. Their outcomes don't matter: some faults
+/// allow no answer.
+pub fn operations_under_faults(operations: &[Asked], log: &FaultLog) -> BTreeMap<Kind, usize> {
+    let count = |kind: Kind| {
+        let faults: Vec<&Fault> = log.faults.iter().filter(|fault| fault.kind == kind).collect();
+        let meets_any = |operation: &&Asked| faults.iter().any(|fault| meets(operation, fault));
+        (kind, operations.iter().filter(meets_any).count())
+    };
+
+    // A majority is lost after the workloads have ended, and that fault fails unless its own sales succeed.
+    log.counts().into_keys().filter(|&kind| kind != Kind::LostMajority).map(count).collect()
+}
+
+fn meets(operation: &Asked, fault: &Fault) -> bool {
+    operation.end_ns >= fault.start_ns
+        && operation.start_ns <= fault.end_ns.saturating_add(RECOVERY_NS)
+}
+
+/// Returns a violation for each kind of fault that fewer than `operations_min` operations met.
+pub fn barely_tested(counts: &BTreeMap<Kind, usize>, operations_min: usize) -> Vec<Violation> {
+    let violation = |(kind, count): (&Kind, &usize)| {
+        let what = format!(
+            "{count} operations met the fault {kind}, fewer than {operations_min}: run for longer, or with more clients"
+        );
+        Violation::new(CHECK, what)
+    };
+    counts.iter().filter(|&(_, &count)| count < operations_min).map(violation).collect()
 }
 
 /// Returns a violation for each chosen workload that did nothing.
@@ -102,14 +127,6 @@ pub fn of_counts(total: usize, done: usize, unknown: usize) -> Option<Violation>
 #[cfg(test)]
 mod tests {
     use super::*;
-
-    #[test]
-    fn a_run_of_few_operations_a_second_is_refused() {
-        let counts = Counts { total: 59_999, ..Counts::default() };
-        let rate = counts.rate(Duration::from_secs(120));
-        assert_eq!(rate, 499);
-        assert!(slow(rate, 500).is_some() && slow(rate, 0).is_none());
-    }
 
     #[test]
     fn a_run_of_few_answers_is_refused() {

@@ -128,6 +128,14 @@ impl Violation {
         Self { check, what, undecided: false, at_ns: None, state, fitting, stuck }
     }
 
+    /// Returns the finding for an error that ended a run before it could be checked.
+    pub(crate) fn aborted(error: &anyhow::Error) -> Self {
+        Self {
+            undecided: true,
+            ..Self::new("the run could not be completed", format!("{error:#}"))
+        }
+    }
+
     pub(crate) fn at(self, time_ns: u64) -> Self {
         Self { at_ns: Some(time_ns), ..self }
     }

@@ -1,6 +1,6 @@
 //! The commands of `rowlock-jepsen`.
 //!
-//! Exit code 0: no finding; 1: a finding, or a run that could not be carried out; 2: wrong usage.
+//! Exit code 0: no finding; 1: a finding, or a run that proved too little; 2: wrong usage.
 
 mod check;
 mod sim;
@@ -19,6 +19,7 @@ use rowlock_proto::log;
 use serde::Serialize;
 use tracing_subscriber::EnvFilter;
 
+use crate::checker::Violation;
 use crate::history::faults::Kind;
 use crate::history::setup::Setup;
 use crate::history::workloads::{self, Workload};
@@ -38,8 +39,8 @@ const SWEEP_LOG: &str = "off,rowlock_jepsen::cli=info,rowlock_jepsen::sim::sweep
 const MINUTES_DEFAULT: u64 = 20;
 const CLIENTS_DEFAULT: u16 = 32;
 const RATE_DEFAULT: u32 = 1_000;
-/// Fewest operations a second that a run with three replicas must have, unless a lower rate was requested.
-const RATE_MIN: u64 = 500;
+/// Fewer than the default clients, each of which has a request open during an outage, however slow the machine is.
+const OPERATIONS_PER_FAULT_DEFAULT: usize = 20;
 /// Changes of a feed that nodes keep where followers are to come too late. Followers that stay are never so far
 /// behind.
 const FEED_CHANGES: u64 = 5_000;
@@ -116,6 +117,9 @@ struct RunArgs {
     /// Operations a second, all clients together.
     #[arg(long, default_value_t = RATE_DEFAULT, value_parser = clap::value_parser!(u32).range(1..=5_000))]
     rate: u32,
+    /// The verdict is inconclusive unless this many operations meet each kind of fault.
+    #[arg(long, value_name = "COUNT", default_value_t = OPERATIONS_PER_FAULT_DEFAULT)]
+    operations_per_fault: usize,
     /// Only these kinds of fault. All unless given.
     #[arg(long, alias = "faults", value_delimiter = ',')]
     only: Vec<Kind>,
@@ -371,28 +375,23 @@ fn feed_changes(args: &RunArgs, seed: u64) -> Option<u64> {
     (is_followed && seed.is_multiple_of(3)).then_some(FEED_CHANGES)
 }
 
-/// Returns the minimum rate: none if less load is asked for, or certain faults alone. All replicas share one machine,
-/// so more of them must do the same work in all. The smallest log entries cost about half of the rate.
-fn rate_min(args: &RunArgs, seed: u64) -> u64 {
-    let share = if setup(args, seed).has_tiny_entries() { 2 } else { 1 };
-    let least = RATE_MIN * 3 / u64::from(replicas(args, seed).max(3)) / share;
-    let is_whole = args.clients >= CLIENTS_DEFAULT && args.rate >= RATE_DEFAULT;
-    if is_whole && args.only.is_empty() { least } else { 0 }
-}
-
 /// Carries out the runs one after the other. Returns a verdict even if one fails.
 fn run(args: &RunArgs) -> Verdict {
     let total = Duration::from_secs(args.seconds.unwrap_or(args.minutes.saturating_mul(60)));
     let seed = args.seed.unwrap_or_else(|| u64::from(rand::random::<u32>()));
     let data = folder(args.data.as_deref(), "jepsen");
     let mut verdict = Verdict::new(data.clone());
+    let all_runs = Source::Run("all".to_owned());
+    let replay = replay(args, seed, total);
+
     if let Err(error) = run_all(args, total, seed, &data, &mut verdict) {
-        let of = Source::Run("all".to_owned());
-        verdict.give_up(&of, &replay(args, seed, total), &error);
+        verdict.give_up(&all_runs, &replay, &error);
     }
+
     if total >= WHOLE_MIN || !args.only.is_empty() {
-        verdict.insist(&Source::Run("all".to_owned()), &replay(args, seed, total), &args.only);
+        verdict.insist(&all_runs, &replay, &args.only);
     }
+    verdict.require_operations(&all_runs, &replay, args.operations_per_fault);
     verdict.close();
     verdict
 }
@@ -441,7 +440,6 @@ fn run_all(
             replicas: replicas(args, seed),
             workers: usize::from(args.clients),
             rate: args.rate,
-            rate_min: rate_min(args, seed),
             feed_changes: feed_changes(args, seed),
             setup: setup(args, seed),
             workloads: workloads(args, seed),
@@ -485,6 +483,9 @@ fn take(
                 tracing::error!(seed, failures = outcome.violations.len(), %first, "the run failed");
             }
             verdict.add(&of, replay, &outcome);
+        }
+        Some(Err(error @ run::Error::TakeOver { has_findings: true, .. })) => {
+            verdict.fail(&of, replay, &Violation::new("cluster", error.to_string()));
         }
         Some(Err(error)) => verdict.give_up(&of, replay, &error.into()),
         None => {
@@ -616,6 +617,9 @@ fn replay(args: &RunArgs, seed: u64, length: Duration) -> String {
         let names: Vec<&str> = args.workload.iter().map(|workload| workload.as_str()).collect();
         line.push_str(&format!(" --workload {}", names.join(",")));
     }
+    if args.operations_per_fault != OPERATIONS_PER_FAULT_DEFAULT {
+        line.push_str(&format!(" --operations-per-fault {}", args.operations_per_fault));
+    }
     line.extend(args.zones.map(|zones| format!(" --zones {zones}")));
     line.extend(args.tiny_user_cache.then_some(" --tiny-user-cache"));
     line.extend(args.default_limits.then_some(" --default-limits"));
@@ -661,21 +665,6 @@ mod tests {
         };
         let of = |seed| (nodes(&args, seed), replicas(&args, seed));
         assert_eq!([1, 2, 5, 10].map(of), [(3, 3), (3, 3), (5, 5), (5, 3)]);
-    }
-
-    #[test]
-    fn run_with_five_replicas_needs_a_lower_rate() {
-        let line = Args::try_parse_from(["rowlock-jepsen", "run", "--default-limits"]);
-        let Ok(Args { command: Command::Run(args) }) = line else { panic!("{line:?}") };
-        assert_eq!([1, 5, 10].map(|seed| rate_min(&args, seed)), [500, 300, 500]);
-    }
-
-    #[test]
-    fn run_with_tiny_entries_needs_half_the_rate() {
-        let line = Args::try_parse_from(["rowlock-jepsen", "run"]);
-        let Ok(Args { command: Command::Run(args) }) = line else { panic!("{line:?}") };
-        let of = |seed| (setup(&args, seed).limits["batch_commands"], rate_min(&args, seed));
-        assert_eq!([5201, 4101].map(of), [(4, 250), (16, 500)]);
     }
 
     #[test]

@@ -12,13 +12,11 @@ use serde::Serialize;
 pub const ZONES: u64 = 3;
 /// Limit on the memory for idle events.
 pub const EVENT_CACHE_KIB: &str = "event_cache_kib";
-const BATCH_COMMANDS: &str = "batch_commands";
-const BATCH_COMMANDS_TINY: u16 = 4;
 /// The limits of [`rowlock_node::config::TestLimits`], with values that a run's load reaches.
 const LIMITS: [(&str, [u16; 2]); 5] = [
     (EVENT_CACHE_KIB, [0, 16]),
     ("snapshot_entries", [200, 2_000]),
-    (BATCH_COMMANDS, [BATCH_COMMANDS_TINY, 16]),
+    ("batch_commands", [4, 16]),
     ("append_entries", [4, 16]),
     ("queued_calls", [16, 64]),
 ];
@@ -67,11 +65,6 @@ impl Setup {
     /// Returns true if nodes evict every user at once.
     pub fn has_tiny_user_cache(&self) -> bool {
         self.user_cache_mib == Some(0)
-    }
-
-    /// Returns true if a log entry has room for only a few commands.
-    pub fn has_tiny_entries(&self) -> bool {
-        self.limits.get(BATCH_COMMANDS) == Some(&BATCH_COMMANDS_TINY)
     }
 
     /// Returns the zone for a further node: the first of those that the fewest nodes are in.

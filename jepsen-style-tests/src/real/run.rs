@@ -69,8 +69,12 @@ pub enum Error {
     Start(String),
     #[error("a workload could not begin")]
     Workload(#[source] anyhow::Error),
-    #[error("a take-over failed: {0}")]
-    TakeOver(String),
+    #[error("a take-over failed: {}", .reasons.join("; "))]
+    TakeOver {
+        reasons: Vec<String>,
+        /// True if the cluster misbehaved, and false if only the suite's tools failed.
+        has_findings: bool,
+    },
     #[error("a worker panicked")]
     Worker(#[from] tokio::task::JoinError),
 }
@@ -90,8 +94,6 @@ pub struct Options {
     pub workers: usize,
     /// Operations a second, all workers together.
     pub rate: u32,
-    /// A run of fewer operations a second, over all workloads, is rejected.
-    pub rate_min: u64,
     /// Changes that nodes keep of a feed, if not all that a run can have.
     pub feed_changes: Option<u64>,
     pub setup: Setup,
@@ -196,13 +198,10 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     let carts = Carts::new(Recorder::create(&history, clock)?, stages);
     let profile = CallerProfile { sent_max: SENT_MAX, ..CallerProfile::default() };
     let pace = Duration::from_secs(options.workers as u64) / options.rate.max(1);
-    // Otherwise the callers' own pauses, added to the outages, could keep a run below its minimum. The margin is for the
-    // outages at its end.
-    let rate = 1.2 * options.rate_min as f64 / options.workers as f64;
     let mut workers = JoinSet::new();
     for _ in 0..options.workers {
         let worker = Worker::new(&carts, profile, clients.clone(), options.seed);
-        workers.spawn(worker.run_at_least(rate, pace, clock.at(options.length)));
+        workers.spawn(worker.run(pace, clock.at(options.length)));
     }
     let mut site = Site::new(&cluster, clients.clone(), &history, clock)?;
     site.api_tier = side_workloads.api_tier.clone();
@@ -230,7 +229,8 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
         let log = FaultLog { faults, recorded: true, ..FaultLog::default() };
         log.write(&FaultLog::path_of(&history))?;
         carts.recorder.close()?;
-        return Err(Error::TakeOver([findings, missed].concat().join("; ")));
+        let has_findings = !findings.is_empty();
+        return Err(Error::TakeOver { reasons: [findings, missed].concat(), has_findings });
     }
     while let Some(ended) = workers.join_next().await {
         ended?;
@@ -306,7 +306,6 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
     all.extend(unread(&operations));
     all.extend(coverage::missed(missed));
     all.extend(coverage::idle(&options.workloads, &answered));
-    all.extend(coverage::slow(rate, options.rate_min));
     all.extend(setup::check(&options.setup, &nodes));
     cases.count(setup::CHECK, "nodes", nodes.len());
     let has_apis = options.workloads.iter().any(|workload| workload.is_over_http());
@@ -349,6 +348,7 @@ fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
         workloads: answered,
         setup,
         faults: log.counts(),
+        operations_under_faults: coverage::operations_under_faults(&asked, &log),
         not_run,
         violations: all,
         cases,
@@ -470,7 +470,6 @@ mod tests {
             replicas: 3,
             workers: 1,
             rate: 1,
-            rate_min: 0,
             feed_changes: None,
             setup: Setup::default(),
             kinds: vec![Kind::KillApi, Kind::PauseApi],

@@ -43,7 +43,7 @@ impl Timeline {
 
     /// Returns the finding for an error that ends the command now.
     pub(crate) fn aborted(&self, error: &anyhow::Error) -> Violation {
-        Violation::new("the run could not be completed", format!("{error:#}")).at(self.now_ns())
+        Violation::aborted(error).at(self.now_ns())
     }
 }
 

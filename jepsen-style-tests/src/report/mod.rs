@@ -3,6 +3,7 @@
 //! The last line of the JSON output is the whole verdict, with the keys that scripts rely on.
 
 pub mod calls;
+mod conclusion;
 pub(crate) mod findings;
 pub mod page;
 
@@ -14,11 +15,13 @@ use serde::Serialize;
 
 use crate::checker::cases::{Cases, Count};
 use crate::checker::setup::Evidence;
-use crate::checker::{Violation, user_cache};
+use crate::checker::{Violation, coverage, user_cache};
 use crate::history;
 use crate::history::faults::{FaultLog, Kind};
 use crate::history::setup::Setup;
 use crate::history::workloads::Workload;
+
+pub use conclusion::Conclusion;
 
 /// Format of a verdict.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
@@ -83,6 +86,7 @@ pub struct Outcome {
     pub workloads: BTreeMap<Workload, usize>,
     pub setup: RunSetup,
     pub faults: BTreeMap<Kind, u64>,
+    pub operations_under_faults: BTreeMap<Kind, usize>,
     /// Kinds that did not happen, and why.
     pub not_run: BTreeMap<Kind, NotRun>,
     pub violations: Vec<Violation>,
@@ -119,6 +123,7 @@ pub struct Failure {
     pub of: Source,
     pub what: String,
     pub replay: String,
+    pub conclusion: Conclusion,
     /// The HTML page that shows it, unless that could not be written.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub report: Option<PathBuf>,
@@ -162,6 +167,11 @@ pub struct Verdict {
     pub length: Length,
     pub failures: Vec<Failure>,
     pub histories: PathBuf,
+    /// Says why a verdict is not `ok`.
+    pub conclusion: Conclusion,
+    /// Of runs on real processes: the operations that met each kind of fault.
+    #[serde(skip_serializing_if = "BTreeMap::is_empty")]
+    pub operations_under_faults: BTreeMap<Kind, usize>,
     #[serde(skip_serializing_if = "Cases::is_empty")]
     pub checkers: Cases,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -203,6 +213,8 @@ impl Verdict {
             length: Length::Real { minutes: 0.0 },
             failures: Vec::new(),
             histories,
+            conclusion: Conclusion::Passed,
+            operations_under_faults: BTreeMap::new(),
             checkers: Cases::default(),
             seeds: None,
             variants: BTreeMap::new(),
@@ -227,6 +239,9 @@ impl Verdict {
         self.rate = Some(operations / self.seconds.max(1));
         for (kind, count) in &outcome.faults {
             *self.faults.entry(kind.to_string()).or_insert(0) += count;
+        }
+        for (kind, count) in &outcome.operations_under_faults {
+            *self.operations_under_faults.entry(*kind).or_insert(0) += count;
         }
         for (workload, done) in &outcome.workloads {
             *self.workloads.entry(*workload).or_insert(0) += done;
@@ -258,8 +273,10 @@ impl Verdict {
         let rest: Vec<&mut Failure> =
             self.failures.iter_mut().filter(|it| it.report.is_none()).collect();
         let Some(first) = rest.first() else { return };
-        let violation =
-            |it: &&mut Failure| Violation::new("verdict", format!("{}: {}", it.of, it.what));
+        let violation = |failure: &&mut Failure| Violation {
+            undecided: failure.conclusion == Conclusion::Inconclusive,
+            ..Violation::new("verdict", format!("{}: {}", failure.of, failure.what))
+        };
         let violations: Vec<Violation> = rest.iter().map(violation).collect();
         let file = dir.join("history.jsonl");
         let asked = history::asked(&history::read(&file).unwrap_or_default());
@@ -281,11 +298,15 @@ impl Verdict {
     }
 
     pub fn fail(&mut self, of: &Source, replay: &str, violation: &Violation) {
+        let conclusion = Conclusion::of(violation);
         self.ok = false;
+        self.conclusion = self.conclusion.max(conclusion);
+
         self.failures.push(Failure {
             of: of.clone(),
             what: violation.to_string(),
             replay: replay.to_owned(),
+            conclusion,
             report: None,
         });
     }
@@ -294,11 +315,14 @@ impl Verdict {
     /// either.
     pub fn give_up(&mut self, of: &Source, replay: &str, error: &anyhow::Error) {
         tracing::error!(%of, error = format!("{error:#}"), "the run could not be completed");
-        self.fail(
-            of,
-            replay,
-            &Violation::new("the run could not be completed", format!("{error:#}")),
-        );
+        self.fail(of, replay, &Violation::aborted(error));
+    }
+
+    /// Makes the verdict inconclusive if, in all runs together, too few operations met a kind of fault.
+    pub fn require_operations(&mut self, of: &Source, replay: &str, operations_min: usize) {
+        for violation in coverage::barely_tested(&self.operations_under_faults, operations_min) {
+            self.fail(of, replay, &violation);
+        }
     }
 
     /// Fails the verdict for each fault that happened in none of the runs, if it can be caused here or was `chosen`.
@@ -334,11 +358,14 @@ impl Verdict {
     pub fn table(&self) -> String {
         let mut text = format!(
             "{}: {} operations in {}{}\n",
-            if self.ok { "ok" } else { "FAILED" },
+            self.conclusion.headline(),
             self.operations,
             self.length,
             self.rate.map(|rate| format!(", {rate} a second")).unwrap_or_default()
         );
+        if self.conclusion == Conclusion::Inconclusive {
+            text.push_str("  no broken promise was found, but the run proved too little\n");
+        }
         if let Some(Seeds { first, count }) = self.seeds {
             text.push_str(&format!("  seeds: {count}, beginning with {first}\n"));
         }
@@ -363,7 +390,10 @@ impl Verdict {
             text.push_str(&format!("  user cache: {loads} loads, {evictions} evictions\n"));
         }
         for (kind, count) in &self.faults {
-            text.push_str(&format!("  {kind:<20} {count:>5}\n"));
+            let operations =
+                kind.parse::<Kind>().ok().and_then(|kind| self.operations_under_faults.get(&kind));
+            let load = operations.map(|operations| format!("  met by {operations} operations"));
+            text.push_str(&format!("  {kind:<20} {count:>5}{}\n", load.unwrap_or_default()));
         }
         if !self.not_run.is_empty() {
             text.push_str(&format!("  not run: {}\n", self.not_run.join(", ")));
@@ -445,15 +475,23 @@ mod tests {
         verdict.close();
         let json = serde_json::to_value(&verdict).unwrap();
         let keys: Vec<&String> = json.as_object().unwrap().keys().collect();
-        let expected =
-            ["ok", "operations", "faults", "not_run", "minutes", "failures", "histories"];
+        let expected = [
+            "ok",
+            "operations",
+            "faults",
+            "not_run",
+            "minutes",
+            "failures",
+            "histories",
+            "conclusion",
+        ];
         assert_eq!(keys, expected);
         assert_eq!(json["ok"], false);
         let replay = "rowlock-jepsen run --seed 1";
-        let failure = json!({"run": "1", "what": "blind: no order", "replay": replay});
+        let failure = json!({"run": "1", "what": "blind: no order", "replay": replay, "conclusion": "violated"});
         assert_eq!(json["failures"][0], failure);
         let replay = "rowlock-jepsen sim --seed 7";
-        let failure = json!({"seed": 7, "what": "blind: no order", "replay": replay});
+        let failure = json!({"seed": 7, "what": "blind: no order", "replay": replay, "conclusion": "violated"});
         assert_eq!(json["failures"][1], failure);
         assert!(!verdict.not_run.contains(&"pause".to_owned()));
         assert!(verdict.not_run.contains(&"kill-all".to_owned()));

@@ -10,8 +10,8 @@ use std::time::Duration;
 
 use serde::Serialize;
 
-use super::NotRun;
 use super::calls::{self, Call};
+use super::{Conclusion, NotRun};
 use crate::checker::cases::{Cases, Count};
 use crate::checker::{CHECKS, Violation};
 use crate::history::faults::{Fault, FaultLog, Kind};
@@ -49,6 +49,7 @@ struct Data<'a> {
     /// Start, counted from the one before, and duration, in tenths of a millisecond; outcome.
     operations: Vec<(u64, u64, u8)>,
     faults: &'a [Period],
+    conclusion: Conclusion,
     failures: Vec<Finding<'a>>,
     cases: BTreeMap<&'static str, Count>,
     /// The property that each check checks.
@@ -165,6 +166,7 @@ pub fn page(asked: &[Asked], about: &About<'_>) -> serde_json::Result<String> {
         seconds: about.length.as_secs_f64(),
         operations: operations(asked, until_ns),
         faults: &about.faults,
+        conclusion: Conclusion::of_all(about.violations),
         failures: findings(about),
         cases: about.cases.counts(),
         workloads: about

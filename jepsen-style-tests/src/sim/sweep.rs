@@ -1,5 +1,6 @@
 //! Many seeds on a few threads; and of a seed that fails, the fewest faults that still make it fail.
 
+use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -17,7 +18,7 @@ use crate::checker::cases::Cases;
 use crate::checker::{Violation, coverage, feed, record, user_cache};
 use crate::history;
 use crate::history::faults::FaultLog;
-use crate::report::{Length, Seeds, Source, Verdict};
+use crate::report::{Conclusion, Length, Seeds, Source, Verdict};
 use crate::sync::lock;
 
 /// Most runs for shrinking a failure.
@@ -325,7 +326,10 @@ fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
     }
     for (seed, violations, shrunk) in &sum.failed {
         let replay = again(sweep, *seed, 1, shrunk.as_deref().or(sweep.steps.as_deref()));
-        for violation in violations.iter().take(REPORTED_MAX) {
+        // The limit must not hide a broken promise behind undecided cases.
+        let mut worst_first: Vec<&Violation> = violations.iter().collect();
+        worst_first.sort_by_key(|violation| Reverse(Conclusion::of(violation)));
+        for violation in worst_first.into_iter().take(REPORTED_MAX) {
             verdict.fail(&Source::Seed(*seed), &replay, violation);
         }
     }

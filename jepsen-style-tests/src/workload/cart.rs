@@ -40,8 +40,6 @@ const COPIES_WITHIN_MS: std::ops::Range<u64> = 0..25;
 const STALE_EVERY: u32 = 4;
 /// If each seat is a register of its own, so many payments are left out: sold seats are never free again.
 const UNPAID: f64 = 0.97;
-/// Divides the pauses of a caller who makes up for an outage.
-const CATCH_UP: u32 = 4;
 
 /// Behaviour of workers: their requests, and how they send them.
 #[derive(Clone, Copy, PartialEq, Debug)]
@@ -180,19 +178,10 @@ impl Worker {
     }
 
     /// Works until `until`, and pauses for `pace` on average after each operation.
-    pub(crate) async fn run(self, pace: Duration, until: Instant) {
-        Box::pin(self.run_at_least(0.0, pace, until)).await;
-    }
-
-    /// Like [`Self::run`], with shorter pauses while it has made fewer than `rate` operations a second.
-    pub(crate) async fn run_at_least(mut self, rate: f64, pace: Duration, until: Instant) {
-        let (began, mut total) = (Instant::now(), 0.0);
+    pub(crate) async fn run(mut self, pace: Duration, until: Instant) {
         while Instant::now() < until {
             self.sent = 0;
-            self.step().await;
-            total += f64::from(self.sent);
-            let is_behind = total < rate * began.elapsed().as_secs_f64();
-            let pace = if is_behind { pace / CATCH_UP } else { pace };
+            Box::pin(self.step()).await;
             let pace = pace.as_secs_f64() * self.random.random_range(0.2..1.8);
             let pace = pace * f64::from(self.sent.max(1));
             tokio::time::sleep(Duration::from_secs_f64(pace)).await;

@@ -28,3 +28,4 @@ mod ticket_histories;
 mod tidy;
 mod tiers;
 mod variants;
+mod verdicts;

@@ -47,7 +47,6 @@ async fn break_and_judge() {
         replicas: 3,
         workers: 8,
         rate: 150,
-        rate_min: 0,
         feed_changes: None,
         setup: Setup {
             zones: ZONES,

@@ -1,0 +1,37 @@
+//! Tells a broken promise from a run that proved too little.
+
+use serde::Serialize;
+
+use crate::checker::{Violation, coverage, setup};
+
+/// What a finding or a whole verdict says about Rowlock. Of several, the greatest counts.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum Conclusion {
+    Passed,
+    /// Nothing wrong was seen, but too little happened, a checker gave up, or the run was aborted.
+    Inconclusive,
+    /// Rowlock did something that it must not do.
+    Violated,
+}
+
+impl Conclusion {
+    /// The findings of a new checker count as violations unless it says otherwise.
+    pub fn of(finding: &Violation) -> Self {
+        let is_about_the_run = matches!(finding.check, coverage::CHECK | setup::CHECK);
+        if finding.undecided || is_about_the_run { Self::Inconclusive } else { Self::Violated }
+    }
+
+    pub fn of_all(findings: &[Violation]) -> Self {
+        findings.iter().map(Self::of).max().unwrap_or(Self::Passed)
+    }
+
+    /// Returns the first word of a verdict for people.
+    pub(super) const fn headline(self) -> &'static str {
+        match self {
+            Self::Passed => "ok",
+            Self::Inconclusive => "INCONCLUSIVE",
+            Self::Violated => "FAILED",
+        }
+    }
+}
