@@ -76,6 +76,13 @@ named_enum! {
         BitFlipManifest = "bit-flip-manifest",
         /// A table file of a stopped node is cut short. The node must not start.
         TruncateSst = "truncate-sst",
+        /// The newest write-ahead log of a node is cut short, zeroed at its end or deleted, while all other replicas that
+        /// have its last sale are down. The node must take no part until it is repaired.
+        LostWal = "lost-wal",
+        /// The same with a manifest that is cut short, or without the file `CURRENT`.
+        LostManifest = "lost-manifest",
+        /// The same with an old copy of the store, or of the node's whole folder.
+        OldCopy = "old-copy",
         /// A node is started on an empty disk, as if its own were lost. It must take no part.
         WipedDisk = "wiped-disk",
         /// The cluster is sealed, and a new one takes over from its log archive.

@@ -139,6 +139,7 @@ pub const fn needs(kind: Kind) -> Needs {
         | Kind::IsolateLeader
         | Kind::PartitionHalves
         | Kind::PartitionOneWay => (&[], 2, 0),
+        Kind::LostWal | Kind::LostManifest | Kind::OldCopy => (&[], 3, 8),
         Kind::WipedDisk => (&[], 3, 5),
         Kind::PartitionBridge | Kind::PartitionRing | Kind::KillMajority => (&[], 3, 0),
         Kind::AddNode | Kind::ShardMove | Kind::RemoveNode | Kind::LostDisk => (&[], 3, 8),

@@ -25,6 +25,7 @@ pub mod coverage;
 pub mod lasting;
 pub mod ledger;
 pub mod liveness;
+mod lost_writes;
 pub mod money;
 pub mod nemesis;
 pub mod network;

@@ -13,6 +13,7 @@ use rowlock_raft_store::engine::memory::{StepFault, Surviving};
 use tokio::time::Instant;
 
 use super::lasting::Lasting;
+use super::lost_writes;
 use super::money::Desk;
 use super::network::NetworkFaults;
 use super::plan::{Clocks, Kind, Plan, Step};
@@ -37,6 +38,8 @@ const RATE_PPM: std::ops::RangeInclusive<u64> = 900_000..=1_100_000;
 #[derive(Debug)]
 enum Undo {
     Nothing,
+    /// The fault disturbed the cluster, but was given up before its main step.
+    Abandoned,
     Start(Vec<(NodeId, Surviving)>),
     /// Repairs the disk that was to fail at one of its next writes.
     Mend(NodeId, Surviving),
@@ -349,6 +352,11 @@ impl Nemesis<'_> {
                 world.skip(HOUR * u32::try_from(step.pick).ok()?);
                 Undo::Nothing
             }
+            Kind::LostWrites => {
+                world.meter().is_fault_active = true;
+                let has_lost = Box::pin(lost_writes::play(world, &mut random)).await;
+                if has_lost { Undo::Replace } else { Undo::Abandoned }
+            }
             Kind::LastingKill
             | Kind::LastingPartition
             | Kind::LastingOneWay
@@ -418,6 +426,7 @@ impl Nemesis<'_> {
         let mut happened = true;
         match undo {
             Undo::Nothing => {}
+            Undo::Abandoned => happened = false,
             Undo::Mend(id, kept) => {
                 happened = self.world.running(id).is_none();
                 self.world.cut_power(id);

@@ -82,6 +82,9 @@ named_enum! {
         ZoneOutage = "zone-outage",
         /// All machines are suspended for as many hours as the step's `pick` says.
         SkipDays = "skip-days",
+        /// A disk loses a synced sale while all other replicas that have it are down. Its node must refuse to start, and
+        /// the spare takes its place.
+        LostWrites = "lost-writes",
         /// A minority is killed, and neither started nor replaced.
         LastingKill = "lasting-kill",
         /// A minority is cut off for good.

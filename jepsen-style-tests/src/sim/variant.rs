@@ -1,4 +1,4 @@
-//! Variants of a seed's plan: an old cluster, a fault that never ends, zones, small limits and further workloads.
+//! Variants of a seed's plan: an old cluster, a fault that never ends, zones, small limits, lost writes and further workloads.
 //!
 //! Invariant: each variant draws from a random stream of its own, so a plan without it keeps its trace.
 
@@ -10,6 +10,7 @@ use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_node::host::Limits;
 
+use super::lost_writes;
 use super::parts::Part;
 use super::plan::{Clocks, GAP_MS, Kind, LASTS_MS, LEAD, Plan, Step, TINY_CACHE_BYTES};
 use crate::named::named_enum;
@@ -30,6 +31,8 @@ named_enum! {
         SkipDays = "skip-days",
         /// All standalone workloads run too.
         Standalone = "standalone",
+        /// One disk loses synced writes, under the schedule that would sell a seat twice.
+        LostWrites = "lost-writes",
     }
 }
 
@@ -55,6 +58,7 @@ impl Variant {
             (Self::LastingFault, 17),
             (Self::SkipDays, 19),
             (Self::Zones, 23),
+            (Self::LostWrites, 29),
             (Self::Standalone, 31),
         ];
         every.into_iter().filter(|&(_, every)| seed.is_multiple_of(every)).map(|it| it.0).collect()
@@ -65,6 +69,7 @@ impl Variant {
         match kind {
             Kind::ZoneOutage => Some(Self::Zones),
             Kind::SkipDays => Some(Self::SkipDays),
+            Kind::LostWrites => Some(Self::LostWrites),
             kind => Kind::LASTING.contains(&kind).then_some(Self::LastingFault),
         }
     }
@@ -80,6 +85,7 @@ impl Variant {
             Self::LastingFault => add_lasting_fault(plan, only, random),
             Self::SkipDays => add_skips(plan, random),
             Self::Standalone => add_standalone(plan, only),
+            Self::LostWrites => add_lost_writes(plan, random),
         }
         plan.steps.sort_by_key(|step| step.at);
     }
@@ -147,6 +153,23 @@ fn add_lasting_fault(plan: &mut Plan, only: &[Kind], random: &mut StdRng) {
     let kind = *kinds.choose(random).expect("there are lasting faults");
     let at = random.random_range(plan.length / 2..plan.length);
     plan.steps.push(Step { lasts: plan.length, ..step(plan, kind, at, random) });
+}
+
+fn add_lost_writes(plan: &mut Plan, random: &mut StdRng) {
+    // A lasting fault already takes all the replicas that a shard can spare.
+    if plan.variants.contains(&Variant::LastingFault) {
+        return;
+    }
+
+    // The only spare must be free to replace the victim, and an upgrade needs each of its restarts.
+    plan.replace_with_kills(Kind::changes_members);
+    plan.remove_upgrade();
+
+    // The schedule decides which nodes are down, so other faults come before or after it.
+    let at = random.random_range(plan.length / 4..plan.length / 2);
+    let loss = Step { lasts: lost_writes::SALE_MAX, ..step(plan, Kind::LostWrites, at, random) };
+    plan.steps.retain(|other| other.at + other.lasts < at || other.at > at + loss.lasts);
+    plan.steps.push(loss);
 }
 
 fn add_skips(plan: &mut Plan, random: &mut StdRng) {

@@ -19,6 +19,7 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId, placement};
 use rowlock_raft_store::engine::memory::{MemEngine, StepFault, Surviving};
 use rowlock_raft_store::runtime::Machine;
+use rowlock_raft_store::store;
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
 
@@ -116,6 +117,8 @@ struct Site {
     trouble: bool,
     /// True if its disk has no room, also for a node that is started on it.
     full: bool,
+    /// True if its disk lost synced writes. No other disk may ever be in doubt.
+    has_lost_writes: bool,
     starts: u64,
     /// Of the processes that have ended.
     user_cache: user_cache::Counts,
@@ -171,6 +174,7 @@ impl World {
             sync_us_max: SYNC_US_MAX,
             trouble: false,
             full: false,
+            has_lost_writes: false,
             starts: 0,
             user_cache: user_cache::Counts::default(),
             lost: false,
@@ -449,6 +453,14 @@ impl World {
         });
     }
 
+    /// Takes all writes after `sequence` from the disk of a stopped node, although they were synced.
+    pub(super) fn lose_writes_after(&self, id: NodeId, sequence: u64) {
+        self.site(id, |site| {
+            site.engine = site.engine.without_writes_after(sequence);
+            site.has_lost_writes = true;
+        });
+    }
+
     /// Starts the machine again under its old ids, with an empty disk, although it counts as lost.
     pub async fn wipe(self: &Arc<Self>, id: NodeId) {
         self.lose(id);
@@ -501,6 +513,13 @@ impl World {
         let opening = machine.clone().run(Box::pin(Node::open(&config, given)));
         let node = match tokio::time::timeout(OPEN_MAX, opening).await {
             Ok(Ok(node)) => Arc::new(node),
+            Ok(Err(error)) if is_in_doubt(&error) => {
+                machine.cut_power();
+                if self.site(id, |site| site.has_lost_writes) {
+                    return self.lose(id);
+                }
+                return self.find(format!("node {id} doubts a store that lost nothing: {error:#}"));
+            }
             // The node can't write what it needs, and says so. Everything that it began ends with its process.
             Ok(Err(_)) | Err(_) if full => {
                 machine.cut_power();
@@ -609,11 +628,17 @@ async fn watch_faults(world: Arc<World>, machine: Machine, node: Arc<Node>) {
         return;
     }
     let id = node.id();
-    if !world.site(id, |site| site.trouble) {
+    // A failing disk explains a stop, but never a forked history.
+    let has_doubt = fault.as_ref().is_some_and(|fault| fault.doubt().is_some());
+    if has_doubt || !world.site(id, |site| site.trouble) {
         let what = fault.map_or_else(String::new, |fault| format!("{fault}"));
         world.find(format!("node {id} stopped unexpectedly: {what}"));
     }
     world.cut_power(id);
+}
+
+fn is_in_doubt(error: &anyhow::Error) -> bool {
+    error.downcast_ref::<store::Error>().is_some_and(|error| error.doubt().is_some())
 }
 
 fn fresh_disk(sabotage: Option<Sabotage>) -> MemEngine {

@@ -46,6 +46,23 @@ fn full_sweep_has_every_variant_and_fault() {
 }
 
 #[test]
+fn p1_disk_that_loses_a_synced_sale_sells_no_seat_twice() {
+    let outcome = short(&[Kind::LostWrites], &[], 10);
+
+    assert_eq!(outcome.violations, []);
+    assert_eq!(outcome.faults[&Kind::LostWrites], 1);
+}
+
+#[test]
+fn lost_writes_without_the_check_of_the_mark_are_reported_as_a_double_sale() {
+    fault_injection::inject(Some(Bug::MarkIgnored));
+    let found = short(&[Kind::LostWrites], &[], 10).violations;
+    fault_injection::inject(None);
+
+    assert!(found.iter().any(|finding| finding.what.contains("was sold twice")), "{found:?}");
+}
+
+#[test]
 fn skipped_days_end_keys_sessions_and_events_during_a_fault_repeatably() {
     let run = || short(&[Kind::LastingKill, Kind::SkipDays], &[], 10);
     let outcome = run();

@@ -48,6 +48,26 @@ async fn failed_take_over_is_the_last_fault_of_its_run() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn p1_node_that_lost_synced_writes_sells_no_seat_twice() {
+    let dir = tempfile::tempdir().unwrap();
+    let (history, clock) = (dir.path().join("history.jsonl"), Clock::start());
+    let (mut cluster, site) = start(dir.path(), &history, clock).await;
+
+    // Consecutive picks choose each of a fault's losses. The first one cuts the log short.
+    let kinds = [(Kind::LostWal, 3), (Kind::LostManifest, 2), (Kind::OldCopy, 2)];
+    let losses =
+        kinds.into_iter().flat_map(|(kind, count)| (0..count).map(move |pick| (kind, pick)));
+    let losses_max = if std::env::var_os("LONG").is_some() { usize::MAX } else { 1 };
+
+    for (kind, pick) in losses.take(losses_max) {
+        let mut steps = vec![Step { kind, at: Duration::ZERO, lasts: Duration::ZERO, pick }];
+        let played = nemesis::play(&mut cluster, &site, &mut steps, clock).await;
+        let is_sound = played.findings.is_empty() && played.missed.is_empty();
+        assert!(is_sound, "{played:?} in {}", dir.keep().display());
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn cluster_sells_after_each_runbook() {
     let dir = tempfile::tempdir().unwrap();
     let (history, clock) = (dir.path().join("history.jsonl"), Clock::start());

@@ -47,7 +47,7 @@ fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
     assert_eq!(swept.verdict.not_run, Vec::<String>::new(), "every kind of fault happened");
     assert!(swept.verdict.faults.contains_key("rolling-upgrade"));
     let variants: Vec<&str> = swept.verdict.variants.keys().copied().collect();
-    assert_eq!(variants, ["lasting-fault", "skip-days", "small-limits", "zones"]);
+    assert_eq!(variants, ["lasting-fault", "lost-writes", "skip-days", "small-limits", "zones"]);
     let count = usize::try_from(SEEDS).unwrap();
     assert_eq!(swept.traces.len(), count);
     let operations = swept.verdict.operations;

@@ -3,8 +3,7 @@
 //! At most as many nodes are damaged at once as a majority can spare. Each must refuse to start, or stop once it meets
 //! the damage, and the others go on without them. Then `rowctl node repair` rebuilds them.
 //!
-//! A write-ahead log that lost its very end is not tried: it looks like one whose last write was torn, so it is
-//! accepted, and its node votes without entries that it acknowledged. So a log loses a part before its end.
+//! Checksums find all of this damage. `loss.rs` has the losses that leave every checksum right.
 
 use std::fs::{self, File, OpenOptions};
 use std::os::unix::fs::FileExt as _;
@@ -14,6 +13,7 @@ use std::time::Duration;
 use rowlock_raft_store::engine::rocks::RocksEngine;
 use tokio::time::Instant;
 
+use super::refusal::{Refusal, await_refusal};
 use super::runbooks::{Site, repair};
 use super::{Aim, Error, Targets};
 use crate::history::faults::Kind;
@@ -28,8 +28,7 @@ const START_MAX: Duration = Duration::from_secs(2);
 /// Longest time for a node to serve, and to write enough to be damaged.
 const WRITTEN_MAX: Duration = Duration::from_secs(60);
 const POLL: Duration = Duration::from_millis(200);
-/// Damage near the end of a write-ahead log can't be told from a torn write, so there must be blocks of valid records
-/// behind it.
+/// Leaves blocks of valid records behind the damage, so that it hits synced data and not a last, unfinished write.
 const WAL_BYTES_MIN: u64 = 192 << 10;
 const SST_BYTES_MIN: u64 = 1 << 10;
 const MANIFEST_BYTES_MIN: u64 = 256;
@@ -62,18 +61,12 @@ fn is_target(name: &str, kind: Kind) -> bool {
 /// Returns the files that this kind of fault damages and that are long enough, the newest last.
 fn targets(dir: &Path, kind: Kind) -> std::io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
-    let mut dirs = vec![dir.to_owned()];
-    while let Some(dir) = dirs.pop() {
-        for entry in fs::read_dir(dir)? {
-            let entry = entry?;
-            let Ok(about) = entry.metadata() else { continue };
-            if about.is_dir() {
-                dirs.push(entry.path());
-            } else if is_target(&entry.file_name().to_string_lossy(), kind)
-                && about.len() >= least(kind)
-            {
-                found.push(entry.path());
-            }
+    // Earlier repairs keep old stores beside this one, which no node reads.
+    for entry in fs::read_dir(dir.join("store"))? {
+        let entry = entry?;
+        let Ok(about) = entry.metadata() else { continue };
+        if is_target(&entry.file_name().to_string_lossy(), kind) && about.len() >= least(kind) {
+            found.push(entry.path());
         }
     }
     found.sort();
@@ -199,11 +192,11 @@ async fn meet(cluster: &mut Cluster, aim: &Aim, kind: Kind, nodes: &[u64]) -> Re
     let patience = if may_run { START_MAX + aim.lasts } else { REFUSE_MAX };
     for Damage { node, path, at } in &damaged {
         let left = patience.saturating_sub(started.elapsed());
-        let ended = cluster.ends(*node, left).await?;
+        let refusal = await_refusal(cluster, *node, left).await?;
         let file = path.display();
-        tracing::info!(node, %file, at, ?ended, "corrupted a file");
-        match ended {
-            Some(status) if status.success() => {
+        tracing::info!(node, %file, at, ?refusal, "corrupted a file");
+        match refusal {
+            Some(Refusal::Exited(status)) if status.success() => {
                 let what =
                     format!("node {node} exited with code 0 despite damage in {file} at {at}");
                 return Err(Error::Found(what));
@@ -246,7 +239,8 @@ mod tests {
         ];
         for (kind, name) in files {
             let dir = tempfile::tempdir().unwrap();
-            let path = dir.path().join(name);
+            fs::create_dir(dir.path().join("store")).unwrap();
+            let path = dir.path().join("store").join(name);
             let sound = vec![0x5a; 256 << 10];
             for pick in [0, 1, 0x1234_5678_9abc_def0, u64::MAX] {
                 fs::write(&path, &sound).unwrap();

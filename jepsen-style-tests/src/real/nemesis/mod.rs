@@ -12,16 +12,19 @@ mod clocks;
 mod damage;
 pub(crate) mod disks;
 mod legacy;
+mod loss;
 mod members;
 mod paths;
 mod processes;
+mod refusal;
 pub mod runbooks;
 pub mod schedule;
 pub mod upgrade;
 
 use std::time::Duration;
 
-use runbooks::{Site, lost_zone, take_over};
+use loss::Loss;
+use runbooks::{Site, lost_writes, lost_zone, take_over};
 use schedule::Step;
 
 use crate::history::faults::{Fault, Kind};
@@ -197,6 +200,9 @@ async fn act(cluster: &mut Cluster, site: &Site, kind: Kind, aim: &Aim) -> Targe
         | Kind::BitFlipSst
         | Kind::BitFlipManifest
         | Kind::TruncateSst => damage::damage(cluster, site, aim, kind).await,
+        Kind::LostWal | Kind::LostManifest | Kind::OldCopy => {
+            Box::pin(lost_writes::lose(cluster, site, aim, Loss::of(kind, aim.pick))).await
+        }
         Kind::Repair => damage::damage_running(cluster, site, aim).await,
         Kind::LostZone => lost_zone::lose(cluster, site, aim.pick).await,
         Kind::TakeOver => Box::pin(take_over::take_over(cluster, site, aim.pick)).await,

@@ -135,7 +135,7 @@ mod tests {
 
     #[test]
     fn each_kind_comes_once_before_any_comes_twice_and_then_there_is_calm() {
-        let (steps, _) = schedule(3, LONG, KINDS);
+        let (steps, _) = schedule(3, 2 * LONG, KINDS);
         let (rounds, end) = steps.split_at(steps.len() - LAST.len());
         assert!(end.iter().map(|step| step.kind).eq(LAST));
         let kinds = KINDS.len() - LAST.len();

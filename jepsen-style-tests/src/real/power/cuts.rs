@@ -1,6 +1,7 @@
 //! Power cuts at any moment: while a store is opened, written, compacted, or takes a snapshot.
 
 use std::fs;
+use std::io::ErrorKind;
 use std::path::Path;
 use std::time::Duration;
 
@@ -12,7 +13,7 @@ use rand::{RngExt, SeedableRng};
 use super::durability::DurabilityChecker;
 use super::report::Report;
 use super::run::{Outcome, Run, Start};
-use super::{Bench, Mode, bar};
+use super::{Bench, Mode, bar, mark_of};
 use crate::real::disk::Disk;
 
 /// Power cuts of one store. Then a fresh one begins, so that the first minutes of a store are tested too.
@@ -96,6 +97,9 @@ impl Store<'_> {
             }
             let start_ns = self.bench.timeline.now_ns();
             run.freeze()?;
+            if random.random() {
+                self.write_back_mark()?;
+            }
             self.disk.power_off()?;
             let opened = run.end(&mut self.checker)?;
             self.disk.power_on()?;
@@ -109,6 +113,14 @@ impl Store<'_> {
         let run = self.start(false, true)?;
         let opened = run.opened(&mut self.checker);
         Ok((cuts, self.decide(opened)))
+    }
+
+    /// The kernel may write the mark to disk at any time, and before the log. Only then would a mark that leads show.
+    fn write_back_mark(&self) -> anyhow::Result<()> {
+        match fs::File::open(mark_of(&self.disk.data())) {
+            Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
+            opened => opened.and_then(|mark| mark.sync_data()).context("sync the store's mark"),
+        }
     }
 
     fn start(&mut self, drop_rest: bool, look: bool) -> anyhow::Result<Run> {

@@ -11,7 +11,7 @@ use rand::{RngExt, SeedableRng};
 use super::durability::DurabilityChecker;
 use super::report::Report;
 use super::run::{Outcome, Run, Start};
-use super::{Bench, Mode, bar};
+use super::{Bench, Mode, bar, mark_of};
 
 /// Acknowledgements before the store is killed: enough to fill some logs.
 const LINES: u64 = 600;
@@ -84,6 +84,10 @@ fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
         let entry = entry?;
         fs::copy(entry.path(), to.join(entry.file_name()))?;
     }
+
+    if mark_of(from).exists() {
+        fs::copy(mark_of(from), mark_of(to))?;
+    }
     Ok(())
 }
 
@@ -109,7 +113,7 @@ pub(super) fn run(
     let dir = bench.dir.join(format!("{}-flips", mode.as_str()));
     let checker = specimen(bench, mode, &dir).context("write a store to damage")?;
     let logs = logs(&dir).context("read write-ahead logs")?;
-    let damaged = dir.with_extension("damaged");
+    let damaged = bench.dir.join(format!("{}-damaged", mode.as_str()));
     let look = Start { dir: &damaged, mode, run: 2, drop_rest: false, look: true };
     // Otherwise a refusal might have nothing to do with the damage.
     if mode == Mode::Shipped {

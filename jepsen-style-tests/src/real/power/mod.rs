@@ -11,6 +11,7 @@
 //!
 //! Invariants:
 //! - Everything was durable before the checker was told of it, so any missing part is a loss.
+//! - A cut loses nothing that was synced, so a store that is in doubt after one is a finding.
 //! - Every cut and every flip has one `Outcome`.
 
 mod cuts;
@@ -100,6 +101,10 @@ struct Bench<'a> {
     dir: &'a Path,
     seed: u64,
     timeline: Timeline,
+}
+
+fn mark_of(store: &Path) -> PathBuf {
+    store.with_extension("mark")
 }
 
 fn bar(length: u64, what: &str, mode: Mode) -> anyhow::Result<ProgressBar> {

@@ -7,15 +7,15 @@ use std::collections::BTreeMap;
 use std::io::{self, Write as _};
 use std::path::PathBuf;
 use std::process::ExitCode;
-use std::sync::Arc;
 
 use anyhow::Context as _;
 use nix::sys::prctl;
 use nix::sys::signal::Signal;
 use rowlock_core::State;
 use rowlock_proto::{NodeId, ShardId};
-use rowlock_raft_store::engine::rocks::{RocksEngine, Setup};
-use rowlock_raft_store::store::{Group, Identity, Store, Tuning};
+use rowlock_raft_store::engine::mark::Marking;
+use rowlock_raft_store::engine::rocks::Setup;
+use rowlock_raft_store::store::{Config, Group, Identity, Store, Tuning};
 use rowlock_raft_store::types::{Entry, LogId, Vote};
 use rowlock_raft_store::{manual_driver, raft_bytes};
 
@@ -77,16 +77,18 @@ pub fn main(args: &Args) -> ExitCode {
 fn open(args: &Args) -> anyhow::Result<Store> {
     let recovery = args.mode.recovery();
     let setup = Setup { recovery, write_buffer_bytes: WRITE_BUFFER_BYTES, ..Setup::default() };
-    std::fs::create_dir_all(&args.dir)?;
-    let engine = RocksEngine::open_as(&args.dir, setup)?;
     let shards = (0..story::SHARDS).map(ShardId);
     let identity = Identity {
         cluster: [7; 16],
         node: NodeId(1),
         replicas: shards.map(|shard| (shard, story::replica(shard))).collect(),
     };
-    let tuning = Tuning { flush_interval_ms: Some(FLUSH_INTERVAL_MS), ..Tuning::default() };
-    Ok(Store::open_on(Arc::new(engine), identity, tuning)?)
+
+    // The other modes show what RocksDB does by itself.
+    let marking = if args.mode == Mode::Shipped { Marking::Checked } else { Marking::Off };
+    let tuning =
+        Tuning { flush_interval_ms: Some(FLUSH_INTERVAL_MS), marking, ..Tuning::default() };
+    Ok(Store::open_with(Config { dir: args.dir.clone(), identity, tuning }, setup)?)
 }
 
 fn open_groups(store: &Store) -> anyhow::Result<Vec<(ShardId, Group)>> {

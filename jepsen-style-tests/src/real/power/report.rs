@@ -18,7 +18,7 @@ const REPORTED_MAX: usize = 5;
 pub struct Counts {
     /// All that was acknowledged was there.
     pub whole: u64,
-    /// The store did not open.
+    /// The store did not open: it was damaged, or in doubt.
     pub refused: u64,
     /// The store opened without something that was acknowledged, or with data that was never written.
     pub lost: u64,

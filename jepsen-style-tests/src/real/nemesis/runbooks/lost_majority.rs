@@ -14,14 +14,12 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
-use rowlock_client::Client;
-use rowlock_client::types::BookingState;
 use rowlock_proto::EventId;
 use serde::Deserialize;
 use serde_json::Value;
-use tokio::time::{Instant, sleep};
+use tokio::time::sleep;
 
-use super::{Operator, STEP_MAX, Site, buy, found, open, succeeded};
+use super::{Operator, STEP_MAX, Site, buy, found, open, paid, succeeded};
 use crate::checker::recovery::Line;
 use crate::real::admin;
 use crate::real::nemesis::{Error, Targets};
@@ -29,7 +27,6 @@ use crate::real::recovery::restore::DONE_ALREADY;
 use crate::real::recovery::tool::Rowctl;
 use crate::real::supervisor::Cluster;
 use crate::sync::lock;
-use crate::workload::retry::insist;
 
 const SALT: u64 = 0x6d61_6a6f_7269_7479;
 const SEATS: u32 = 400;
@@ -159,11 +156,4 @@ impl Operator<'_> {
         cluster.kill(lost[0]).await?;
         Ok(lost)
     }
-}
-
-async fn paid(client: &Client, event: EventId) -> Result<BTreeSet<String>, Error> {
-    let all = insist(Instant::now() + STEP_MAX, || client.all_bookings(event)).await;
-    let all = all.map_err(|error| found(format!("read the bookings of event {event}: {error}")))?;
-    let paid = all.iter().filter(|it| it.state == BookingState::Confirmed);
-    Ok(paid.map(|it| it.id.to_string()).collect())
 }

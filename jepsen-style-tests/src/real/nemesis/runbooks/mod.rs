@@ -5,10 +5,12 @@
 //! Invariant: a command of a runbook that fails is a finding, unless the manual says to repeat it.
 
 pub mod lost_majority;
+pub(super) mod lost_writes;
 pub(super) mod lost_zone;
 pub(super) mod repair;
 pub(super) mod take_over;
 
+use std::collections::BTreeSet;
 use std::io;
 use std::path::Path;
 use std::sync::Arc;
@@ -20,6 +22,7 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::Client;
 use rowlock_client::tls::Files;
+use rowlock_client::types::BookingState;
 use rowlock_proto::{BookingId, EventId, RequestKey, ShardId, UserId};
 use serde_json::Value;
 use tokio::sync::Mutex;
@@ -182,12 +185,29 @@ async fn buy(
     event: EventId,
     seat: u32,
 ) -> Result<BookingId, rowlock_client::Error> {
-    let name = event.0 ^ (u128::from(seat + 1) << 64);
-    let (user, key, seats) = (UserId(name), RequestKey(name), [seat]);
+    buy_as(client, event, seat, UserId(event.0 ^ (u128::from(seat + 1) << 64))).await
+}
+
+/// The same for a user who buys nothing else.
+async fn buy_as(
+    client: &Client,
+    event: EventId,
+    seat: u32,
+    user: UserId,
+) -> Result<BookingId, rowlock_client::Error> {
+    let (key, seats) = (RequestKey(user.0), [seat]);
     let deadline = Instant::now() + STEP_MAX;
     let held = insist(deadline, || client.hold(event, &seats, user, key)).await?.value;
     insist(deadline, || pay::buy_or_find(client, &held, user, key)).await?;
     Ok(held.id)
+}
+
+/// Returns the paid bookings of an event.
+async fn paid(client: &Client, event: EventId) -> Result<BTreeSet<String>, Error> {
+    let all = insist(Instant::now() + STEP_MAX, || client.all_bookings(event)).await;
+    let all = all.map_err(|error| found(format!("read the bookings of event {event}: {error}")))?;
+    let paid = all.iter().filter(|it| it.state == BookingState::Confirmed);
+    Ok(paid.map(|it| it.id.to_string()).collect())
 }
 
 /// Returns false if the condition does not come true in time.

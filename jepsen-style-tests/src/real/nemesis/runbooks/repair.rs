@@ -5,13 +5,15 @@ use std::path::Path;
 use rowlock_proto::v1::SetAddress;
 use rowlock_proto::v1::change_request::Change;
 
-use super::{Operator, STEP_MAX, Site, found, succeeded};
+use super::{Operator, STEP_MAX, Site, eventually, found, succeeded};
 use crate::real::admin;
 use crate::real::nemesis::Error;
 use crate::real::recovery::tool::Rowctl;
 use crate::real::supervisor::Cluster;
 
-const STEPS: &[&str] = &["checking the data", "removing the old", "deleting its store", "copying"];
+const STEPS: &[&str] = &["checking the data", "removing the old", "its store aside", "copying"];
+/// A node has this file once it has ordered its own repair, which it does only once a day.
+const LAST_AUTOMATIC_REPAIR: &str = "last-automatic-repair";
 
 /// Waits until the cluster has recovered from earlier faults: a repair is refused without a healthy majority.
 pub(crate) async fn await_peers(cluster: &Cluster) -> Result<admin::Places, Error> {
@@ -20,7 +22,24 @@ pub(crate) async fn await_peers(cluster: &Cluster) -> Result<admin::Places, Erro
     admin::moved(&nodes, 0, STEP_MAX).await.map_err(found)
 }
 
-/// Rebuilds nodes that are stopped, or run on an empty disk.
+/// Returns true if the node with this data folder will order its own repair once its store is in doubt.
+pub(super) fn is_automatic(data: &Path) -> bool {
+    !data.join(LAST_AUTOMATIC_REPAIR).exists()
+}
+
+/// Waits until a node whose store is in doubt has got new replicas without an operator.
+pub(super) async fn await_automatic(cluster: &Cluster, node: u64) -> Result<(), Error> {
+    let address = cluster.direct_address(node)?;
+    let has_replicas =
+        async || admin::status(&address).await.is_ok_and(|status| !status.replicas.is_empty());
+
+    if !eventually(has_replicas).await {
+        return Err(found(format!("node {node} did not repair itself in {STEP_MAX:?}")));
+    }
+    await_peers(cluster).await.map(drop)
+}
+
+/// Rebuilds nodes that are stopped, or run on an empty disk or with a store in doubt.
 pub(crate) async fn rebuild(
     cluster: &mut Cluster,
     site: &Site,
