@@ -47,6 +47,7 @@ use std::sync::atomic::{AtomicBool, AtomicU32, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, PoisonError, RwLock, RwLockReadGuard};
 use std::time::Duration;
 
+use futures_util::future::BoxFuture;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::RaftError;
 use openraft::raft::{VoteRequest, VoteResponse};
@@ -452,5 +453,16 @@ impl Groups {
 impl Memberships for Groups {
     fn incarnations_of(&self, node: NodeId) -> Vec<Incarnation> {
         self.iter().filter_map(|group| group.incarnation_of(node)).collect()
+    }
+
+    fn let_catch_up(&self, node: NodeId) -> BoxFuture<'_, ()> {
+        Box::pin(async move {
+            for group in self.iter() {
+                if let Some(replica) = group.voter_on(node) {
+                    // Raft refuses this unless the replica leads, and a later leader has nothing to forget.
+                    drop(group.raft().trigger().allow_next_revert(&replica.0, true).await);
+                }
+            }
+        })
     }
 }

@@ -26,6 +26,7 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use futures_util::future::BoxFuture;
 use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, v1};
@@ -155,6 +156,9 @@ impl LocalNode {
 pub(crate) trait Memberships: std::fmt::Debug + Send + Sync {
     /// Returns the store incarnation that each group records for `node`.
     fn incarnations_of(&self, node: NodeId) -> Vec<Incarnation>;
+
+    /// Lets this node's leaders send `node` entries again that it has acknowledged.
+    fn let_catch_up(&self, node: NodeId) -> BoxFuture<'_, ()>;
 }
 
 /// Refuses a node that comes back under an old id without the data that it had acknowledged: it would vote with an

@@ -62,6 +62,8 @@ pub(crate) struct Peer {
     next_exchange: AtomicU64,
     /// Since the last connection, one with gRPC was given up in order to try a framed one again.
     has_declined_grpc: AtomicBool,
+    /// When an operator last accepted a loss on that node, as of the last connection.
+    accepted_loss_ms: AtomicU64,
 }
 
 impl std::fmt::Debug for Peer {
@@ -120,6 +122,7 @@ impl Peer {
             discarded: Mutex::default(),
             next_exchange,
             has_declined_grpc: AtomicBool::new(false),
+            accepted_loss_ms: AtomicU64::new(0),
         })
     }
 
@@ -242,6 +245,13 @@ impl Peer {
             Ok(remote) => remote,
             Err(why) => return Ended::Refused(why),
         };
+
+        // This must precede the first append: a leader that has seen the shorter log without permission never recovers.
+        let accepted_loss_ms = hello.mark.map_or(0, |mark| mark.accepted_loss_ms);
+        if self.accepted_loss_ms.swap(accepted_loss_ms, Ordering::Relaxed) < accepted_loss_ms {
+            groups.let_catch_up(self.there).await;
+        }
+
         *self.lock() = Some(Link { serial, out, waiting: BTreeMap::new() });
         self.remote.send_replace(Some(remote));
         self.set_refused(None);

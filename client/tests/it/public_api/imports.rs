@@ -156,6 +156,6 @@ functions! { orders::Target:
 
 functions! { imports::Import:
     fn read_with_days(
-        text: &str, mapping: &plan::table::Mapping, event: &Event, map: &seat_map::SeatMap, days: &[rowlock_client::terms::Day],
+        text: &str, mapping: &plan::table::Mapping, event: &Event, map: &seat_map::SeatMap, days: &[terms::Day],
     ) -> Result<imports::Import, plan::PlanErrors>;
 }

@@ -193,57 +193,37 @@ impl Evidence for Witness {
 
 impl Integrity {
     pub(super) async fn exchange_marks_periodically(&self) {
-        let mut accepted_losses = BTreeMap::new();
         loop {
             tokio::time::sleep(INTERVAL).await;
             let map = Arc::clone(&self.parts.map.borrow());
-            let connected: Vec<NodeId> = map
+            let exchanges: Vec<_> = map
                 .others(self.parts.here)
-                .map(|(node, _)| node)
-                .filter(|&node| self.parts.peers.is_up(node))
+                .map(|(peer, _)| peer)
+                .filter(|&peer| self.parts.peers.is_up(peer))
+                .map(|peer| self.exchange_marks(peer))
                 .collect();
-
-            let exchanges: Vec<_> =
-                connected.iter().map(|&peer| self.exchange_marks(peer)).collect();
-            for (peer, mark) in connected.into_iter().zip(join_all(exchanges).await) {
-                let Some(mark) = mark.filter(|mark| mark.accepted_loss_ms > 0) else { continue };
-                if accepted_losses.insert(peer, mark.accepted_loss_ms)
-                    != Some(mark.accepted_loss_ms)
-                {
-                    self.let_catch_up(peer).await;
-                }
-            }
+            join_all(exchanges).await;
         }
     }
 
-    /// Returns the peer's mark, or `None` if it does not answer, refuses, or runs an earlier release.
-    async fn exchange_marks(&self, peer: NodeId) -> Option<v1::StoreMark> {
+    /// Does nothing if the peer does not answer, refuses, or runs an earlier release.
+    async fn exchange_marks(&self, peer: NodeId) {
         let witness = &self.parts.witness;
         let mut hello = self.parts.peers.hello(peer);
         witness.add_marks(&mut hello);
-        let incarnation = hello.remembered?.incarnation;
+        let Some(known) = hello.remembered else { return };
 
-        let mut there = self.parts.peers.repair(peer)?;
-        let reply = tokio::time::timeout(INTERVAL, there.exchange_marks(hello))
-            .await
-            .ok()?
-            .ok()?
-            .into_inner();
-        witness.check(&reply).ok()?;
+        let Some(mut there) = self.parts.peers.repair(peer) else { return };
+        let exchange = tokio::time::timeout(INTERVAL, there.exchange_marks(hello));
+        let Ok(Ok(reply)) = exchange.await else { return };
+        let reply = reply.into_inner();
+        if witness.check(&reply).is_err() {
+            return;
+        }
 
         // Only a handshake can tell a repaired store from a wiped one.
-        let mark = reply.mark.filter(|mark| mark.incarnation == incarnation)?;
-        witness.remember(peer, mark);
-        Some(mark)
-    }
-
-    /// Lets this node's leaders send a peer the entries again whose loss an operator has accepted.
-    async fn let_catch_up(&self, peer: NodeId) {
-        for group in self.parts.groups.iter() {
-            if let Some(replica) = group.voter_on(peer) {
-                // Raft refuses this unless the replica leads, and a later leader has nothing to forget.
-                drop(group.raft().trigger().allow_next_revert(&replica.0, true).await);
-            }
+        if let Some(mark) = reply.mark.filter(|mark| mark.incarnation == known.incarnation) {
+            witness.remember(peer, mark);
         }
     }
 }
