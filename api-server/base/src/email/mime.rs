@@ -9,11 +9,11 @@
 //! A level with only one part is left out.
 
 use lettre::Address;
-use lettre::address::Envelope;
+use lettre::address::{AddressError, Envelope};
 use lettre::message::header::{
-    ContentTransferEncoding, ContentType, HeaderName, HeaderValue, MIME_VERSION_1_0,
+    self, ContentTransferEncoding, ContentType, HeaderName, HeaderValue, MIME_VERSION_1_0,
 };
-use lettre::message::{self, Body, Mailbox, Message, MultiPart, SinglePart};
+use lettre::message::{self, Body, Mailbox, Mailboxes, Message, MultiPart, SinglePart};
 
 use super::{Attachment, Email, Failure, Fault, unique_name};
 use crate::invisible::is_invisible;
@@ -45,7 +45,8 @@ pub(super) fn encode(
     let (name, value) = (HeaderName::new_from_ascii_str("To"), format!("<{to}>"));
     let mut message = Message::builder()
         .envelope(envelope.map_err(unencodable)?)
-        .from(sender(from, email))
+        // Replaced below: the builder would parse the sender again, more strictly than `parse_sender`.
+        .from(Mailbox::new(None, Address::new_dangerous("noreply", "localhost")))
         .raw_header(HeaderValue::dangerous_new_pre_encoded(name, value.clone(), value));
     // Headers must be ASCII unless the recipient's own address needs more.
     let reply_to = email.reply_to.as_deref().and_then(parse_address);
@@ -64,7 +65,25 @@ pub(super) fn encode(
     } else {
         message.multipart(parts(email, SinglePart::plain(text))?)
     };
-    Ok((to, message.map_err(unencodable)?.formatted()))
+
+    let mut message = message.map_err(unencodable)?;
+    message.headers_mut().set(header::From::from(Mailboxes::from(sender(from, email))));
+    Ok((to, message.formatted()))
+}
+
+/// Parses `--mail-from`. Unlike lettre, this accepts underscores in the domain, as releases did.
+pub(super) fn parse_sender(text: &str) -> Result<Mailbox, AddressError> {
+    let Some((before, domain)) = text.rsplit_once('@').filter(|(_, rest)| rest.contains('_'))
+    else {
+        return text.parse();
+    };
+
+    let checked: Mailbox = format!("{before}@{}", domain.replace('_', "x")).parse()?;
+    let domain = domain.trim().trim_end_matches('>').trim_end();
+    if domain.replace('_', "x") != checked.email.domain() {
+        return text.parse();
+    }
+    Ok(Mailbox::new(checked.name, Address::new_dangerous(checked.email.user(), domain)))
 }
 
 /// Returns the mailer's sender under the email's own name. Characters that would make the name look like an address
@@ -138,6 +157,18 @@ fn parse_address(text: &str) -> Option<Address> {
 #[cfg(test)]
 mod tests {
     use super::*;
+
+    #[test]
+    fn domain_of_the_sender_may_have_an_underscore() {
+        let email = Email { to: "ann@example.org".to_owned(), ..Email::default() };
+        for text in ["Shop <box_office@mail_relay.example>", "shop@mail_relay"] {
+            let from = parse_sender(text).unwrap();
+            let (_, bytes) = encode(&from, &email, Encoding::SevenBit).unwrap();
+            let message = String::from_utf8(bytes).unwrap();
+            assert!(message.starts_with(&format!("From: {text}\r\n")), "{message}");
+        }
+        parse_sender("shop@mail_relay\r\nBcc: eve").unwrap_err();
+    }
 
     #[test]
     fn name_of_the_sender_can_neither_inject_a_header_nor_pass_for_an_address() {

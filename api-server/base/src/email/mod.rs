@@ -119,7 +119,7 @@ impl Spool {
     /// an address is taken as a name, since the program that sends the files may set the address.
     pub fn open(directory: PathBuf, from: String) -> std::io::Result<Self> {
         std::fs::DirBuilder::new().recursive(true).mode(0o700).create(&directory)?;
-        let from = match from.parse() {
+        let from = match mime::parse_sender(&from) {
             Ok(from) => from,
             Err(_) => {
                 let address = "noreply@localhost".parse().map_err(std::io::Error::other)?;

@@ -85,7 +85,7 @@ impl Smtp {
     ///
     /// If the URL names a user, `password` is needed. A path is the name in `EHLO`.
     pub fn new(url: &str, password: Option<&Secret>, from: &str) -> Result<Self, Error> {
-        let from = from.parse().map_err(|_| Error::From(from.to_owned()))?;
+        let from = mime::parse_sender(from).map_err(|_| Error::From(from.to_owned()))?;
         let url = Url::parse(url).map_err(|_| Error::Address)?;
         let host = url.host_str().ok_or(Error::Address)?.trim_matches(['[', ']']).to_owned();
         let mode = url.query_pairs().find(|(name, _)| name == "tls").map(|(_, value)| value);
