@@ -4,8 +4,6 @@
 
 mod bad_histories;
 mod boundaries;
-mod brute;
-mod by_stateright;
 mod coverage;
 mod delivery_histories;
 mod engine_histories;

@@ -3,7 +3,7 @@
 use rowlock_jepsen::history::Operation;
 use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester, SequentialSpec};
 
-use crate::brute::{Item, World, slots};
+use super::brute::{Item, World, slots};
 
 /// An event in the form that stateright needs. Operations include their answers, so the model only returns whether
 /// they can have happened now.

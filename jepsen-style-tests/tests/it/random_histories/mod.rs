@@ -1,6 +1,9 @@
 //! The blind checker against the brute one and stateright's, on short random histories: some honest,
 //! some with one answer changed.
 
+mod brute;
+mod by_stateright;
+
 use std::cell::Cell;
 
 use proptest::prelude::*;
@@ -9,7 +12,6 @@ use rowlock_jepsen::checker::{blind, witness};
 use rowlock_jepsen::history::{BookingState, Function, Observed, Operation, Position, SeatState};
 
 use crate::script::Script;
-use crate::{brute, by_stateright};
 
 /// One step of an honest event: what is asked, by whom, and how long before and after its effect
 /// the caller waits.
