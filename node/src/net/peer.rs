@@ -296,7 +296,7 @@ impl Peer {
         framed.push(hello).map_err(|error| Ended::Down(error.to_string()))?;
         let first = tokio::time::timeout(HELLO_TIMEOUT, framed.next(&mut nothing)).await;
         match first.map_err(|_| Ended::unanswered())? {
-            Ok(Some(first)) => Ok(FramedAttempt::Open(framed, first.hello)),
+            Ok(Some(first)) => Ok(FramedAttempt::Open(framed, first.hello.map(Box::new))),
             // A node that is only slow must not be left on gRPC for good.
             Err(error) if error.kind() == std::io::ErrorKind::TimedOut => Err(Ended::unanswered()),
             Ok(None) | Err(_) => Ok(FramedAttempt::Closed),
@@ -312,7 +312,7 @@ impl Peer {
         let hello = v1::FrameBatch { hello: Some(self.hello()), frames: Vec::new() };
         let has_frames = match self.open_framed(&hello).await? {
             FramedAttempt::Open(framed, hello) => {
-                return Ok((Answers::Framed(framed, outgoing), hello));
+                return Ok((Answers::Framed(framed, outgoing), hello.map(|hello| *hello)));
             }
             FramedAttempt::Closed => true,
             FramedAttempt::Unsupported => false,
@@ -461,7 +461,7 @@ impl Ended {
 /// Result of connecting without gRPC.
 enum FramedAttempt {
     /// With the node's answer to the handshake.
-    Open(Box<Framed<Connection>>, Option<v1::Hello>),
+    Open(Box<Framed<Connection>>, Option<Box<v1::Hello>>),
     /// The node did not answer the handshake. If it refuses this one, gRPC will tell why.
     Closed,
     /// One of the two nodes has only gRPC.
