@@ -15,10 +15,12 @@ use tonic::{Request, Response, Status, Streaming};
 use super::backup::{damaged, next, push};
 use super::service::serve;
 use super::status::{blocking, check_addressee, replica};
+use crate::base::meta::{CurrentMap, Map};
 use crate::group::Groups;
 use crate::health::integrity::{Integrity, Witness};
+use crate::membership::map_sync::poll_peers;
 use crate::membership::moves::Replicas;
-use crate::net::LocalNode;
+use crate::net::{LocalNode, Peers};
 
 /// Entries of one answer.
 const ENTRIES_MAX: u32 = 1_000;
@@ -28,6 +30,8 @@ const ENTRIES_MAX: u32 = 1_000;
 pub(crate) struct Service {
     pub(crate) groups: Arc<Groups>,
     pub(crate) here: LocalNode,
+    pub(crate) map: CurrentMap,
+    pub(crate) peers: Arc<Peers>,
     pub(crate) integrity: Arc<Integrity>,
     pub(crate) witness: Arc<Witness>,
     pub(crate) replicas: Arc<Replicas>,
@@ -37,6 +41,13 @@ impl Service {
     fn state(&self, shard: u32) -> Result<StateHandle, Status> {
         let group = replica(&self.groups, shard)?;
         Ok(group.state().clone())
+    }
+
+    /// Returns the map with only the leaders that answer now.
+    async fn poll_leaders(&self) -> Map {
+        let mut map = Map::clone(&self.map.borrow());
+        map.shards.iter_mut().for_each(|shard| shard.index = None);
+        poll_peers(&map, &self.groups, &self.peers).await
     }
 
     fn check_node(&self, node: u64) -> Result<(), Status> {
@@ -188,7 +199,7 @@ impl Service {
         request: Request<v1::AcceptLossRequest>,
     ) -> Result<Response<v1::AcceptLossReply>, Status> {
         self.check_node(request.get_ref().node)?;
-        let accepted = self.integrity.accept_loss().await;
+        let accepted = self.integrity.accept_loss(&self.poll_leaders().await).await;
         accepted.map_err(|error| Status::failed_precondition(format!("{error:#}")))?;
         Ok(Response::new(v1::AcceptLossReply {}))
     }
@@ -198,7 +209,7 @@ impl Service {
         request: Request<v1::DiscardForkRequest>,
     ) -> Result<Response<v1::DiscardForkReply>, Status> {
         self.check_node(request.get_ref().node)?;
-        let discarded = self.integrity.discard_fork().await;
+        let discarded = self.integrity.discard_fork(&self.poll_leaders().await).await;
         discarded.map_err(|error| Status::failed_precondition(format!("{error:#}")))?;
         Ok(Response::new(v1::DiscardForkReply {}))
     }

@@ -528,6 +528,8 @@ impl Core {
         let repair = RepairServer::new(grpc::Repair {
             groups: Arc::clone(&groups),
             here: here.clone(),
+            map: current.clone(),
+            peers: Arc::clone(&peers),
             integrity: Arc::clone(&integrity),
             witness,
             replicas: Arc::clone(&replicas),

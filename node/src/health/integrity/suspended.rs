@@ -21,7 +21,6 @@ use super::repair::{self, Release};
 use super::suspension::Suspension;
 use super::{Integrity, kept_stores};
 use crate::base::meta::{Map, read_checked, write_checked};
-use crate::membership::map_sync::poll_peers;
 
 const INTERVAL: Duration = Duration::from_millis(500);
 const ORDER_WAIT_MAX: Duration = Duration::from_secs(15);
@@ -143,11 +142,11 @@ impl Integrity {
     }
 
     /// Allows the repair of a store whose history has forked.
-    pub(crate) async fn discard_fork(&self) -> anyhow::Result<()> {
+    pub(crate) async fn discard_fork(&self, polled: &Map) -> anyhow::Result<()> {
         let _alone = self.deciding.lock().await;
         let mut suspension = self.suspension().clone().unwrap_or_default();
         let fork = suspension.fork.as_mut().context("the node's history has not forked")?;
-        self.check_majority(&self.current_map().await).map_err(anyhow::Error::msg)?;
+        self.check_majority(polled).map_err(anyhow::Error::msg)?;
 
         fork.is_discarded = true;
         suspension.save(&self.parts.data).context("record the decision")?;
@@ -157,7 +156,7 @@ impl Integrity {
     }
 
     /// Starts the node again on its store as it is.
-    pub(crate) async fn accept_loss(&self) -> anyhow::Result<()> {
+    pub(crate) async fn accept_loss(&self, polled: &Map) -> anyhow::Result<()> {
         let _alone = self.deciding.lock().await;
         let here = self.parts.here;
         let mut suspension = self
@@ -165,7 +164,7 @@ impl Integrity {
             .clone()
             .with_context(|| format!("the store of node {here} is not in doubt"))?;
         ensure!(
-            self.check_majority(&self.current_map().await).is_err(),
+            self.check_majority(polled).is_err(),
             "every shard has a healthy majority without node {here}, so no loss has to be accepted: run `{}`",
             repair::command(here)
         );
@@ -196,12 +195,5 @@ impl Integrity {
             anyhow::Ok(())
         });
         accepting.await?
-    }
-
-    /// Returns the map with only the leaders that answer now.
-    async fn current_map(&self) -> Map {
-        let mut map = Map::clone(&self.parts.map.borrow());
-        map.shards.iter_mut().for_each(|shard| shard.index = None);
-        poll_peers(&map, &self.parts.groups, &self.parts.peers).await
     }
 }
