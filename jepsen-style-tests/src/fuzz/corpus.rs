@@ -43,11 +43,14 @@ const GOLDENS: &[&str] = &[
     include_str!("../../../raft-store/core/tests/goldens/v2-imports.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v2-sale-ends.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-access.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v3-combined.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-consumers.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-email-queue.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-moves.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-numbering.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v3-plan-changes.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-requests.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v3-seasons.txt"),
 ];
 
 /// Golden files without a state: a batch for every command, and a feed row for every kind of change.
