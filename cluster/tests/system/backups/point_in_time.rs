@@ -270,6 +270,7 @@ async fn take_over_from_a_bucket_needs_the_last_entries_and_continues_after_an_i
     // The nodes restart as if rowctl had been killed before it began the second shard.
     drop(nodes);
     fs::remove_dir_all(dir.path().join("node-1/store")).unwrap();
+    fs::remove_file(dir.path().join("node-1/store.mark")).unwrap();
     let nodes = restore::start(dir.path(), port);
     operator.refused(&take_over, &["has taken over before"]);
     let successor: Key = format!("{archive}/switch/successor-{}", text(&taken, "/cluster")).into();

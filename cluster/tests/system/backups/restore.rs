@@ -62,6 +62,7 @@ async fn other_backup_is_refused_at_the_same_time_after_an_interruption_and_afte
     // The nodes restart as if the restore had broken off before it reached the second.
     drop(nodes);
     std::fs::remove_dir_all(dir.path().join("node-1/store")).unwrap();
+    std::fs::remove_file(dir.path().join("node-1/store.mark")).unwrap();
     let [_first, second_node] = start(dir.path(), port);
     assert!(refusal(loser).contains("bound to another backup"));
     let cause = cluster.await_diagnosis(Some("restore-unfinished"));
