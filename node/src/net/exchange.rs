@@ -130,6 +130,14 @@ impl Stream for Appends {
                 return self.fail(&error);
             }
         }
+
+        // The follower knows a stream only by its requests, so it never ends one that had none. Raft waits for the end
+        // before it opens the next.
+        if self.requests.is_none() && self.in_flight.sizes.is_empty() {
+            self.ended = true;
+            return Poll::Ready(None);
+        }
+
         let Some(frame) = std::task::ready!(self.answers.poll_recv(cx)) else {
             return self.fail(&peer::Error::Closed);
         };
