@@ -7,7 +7,7 @@ use std::process::Command;
 
 use rowlock_client::types::{BookingId, EventId, UserId};
 use rowlock_client::{Error, key};
-use rowlock_testing::eventually;
+use rowlock_testing::{Deadline, eventually};
 use serde_json::{Value, json};
 
 use crate::support::playground::{Playground, connect};
@@ -45,7 +45,14 @@ impl Theatre {
 
     async fn try_hold(&self, via: u64, seat: u32) -> Result<BookingId, Error> {
         let client = connect(self.cluster.addr(via), Some(self.cluster.tls())).await;
-        Ok(client.hold(self.event, &[seat], UserId(7), key::request_key()).await?.value.id)
+        let deadline = Deadline::default();
+        loop {
+            match client.hold(self.event, &[seat], UserId(7), key::request_key()).await {
+                // A node that has just started may not be connected yet.
+                Err(error @ Error::Unavailable { .. }) => deadline.pause(error).await,
+                answer => return Ok(answer?.value.id),
+            }
+        }
     }
 
     async fn hold(&self, via: u64, seat: u32) -> BookingId {
