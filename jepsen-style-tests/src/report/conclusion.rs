@@ -4,7 +4,7 @@ use serde::Serialize;
 
 use crate::checker::{Violation, coverage, setup};
 
-/// What a finding or a whole verdict says about Rowlock. Of several, the greatest counts.
+/// Classifies a finding or a verdict. A verdict takes the most severe conclusion of its findings.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum Conclusion {

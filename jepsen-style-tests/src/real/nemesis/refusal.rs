@@ -1,4 +1,4 @@
-//! How a node refuses a store that it can't trust: it exits on wrong bytes, and raises an alarm on missing ones.
+//! Recognises a node's refusal of its store. The node exits on corrupt data, and raises an alarm on missing data.
 
 use std::process::ExitStatus;
 use std::time::Duration;
