@@ -20,12 +20,15 @@ EXECUTE, EXCHANGE = "Inventory/Execute", "Inventory/Exchange"
 MESSAGE_BYTES = (64 << 20) - 4_096
 CALL_BYTES = (8 << 20) - 4_096
 CALL_PARTS = 340_000
+# The largest valid commands have a little over 1 MiB. An entry of many more delays heartbeats, and unseats its leader.
+ENTRY_BYTES_MAX = 2 << 20
 # The codes `malformed` and `invalid`.
 NEVER_VALID = (1, 2)
 ID_DIGITS = str.maketrans("0123456789abcdefghjkmnpqrstvwxyz", "0123456789abcdefghijklmnopqrstuv")
 QUICK = re.compile(
     r"(count|quantity|limit|max|parts|skip|places|after_seq) = 4294967295"
     r"|(import_orders.orders|hold_cart.types|calls) = most empty items"
+    r"|(spec.prices|join.categories) = most items in a call|create_event.* = longest"
 )
 
 
@@ -106,6 +109,10 @@ def send(world: World, method: str, message: bytes, must_be_valid: bool) -> str:
         return "a status" if received is None else "a message"
 
     answer = decode("Answer", received or b"")
+    # Only an answer that has passed through the log has a position.
+    if len(message) > ENTRY_BYTES_MAX and "at" in answer and "command" in decode("Call", message):
+        raise Failure(f"a command of {len(message)} bytes has entered the log")
+
     if "refusal" in answer:
         refusal = decode("Refusal", answer["refusal"])
         described = f"refusal {refusal['code']} {refusal.get('detail', b'')[:160]!r}"

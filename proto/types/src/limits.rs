@@ -1,6 +1,6 @@
 //! Limits that many commands share, and the checks of texts and prices against them.
 
-use rowlock_proto::seat_map;
+use rowlock_proto::seat_map::{self, CATEGORIES_MAX};
 
 use crate::refusal::{Refusal, invalid};
 
@@ -46,7 +46,15 @@ pub fn required(what: &str, value: &str) -> Result<(), Refusal> {
     text(what, value, NAME_BYTES_MAX)
 }
 
+/// Checks a list with one price for each category. Only the core knows how many the event has, but by then a list of
+/// millions would be in the log.
 pub fn prices(prices: &[u64]) -> Result<(), Refusal> {
+    if prices.len() > CATEGORIES_MAX {
+        return Err(invalid(format!(
+            "at most {CATEGORIES_MAX} prices are allowed, one for each category"
+        )));
+    }
+
     match prices.iter().find(|&&price| price > PRICE_MAX) {
         Some(price) => Err(invalid(format!("price {price} is over {PRICE_MAX} minor units"))),
         None => Ok(()),

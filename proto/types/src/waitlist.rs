@@ -8,6 +8,8 @@ use crate::wire::{FromWire, IntoWire};
 
 /// Most places that one entry may ask for: the limit of the search for adjacent seats.
 pub const QUANTITY_MAX: u32 = 32;
+/// Longest list of categories in a request. It may repeat them, so this is far more than a seat map has.
+const NAMED_CATEGORIES_MAX: usize = 100_000;
 
 /// Most entries of one event, including those that have ended.
 pub const ENTRIES_MAX: u32 = 1_000_000;
@@ -78,6 +80,10 @@ impl WaitlistCommand {
                     )));
                 }
                 Ok(())
+            }
+            // The core repeats `Wish::check`, and must still accept the longer lists in old logs.
+            Self::Join { wish, .. } if wish.categories.len() > NAMED_CATEGORIES_MAX => {
+                Err(invalid(format!("categories has more than {NAMED_CATEGORIES_MAX} items")))
             }
             Self::Join { wish, .. } => wish.check(),
             Self::Leave { .. } | Self::Accept { .. } => Ok(()),

@@ -4,7 +4,6 @@ use std::collections::BTreeSet;
 
 use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, UserId};
-use rowlock_proto::seat_map::CATEGORIES_MAX;
 
 use super::combined::BOOKINGS_MAX;
 use super::moves::check_owner;
@@ -88,13 +87,8 @@ impl SeasonHold {
         prices(&self.prices)?;
         self.buyer.as_ref().map_or(Ok(()), Buyer::check)?;
         check_cart(&date.cart())?;
-        if self.prices.len() > CATEGORIES_MAX
-            || !date.parts.is_empty()
-            || !date.standing.is_sorted()
-        {
-            return Err(invalid(
-                "a season hold must have a price for each category, sorted areas and no parts",
-            ));
+        if !date.parts.is_empty() || !date.standing.is_sorted() {
+            return Err(invalid("a season hold must have sorted areas and no parts"));
         }
         check_cards(&date.cards, date.place_count())
     }
