@@ -215,16 +215,19 @@ impl Evidence<'_> {
         let total_percent = if self.is_mapped { CLEAR_TOTAL_PERCENT } else { LIKELY_TOTAL_PERCENT };
 
         let (mut for_ticket, mut for_total) = (false, false);
+        let mut has_exact_total = false;
         for mut line in self.lines() {
             // Among prices, one that is twice another is a full price beside a concession.
             line.share_recurs &= !is_called_price;
             let is_too_high = !is_called_price && line.reaches_percent_of_list(total_percent);
             for_ticket |= line.fits_one_ticket() && !line.fits_total();
             for_total |= !line.fits_one_ticket() && (line.fits_total() || is_too_high);
+            has_exact_total |= !line.fits_one_ticket() && line.fits_total();
         }
 
         if for_ticket && for_total {
-            return (is_called_price || self.is_mapped).then_some(false);
+            // A mapping outweighs an amount that is merely high, but not a multiple of a known price.
+            return (is_called_price || (self.is_mapped && !has_exact_total)).then_some(false);
         }
         Some(for_total)
     }

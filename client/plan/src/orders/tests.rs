@@ -353,6 +353,7 @@ fn mapped_price_is_for_one_ticket_unless_the_file_shows_a_total() {
         ("Total", "A,2,30 B,1,30", "30 30 30"),
         ("Amount paid", "A,2,70", "70 70"),
         ("Amount paid", "A,2,40 B,2,100", "40 40 100 100"),
+        ("Amount paid", "A,2,40 B,2,80", "refused:Amount paid refused:Amount paid"),
         // These are totals.
         ("Amount incl. booking fee", "A,1,84 A,1,", "42 42"),
         ("Amount incl. booking fee", "A,1,84 A,1,84 B,1,42", "42 42 42"),
