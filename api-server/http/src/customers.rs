@@ -7,11 +7,13 @@ use std::collections::BTreeMap;
 
 use api_app::access::shop::Shop;
 use api_app::access::{self, Permission, find};
+use api_app::app::App;
 use api_app::identity::caller::Caller;
 use api_app::identity::scopes::Scope;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use axum::body::to_bytes;
+use rowlock_client::types::Booking;
 use rowlock_proto::ErrorCode;
 use serde_json::value::RawValue;
 
@@ -23,6 +25,8 @@ use crate::input::Input as _;
 use crate::rules::{BodyLimit, Keys, Shops};
 
 const FIELD: &str = "customer";
+const BOOKING: &str = "bookingId";
+const TICKET: &str = "ticketId";
 
 /// Replaces the credentials of an organisation's `key`. One that acts for nobody needs the route's usual scope.
 pub(crate) async fn resolve(
@@ -70,19 +74,12 @@ async fn find_customer(
     let shop = shop?;
     let (parameter, id) =
         parameters.first().expect("such a route's path names an event, a booking or a ticket");
-    let booking = match parameter.as_str() {
-        "bookingId" => find::booking(app, id).await?.value,
-        "ticketId" => {
-            find::booking_of_ticket(app, id.parse().map_err(|_| Problem::ticket_not_found())?)
-                .await?
-                .value
-        }
-        _ => {
-            let Some(named) = named else { return Ok(None) };
-            shop.event(app, id).await?;
-            return shop.act_for(&named).map(Some);
-        }
+    let Some(booking) = booking_in_path(app, parameter, id).await? else {
+        let Some(named) = named else { return Ok(None) };
+        shop.event(app, id).await?;
+        return shop.act_for(&named).map(Some);
     };
+
     // A key has bookings of its own too, and a manager may settle more than a shop.
     let is_manager = rules.shops == Shops::AsPayer
         && rules.keys == Keys::Scope(Scope::RefundsWrite)
@@ -91,17 +88,56 @@ async fn find_customer(
     if named.is_none() && (booking.user == key.user || is_manager) {
         return Ok(None);
     }
-    let missing = || {
-        if parameter == "ticketId" {
-            Problem::ticket_not_found()
-        } else {
-            Problem::booking_not_found()
-        }
+
+    let customer = checked_customer(app, shop, &booking, parameter, named).await?;
+    customer.map(|customer| shop.act_for(&customer)).transpose()
+}
+
+/// Refuses another customer's order on a route where the key acts with its own rights, such as an exchange.
+pub(crate) async fn restrict(incoming: &mut Incoming, key: Caller) -> Result<(), Problem> {
+    let is_order =
+        |(parameter, _): &&(String, String)| [BOOKING, TICKET].contains(&parameter.as_str());
+    let Some((parameter, id)) = incoming.parameters.iter().find(is_order).cloned() else {
+        return Ok(());
     };
-    match shop.customer_of(app, &booking).await {
+    let named = Query::read(incoming).await?.restriction(FIELD)?.map(str::to_owned);
+
+    if named.is_some()
+        && let Some(booking) = booking_in_path(&incoming.app, &parameter, &id).await?
+    {
+        checked_customer(&incoming.app, Shop::of(&key)?, &booking, &parameter, named).await?;
+    }
+    Ok(())
+}
+
+/// Returns the booking that a parameter of the path names; `None` if it names something else.
+async fn booking_in_path(app: &App, parameter: &str, id: &str) -> Result<Option<Booking>, Problem> {
+    let found = match parameter {
+        BOOKING => find::booking(app, id).await?,
+        TICKET => {
+            find::booking_of_ticket(app, id.parse().map_err(|_| Problem::ticket_not_found())?)
+                .await?
+        }
+        _ => return Ok(None),
+    };
+    Ok(Some(found.value))
+}
+
+/// Returns a booking's customer. The booking counts as missing if the request has `named` another.
+async fn checked_customer(
+    app: &App,
+    shop: Shop,
+    booking: &Booking,
+    parameter: &str,
+    named: Option<String>,
+) -> Result<Option<String>, Problem> {
+    let missing = || {
+        if parameter == TICKET { Problem::ticket_not_found() } else { Problem::booking_not_found() }
+    };
+    match shop.customer_of(app, booking).await {
         Err(problem) if problem.code() == ErrorCode::BookingNotFound => Err(missing()),
         Ok(customer) if named.is_some() && named != customer => Err(missing()),
-        customer => customer?.map(|it| shop.act_for(&it)).transpose(),
+        customer => customer,
     }
 }
 

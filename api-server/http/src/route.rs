@@ -73,13 +73,19 @@ impl Route {
         if let Err(problem) = incoming.check_head().await {
             return problem.into_response();
         }
-        if let Some(scope) = self.declaration.rules.shops.scope()
-            && let Some(key) =
-                incoming.credentials.valid().filter(|it| it.is_organisation_key()).cloned()
-            && let Err(problem) = Box::pin(customers::resolve(&mut incoming, key, scope)).await
+
+        if let Some(key) =
+            incoming.credentials.valid().filter(|caller| caller.is_organisation_key()).cloned()
         {
-            return problem.into_response();
+            let checked = match self.declaration.rules.shops.scope() {
+                Some(scope) => Box::pin(customers::resolve(&mut incoming, key, scope)).await,
+                None => Box::pin(customers::restrict(&mut incoming, key)).await,
+            };
+            if let Err(problem) = checked {
+                return problem.into_response();
+            }
         }
+
         if incoming.may_have_large_body()
             && let Some(refusal) = (self.screen)(&mut incoming).await
         {

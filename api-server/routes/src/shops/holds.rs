@@ -8,6 +8,7 @@ use api_app::layout::{Layout, SeatLabel, indexes_of_names};
 use api_app::places::SEATS_MAX;
 use api_app::shops::holds::{self, Order};
 use api_base::problem::Problem;
+use api_base::query::Query;
 use api_domain::places::AreaId;
 use api_http::path::Item;
 use api_http::{Json, reply};
@@ -217,15 +218,22 @@ pub(crate) async fn create(
 ///
 /// Returns the latest hold that was made with it. If the desk has moved it to another date, follow `movedTo`.
 #[utoipa::path(get, path = "/organisations/{organisationId}/orders/{reference}", tag = "shops",
-    params(("organisationId" = String, Path, description = "The id, or `me` for the API key's organisation")),
+    params(("organisationId" = String, Path, description = "The id, or `me` for the API key's organisation"),
+        ("customer" = Option<String>, Query, description = "Refuses the order of any other customer with 404")),
     responses((status = 200, description = "The order, with the codes of its tickets", body = BookingView),
         (status = 404, description = "organisation-not-found, booking-not-found")))]
 pub(crate) async fn find(
     call: Call,
     shop: Shop,
     Item(reference): Item,
+    query: Query,
 ) -> Result<Response, Problem> {
+    let named = query.restriction("customer")?;
     let (found, customer) = holds::by_reference(&call.app, shop, &reference).await?;
+    if named.is_some_and(|named| named != customer) {
+        return Err(Problem::booking_not_found());
+    }
+
     let view = build_view(&call.app, &shop.act_for(&customer)?, &found).await?;
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }

@@ -95,6 +95,23 @@ async fn empty_customer_is_refused_on_every_route_of_shops() {
 }
 
 #[tokio::test]
+async fn named_customer_also_restricts_the_routes_on_which_a_key_has_its_own_rights() {
+    let (server, shop, _) = open().await;
+    let sold = shop.sell(&server, 1).await;
+    let key = shop.key(&server, "manager", &Scope::ALL.map(Scope::as_str)).await;
+
+    for path in
+        [format!("/bookings/{sold}/receipts"), "/organisations/me/orders/order-1".to_owned()]
+    {
+        http!(server, token_in(key) GET "{path}" => 200);
+        http!(server, token_in(key) GET "{path}?customer=c-1" => 200);
+        http!(server, token_in(key) GET "{path}?customer=c-2" => 404 "booking-not-found");
+        http!(server, token_in(key) GET "{path}?customer=" => 422 "invalid", .field == "customer");
+    }
+    http!(server, token_in(key) POST "/bookings/{sold}/exchange?customer=c-2" {"givePlaces": [0]} => 404);
+}
+
+#[tokio::test]
 async fn empty_restriction_of_a_new_key_is_refused() {
     let (server, shop, _) = open().await;
     for (field, empty) in [
