@@ -62,6 +62,8 @@ const MONITORING_CONNECTIONS_MAX: u32 = 100;
 /// File descriptors that clients' connections leave to the index, the cluster, providers and monitoring.
 const RESERVED_FILES_MAX: u64 = 512;
 
+const INDEX_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+
 /// Timeout for sending the last traces.
 const TRACES_TIME_MAX: Duration = Duration::from_secs(2);
 
@@ -216,10 +218,12 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         let (app, stop, close) = (app.clone(), stop.clone(), close.clone());
         let wait = Duration::from_secs(config.stop_delay);
         async move {
-            stop.cancelled().await;
+            let has_lost_index =
+                stop.run_until_cancelled(until_index_is_lost(&app)).await.is_some();
             app.stop();
             tokio::time::sleep(wait).await;
             close.cancel();
+            has_lost_index
         }
     };
     let serving = serve(listener, router(app.clone()), public_limits(), close.clone());
@@ -229,7 +233,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
             serve(monitoring, monitoring_router(app.clone()), limits, close.clone()).await;
         }
     };
-    tokio::join!(serving, watched, shutdown);
+    let ((), (), has_lost_index) = tokio::join!(serving, watched, shutdown);
     background.cancel();
     // Gives back leases, so that another server doesn't have to wait until they expire.
     let leases = async {
@@ -269,8 +273,20 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     } else if emails > 0 {
         tracing::warn!(emails, "discarding queued emails; set --data to keep them across restarts");
     }
+    anyhow::ensure!(
+        !has_lost_index,
+        "the search index is lost: start the server again, which rebuilds it"
+    );
     tracing::info!("stopped");
     Ok(())
+}
+
+/// A server without its index is never ready again, and service managers restart only one that exits.
+async fn until_index_is_lost(app: &App) {
+    while !app.index.has_failed() {
+        tokio::time::sleep(INDEX_CHECK_INTERVAL).await;
+    }
+    tracing::error!("the search index is lost: stopping, so that the next start rebuilds it");
 }
 
 /// Returns the limits of the public address. With few file descriptors, it accepts fewer connections, so that the

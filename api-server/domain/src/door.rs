@@ -1,4 +1,4 @@
-//! What an offline door must know about each ticket that was ever issued.
+//! Lists the status of every issued ticket for offline doors.
 //!
 //! A signature stays right when its ticket ends, and a door takes a signed ticket that it does not know for a new sale.
 //! So a ticket must never just vanish from the door list: it is either current, or among [`ended_places`].

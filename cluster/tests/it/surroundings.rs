@@ -1,4 +1,4 @@
-//! Servers and services with a log that nobody reads, a low limit of open files, and SIGHUP.
+//! Servers and services with a log that nobody reads, a low limit of open files, SIGHUP, and a deleted folder.
 
 use std::fs::{self, File};
 use std::io::{Read as _, Write as _};
@@ -12,7 +12,8 @@ use nix::sys::stat::Mode;
 use nix::unistd::mkfifo;
 use rowlock_testing::{Deadline, PATIENCE, Process, Signal, eventually, ports, run};
 
-use crate::support::{Rowctl, beside, is_ready, require_servers, scrape};
+use crate::support::playground::Playground;
+use crate::support::{Rowctl, SELL_OUT, beside, is_ready, require_servers, scrape};
 
 /// A program whose standard error is a full pipe, and whose soft limit is 256 files.
 struct Neglected {
@@ -117,4 +118,31 @@ fn services_that_fail_at_once_still_say_why() {
         let output = run(command.args(flags.split(' ')).current_dir(dir.path()));
         assert!(!output.notes(reason).is_success());
     }
+}
+
+#[tokio::test]
+async fn api_server_whose_folder_is_deleted_exits_so_that_it_is_restarted() {
+    let cluster = Playground::start("--nodes 1 --shards 1 --apis 0 --without-tls");
+    fs::write(cluster.dir.join("token.key"), "1a".repeat(32)).unwrap();
+    fs::write(cluster.dir.join("ticket.key"), "2b".repeat(32)).unwrap();
+    let port = ports::reserve(1);
+    let flags = format!(
+        "--listen 127.0.0.1:{port} --cluster-endpoints {} --payment none --token-key token.key --ticket-key ticket.key \
+         --stop-delay 0 --data api",
+        cluster.addr(1)
+    );
+    let start = async || {
+        let mut api = Process::start(
+            Command::new(beside("rowlock-api")).args(flags.split(' ')).current_dir(&cluster.dir),
+        );
+        tokio::time::timeout(PATIENCE, api.until(async |_| is_ready(port).await)).await.unwrap();
+        api
+    };
+
+    let api = start().await;
+    fs::rename(cluster.dir.join("api"), cluster.dir.join("deleted")).unwrap();
+    cluster.json(SELL_OUT);
+
+    api.finish_by(Deadline::default()).await.exits(1).notes("the search index is lost");
+    start().await;
 }

@@ -115,7 +115,7 @@ async fn request_refund(app: &App, booking: &Booking, refund: Refund<'_>) -> Res
     with_timeout(app.provider.refund(new)).await
 }
 
-/// What is known about an owed refund at its provider.
+/// The state of an owed refund at its provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AtProvider {
     Refused,
