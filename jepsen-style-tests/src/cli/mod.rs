@@ -484,7 +484,7 @@ fn take(
             }
             verdict.add(&of, replay, &outcome);
         }
-        Some(Err(error @ run::Error::TakeOver { has_findings: true, .. })) => {
+        Some(Err(error @ run::Error::AfterFindings { .. })) => {
             verdict.fail(&of, replay, &Violation::new("cluster", error.to_string()));
         }
         Some(Err(error)) => verdict.give_up(&of, replay, &error.into()),

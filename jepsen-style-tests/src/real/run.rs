@@ -69,14 +69,23 @@ pub enum Error {
     Start(String),
     #[error("a workload could not begin")]
     Workload(#[source] anyhow::Error),
-    #[error("a take-over failed: {}", .reasons.join("; "))]
-    TakeOver {
-        reasons: Vec<String>,
-        /// True if the cluster misbehaved, and false if only the suite's tools failed.
-        has_findings: bool,
-    },
+    #[error("a take-over failed: {}", .missed.join("; "))]
+    TakeOver { missed: Vec<String> },
+    /// The cluster had misbehaved before the run failed.
+    #[error("{}; the run then ended early: {source}", .findings.join("; "))]
+    AfterFindings { findings: Vec<String>, source: Box<Self> },
     #[error("a worker panicked")]
     Worker(#[from] tokio::task::JoinError),
+}
+
+impl Error {
+    fn after(self, findings: Vec<String>) -> Self {
+        if findings.is_empty() {
+            self
+        } else {
+            Self::AfterFindings { findings, source: Box::new(self) }
+        }
+    }
 }
 
 /// Options of a run.
@@ -167,9 +176,31 @@ impl Kinds {
 
 /// Carries out one run and checks it.
 pub async fn run(options: Options) -> Result<Outcome, Error> {
-    let mut kinds = Kinds::of(&options);
+    let kinds = Kinds::of(&options);
     let mut cluster = start(&options, &kinds).await?;
-    let clients = connect(&cluster).await?;
+
+    // Findings are kept here, so that no later error can drop them.
+    let mut findings = Vec::new();
+    let ended = Box::pin(drive(&options, kinds, &mut cluster, &mut findings)).await;
+    findings.extend(cluster.panics());
+    drop(cluster);
+
+    let checked = async {
+        let (ended, found) = (ended?, findings.clone());
+        tokio::task::spawn_blocking(move || conclude(&options, ended, found)).await?
+    };
+    let outcome = checked.await;
+    outcome.map_err(|error: Error| error.after(findings))
+}
+
+/// Runs the workloads and the faults on a cluster.
+async fn drive(
+    options: &Options,
+    mut kinds: Kinds,
+    cluster: &mut Cluster,
+    findings: &mut Vec<String>,
+) -> Result<Ended, Error> {
+    let clients = connect(cluster).await?;
     // Must differ from the first worker's random numbers: its requests would have the same names.
     let mut random = StdRng::seed_from_u64(options.seed ^ STAGE_SEED);
     let stages = Stages::prepare(&clients[0], Bounds::default(), &mut random)
@@ -203,7 +234,7 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
         let worker = Worker::new(&carts, profile, clients.clone(), options.seed);
         workers.spawn(worker.run(pace, clock.at(options.length)));
     }
-    let mut site = Site::new(&cluster, clients.clone(), &history, clock)?;
+    let mut site = Site::new(cluster, clients.clone(), &history, clock)?;
     site.api_tier = side_workloads.api_tier.clone();
     site.lists_lag = options.workloads.contains(&Workload::UserList);
     let (mut steps, _) = schedule::schedule(options.seed, options.length, &kinds.scheduled);
@@ -211,26 +242,25 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     let mut backups = JoinSet::new();
     if !kinds.of_backups.is_empty() {
         let turn = Turn::reserve(Arc::clone(&site.backup_turn), replaced_at).await;
-        let prepared =
-            Backups::prepare(&cluster, env, Arc::clone(&carts), kinds.of_backups.clone());
+        let prepared = Backups::prepare(cluster, env, Arc::clone(&carts), kinds.of_backups.clone());
         backups.spawn(Box::pin(prepared).await.map_err(Error::Workload)?.play(turn));
     }
-    let Played { mut faults, mut findings, mut missed, is_abandoned } = match &kinds.upgrade {
-        None => nemesis::play(&mut cluster, &site, &mut steps, clock).await,
+    let Played { mut faults, findings: found, mut missed, is_abandoned } = match &kinds.upgrade {
+        None => nemesis::play(cluster, &site, &mut steps, clock).await,
         Some(old) => {
             let new =
                 Programs { node: options.binary.clone(), api: supervisor::sibling("rowlock-api")? };
             let (api_tier, client) = (side_workloads.api_tier.clone(), &clients[0]);
-            let upgrade = Upgrade { cluster: &mut cluster, api_tier, client, old, new };
+            let upgrade = Upgrade { cluster, api_tier, client, old, new };
             Box::pin(upgrade.play(clock, options.length)).await
         }
     };
+    findings.extend(found);
     if is_abandoned {
         let log = FaultLog { faults, recorded: true, ..FaultLog::default() };
         log.write(&FaultLog::path_of(&history))?;
         carts.recorder.close()?;
-        let has_findings = !findings.is_empty();
-        return Err(Error::TakeOver { reasons: [findings, missed].concat(), has_findings });
+        return Err(Error::TakeOver { missed });
     }
     while let Some(ended) = workers.join_next().await {
         ended?;
@@ -239,6 +269,7 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     if let Some(played) = backups.join_next().await.transpose()? {
         faults.extend(played.faults);
         findings.extend(played.findings);
+        missed.extend(played.missed);
     }
     faults.sort_by_key(|fault| fault.start_ns);
     let left = kinds.scheduled.iter().filter(|&&kind| steps.iter().all(|step| step.kind != kind));
@@ -256,14 +287,14 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
     kinds.not_run.extend(log.drop_late().into_iter().map(|kind| (kind, NotRun::NoTime)));
     log.write(&FaultLog::path_of(&history))?;
 
-    findings.extend(end(&mut cluster, &clients[0], &carts, &mut side_workloads).await);
+    findings.extend(end(cluster, &clients[0], &carts, &mut side_workloads).await);
     let ends = admin::revisions(&cluster.direct_addresses()).await;
     let nodes = cluster.evidence().await;
     findings.extend(side_workloads.close(&ends, FOLLOWED_MAX).await?);
     if kinds.loses_majority {
         let events = Vec::from_iter(carts.stages.all().iter().map(|stage| stage.event));
         let (mut last, start_ns) = (Played::default(), clock.now_ns());
-        let lost = Box::pin(lost_majority::lose(&mut cluster, &site, &events, options.seed)).await;
+        let lost = Box::pin(lost_majority::lose(cluster, &site, &events, options.seed)).await;
         last.add(Kind::LostMajority, start_ns, clock, lost);
         findings.extend(last.findings);
         missed.extend(last.missed);
@@ -271,17 +302,13 @@ pub async fn run(options: Options) -> Result<Outcome, Error> {
         log.write(&FaultLog::path_of(&history))?;
     }
     site.record.close()?;
-    findings.extend(cluster.panics());
     carts.recorder.close()?;
-    drop(cluster);
-    let ended = Ended { history, findings, missed, ends, nodes, log, not_run: kinds.not_run };
-    tokio::task::spawn_blocking(move || conclude(&options, ended)).await?
+    Ok(Ended { history, missed, ends, nodes, log, not_run: kinds.not_run })
 }
 
 /// A run after the end of its processes.
 struct Ended {
     history: PathBuf,
-    findings: Vec<String>,
     /// Faults that could not be caused.
     missed: Vec<String>,
     /// Last revisions of the shards.
@@ -292,8 +319,8 @@ struct Ended {
 }
 
 /// Checks a run, and makes its page.
-fn conclude(options: &Options, ended: Ended) -> Result<Outcome, Error> {
-    let Ended { history, findings, missed, ends, nodes, log, not_run } = ended;
+fn conclude(options: &Options, ended: Ended, findings: Vec<String>) -> Result<Outcome, Error> {
+    let Ended { history, missed, ends, nodes, log, not_run } = ended;
     let Analysis { operations, mut violations, mut answered, counts, mut cases, asked } =
         analyze(&history, &ends)?;
     // The feed is followed in every run, but counts as a workload only if followers come and go.
@@ -487,7 +514,6 @@ mod tests {
         std::fs::write(&history, "").unwrap();
         let ended = Ended {
             history,
-            findings: vec!["a node fell".to_owned()],
             missed: vec!["no strace".to_owned()],
             ends: BTreeMap::new(),
             nodes: Vec::new(),
@@ -495,7 +521,7 @@ mod tests {
             not_run: BTreeMap::new(),
         };
         let options = Options { dir: dir.path().to_owned(), ..options(8) };
-        let found = conclude(&options, ended).unwrap().violations;
+        let found = conclude(&options, ended, vec!["a node fell".to_owned()]).unwrap().violations;
         let check_of = |what: &str| found.iter().find(|it| it.what == what).unwrap().check;
         assert_eq!((check_of("a node fell"), check_of("no strace")), ("cluster", "coverage"));
     }
