@@ -135,7 +135,13 @@ pub enum Error {
     Short,
     /// The data directory belongs to another cluster or node: nothing was changed.
     #[error(
-        "the data directory belongs to another node or cluster: found {found:?}, expected {expected:?}"
+        "the data directory belongs to another node or cluster: its store is that of node {} in cluster {:032x}, not of \
+         node {} in cluster {:032x}. Mount the right volume. If this node's own store is lost, move that one away, and \
+         start the node again",
+        .found.node,
+        u128::from_be_bytes(.found.cluster),
+        .expected.node,
+        u128::from_be_bytes(.expected.cluster)
     )]
     Foreign { expected: Box<Identity>, found: Box<Identity> },
     #[error("shard {0} has no replica {1} here")]

@@ -142,6 +142,9 @@ fn confirm(
         "warning: on node {node}, {}. PAID ORDERS MAY BE GONE, AND THEIR SEATS CAN BE SOLD AGAIN",
         suspension.reason
     ));
+    context.reporter.note(
+        "if the cluster has a log archive, that probably has those orders. Only a restore brings them back: see `rowctl doctor`",
+    );
     if !silent.is_empty() {
         context.reporter.note(&format!(
             "{} may have those orders: start what still has its disk instead",

@@ -12,7 +12,8 @@ use crate::context::Context;
 use crate::error::causes;
 
 /// Advice for an operator whose cluster has lost a majority.
-pub const WAY_OUT: &str = "If the missing nodes still have their data, start them: nothing is lost. If their disks are permanently lost, save what is left with `rowctl backup create --from-survivor DIR`, and restore that into a new cluster. \
+pub const WAY_OUT: &str = "If the missing nodes are stopped and still have their data, start them: nothing is lost. If they run, see `rowctl doctor`. \
+    If their disks are permanently lost, save what is left with `rowctl backup create --from-survivor DIR`, and restore that into a new cluster. \
     The old nodes must then never run again. See \"A lost majority\" in docs/operate/disasters.md";
 
 /// A shard that can't elect a leader, since half of its replicas or more are missing.

@@ -52,7 +52,7 @@ pub struct Args {
     #[arg(long)]
     pub from_survivor: bool,
     /// Data directory of a stopped node, which is read and not changed. Repeat it for several nodes. Running nodes are
-    /// asked too if --endpoints or --data names them, unless this is a store.kept-N.
+    /// asked too if --endpoints or --data names them. A store.kept-N is preferred to them.
     #[arg(long, value_name = "DIR", requires = "from_survivor")]
     pub node_data: Vec<PathBuf>,
     /// Take a shard from this backup or location if no replica survives, or if it has entries that the survivors lack.
@@ -145,10 +145,6 @@ pub async fn create(
     let began = Timestamp::now();
     let scratch = args.scratch.clone().unwrap_or_else(std::env::temp_dir);
     source::sweep(&scratch, reporter);
-
-    // A kept store is named in order to save what the cluster lacks, and the running nodes would outrank it.
-    let is_kept = args.node_data.iter().any(|data| data.join(KEPT_LABEL).exists());
-    let endpoints = if is_kept { &[] } else { endpoints };
 
     let mut survivors = running(endpoints, args.node_data.is_empty(), reporter).await?;
     for data in &args.node_data {
@@ -298,8 +294,8 @@ fn check_complete(surveys: &[&v1::SurveyReply], count: u32) -> anyhow::Result<()
 fn incomplete(lost: &[u32], problems: &[String]) -> anyhow::Error {
     let problems: String = problems.iter().map(|it| format!(" ({it})")).collect();
     anyhow!(
-        "no survivor has a readable replica of {}{problems}, so no backup was made. Add the directories of other nodes \
-         with --node-data, or take what is lost from an earlier backup with --lost-shards-from",
+        "no survivor has a readable replica of {}{problems}, so no backup was made. Add other nodes \
+         with --node-data or --endpoints, or take what is lost from an earlier backup with --lost-shards-from",
         named("shard", lost)
     )
 }
@@ -368,8 +364,8 @@ async fn running(
     }
     ensure!(
         !found.is_empty() || !is_required,
-        "no node answers. If one has kept its disk, run this command on its machine with --node-data and its data \
-         directory"
+        "no node answers with a readable store. If a stopped one has kept its disk, run this command on its machine \
+         with --node-data and its data directory. Otherwise restore the last backup"
     );
     Ok(found)
 }
@@ -380,7 +376,10 @@ async fn stopped(data: &Path, scratch: &Path) -> anyhow::Result<Survivor> {
     let copy = source::private_dir(scratch)?;
     let surveys: Vec<v1::SurveyReply> =
         read_survivor(data, copy.path(), None)?.try_collect().await?;
-    let survey = surveys.into_iter().next().context("rowlock-node printed nothing")?;
+    let mut survey = surveys.into_iter().next().context("rowlock-node printed nothing")?;
+
+    // The cluster has gone on without a kept store, so that is a history of its own too.
+    survey.is_forked |= data.join(KEPT_LABEL).exists();
     Ok(Survivor { place: Place::Stopped { data: data.to_owned(), copy }, survey })
 }
 

@@ -10,6 +10,8 @@
 //! - The directory belongs to a running node, whose files change while they are copied: it is refused.
 //! - One replica is damaged: the store is opened anew for each shard, so the others can still be read.
 //! - The store is in doubt, or its newest log is damaged: it is read as far as it goes, and the caller is told.
+//! - The store lacks writes before its last ones: it is refused, since its state would be wrong.
+//! - A running node's tables are deleted, so no checkpoint can link them: the shard's rows are copied instead.
 //! - An entry halts the replica: the state before it is saved, and the caller is told.
 //! - The process dies: a running node deletes the old checkpoint at its next start.
 
@@ -28,6 +30,7 @@ use prost::Message as _;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ShardId, backup, v1};
 use rowlock_raft_store::audit::ChangeBytes;
+use rowlock_raft_store::engine::doubt::Doubt;
 use rowlock_raft_store::engine::mark::Marking;
 use rowlock_raft_store::engine::wal;
 use rowlock_raft_store::reserve::Level;
@@ -75,7 +78,7 @@ pub fn run(args: &Args) -> anyhow::Result<()> {
     match args.shard {
         None => {
             copy_files(&args.data.join("store"), &copy.dir)?;
-            let loss = mend(&copy.dir).context("prepare the copy")?;
+            let loss = copy.prepare(&args.data)?;
 
             let doubt = copy.doubt_about(&args.data).unwrap_or_default();
             let survey = v1::SurveyReply {
@@ -197,7 +200,27 @@ impl StoreCopy {
         })
     }
 
+    /// Mends and checks the new copy of the closed store in `data`. Returns what the mending lost.
+    fn prepare(&self, data: &Path) -> anyhow::Result<Option<String>> {
+        let loss = mend(&self.dir).context("prepare the copy")?;
+
+        let check = || Store::check_copy(&self.config(), &data.join("store"));
+        match check() {
+            Err(store::Error::InDoubt(Doubt::OldCurrent { newest })) => {
+                fs::write(self.dir.join("CURRENT"), format!("{newest}\n"))
+                    .context("prepare the copy")?;
+                check()?;
+            }
+            checked => checked?,
+        }
+        Ok(loss)
+    }
+
     fn open(&self) -> anyhow::Result<Store> {
+        Store::open(self.config()).context("open the store")
+    }
+
+    fn config(&self) -> store::Config {
         let Self { dir, layout, .. } = self;
         let identity = self.identity();
         // The clock bound and the encoding of changes decide what the entries do, so they must be the node's.
@@ -209,7 +232,7 @@ impl StoreCopy {
             open_files_max: OPEN_FILES_MAX,
             ..Tuning::default()
         };
-        Store::open(store::Config { dir: dir.clone(), identity, tuning }).context("open the store")
+        store::Config { dir: dir.clone(), identity, tuning }
     }
 
     fn group(&self, shard: ShardId) -> anyhow::Result<(Store, store::Group)> {
@@ -303,7 +326,7 @@ impl Checkpoint {
             Self { copy: StoreCopy { dir: data.join(CHECKPOINT), node, layout }, _turn: turn };
 
         kept_stores::copy_store(data, &checkpoint.copy.dir).context("copy the store")?;
-        mend(&checkpoint.copy.dir).context("prepare the copy")?;
+        checkpoint.copy.prepare(data)?;
         Ok(checkpoint)
     }
 
@@ -328,14 +351,22 @@ impl Checkpoint {
         // A checkpoint flushes the memtables, and a flush on a full disk stops the node.
         ensure!(
             store.disk_usage().level == Level::Normal,
-            "the node's disk is too full for a checkpoint: make room, or stop the node and use --node-data"
+            "the node's disk is too full for a checkpoint: make room outside its data directory. Keep the node running, \
+             since it may have the last handles of deleted files"
         );
         let copy = StoreCopy { dir: data.join(CHECKPOINT), node: store.identity().node, layout };
         let checkpoint = Self { copy, _turn: turn };
-        store
-            .engine()
-            .checkpoint(&checkpoint.copy.dir)
-            .context("make a checkpoint of the store")?;
+
+        let dir = &checkpoint.copy.dir;
+        let linked = store.engine().checkpoint(dir).context("make a checkpoint of the store");
+        let error = match linked.and_then(|()| checkpoint.copy.save(shard)) {
+            Ok(saved) => return Ok((saved, checkpoint)),
+            Err(error) => error,
+        };
+
+        tracing::warn!(%shard, error = format!("{error:#}"), "the store's files are unusable: copying the replica's rows");
+        delete(dir);
+        store.copy_shard(shard, dir).context("copy the replica's rows")?;
         checkpoint.into_saved(shard)
     }
 }

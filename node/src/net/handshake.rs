@@ -46,7 +46,7 @@ pub(crate) struct LocalNode {
     pub(crate) evidence: Option<Arc<dyn Evidence>>,
 }
 
-/// What this node knows about its own store and those of its peers.
+/// Supplies and checks the marks and histories in a handshake.
 pub(crate) trait Evidence: std::fmt::Debug + Send + Sync {
     /// Returns true if this node takes no part, and so connects to no other.
     fn is_suspended(&self) -> bool;

@@ -91,11 +91,11 @@ fn open(config: &Config, map: &Map) -> anyhow::Result<Opened> {
         && !is_accepted
         && !was_replaced(recorded, &on_disk)
     {
-        return suspend(config, recorded.clone());
+        return suspend(on_disk, recorded.clone());
     }
 
-    let store = match Store::open(on_disk) {
-        Err(store::Error::InDoubt(doubt)) => return suspend(config, Suspension::of(&doubt, None)),
+    let store = match Store::open(on_disk.clone()) {
+        Err(store::Error::InDoubt(doubt)) => return suspend(on_disk, Suspension::of(&doubt, None)),
         opened => opened.context("open the store")?,
     };
     let starts = Starts::record(&store, is_accepted.then(now_ms)).context("record the start")?;
@@ -112,9 +112,11 @@ fn was_replaced(recorded: &Suspension, on_disk: &store::Config) -> bool {
     found.zip(recorded.incarnation).is_some_and(|(found, doubted)| found.0 != doubted)
 }
 
-fn suspend(config: &Config, suspension: Suspension) -> anyhow::Result<Opened> {
-    let identity =
-        Identity { cluster: config.cluster.0, node: config.node, replicas: BTreeMap::new() };
+fn suspend(mut on_disk: store::Config, mut suspension: Suspension) -> anyhow::Result<Opened> {
+    on_disk.tuning.marking = Marking::Accepted;
+    suspension.is_unusable = Store::check(&on_disk).is_err();
+
+    let identity = Identity { replicas: BTreeMap::new(), ..on_disk.identity };
     let store = Store::open_on(Arc::new(MemEngine::new()), identity, Tuning::default())?;
 
     Ok(Opened { store: Arc::new(store), starts: Starts::default(), suspension: Some(suspension) })

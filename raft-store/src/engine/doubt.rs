@@ -10,6 +10,19 @@ pub enum Doubt {
     BelowMark { found: u64, marked: u64 },
     #[error("the store's file {name} is missing, or shorter than it was")]
     FileLost { name: String },
+    #[error(
+        "the store has a gap before its latest writes, since its file {name} is missing or shorter than it was"
+    )]
+    Gap { name: String },
+    #[error(
+        "an old copy seems to be unpacked over the store: to go on with the newer files, write the line {newest} into \
+         the file CURRENT, and restart the node"
+    )]
+    OldCurrent { newest: String },
+    #[error(
+        "the store may have a gap: it has lost the file store.mark, and has tables that its manifest does not name"
+    )]
+    PossibleGap,
     #[error("the store is missing or empty, but it had data before")]
     Emptied,
     #[error("the store is an old copy: node {witness} has seen a later state of it")]

@@ -10,6 +10,7 @@
 //! log      blocks of 32 KiB, the last one shorter
 //! record   crc:4 length:2 kind:1 payload       little-endian; never over the end of its block
 //! kind     1 whole, 2 first, 3 middle, 4 last part of a batch
+//! batch    sequence:8 count:4 writes           little-endian; each write takes one sequence number
 //! crc      masked CRC-32C of kind and payload
 //! ```
 //!
@@ -22,6 +23,7 @@
 
 use std::fs::{self, File, OpenOptions};
 use std::io::{self, Read};
+use std::ops::Range;
 use std::path::{Path, PathBuf};
 
 const BLOCK_BYTES: usize = 32 << 10;
@@ -30,6 +32,9 @@ const HEAD_BYTES: usize = 7;
 const PAGE_BYTES: usize = 4 << 10;
 /// Kinds of records. Others are written only with options that this project does not use.
 const KINDS: std::ops::RangeInclusive<u8> = 1..=4;
+/// Kinds of the records with which a batch ends.
+const ENDING_KINDS: [u8; 2] = [1, 4];
+const BATCH_HEAD_BYTES: usize = 12;
 /// Castagnoli's polynomial, its bits reversed.
 const POLYNOMIAL: u32 = 0x82f6_3b78;
 const MASK: u32 = 0xa282_ead8;
@@ -196,6 +201,41 @@ pub fn check_log(path: &Path, mut log: impl Read) -> Result<Option<u64>, Error> 
     }
 }
 
+/// Returns the kind and payload of each whole record in a block that has passed [`check_log`].
+fn records(mut block: &[u8]) -> impl Iterator<Item = (u8, &[u8])> {
+    std::iter::from_fn(move || {
+        let (&[.., low, high, kind], rest) = block.split_first_chunk::<HEAD_BYTES>()?;
+        let (payload, next) =
+            rest.split_at_checked(usize::from(u16::from_le_bytes([low, high])))?;
+        block = next;
+        KINDS.contains(&kind).then_some((kind, payload))
+    })
+}
+
+/// Returns the sequence numbers of the writes in a log that has passed [`check_log`]; `None` if it has no whole batch.
+pub fn sequences(log: &[u8]) -> Option<Range<u64>> {
+    let mut all: Option<Range<u64>> = None;
+    // The end of a block can divide even the head of a batch.
+    let mut head = Vec::with_capacity(BATCH_HEAD_BYTES);
+
+    for (kind, payload) in log.chunks(BLOCK_BYTES).flat_map(records) {
+        let missing = BATCH_HEAD_BYTES - head.len();
+        head.extend(payload.iter().take(missing));
+        if !ENDING_KINDS.contains(&kind) {
+            continue;
+        }
+
+        if let Some((sequence, count)) = head.first_chunk().zip(head.last_chunk()) {
+            let start = u64::from_le_bytes(*sequence);
+            let end = start.saturating_add(u32::from_le_bytes(*count).into());
+            // A batch in unwritten pages reads as zeros, and must not lower the end.
+            all = Some(all.map_or(start..end, |all| all.start..all.end.max(end)));
+        }
+        head.clear();
+    }
+    all
+}
+
 /// Cuts a damaged log off before its first invalid record, and returns true if it did. This loses synced writes, so it
 /// is only for a copy from which the rest is to be saved.
 pub fn cut_at_damage(path: &Path) -> io::Result<bool> {
@@ -248,6 +288,22 @@ mod tests {
         record.push(kind);
         record.extend_from_slice(payload);
         record
+    }
+
+    #[test]
+    fn sequences_count_whole_batches_wherever_they_are_divided() {
+        let batch = |start: u64, count: u32| {
+            [&start.to_le_bytes()[..], &count.to_le_bytes(), b"writes"].concat()
+        };
+        assert_eq!(sequences(&[]), None);
+
+        let second = batch(12, 3);
+        for at in 0..second.len() {
+            let mut log = [record(1, &batch(10, 2)), record(2, &second[..at])].concat();
+            assert_eq!(sequences(&log), Some(10..12));
+            log.extend(record(4, &second[at..]));
+            assert_eq!(sequences(&log), Some(10..15));
+        }
     }
 
     #[test]

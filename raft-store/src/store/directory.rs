@@ -1,16 +1,22 @@
-//! Opens the store in a directory, once it has proved that it is complete.
+//! Opens the store in a directory, once it has proved that it is complete, and makes copies for a rescue.
 
+use std::io::ErrorKind;
 use std::path::Path;
 use std::sync::Arc;
 
+use rowlock_proto::shard::ShardId;
+
 use super::{Config, Error, Identity, Store, read_own_identity};
-use crate::engine;
 use crate::engine::doubt::Doubt;
+use crate::engine::keys::{self, KeyRange, Space};
 use crate::engine::mark::inspect::{Inspection, check_manifest};
-use crate::engine::mark::{Marking, file};
-use crate::engine::reserve::Reserve;
+use crate::engine::mark::{Marking, file, gaps};
+use crate::engine::reserve::{Level, Reserve};
 use crate::engine::rocks::{RocksEngine, Setup};
+use crate::engine::{self, Batch, Engine as _, Rows};
 use crate::raft::types::Incarnation;
+
+const COPY_STEP_BYTES: usize = 1 << 20;
 
 impl Store {
     /// Opens the store in `config.dir`, or creates it.
@@ -43,6 +49,9 @@ impl Store {
     pub fn check(config: &Config) -> Result<Option<Incarnation>, Error> {
         let Config { dir, identity, tuning } = config;
         let inspected = Inspection::of(dir, tuning.open_files_max);
+        if let Ok(found) = &inspected {
+            check_gaps(config, found, dir)?;
+        }
 
         match tuning.marking {
             Marking::Off => incarnation_of(&inspected?, identity),
@@ -53,6 +62,54 @@ impl Store {
             Marking::Checked => compare_with_mark(dir, identity, inspected),
         }
     }
+
+    /// Checks that a copy of the store in `original` is in a state that the store once had. Call this before the copy
+    /// is first opened, since that hides a gap for good.
+    pub fn check_copy(copy: &Config, original: &Path) -> Result<(), Error> {
+        match Inspection::of(&copy.dir, copy.tuning.open_files_max) {
+            Ok(found) => check_gaps(copy, &found, original),
+            Err(error @ engine::Error::InDoubt(_)) => Err(error.into()),
+            // A damaged table may leave other shards readable, and reads have checksums.
+            Err(_) => Ok(()),
+        }
+    }
+
+    /// Copies one shard row by row into a new store in `dir`. Unlike a checkpoint, this works with tables that were
+    /// deleted while they were open.
+    pub fn copy_shard(&self, shard: ShardId, dir: &Path) -> Result<(), Error> {
+        let copy = RocksEngine::open(dir)?;
+        let mut view = self.engine().view()?;
+
+        for (space, group) in
+            Space::ALL.map(|space| (space, shard)).into_iter().chain([(Space::Meta, keys::STORE)])
+        {
+            let mut range = KeyRange::prefix(&group.0.to_be_bytes());
+            loop {
+                // A full disk would stop the node, which has the only handles of those tables.
+                if self.disk_usage().level != Level::Normal {
+                    return Err(Error::Dir(ErrorKind::StorageFull.into()));
+                }
+
+                let Rows { rows, next } = view.rows(space, &range, COPY_STEP_BYTES)?;
+                let mut batch = Batch::default();
+                rows.iter().for_each(|(key, value)| batch.put(space, key, value));
+                copy.write(&batch)?;
+
+                let Some(next) = next else { break };
+                range.from = next;
+            }
+        }
+        Ok(copy.sync()?)
+    }
+}
+
+/// Looks for a gap, with the help of the mark beside `marked_dir`.
+fn check_gaps(config: &Config, found: &Inspection, marked_dir: &Path) -> Result<(), Error> {
+    let incarnation = incarnation_of(found, &config.identity)?;
+    let record = file::read(marked_dir).map_err(engine::Error::Mark)?;
+    let own = record.filter(|record| incarnation == Some(Incarnation(record.mark.incarnation)));
+
+    Ok(gaps::check(&config.dir, found, own.as_ref().map(|record| &record.files))?)
 }
 
 fn incarnation_of(found: &Inspection, owner: &Identity) -> Result<Option<Incarnation>, Error> {

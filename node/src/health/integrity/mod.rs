@@ -47,6 +47,7 @@ use crate::base::meta::{self, CurrentMap};
 use crate::base::metrics::{KindLabel, Metrics};
 use crate::group::{Condition, Group, Groups};
 use crate::net::Peers;
+use crate::net::handshake::Evidence as _;
 
 const FILE: &str = "damage.json";
 const DAMAGED: &str = "replica-damaged";
@@ -201,8 +202,19 @@ impl Integrity {
             }),
             release: crate::base::BUILD.version.to_owned(),
             suspension: self.reported_suspension(),
-            accepted_loss_ms: self.parts.witness.own_mark().accepted_loss_ms,
+            accepted_loss_ms: self.last_accepted_loss_ms(),
         }
+    }
+
+    /// A sound node that lagged can lead on without the writes that a peer has lost, so peers' losses count too.
+    fn last_accepted_loss_ms(&self) -> u64 {
+        let Parts { witness, map, here, .. } = &self.parts;
+        let map = Arc::clone(&map.borrow());
+
+        let of_peers = map.others(*here).filter_map(|(peer, _)| witness.remembered(peer));
+        of_peers
+            .map(|mark| mark.accepted_loss_ms)
+            .fold(witness.own_mark().accepted_loss_ms, u64::max)
     }
 
     fn findings(&self) -> MutexGuard<'_, Findings> {

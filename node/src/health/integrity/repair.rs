@@ -231,7 +231,7 @@ pub(crate) fn explain(config: &Config, error: anyhow::Error) -> anyhow::Error {
     let (node, command) = (config.node, command(config.node));
     error.context(format!(
         "the store of node {node} is damaged. Don't delete any of its files. Run `{command}`, then start the node \
-         again: it gets a new copy from the other nodes. Cause"
+         again: it gets a new copy from the other nodes. If no other node has its shards, restore a backup. Cause"
     ))
 }
 

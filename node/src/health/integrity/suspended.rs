@@ -36,7 +36,8 @@ impl Integrity {
 
     /// Describes the suspension for peers and operators.
     pub(crate) fn reported_suspension(&self) -> Option<v1::Suspension> {
-        let Suspension { reason, incarnation, fork, obstacle, .. } = self.suspension().clone()?;
+        let Suspension { reason, incarnation, fork, obstacle, is_unusable, .. } =
+            self.suspension().clone()?;
         let data = &self.parts.data;
         let can_be_repaired = self.check_majority(&self.parts.map.borrow()).is_ok();
 
@@ -46,6 +47,7 @@ impl Integrity {
             fork: fork.map(Into::into),
             obstacle,
             can_be_repaired,
+            is_unusable,
             data_dir: std::path::absolute(data).as_ref().unwrap_or(data).display().to_string(),
         })
     }
@@ -183,7 +185,7 @@ impl Integrity {
             Store::check(&config).context(
                 "the store can't be opened, and nothing was changed: see \"A store in doubt\" in docs/operate/disasters.md",
             )?;
-            // RocksDB is about to delete the tables that a shortened manifest no longer names.
+            // RocksDB is about to delete the files that it does not need.
             kept_stores::keep_copy(&data, now_ms).context("keep a copy of the store")?;
 
             suspension.is_accepted = true;

@@ -33,6 +33,9 @@ pub(crate) struct Suspension {
     /// Why the node has not ordered its own repair.
     #[serde(skip)]
     pub(super) obstacle: String,
+    /// The store could not be opened as it was at the start.
+    #[serde(skip)]
+    pub(crate) is_unusable: bool,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Serialize, Deserialize)]
@@ -57,6 +60,9 @@ impl Suspension {
             }
             Doubt::BelowMark { .. }
             | Doubt::FileLost { .. }
+            | Doubt::Gap { .. }
+            | Doubt::OldCurrent { .. }
+            | Doubt::PossibleGap
             | Doubt::Emptied
             | Doubt::OldCopy { .. } => None,
         };

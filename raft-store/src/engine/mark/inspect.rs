@@ -11,7 +11,7 @@ use rocksdb::{DB, DBRecoveryMode, Options};
 
 use super::file::{Files, Prefix};
 use crate::engine::doubt::Doubt;
-use crate::engine::keys::{self, Space};
+use crate::engine::keys::{self, NodeRow, Space};
 use crate::engine::rocks::{handle, oldest_needed_log};
 use crate::engine::{Error, scrub, wal};
 
@@ -50,6 +50,15 @@ pub(super) fn current_manifest(dir: &Path) -> Result<u64, Error> {
 
 /// Returns the numbers of the files with this extension, in ascending order. A missing directory has none.
 pub(super) fn numbered(dir: &Path, extension: &str) -> Result<Vec<u64>, Error> {
+    numbers_between(dir, "", extension)
+}
+
+/// Returns the numbers of all manifests, in ascending order.
+pub(super) fn manifests(dir: &Path) -> Result<Vec<u64>, Error> {
+    numbers_between(dir, "MANIFEST-", "")
+}
+
+fn numbers_between(dir: &Path, prefix: &str, suffix: &str) -> Result<Vec<u64>, Error> {
     let failed = |source| wal::Error::Read { path: dir.to_owned(), source };
     let entries = match fs::read_dir(dir) {
         Err(error) if error.kind() == ErrorKind::NotFound => return Ok(Vec::new()),
@@ -59,7 +68,7 @@ pub(super) fn numbered(dir: &Path, extension: &str) -> Result<Vec<u64>, Error> {
     let mut numbers = Vec::new();
     for entry in entries {
         let name = entry.map_err(failed)?.file_name();
-        let digits = name.to_str().and_then(|name| name.strip_suffix(extension));
+        let digits = name.to_str().and_then(|name| name.strip_prefix(prefix)?.strip_suffix(suffix));
         numbers.extend(digits.and_then(|digits| digits.parse::<u64>().ok()));
     }
     numbers.sort_unstable();
@@ -67,7 +76,7 @@ pub(super) fn numbered(dir: &Path, extension: &str) -> Result<Vec<u64>, Error> {
 }
 
 /// Checks that a log or a manifest still begins with this many bytes of records.
-fn check_prefix(dir: &Path, name: &str, bytes: u64) -> Result<(), Error> {
+pub(super) fn check_prefix(dir: &Path, name: &str, bytes: u64) -> Result<(), Error> {
     let path = dir.join(name);
     let file = File::open(&path).map_err(|error| unreadable(dir, name, error))?;
     let length = file.metadata().map_err(|error| unreadable(dir, name, error))?.len();
@@ -86,13 +95,17 @@ pub(crate) fn check_manifest(dir: &Path, marked: Prefix) -> Result<(), Error> {
     }
 }
 
-/// What a closed database contains. The default is a database to which nothing was written yet.
+/// Describes the contents of a closed database. The default is a database to which nothing was written yet.
 #[derive(Debug, Default)]
 pub(crate) struct Inspection {
     /// The row with the store's identity.
     pub(crate) identity: Option<Vec<u8>>,
     pub(crate) sequence: u64,
-    oldest_needed_log: u64,
+    pub(super) oldest_needed_log: u64,
+    /// The directory has tables that the manifest does not name. A crash during a flush leaves those too.
+    pub(super) has_unnamed_tables: bool,
+    /// A release that keeps marks has recorded a start in this store.
+    pub(super) had_mark: bool,
 }
 
 impl Inspection {
@@ -126,6 +139,8 @@ impl Inspection {
             identity,
             sequence: db.latest_sequence_number(),
             oldest_needed_log: oldest_needed_log(&db)?,
+            has_unnamed_tables: tables > db.live_files()?.len(),
+            had_mark: db.get_cf(handle(&db, Space::Meta), NodeRow::Starts.key())?.is_some(),
         })
     }
 

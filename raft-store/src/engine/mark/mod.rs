@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!   sync     read the engine's sequence ──> sync its log ──> write the mark ──> acknowledge
-//!   opening  read the mark ──> open read-only ──> compare ──> open for writing        inspect.rs
+//!   opening  read the mark ──> open read-only ──> compare ──> open for writing        inspect.rs, gaps.rs
 //!   running  once a second: are the files still there? ──> sync the mark              keeper.rs
 //! ```
 //!
@@ -15,6 +15,8 @@
 
 #[cfg(feature = "rocksdb")]
 pub(crate) mod file;
+#[cfg(feature = "rocksdb")]
+pub(crate) mod gaps;
 #[cfg(feature = "rocksdb")]
 pub(crate) mod inspect;
 #[cfg(feature = "rocksdb")]
@@ -31,7 +33,7 @@ use crate::engine::fault::Disk;
 
 const UPKEEP_INTERVAL: Duration = Duration::from_secs(1);
 
-/// Whether a store in a directory has a mark beside it.
+/// Selects whether a store keeps and checks a mark.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default)]
 pub enum Marking {
     /// For copies and scratch stores, which never vote.

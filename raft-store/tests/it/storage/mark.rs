@@ -5,9 +5,12 @@ use std::fs;
 use std::ops::Range;
 use std::path::Path;
 
+use rowlock_proto::ShardId;
+use rowlock_raft_store::engine::Batch;
 use rowlock_raft_store::engine::doubt::Doubt;
 use rowlock_raft_store::engine::mark::Marking;
 use rowlock_raft_store::engine::rocks::Setup;
+use rowlock_raft_store::keys::{self, NodeRow, Space};
 use rowlock_raft_store::manual_driver;
 use rowlock_raft_store::store::{self, Config, Store, Tuning};
 use tempfile::TempDir;
@@ -15,6 +18,8 @@ use tempfile::TempDir;
 use super::replica::{Replica, STORY, entry, identity, manual_flush, run};
 
 const MARK: &str = "store.mark";
+/// Each entry leaves a row under this number in every column family, which shows the writes that a store has.
+const NO_GROUP: ShardId = ShardId(9_999);
 const PAGE_BYTES: usize = 4 << 10;
 
 /// The files of a data directory, by their relative paths.
@@ -57,6 +62,12 @@ fn open(data: &Path) -> Result<Replica, store::Error> {
 
 fn acknowledge(replica: &mut Replica, indexes: Range<u64>) {
     for index in indexes {
+        let mut batch = Batch::default();
+        for space in Space::ALL {
+            batch.put(space, &keys::log(NO_GROUP, index), &[]);
+        }
+        replica.store.engine().write(&batch).unwrap();
+
         run(replica.append(vec![entry(index)])).unwrap();
     }
 }
@@ -124,7 +135,25 @@ fn check_two_starts(image: &Image, case: &str) -> bool {
     });
 
     assert_eq!(first, second, "{case}");
+    if first {
+        check_acceptance(data.path(), case);
+    }
     first
+}
+
+/// An operator may accept a store that has lost its end, but none whose column families end at different writes.
+fn check_acceptance(data: &Path, case: &str) {
+    let tuning = Tuning { marking: Marking::Accepted, ..manual_flush() };
+    let Ok(store) = Store::open(Config { dir: data.join("store"), identity: identity(1), tuning })
+    else {
+        return;
+    };
+
+    let rows = (0..STORY).flat_map(|index| Space::ALL.map(|space| (space, index)));
+    let found = rows.map(|(space, index)| store.engine().get(space, &keys::log(NO_GROUP, index)));
+    // Checksums find damage inside a table only when it is read.
+    let Ok(found) = found.collect::<Result<Vec<_>, _>>() else { return };
+    assert!(found.is_sorted_by_key(Option::is_none), "{case}: the accepted store has a gap");
 }
 
 /// Damages each file of an image in every way, and all of them together.
@@ -188,6 +217,46 @@ fn p3_store_with_an_older_log_and_any_damaged_file_is_whole_or_refused_and_uncha
 
     assert_eq!(image.keys().filter(|name| name.ends_with(".log")).count(), 2);
     check_every_damage(&image, &older);
+}
+
+#[test]
+fn p3_restarted_store_with_a_shortened_manifest_is_never_accepted_with_a_gap() {
+    let data = TempDir::new().unwrap();
+    for indexes in [0..10, 10..20, 20..STORY] {
+        let mut replica = open(data.path()).unwrap();
+        replica.store.write_row(NodeRow::Starts, &[]).unwrap();
+        acknowledge(&mut replica, indexes);
+    }
+
+    let sound = read_image(data.path());
+    let (name, manifest) = sound.iter().rfind(|(name, _)| name.contains("MANIFEST")).unwrap();
+    for end in record_starts(manifest) {
+        let mut image = sound.clone();
+        image.insert(name.clone(), manifest[..end].to_vec());
+        check_two_starts(&image, &format!("cut at {end}"));
+
+        image.remove(MARK);
+        check_acceptance(write_image(&image).path(), &format!("cut at {end}, without a mark"));
+    }
+}
+
+#[test]
+fn p3_old_copy_with_its_mark_that_is_unpacked_over_the_store_is_refused() {
+    let data = TempDir::new().unwrap();
+    acknowledge(&mut open(data.path()).unwrap(), 0..10);
+    let older = read_image(data.path());
+    for indexes in [10..20, 20..STORY] {
+        acknowledge(&mut open(data.path()).unwrap(), indexes);
+    }
+
+    let mut image = read_image(data.path());
+    image.extend(older);
+    assert!(check_two_starts(&image, "old files beside newer ones"));
+
+    let refusal = open(write_image(&image).path()).unwrap_err();
+    let Some(Doubt::OldCurrent { newest }) = refusal.doubt() else { panic!("{refusal}") };
+    image.insert("store/CURRENT".to_owned(), format!("{newest}\n").into_bytes());
+    assert!(!check_two_starts(&image, "after the advice"));
 }
 
 #[test]

@@ -90,6 +90,18 @@ impl<'a> Checks<'a> {
         all
     }
 
+    /// Returns the command that saves a cluster without a majority. A log archive may have more than any survivor.
+    pub(super) fn save_what_is_left(&self) -> String {
+        let restorable = self.locations().into_iter().filter_map(|(location, state)| {
+            Some((location, state.restorable.filter(|&until| until > 0.0)?))
+        });
+        let latest = restorable.max_by(|(_, one), (_, other)| one.total_cmp(other));
+
+        let archive =
+            latest.map(|(location, _)| format!(" --lost-shards-from {}", quoted(location)));
+        self.rowctl(&format!("backup create --from-survivor rescue{}", archive.unwrap_or_default()))
+    }
+
     fn loss(&self, location: &str, state: &State<'_>) -> Loss {
         let until = state.restorable.or(state.covered.filter(|_| !state.is_broken));
         let until =

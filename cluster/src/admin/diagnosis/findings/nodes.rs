@@ -236,10 +236,7 @@ impl Checks<'_> {
             "replica-damaged" => {
                 let effect = "Its data differs from that of the other replicas, or can't be read.";
                 let finding = new("a-damaged-replica", "a replica is damaged on", effect);
-                nodes.iter().fold(finding, |finding, node| {
-                    let action = format!("Rebuild the replicas of node {node} from their peers");
-                    finding.step(&action, &self.rowctl(&format!("node repair {node}")))
-                })
+                self.damage_steps(finding, alarms)
             }
             _ => {
                 let why = format!("{details} This rowctl is older than the node, and does not know the alarm.");

@@ -51,7 +51,7 @@ impl Checks<'_> {
         }
         finding = finding.step(
             "If their disks are permanently lost, follow the manual. It stops the API servers, and then saves what is left",
-            &self.rowctl("backup create --from-survivor rescue"),
+            &self.save_what_is_left(),
         );
         self.findings
             .push(finding.nodes(gone.iter().copied()).shards(lost.iter().map(|it| it.shard)));

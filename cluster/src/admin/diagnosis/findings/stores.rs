@@ -1,4 +1,4 @@
-//! Checks of stores that are in doubt, have forked, or were kept after a repair.
+//! Checks of stores that are damaged or in doubt, have forked, or were kept after a repair.
 
 use std::collections::BTreeSet;
 
@@ -8,12 +8,42 @@ use super::{Checks, Finding, Severity};
 use crate::admin::diagnosis::facts::quoted;
 use crate::admin::integrity::{FORKED, IN_DOUBT};
 
-/// Returns the command that backs up a closed store.
-fn rescue(node: u64, dir: &str) -> String {
-    format!("rowctl backup create --from-survivor --node-data {} rescue-{node}", quoted(dir))
-}
-
 impl Checks<'_> {
+    /// Returns the command that backs up a closed store. Running nodes supply the shards that it lacks.
+    fn rescue(&self, node: u64, dir: &str) -> String {
+        self.rowctl(&format!(
+            "backup create --from-survivor --node-data {} rescue-{node}",
+            quoted(dir)
+        ))
+    }
+
+    /// Adds the steps for nodes with the alarm `replica-damaged`.
+    pub(super) fn damage_steps(&self, finding: Finding, alarms: &[(u64, &v1::Alarm)]) -> Finding {
+        let is_damaged = |node, shard| {
+            alarms.iter().any(|(raiser, alarm)| {
+                *raiser == node && alarm.shard.is_none_or(|named| named == shard)
+            })
+        };
+        let lacks_sound_majority = self.status.shards.iter().any(|shard| {
+            let damaged =
+                shard.replicas.iter().filter(|replica| is_damaged(replica.node, shard.id)).count();
+            damaged > 0 && 2 * damaged >= shard.replicas.len()
+        });
+        if lacks_sound_majority {
+            return finding.step(
+                "Too few sound replicas are left for a repair. Restart no node, since it may not start again. Save \
+                 their data now, and then follow \"If the repair is refused\" in the manual",
+                &self.save_what_is_left(),
+            );
+        }
+
+        let nodes: BTreeSet<u64> = alarms.iter().map(|(node, _)| *node).collect();
+        nodes.iter().fold(finding, |finding, node| {
+            let action = format!("Rebuild the replicas of node {node} from their peers");
+            finding.step(&action, &self.rowctl(&format!("node repair {node}")))
+        })
+    }
+
     pub(super) fn suspended_nodes(&mut self) {
         let facts = self.facts;
         // A node that restarts on its new store may miss the second round.
@@ -43,7 +73,7 @@ impl Checks<'_> {
     fn forked(&self, node: u64, suspension: &v1::Suspension) -> Finding {
         let what = format!("{} has another history than its peers", self.node(node));
         let why = format!(
-            "On node {node}, {}. A majority went on without acknowledged writes, so seats may be sold twice. The node \
+            "On node {node}, {}. A majority may have lost acknowledged writes, and sold their seats again. The node \
              has stopped all its replicas, and may have the only record of the first sales. Nothing merges by itself.",
             suspension.reason
         );
@@ -56,9 +86,10 @@ impl Checks<'_> {
 
         Finding::new(FORKED, "operate/disasters.md#two-histories", &what, &why)
             .step("Stop selling until you know which seats are affected: pause the events, or stop the API servers", "systemctl stop rowlock-api")
-            .step("On its machine, save this node's history. The manual says how to read it", &rescue(node, &suspension.data_dir))
+            .step("On its machine, save this node's history. The manual says how to read it", &self.rescue(node, &suspension.data_dir))
             .step(discard, &self.rowctl(&format!("node repair {node} --discard-fork")))
             .step("Restart the API servers, and list the charges that have no booking any more", &self.rowctl("lost-sale search --since TIME"))
+            .step("Make a backup, since the log archive may have parts of both histories", &self.rowctl("backup create LOCATION"))
     }
 
     fn in_doubt(&self, node: u64, suspension: &v1::Suspension) -> Finding {
@@ -79,7 +110,7 @@ impl Checks<'_> {
 
         if suspension.can_be_repaired {
             return finding.step(
-                "Rebuild it from the other nodes, which have all writes",
+                "Make sure that its disk has room, and rebuild it from the other nodes, which have all writes",
                 &self.rowctl(&format!("node repair {node}")),
             );
         }
@@ -89,14 +120,21 @@ impl Checks<'_> {
                 format!("Bring back node {peer}, which may have the only copy of those writes");
             finding = finding.step(&action, &self.start(peer));
         }
-        finding
-            .step(
-                "If no other node can be brought back, save what all nodes have, and restore that into a new cluster", &self.rowctl("backup create --from-survivor rescue"),
-            )
-            .step(
-                "Or keep this cluster, at the risk of selling seats twice, and let the node vote with what it has",
-                &self.rowctl(&format!("node accept-loss {node}")),
-            )
+        finding = finding.step(
+            "If no other node can be brought back, save what is left, and restore that into a new cluster",
+            &self.save_what_is_left(),
+        );
+
+        if suspension.is_unusable {
+            return finding.step(
+                "This store can't be opened as it is. If no node's can be saved, restore your last backup",
+                "rowctl backup restore LOCATION --context NEW",
+            );
+        }
+        finding.step(
+            "Or keep this cluster, at the risk of selling seats twice, and let the node vote with what it has",
+            &self.rowctl(&format!("node accept-loss {node}")),
+        )
     }
 
     /// Returns the nodes that share a shard with `node`, and do not answer.
@@ -121,7 +159,7 @@ impl Checks<'_> {
                 )
                 .step(
                     "On its machine, save it. Delete the directory once its sales are settled",
-                    &rescue(node, dir),
+                    &self.rescue(node, dir),
                 );
                 self.findings.push(finding.severity(Severity::Advice).nodes([node]));
             }

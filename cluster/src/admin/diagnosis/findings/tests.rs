@@ -247,6 +247,7 @@ fn alarms_are_grouped_by_kind_and_explain_lag() {
         node.status.replicas[1].fault = "checksum mismatch".to_owned();
     };
     check(|facts| both(facts, 3, damage), &["replica-damaged 3"], "rowctl node repair 3");
+    check(|facts| all(facts, damage), &["replica-damaged 1 2 3"], "Restart no node");
 }
 
 #[test]
