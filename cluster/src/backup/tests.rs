@@ -80,7 +80,7 @@ impl Place {
     }
 
     async fn covered(&self, cluster: &str, index: u64, day: u64) {
-        let covered = [Covered { index, until_ms: day * DAY_MS }];
+        let covered = [Covered { index, until_ms: day * DAY_MS, checksum: None }];
         Archive::write_covered(&self.archive(cluster), &covered).await.unwrap();
     }
 

@@ -192,6 +192,11 @@ impl Catalog {
         if self.is_empty(rival) || self.newest_of(&rival.name).is_none() {
             return None;
         }
+        // The operator chose to go on without those writes.
+        if best.identity.has_lost_writes_of(&rival.identity) {
+            return None;
+        }
+
         let (lineage, is_later) = (&self.lineage, best.began() > rival.began());
         let descends = |it, from: &History| lineage.ancestry(it).any(|it| it.name == from.name);
         if lineage.root(best) == lineage.root(rival) {

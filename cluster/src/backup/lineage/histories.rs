@@ -150,7 +150,9 @@ impl Lineage {
             .filter(|it| cluster_of(&it.name) == cluster && !it.is_only_restored);
         let mut found: Vec<_> =
             own.filter(|it| it.identity.stores.matches(stores) != Some(false)).collect();
-        found.sort_by_key(|it| (it.identity.stores.matches(stores), !it.identity.is_empty));
+        found.sort_by_key(|it| {
+            (it.identity.stores.matches(stores), it.identity.accepted_loss, !it.identity.is_empty)
+        });
         found.reverse();
         found
     }

@@ -25,6 +25,9 @@ pub struct Identity {
     /// True if the cluster was never seen with an event or a venue.
     pub is_empty: bool,
     pub is_sealed: bool,
+    /// The last `rowctl node accept-loss` before the history began.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub accepted_loss: Option<Timestamp>,
 }
 
 /// The state that a cluster was restored from, as its nodes remember it.
@@ -35,6 +38,12 @@ pub struct Origin {
 }
 
 impl Identity {
+    /// Returns true if this is the cluster of `earlier` after an accepted loss, which lets it use log indexes again.
+    pub(super) fn has_lost_writes_of(&self, earlier: &Self) -> bool {
+        self.accepted_loss > earlier.accepted_loss
+            && self.stores.matches(&earlier.stores) != Some(false)
+    }
+
     /// Adds a later description of the same history.
     pub(super) fn update(&mut self, later: &Self) {
         if self.name.is_none()

@@ -17,6 +17,7 @@ use super::records::{self, Records};
 use super::{History, Identity, Origin, Stores, cluster_of};
 use crate::admin;
 use crate::backup::catalog::Catalog;
+use crate::backup::log_archive::continuity;
 use crate::backup::time;
 
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(3);
@@ -41,6 +42,8 @@ pub(super) struct Observed {
     pub(super) identity: Identity,
     /// Log index and revision by shard; `None` for one without a leader.
     pub(super) shards: Vec<Option<(u64, u64)>>,
+    /// Histories whose archives end with other entries than the cluster has at those indexes.
+    pub(super) diverged_from: Vec<String>,
 }
 
 async fn looks(map: &v1::ClusterMap) -> Vec<v1::LookReply> {
@@ -56,6 +59,10 @@ fn stores_of(looks: &[v1::LookReply]) -> Stores {
     let nodes = nodes.filter(|it| members.contains_key(&it.node));
     let discarded = nodes.flat_map(|it| it.discarded_stores.iter().map(|&store| (it.node, store)));
     Stores::of(discarded.chain(members.clone()))
+}
+
+fn accepted_loss(look: &v1::LookReply) -> Option<Timestamp> {
+    Some(look.store.as_ref()?.accepted_loss_ms).filter(|&ms| ms > 0).map(time::from_ms)
 }
 
 /// Returns the state that the nodes were restored from. Nodes that were added later don't know it.
@@ -112,11 +119,24 @@ impl Observed {
                 .flatten()
                 .all(|it| it.value.events + it.value.archived + it.value.venues == 0),
             is_sealed: statuses.values().flatten().any(is_sealed),
+            accepted_loss: looks.iter().filter_map(accepted_loss).max(),
             ..Identity::default()
         };
         let shards =
             stats.into_iter().map(|it| it.map(|it| (it.at.index, it.at.revision))).collect();
-        Self { cluster, identity, shards }
+        Self { cluster, identity, shards, diverged_from: Vec::new() }
+    }
+
+    async fn compare_archives(&mut self, map: &v1::ClusterMap, catalog: &Catalog) {
+        for history in catalog.lineage.candidates(&self.cluster, &self.identity.stores) {
+            let Some(archive) = catalog.archives.get(&history.name) else { continue };
+
+            let ends = (0..).zip(archive.covered.iter().copied()).zip(&self.shards);
+            let with_leader = ends.filter_map(|(end, position)| position.and(Some(end))).collect();
+            if continuity::any_differs(map, with_leader).await {
+                self.diverged_from.push(history.name.clone());
+            }
+        }
     }
 
     async fn ask_origin(&mut self, map: &v1::ClusterMap) {
@@ -154,6 +174,8 @@ impl Observed {
             })
         });
         has_saved
+            && !self.diverged_from.contains(&history.name)
+            && !self.identity.has_lost_writes_of(&history.identity)
             && (history.shards.is_empty() || history.shards.len() == self.shards.len())
             && self
                 .shards
@@ -197,7 +219,10 @@ pub(super) async fn identify(
         purpose == Purpose::Archive
             && candidates.first().is_none_or(|it| it.identity.stores.matches(stores).is_some())
     };
-    let history = Observed::settled(map, is_clear).await?.history(&catalog);
+    let mut seen = Observed::settled(map, is_clear).await?;
+    Box::pin(seen.compare_archives(map, &catalog)).await;
+
+    let history = seen.history(&catalog);
     Ok((catalog, history))
 }
 
@@ -228,8 +253,13 @@ impl Member {
     ) -> anyhow::Result<Self> {
         let (catalog, history) = identify(location, map, purpose).await?;
         let cluster = cluster_of(&history.name);
-        let is_new_bootstrap =
-            catalog.lineage.get(&history.name).is_none() && history.identity.predecessor.is_none();
+        let candidates = catalog.lineage.candidates(cluster, &history.identity.stores);
+        let follows_loss = candidates
+            .first()
+            .is_some_and(|last| history.identity.has_lost_writes_of(&last.identity));
+        let is_new_bootstrap = !follows_loss
+            && catalog.lineage.get(&history.name).is_none()
+            && history.identity.predecessor.is_none();
         if purpose == Purpose::Archive && is_new_bootstrap && catalog.archives.contains_key(cluster)
         {
             bail!(
@@ -268,9 +298,14 @@ impl Member {
         self.warning.as_deref()
     }
 
-    /// Fails if the node at `addr` has a new store, and the leaders belong to another history.
+    /// Fails if the node at `addr` knows of a later loss, or has a new store while the leaders belong to another history.
     pub async fn check(&self, addr: &str, map: &v1::ClusterMap) -> anyhow::Result<()> {
         let Ok(look) = admin::look(addr).await else { return Ok(()) };
+        ensure!(
+            accepted_loss(&look) <= self.identity.borrow().accepted_loss,
+            "an operator has accepted a loss, so the log no longer continues the archive. The next start begins a new history"
+        );
+
         let own = Stores::of(look.store.iter().map(|store| (look.node, store.incarnation)));
         if self.identity.borrow().stores.matches(&own) != Some(false) {
             return Ok(());

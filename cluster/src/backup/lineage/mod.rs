@@ -1,8 +1,8 @@
 //! The lineage of a location: its histories, and which was restored from which.
 //!
-//! A history is the life of a cluster from one bootstrap or restore on. The cluster id does not identify it, since nodes
-//! that have lost their disks bootstrap again with the same id. Its name is that of its log archive's folder: the
-//! cluster id, with a suffix if an earlier history has taken that.
+//! A history is the life of a cluster from one bootstrap, restore or accepted loss on. The cluster id does not identify
+//! it, since nodes that have lost their disks bootstrap again with the same id. Its name is that of its log
+//! archive's folder: the cluster id, with a suffix if an earlier history has taken that.
 //!
 //! Owns: recognising a history (`identity`, `histories`), the records (`records`), the choice among histories (`choice`),
 //! and the parts of a running cluster (`member`) and of a restore (`succession`).
@@ -10,7 +10,8 @@
 //! | what can go wrong | guard |
 //! |---|---|
 //! | An empty cluster has the old id | Its stores differ, or it is behind the location. It gets its own history and archive |
-//! | All disks are rolled back to snapshots | The cluster is behind the location, so likewise |
+//! | All disks are rolled back to snapshots | The cluster is behind the location, or has another entry at the end of the archive. Likewise |
+//! | An operator accepts a loss, and the log grows past the archive again | The nodes report that, and a new history begins |
 //! | All nodes are repaired or replaced | Discarded stores stay listed, and node ids are never reused: the history goes on |
 //! | A sealed or replaced cluster has the newest backup | Its successor is chosen, and counts first for retention |
 //! | The successor has no backup yet | The predecessor is chosen and kept |

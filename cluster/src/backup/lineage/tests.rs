@@ -94,9 +94,11 @@ impl World {
             nodes: vec!["node".to_owned()],
             is_empty: cluster.revision == 0,
             is_sealed: cluster.is_sealed,
+            accepted_loss: None,
         };
         let shards = vec![Some((cluster.index, cluster.revision))];
-        Observed { cluster: cluster.id.clone(), identity, shards }.history(&self.catalog().await)
+        Observed { cluster: cluster.id.clone(), identity, shards, diverged_from: Vec::new() }
+            .history(&self.catalog().await)
     }
 
     async fn back_up(&mut self, cluster: &mut Cluster) -> Manifest {
@@ -141,9 +143,12 @@ impl World {
             let (segment, stored) = Segment::encode(&part, &Recipients::default()).unwrap();
             files.put(&segment.path(), stored).await.unwrap();
         }
-        Archive::write_covered(&files, &[Covered { index: cluster.index, until_ms }])
-            .await
-            .unwrap();
+        Archive::write_covered(
+            &files,
+            &[Covered { index: cluster.index, until_ms, checksum: None }],
+        )
+        .await
+        .unwrap();
     }
 
     async fn restore(&mut self, old: &Cluster, id: &str, may_write: bool) -> Cluster {

@@ -10,6 +10,7 @@
 //! - Segments after the newest backup were lost: they are copied again at the next start, if the nodes have them.
 //! - Files disappear from the location: a regular inspection finds that, and the nodes are told.
 //! - Another cluster answers at the endpoints, or has taken over the id: the archiver stops, and mixes nothing.
+//! - The cluster has lost archived entries, and has written others in their place: likewise.
 
 mod health;
 
@@ -26,7 +27,7 @@ use tokio::time::{sleep, timeout};
 use tonic::{Code, Status};
 
 use super::pending::{self, Pending};
-use super::{Archive, Covered, Gap, Segment, merge};
+use super::{Archive, Covered, Gap, Segment, continuity, merge};
 use crate::admin;
 use crate::backup::catalog::Catalog;
 use crate::backup::keys::Recipients;
@@ -61,6 +62,9 @@ pub struct Progress {
     pub revision: u64,
     #[serde(skip)]
     covered: Covered,
+    /// Checksum of the entry before `next`, if it is known.
+    #[serde(skip)]
+    last_checksum: Option<u32>,
     /// As the location has it.
     #[serde(skip)]
     recorded: Covered,
@@ -144,6 +148,7 @@ impl Archiver {
                 shard,
                 next,
                 covered,
+                last_checksum: covered.checksum.filter(|_| covered.index + 1 == next),
                 recorded: covered,
                 had_segments: archived.is_some(),
                 ..Progress::default()
@@ -272,6 +277,7 @@ impl Archiver {
     fn skip_to(&self, shard: u32, first: u64) {
         let (from, had_segments) = self.progress(shard, |it| {
             it.purged = first - 1;
+            it.last_checksum = None;
             (std::mem::replace(&mut it.next, first), it.had_segments || it.entries > 0)
         });
         // A new archive begins wherever the log does.
@@ -336,6 +342,8 @@ impl Archiver {
         if let Err(error) = self.member.check(addr, &map).await {
             return Ended::Fatal(error);
         }
+
+        let mut unchecked_end = Some(self.progress(shard, |progress| progress.covered));
         let mut goal_ms = None;
         loop {
             let part = match timeout(pause + ANSWER_WAIT_MAX, parts.message()).await {
@@ -344,6 +352,21 @@ impl Archiver {
                 Ok(Err(status)) => return refused(status),
                 Err(_) => return silent(),
             };
+
+            // Only a replica that has sent a part is sure to have applied the entries before it.
+            if let Some(end) = unchecked_end.take() {
+                match continuity::differs(addr, &map, shard, end).await {
+                    Ok(false) => {}
+                    Ok(true) => {
+                        return Ended::Fatal(anyhow!(
+                            "the cluster has lost archived entries, and has another at index {}",
+                            end.index
+                        ));
+                    }
+                    Err(error) => return Ended::Failed(error),
+                }
+            }
+
             let next = self.progress(shard, |it| it.next + it.pending.count());
             if part.first > next {
                 // The pending entries can't go with the next if a gap follows.
@@ -377,6 +400,9 @@ impl Archiver {
         }
         self.progress(shard, |it| {
             if is_due {
+                let last = it.pending.part.entries.last();
+                it.last_checksum =
+                    last.map(|entry| continuity::checksum(entry)).or(it.last_checksum);
                 it.next += count;
                 it.entries += count;
                 it.pending.clear();
@@ -384,7 +410,11 @@ impl Archiver {
             let part = &it.pending.part;
             it.revision = part.revision.filter(|_| part.is_current).unwrap_or(it.revision);
             if part.until_ms > it.covered.until_ms {
-                it.covered = Covered { index: it.next - 1, until_ms: part.until_ms };
+                it.covered = Covered {
+                    index: it.next - 1,
+                    until_ms: part.until_ms,
+                    checksum: it.last_checksum,
+                };
             }
         });
         Ok(())

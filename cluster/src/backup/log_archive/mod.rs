@@ -14,6 +14,7 @@
 //! - `covered` is written after the segments that it speaks of, and read before they are listed.
 
 mod contents;
+pub(super) mod continuity;
 pub mod follow;
 pub(crate) mod inspect;
 pub(crate) mod merge;
@@ -121,6 +122,9 @@ fn end_of(first: u64, segments: &[Segment]) -> Option<u64> {
 pub struct Covered {
     pub index: u64,
     pub until_ms: u64,
+    /// Identifies the entry at `index`. Archivers before 0.3.0 record none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub checksum: Option<u32>,
 }
 
 /// Returns the text of `covered`: a line of JSON, and a line with its SHA-256.

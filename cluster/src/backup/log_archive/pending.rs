@@ -104,7 +104,7 @@ mod tests {
                 (segments, index) = (segments + 1, second);
                 pending.clear();
             }
-            let known = Covered { index, until_ms: pending.part.until_ms };
+            let known = Covered { index, until_ms: pending.part.until_ms, checksum: None };
             if is_record_due(known, recorded, pending.record_until_ms) {
                 (records, recorded) = (records + 1, known);
             }

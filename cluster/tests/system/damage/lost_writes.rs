@@ -234,6 +234,7 @@ async fn single_node_serves_nothing_until_its_file_is_back_or_the_loss_is_accept
     theatre.start(1);
     cluster.run("verify").exits(1).says("CURRENT is missing");
     cluster.run("node accept-loss 1 --yes").exits(1).says("can't be opened");
+    assert!(!cluster.run("doctor").exits(1).text().contains("accept-loss"));
 
     cluster.kill(1);
     fs::rename(cluster.dir.join("CURRENT"), &current).unwrap();
@@ -279,4 +280,104 @@ async fn accepted_node_catches_up_from_a_leader_that_saw_it_go_backwards() {
 
     theatre.hold(1, 6).await;
     theatre.assert_taken(1, 5).await;
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_rescue_refuses_a_store_with_a_gap_and_reads_deleted_tables_from_a_running_node() {
+    let theatre = Theatre::open(1).await;
+    let cluster = &theatre.cluster;
+    let store = theatre.dir(1).join("store");
+    let mut holds = Vec::new();
+    for seat in 0..2 {
+        cluster.kill(1);
+        theatre.start(1);
+        holds.push(theatre.hold(1, seat).await);
+    }
+
+    // A manifest that has lost a flush leaves such a table.
+    cluster.kill(1);
+    let mark = theatre.dir(1).join("store.mark");
+    fs::write(store.join("000999.sst"), "forgotten").unwrap();
+    fs::rename(&mark, cluster.dir.join("mark")).unwrap();
+    theatre.start(1);
+    cluster.run("node accept-loss 1 --yes").exits(1).says("may have a gap");
+    cluster.run("backup create --from-survivor wrong").exits(1).says("may have a gap");
+
+    cluster.kill(1);
+    fs::rename(cluster.dir.join("mark"), mark).unwrap();
+    theatre.start(1);
+    holds.push(theatre.hold(1, 2).await);
+    for name in files(&store).keys().filter(|name| name.ends_with(".sst")) {
+        fs::remove_file(store.join(name)).unwrap();
+    }
+    cluster.run("backup create --from-survivor rescue").exits(0);
+
+    cluster.stop();
+    let rescued = cluster.sibling("rescued");
+    rescued.up("--apis 0 --nodes 1 --restore rescue").exits(0);
+    assert_eq!(
+        stored_bookings(&rescued.client().await, &[theatre.event]).await,
+        holds.into_iter().collect()
+    );
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_log_archive_keeps_the_writes_before_an_accepted_loss_apart_from_those_after_it() {
+    let theatre = Theatre::open(1).await;
+    let cluster = &theatre.cluster;
+    cluster.kill(1);
+    theatre.start(1);
+    cluster.retry("backup create --add all");
+    let lost = theatre.hold(1, 0).await;
+    cluster.json("backup archive --once all");
+
+    cluster.kill(1);
+    theatre.delete_logs(1);
+    theatre.start(1);
+    cluster.run("doctor").says("--lost-shards-from");
+    cluster.run("node accept-loss 1 --yes").exits(0);
+
+    // The new log overtakes the archived one.
+    let mut later = Vec::new();
+    for seat in 1..20 {
+        later.push(theatre.hold(1, seat).await);
+    }
+    cluster.json("backup create --add all");
+    later.push(theatre.hold(1, 20).await);
+    cluster.json("backup archive --once all");
+
+    let first = cluster.json("backup list all")["histories"][0]["id"].take();
+    let of_first = format!("--from-cluster {}", first.as_str().unwrap());
+    cluster.stop();
+    for (name, choice, expected) in [("after", "", later), ("before", &*of_first, vec![lost])] {
+        let restored = cluster.sibling(name);
+        restored.up(&format!("--apis 0 --nodes 1 --restore all {choice}")).exits(0);
+        let stored = stored_bookings(&restored.client().await, &[theatre.event]).await;
+        assert_eq!(stored, expected.into_iter().collect(), "{name}");
+    }
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn p3_archiver_refuses_a_cluster_that_was_reset_to_a_snapshot_and_has_overtaken_the_archive()
+{
+    let theatre = Theatre::open(1).await;
+    let cluster = &theatre.cluster;
+    cluster.json("backup create --add all");
+    cluster.kill(1);
+    theatre.save_copy(1);
+    theatre.start(1);
+    theatre.hold(1, 0).await;
+    cluster.json("backup archive --once all");
+
+    cluster.kill(1);
+    theatre.put_copy_back(1);
+    theatre.start(1);
+    for seat in 1..20 {
+        theatre.hold(1, seat).await;
+    }
+
+    cluster.run("backup archive --once all").exits(1).says("whose data this one lacks");
+    cluster.run("backup verify all").exits(0);
+    cluster.run("backup create --add all").exits(0).says("is kept apart");
+    cluster.run("backup archive --once all").exits(0);
 }
