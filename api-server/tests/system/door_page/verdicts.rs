@@ -16,7 +16,8 @@ use crate::support::order_model::InProcess;
 
 /// Together, these histories have every change and every answer that the test asks for.
 const SEEDS: [u64; 3] = [0, 1, 7];
-const HISTORIES_LONG: u64 = 100;
+/// Each takes seconds, and a test is ended after ten minutes.
+const HISTORIES_LONG: u64 = 30;
 
 /// Returns the beginnings of the page's verdicts that agree with the server's error code.
 fn agreeing_verdicts(refusal: &str) -> &'static [&'static str] {
