@@ -15,7 +15,7 @@ from extremes.protobuf import MESSAGES, METHODS, Copies, decode, delimited, enco
 from extremes.world import World, read_table
 
 SAMPLES = read_table("grpc_samples.toml")
-EXECUTE, EXCHANGE = "Inventory/Execute", "Inventory/Exchange"
+EXECUTE, EXCHANGE, READ_LOG = "Inventory/Execute", "Inventory/Exchange", "Repair/ReadLog"
 # Just within the limits of a message, and of a call's bytes and parts.
 MESSAGE_BYTES = (64 << 20) - 4_096
 CALL_BYTES = (8 << 20) - 4_096
@@ -100,6 +100,14 @@ def extremes(message: str, place: Place) -> Iterator[tuple[str, Callable[[Json],
         yield from ((str(number), constant(number)) for number in [0, 10**7, 2**32 - 1, *wide])
 
 
+def check_entry_size(port: int, index: int) -> None:
+    """Reads the entry, since the node drops some fields of a call, such as its trace."""
+    request = encode(METHODS[READ_LOG], {"from": index, "count": 1, "details": True})
+    shown = grpc_call.call(port, READ_LOG, request)
+    if shown is None or len(shown) > ENTRY_BYTES_MAX:
+        raise Failure("the huge value has entered the log")
+
+
 def send(world: World, method: str, message: bytes, must_be_valid: bool) -> str:
     port = world.playground.ports.first_grpc
     received = grpc_call.call(port, method, message)
@@ -109,9 +117,9 @@ def send(world: World, method: str, message: bytes, must_be_valid: bool) -> str:
         return "a status" if received is None else "a message"
 
     answer = decode("Answer", received or b"")
-    # Only an answer that has passed through the log has a position.
+    # A command's answer has a position only if it has passed through the log.
     if len(message) > ENTRY_BYTES_MAX and "at" in answer and "command" in decode("Call", message):
-        raise Failure(f"a command of {len(message)} bytes has entered the log")
+        check_entry_size(port, decode("Position", answer["at"])["index"])
 
     if "refusal" in answer:
         refusal = decode("Refusal", answer["refusal"])
