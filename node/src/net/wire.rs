@@ -309,7 +309,7 @@ mod tests {
 
     /// Replica 2 asks for a vote in term 4, as release 0.2.0 writes it. Its log ends at [`LAST`].
     const RELEASED_REQUEST: &[u8] = &[0x0a, 4, 8, 4, 16, 2, 0x12, 6, 8, 3, 16, 1, 24, 9];
-    /// That release appends these bytes after a leadership transfer.
+    /// Release 0.2.0 appends this flag to a vote request after a leadership transfer.
     const RELEASED_TRANSFER_FLAG: &[u8] = &[0x18, 1];
     const LAST: LogId = LogId { leader_id: LeaderId { term: 3, node_id: 1 }, index: 9 };
 
