@@ -1,8 +1,11 @@
 //! Checks that the decisions of a shard lie on the disks of a majority of its voters.
 //!
 //! The disks are read, not their nodes asked, and an entry that a power cut would take from a disk does not count
-//! there. A disk that is gone for good may have had everything. While members change there are two majorities, of
-//! which only the later one counts in the end: one of them is enough here.
+//! there. A disk that is gone for good may have had everything.
+//!
+//! While members change, a majority of either the old or the new voters is enough. Raft counts by the new voters as
+//! soon as the change is in the log, even for earlier entries. When one of four voters leaves, two of the other three
+//! therefore decide. That is safe, because every majority of the four includes one of those two.
 
 use std::collections::BTreeMap;
 
@@ -58,8 +61,14 @@ impl Quorums {
     ) {
         if !self.majority(world, now, |disk| has_entry(disk, now.shard, index, row)) {
             let shard = now.shard;
+            let holders: Vec<NodeId> = world
+                .nodes()
+                .into_iter()
+                .filter(|&node| has_entry(&world.engine(node), shard, index, row))
+                .collect();
             world.find(format!(
-                "node {id}: entry {index} of shard {shard} is applied, and not on the disks of a majority"
+                "node {id}: entry {index} of shard {shard} is applied, and not on the disks of a majority: \
+                 nodes {holders:?} have it, and the replica reports {now:?}"
             ));
         }
     }
@@ -70,14 +79,20 @@ impl Quorums {
         now: &ReplicaStatus,
         has: impl Fn(&MemEngine) -> bool,
     ) -> bool {
-        let counts = |replica: &&ReplicaId| {
+        is_majority(now, |replica| {
             self.homes
-                .get(*replica)
+                .get(&replica)
                 .is_none_or(|&id| world.lost() == Some(id) || has(&world.engine(id)))
-        };
-        let decides = |set: &Vec<ReplicaId>| set.iter().filter(counts).count() * 2 > set.len();
-        now.quorums.is_empty() || now.quorums.iter().any(decides)
+        })
     }
+}
+
+/// Returns true if the replicas that count are a majority of the committed voters, or of the newest ones in the log.
+fn is_majority(now: &ReplicaStatus, counts: impl Fn(ReplicaId) -> bool) -> bool {
+    let decides = |voters: &Vec<ReplicaId>| {
+        voters.iter().filter(|&&voter| counts(voter)).count() * 2 > voters.len()
+    };
+    now.quorums.is_empty() || now.quorums.iter().any(decides) || decides(&now.voters)
 }
 
 /// Returns true if the disk has a vote for this leader, or for a later one. It may be written anew just now, so its
@@ -98,5 +113,37 @@ fn has_entry(disk: &MemEngine, shard: ShardId, index: u64, row: &[u8]) -> bool {
         let upto = purged.as_deref().and_then(|sealed| checksum::verify(VERSION, sealed).ok());
         let upto = upto.and_then(|upto| raft_bytes::decode_log_id(upto).ok());
         upto.is_some_and(|upto| upto.index >= index)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    /// Replicas 1 to 4 are the committed voters, and `voters` the newest in the log.
+    fn decide(holders: &[u64], voters: &[u64]) -> bool {
+        let leader = ReplicaStatus {
+            shard: ShardId(0),
+            replica: ReplicaId(1),
+            term: 2,
+            leads: true,
+            voters: voters.iter().copied().map(ReplicaId).collect(),
+            quorums: vec![(1..=4).map(ReplicaId).collect()],
+            last: None,
+            committed: None,
+            applied: None,
+            snapshot: None,
+            purged: None,
+        };
+        is_majority(&leader, |replica| holders.contains(&replica.0))
+    }
+
+    #[test]
+    fn two_of_four_voters_decide_only_while_another_one_is_removed() {
+        assert!(decide(&[1, 2], &[1, 2, 3]));
+
+        assert!(!decide(&[1, 2], &[1, 2, 3, 4]));
+        assert!(!decide(&[1, 4], &[1, 2, 3]));
+        assert!(!decide(&[1], &[1, 2, 3]));
     }
 }
