@@ -67,7 +67,7 @@ struct Step {
 
 /// The changes that balance a cluster.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct Rebalancing {
     /// The cluster as it was seen, with the planned placements in its record.
     pub view: View,
     steps: Vec<Step>,
@@ -75,7 +75,7 @@ pub struct Plan {
     pub problems: BTreeMap<u32, String>,
 }
 
-impl Plan {
+impl Rebalancing {
     /// Plans for the cluster at `endpoints`, once all its shards have a leader.
     pub async fn read(endpoints: &[String]) -> anyhow::Result<Self> {
         let deadline = Instant::now() + LEADERS_WAIT_MAX;
@@ -150,11 +150,11 @@ struct Run<'a> {
 /// plan, which has the result.
 pub async fn run(
     endpoints: &[String],
-    mut plan: Plan,
+    mut plan: Rebalancing,
     parallel: u16,
     reporter: Reporter,
     is_verbose: bool,
-) -> anyhow::Result<(Vec<Move>, Plan)> {
+) -> anyhow::Result<(Vec<Move>, Rebalancing)> {
     let (parallel, refused) = (usize::from(parallel.max(1)), BTreeMap::new());
     let mut run = Run { endpoints, parallel, reporter, is_verbose, made: Vec::new(), refused };
     for _ in 0..PLANS_MAX {
@@ -165,7 +165,7 @@ pub async fn run(
             return Ok((run.made, plan));
         }
         run.follow(&plan).await?;
-        plan = Plan::read(endpoints).await?;
+        plan = Rebalancing::read(endpoints).await?;
     }
     bail!("nodes or leaders keep changing, so the rebalance does not end: run rowctl doctor")
 }
@@ -173,7 +173,7 @@ pub async fn run(
 /// Balances a cluster that has just begun, and returns it. It serves either way, so a failure is only noted.
 pub async fn finish_placement(endpoints: &[String], reporter: Reporter) -> Option<View> {
     let balanced = async {
-        let plan = Plan::read(endpoints).await?;
+        let plan = Rebalancing::read(endpoints).await?;
         // Leaders find their preferred nodes by themselves.
         if plan.steps.iter().all(|it| it.moves.iter().all(|it| it.kind == Kind::Leader)) {
             return Ok::<_, anyhow::Error>(plan.view);
@@ -191,7 +191,7 @@ pub async fn finish_placement(endpoints: &[String], reporter: Reporter) -> Optio
 
 impl Run<'_> {
     /// Takes the steps of a plan. Returns early if the plan is outdated.
-    async fn follow(&mut self, plan: &Plan) -> anyhow::Result<()> {
+    async fn follow(&mut self, plan: &Rebalancing) -> anyhow::Result<()> {
         let all = self.made.len() + plan.moves().len();
         for steps in plan.steps.chunks(self.parallel) {
             let Some(epoch) = self.submit(steps).await? else { return Ok(()) };
@@ -291,7 +291,7 @@ pub(crate) async fn rebalance(
     announce: impl FnOnce(&[Move]) -> anyhow::Result<()>,
 ) -> anyhow::Result<Report> {
     let endpoints = context.endpoints()?;
-    let plan = Plan::read(&endpoints).await?;
+    let plan = Rebalancing::read(&endpoints).await?;
     let planned = plan.moves();
     announce(&planned)?;
     if planned.iter().any(|it| it.kind != Kind::Leader) {
@@ -301,7 +301,7 @@ pub(crate) async fn rebalance(
         true => (planned, plan),
         false => run(&endpoints, plan, parallel, context.reporter, true).await?,
     };
-    let Plan { view, problems, .. } = &plan;
+    let Rebalancing { view, problems, .. } = &plan;
     let is_exposed = |shard: &u32| majority_zone(&view.record, view.wanted(*shard)).is_some();
     Ok(Report {
         dry_run,
@@ -329,7 +329,7 @@ mod tests {
     use crate::admin::members::tests::view;
 
     fn moves(view: View) -> Vec<String> {
-        Plan::of(view).moves().iter().map(Move::to_string).collect()
+        Rebalancing::of(view).moves().iter().map(Move::to_string).collect()
     }
 
     #[test]
@@ -358,7 +358,7 @@ mod tests {
         view.record.nodes[2].draining = false;
         view.record.placements[1].nodes = vec![2, 1, 4];
         view.up.remove(&4);
-        let plan = Plan::of(view);
+        let plan = Rebalancing::of(view);
         assert!(plan.steps.is_empty(), "{plan:?}");
         assert_eq!(plan.problems[&1], "its replica is moving to node 4, which does not answer");
     }

@@ -32,7 +32,7 @@ const ATTEMPTS_MAX: u32 = 5;
 
 /// Settings of a backup.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct BackupSettings {
     /// `None`: as fast as nodes send and the disk writes.
     pub mib_per_second: Option<u32>,
     pub reporter: Reporter,
@@ -45,7 +45,7 @@ pub async fn create(
     client: &Client,
     map: &v1::ClusterMap,
     destination: Destination,
-    plan: &Plan,
+    settings: &BackupSettings,
 ) -> anyhow::Result<Manifest> {
     let (began, addresses) = (Timestamp::now(), addresses(map));
     let shards = (0..client.shard_count()).map(ShardId);
@@ -55,10 +55,11 @@ pub async fn create(
     });
     let sources = try_join_all(opening).await?;
     // After the shards' moments, so that a backup with an event is never called empty.
-    let lineage = Some(Box::pin(identity(map, &destination, plan)).await?);
-    let progress = plan.reporter.progress_of_bytes();
+    let lineage = Some(Box::pin(identity(map, &destination, settings)).await?);
+    let progress = settings.reporter.progress_of_bytes();
     progress.set_length(sources.iter().map(|it| it.rows * ROW_BYTES).sum());
-    let mut pace = RateLimiter { began: Instant::now(), bytes: 0, plan: plan.clone(), progress };
+    let mut pace =
+        RateLimiter { began: Instant::now(), bytes: 0, settings: settings.clone(), progress };
     let mut saved = Vec::new();
     for (number, source) in (1..).zip(sources) {
         let of = addresses.len();
@@ -84,12 +85,12 @@ pub async fn create(
 async fn identity(
     map: &v1::ClusterMap,
     destination: &Destination,
-    plan: &Plan,
+    settings: &BackupSettings,
 ) -> anyhow::Result<Identity> {
     let Some(location) = destination.location() else { return lineage::observe(map).await };
     let member = Member::join(location, map, Purpose::Backup).await?;
     if let Some(warning) = member.warning() {
-        plan.reporter.confirm(warning, "Back it up anyway?", plan.yes)?;
+        settings.reporter.confirm(warning, "Back it up anyway?", settings.yes)?;
     }
     Ok(member.identity())
 }
@@ -109,7 +110,7 @@ pub(super) fn addresses(map: &v1::ClusterMap) -> Vec<Vec<String>> {
 struct RateLimiter {
     began: Instant,
     bytes: u64,
-    plan: Plan,
+    settings: BackupSettings,
     progress: ProgressBar,
 }
 
@@ -120,7 +121,7 @@ impl RateLimiter {
         if self.progress.length() < Some(self.bytes) {
             self.progress.set_length(self.bytes + self.bytes / 4);
         }
-        if let Some(limit) = self.plan.mib_per_second {
+        if let Some(limit) = self.settings.mib_per_second {
             let due = self.bytes / u64::from(limit).max(1) * 1_000 / (1 << 20);
             let due = self.began + Duration::from_millis(due);
             tokio::time::sleep_until(due.into()).await;

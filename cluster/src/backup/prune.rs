@@ -41,7 +41,7 @@ pub struct Policy {
 
 /// The files to delete.
 #[derive(Debug)]
-pub struct Plan<'a> {
+pub struct Deletions<'a> {
     catalog: &'a Catalog,
     kept: Vec<&'a Backup>,
     branches: Vec<String>,
@@ -75,7 +75,7 @@ fn ranked(catalog: &Catalog) -> Vec<&Backup> {
     ranked.into_iter().map(|(_, backup)| backup).collect()
 }
 
-impl<'a> Plan<'a> {
+impl<'a> Deletions<'a> {
     pub fn of(catalog: &'a Catalog, policy: Policy, now: Timestamp) -> Self {
         let age = |time| now.duration_since(time);
         let age_max = policy.keep_days.map(|days| SignedDuration::from_hours(24 * i64::from(days)));
@@ -195,16 +195,16 @@ pub(crate) async fn prune(
 ) -> anyhow::Result<Pruned> {
     let (mut catalog, now) = (Catalog::read(&Location::open(location)?).await?, Timestamp::now());
     catalog.check_sizes().await?;
-    if !Plan::of(&catalog, policy, now).backups.is_empty() {
+    if !Deletions::of(&catalog, policy, now).backups.is_empty() {
         Box::pin(check_newest(&mut catalog)).await;
     }
-    let plan = Plan::of(&catalog, policy, now);
-    let mut summary = plan.summary();
+    let deletions = Deletions::of(&catalog, policy, now);
+    let mut summary = deletions.summary();
     let api_files = Pruning::of(&catalog, &summary.deleted, now).await?;
     summary.bytes_deleted += api_files.bytes;
     if !dry_run {
         api_files.carry_out().await?;
-        plan.carry_out().await?;
+        deletions.carry_out().await?;
     }
     let problems = catalog.unreadable.iter().cloned().chain(catalog.damage()).collect();
     Ok(Pruned { dry_run, summary, problems })

@@ -7,7 +7,7 @@ use anyhow::Context as _;
 use serde::Serialize;
 
 use crate::admin;
-use crate::backup::create::{Plan, create};
+use crate::backup::create::{BackupSettings, create};
 use crate::backup::destination::{self, Destination};
 use crate::backup::{Manifest, api_files, survivor};
 use crate::context::Context;
@@ -39,8 +39,11 @@ pub(crate) struct Created {
 
 pub(crate) async fn save(args: &CreateArgs, context: &Context) -> anyhow::Result<Created> {
     let began = Instant::now();
-    let plan =
-        Plan { mib_per_second: args.mib_per_second, reporter: context.reporter, yes: args.yes };
+    let settings = BackupSettings {
+        mib_per_second: args.mib_per_second,
+        reporter: context.reporter,
+        yes: args.yes,
+    };
     let destination =
         Destination::open(&args.destination, api_files::Source::new(context, &args.api_files))
             .await?;
@@ -56,7 +59,7 @@ pub(crate) async fn save(args: &CreateArgs, context: &Context) -> anyhow::Result
         survivor::create(&args.survivor, &endpoints, destination, context.reporter).await?
     } else {
         let map = admin::map(&context.endpoints()?).await?;
-        create(&context.connect().await?, &map, destination, &plan).await?
+        create(&context.connect().await?, &map, destination, &settings).await?
     };
     let (seconds, bytes) = (began.elapsed().as_secs_f64(), manifest.bytes());
     Ok(Created { dir, seconds, bytes, manifest })

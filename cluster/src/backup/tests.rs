@@ -13,7 +13,7 @@ use tempfile::TempDir;
 use super::catalog::{Catalog, name_at};
 use super::keys::{Identities, Recipients};
 use super::log_archive::{Archive, Covered, FOLDER, Segment};
-use super::prune::{Plan, Policy};
+use super::prune::{Deletions, Policy};
 use super::time::{At, from_ms, to_ms};
 use super::*;
 
@@ -120,7 +120,7 @@ impl Place {
     /// Returns the days of the backups that are left, and the first indexes of the segments.
     async fn prune(&self, day: u64, days: Option<u16>, last: Option<u32>) -> [Vec<u64>; 2] {
         let (catalog, policy) = (self.catalog().await, Policy { keep_days: days, keep_last: last });
-        Plan::of(&catalog, policy, from_ms(day * DAY_MS)).carry_out().await.unwrap();
+        Deletions::of(&catalog, policy, from_ms(day * DAY_MS)).carry_out().await.unwrap();
         let left = self.catalog().await;
         [
             left.backups.iter().map(|it| to_ms(it.manifest.began) / DAY_MS).collect(),

@@ -41,7 +41,7 @@ pub struct ApiProcess {
 
 /// Settings that are fixed when the cluster begins.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub struct Plan {
+pub struct PlaygroundPlan {
     /// The cluster's id: 32 hexadecimal digits.
     pub cluster: String,
     pub nodes: u64,
@@ -65,7 +65,7 @@ pub struct Plan {
     pub tls: bool,
 }
 
-impl Plan {
+impl PlaygroundPlan {
     pub fn grpc(&self, node: u64) -> String {
         format!("127.0.0.1:{}", u64::from(self.grpc_port) + node - 1)
     }
@@ -90,7 +90,7 @@ pub fn read(directory: &Directory) -> anyhow::Result<Option<Running>> {
     read_json(&directory.state())
 }
 
-pub fn read_plan(directory: &Directory) -> anyhow::Result<Option<Plan>> {
+pub fn read_plan(directory: &Directory) -> anyhow::Result<Option<PlaygroundPlan>> {
     read_json(&directory.plan())
 }
 
@@ -98,7 +98,7 @@ pub fn write(directory: &Directory, running: &Running) -> anyhow::Result<()> {
     write_json(&directory.state(), running)
 }
 
-pub fn write_plan(directory: &Directory, plan: &Plan) -> anyhow::Result<()> {
+pub fn write_plan(directory: &Directory, plan: &PlaygroundPlan) -> anyhow::Result<()> {
     write_json(&directory.plan(), plan)
 }
 

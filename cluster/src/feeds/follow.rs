@@ -30,7 +30,7 @@ pub trait Work: Send {
 
 /// Name of the consumer, and the changes that it follows.
 #[derive(Clone, Copy, Debug)]
-pub struct Plan<'a> {
+pub struct Subscription<'a> {
     /// Name of the consumer for which shards keep their feeds.
     pub name: &'a str,
     /// A new consumer begins after this revision; `None`: with the next change.
@@ -50,20 +50,21 @@ pub struct Followed<W> {
 /// Works for all shards at once. `begin` makes a worker for each.
 pub async fn follow<W: Work>(
     client: &Client,
-    plan: Plan<'_>,
+    subscription: Subscription<'_>,
     stop: &watch::Sender<bool>,
     mut begin: impl FnMut(ShardId) -> anyhow::Result<W>,
 ) -> anyhow::Result<Vec<Followed<W>>> {
     let holder = format!("rowctl-{}-{:016x}", std::process::id(), rand::random::<u64>());
-    let consumer = Consumer { name: plan.name.to_owned(), holder, lease: LEASE };
+    let consumer = Consumer { name: subscription.name.to_owned(), holder, lease: LEASE };
     let mut followers = Vec::new();
     for shard in (0..client.shard_count()).map(ShardId) {
         let work = begin(shard)?;
-        let registered = client.register_consumer(shard, plan.name, plan.begin).await;
+        let registered =
+            client.register_consumer(shard, subscription.name, subscription.begin).await;
         let registered = registered.context("register the feed consumer")?;
         followers.push(Follower {
             followed: Followed { shard, revision: registered.value.position, work },
-            until: plan.once.then_some(registered.at.revision),
+            until: subscription.once.then_some(registered.at.revision),
             done: Arc::new(Notify::new()),
         });
     }

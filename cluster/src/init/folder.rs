@@ -11,7 +11,7 @@ use rowlock_tls::{Identity, Role};
 use serde::{Deserialize, Serialize};
 
 use super::file::Service;
-use super::plan::{Machine, Plan};
+use super::plan::{ClusterPlan, Machine};
 use super::settings::{API_KEYS, RECIPIENTS, Settings};
 use crate::admin::certs::{self, Authority, CA_DAYS, DAYS, Listed, State, write_secret};
 use crate::backup::keys;
@@ -44,7 +44,7 @@ pub(super) struct Founder {
 
 impl Record {
     /// Describes a new cluster, which has `shards` unless the plan says otherwise.
-    pub(super) fn new(plan: &Plan, shards: usize) -> anyhow::Result<Self> {
+    pub(super) fn new(plan: &ClusterPlan, shards: usize) -> anyhow::Result<Self> {
         plan.check_node_ids()?;
         let founder = |it: &Machine| {
             let data = Settings::new(plan, it).data;
@@ -62,7 +62,7 @@ impl Record {
     /// Reads a folder's record, gives the plan's nodes their ids, and refuses a plan that contradicts it.
     pub(super) fn read(
         dir: &Path,
-        plan: &mut Plan,
+        plan: &mut ClusterPlan,
         warnings: &mut Vec<String>,
     ) -> anyhow::Result<Self> {
         let path = dir.join(RECORD);
@@ -144,7 +144,7 @@ pub(super) fn of_machine(dir: &Path, machine: &Machine) -> PathBuf {
 }
 
 /// Returns the operator's way to the cluster.
-pub(super) fn context(dir: &Path, plan: &Plan) -> Entry {
+pub(super) fn context(dir: &Path, plan: &ClusterPlan) -> Entry {
     let file = |name: &str| Some(dir.join("certs").join(name));
     Entry {
         data: None,
@@ -156,7 +156,7 @@ pub(super) fn context(dir: &Path, plan: &Plan) -> Entry {
 }
 
 /// Gives a new folder its CA, and the keys that no backup has supplied.
-pub(super) fn create(dir: &Path, plan: &Plan, record: &Record) -> anyhow::Result<()> {
+pub(super) fn create(dir: &Path, plan: &ClusterPlan, record: &Record) -> anyhow::Result<()> {
     let (authority, _) = Authority::create(&dir.join("certs"), &record.cluster, CA_DAYS)?;
     authority.issue(&authority.identity(Role::Operator, OPERATOR)?, &[], DAYS)?;
     for path in API_KEYS.map(|key| dir.join(format!("keys/{key}.key"))) {
@@ -179,7 +179,7 @@ pub(super) struct Attached {
 /// Writes each machine's folder anew, and issues the certificates that are missing.
 pub(super) fn write_machines(
     dir: &Path,
-    plan: &Plan,
+    plan: &ClusterPlan,
     record: &Record,
     attached: &Attached,
 ) -> anyhow::Result<()> {

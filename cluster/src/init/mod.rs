@@ -36,7 +36,7 @@ use serde::Serialize;
 
 use self::file::{File, Service};
 use self::folder::{Attached, BACKUP_KEY, RECORD, Record};
-use self::plan::Plan;
+use self::plan::ClusterPlan;
 use crate::backup::keys::Recipients;
 use crate::context::overriding_variable;
 use crate::context::saved::Contexts;
@@ -150,8 +150,8 @@ pub(crate) async fn init(args: &Args, reporter: Reporter) -> anyhow::Result<Writ
 }
 
 /// Checks a cluster file, and reads the files that it names relative to `base`.
-fn check(text: &str, base: &Path, reporter: Reporter) -> anyhow::Result<(Plan, Attached)> {
-    let plan = Plan::new(File::parse(text)?)?;
+fn check(text: &str, base: &Path, reporter: Reporter) -> anyhow::Result<(ClusterPlan, Attached)> {
+    let plan = ClusterPlan::new(File::parse(text)?)?;
     settings::check(&plan, reporter)?;
     let api_files = settings::attachments(&plan, base)?;
     let given = &plan.file.backup.recipients;
@@ -164,7 +164,7 @@ fn check(text: &str, base: &Path, reporter: Reporter) -> anyhow::Result<(Plan, A
 async fn create(
     args: &Args,
     dir: &Path,
-    (plan, attached): (&Plan, &Attached),
+    (plan, attached): (&ClusterPlan, &Attached),
     warnings: &mut Vec<String>,
     reporter: Reporter,
 ) -> anyhow::Result<Record> {
@@ -202,7 +202,7 @@ async fn create(
 /// Adds the cluster's context and selects it. Returns false if the folder is not new, and the context exists.
 fn add_context(
     dir: &Path,
-    plan: &Plan,
+    plan: &ClusterPlan,
     is_new: bool,
     warnings: &mut Vec<String>,
 ) -> anyhow::Result<bool> {

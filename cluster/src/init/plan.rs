@@ -1,6 +1,6 @@
 //! Checks a cluster file, and fills in its defaults.
 //!
-//! Invariant: names, addresses and directories of a [`Plan`] have no character that a shell or systemd interprets.
+//! Invariant: names, addresses and directories of a [`ClusterPlan`] have no character that a shell or systemd interprets.
 //! Other text has no control character, or goes only into TOML.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -27,7 +27,7 @@ const VARIABLES: &str = "AWS_ENDPOINT_URL AWS_REGION AWS_ACCESS_KEY_ID AWS_SECRE
     AWS_WEB_IDENTITY_TOKEN_FILE ROWLOCK_STORE_RETRY_SECONDS ROWLOCK_LOG";
 const LOOPBACK: &str = "localhost";
 
-pub(super) struct Plan {
+pub(super) struct ClusterPlan {
     pub(super) file: File,
     pub(super) machines: Vec<Machine>,
     pub(super) replicas: usize,
@@ -172,7 +172,7 @@ fn check_place(place: &str, env: &Variables, table: &str) -> anyhow::Result<()> 
     open_bucket(place, env).map(drop).with_context(|| format!("with the variables in {table}"))
 }
 
-impl Plan {
+impl ClusterPlan {
     pub(super) fn new(file: File) -> anyhow::Result<Self> {
         check_name(&file.name).context("name")?;
         check_name(&file.install.user).context("install.user")?;

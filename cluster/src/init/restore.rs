@@ -7,7 +7,7 @@ use rowlock_location::Location;
 
 use super::file::{Service, Variables};
 use super::folder;
-use super::plan::{Plan, is_bucket, open_bucket};
+use super::plan::{ClusterPlan, is_bucket, open_bucket};
 use super::settings::{RECIPIENTS, variables};
 use crate::admin::diagnosis::facts::quoted;
 use crate::backup::api_files::{Saved, Targets};
@@ -49,7 +49,7 @@ pub(super) struct Args {
 /// Puts the old keys and the script into `dir`, and returns the number of shards that the backup has.
 pub(super) async fn prepare(
     args: &Args,
-    plan: &Plan,
+    plan: &ClusterPlan,
     dir: &Path,
     warnings: &mut Vec<String>,
     reporter: Reporter,
@@ -120,14 +120,14 @@ const fn time(source: &source::Args) -> Option<jiff::Timestamp> {
 }
 
 /// Machines that have a role need no access key in the file. The operator's own then opens the bucket.
-fn credentials(plan: &Plan) -> Variables {
+fn credentials(plan: &ClusterPlan) -> Variables {
     let given = &plan.file.backup.env;
     let own = std::env::vars_os().filter(|_| !given.contains_key(ACCESS_KEY));
     let own = own.filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
     own.chain(given.clone()).collect()
 }
 
-fn script(plan: &Plan, place: &str, source: &source::Args) -> anyhow::Result<String> {
+fn script(plan: &ClusterPlan, place: &str, source: &source::Args) -> anyhow::Result<String> {
     let path = |path: &Path| path.to_string_lossy().into_owned();
     let context = folder::context(Path::new("$here"), plan);
     let mut words = vec![format!(

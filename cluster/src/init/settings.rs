@@ -13,7 +13,7 @@ use toml::Value;
 
 use super::file::Service;
 use super::folder::Record;
-use super::plan::{Machine, Plan, is_bucket};
+use super::plan::{ClusterPlan, Machine, is_bucket};
 use crate::backup::service;
 use crate::process;
 use crate::reporter::Reporter;
@@ -42,14 +42,14 @@ pub(super) fn variables<K: AsRef<str>, V: AsRef<str>>(
 
 /// A machine with its places on its host.
 pub(super) struct Settings<'a> {
-    pub(super) plan: &'a Plan,
+    pub(super) plan: &'a ClusterPlan,
     pub(super) machine: &'a Machine,
     pub(super) config: String,
     pub(super) data: String,
 }
 
 impl<'a> Settings<'a> {
-    pub(super) fn new(plan: &'a Plan, machine: &'a Machine) -> Self {
+    pub(super) fn new(plan: &'a ClusterPlan, machine: &'a Machine) -> Self {
         let own = |dir: &str| match machine.shares_host {
             true => format!("{}/machine-{}", dir.trim_end_matches('/'), machine.name),
             false => dir.trim_end_matches('/').to_owned(),
@@ -123,7 +123,7 @@ impl<'a> Settings<'a> {
 
     /// API servers get the bucket's credentials only if they need them.
     pub(super) fn api_variables(&self) -> String {
-        let Plan { file, pictures, .. } = self.plan;
+        let ClusterPlan { file, pictures, .. } = self.plan;
         let shared = pictures.as_deref().is_some_and(is_bucket).then_some(&file.backup.env);
         format!("{HEADER}{}", variables(file.api.env.as_ref().or(shared).into_iter().flatten()))
     }
@@ -144,7 +144,7 @@ impl<'a> Settings<'a> {
 }
 
 /// Returns the flag, variable and value of each setting of `backup run` that the file has.
-fn schedule(plan: &Plan) -> impl Iterator<Item = (&'static str, &'static str, String)> {
+fn schedule(plan: &ClusterPlan) -> impl Iterator<Item = (&'static str, &'static str, String)> {
     let backup = &plan.file.backup;
     let all = [
         ("backup-every", "ROWLOCK_BACKUP_EVERY", backup.every.clone()),
@@ -154,18 +154,18 @@ fn schedule(plan: &Plan) -> impl Iterator<Item = (&'static str, &'static str, St
     all.into_iter().filter_map(|(flag, variable, value)| Some((flag, variable, value?)))
 }
 
-fn api_text(plan: &Plan, name: &str) -> Option<String> {
+fn api_text(plan: &ClusterPlan, name: &str) -> Option<String> {
     plan.file.api.settings.get(name)?.as_str().map(str::to_owned)
 }
 
 /// The servers of one host share the ledger of test payments.
-fn ledger(plan: &Plan) -> Option<String> {
+fn ledger(plan: &ClusterPlan) -> Option<String> {
     let default = format!("{}/sandbox/ledger.jsonl", plan.file.install.data_dir);
     api_text(plan, "sandbox-ledger").or_else(|| plan.uses_sandbox().then_some(default))
 }
 
 /// Returns the directories that a service writes to besides its own data, each with its setting.
-pub(super) fn shared_dirs(plan: &Plan, service: Service) -> Vec<(&'static str, String)> {
+pub(super) fn shared_dirs(plan: &ClusterPlan, service: Service) -> Vec<(&'static str, String)> {
     let parent = |file: String| file.rsplit_once('/').map_or(&*file, |it| it.0).to_owned();
     let places = match service {
         Service::Node => Vec::new(),
@@ -191,7 +191,10 @@ fn attachment<'a>(name: &str, value: &'a Value) -> Option<&'a Path> {
 }
 
 /// Reads those files, by the names of their settings.
-pub(super) fn attachments(plan: &Plan, base: &Path) -> anyhow::Result<BTreeMap<String, String>> {
+pub(super) fn attachments(
+    plan: &ClusterPlan,
+    base: &Path,
+) -> anyhow::Result<BTreeMap<String, String>> {
     let mut files = BTreeMap::new();
     for (name, value) in &plan.file.api.settings {
         let Some(path) = attachment(name, value).map(|it| base.join(it)) else { continue };
@@ -219,7 +222,7 @@ fn check_unreserved(name: &str, reserved: &str) -> anyhow::Result<()> {
     Ok(())
 }
 
-fn node_flags(plan: &Plan) -> anyhow::Result<Vec<String>> {
+fn node_flags(plan: &ClusterPlan) -> anyhow::Result<Vec<String>> {
     let flag = |(name, value): (&String, &Value)| {
         check_unreserved(name, NODE_RESERVED)?;
         match value {
@@ -234,7 +237,7 @@ fn node_flags(plan: &Plan) -> anyhow::Result<Vec<String>> {
 }
 
 /// Refuses settings with which a service would not start.
-pub(super) fn check(plan: &Plan, reporter: Reporter) -> anyhow::Result<()> {
+pub(super) fn check(plan: &ClusterPlan, reporter: Reporter) -> anyhow::Result<()> {
     check_backup(plan).context("[backup]")?;
     let mut flags = node_flags(plan).context("[node]")?;
     if !flags.is_empty() {
@@ -259,7 +262,7 @@ pub(super) fn check(plan: &Plan, reporter: Reporter) -> anyhow::Result<()> {
     })
 }
 
-fn check_backup(plan: &Plan) -> anyhow::Result<()> {
+fn check_backup(plan: &ClusterPlan) -> anyhow::Result<()> {
     let command = service::Args::augment_args(clap::Command::new("run"));
     let flags = schedule(plan).map(|(flag, _, value)| format!("--{flag}={value}"));
     let line = ["run".to_owned(), plan.file.backup.location.clone()].into_iter().chain(flags);

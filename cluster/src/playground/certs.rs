@@ -6,7 +6,7 @@ use rowlock_tls::{Files, Role};
 
 use crate::admin::certs::Authority;
 use crate::context::Directory;
-use crate::context::state::{OPERATOR, OperatorFiles, Plan};
+use crate::context::state::{OPERATOR, OperatorFiles, PlaygroundPlan};
 
 /// Name in the certificate that all API servers share.
 pub const API: &str = "playground";
@@ -15,7 +15,7 @@ const CA_DAYS: u32 = 3650;
 const DAYS: u32 = 3650;
 
 /// Makes the certificates that don't exist yet.
-pub fn ensure(directory: &Directory, plan: &Plan) -> anyhow::Result<()> {
+pub fn ensure(directory: &Directory, plan: &PlaygroundPlan) -> anyhow::Result<()> {
     let (authority, _) = Authority::create(&directory.certs(), &plan.cluster, CA_DAYS)?;
     let hosts = ["127.0.0.1".to_owned(), "localhost".to_owned()];
     for node in 1..=plan.nodes {
@@ -27,7 +27,7 @@ pub fn ensure(directory: &Directory, plan: &Plan) -> anyhow::Result<()> {
 }
 
 /// Returns the TLS flags of a process of the playground.
-pub fn flags(directory: &Directory, plan: &Plan, role: Role, name: &str) -> Vec<String> {
+pub fn flags(directory: &Directory, plan: &PlaygroundPlan, role: Role, name: &str) -> Vec<String> {
     if !plan.tls {
         return Vec::new();
     }

@@ -11,7 +11,7 @@ use tokio::net::TcpStream;
 
 use super::{certs, isolation, ports, secrets, stop};
 use crate::backup::{Manifest, restore, source};
-use crate::context::state::{self, ApiProcess, NodeProcess, Plan, Running};
+use crate::context::state::{self, ApiProcess, NodeProcess, PlaygroundPlan, Running};
 use crate::context::{Context, Directory};
 use crate::error::{Usage, usage};
 use crate::reporter::Reporter;
@@ -62,7 +62,7 @@ pub struct Request {
 
 impl Request {
     /// Returns the variables that API servers must not inherit; `None` if they may call the outside.
-    fn isolation(&self, plan: &Plan) -> Option<Vec<String>> {
+    fn isolation(&self, plan: &PlaygroundPlan) -> Option<Vec<String>> {
         (plan.restored && !self.allow_outbound)
             .then(|| isolation::withheld_variables(self.rate_limit_store.is_some()))
     }
@@ -126,7 +126,7 @@ pub async fn start(
 }
 
 /// The plan of a cluster that was begun here earlier, or a new one.
-fn plan(directory: &Directory, request: &Request) -> anyhow::Result<Plan> {
+fn plan(directory: &Directory, request: &Request) -> anyhow::Result<PlaygroundPlan> {
     if let Some(mut plan) = state::read_plan(directory)? {
         if plan.restoring || request.restore.is_some() {
             usage!(
@@ -162,7 +162,7 @@ fn plan(directory: &Directory, request: &Request) -> anyhow::Result<Plan> {
     }
     let saved = request.restore.as_ref().map(|dir| Manifest::read(dir)).transpose()?;
     let saved = saved.map(|saved| u32::try_from(saved.shards.len())).transpose()?;
-    let plan = Plan {
+    let plan = PlaygroundPlan {
         cluster: hex::encode(rand::random::<[u8; 16]>()),
         nodes: request.nodes,
         shards: request.shards.or(saved).unwrap_or(u32::try_from(request.nodes)?),
@@ -181,7 +181,7 @@ fn plan(directory: &Directory, request: &Request) -> anyhow::Result<Plan> {
 async fn start_all(
     directory: &Directory,
     request: &Request,
-    plan: &mut Plan,
+    plan: &mut PlaygroundPlan,
     running: &mut Running,
     reporter: Reporter,
 ) -> anyhow::Result<()> {
@@ -230,7 +230,7 @@ async fn start_all(
 
 async fn spawn_node(
     directory: &Directory,
-    plan: &Plan,
+    plan: &PlaygroundPlan,
     id: u64,
     initial_version: Option<u32>,
 ) -> anyhow::Result<u32> {
@@ -260,7 +260,7 @@ async fn spawn_node(
 
 async fn spawn_api(
     directory: &Directory,
-    plan: &Plan,
+    plan: &PlaygroundPlan,
     http: &str,
     number: usize,
     request: &Request,
@@ -350,7 +350,7 @@ async fn ready(addr: &str) -> anyhow::Result<()> {
 }
 
 /// Waits until every shard answers a linearizable query.
-async fn serving(directory: &Directory, plan: &Plan) -> anyhow::Result<()> {
+async fn serving(directory: &Directory, plan: &PlaygroundPlan) -> anyhow::Result<()> {
     let config = Config {
         endpoints: plan.endpoints(),
         call_timeout: SERVE_WAIT,

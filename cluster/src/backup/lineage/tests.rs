@@ -13,7 +13,7 @@ use super::*;
 use crate::backup::catalog::{Catalog, name_at};
 use crate::backup::keys::Recipients;
 use crate::backup::log_archive::{Archive, Covered, FOLDER, Segment};
-use crate::backup::prune::{Plan, Policy};
+use crate::backup::prune::{Deletions, Policy};
 use crate::backup::switch::{End, Seal, Successor, Switch};
 use crate::backup::time::{At, from_ms, to_ms};
 use crate::backup::{MANIFEST, Manifest, SUMS, Shard, file_of, source};
@@ -184,7 +184,7 @@ impl World {
     async fn prune(&mut self) {
         let (catalog, policy) =
             (self.catalog().await, Policy { keep_days: None, keep_last: Some(1) });
-        Plan::of(&catalog, policy, self.tick()).carry_out().await.unwrap();
+        Deletions::of(&catalog, policy, self.tick()).carry_out().await.unwrap();
     }
 
     /// Returns the number of the cluster that is restored, and its last index.

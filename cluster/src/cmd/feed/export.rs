@@ -7,7 +7,7 @@ use rowlock_location::Location;
 
 use crate::cmd::output::Output;
 use crate::context::Context;
-use crate::feeds::analytics::{self, Exported, Plan};
+use crate::feeds::analytics::{self, ExportSettings, Exported};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
@@ -38,9 +38,16 @@ pub(super) struct Args {
 pub(super) async fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     let Args { dir, name, once, every, copy_to, visits, subtract_exits } = args;
     let bucket = copy_to.as_deref().map(Location::bucket).transpose()?;
-    let plan =
-        Plan { dir, name, once, every: Duration::from_secs(every), bucket, visits, subtract_exits };
-    let exported = analytics::run(context, &plan).await?;
+    let settings = ExportSettings {
+        dir,
+        name,
+        once,
+        every: Duration::from_secs(every),
+        bucket,
+        visits,
+        subtract_exits,
+    };
+    let exported = analytics::run(context, &settings).await?;
     let text = |it: &Exported| format!("{} changes read, {} files written", it.changes, it.files);
     output.show(&exported, text)?;
     Ok(true)

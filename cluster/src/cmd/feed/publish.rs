@@ -9,8 +9,8 @@ use crate::context::Context;
 use crate::error::usage;
 use crate::feeds::publish::kafka::{Kafka, Mechanism, Topics};
 use crate::feeds::publish::{
-    self, Access, Broker, DeadLetters, Failover, Login, Nats, Plan, Published, Tls, republish,
-    service,
+    self, Access, Broker, DeadLetters, Failover, Login, Nats, PublishSettings, Published, Tls,
+    republish, service,
 };
 use crate::socket::Server;
 use crate::table::{row, table};
@@ -161,13 +161,13 @@ pub(super) struct Args {
 pub(super) async fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     let Args { target, name, once, dead_letters, metrics_listen } = args;
     let connect = target.broker()?;
-    let plan = Plan {
+    let settings = PublishSettings {
         name: name.unwrap_or_else(|| target.name()),
         once,
         dead_letters: DeadLetters::new(dead_letters),
         metrics: Arc::default(),
     };
-    let published = service::run(context, &plan, connect, metrics_listen).await?;
+    let published = service::run(context, &settings, connect, metrics_listen).await?;
     output.show(&published, |published| text(published))?;
     Ok(true)
 }

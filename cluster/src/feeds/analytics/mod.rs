@@ -74,7 +74,7 @@ pub struct Row {
 
 /// Settings of an export.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct ExportSettings {
     pub dir: PathBuf,
     /// Name of the consumer for which shards keep their feeds.
     pub name: String,
@@ -100,24 +100,25 @@ pub struct Exported {
 /// Follows the feeds, and writes files now and then, until `stop` says so.
 pub async fn export(
     client: &Client,
-    plan: &Plan,
+    settings: &ExportSettings,
     stop: &watch::Sender<bool>,
 ) -> anyhow::Result<Exported> {
-    let _lock = own(&plan.dir, client.map().cluster)?;
+    let _lock = own(&settings.dir, client.map().cluster)?;
     let stale = Stale::default();
-    let feeds = follow::Plan { name: &plan.name, begin: Some(0), once: plan.once };
+    let feeds = follow::Subscription { name: &settings.name, begin: Some(0), once: settings.once };
     let begin = |shard| {
-        let journal = Journal::open(&plan.dir, shard)?;
+        let journal = Journal::open(&settings.dir, shard)?;
         stale.add(journal.days()?.into_iter().map(|day| (day, shard)));
-        let reader = Reader::new(client, plan.subtract_exits);
+        let reader = Reader::new(client, settings.subtract_exits);
         Ok(Exporter { reader, journal, stale: stale.clone(), changes: 0 })
     };
     let (ended, mut end) = watch::channel(false);
     let writing = async {
         let mut files = 0;
         loop {
-            let is_last = tokio::time::timeout(plan.every, end.wait_for(|&end| end)).await.is_ok();
-            match write(client, plan, &stale).await {
+            let is_last =
+                tokio::time::timeout(settings.every, end.wait_for(|&end| end)).await.is_ok();
+            match write(client, settings, &stale).await {
                 Ok(written) => files += written,
                 Err(error) if is_last => return Err(error),
                 // These files are tried again with the next ones.
@@ -139,35 +140,35 @@ pub async fn export(
 }
 
 /// Writes the files that are out of date. Returns their number.
-async fn write(client: &Client, plan: &Plan, stale: &Stale) -> anyhow::Result<usize> {
+async fn write(client: &Client, settings: &ExportSettings, stale: &Stale) -> anyhow::Result<usize> {
     let mut files = 0;
     let mut rest = stale.take();
     while let Some((day, shard)) = rest.pop_first() {
-        if let Err(error) = write_steps(plan, &day, shard).await {
+        if let Err(error) = write_steps(settings, &day, shard).await {
             rest.insert((day, shard));
             stale.add(rest);
             return Err(error);
         }
         files += 1;
     }
-    if let Some(visits) = &plan.visits {
-        files += visits::write(client, plan, visits).await?;
+    if let Some(visits) = &settings.visits {
+        files += visits::write(client, settings, visits).await?;
     }
     Ok(files)
 }
 
-async fn write_steps(plan: &Plan, day: &str, shard: ShardId) -> anyhow::Result<()> {
-    let file = file(&plan.dir, day, &format!("shard-{:04}", shard.0));
-    let (dir, day, to) = (plan.dir.clone(), day.to_owned(), file.clone());
+async fn write_steps(settings: &ExportSettings, day: &str, shard: ShardId) -> anyhow::Result<()> {
+    let file = file(&settings.dir, day, &format!("shard-{:04}", shard.0));
+    let (dir, day, to) = (settings.dir.clone(), day.to_owned(), file.clone());
     let write = move || table::write(&to, journal::rows(&dir, &day, shard)?);
     tokio::task::spawn_blocking(write).await??;
-    copy(plan, &file).await
+    copy(settings, &file).await
 }
 
 /// Copies a file to the object store, if there is one.
-async fn copy(plan: &Plan, file: &Path) -> anyhow::Result<()> {
-    let Some(bucket) = &plan.bucket else { return Ok(()) };
-    let name = file.strip_prefix(&plan.dir)?.to_string_lossy().into_owned();
+async fn copy(settings: &ExportSettings, file: &Path) -> anyhow::Result<()> {
+    let Some(bucket) = &settings.bucket else { return Ok(()) };
+    let name = file.strip_prefix(&settings.dir)?.to_string_lossy().into_owned();
     bucket.put(&name, tokio::fs::read(file).await?).await
 }
 
@@ -223,14 +224,14 @@ impl Work for Exporter {
     }
 }
 
-/// Exports until a signal or, if the plan says so, until it has caught up.
-pub(crate) async fn run(context: &Context, plan: &Plan) -> anyhow::Result<Exported> {
+/// Exports until a signal or, if the settings say so, until it has caught up.
+pub(crate) async fn run(context: &Context, settings: &ExportSettings) -> anyhow::Result<Exported> {
     let mut signals = Signals::catch()?;
     let client = context.connect().await?;
-    if !plan.once {
+    if !settings.once {
         context
             .reporter
-            .note(&format!("exporting to {}; press Ctrl-C to stop", plan.dir.display()));
+            .note(&format!("exporting to {}; press Ctrl-C to stop", settings.dir.display()));
     }
-    signals.stop_gracefully(async |stop| export(&client, plan, stop).await).await
+    signals.stop_gracefully(async |stop| export(&client, settings, stop).await).await
 }

@@ -9,7 +9,7 @@ use anyhow::Context as _;
 use rowlock_client::{Client, Error};
 use serde::Deserialize;
 
-use super::{Plan, Row, copy, file, table};
+use super::{ExportSettings, Row, copy, file, table};
 
 /// Increase of a count, as an API server writes it.
 #[derive(Debug, Deserialize)]
@@ -27,13 +27,17 @@ struct Line {
 ///
 /// A file's modification time says up to when its counts have reached the bucket, so that the next export repeats a
 /// copy that failed or was interrupted.
-pub(super) async fn write(client: &Client, plan: &Plan, visits: &Path) -> anyhow::Result<usize> {
+pub(super) async fn write(
+    client: &Client,
+    settings: &ExportSettings,
+    visits: &Path,
+) -> anyhow::Result<usize> {
     let mut files = 0;
     let read = || format!("read {}", visits.display());
     for entry in fs::read_dir(visits).with_context(read)? {
         let entry = entry?;
         let (day, to) = (entry.file_name().to_string_lossy().into_owned(), entry.path());
-        let to_file = file(&plan.dir, &day, "visits");
+        let to_file = file(&settings.dir, &day, "visits");
         let written = fs::metadata(&to_file).and_then(|it| it.modified()).ok();
         let sources: Vec<_> = fs::read_dir(&to).with_context(read)?.collect::<Result<_, _>>()?;
         let mut is_new = false;
@@ -62,7 +66,7 @@ pub(super) async fn write(client: &Client, plan: &Plan, visits: &Path) -> anyhow
         table::write(&to_file, rows.into_iter().map(Ok))?;
         let set_time = |time| fs::File::open(&to_file)?.set_modified(time);
         set_time(UNIX_EPOCH)?;
-        copy(plan, &to_file).await?;
+        copy(settings, &to_file).await?;
         set_time(began)?;
         files += 1;
     }

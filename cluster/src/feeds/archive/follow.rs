@@ -22,7 +22,7 @@ const LEASE: Duration = Duration::from_secs(15);
 
 /// Settings for filling an archive.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct ArchiveSettings {
     /// Name of the consumer for which shards keep their feeds.
     pub name: String,
     /// Ends once all changes from before the start are archived.
@@ -44,21 +44,21 @@ pub struct Followed {
 pub async fn follow(
     client: &Client,
     archive: &Archive,
-    plan: &Plan,
+    settings: &ArchiveSettings,
     stop: &watch::Sender<bool>,
 ) -> anyhow::Result<Vec<Followed>> {
     let holder = format!("rowctl-{}-{:016x}", std::process::id(), rand::random::<u64>());
-    let consumer = Consumer { name: plan.name.clone(), holder, lease: LEASE };
+    let consumer = Consumer { name: settings.name.clone(), holder, lease: LEASE };
     let mut shards = Vec::new();
     for shard in (0..client.shard_count()).map(ShardId) {
         let dir = archive.shard(shard);
         let opened = Writer::open(&dir).with_context(|| format!("open {}", dir.display()))?;
         let last = opened.last();
         // From here on, the feed keeps all changes that the archive lacks.
-        let registered = client.register_consumer(shard, &plan.name, Some(last)).await;
+        let registered = client.register_consumer(shard, &settings.name, Some(last)).await;
         let registered = registered.context("register the feed consumer")?;
         let newest = registered.at.revision;
-        plan.progress.inc_length(newest.saturating_sub(last));
+        settings.progress.inc_length(newest.saturating_sub(last));
         shards.push(Follower {
             client: client.clone(),
             shard,
@@ -67,15 +67,15 @@ pub async fn follow(
             last,
             acknowledged: registered.value.position,
             written: 0,
-            until: plan.once.then_some(newest),
+            until: settings.once.then_some(newest),
             done: Arc::new(Notify::new()),
             failed: None,
-            progress: plan.progress.clone(),
+            progress: settings.progress.clone(),
         });
     }
     let all = shards.iter_mut().map(|follower| run(follower, &consumer, stop));
     let ended = futures_util::future::join_all(all).await;
-    plan.progress.finish_and_clear();
+    settings.progress.finish_and_clear();
     ended.into_iter().collect::<anyhow::Result<()>>()?;
     shards.into_iter().map(Follower::end).collect()
 }
@@ -237,6 +237,6 @@ pub async fn keep(
             .reporter
             .note(&format!("archiving changes in {}; press Ctrl-C to stop", dir.display()));
     }
-    let plan = Plan { name, once, progress: context.reporter.progress("changes") };
-    signals.stop_gracefully(async |stop| follow(&client, &archive, &plan, stop).await).await
+    let settings = ArchiveSettings { name, once, progress: context.reporter.progress("changes") };
+    signals.stop_gracefully(async |stop| follow(&client, &archive, &settings, stop).await).await
 }

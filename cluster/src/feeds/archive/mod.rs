@@ -28,7 +28,7 @@ use anyhow::{Context as _, bail};
 use rowlock_client::types::{Change, ShardId, Slot};
 
 pub use self::check::{Checked, check};
-pub use self::follow::{Followed, Plan, follow, keep};
+pub use self::follow::{ArchiveSettings, Followed, follow, keep};
 use self::segment::{Segment, segments};
 
 /// The archive in a directory.

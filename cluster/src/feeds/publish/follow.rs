@@ -12,7 +12,7 @@ use crate::feeds::follow::{self, Followed, Work, follow};
 
 /// Settings for publishing events.
 #[derive(Clone, Debug)]
-pub struct Plan {
+pub struct PublishSettings {
     /// Name of the consumer for which shards keep their feeds.
     pub name: String,
     /// Ends once all events from before the start are published.
@@ -35,14 +35,15 @@ pub struct Published {
 /// consumer begins with the next change.
 pub async fn publish(
     client: &Client,
-    plan: &Plan,
+    settings: &PublishSettings,
     connect: impl Fn() -> Box<dyn Broker>,
     stop: &watch::Sender<bool>,
 ) -> anyhow::Result<Vec<Published>> {
-    let feeds = follow::Plan { name: &plan.name, begin: None, once: plan.once };
+    let feeds = follow::Subscription { name: &settings.name, begin: None, once: settings.once };
     let begin = |_| {
         let (broker, writer) = (connect(), Writer::new(client));
-        let (dead_letters, metrics) = (plan.dead_letters.clone(), Arc::clone(&plan.metrics));
+        let (dead_letters, metrics) =
+            (settings.dead_letters.clone(), Arc::clone(&settings.metrics));
         Ok(Publisher { broker, writer, dead_letters, metrics, events: 0 })
     };
     let all = follow(client, feeds, stop, begin).await?;

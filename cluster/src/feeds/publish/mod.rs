@@ -33,7 +33,7 @@ pub use self::access::{Access, Login, Tls};
 pub use self::dead_letters::{DeadLetter, DeadLetters};
 pub use self::event::{Event, Writer};
 pub use self::failover::{Failover, Protocol};
-pub use self::follow::{Plan, Published, publish};
+pub use self::follow::{PublishSettings, Published, publish};
 pub use self::metrics::{Metrics, serve};
 pub use self::nats::Nats;
 

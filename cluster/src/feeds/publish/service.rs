@@ -7,12 +7,12 @@ use anyhow::Context as _;
 use tokio::net::TcpListener;
 
 use crate::context::Context;
-use crate::feeds::publish::{self, Broker, Plan, Published};
+use crate::feeds::publish::{self, Broker, PublishSettings, Published};
 use crate::signals::Signals;
 
 pub(crate) async fn run(
     context: &Context,
-    plan: &Plan,
+    settings: &PublishSettings,
     connect: impl Fn() -> Box<dyn Broker>,
     metrics_listen: Option<SocketAddr>,
 ) -> anyhow::Result<Vec<Published>> {
@@ -20,11 +20,15 @@ pub(crate) async fn run(
     if let Some(address) = metrics_listen {
         let listener = TcpListener::bind(address).await;
         let listener = listener.with_context(|| format!("listen at {address}"))?;
-        tokio::spawn(publish::serve(listener, Arc::clone(&plan.metrics)));
+        tokio::spawn(publish::serve(listener, Arc::clone(&settings.metrics)));
     }
     let client = context.connect().await?;
-    if !plan.once {
-        context.reporter.note(&format!("publishing events as {}; press Ctrl-C to stop", plan.name));
+    if !settings.once {
+        context
+            .reporter
+            .note(&format!("publishing events as {}; press Ctrl-C to stop", settings.name));
     }
-    signals.stop_gracefully(async |stop| publish::publish(&client, plan, connect, stop).await).await
+    signals
+        .stop_gracefully(async |stop| publish::publish(&client, settings, connect, stop).await)
+        .await
 }

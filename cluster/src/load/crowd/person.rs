@@ -17,17 +17,17 @@ const COME_BACK: Duration = Duration::from_secs(1);
 
 /// A person's intention, chosen by number: most people buy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Plan {
+enum Intention {
     Buy,
     GiveBack,
     GiveUp,
 }
 
-const fn plan(number: u32) -> Plan {
+const fn intention(number: u32) -> Intention {
     match number % 20 {
-        0..14 => Plan::Buy,
-        14..17 => Plan::GiveBack,
-        _ => Plan::GiveUp,
+        0..14 => Intention::Buy,
+        14..17 => Intention::GiveBack,
+        _ => Intention::GiveUp,
     }
 }
 
@@ -61,7 +61,7 @@ pub async fn live(caller: Caller, part: &Part, number: u32) -> Seen {
     let left = Duration::from_millis(part.until_ms.saturating_sub(now_ms()));
     let turn = tokio::time::timeout(left, wait(&caller, &stream, part, &mut seen));
     if turn.await.is_ok() {
-        seen.end = shop(&caller, part, &room, plan(number)).await;
+        seen.end = shop(&caller, part, &room, intention(number)).await;
     }
     seen
 }
@@ -112,8 +112,8 @@ async fn hold(caller: &Caller, part: &Part) -> Option<(u16, Value)> {
     caller.json(Method::POST, "/bookings", Some(&best)).await
 }
 
-async fn shop(caller: &Caller, part: &Part, room: &str, plan: Plan) -> End {
-    if plan == Plan::GiveUp {
+async fn shop(caller: &Caller, part: &Part, room: &str, intention: Intention) -> End {
+    if intention == Intention::GiveUp {
         let left = caller.ask(Method::DELETE, &format!("{room}/place"), None).await;
         return if left.is_some_and(|it| it.status().is_success()) {
             End::GaveUp
@@ -130,7 +130,7 @@ async fn shop(caller: &Caller, part: &Part, room: &str, plan: Plan) -> End {
         return if joined { End::OnWaitlist } else { End::Failed };
     }
     let path = format!("/bookings/{}", booking["bookingId"].as_str().unwrap_or_default());
-    if plan == Plan::GiveBack {
+    if intention == Intention::GiveBack {
         let released = caller.ask(Method::DELETE, &path, None).await;
         let released = released.is_some_and(|it| it.status().is_success());
         return if released { End::GaveBack } else { End::Failed };

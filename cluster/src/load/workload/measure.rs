@@ -18,7 +18,7 @@ use crate::load::workload::ending::{self, Ending, Ends};
 use crate::load::workload::path::Caller;
 use crate::load::workload::run::{self, After, Seen, Shared, Source};
 use crate::load::workload::schedule::Schedule;
-use crate::load::workload::seats::{Cursor, InTurn, Order};
+use crate::load::workload::seats::{Cursor, InTurn, SeatOrder};
 use crate::load::workload::{Kind, Open, Summary, Via, audit, purchase, setup};
 use crate::signals::Signals;
 
@@ -246,8 +246,8 @@ async fn prepare(
             let turn = Arc::new(InTurn::new(events.clone()));
             return Ok((Source::Best(turn), After::Keep, events));
         }
-        Kind::Onsale | Kind::Purchase => Order::EventByEvent,
-        Kind::Spread => Order::InTurn,
+        Kind::Onsale | Kind::Purchase => SeatOrder::EventByEvent,
+        Kind::Spread => SeatOrder::InTurn,
     };
     let cursor = Arc::new(Cursor::new(events.clone(), seats, order));
     Ok((Source::Cursor(cursor), After::Keep, events))

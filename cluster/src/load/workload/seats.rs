@@ -11,11 +11,11 @@ pub struct Cursor {
     events: Vec<EventId>,
     pairs_per_event: u64,
     next: AtomicU64,
-    order: Order,
+    order: SeatOrder,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Order {
+pub enum SeatOrder {
     /// One event until it is sold out, then the next.
     EventByEvent,
     /// A pair of each event in turn.
@@ -23,7 +23,7 @@ pub enum Order {
 }
 
 impl Cursor {
-    pub fn new(events: Vec<EventId>, seats_per_event: u32, order: Order) -> Self {
+    pub fn new(events: Vec<EventId>, seats_per_event: u32, order: SeatOrder) -> Self {
         let pairs_per_event = u64::from(seats_per_event / 2);
         Self { events, pairs_per_event, next: AtomicU64::new(0), order }
     }
@@ -33,8 +33,10 @@ impl Cursor {
         let number = self.next.fetch_add(1, Ordering::Relaxed);
         let events = self.events.len() as u64;
         let (event, pair) = match self.order {
-            Order::EventByEvent => (number / self.pairs_per_event, number % self.pairs_per_event),
-            Order::InTurn => (number % events, number / events),
+            SeatOrder::EventByEvent => {
+                (number / self.pairs_per_event, number % self.pairs_per_event)
+            }
+            SeatOrder::InTurn => (number % events, number / events),
         };
         if event >= events || pair >= self.pairs_per_event {
             return None;
@@ -48,8 +50,8 @@ impl Cursor {
     pub fn touched(&self) -> &[EventId] {
         let given = self.next.load(Ordering::Relaxed);
         let touched = match self.order {
-            Order::EventByEvent => given.div_ceil(self.pairs_per_event),
-            Order::InTurn => given,
+            SeatOrder::EventByEvent => given.div_ceil(self.pairs_per_event),
+            SeatOrder::InTurn => given,
         };
         let count = usize::try_from(touched).unwrap_or(usize::MAX).min(self.events.len());
         &self.events[..count]
@@ -125,7 +127,7 @@ mod tests {
 
     #[test]
     fn every_pair_is_given_once() {
-        for order in [Order::EventByEvent, Order::InTurn] {
+        for order in [SeatOrder::EventByEvent, SeatOrder::InTurn] {
             let cursor = Cursor::new((0..3).map(EventId).collect(), 10, order);
             assert!(cursor.touched().is_empty());
             let mut given = Vec::new();
