@@ -39,7 +39,7 @@ up: build
 
 build:
 	.ci/tools/install build
-	cargo build --locked $(PROGRAMS) -p rowlock-features -p rowlock-raft-store $(TEST_FEATURES)
+	cargo build --locked $(PROGRAMS) -p rowlock-workspace-hack -p rowlock-raft-store $(TEST_FEATURES)
 
 # Needs nothing that `make up` does not need. A library is tested if its language is installed, and always in test-system.
 test:

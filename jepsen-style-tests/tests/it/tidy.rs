@@ -12,7 +12,7 @@ use cargo_metadata::{DependencyKind, Metadata, MetadataCommand, PackageId};
 const ARROWS: &[(&str, &str)] = &[
 ("derive", ""),
 ("proto", "derive"),
-("features", ""),
+("workspace-hack", ""),
 ("tls", ""),
 ("testing", ""),
 ("location", "proto"),
@@ -59,7 +59,7 @@ const NAMED_BY: &[(&str, &[&str])] = &[
             "rowlock-registry",
             "rowlock-cluster",
             "rowlock-jepsen",
-            "rowlock-features",
+            "rowlock-workspace-hack",
         ],
     ),
     ("tantivy", &["rowlock-api-server-search"]),
@@ -76,7 +76,7 @@ const NAMED_BY: &[(&str, &[&str])] = &[
             "rowlock-api-server-routes",
             "rowlock-api-server-shop",
             "rowlock-api-server-testing",
-            "rowlock-features",
+            "rowlock-workspace-hack",
         ],
     ),
 ];

@@ -123,7 +123,7 @@ fn missing(source: &str, list: &str) -> Vec<String> {
 
 #[test]
 fn every_public_item_is_listed() {
-    let source = sources(Path::new("src")) + &sources(Path::new("plan/src"));
+    let source = sources(Path::new("src")) + &sources(Path::new("import/src"));
     assert!(defined(&source).contains(&"Client::hold".to_owned()), "the sources were not read");
     // The API server shares this hidden call with the engine.
     let source = source.replace("pub async fn send_payment_step", "");

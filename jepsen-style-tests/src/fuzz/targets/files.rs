@@ -82,7 +82,7 @@ pub(super) fn companion(input: &[u8]) -> Checked {
 }
 
 pub(super) fn lists() -> Vec<Vec<u8>> {
-    let list = include_str!("../../../../client/plan/src/csv/testdata/stadium-cut.csv");
+    let list = include_str!("../../../../client/import/src/csv/testdata/stadium-cut.csv");
     let first: Vec<&str> = list.lines().take(12).collect();
     let small =
         "section,row,seat,last_seat,x_mm,y_mm,category\nA,1,1,9,0,0,Near\nB,2,4,,500,0,Far\n";

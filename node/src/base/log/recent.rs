@@ -237,7 +237,7 @@ mod tests {
     fn log_messages_of_a_node_are_literals() {
         assert!(is_formatted(r#"shard, "no \"user\" {name}");"#));
         assert!(!is_formatted(r#"error = format!("{error:#}"), "failed"); f("{x}")"#));
-        let crates = [".", "../raft-store", "../proto/tls", "../proto/process"];
+        let crates = [".", "../raft-store", "../cluster/shared/tls", "../cluster/shared/process"];
         let calls: usize = crates.iter().map(|it| check_sources(&Path::new(it).join("src"))).sum();
         assert!(calls > 50, "only {calls} calls were found");
     }
