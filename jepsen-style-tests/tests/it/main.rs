@@ -1,16 +1,13 @@
 #![cfg(test)]
-//! Tests of the fault suite itself: its checkers know wrong from right, seeds replay, and the
-//! repository keeps its own rules.
+//! Tests of the fault suite itself: its checkers know wrong from right, and seeds replay.
 
 mod bad_histories;
-mod boundaries;
 mod coverage;
 mod delivery_histories;
 mod engine_histories;
 mod good_histories;
 mod handover;
 mod http_workloads;
-mod layers;
 mod office_histories;
 mod plain_histories;
 mod random_histories;
@@ -23,7 +20,5 @@ mod sim;
 mod take_over_histories;
 mod testers;
 mod ticket_histories;
-mod tidy;
-mod tiers;
 mod variants;
 mod verdicts;

@@ -13,6 +13,7 @@ const ARROWS: &[(&str, &str)] = &[
 ("derive", ""),
 ("proto", "derive"),
 ("workspace-hack", ""),
+("tidy", ""),
 ("tls", ""),
 ("testing", ""),
 ("location", "proto"),
@@ -90,7 +91,7 @@ const PROMISES: &[u32] = &[1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11];
 
 pub(crate) fn root() -> PathBuf {
     // The folder where tests run, not where they were built: clones share their build folder.
-    fs::canonicalize("..").expect("the workspace above this crate")
+    fs::canonicalize("../..").expect("the workspace above this crate")
 }
 
 pub(crate) fn metadata() -> Metadata {
