@@ -1,4 +1,4 @@
-//! Tells a program which commit it is built from. The build scripts of the other programs include this one.
+//! Tells a program its commit, and whether it is optimised. The build scripts of the other programs include this one.
 //!
 //! `ROWLOCK_COMMIT` names the commit where git can't, as in a container. Without both, the commit is `unknown`.
 //! Only optimised builds ask git: each commit would otherwise compile the programs and their tests again.
@@ -11,10 +11,15 @@ pub(crate) fn main() {
     let given = std::env::var("ROWLOCK_COMMIT").ok().filter(|commit| !commit.is_empty());
     let commit = given.or_else(from_git).unwrap_or_else(|| "unknown".to_owned());
     println!("cargo:rustc-env=ROWLOCK_BUILD_COMMIT={commit}");
+    println!("cargo:rustc-env=ROWLOCK_BUILD_IS_DEVELOPMENT={}", is_development_build());
+}
+
+fn is_development_build() -> bool {
+    std::env::var("PROFILE").is_ok_and(|profile| profile == "debug")
 }
 
 fn from_git() -> Option<String> {
-    if std::env::var("PROFILE").is_ok_and(|profile| profile == "debug") {
+    if is_development_build() {
         return None;
     }
 

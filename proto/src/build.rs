@@ -13,6 +13,8 @@ pub struct Build {
     pub commit: &'static str,
     /// Both, as `--version` prints them.
     pub text: &'static str,
+    /// True if the program was compiled without most optimisations.
+    pub is_development: bool,
 }
 
 impl fmt::Display for Build {
@@ -29,6 +31,7 @@ macro_rules! this_build {
             version: env!("CARGO_PKG_VERSION"),
             commit: env!("ROWLOCK_BUILD_COMMIT"),
             text: concat!(env!("CARGO_PKG_VERSION"), " (", env!("ROWLOCK_BUILD_COMMIT"), ")"),
+            is_development: matches!(env!("ROWLOCK_BUILD_IS_DEVELOPMENT").as_bytes(), b"true"),
         }
     };
 }

@@ -45,7 +45,10 @@ fn a_playground_sells_each_seat_once_and_outlives_a_killed_leader() {
     let workload = "workload hotseats --clients 16 --seconds 300";
     let sold = cluster.json(workload);
     assert_eq!((&sold["holds_ok"], &sold["double_sales"]), (&250.into(), &0.into()));
-    cluster.run(workload).notes("sold out after");
+    let notes = cluster.run(workload).notes("sold out after").stderr;
+    let is_development_build = env!("CARGO_BIN_EXE_rowctl").ends_with("/debug/rowctl");
+    let warning = "this measures a development build (node 1, node 2, node 3, rowctl)";
+    assert_eq!(notes.contains(warning), is_development_build, "{notes}");
     let best = cluster.json("workload besta --clients 4 --seconds 1 --until-idle");
     assert!(best["cpu_us_per_hold"].as_f64().unwrap() > 0.0, "{best}");
     assert!(best["generator_us_per_hold"].as_f64().unwrap() > 0.0, "{best}");

@@ -94,6 +94,7 @@ impl Service {
             kept_stores: self.integrity.kept_stores(),
             take_over: self.take_over.get(),
             commit: crate::base::BUILD.commit.to_owned(),
+            is_development_build: crate::base::BUILD.is_development,
             cluster_version_max: self.versions.supported.number(),
             cluster_version_required: self.versions.required().number(),
             earlier_api_servers: self.earlier_api_servers.list(),

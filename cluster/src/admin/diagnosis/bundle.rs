@@ -201,6 +201,7 @@ fn redact_status(status: v1::StatusReply) -> v1::StatusReply {
         version: status.version,
         take_over: status.take_over.map(|it| v1::TakeOver { location: REDACTED.into(), ..it }),
         commit: status.commit,
+        is_development_build: status.is_development_build,
         cluster_version_max: status.cluster_version_max,
         cluster_version_required: status.cluster_version_required,
         earlier_api_servers: status.earlier_api_servers,

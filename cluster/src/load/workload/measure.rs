@@ -124,6 +124,8 @@ pub(crate) async fn run(
     if !context.endpoints.is_empty() && !args.yes {
         confirm()?;
     }
+    super::builds::warn_of_development_builds(context).await?;
+
     let client = client.with_call_timeout(UNMEASURED_MAX);
     let (source, after, mut events) = prepare(args, context, &client).await?;
     let mut signals = Signals::catch()?;

@@ -8,6 +8,7 @@
 //! Invariant: set-up and reading back lie outside the measured time.
 
 pub mod audit;
+mod builds;
 pub mod connections;
 pub mod cpu;
 pub mod ending;

@@ -121,6 +121,8 @@ pub(crate) async fn run(
     }
     let count = usize::try_from(count)?;
     let client = context.connect().await?.with_call_timeout(REQUEST_TIME_MAX);
+    super::builds::warn_of_development_builds(context).await?;
+
     let http = crate::socket::http().redirect(reqwest::redirect::Policy::none());
     let http = http.timeout(REQUEST_TIME_MAX).build()?;
     let inbox = match own.smtp_port {
