@@ -9,7 +9,7 @@
 
 mod bench;
 #[expect(dead_code, reason = "of a server's memory `rowctl` alone asks")]
-#[path = "../../../cluster/src/load/workload/cpu.rs"]
+#[path = "../../../cluster/load/src/workload/cpu.rs"]
 mod cpu;
 mod load;
 mod locks;

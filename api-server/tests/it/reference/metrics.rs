@@ -92,7 +92,7 @@ fn by_program() -> [(&'static str, Vec<Metric>); 4] {
     [
         ("rowlock-node", of_node()),
         ("rowlock-api", registered("api-server/app/src/telemetry/metrics.rs", "")),
-        ("rowctl", registered("cluster/src/feeds/publish/metrics.rs", "rowlock_")),
+        ("rowctl", registered("cluster/feeds/src/publish/metrics.rs", "rowlock_")),
         ("process", of_process()),
     ]
 }
