@@ -182,8 +182,8 @@ pub const OVERTAKEN: &str = "overtaken";
 pub fn next<I: Intent>(step: Step<I::Action>, result: StepResult<I>) -> Step<I::Action> {
     let open = Step::End(Outcome::Open);
     match (step, result) {
-        (Step::Create, StepResult::Intent(made)) => {
-            let (intent, state) = made.into_parts();
+        (Step::Create, StepResult::Intent(created)) => {
+            let (intent, state) = created.into_parts();
             match state {
                 IntentState::RequiresConfirmation
                 | IntentState::RequiresAction(_)
@@ -200,6 +200,7 @@ pub fn next<I: Intent>(step: Step<I::Action>, result: StepResult<I>) -> Step<I::
         // An intent may have been created, but its id is not in the log, so it is never confirmed.
         (Step::Create, StepResult::NoProvider) => fail_step(PROVIDER_DOWN),
 
+        // P6: money moves only after the log has the intent, so the reconciler can find every charge.
         (Step::Attach { intent }, StepResult::Attached) => Step::Charge { intent },
         (Step::Attach { .. }, StepResult::Fenced) => Step::End(Outcome::Overtaken),
 
@@ -207,8 +208,8 @@ pub fn next<I: Intent>(step: Step<I::Action>, result: StepResult<I>) -> Step<I::
         // The attempt's server was only slow, and has attached an intent. The next check asks about that intent.
         (Step::Close, StepResult::Fenced) => open,
 
-        (Step::Charge { .. }, StepResult::Intent(now)) => {
-            let (intent, state) = now.into_parts();
+        (Step::Charge { .. }, StepResult::Intent(current)) => {
+            let (intent, state) = current.into_parts();
             match state {
                 // The confirmation was not carried out: a later check cancels the intent.
                 IntentState::RequiresConfirmation | IntentState::Approved => open,
@@ -228,7 +229,7 @@ pub fn next<I: Intent>(step: Step<I::Action>, result: StepResult<I>) -> Step<I::
             Step::Cancel { intent, reason: OVERTAKEN.to_owned() }
         }
 
-        (Step::Capture { intent }, StepResult::Intent(now)) => match now.into_parts().1 {
+        (Step::Capture { intent }, StepResult::Intent(current)) => match current.into_parts().1 {
             IntentState::Succeeded => Step::Record { intent },
             IntentState::Refused(reason) => Step::Cancel { intent, reason },
             IntentState::Declined(reason) => Step::Fail { reason },
@@ -240,17 +241,20 @@ pub fn next<I: Intent>(step: Step<I::Action>, result: StepResult<I>) -> Step<I::
             | IntentState::Authorized => open,
         },
 
-        (Step::Cancel { intent, reason }, StepResult::Intent(now)) => match now.into_parts().1 {
-            IntentState::Succeeded => Step::Record { intent },
-            IntentState::Declined(reason) => Step::Fail { reason },
-            IntentState::Canceled => Step::Fail { reason },
-            IntentState::RequiresConfirmation
-            | IntentState::RequiresAction(_)
-            | IntentState::Approved
-            | IntentState::Processing
-            | IntentState::Refused(_)
-            | IntentState::Authorized => open,
-        },
+        (Step::Cancel { intent, reason }, StepResult::Intent(current)) => {
+            match current.into_parts().1 {
+                // The charge won the race against the cancellation, so it must be recorded.
+                IntentState::Succeeded => Step::Record { intent },
+                IntentState::Declined(reason) => Step::Fail { reason },
+                IntentState::Canceled => Step::Fail { reason },
+                IntentState::RequiresConfirmation
+                | IntentState::RequiresAction(_)
+                | IntentState::Approved
+                | IntentState::Processing
+                | IntentState::Refused(_)
+                | IntentState::Authorized => open,
+            }
+        }
 
         (Step::Record { .. }, StepResult::Sold) => Step::End(Outcome::Paid),
         (Step::Record { intent }, StepResult::SeatsGone | StepResult::Fenced) => {
@@ -313,6 +317,7 @@ pub fn resume<I: Intent>(attached: Option<I>, why: ResumeReason) -> Step<I::Acti
             ResumeReason::Stale | ResumeReason::Overdue => Step::Close,
         };
     };
+
     let cancel = |intent, reason: &str| Step::Cancel { intent, reason: reason.to_owned() };
     match (state, why) {
         (IntentState::RequiresConfirmation, ResumeReason::Poll) => open,

@@ -92,20 +92,22 @@ impl Context<'_> {
         if self.event.per_user.get(user).is_none_or(|counts| counts.held == 0) {
             return Ok(());
         }
-        let left = SCANNED_PER_ENTRY_MAX.saturating_sub(self.outbox.spent.scanned);
+
+        let scan_budget = SCANNED_PER_ENTRY_MAX.saturating_sub(self.outbox.spent.scanned);
         let mut scanned = 0;
         let mut own = Vec::new();
-        for (deadline, number) in self.due_holds().zip(1..=left) {
+        for (deadline, number) in self.due_holds().zip(1..=scan_budget) {
             scanned = number;
             if self.event.booking(deadline.seq).is_some_and(|held| held.user == user) {
                 own.push(deadline.seq);
             }
         }
         self.outbox.spent.scanned += scanned;
+
         for seq in own {
             self.end_single_hold(seq, BookingState::Expired);
         }
-        if scanned == left { Err(too_many_due()) } else { Ok(()) }
+        if scanned == scan_budget { Err(too_many_due()) } else { Ok(()) }
     }
 
     /// Refuses as overloaded if the event still has due holds.
@@ -131,18 +133,24 @@ impl Context<'_> {
     /// Ends due holds of the event. The caller passes the result to [`Outbox::note_expired`].
     pub(crate) fn expire(&mut self, due: &[Deadline]) -> Vec<SeatsReturned> {
         self.as_system(|context| {
-            due.iter().filter_map(|it| context.end_hold(it.seq, BookingState::Expired)).collect()
+            due.iter()
+                .filter_map(|deadline| context.end_hold(deadline.seq, BookingState::Expired))
+                .collect()
         })
     }
 
     /// Ends a `Held` booking and gives its seats back.
     pub(crate) fn end_hold(&mut self, seq: u32, into: BookingState) -> Option<SeatsReturned> {
-        let booking = self.event.booking(seq).filter(|it| it.state() == BookingState::Held)?;
-        let (event, booking) = (self.event.id, booking.id);
+        let booking =
+            self.event.booking(seq).filter(|booking| booking.state() == BookingState::Held)?;
+        let event = self.event.id;
+        let booking = booking.id;
+
         let (Places { seats, areas, .. }, _) = self.transition(seq, into);
         if !areas.is_empty() {
             self.outbox.note(ChangeKind::PlacesChanged { event, booking, areas, state: into });
         }
+
         self.offer_closed(seq);
         self.schedule_cleanup(seq);
         self.mark_waitlist_dirty();
@@ -164,6 +172,7 @@ impl Context<'_> {
         if !self.is_any_due() {
             return;
         }
+
         let mut due: Vec<u32> = seats
             .iter()
             .filter_map(|&seat| self.event.owner(seat).filter(|&owner| owner != 0))
@@ -173,6 +182,7 @@ impl Context<'_> {
             .collect();
         due.sort_unstable();
         due.dedup();
+
         for seq in due {
             self.end_single_hold(seq, BookingState::Expired);
         }
@@ -190,9 +200,9 @@ impl Outbox {
         let retired = u32::try_from(holds.len()).unwrap_or(u32::MAX);
         self.spent.retired = self.spent.retired.saturating_add(retired);
         if retired > 0 {
-            let asked = self.act_as_system();
+            let request = self.act_as_system();
             self.note(ChangeKind::HoldsExpired { holds });
-            self.restore_request(asked);
+            self.restore_request(request);
         }
         retired
     }

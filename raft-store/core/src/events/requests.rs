@@ -76,21 +76,23 @@ impl Context<'_> {
         fingerprint: u64,
         rule: impl FnOnce(&mut Self) -> Answer,
     ) -> Answer {
-        let asked = (self.outbox.principal, self.outbox.key);
-        if let Some(known) = self.event.find_request(asked, self.outbox.clock.now_ms) {
+        let request_id = (self.outbox.principal, self.outbox.key);
+        if let Some(known) = self.event.find_request(request_id, self.outbox.clock.now_ms) {
             if known.fingerprint != fingerprint {
                 return refuse(ErrorCode::IdempotencyKeyReused);
             }
             self.outbox.first_index = known.index;
             return known.answer();
         }
+
         let answer = rule(self);
-        self.remember(asked, fingerprint, &answer);
+        self.remember(request_id, fingerprint, &answer);
         answer
     }
 
-    fn remember(&mut self, asked: (UserId, RequestKey), fingerprint: u64, answer: &Answer) {
-        let (index, now_ms) = (self.outbox.index, self.outbox.clock.now_ms);
+    fn remember(&mut self, request_id: (UserId, RequestKey), fingerprint: u64, answer: &Answer) {
+        let index = self.outbox.index;
+        let now_ms = self.outbox.clock.now_ms;
         let refusal = match answer {
             Err(refusal) if refusal.code == ErrorCode::Overloaded => return,
             Err(refusal) => {
@@ -100,11 +102,16 @@ impl Context<'_> {
             }
             Ok(_) => None,
         };
-        self.event.requests.retain(|it| it.is_remembered(now_ms) && !it.is_from_request(asked));
+
+        self.event.requests.retain(|request| {
+            request.is_remembered(now_ms) && !request.is_from_request(request_id)
+        });
         if self.event.requests.len() >= REQUESTS_MAX {
             self.event.requests.pop_front();
         }
-        let ((user, key), at_ms) = (asked, now_ms);
+
+        let (user, key) = request_id;
+        let at_ms = now_ms;
         self.event.requests.push_back(Answered { user, key, fingerprint, index, at_ms, refusal });
         self.outbox.touch(RecordKey::Requests(self.event.no()));
     }
@@ -113,7 +120,7 @@ impl Context<'_> {
     pub(crate) fn forget_requests(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
         let before = self.event.requests.len();
-        self.event.requests.retain(|it| it.is_remembered(now_ms));
+        self.event.requests.retain(|request| request.is_remembered(now_ms));
         if self.event.requests.len() != before {
             self.outbox.touch(RecordKey::Requests(self.event.no()));
         }
@@ -121,17 +128,19 @@ impl Context<'_> {
 }
 
 impl Event {
-    fn find_request(&self, asked: (UserId, RequestKey), now_ms: u64) -> Option<&Answered> {
+    fn find_request(&self, request_id: (UserId, RequestKey), now_ms: u64) -> Option<&Answered> {
         self.assert_whole();
-        self.requests.iter().find(|it| it.is_from_request(asked) && it.is_remembered(now_ms))
+        self.requests
+            .iter()
+            .find(|request| request.is_from_request(request_id) && request.is_remembered(now_ms))
     }
 }
 
 /// Checks the requests that are remembered.
 pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
     let requests = &event.requests;
-    let keys: BTreeSet<_> = requests.iter().map(|it| (it.user, it.key)).collect();
-    let ordered = requests.iter().is_sorted_by_key(|it| (it.at_ms, it.index));
+    let keys: BTreeSet<_> = requests.iter().map(|request| (request.user, request.key)).collect();
+    let ordered = requests.iter().is_sorted_by_key(|request| (request.at_ms, request.index));
     if requests.len() > REQUESTS_MAX || keys.len() < requests.len() || !ordered {
         found.push(format!(
             "{}: its idempotency records are out of order, duplicated or too many",

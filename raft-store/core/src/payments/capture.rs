@@ -29,12 +29,13 @@ impl Context<'_> {
         intent: &str,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        let known = booking.payment.as_ref().is_some_and(|payment| {
+        let is_attached = booking.payment.as_ref().is_some_and(|payment| {
             payment.attempt == attempt && !intent.is_empty() && payment.intent == intent
         });
-        if !known {
+        if !is_attached {
             return refuse(ErrorCode::PaymentFenced);
         }
+
         match booking.state() {
             BookingState::Paying => {}
             // This is a retry: the commit already happened, and the booking may have moved on since.
@@ -50,6 +51,7 @@ impl Context<'_> {
         if self.event.state == EventState::Cancelled {
             return refuse(ErrorCode::SaleClosed);
         }
+
         let seq = booking.seq();
         self.transition(seq, BookingState::Capturing);
         let intent = intent.to_owned();

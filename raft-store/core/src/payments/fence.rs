@@ -36,12 +36,14 @@ use crate::seats::booking::{Booking, Payment, Places, Request, RequestFingerprin
 /// How long a booking may stay in payment after its hold has expired, before the reconciler queries the provider.
 const PAYMENT_GRACE_MS: u64 = 5 * 60 * 1_000;
 
-/// Plus an attempt's number, the key under which a booking remembers that it was reported. Part of the format.
+/// Base of the keys under which a booking remembers reported attempts: the attempt's number is added to it. Part of the
+/// stored format.
 const REPORT_KEY_BASE: u128 = u128::from_be_bytes(*b"unresolved\0\0\0\0\0\0");
 
-/// P6: refuses every payment attempt but the booking's latest, and one that another booking decides.
+/// P6: refuses every payment attempt but the booking's latest. Also refuses if another booking decides the outcome: the
+/// lead of a combined order, or the source of a move.
 fn check_attempt(booking: &Booking, attempt: u32) -> Result<(), Refusal> {
-    let is_part = booking.open_order().is_some_and(|it| it.lead != booking.id);
+    let is_part = booking.open_order().is_some_and(|order| order.lead != booking.id);
     if attempt == 0 || is_part || booking.awaits_move() {
         return Err(Refusal::of(ErrorCode::PaymentFenced));
     }
@@ -73,8 +75,9 @@ impl Context<'_> {
         amount: u64,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        // P11: whoever continued this attempt would charge for one booking only.
+        // P11: an open combined order is paid as a whole. Continuing its attempt here would charge for one booking.
         require(booking.open_order().is_none(), ErrorCode::PaymentInProgress)?;
+
         let begun = booking.payment.as_deref().filter(|payment| payment.begun_key == key);
         match (booking.state(), begun) {
             (BookingState::Confirmed, _) => return self.booking_answer(id),
@@ -104,6 +107,7 @@ impl Context<'_> {
                 return refuse(ErrorCode::BookingStateConflict);
             }
         }
+
         self.check_sale_continues(booking, booking.terms.desk)?;
         self.event.check_no_grace_period()?;
         let total = self.event.total_of(booking);
@@ -111,9 +115,10 @@ impl Context<'_> {
             let refusal = Refusal { limit: total, ..Refusal::of(ErrorCode::AmountMismatch) };
             return Err(refusal);
         }
-        if !booking.season().is_some_and(|it| it.renewal) {
+        if !booking.season().is_some_and(|season| season.renewal) {
             self.check_address_limits(booking, Step::Pay)?;
         }
+
         let attempt = self.start_attempt(id, key, amount)?;
         self.payment_begun(id, attempt)
     }
@@ -127,10 +132,12 @@ impl Context<'_> {
     ) -> Result<u32, Refusal> {
         let booking = self.event.find_booking(id)?;
         let attempt = booking.attempt().saturating_add(1);
-        let last = booking.payment.as_deref();
-        let last = last.map(|last| Request { attempt: last.attempt, key: last.begun_key });
+        let previous = booking.payment.as_deref();
+        let previous =
+            previous.map(|previous| Request { attempt: previous.attempt, key: previous.begun_key });
         let deadline_ms = booking.expires_ms.saturating_add(PAYMENT_GRACE_MS);
         let seq = booking.seq();
+
         let payment = Payment {
             attempt,
             begun_key: key,
@@ -140,11 +147,13 @@ impl Context<'_> {
             confirmed_ms: 0,
             decline_reason: String::new(),
         };
+
         self.transition(seq, BookingState::Paying);
         self.change_booking(seq, |booking| booking.payment = Some(Box::new(payment)));
-        if let Some(last) = last {
-            self.change_extras(seq, |extras| extras.add_attempt(last));
+        if let Some(previous) = previous {
+            self.change_extras(seq, |extras| extras.add_attempt(previous));
         }
+
         self.outbox.note(ChangeKind::PaymentStarted { booking: id, attempt, amount });
         Ok(attempt)
     }
@@ -166,26 +175,33 @@ impl Context<'_> {
         if !is_in_payment(booking) {
             return refuse(ErrorCode::PaymentFenced);
         }
+
+        // An attempt has one intent: a retry with the same one succeeds, and any other is fenced.
         let attached = booking.payment.as_ref().map_or("", |payment| payment.intent.as_str());
         if attached == intent {
             return Ok(Reply::Done);
         }
+
         // P11: nothing is charged before all parts of an order have joined.
-        let is_early = booking.open_order().is_some_and(|it| !it.prepared) && intent != NO_INTENT;
+        let is_early =
+            booking.open_order().is_some_and(|order| !order.prepared) && intent != NO_INTENT;
         if is_early || !attached.is_empty() {
             return refuse(ErrorCode::PaymentFenced);
         }
+
         self.change_booking(seq, |booking| {
             if let Some(payment) = &mut booking.payment {
                 intent.clone_into(&mut payment.intent);
             }
         });
+
         let intent = intent.to_owned();
         self.outbox.note(ChangeKind::IntentAttached { booking: id, attempt, intent });
         Ok(Reply::Done)
     }
 
-    /// Repeats an open attempt's `IntentAttached` in the feed, once. Released auditors would stop at a new kind.
+    /// Reports an open attempt by repeating its `IntentAttached` in the feed, once. A new kind of change would stop the
+    /// auditors of earlier releases.
     pub(crate) fn report_unresolved(
         &mut self,
         principal: UserId,
@@ -195,8 +211,10 @@ impl Context<'_> {
         let booking = self.event.owned_booking(principal, id)?;
         check_seller(principal)?;
         check_attempt(booking, attempt)?;
-        let intent = booking.payment.as_ref().map(|it| it.intent.clone()).unwrap_or_default();
+        let intent =
+            booking.payment.as_ref().map(|payment| payment.intent.clone()).unwrap_or_default();
         require(is_in_payment(booking) && !intent.is_empty(), ErrorCode::PaymentFenced)?;
+
         // Every API server reports the attempt, each under a key of its own.
         let key = RequestKey(REPORT_KEY_BASE | u128::from(attempt));
         let report = RequestFingerprint { key, fingerprint: 0 };
@@ -217,14 +235,16 @@ impl Context<'_> {
         let booking = self.event.owned_booking(principal, id)?;
         let seq = booking.seq();
         check_attempt(booking, attempt)?;
+
         // P6: only the intent in the log can have been charged. An empty string means that no intent is attached.
-        let known = booking
+        let is_attached = booking
             .payment
             .as_ref()
             .is_some_and(|payment| !intent.is_empty() && payment.intent == intent);
-        if !known {
+        if !is_attached {
             return refuse(ErrorCode::PaymentFenced);
         }
+
         match booking.state() {
             BookingState::Confirmed | BookingState::Refunded => {}
             BookingState::Paying | BookingState::Capturing => {
@@ -249,6 +269,7 @@ impl Context<'_> {
             }
             BookingState::RefundDue => return self.answer_with(id, Reply::RefundDue),
         }
+
         self.booking_answer(id)
     }
 
@@ -260,14 +281,16 @@ impl Context<'_> {
         reason: &str,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        let cancelled = self.event.state == EventState::Cancelled;
+        let is_cancelled = self.event.state == EventState::Cancelled;
         let seq = booking.seq();
         check_attempt(booking, attempt)?;
+
         if is_in_payment(booking) {
-            let at_ms = self.outbox.clock.due_at(booking.expires_ms);
+            let due_ms = self.outbox.clock.due_at(booking.expires_ms);
             if booking.open_order().is_some() {
                 self.leave_order(seq);
             }
+
             // After a declined card, the hold keeps its original expiry time.
             self.transition(seq, BookingState::Held);
             self.change_booking(seq, |booking| {
@@ -277,11 +300,13 @@ impl Context<'_> {
             });
             let reason = reason.to_owned();
             self.outbox.note(ChangeKind::PaymentFailed { booking: id, attempt, reason });
-            let end = if at_ms <= self.outbox.clock.now_ms {
+
+            // A booking in payment never expires, so its deadline may have passed meanwhile.
+            let end = if due_ms <= self.outbox.clock.now_ms {
                 Some(BookingState::Expired)
             } else {
                 // A cancelled event has no holds.
-                cancelled.then_some(BookingState::Released)
+                is_cancelled.then_some(BookingState::Released)
             };
             if let Some(into) = end {
                 self.end_single_hold(seq, into);
@@ -289,17 +314,19 @@ impl Context<'_> {
         } else if booking.state().was_sold() {
             return refuse(ErrorCode::PaymentFenced);
         }
+
         self.booking_answer(id)
     }
 
     /// Confirms a booking: its held places become sold.
     pub(crate) fn sell(&mut self, seq: u32, intent: &str) {
-        let before = self.revenue_of(seq);
+        let old_revenue = self.revenue_of(seq);
         let (places, unblocked) = self.transition(seq, BookingState::Confirmed);
         if unblocked {
             self.mark_waitlist_dirty();
         }
-        self.finish_sale(seq, &before, places, intent);
+
+        self.finish_sale(seq, &old_revenue, places, intent);
         self.activate_cards(seq);
         self.record_late_sale(seq);
     }
@@ -310,6 +337,8 @@ impl Context<'_> {
         if self.serve_waitlist_first().is_err() {
             return false;
         }
+
+        // Due holds still occupy places. They must not turn this payment into a refund.
         self.retire_due_owners(&places.seats);
         self.retire_for_terms();
         let fits = |event: &Event| {
@@ -319,46 +348,57 @@ impl Context<'_> {
                     .is_some_and(|booking| event.can_retake_places(booking, &places))
         };
         while !fits(self.event) && self.retire_some_for_payment() {}
-        let free = places.seats.iter().all(|&seat| self.event.is_free(seat));
-        if self.event.state == EventState::Cancelled || !free || !fits(self.event) {
+
+        let seats_are_free = places.seats.iter().all(|&seat| self.event.is_free(seat));
+        if self.event.state == EventState::Cancelled || !seats_are_free || !fits(self.event) {
             return false;
         }
-        let before = self.revenue_of(seq);
+
+        let old_revenue = self.revenue_of(seq);
         let (places, _) = self.transition(seq, BookingState::Confirmed);
-        self.finish_sale(seq, &before, places, intent);
+        self.finish_sale(seq, &old_revenue, places, intent);
         true
     }
 
     /// Records that a payment succeeded after its seats were lost, and must be refunded.
     fn owe_refund(&mut self, id: BookingId, seq: u32, intent: &str) -> Answer {
-        let before = self.revenue_of(seq);
+        let old_revenue = self.revenue_of(seq);
         self.transition(seq, BookingState::RefundDue);
-        self.update_revenue(seq, &before);
+        self.update_revenue(seq, &old_revenue);
+
         // The feed needs the total, so every replica builds this view.
         let view = Box::new(self.event.view(self.outbox.clock, self.event.find_booking(id)?));
-        let (intent, amount) = (intent.to_owned(), view.total);
+        let intent = intent.to_owned();
+        let amount = view.total;
         self.outbox.note(ChangeKind::RefundOwed { booking: id, intent, amount });
         Ok(Reply::RefundDue(view))
     }
 
-    /// Records the sale of a booking that was just confirmed. `before` is its previous share of the event's revenue.
-    fn finish_sale(&mut self, seq: u32, before: &Revenue, places: Places, intent: &str) {
+    /// Records the sale of a booking that was just confirmed. `old_revenue` is its previous share of the revenue.
+    fn finish_sale(&mut self, seq: u32, old_revenue: &Revenue, places: Places, intent: &str) {
         let now_ms = self.outbox.clock.now_ms;
         self.change_booking(seq, |booking| {
             if let Some(payment) = &mut booking.payment {
                 payment.confirmed_ms = now_ms;
             }
         });
-        self.update_revenue(seq, before);
+        self.update_revenue(seq, old_revenue);
+
         let Some(booking) = self.event.booking(seq) else { return };
-        let (amount, intent) = (self.event.total_of(booking), intent.to_owned());
-        let (event, user, desk) = (self.event.id, booking.user, booking.terms.desk);
-        let (booking, Places { seats, areas, .. }) = (booking.id, places);
+        let amount = self.event.total_of(booking);
+        let intent = intent.to_owned();
+        let event = self.event.id;
+        let user = booking.user;
+        let desk = booking.terms.desk;
+        let booking = booking.id;
+        let Places { seats, areas, .. } = places;
+
         if !areas.is_empty() {
             let state = BookingState::Confirmed;
             self.outbox.note(ChangeKind::PlacesChanged { event, booking, areas, state });
         }
         self.outbox.note(ChangeKind::SeatsSold { event, booking, user, seats, amount, intent });
+
         // The user of a desk booking is the clerk, whose own waiting room pass must not end.
         if !desk {
             self.end_pass_after_purchase(user);

@@ -90,6 +90,7 @@ impl Context<'_> {
         let after = self.revenue_of(seq);
         self.event.revenue.remove(before);
         self.event.revenue.add(&after);
+
         // The reconciler finds unpaid refunds only in events that are not archived.
         if self.event.revenue.owed > 0 && self.event.retention.is_archived() {
             self.leave_archive();
@@ -104,40 +105,47 @@ impl Context<'_> {
         &mut self,
         seq: u32,
         left_at_provider: u64,
-        back: NewRefund,
+        new_refund: NewRefund,
     ) -> (u32, u64) {
         let Some(booking) = self.event.booking(seq) else {
             return (0, 0);
         };
-        let of = booking.id;
+        let id = booking.id;
         let money = booking.money.as_deref();
-        let absorbed = back.price.min(booking.chargeback_to_offset());
-        let amount = back.price - absorbed;
+
+        let absorbed = new_refund.price.min(booking.chargeback_to_offset());
+        let amount = new_refund.price - absorbed;
         let direct = money.is_some_and(|money| money.direct);
         let by_provider = amount.min(left_at_provider);
         let by_desk = amount - by_provider;
+
         let first = booking.next_refund();
         let decided_ms = self.outbox.clock.now_ms;
-        let NewRefund { key, reason, mut taxes, settle_if_zero, cause, .. } = back;
+        let NewRefund { key, reason, mut taxes, settle_if_zero, cause, .. } = new_refund;
         let mut refund = |amount: u64| {
             let settled = amount == 0 && (settle_if_zero || direct);
             let reference = if settled { NOTHING_TO_PAY } else { "" }.to_owned();
-            let (reason, taxes) = (reason.clone(), std::mem::take(&mut taxes));
+            // The first part takes all the taxes, so that a split refund counts them once.
+            let reason = reason.clone();
+            let taxes = std::mem::take(&mut taxes);
             Refund { key, amount, decided_ms, reason, reference, taxes }
         };
-        // One refund, unless the money must come from both the provider and the desk.
-        let (one, two) = match (by_provider, by_desk) {
+
+        // Each part is an amount, and true if the desk pays it. There are two only if the provider and the desk both
+        // pay.
+        let (first_part, second_part) = match (by_provider, by_desk) {
             (0, 0) => ((0, direct), None),
             (0, desk) => ((desk, true), None),
             (provider, 0) => ((provider, false), None),
             (provider, desk) => ((provider, false), Some((desk, true))),
         };
-        let parts: Vec<(u64, bool)> = std::iter::once(one).chain(two).collect();
+        let parts: Vec<(u64, bool)> = std::iter::once(first_part).chain(second_part).collect();
         let at_desk: Vec<(u32, u64)> = (first..)
             .zip(&parts)
             .filter(|(_, (_, desk))| *desk)
             .map(|(number, (amount, _))| (number, *amount))
             .collect();
+
         self.change_extras(seq, |extras| {
             extras.refunds.extend(parts.iter().map(|&(amount, _)| refund(amount)));
         });
@@ -148,8 +156,9 @@ impl Context<'_> {
                 money.desk_refunds.extend(at_desk.iter().map(|&(number, _)| number));
             });
         }
+
         for (refund, amount) in at_desk.into_iter().filter(|&(_, amount)| amount > 0) {
-            let owed = MoneyChange::DeskRefundOwed { booking: of, refund, amount };
+            let owed = MoneyChange::DeskRefundOwed { booking: id, refund, amount };
             self.outbox.note(ChangeKind::Money(owed));
         }
         (first, amount)
@@ -160,6 +169,7 @@ impl Context<'_> {
         if self.outbox.version < ClusterVersion::V3 {
             return;
         }
+
         let Cause { kind, mut places, counterpart } = cause;
         let end = self.event.booking(seq).map_or(first, |booking| booking.next_refund());
         let detail =

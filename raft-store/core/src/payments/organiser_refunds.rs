@@ -26,11 +26,11 @@ use crate::events::context::Context;
 use crate::request::{check_seller, fingerprint, refuse, require};
 use crate::seats::booking::{Booking, RequestFingerprint};
 
-/// Limit of refunds of an amount of one booking.
+/// Most refunds of an amount that one booking may have.
 const AMOUNT_REFUNDS_MAX: usize = 32;
 
 impl Booking {
-    /// Returns the most that a refund of an amount may be. `total` is the price of the booking's places.
+    /// Returns the largest amount that can still be refunded. `total` is the price of the booking's places.
     fn refundable(&self, total: u64) -> u64 {
         let return_fees = self.money.as_ref().map_or(0, |money| money.return_fees);
         self.price_of_owned_places(total).saturating_add(return_fees)
@@ -38,7 +38,8 @@ impl Booking {
 }
 
 fn order_fingerprint(key: RequestKey, places: &RefundOrder, order: &BookingRefund) -> u64 {
-    let paid = order.paid.iter().flat_map(|it| [it.tender as u64, hash64(it.reference.as_bytes())]);
+    let paid =
+        order.paid.iter().flat_map(|paid| [paid.tender as u64, hash64(paid.reference.as_bytes())]);
     let places = RequestFingerprint::of_refund(key, places).fingerprint;
     fingerprint(30, [places, order.amount, order.include_used.into()].into_iter().chain(paid))
 }
@@ -53,81 +54,102 @@ impl Context<'_> {
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         check_seller(principal)?;
+
         let BookingRefund { places, seats, reason, block, include_used, amount, paid } =
             order.clone();
         let places = RefundOrder { places, seats, reason, block };
-        let print = RequestFingerprint { key, fingerprint: order_fingerprint(key, &places, order) };
-        if let Some(refund) = booking.find_refund_of_request(print)? {
+        let request =
+            RequestFingerprint { key, fingerprint: order_fingerprint(key, &places, order) };
+        if let Some(refund) = booking.find_refund_of_request(request)? {
             return self.refund_answer(id, refund);
         }
+
         let at_desk = paid.is_some();
         let refund = if amount == 0 {
-            self.refund_selected(id, &places, print, RefundOptions { include_used, at_desk })?
+            self.refund_selected(id, &places, request, RefundOptions { include_used, at_desk })?
         } else {
-            self.refund_amount(id, (amount, places.reason), print, at_desk)?
+            self.refund_amount(id, (amount, places.reason), request, at_desk)?
         };
+
+        // The desk settles its refund in this same command, so that no provider pays it too.
         let decided = self.event.find_booking(id)?.refunds().get(refund as usize);
-        if let Some(paid) = paid.filter(|_| decided.is_some_and(|it| it.amount > 0)) {
+        if let Some(paid) = paid.filter(|_| decided.is_some_and(|decided| decided.amount > 0)) {
             self.pay_out(id, refund, &paid);
         }
         self.refund_answer(id, refund)
     }
 
-    /// Refunds an amount, and returns the number of the refund. The amount comes off the price first, and then off the
-    /// fees that were kept for returned places.
+    /// Refunds an amount without freeing any place, and returns the number of the refund.
     fn refund_amount(
         &mut self,
         id: BookingId,
         (amount, reason): (u64, String),
-        print: RequestFingerprint,
+        request: RequestFingerprint,
         at_desk: bool,
     ) -> Result<u32, Refusal> {
         let booking = self.event.find_booking(id)?;
         require(booking.state().was_sold(), ErrorCode::BookingStateConflict)?;
+
         // The cancellation refunds the places in full.
         let is_cancelled = self.event.state == EventState::Cancelled;
-        let is_valid = booking.state() == BookingState::Confirmed;
-        require(!(is_cancelled && is_valid), ErrorCode::EventStateConflict)?;
-        let is_disputed = booking.money.as_ref().is_some_and(|it| it.standing_chargebacks() > 0);
+        let is_confirmed = booking.state() == BookingState::Confirmed;
+        require(!(is_cancelled && is_confirmed), ErrorCode::EventStateConflict)?;
+
+        let is_disputed =
+            booking.money.as_ref().is_some_and(|money| money.standing_chargebacks() > 0);
         require(!is_disputed, ErrorCode::BookingDisputed)?;
-        if booking.adjustments().is_some_and(|it| it.amount_refunds.len() >= AMOUNT_REFUNDS_MAX) {
+
+        let amount_refunds =
+            booking.adjustments().map_or(0, |adjustments| adjustments.amount_refunds.len());
+        if amount_refunds >= AMOUNT_REFUNDS_MAX {
             let limit = AMOUNT_REFUNDS_MAX as u64;
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::RefundLimitReached) });
         }
-        let was = self.event.price_of(booking);
-        let (seq, total) = (booking.seq(), was.total());
-        let limit = booking.refundable(total);
-        if amount > limit {
-            return Err(Refusal { limit, ..Refusal::of(ErrorCode::RefundTooMuch) });
+
+        let old_price = self.event.price_of(booking);
+        let seq = booking.seq();
+        let total = old_price.total();
+
+        let refundable = booking.refundable(total);
+        if amount > refundable {
+            return Err(Refusal { limit: refundable, ..Refusal::of(ErrorCode::RefundTooMuch) });
         }
-        let off_price = amount.min(booking.price_of_owned_places(total));
+
+        // The refund lowers the price first, so that a later return can't pay the same money again. Whatever exceeds
+        // the price comes out of the fees of earlier returns.
+        let price_reduction = amount.min(booking.price_of_owned_places(total));
         let left_at_provider = if at_desk { 0 } else { booking.left_at_provider(total) };
-        let before = self.revenue_of(seq);
+        let old_revenue = self.revenue_of(seq);
+
+        // After the first refund, the price no longer tells what was charged.
         self.change_extras(seq, |extras| {
             if extras.refunds.is_empty() {
                 extras.charged = total;
             }
         });
         self.change_money(seq, |money| {
-            money.adjustments.reduction += off_price;
-            money.return_fees -= amount - off_price;
+            money.adjustments.reduction += price_reduction;
+            money.return_fees -= amount - price_reduction;
         });
-        let taxes = was.taxes_without(&self.event.price_of(self.event.find_booking(id)?));
+
+        let taxes = old_price.taxes_without(&self.event.price_of(self.event.find_booking(id)?));
         let cause = Cause::new(RefundKind::Amount, &[]);
-        let back = NewRefund {
-            key: print.key,
+        let new_refund = NewRefund {
+            key: request.key,
             reason,
             price: amount,
             taxes,
             cause,
             settle_if_zero: false,
         };
-        let (refund, amount) = self.record_refund_owed(seq, left_at_provider, back);
+        let (refund, amount) = self.record_refund_owed(seq, left_at_provider, new_refund);
+
         // The refund has two parts if both the provider and the desk pay it.
         let next = u32::try_from(self.event.find_booking(id)?.refunds().len()).unwrap_or(refund);
         self.change_money(seq, |money| money.adjustments.amount_refunds.extend(refund..next));
-        self.remember_fingerprint(seq, print);
-        self.update_revenue(seq, &before);
+        self.remember_fingerprint(seq, request);
+        self.update_revenue(seq, &old_revenue);
+
         let places = Vec::new();
         self.outbox.note(ChangeKind::PlacesRefunded { booking: id, refund, places, amount });
         Ok(refund)
@@ -142,15 +164,17 @@ impl Context<'_> {
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         check_seller(principal)?;
-        let Some(known) = booking.refunds().get(refund as usize) else {
+        let Some(recorded) = booking.refunds().get(refund as usize) else {
             return refuse(ErrorCode::RefundNotFound);
         };
-        if known.reference.is_empty() {
+
+        if recorded.reference.is_empty() {
             self.pay_out(id, refund, paid);
         } else {
-            let mut payouts = booking.adjustments().into_iter().flat_map(|it| &it.payouts);
-            let is_repeat = known.reference == paid.reference
-                && payouts.any(|it| (it.refund, it.tender) == (refund, paid.tender));
+            let mut payouts =
+                booking.adjustments().into_iter().flat_map(|adjustments| &adjustments.payouts);
+            let is_repeat = recorded.reference == paid.reference
+                && payouts.any(|payout| (payout.refund, payout.tender) == (refund, paid.tender));
             require(is_repeat, ErrorCode::BookingStateConflict)?;
         }
         self.booking_answer(id)
@@ -158,21 +182,26 @@ impl Context<'_> {
 
     /// Settles a refund that is owed, and counts it in the till of the clerk who pays it.
     pub(super) fn pay_out(&mut self, id: BookingId, refund: u32, paid: &DeskPayment) {
-        let (seq, DeskPayment { tender, reference }) = (id.locator().seq(), paid.clone());
-        let (before, mut amount) = (self.revenue_of(seq), 0);
+        let seq = id.locator().seq();
+        let DeskPayment { tender, reference } = paid.clone();
+        let old_revenue = self.revenue_of(seq);
+        let mut amount = 0;
+
         self.change_extras(seq, |extras| {
-            if let Some(known) = extras.refunds.get_mut(refund as usize) {
-                known.reference.clone_from(&reference);
-                amount = known.amount;
+            if let Some(recorded) = extras.refunds.get_mut(refund as usize) {
+                recorded.reference.clone_from(&reference);
+                amount = recorded.amount;
             }
         });
+
         if tender == Tender::Cash {
             amount = round_cash(amount, self.event.cash_step());
         }
         let payout = Payout { refund, tender, amount };
         self.change_money(seq, |money| money.adjustments.payouts.push(payout));
         self.record_till_refund(tender, amount);
-        self.update_revenue(seq, &before);
+        self.update_revenue(seq, &old_revenue);
+
         self.outbox.note(ChangeKind::RefundSettled { booking: id, refund, reference });
     }
 }

@@ -56,11 +56,12 @@ impl Event {
         places: &[u32],
         seats: &[u32],
     ) -> Result<RefundedPlaces, Refusal> {
-        let here = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
-        let here: Vec<(u32, Place)> = here.map(|(number, place, _)| (number, place)).collect();
-        let going = resolve_given_places(&here, places, seats)?;
-        let numbers: Vec<u32> = going.into_iter().map(|(number, _)| number).collect();
-        let is_all = numbers.len() == here.len();
+        let owned = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
+        let owned: Vec<(u32, Place)> = owned.map(|(number, place, _)| (number, place)).collect();
+        let selected = resolve_given_places(&owned, places, seats)?;
+        let numbers: Vec<u32> = selected.into_iter().map(|(number, _)| number).collect();
+        let is_all = numbers.len() == owned.len();
+
         // The refund is the whole price minus the price of the remaining places, so it includes the discounts and fees
         // of the refunded places.
         let whole = self.price_of(booking);
@@ -77,17 +78,19 @@ impl Booking {
         request: RequestFingerprint,
     ) -> Result<Option<u32>, Refusal> {
         let refunds = self.extras.as_ref().map_or(&[][..], |extras| &extras.refunds);
-        let place = refunds.iter().position(|refund| refund.key == request.key);
+        let position = refunds.iter().position(|refund| refund.key == request.key);
         // Older refunds have no fingerprint of their request, so the key alone decides.
-        let is_reused = place.is_some() && self.is_retry_of_stored_request(request) == Some(false);
+        let is_reused =
+            position.is_some() && self.is_retry_of_stored_request(request) == Some(false);
         require(!is_reused, ErrorCode::IdempotencyKeyReused)?;
-        Ok(place.and_then(|place| u32::try_from(place).ok()))
+        Ok(position.and_then(|position| u32::try_from(position).ok()))
     }
 }
 
 /// Returns the refund of a payment that came too late. No request asked for it, so its key is 0.
 fn late_refund(amount: u64, decided_ms: u64) -> Refund {
-    let (reason, reference) = (LATE_REASON.to_owned(), String::new());
+    let reason = LATE_REASON.to_owned();
+    let reference = String::new();
     // There was no sale, so there are no taxes.
     let taxes = Vec::new();
     Refund { key: RequestKey(0), amount, decided_ms, reason, reference, taxes }
@@ -98,33 +101,36 @@ fn late_refund(amount: u64, decided_ms: u64) -> Refund {
 fn desk_refund_tenders(booking: &Booking, number: u32) -> Vec<(Tender, u64)> {
     let Some(money) = booking.money.as_deref() else { return Vec::new() };
     let refunds = booking.extras.as_ref().map_or(&[][..], |extras| &extras.refunds);
-    let (mut gone, mut left) = (0_u64, 0);
+
+    let mut paid_back = 0_u64;
+    let mut to_pay = 0;
     for (at, refund) in (0..).zip(refunds).filter(|(at, _)| money.desk_refunds.contains(at)) {
         if at == number {
-            left = refund.amount;
+            to_pay = refund.amount;
         } else if !refund.reference.is_empty() {
-            gone = gone.saturating_add(refund.amount);
+            paid_back = paid_back.saturating_add(refund.amount);
         }
     }
-    gone = gone.saturating_sub(booking.shares_given());
-    let mut ways = Vec::new();
+    paid_back = paid_back.saturating_sub(booking.shares_given());
+
+    let mut tenders = Vec::new();
     // The money of an imported order was never in a till, and nobody knows how it was paid.
     for receipt in money.receipts.iter().skip(usize::from(booking.is_imported())).rev() {
-        let part = receipt.amount.saturating_sub(gone).min(left);
-        gone = gone.saturating_sub(receipt.amount);
-        left -= part;
+        let part = receipt.amount.saturating_sub(paid_back).min(to_pay);
+        paid_back = paid_back.saturating_sub(receipt.amount);
+        to_pay -= part;
         if part > 0 {
-            ways.push((receipt.tender, part));
+            tenders.push((receipt.tender, part));
         }
     }
-    ways
+    tenders
 }
 
 impl RequestFingerprint {
     /// Returns the fingerprint of a request to refund places. It does not depend on the sender.
     pub(crate) fn of_refund(key: RequestKey, order: &RefundOrder) -> Self {
         let RefundOrder { places, seats, reason, block } = order;
-        let named = places.iter().chain(seats).map(|&it| u64::from(it));
+        let named = places.iter().chain(seats).map(|&number| u64::from(number));
         let rest = [places.len() as u64, hash64(reason.as_bytes()), u64::from(*block)];
         Self { key, fingerprint: fingerprint(5, rest.into_iter().chain(named)) }
     }
@@ -139,11 +145,12 @@ impl Context<'_> {
         order: &RefundOrder,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        let print = RequestFingerprint::of_refund(key, order);
-        if let Some(refund) = booking.find_refund_of_request(print)? {
+        let request = RequestFingerprint::of_refund(key, order);
+        if let Some(refund) = booking.find_refund_of_request(request)? {
             return self.refund_answer(id, refund);
         }
-        let refund = self.refund_selected(id, order, print, RefundOptions::default())?;
+
+        let refund = self.refund_selected(id, order, request, RefundOptions::default())?;
         self.refund_answer(id, refund)
     }
 
@@ -152,13 +159,15 @@ impl Context<'_> {
         &mut self,
         id: BookingId,
         order: &RefundOrder,
-        print: RequestFingerprint,
+        request: RequestFingerprint,
         RefundOptions { include_used, at_desk }: RefundOptions,
     ) -> Result<u32, Refusal> {
-        let (booking, key) = (self.event.find_booking(id)?, print.key);
+        let booking = self.event.find_booking(id)?;
+        let key = request.key;
         if booking.state() != BookingState::Confirmed {
             return Err(Refusal::of(ErrorCode::BookingStateConflict));
         }
+
         let RefundedPlaces { numbers: wanted, is_all, price, taxes } =
             self.event.places_to_refund(booking, &order.places, &order.seats)?;
         let mut used = wanted.iter().filter(|&&place| self.event.is_used(booking, place));
@@ -166,16 +175,18 @@ impl Context<'_> {
             let limit = place.into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::TicketRedeemed) });
         }
+
         let seq = booking.seq();
         let reason = order.reason.clone();
         // A review refunds before it records its verdict, with a command that has no field for the kind.
         let is_rejected = reason == REJECTED_REASON && self.event.risk.notes.contains_key(&seq);
         let kind = if is_rejected { RefundKind::Rejection } else { RefundKind::Places };
         let cause = Cause::new(kind, &wanted);
-        let back = NewRefund { key, reason, price, taxes, cause, settle_if_zero: false };
+        let new_refund = NewRefund { key, reason, price, taxes, cause, settle_if_zero: false };
         let (returned, refund, amount) =
-            self.refund_and_free_by(seq, &wanted, is_all, back, at_desk);
-        self.remember_fingerprint(seq, print);
+            self.refund_and_free_by(seq, &wanted, is_all, new_refund, at_desk);
+        self.remember_fingerprint(seq, request);
+
         let blocked = order.block.then(|| returned.clone());
         self.note_returned(id, returned, BookingState::Refunded);
         if let Some(places) = blocked {
@@ -197,9 +208,9 @@ impl Context<'_> {
         seq: u32,
         numbers: &[u32],
         whole: bool,
-        back: NewRefund,
+        new_refund: NewRefund,
     ) -> (Places, u32, u64) {
-        self.refund_and_free_by(seq, numbers, whole, back, false)
+        self.refund_and_free_by(seq, numbers, whole, new_refund, false)
     }
 
     /// Like `refund_and_free`. If `at_desk` is true, the desk pays also what a provider had charged.
@@ -208,17 +219,19 @@ impl Context<'_> {
         seq: u32,
         numbers: &[u32],
         whole: bool,
-        back: NewRefund,
+        new_refund: NewRefund,
         at_desk: bool,
     ) -> (Places, u32, u64) {
-        let before = self.revenue_of(seq);
+        // These amounts depend on the booking's price, so they are read before its places are freed.
+        let old_revenue = self.revenue_of(seq);
         let booking = self.event.booking(seq);
         let charged = booking.map_or(0, |booking| self.event.total_of(booking));
         let left_at_provider =
             booking.filter(|_| !at_desk).map_or(0, |booking| booking.left_at_provider(charged));
+
         let returned = self.free_sold_places(seq, numbers, whole);
-        let (refund, amount) = self.record_refund_owed(seq, left_at_provider, back);
-        self.update_revenue(seq, &before);
+        let (refund, amount) = self.record_refund_owed(seq, left_at_provider, new_refund);
+        self.update_revenue(seq, &old_revenue);
         (returned, refund, amount)
     }
 
@@ -235,6 +248,8 @@ impl Context<'_> {
         } else {
             self.free_places(seq, numbers)
         };
+
+        // After the first refund, the price no longer tells what was charged.
         self.change_extras(seq, |extras| {
             if extras.refunds.is_empty() {
                 extras.charged = charged;
@@ -255,37 +270,43 @@ impl Context<'_> {
         reference: &str,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        let late = booking.owes_late_refund() && refund == LATE_REFUND;
-        let late = late.then(|| self.event.total_of(booking));
+        let is_late = booking.owes_late_refund() && refund == LATE_REFUND;
+        let late_amount = is_late.then(|| self.event.total_of(booking));
         let seq = booking.seq();
-        let place = usize::try_from(refund).unwrap_or(usize::MAX);
-        let known = booking.extras.as_ref().and_then(|extras| extras.refunds.get(place));
-        match known {
-            None if late.is_some() => {}
+
+        let position = usize::try_from(refund).unwrap_or(usize::MAX);
+        let recorded = booking.extras.as_ref().and_then(|extras| extras.refunds.get(position));
+        match recorded {
+            // The refund of a late payment has no record until it is settled.
+            None if late_amount.is_some() => {}
             None => return refuse(ErrorCode::RefundNotFound),
-            Some(known) if known.reference.is_empty() => {}
+            Some(recorded) if recorded.reference.is_empty() => {}
             // The refund was already settled with a different reference. So the provider was asked to pay it twice,
             // which needs investigation.
-            Some(known) if known.reference != reference => {
+            Some(recorded) if recorded.reference != reference => {
                 return refuse(ErrorCode::BookingStateConflict);
             }
             Some(_) => return self.booking_answer(id),
         }
-        let at_desk = desk_refund_tenders(booking, refund);
-        let (before, decided_ms) = (self.revenue_of(seq), self.outbox.clock.now_ms);
-        for (tender, amount) in at_desk {
+
+        let desk_tenders = desk_refund_tenders(booking, refund);
+        let old_revenue = self.revenue_of(seq);
+        let decided_ms = self.outbox.clock.now_ms;
+        for (tender, amount) in desk_tenders {
             self.record_till_refund(tender, amount);
         }
+
         self.change_extras(seq, |extras| {
-            if let Some(amount) = late {
+            if let Some(amount) = late_amount {
                 extras.charged = amount;
                 extras.refunds.push(late_refund(amount, decided_ms));
             }
-            if let Some(refund) = extras.refunds.get_mut(place) {
+            if let Some(refund) = extras.refunds.get_mut(position) {
                 reference.clone_into(&mut refund.reference);
             }
         });
-        self.update_revenue(seq, &before);
+        self.update_revenue(seq, &old_revenue);
+
         let reference = reference.to_owned();
         self.outbox.note(ChangeKind::RefundSettled { booking: id, refund, reference });
         self.booking_answer(id)

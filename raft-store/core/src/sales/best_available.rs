@@ -33,17 +33,23 @@ pub(crate) fn search(
     channel: u8,
 ) -> Result<Vec<u32>, Refusal> {
     let layout = event.layout.clone();
+
     // While no seats are allocated to a channel, all channels share one cache.
-    let keeps = event.terms.as_ref().is_some_and(|terms| !terms.allocated.is_empty());
-    let shared = if keeps { channel } else { 0 };
-    let cached = event.free_indexes_mut().entry(shared).or_insert_with(|| Free::all_stale(&layout));
+    let has_allocations = event.terms.as_ref().is_some_and(|terms| !terms.allocated.is_empty());
+    let cache_key = if has_allocations { channel } else { 0 };
+    let cached =
+        event.free_indexes_mut().entry(cache_key).or_insert_with(|| Free::all_stale(&layout));
     let mut free = std::mem::take(cached);
-    let touch = |free: &mut Free| besides.iter().for_each(|&seat| free.touch(&layout, seat));
-    touch(&mut free);
+
+    // `besides` counts as taken in this search only, so the cached index must check those seats both now and next time.
+    let mark_besides_stale =
+        |free: &mut Free| besides.iter().for_each(|&seat| free.touch(&layout, seat));
+    mark_besides_stale(&mut free);
     let zones = allowed_zones(event, &layout, wanted, channel);
     let found = search_zones(&layout, &mut free, zones, wanted, Open::of(event, besides, channel));
-    touch(&mut free);
-    if let Some(cached) = event.free_indexes_mut().get_mut(&shared) {
+    mark_besides_stale(&mut free);
+
+    if let Some(cached) = event.free_indexes_mut().get_mut(&cache_key) {
         *cached = free;
     }
     found
@@ -92,7 +98,7 @@ pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
 
 /// Returns the indexes of the zones that the request may use, best first.
 fn allowed_zones(event: &Event, layout: &Layout, wanted: &Wanted, channel: u8) -> Vec<usize> {
-    let cheap = |zone: &Zone| {
+    let is_affordable = |zone: &Zone| {
         let price = event.spec.prices.get(usize::from(zone.category)).copied();
         wanted.price_max.is_none_or(|most| price.is_some_and(|price| price <= most))
     };
@@ -100,9 +106,10 @@ fn allowed_zones(event: &Event, layout: &Layout, wanted: &Wanted, channel: u8) -
         (zone.kind == SeatKind::Accessible) == wanted.accessible
             && (wanted.categories.is_empty() || wanted.categories.contains(&zone.category))
             && (wanted.sections.is_empty() || wanted.sections.contains(&zone.section))
-            && cheap(zone)
+            && is_affordable(zone)
             && event.can_search_category(zone.category, channel, wanted.quantity)
     };
+
     (0..).zip(&layout.zones).filter(|(_, zone)| fits(zone)).map(|(index, _)| index).collect()
 }
 
@@ -153,16 +160,19 @@ impl Search<'_> {
             let limit = free.into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::NotEnoughSeats) });
         }
+
         if let Some(found) = self.best_adjacent_seats(wanted) {
             return Ok(found.collect());
         }
-        let most = self.longest_free_run();
-        let apart = Refusal { limit: most.into(), ..Refusal::of(ErrorCode::NotTogether) };
+
+        let longest_run = self.longest_free_run();
+        let not_together =
+            Refusal { limit: longest_run.into(), ..Refusal::of(ErrorCode::NotTogether) };
         match self.wanted.together {
-            Together::Adjacent => Err(apart),
-            Together::SameRow => self.seats_in_one_row(wanted).ok_or(apart),
+            Together::Adjacent => Err(not_together),
+            Together::SameRow => self.seats_in_one_row(wanted).ok_or(not_together),
             Together::Preferred if self.wanted.accessible => {
-                self.seats_in_one_row(wanted).ok_or(apart)
+                self.seats_in_one_row(wanted).ok_or(not_together)
             }
             Together::Preferred => {
                 let row = self.seats_in_one_row(wanted);
@@ -182,12 +192,13 @@ impl Search<'_> {
 
     /// Returns the length of the longest run of adjacent free seats.
     fn longest_free_run(&self) -> u32 {
-        let known = self.zones.iter().map(|&zone| self.free.longest_run(zone)).max().unwrap_or(0);
-        if known < NEIGHBOURS_MAX {
-            return known;
+        let indexed = self.zones.iter().map(|&zone| self.free.longest_run(zone)).max().unwrap_or(0);
+        if indexed < NEIGHBOURS_MAX {
+            return indexed;
         }
-        let long = self.zones.iter().flat_map(|&zone| self.long_runs(zone, known));
-        long.map(|(_, count)| count).max().unwrap_or(known)
+
+        let long = self.zones.iter().flat_map(|&zone| self.long_runs(zone, indexed));
+        long.map(|(_, count)| count).max().unwrap_or(indexed)
     }
 
     /// Returns the zone's runs of at least `least` adjacent free seats, best first, as (stretch index, length). Used
@@ -209,8 +220,10 @@ impl Search<'_> {
         if count <= NEIGHBOURS_MAX {
             return self.free.best_stretch(zone, count, fit);
         }
-        let fits = |has: u32| fit == Fit::Any || has == count || has >= count + 2;
-        self.long_runs(zone, count).find(|&(_, has)| fits(has)).map(|(place, _)| place)
+
+        // A clean fit leaves no orphan seat: it fills the run, or leaves at least two seats.
+        let fits = |length: u32| fit == Fit::Any || length == count || length >= count + 2;
+        self.long_runs(zone, count).find(|&(_, length)| fits(length)).map(|(place, _)| place)
     }
 
     /// Returns the best `count` adjacent seats.
@@ -218,6 +231,7 @@ impl Search<'_> {
         if self.wanted.accessible {
             return self.best_accessible_seats(count);
         }
+
         for kind in [SeatKind::Plain, SeatKind::Restricted] {
             for &fit in hooks::seat_preferences(&[Fit::Clean, Fit::Any]) {
                 if let Some(stretch) = self.best_stretch(kind, count, fit) {
@@ -236,6 +250,7 @@ impl Search<'_> {
             if best.is_some_and(|best| best.distance_mm <= bound) {
                 break;
             }
+
             let found = self.first_fitting_stretch(zone, count, fit);
             if let Some(found) = found.and_then(|place| self.stretch_at(zone, place))
                 && best.is_none_or(|best| found.distance_mm < best.distance_mm)
@@ -272,21 +287,24 @@ impl Search<'_> {
         let mut best: Option<((usize, u32, u64), Range<u32>)> = None;
         for run in self.free.runs(stretch).filter(|run| run.end - run.start >= count) {
             let distances = self.layout.distances_of(&run);
-            let (before, after) = distances.split_at_checked(count as usize)?;
-            let mut sum: u64 = before.iter().map(|&each| u64::from(each)).sum();
+            let (first_window, rest) = distances.split_at_checked(count as usize)?;
+            let mut sum: u64 = first_window.iter().map(|&distance| u64::from(distance)).sum();
+
             // Sliding window: each step adds one seat's distance to `sum` and subtracts another's.
-            let mut steps = after.iter().zip(distances);
+            let mut steps = rest.iter().zip(distances);
             for start in run.start..=run.end - count {
                 let seats = start..start + count;
-                let alone = |gap: u32| u32::from(gap == 1);
+                let orphan = |gap: u32| u32::from(gap == 1);
                 let wheelchairs =
                     if self.wanted.accessible { self.count_wheelchair_places(&seats) } else { 0 };
-                let over = alone(seats.start - run.start) + alone(run.end - seats.end);
-                let cost = (wheelchairs, over, sum);
-                let will_do = wheelchairs > 0 || !self.wanted.accessible;
-                if will_do && best.as_ref().is_none_or(|(least, _)| cost < *least) {
+                let orphans = orphan(seats.start - run.start) + orphan(run.end - seats.end);
+                let cost = (wheelchairs, orphans, sum);
+
+                let is_suitable = wheelchairs > 0 || !self.wanted.accessible;
+                if is_suitable && best.as_ref().is_none_or(|(least, _)| cost < *least) {
                     best = Some((cost, seats));
                 }
+
                 if let Some((&enters, &leaves)) = steps.next() {
                     sum = sum + u64::from(enters) - u64::from(leaves);
                 }
@@ -317,6 +335,7 @@ impl Search<'_> {
                 *free += self.free.free_in_stretch(zone, place);
             }
         }
+
         let rows = rows.into_iter().filter(|&(_, (_, free))| free >= count);
         let mut near: Vec<(u32, u32)> = rows.map(|(row, (distance, _))| (distance, row)).collect();
         near.sort_unstable();
@@ -330,8 +349,9 @@ impl Search<'_> {
         let from = self.layout.stretches.partition_point(|stretch| stretch.row < row);
         let rest = self.layout.stretches.get(from..).unwrap_or_default().iter();
         let of_row = rest.take_while(|stretch| stretch.row == row);
-        let may = |zone: usize| self.zones.contains(&zone) && self.zone_kind(zone) == Some(kind);
-        of_row.filter(|stretch| may(stretch.zone as usize)).collect()
+        let is_allowed =
+            |zone: usize| self.zones.contains(&zone) && self.zone_kind(zone) == Some(kind);
+        of_row.filter(|stretch| is_allowed(stretch.zone as usize)).collect()
     }
 
     /// Returns `count` free seats from some stretches of one row, with as few gaps as possible.
@@ -341,12 +361,16 @@ impl Search<'_> {
             .flat_map(|stretch| self.free.runs(stretch).flatten().map(|seat| (seat, stretch.first)))
             .collect();
         free.sort_unstable();
+
         let gap = |pair: &[(u32, u32)]| match pair {
-            [(a, of), (b, with)] => u32::from(a + 1 != *b || of != with),
+            [(seat, stretch), (next_seat, next_stretch)] => {
+                u32::from(seat + 1 != *next_seat || stretch != next_stretch)
+            }
             _ => 0,
         };
         let seats = |window: &[(u32, u32)]| window.iter().map(|&(seat, _)| seat).collect();
         let wheelchair = |&(seat, _): &(u32, u32)| self.count_wheelchair_places(&(seat..seat + 1));
+
         free.windows(usize::try_from(count).ok()?)
             .map(|window| {
                 let wheelchairs: usize =
@@ -370,18 +394,23 @@ impl Search<'_> {
             let largest = left.min(self.longest_free_run());
             let found = (1..=largest).rev().find_map(|size| self.best_adjacent_seats(size));
             let Some(mut group) = found else { break };
+
             let size = group.end - group.start;
             // If one person would be left alone, shrink this group so that two remain.
             if left - size == 1 && size > 2 {
                 group.end -= 1;
             }
             left -= group.end - group.start;
+
+            // The chosen seats have no owner yet, so the index must hide them from the next group.
             group.clone().for_each(|seat| self.free.touch(self.layout, seat));
             seats.extend(group);
             let taken = &seats;
             let is_free = |seat| self.open.contains(seat) && !taken.contains(&seat);
             self.free.refresh(self.layout, &self.zones, &is_free);
         }
+
+        // The hold may still be refused, so the next search must check these seats again.
         for &seat in &seats {
             self.free.touch(self.layout, seat);
         }

@@ -54,21 +54,29 @@ impl Context<'_> {
         self.hold_for(Buyer::AtDesk { seller, code }, &own, cart, print)
     }
 
-    fn hold_for(&mut self, buyer: Buyer<'_>, command: &Command, cart: &Cart, print: u64) -> Answer {
-        if let Some(answer) = self.remembered_answer(command, print) {
+    fn hold_for(
+        &mut self,
+        buyer: Buyer<'_>,
+        command: &Command,
+        cart: &Cart,
+        fingerprint: u64,
+    ) -> Answer {
+        if let Some(answer) = self.remembered_answer(command, fingerprint) {
             return answer;
         }
+
         check_cart(cart)?;
         // Desk sales need no pass: their customers queue at the desk, not in the waiting room.
         if matches!(buyer, Buyer::New { .. }) {
             self.check_pass(buyer.user())?;
         }
+
         self.serve_waitlist_first()?;
         match self.choose_places(buyer, cart) {
             Ok(Choice { seats, areas, types, under }) => {
-                self.grant_hold(command, print, (&seats, &areas, &types), under)
+                self.grant_hold(command, fingerprint, (&seats, &areas, &types), under)
             }
-            Err(refusal) => self.refuse_hold(command, print, refusal),
+            Err(refusal) => self.refuse_hold(command, fingerprint, refusal),
         }
     }
 
@@ -84,6 +92,7 @@ impl Context<'_> {
         if cart.best.is_some() {
             self.retire_some_due();
         }
+
         loop {
             match self.choose_free_places(buyer, cart) {
                 Ok(found) => return Ok(found),
@@ -100,9 +109,11 @@ impl Context<'_> {
     fn choose_free_places(&mut self, buyer: Buyer<'_>, cart: &Cart) -> Result<Choice, Refusal> {
         let clock_ms = self.outbox.clock.now_ms;
         let under = buyer.check_sale(self.event, clock_ms, self.outbox.version)?;
-        let (user, cutoff_ms) = (buyer.user(), self.days_cutoff_ms());
+        let user = buyer.user();
+        let cutoff_ms = self.days_cutoff_ms();
         check_seats_free(self.event, &cart.seats)?;
         let areas = check_areas(self.event, &cart.areas)?;
+
         if matches!(buyer, Buyer::Subscriber { is_renewal: true, .. }) {
             // These were the buyer's places before, so only the room for them counts.
             self.event.check_allocations(&cart.seats, under.channel)?;
@@ -111,12 +122,15 @@ impl Context<'_> {
             self.event.check_capacities(&places_with_types(&cart.seats, &areas, &types))?;
             return Ok(Choice { seats: cart.seats.clone(), areas, types, under });
         }
+
         // An exchange that does not add places can't exceed the user's limit, so it skips that check.
         let grows = buyer.existing_booking().is_none_or(|stays| cart.count() > stays.given);
         if grows && !under.desk {
             check_user_limit(self.event, user, cart.count())?;
         }
-        let (seats, count) = (&cart.seats[..], cart.count());
+
+        let seats = &cart.seats[..];
+        let count = cart.count();
         let stays = buyer.existing_booking();
         self.event.check_terms(&HoldRequest {
             user,
@@ -126,11 +140,13 @@ impl Context<'_> {
             count,
             stays,
         })?;
+
         let mut seats = cart.seats.clone();
         if let Some(wanted) = &cart.best {
             let besides = (&cart.seats[..], &cart.areas[..]);
             seats.extend(search_within_quotas(self.event, wanted, besides, under.channel)?);
         }
+
         let types = match stays {
             None => self.event.check_new_types(&cart.types, &seats, &areas, cutoff_ms)?,
             // Ticket types are checked later, together with those of the places that stay.
@@ -171,6 +187,7 @@ impl Context<'_> {
         if booking.requests().contains(&request) {
             return self.booking_answer(id);
         }
+
         let ttl_ms = self.event.spec.hold_ttl_ms;
         self.check_live_hold(booking)?;
         self.check_sale_continues(booking, booking.terms.desk)?;
@@ -178,17 +195,21 @@ impl Context<'_> {
         if booking.extras.as_ref().is_some_and(|extras| extras.extended_from_ms != 0) {
             return refuse(ErrorCode::HoldAlreadyExtended);
         }
-        let was_ms = booking.expires_ms;
+
+        let old_expires_ms = booking.expires_ms;
         // Never move the expiry earlier: the organiser may have reduced the event's hold time meanwhile.
-        let expires_ms = self.outbox.clock.now_ms.saturating_add(ttl_ms).max(was_ms);
-        let (from, to) = (self.outbox.clock.due_at(was_ms), self.outbox.clock.due_at(expires_ms));
-        self.remove_deadline(Deadline { at_ms: from, event: self.event.id, seq });
-        self.add_deadline(Deadline { at_ms: to, event: self.event.id, seq });
+        let expires_ms = self.outbox.clock.now_ms.saturating_add(ttl_ms).max(old_expires_ms);
+
+        let old_due_ms = self.outbox.clock.due_at(old_expires_ms);
+        let new_due_ms = self.outbox.clock.due_at(expires_ms);
+        self.remove_deadline(Deadline { at_ms: old_due_ms, event: self.event.id, seq });
+        self.add_deadline(Deadline { at_ms: new_due_ms, event: self.event.id, seq });
         self.change_booking(seq, |booking| booking.expires_ms = expires_ms);
         self.change_extras(seq, |extras| {
-            extras.extended_from_ms = was_ms;
+            extras.extended_from_ms = old_expires_ms;
             extras.requests.extend((key != RequestKey(0)).then_some(request));
         });
+
         self.outbox.note(ChangeKind::HoldExtended { booking: id, expires_ms });
         self.booking_answer(id)
     }
@@ -202,12 +223,13 @@ impl Context<'_> {
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         let named = places.iter().map(|&place| u64::from(place));
-        let print = RequestFingerprint { key, fingerprint: fingerprint(6, named) };
-        if let Some(is_repeat) = booking.is_retry_of_stored_request(print) {
+        let request = RequestFingerprint { key, fingerprint: fingerprint(6, named) };
+        if let Some(is_repeat) = booking.is_retry_of_stored_request(request) {
             require(is_repeat, ErrorCode::IdempotencyKeyReused)?;
             // A retry succeeds, whatever has happened to the hold since.
             return self.booking_answer(id);
         }
+
         let seq = booking.seq();
         self.check_live_hold(booking)?;
         booking.check_no_season()?;
@@ -215,21 +237,27 @@ impl Context<'_> {
             let limit = (*place).into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::PlaceUnknown) });
         }
+
         // Places that were released before are ignored.
-        let fresh: Vec<u32> = places.iter().copied().filter(|&it| !booking.is_gone(it)).collect();
-        let (left, tried) = (booking.places().count(), booking.payment.is_some());
-        if seat_count(&fresh) >= left {
+        let released: Vec<u32> =
+            places.iter().copied().filter(|&place| !booking.is_gone(place)).collect();
+        let owned = booking.places().count();
+        let had_payment = booking.payment.is_some();
+        if seat_count(&released) >= owned {
             return refuse(ErrorCode::BookingStateConflict);
         }
-        if !fresh.is_empty() {
+
+        if !released.is_empty() {
             self.event.check_types(
                 &booking.typed_places_without(&[]),
-                &booking.typed_places_without(&fresh),
+                &booking.typed_places_without(&released),
             )?;
-            self.check_remaining_seats(seq, &fresh)?;
-            let places = self.free_places(seq, &fresh);
-            self.remember_fingerprint(seq, print);
-            if tried {
+            self.check_remaining_seats(seq, &released)?;
+
+            let places = self.free_places(seq, &released);
+            self.remember_fingerprint(seq, request);
+            // The price has changed, so a late success of the failed payment must be refunded, not confirmed.
+            if had_payment {
                 self.change_booking(seq, Booking::clear_intent);
             }
             self.note_returned(id, places, BookingState::Released);
@@ -337,6 +365,7 @@ pub(crate) fn check_areas(event: &Event, wanted: &[(u16, u32)]) -> Result<Vec<Ar
             let limit = area.into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::AreaUnknown) });
         };
+
         if counts.available() < count {
             let limit = counts.available().into();
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::NotEnoughSeats) });
@@ -364,6 +393,7 @@ pub(crate) fn cart_fingerprint(cart: &Cart, code: &str) -> u64 {
             .chain(best.categories.iter().map(|&category| category.into()))
             .chain(best.sections.iter().map(|&section| section.into()))
     });
+
     let lengths = [count(cart.seats.len()), count(cart.areas.len())];
     let types = cart.types.iter().map(|name| hash64(name.as_bytes()));
     let plain = lengths.into_iter().chain(seats).chain(areas).chain(best).chain(types);

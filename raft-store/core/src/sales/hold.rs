@@ -28,23 +28,28 @@ use crate::seats::priced_seats::PricedSeats;
 impl Context<'_> {
     /// Holds the seats that the request names.
     pub(crate) fn hold(&mut self, command: &Command, seats: &[u32]) -> Answer {
+        // P4: a retry gets its first answer before any check, since its own hold may have taken the seats.
         let fingerprint = seats_fingerprint(seats);
         if let Some(answer) = self.remembered_answer(command, fingerprint) {
             return answer;
         }
+
         let user = command.principal;
         check_seats(seats)?;
         // This refusal is not remembered: a retry succeeds once the user has a pass.
         self.check_pass(user)?;
+
+        // Waiting users have the first claim on free places, and due holds must not count against this request.
         self.serve_waitlist_first()?;
         self.retire_due_owners(seats);
         self.retire_due_over_limit(user, seat_count(seats))?;
         self.retire_for_buyer(user, seats)?;
+
         // P2: the hold gets all requested seats, or none.
         match check_hold(self.event, (self.outbox.clock.now_ms, self.days_cutoff_ms()), user, seats)
         {
-            Ok((under, types)) => {
-                self.grant_hold(command, fingerprint, (seats, &[], &types), under)
+            Ok((terms, types)) => {
+                self.grant_hold(command, fingerprint, (seats, &[], &types), terms)
             }
             Err(refusal) => {
                 self.refuse_hold(command, fingerprint, self.overloaded_if_holds_due(refusal))
@@ -74,10 +79,16 @@ impl Context<'_> {
     ) -> Result<BookingId, Refusal> {
         let id = next_booking_id(self, command.principal, command.key)
             .ok_or_else(|| Refusal::of(ErrorCode::BookingLimitReached))?;
-        let (user, key, seq) = (command.principal, command.key, id.locator().seq());
-        let (index, created_ms) = (self.outbox.index, self.outbox.clock.now_ms);
+
+        let user = command.principal;
+        let key = command.key;
+        let seq = id.locator().seq();
+        let index = self.outbox.index;
+        let created_ms = self.outbox.clock.now_ms;
         let mut expires_ms = self.event.hold_expiry_ms(&command.kind, created_ms);
-        let counts: Vec<(u16, u32)> = areas.iter().map(|line| (line.area, line.count)).collect();
+
+        let area_counts: Vec<(u16, u32)> =
+            areas.iter().map(|line| (line.area, line.count)).collect();
         let (seats, areas) = if let CommandKind::HoldForSeason { hold, .. } = &command.kind {
             if hold.until_ms != 0 {
                 expires_ms = hold.until_ms;
@@ -86,6 +97,7 @@ impl Context<'_> {
         } else {
             self.event.price_places(seats, areas, types)
         };
+
         let grant = Grant { id, user, seats, key, fingerprint, index, created_ms, expires_ms };
         let mut booking = Booking::new(grant);
         let event = self.event.id;
@@ -98,24 +110,27 @@ impl Context<'_> {
                 Some(Box::new(Extras { areas, types: types.to_vec(), ..Extras::default() }));
             self.touch_extras(seq);
         }
+
         let deadline = self.deadline_of(&booking);
         let Places { seats, .. } = self.event.add_hold(booking);
         self.add_deadline(deadline);
         if self.event.bookings().len() == 1 {
             self.indexes.booked.insert(event);
         }
+
         self.touch_seats(&seats);
         self.touch_booking(seq);
-        if !counts.is_empty() {
+        if !area_counts.is_empty() {
             let state = BookingState::Held;
             self.outbox.note(ChangeKind::PlacesChanged {
                 event,
                 booking: id,
-                areas: counts,
+                areas: area_counts,
                 state,
             });
         }
         self.outbox.note(ChangeKind::SeatsHeld { event, booking: id, user, seats, expires_ms });
+
         Ok(id)
     }
 
@@ -130,9 +145,13 @@ impl Context<'_> {
         if refusal.code == ErrorCode::Overloaded {
             return Err(refusal);
         }
-        let (user, key) = (command.principal, command.key);
-        let (index, at_ms) = (self.outbox.index, self.outbox.clock.now_ms);
+
+        let user = command.principal;
+        let key = command.key;
+        let index = self.outbox.index;
+        let at_ms = self.outbox.clock.now_ms;
         let (gone, kept) = self.event.remember_refusal(user, at_ms, || {
+            // If no caller reads the answer, as on a follower, the refusal is moved to save a copy.
             let refusal = if self.outbox.wants_answer {
                 refusal.clone()
             } else {
@@ -141,33 +160,42 @@ impl Context<'_> {
             };
             Remembered { user, key, fingerprint, index, at_ms, refusal }
         });
+
         self.touch_refusals(gone, kept);
         self.refusals_changed();
         Err(refusal)
     }
 
     /// Returns the first answer to the command's idempotency key, if one is remembered (P4).
-    pub(crate) fn remembered_answer(&mut self, command: &Command, print: u64) -> Option<Answer> {
+    pub(crate) fn remembered_answer(
+        &mut self,
+        command: &Command,
+        fingerprint: u64,
+    ) -> Option<Answer> {
         let owner = self.event.key_owner((command.principal, command.key))?;
         let reused = || Some(refuse(ErrorCode::IdempotencyKeyReused));
+
         match owner {
             KeyOwner::Booking(seq) => {
                 let booking = self.event.booking(seq)?;
-                if booking.fingerprint != print {
+                if booking.fingerprint != fingerprint {
                     return reused();
                 }
+
                 self.outbox.first_index = booking.index;
                 Some(self.outbox.answer(|| Ok(granted_reply(self.event, booking))))
             }
             KeyOwner::Refusal(number) => {
-                let place = usize::try_from(number.checked_sub(self.event.refusals_from)?).ok()?;
-                let remembered = self.event.refusals.get(place)?;
+                let position =
+                    usize::try_from(number.checked_sub(self.event.refusals_from)?).ok()?;
+                let remembered = self.event.refusals.get(position)?;
                 if remembered.at_ms.saturating_add(REFUSAL_MEMORY_MS) < self.outbox.clock.now_ms {
                     return None;
                 }
-                if remembered.fingerprint != print {
+                if remembered.fingerprint != fingerprint {
                     return reused();
                 }
+
                 self.outbox.first_index = remembered.index;
                 Some(self.outbox.answer(|| Err(remembered.refusal.clone())))
             }
@@ -177,6 +205,7 @@ impl Context<'_> {
     pub(crate) fn release(&mut self, principal: UserId, id: BookingId) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         let seq = booking.seq();
+
         match booking.state() {
             BookingState::Released => Ok(Reply::Done),
             BookingState::Expired => refuse(ErrorCode::BookingExpired),
@@ -186,6 +215,7 @@ impl Context<'_> {
             | BookingState::RefundDue
             | BookingState::Refunded => refuse(ErrorCode::BookingStateConflict),
             BookingState::Held if booking.is_due(self.outbox.clock) => {
+                // Readers already see this hold as expired, so it can't end as released.
                 self.end_single_hold(seq, BookingState::Expired);
                 refuse(ErrorCode::BookingExpired)
             }
@@ -212,9 +242,13 @@ fn price_by_category(
     prices: &[u64],
 ) -> (PricedSeats, Vec<AreaLine>) {
     let price = |place| {
-        event.category(place).and_then(|it| prices.get(usize::from(it))).copied().unwrap_or(0)
+        event
+            .category(place)
+            .and_then(|category| prices.get(usize::from(category)))
+            .copied()
+            .unwrap_or(0)
     };
-    let lines = areas.iter().map(|it| AreaLine { price: price(Place::Area(it.area)), ..*it });
+    let lines = areas.iter().map(|line| AreaLine { price: price(Place::Area(line.area)), ..*line });
     (PricedSeats::new(seats, seats.iter().map(|&seat| price(Place::Seat(seat)))), lines.collect())
 }
 
@@ -227,6 +261,7 @@ fn exceeds_user_limit(event: &Event, user: UserId, more: u32) -> bool {
     if limit == 0 {
         return false;
     }
+
     let owned = event.per_user.get(user).map_or(0, |counts| counts.seats);
     owned.saturating_add(more) > limit
 }
@@ -249,6 +284,7 @@ fn check_hold(
 ) -> Result<(BookingTerms, Vec<u8>), Refusal> {
     let under = check_sale(event, clock_ms, "")?;
     check_seats_free(event, seats)?;
+
     let count = seat_count(seats);
     check_user_limit(event, user, count)?;
     event.check_terms(&HoldRequest { user, under, seats, areas: &[], count, stays: None })?;
@@ -260,11 +296,13 @@ pub(crate) fn check_seats_free(event: &Event, seats: &[u32]) -> Result<(), Refus
     if seats.iter().all(|&seat| event.is_free(seat)) {
         return Ok(());
     }
+
     let unknown: Vec<u32> =
         seats.iter().copied().filter(|&seat| event.owner(seat).is_none()).collect();
     if !unknown.is_empty() {
         return Err(Refusal { seats: unknown, ..Refusal::of(ErrorCode::SeatUnknown) });
     }
+
     let taken: Vec<u32> = seats.iter().copied().filter(|&seat| !event.is_free(seat)).collect();
     reject(Refusal { seats: taken, ..Refusal::of(ErrorCode::SeatTaken) })
 }
@@ -286,6 +324,7 @@ pub(crate) fn next_booking_id(
 ) -> Option<BookingId> {
     let seq = context.next_seq();
     let locator = BookingLocator::new(context.event.slot, context.event.event_no, seq)?;
+
     // The tag is derived from the caller's random idempotency key, so other users can't guess it.
     let low = hash64(&key.to_bytes()) ^ mix64(hash64(&user.to_bytes()));
     let tag = u128::from(mix64(low)) | (u128::from(mix64(low ^ u64::from(seq))) << 64);

@@ -47,7 +47,7 @@ const TRANSITIONS: &[(BookingState, BookingState)] = &[
     (Released, Expired),
 ];
 
-/// Whether a booking's places are held, sold, or not owned by it at all.
+/// A booking's claim on its places: it holds them, has bought them, or does not own them.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Claim {
     None,
@@ -111,9 +111,11 @@ pub(crate) struct StoredSeats {
 impl Seats {
     /// Adds a new hold under the next number, and gives it all its places. The caller has checked that they are free.
     pub(crate) fn hold(&mut self, booking: Booking) -> Moved {
-        let (seq, places) = (booking.seq(), booking.places());
+        let seq = booking.seq();
+        let places = booking.places();
         assert_eq!(booking.state, Held, "a booking begins as a hold");
         assert_eq!(seq, self.next_seq(), "a booking gets the next number");
+
         self.bookings.push(booking);
         self.move_places(seq, places, Claim::None, Claim::Held)
     }
@@ -129,8 +131,11 @@ impl Seats {
         let booking = self.booking_mut(seq).expect("the caller has found the booking");
         let step = (booking.state, state);
         assert!(TRANSITIONS.contains(&step), "illegal transition of a booking: {step:?}");
-        let (from, to) = (Claim::of(booking.state), Claim::of(state));
+
+        let from = Claim::of(booking.state);
+        let to = Claim::of(state);
         booking.state = state;
+        // A step such as `Held` to `Paying` changes no owner and no count, so it moves no place.
         let places = if from == to { Places::default() } else { booking.places() };
         self.move_places(seq, places, from, to)
     }
@@ -138,8 +143,9 @@ impl Seats {
     /// Takes some places back from a booking, which keeps the others.
     pub(crate) fn give_up(&mut self, seq: u32, numbers: &[u32]) -> Moved {
         let (booking, claim) = self.booking_with_claim(seq);
-        let going = (0..booking.place_count()).filter(|number| numbers.contains(number));
-        let places = booking.places_numbered(going);
+        let given_up = (0..booking.place_count()).filter(|number| numbers.contains(number));
+        let places = booking.places_numbered(given_up);
+
         booking.extras_mut().mark_gone(numbers);
         self.move_places(seq, places, claim, Claim::None)
     }
@@ -201,13 +207,16 @@ impl Seats {
 
     fn move_places(&mut self, seq: u32, places: Places, from: Claim, to: Claim) -> Moved {
         let booking = self.booking_or_collected(seq).expect("the caller has found the booking");
-        let (user, terms) = (booking.user, booking.terms);
+        let user = booking.user;
+        let terms = booking.terms;
+
         if from == Claim::None {
             self.take(seq, &places);
         } else if to == Claim::None {
             self.give_back(seq, &places);
         }
         self.update_counts(&places, from, to);
+
         Moved { user, terms, places, from, to }
     }
 
@@ -217,6 +226,8 @@ impl Seats {
             assert!(self.is_free(seat), "a seat is given only while it is available");
             self.set_owner(seat, seq);
         }
+
+        // Places in areas have no owner to record. `update_counts` counts them.
         for &(area, count) in &places.areas {
             assert!(self.has_room(area, count), "places are given only while there is room");
         }
@@ -243,10 +254,12 @@ impl Seats {
             *held = *held + part(to, Claim::Held) - part(from, Claim::Held);
             *sold = *sold + part(to, Claim::Sold) - part(from, Claim::Sold);
         };
+
         let SeatCounts { available, held, sold, .. } = &mut self.counts;
         let unblocked = *available + *held + *sold;
         step(held, sold, seat_count(&places.seats));
         *available = unblocked - *held - *sold;
+
         for &(area, count) in &places.areas {
             if let Some(area) = self.areas.get_mut(usize::from(area)) {
                 step(&mut area.held, &mut area.sold, count);
@@ -257,6 +270,7 @@ impl Seats {
     /// Counts a seat as free, or as taken, in its category.
     fn count_seat(&mut self, seat: u32, free: bool) {
         self.seat_changed(seat);
+
         let Some(category) = self.layout.category(Place::Seat(seat)) else { return };
         if self.taken.is_empty() {
             self.taken = vec![0; self.layout.category_count];
@@ -283,13 +297,13 @@ impl Seats {
 
     /// Unblocks a seat. Returns false if it was not blocked.
     pub(crate) fn unblock(&mut self, seat: u32) -> bool {
-        let was = self.blocked.seats.remove(&seat).is_some();
-        if was {
+        let was_blocked = self.blocked.seats.remove(&seat).is_some();
+        if was_blocked {
             self.counts.blocked -= 1;
             self.counts.available += 1;
             self.count_seat(seat, true);
         }
-        was
+        was_blocked
     }
 
     /// Sets the number of places that are blocked for a reason. The caller has checked that there is room.
@@ -336,9 +350,11 @@ impl Seats {
     pub(crate) fn load(layout: Arc<Layout>, stored: StoredSeats) -> Option<Self> {
         let StoredSeats { owners, blocked, bookings, numbering } = stored;
         let mut seats = Self { owners, blocked, bookings, numbering, ..Self::new(layout) };
-        let (mut counts, mut areas) = (seats.counts, seats.areas_without_owners(1));
+        let mut counts = seats.counts;
+        let mut areas = seats.areas_without_owners(1);
         counts.blocked = u32::try_from(seats.blocked.seats.len()).unwrap_or(u32::MAX);
         let add = |sum: &mut u32, more: u32| *sum = sum.saturating_add(more);
+
         for (seq, booking) in seats.numbered() {
             let sold = match Claim::of(booking.state) {
                 Claim::None => continue,
@@ -356,12 +372,17 @@ impl Seats {
                 }
             }
         }
+
+        // Every booking owns its seats. Equal counts show that no other seat has an owner.
         let owned = counts.held.saturating_add(counts.sold);
         if seats.owners().filter(|&owner| owner != 0).count() != owned as usize {
             return None;
         }
+
         counts.available = counts.total.saturating_sub(counts.blocked).saturating_sub(owned);
-        (seats.counts, seats.areas, seats.taken) = (counts, areas, seats.count_taken());
+        seats.taken = seats.count_taken();
+        seats.counts = counts;
+        seats.areas = areas;
         Some(seats)
     }
 

@@ -25,8 +25,10 @@ use crate::request::check_seller;
 
 impl State {
     pub(super) fn dispatch(&mut self, found: Option<Handle>, command: &Command) -> Answer {
-        let (principal, key) = (command.principal, command.key);
+        let principal = command.principal;
+        let key = command.key;
         let outbox = &mut self.outbox;
+
         match &command.kind {
             CommandKind::HoldSeats { seats, .. } => self.event_context(found)?.hold(command, seats),
             CommandKind::HoldCart { cart, .. } => {
@@ -88,13 +90,13 @@ impl State {
                 self.booking_context(found)?.set_buyer(principal, *booking, buyer.as_deref())
             }
             CommandKind::CorrectBuyer { booking, buyer, correction } => {
-                self.booking_context(found)?.apply_once(command, |it| {
-                    it.correct_buyer(principal, *booking, buyer, *correction)
+                self.booking_context(found)?.apply_once(command, |context| {
+                    context.correct_buyer(principal, *booking, buyer, *correction)
                 })
             }
-            CommandKind::SetBuyerRules { rules, .. } => {
-                self.event_context(found)?.apply_once(command, |it| it.set_buyer_rules(*rules))
-            }
+            CommandKind::SetBuyerRules { rules, .. } => self
+                .event_context(found)?
+                .apply_once(command, |context| context.set_buyer_rules(*rules)),
             CommandKind::NoteAccountAddress { booking, email } => {
                 self.booking_context(found)?.note_account_address(principal, *booking, email)
             }
@@ -116,20 +118,20 @@ impl State {
                 self.finish_request(command, *request, outcome)
             }
             CommandKind::CreateEvent { event, spec } => self.create_event(*event, spec),
-            CommandKind::UpdateEvent { patch, .. } => {
-                self.event_context(found)?.apply_once(command, |it| it.update_event(patch))
-            }
+            CommandKind::UpdateEvent { patch, .. } => self
+                .event_context(found)?
+                .apply_once(command, |context| context.update_event(patch)),
             CommandKind::PublishEvent { .. } => self.event_context(found)?.publish_event(),
             CommandKind::CancelEvent { .. } => self.event_context(found)?.cancel_at_once(),
-            CommandKind::BlockSeats { seats, reason, .. } => {
-                self.event_context(found)?.apply_once(command, |it| it.block_seats(seats, reason))
-            }
-            CommandKind::UnblockSeats { seats, .. } => {
-                self.event_context(found)?.apply_once(command, |it| it.unblock_seats(seats))
-            }
+            CommandKind::BlockSeats { seats, reason, .. } => self
+                .event_context(found)?
+                .apply_once(command, |context| context.block_seats(seats, reason)),
+            CommandKind::UnblockSeats { seats, .. } => self
+                .event_context(found)?
+                .apply_once(command, |context| context.unblock_seats(seats)),
             CommandKind::BlockPlaces { area, count, reason, .. } => self
                 .event_context(found)?
-                .apply_once(command, |it| it.block_places(*area, *count, reason)),
+                .apply_once(command, |context| context.block_places(*area, *count, reason)),
             CommandKind::ReplaceMap { change, .. } => self.replace_map(found, command, change),
             CommandKind::Life(lifecycle) => self.dispatch_lifecycle(found, command, lifecycle),
             CommandKind::Terms(terms) => self.dispatch_terms(found, command, terms),
@@ -187,11 +189,14 @@ impl State {
     ) -> Answer {
         let layout = self.layout(change.to);
         let mut context = self.event_context(found)?;
-        let before = context.event.spec.map;
-        let answer = context.apply_once(command, |it| it.replace_map(change, layout.clone()));
-        if let Some(layout) = layout.filter(|_| context.event.spec.map != before) {
+        let old_map = context.event.spec.map;
+
+        let answer =
+            context.apply_once(command, |context| context.replace_map(change, layout.clone()));
+        // The maps are compared because a retry also succeeds, but changes nothing.
+        if let Some(layout) = layout.filter(|_| context.event.spec.map != old_map) {
             self.events.share_layout(change.to, layout);
-            self.events.release_layout(before);
+            self.events.release_layout(old_map);
         }
         answer
     }
@@ -204,30 +209,31 @@ impl State {
     ) -> Answer {
         match lifecycle {
             LifeCommand::Pause { reason, .. } => {
-                self.event_context(found)?.apply_once(command, |it| it.pause(reason))
+                self.event_context(found)?.apply_once(command, |context| context.pause(reason))
             }
             LifeCommand::Resume { .. } => {
-                self.event_context(found)?.apply_once(command, |it| it.resume())
+                self.event_context(found)?.apply_once(command, |context| context.resume())
             }
             LifeCommand::End { .. } => {
-                self.event_context(found)?.apply_once(command, |it| it.end())
+                self.event_context(found)?.apply_once(command, |context| context.end())
             }
             LifeCommand::SetEnd { ends_ms, .. } => {
-                self.event_context(found)?.apply_once(command, |it| it.set_end(*ends_ms))
+                self.event_context(found)?.apply_once(command, |context| context.set_end(*ends_ms))
             }
-            LifeCommand::SetDeskEnd { ends_ms, .. } => {
-                self.event_context(found)?.apply_once(command, |it| it.set_desk_end(*ends_ms))
-            }
+            LifeCommand::SetDeskEnd { ends_ms, .. } => self
+                .event_context(found)?
+                .apply_once(command, |context| context.set_desk_end(*ends_ms)),
             LifeCommand::Reschedule { from_ms, to_ms, days, .. } => {
                 let moved = Move { from_ms: *from_ms, to_ms: *to_ms };
-                self.event_context(found)?.apply_once(command, |it| it.reschedule(moved, days))
+                self.event_context(found)?
+                    .apply_once(command, |context| context.reschedule(moved, days))
             }
             LifeCommand::SetTimes { doors_before_ms, lasts_ms, .. } => self
                 .event_context(found)?
-                .apply_once(command, |it| it.set_times(*doors_before_ms, *lasts_ms)),
+                .apply_once(command, |context| context.set_times(*doors_before_ms, *lasts_ms)),
             LifeCommand::ScheduleCancellation { grace_ms, .. } => self
                 .event_context(found)?
-                .apply_once(command, |it| it.schedule_cancellation(*grace_ms)),
+                .apply_once(command, |context| context.schedule_cancellation(*grace_ms)),
             LifeCommand::RevokeCancellation { .. } => {
                 self.event_context(found)?.apply_once(command, Context::revoke_cancellation)
             }
@@ -257,57 +263,57 @@ impl State {
                 check_seller(command.principal)?;
                 self.booking_context(found)?.waive_fees(*booking)
             }
-            TermsCommand::SetLimits { limits, .. } => {
-                self.event_context(found)?.change_terms_once(command, |it| it.set_limits(*limits))
-            }
-            TermsCommand::SetFees { fees, .. } => {
-                self.event_context(found)?.change_terms_once(command, |it| it.set_fees(fees, &[]))
-            }
-            TermsCommand::SetTaxes { taxes, .. } => {
-                self.event_context(found)?.change_terms_once(command, |it| it.set_taxes(taxes, &[]))
-            }
+            TermsCommand::SetLimits { limits, .. } => self
+                .event_context(found)?
+                .change_terms_once(command, |context| context.set_limits(*limits)),
+            TermsCommand::SetFees { fees, .. } => self
+                .event_context(found)?
+                .change_terms_once(command, |context| context.set_fees(fees, &[])),
+            TermsCommand::SetTaxes { taxes, .. } => self
+                .event_context(found)?
+                .change_terms_once(command, |context| context.set_taxes(taxes, &[])),
             TermsCommand::SetWaivableFees { fees, waived, .. } => self
                 .event_context(found)?
-                .change_terms_once(command, |it| it.set_fees(fees, waived)),
+                .change_terms_once(command, |context| context.set_fees(fees, waived)),
             TermsCommand::SetAdditionalTaxes { taxes, additional, .. } => self
                 .event_context(found)?
-                .change_terms_once(command, |it| it.set_taxes(taxes, additional)),
+                .change_terms_once(command, |context| context.set_taxes(taxes, additional)),
             TermsCommand::SetTicketTypes { types, .. } => self
                 .event_context(found)?
-                .change_terms_once(command, |it| it.set_ticket_types(types)),
+                .change_terms_once(command, |context| context.set_ticket_types(types)),
             TermsCommand::SetCapacities { capacities, .. } => self
                 .event_context(found)?
-                .change_terms_once(command, |it| it.set_capacities(capacities)),
+                .change_terms_once(command, |context| context.set_capacities(capacities)),
             TermsCommand::SetRefundPolicy { policy, .. } => self
                 .event_context(found)?
-                .change_terms_once(command, |it| it.set_refund_policy(*policy)),
-            TermsCommand::Reprice { prices, .. } => {
-                self.event_context(found)?.change_terms_once(command, |it| it.reprice(prices))
-            }
-            TermsCommand::PutChannel { channel, .. } => {
-                self.event_context(found)?.change_terms_once(command, |it| it.put_channel(channel))
-            }
+                .change_terms_once(command, |context| context.set_refund_policy(*policy)),
+            TermsCommand::Reprice { prices, .. } => self
+                .event_context(found)?
+                .change_terms_once(command, |context| context.reprice(prices)),
+            TermsCommand::PutChannel { channel, .. } => self
+                .event_context(found)?
+                .change_terms_once(command, |context| context.put_channel(channel)),
             TermsCommand::KeepSeats { channel, seats, .. } => self
                 .event_context(found)?
-                .change_terms_once(command, |it| it.allocate_seats(channel, seats)),
-            TermsCommand::FreeSeats { seats, .. } => {
-                self.event_context(found)?.change_terms_once(command, |it| it.free_seats(seats))
-            }
+                .change_terms_once(command, |context| context.allocate_seats(channel, seats)),
+            TermsCommand::FreeSeats { seats, .. } => self
+                .event_context(found)?
+                .change_terms_once(command, |context| context.free_seats(seats)),
             TermsCommand::ReleaseChannel { channel, .. } => self
                 .event_context(found)?
-                .change_terms_once(command, |it| it.release_channel(channel)),
+                .change_terms_once(command, |context| context.release_channel(channel)),
             TermsCommand::AddCodes { channel, uses_max, codes, .. } => self
                 .event_context(found)?
-                .change_terms_once(command, |it| it.add_codes(channel, *uses_max, codes)),
-            TermsCommand::RevokeCodes { codes, .. } => {
-                self.event_context(found)?.change_terms_once(command, |it| it.revoke_codes(codes))
-            }
+                .change_terms_once(command, |context| context.add_codes(channel, *uses_max, codes)),
+            TermsCommand::RevokeCodes { codes, .. } => self
+                .event_context(found)?
+                .change_terms_once(command, |context| context.revoke_codes(codes)),
             TermsCommand::AddPromotion { promotion, .. } => self
                 .event_context(found)?
-                .change_terms_once(command, |it| it.add_promotion(promotion)),
-            TermsCommand::ClosePromotion { code, .. } => {
-                self.event_context(found)?.change_terms_once(command, |it| it.close_promotion(code))
-            }
+                .change_terms_once(command, |context| context.add_promotion(promotion)),
+            TermsCommand::ClosePromotion { code, .. } => self
+                .event_context(found)?
+                .change_terms_once(command, |context| context.close_promotion(code)),
         }
     }
 
@@ -320,10 +326,10 @@ impl State {
         let mut context = self.event_context(found)?;
         match queue {
             QueueCommand::Open { rules, .. } => {
-                context.apply_once(command, |it| it.open_waiting_room(rules))
+                context.apply_once(command, |context| context.open_waiting_room(rules))
             }
             QueueCommand::SetAdmission { admission, .. } => {
-                context.apply_once(command, |it| it.set_admission(*admission))
+                context.apply_once(command, |context| context.set_admission(*admission))
             }
             QueueCommand::Close { .. } => context.apply_once(command, Context::close_waiting_room),
             QueueCommand::Join { .. } => context.join_waiting_room(command.principal),
@@ -343,7 +349,7 @@ impl State {
         let mut context = self.event_context(found)?;
         match waitlist {
             WaitlistCommand::Set { rules, .. } => {
-                context.apply_once(command, |it| it.set_waitlist(*rules))
+                context.apply_once(command, |context| context.set_waitlist(*rules))
             }
             WaitlistCommand::Join { wish, .. } => {
                 let entry = context.join_waitlist(command.principal, command.key, wish)?;
@@ -365,8 +371,10 @@ impl State {
         command: &Command,
         money: &MoneyCommand,
     ) -> Answer {
-        let (principal, key) = (command.principal, command.key);
+        let principal = command.principal;
+        let key = command.key;
         let mut context = self.booking_context(found)?;
+
         match money {
             MoneyCommand::ConfirmDirect { booking, sale } => {
                 context.confirm_direct(principal, key, *booking, sale)
@@ -443,8 +451,9 @@ impl State {
         let allowed = check_seller(command.principal);
         match risk {
             RiskCommand::SetLimits { limits, .. } => match self.event_context(found) {
-                Ok(mut context) => context
-                    .apply_once(command, |it| allowed.and_then(|()| it.set_risk_limits(*limits))),
+                Ok(mut context) => context.apply_once(command, |context| {
+                    allowed.and_then(|()| context.set_risk_limits(*limits))
+                }),
                 Err(not_found) => allowed.and(Err(not_found)),
             },
             RiskCommand::Note { booking, reasons, look } => {
@@ -482,6 +491,7 @@ impl Context<'_> {
         if command.key == RequestKey(0) {
             return rule(self);
         }
+
         // The hash is a stable fingerprint, because a command has exactly one encoding, which never changes.
         self.run_once(hash64(&codec::encode_batch(0, std::iter::once(command))), rule)
     }

@@ -1,8 +1,8 @@
 //! The state of one shard: applies commands, answers queries, and converts itself to records and back.
 //!
-//! This is the top layer, and the only one that looks events up (`events.rs`). [`State::apply`] carries out due cancellations, serves
-//! the waitlists, dispatches the command (`dispatch.rs`), and serves the waitlists again. Work that spans events is in
-//! `sweeps.rs`. Only in tests can an injected bug intercept a command (`fault_injection/`).
+//! This is the top layer, and the only one that looks events up (`events.rs`). [`State::apply`] carries out due
+//! cancellations, serves the waitlists, dispatches the command (`dispatch.rs`), and serves the waitlists again. Work
+//! that spans events is in `sweeps.rs`. Only in tests can an injected bug intercept a command (`fault_injection/`).
 
 mod archive;
 mod attributes;
@@ -113,6 +113,7 @@ impl State {
             Some(subject) => self.find_unless_cold(subject)?,
             None => None,
         };
+
         self.outbox.wants_answer = wants_answer;
         let applied = self.apply_to(found, stamp_ms, index, command);
         Ok(wants_answer.then_some(applied))
@@ -130,11 +131,13 @@ impl State {
         if is_checked {
             self.begin_check(&command.kind);
         }
+
         self.outbox.begin(stamp_ms, index, command);
         self.cancel_due_events();
         let answer = self.intercept(found, command).unwrap_or_else(|| self.run(found, command));
         // Places that the command gave back go to the waitlist before the next command can take them.
         self.serve_waitlists();
+
         if is_checked {
             self.end_check(&command.kind);
         }
@@ -144,6 +147,7 @@ impl State {
     fn run(&mut self, found: Option<Handle>, command: &Command) -> Answer {
         // Leaders keep such a command out of the log. If one is there anyway, it must still write nothing new.
         command.kind.check_version(self.version())?;
+
         self.catch_up(found);
         self.dispatch_and_store_key(found, command)
     }
@@ -159,6 +163,7 @@ impl State {
         // The feed keeps the list for seconds, so it gets one without spare room. The outbox reuses its own, which is
         // in the cache and seldom has to grow.
         const ROOM_MAX: usize = 1_024;
+
         let mut changes = Vec::with_capacity(self.outbox.changes.len());
         changes.append(&mut self.outbox.changes);
         self.outbox.changes.shrink_to(ROOM_MAX);
@@ -173,6 +178,7 @@ impl State {
     /// Takes the keys of the records that changed since the last call.
     pub fn take_dirty(&mut self) -> BTreeSet<RecordKey> {
         self.unpin_rows();
+
         let events = self.outbox.dirty.events();
         let mut keys = self.outbox.dirty.take();
         for no in events {
@@ -224,17 +230,20 @@ impl State {
             let same = event.spec == *spec;
             return if same { Ok(Reply::Done) } else { refuse(ErrorCode::EventExists) };
         }
+
         let Some(layout) = self.layout(spec.map) else {
             return refuse(ErrorCode::SeatMapNotFound);
         };
         if spec.prices.len() != layout.category_count {
             return price_count_mismatch(layout.category_count, spec.prices.len());
         }
+
         let slot = id.slot();
         let created = self.events_created.get(&slot.number()).copied().unwrap_or(0);
         if created + 1 >= EVENTS_PER_SLOT_MAX {
             return refuse(ErrorCode::EventLimitReached);
         }
+
         let event_no = created + 1;
         self.events_created.insert(slot.number(), event_no);
         let mut event = Event::new(id, event_no, spec.clone(), layout);

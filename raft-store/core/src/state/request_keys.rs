@@ -32,8 +32,10 @@ impl State {
         found: Option<Handle>,
         command: &Command,
     ) -> Answer {
-        let (subject, revision) = (self.subject_of_key(&command.kind), self.revision());
+        let subject = self.subject_of_key(&command.kind);
+        let revision = self.revision();
         let answer = self.dispatch(found, command);
+
         // A refusal or a repeat makes no change, and must not replace the key.
         if let Some(subject) = subject
             && self.revision() > revision
@@ -42,6 +44,7 @@ impl State {
             self.request_keys.insert(subject, command.key);
             self.outbox.touch(RecordKey::RequestKey(subject));
         }
+
         answer
     }
 

@@ -1,4 +1,4 @@
-//! The journal of requests: a request of any commands has one effect, however often and late it arrives (P4).
+//! The journal of requests: a request with several commands has one effect, however often and late it arrives (P4).
 //!
 //! Each arrival is an *attempt*, and sends its commands as *steps*. A step is recorded in its own slot, in the same
 //! `apply` as its effect. Before an attempt reports success, it *finishes* the request with an outcome, which no rule
@@ -93,7 +93,7 @@ impl Step {
     }
 }
 
-/// How the repeat of a step is answered. The order of the variants is the stored format.
+/// The way to answer a repeated step. The order of the variants is the stored format.
 #[derive(Clone, Copy, Debug, Encode, Decode)]
 enum Replay {
     Done,
@@ -150,10 +150,12 @@ impl Journal {
                 let Some(next) = self.next_to_delete(now_ms) else { break };
                 self.delete(outbox, next);
             }
+
             self.entries.insert(id, Entry { started_ms: now_ms, ..Entry::default() });
             self.index(now_ms, id);
             outbox.touch(RecordKey::JournalAge(now_ms, id));
         }
+
         outbox.touch(RecordKey::Journal(id));
         self.entries.or_default(id)
     }
@@ -163,6 +165,7 @@ impl Journal {
         if is_expired(oldest.0, now_ms) {
             return Some(oldest);
         }
+
         if self.by_age.len() < JOURNAL_REQUESTS_MAX {
             return None;
         }
@@ -202,6 +205,7 @@ impl State {
         outcome: &[u8],
     ) -> Answer {
         check_seller(command.principal)?;
+
         let entry = self.journal.open(&mut self.outbox, id);
         if entry.outcome.is_empty() {
             entry.outcome = outcome.to_vec();
@@ -216,19 +220,25 @@ impl State {
         origin: StepOrigin,
         kind: &CommandKind,
     ) -> Answer {
+        // The hash leaves out the key, so that a later attempt's step is recognised under another key too.
         let mut command = Command { principal, by, key: RequestKey(0), kind: kind.clone() };
         let content = hash64(&encode_batch(0, std::iter::once(&command)));
         command.key = key;
+
         if always_runs(kind) {
             return self.run_step(found, &command);
         }
-        let (attempt, index) = (origin.attempt, self.outbox.index);
+
+        let attempt = origin.attempt;
+        let index = self.outbox.index;
         let step = Step { attempt, key, target: target(kind), content, index };
         let entry = self.journal.get(origin.request, self.clock_ms());
         if !origin.is_replay && entry.is_some_and(|entry| !entry.outcome.is_empty()) {
             return refuse(ErrorCode::RequestFinished);
         }
-        let earlier = entry.and_then(|entry| entry.steps.iter().find(|it| step.repeats(&it.0)));
+
+        let earlier =
+            entry.and_then(|entry| entry.steps.iter().find(|recorded| step.repeats(&recorded.0)));
         let is_claim = matches!(kind, CommandKind::SetAttributes { holder: Holder::Name(_), .. });
         if let Some((earlier, replay)) = earlier.copied()
             && (earlier.key == key || origin.is_replay || !is_claim)
@@ -237,9 +247,12 @@ impl State {
             self.outbox.first_index = earlier.index;
             return self.replay(found, &command, replay);
         }
+
+        // A replay may only repeat recorded steps.
         if origin.is_replay {
             return refuse(ErrorCode::RequestFinished);
         }
+
         // The record depends on the reply, so followers must build it too.
         self.outbox.wants_answer = true;
         let reply = self.run_step(found, &command)?;
@@ -259,6 +272,7 @@ impl State {
         let booking = |id| {
             self.booking(id).map(Box::new).ok_or_else(|| Refusal::of(ErrorCode::BookingNotFound))
         };
+
         match replay {
             Replay::Done => Ok(Reply::Done),
             Replay::Booking(id) => booking(id).map(Reply::Booking),
@@ -284,11 +298,13 @@ const fn always_runs(kind: &CommandKind) -> bool {
     )
 }
 
-/// Returns a hash that tells apart the commands which a request sends under one key.
+/// Returns a hash that distinguishes the commands which a request sends under one key.
 fn target(kind: &CommandKind) -> u64 {
     let subject = match kind.subject() {
         Some(Subject::Event(id) | Subject::EventAlone(id)) => hash64(&id.to_bytes()),
-        Some(Subject::Booking(it)) => (u64::from(it.event_no()) << 32) | u64::from(it.seq()),
+        Some(Subject::Booking(locator)) => {
+            (u64::from(locator.event_no()) << 32) | u64::from(locator.seq())
+        }
         None => 0,
     };
     let part = if let CommandKind::TransferTicket { place, .. } = kind {

@@ -21,14 +21,18 @@ impl State {
     /// Returns the holds that are due at `now_ms`, oldest deadline first.
     pub(super) fn due_holds(&self, now_ms: u64) -> impl Iterator<Item = Deadline> {
         let event = move |id| self.events.at(self.events.find_scheduled(id)?);
-        let of = move |id: EventId| event(id).into_iter().flat_map(Event::held_deadlines);
-        self.indexes.deadlines.merged(of).take_while(move |deadline| deadline.at_ms <= now_ms)
+        let deadlines_of = move |id: EventId| event(id).into_iter().flat_map(Event::held_deadlines);
+        self.indexes
+            .deadlines
+            .merged(deadlines_of)
+            .take_while(move |deadline| deadline.at_ms <= now_ms)
     }
 
     /// Retires the oldest holds that are due at `now_ms`, at most `max`.
     pub(super) fn expire_due(&mut self, now_ms: u64, max: u32) -> Reply {
         let max = max.min(EXPIRE_MAX).min(self.outbox.retire_budget());
         let due: Vec<Deadline> = self.due_holds(now_ms).take(max as usize).collect();
+
         let mut holds = Vec::new();
         // The feed must list the holds in deadline order, so they can't be grouped by event. Only consecutive holds of
         // one event share a lookup.
@@ -37,13 +41,15 @@ impl State {
                 holds.extend(context.expire(run));
             }
         }
+
         let retired = self.outbox.note_expired(holds);
         Reply::Expired { retired, more: self.due_holds(now_ms).next().is_some() }
     }
 
     /// Ends events whose time has come, and refunds bookings of cancelled ones, in at most `max` steps.
     pub(super) fn process_lifecycle(&mut self, max: u32) -> Reply {
-        let (max, now_ms) = (max.min(TEND_MAX), self.outbox.clock.now_ms);
+        let max = max.min(TEND_MAX);
+        let now_ms = self.outbox.clock.now_ms;
         let mut left = max;
         while left > 0
             && let Some(id) = first_due(&self.indexes.lifecycle_due, now_ms)
@@ -56,6 +62,7 @@ impl State {
                 left -= 1;
             }
         }
+
         Reply::Tended {
             steps: max - left,
             more: first_due(&self.indexes.lifecycle_due, now_ms).is_some(),
@@ -76,17 +83,19 @@ impl State {
     /// nothing to do, this costs only a look at the first element of two ordered sets.
     pub(super) fn serve_waitlists(&mut self) {
         let now_ms = self.outbox.clock.now_ms;
-        let mut holds = EXPIRE_MAX.min(self.outbox.retire_budget());
-        while holds > 0
+        let mut retire_budget = EXPIRE_MAX.min(self.outbox.retire_budget());
+        while retire_budget > 0
             && let Some(id) = self.indexes.deadlines.first_watched(now_ms)
         {
-            let retired =
-                self.scheduled(id).map_or(0, |mut context| context.retire_due_within_budget(holds));
+            let retired = self
+                .scheduled(id)
+                .map_or(0, |mut context| context.retire_due_within_budget(retire_budget));
             // Without progress this would loop for ever. Panic instead: a halted group is noticed, a spinning one is
             // not.
             assert!(retired > 0, "a hold with a deadline can be ended");
-            holds -= retired;
+            retire_budget -= retired;
         }
+
         let mut offers = OFFERS_MAX;
         // A waiting user may have a due hold that is not retired yet. It would count against their limits and cost them
         // their turn, so no offer is made until later commands have retired all due holds.
@@ -105,6 +114,7 @@ impl State {
         if first_due(&self.indexes.collecting, self.outbox.clock.now_ms).is_none() {
             return;
         }
+
         if let Some(mut context) = self.context_at(found) {
             context.close_channels();
         }

@@ -144,7 +144,11 @@ impl State {
         codec::ShardRecord {
             clock_ms: self.outbox.clock.now_ms,
             revision: self.outbox.revision,
-            events_created: self.events_created.iter().map(|(&s, &n)| (s, n)).collect(),
+            events_created: self
+                .events_created
+                .iter()
+                .map(|(&slot, &count)| (slot, count))
+                .collect(),
         }
     }
 
@@ -170,6 +174,7 @@ impl State {
         if event.no() != no {
             return Err(Error::Meaning);
         }
+
         event.state = record.state;
         event.created_ms = record.created_ms;
         event.revision = record.revision;
@@ -185,12 +190,15 @@ impl State {
         if !context.event.bookings().is_empty() {
             context.indexes.booked.insert(id);
         }
+
         context.rebuild_lifecycle();
         context.index_grace_period();
+
         context.event.rebuild_waiting_room()?;
         if context.event.waiting_room.as_deref().is_some_and(|queue| queue.phase != Phase::Closed) {
             context.indexes.waiting_rooms.insert(id);
         }
+
         context.event.rebuild_waitlist()?;
         context.schedule_waitlist();
         context.rebuild_retention();
@@ -208,6 +216,7 @@ impl State {
         if !is_counted || self.archived_on_disk() != archived {
             return Err(Error::Orphan);
         }
+
         for id in self.events.ids() {
             let mut context = self.context(id).ok_or(Error::Orphan)?;
             if !context.event.residency.is_cold() {
@@ -217,6 +226,8 @@ impl State {
                 self.index_event(no)?;
             }
         }
+
+        // Loading changes nothing, so it must leave nothing to flush or to publish.
         drop(self.take_dirty());
         self.outbox.changes.clear();
         Ok(())
