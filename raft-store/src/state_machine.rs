@@ -84,7 +84,7 @@ fn panic_text(panic: &(dyn std::any::Any + Send)) -> &str {
 /// A committed entry.
 struct Committed {
     entry: Entry,
-    /// `None`: it has no commands, or they can't be decoded. Apply then finds out why.
+    /// `None` if the entry has no commands, or they can't be decoded. `Live::apply` decodes again to get the error.
     batch: Option<Batch>,
     /// A caller that waits for the answers has a responder.
     responder: Option<ApplyResponder<TypeConfig>>,
@@ -124,11 +124,13 @@ impl Live {
         group: &Group,
         committed: &mut Committed,
     ) -> Result<BatchAnswers, ApplyError> {
-        let (entry, wanted) = (&committed.entry, committed.responder.is_some());
+        let entry = &committed.entry;
+        let wants_answers = committed.responder.is_some();
         let log_id = entry.log_id;
         if let Some(applied) = self.applied {
             assert!(log_id.index > applied.index, "entries are applied in order");
         }
+
         let mut answers = Vec::new();
         match &entry.payload {
             // First entry of a new leader.
@@ -143,36 +145,47 @@ impl Live {
             Payload::Normal(payload) => {
                 let decoded = committed.batch.take();
                 let batch = decoded.map_or_else(|| codec::decode_batch(payload.bytes()), Ok)?;
-                if wanted {
+                if wants_answers {
                     answers.reserve_exact(batch.commands.len());
                 }
                 if group.checked {
                     self.state.check_declarations();
                 }
+
                 for command in &batch.commands {
                     version_needed(&command.kind).check(group.version_max)?;
                     // A row may have been evicted again, or be needed only after an earlier command.
                     self.load_rows(group, |state| state.missing_for(&command.kind))?;
+
+                    // A command on a cold event changes nothing, so it can run again once the event is loaded.
                     let apply = |state: &mut State| {
-                        state.apply_unless_cold(batch.stamp_ms, log_id.index, command, wanted)
+                        state.apply_unless_cold(
+                            batch.stamp_ms,
+                            log_id.index,
+                            command,
+                            wants_answers,
+                        )
                     };
                     let applied = apply(&mut self.state);
                     self.ensure_loaded(&group.disk, group.id, applied.as_ref().err().copied())?;
                     let applied = applied.or_else(|_| apply(&mut self.state));
                     answers.extend(applied.expect("a loaded event is not cold"));
                 }
+
                 if group.checked {
                     self.unchecked += batch.commands.len();
-                    let all = self.unchecked >= AUDIT_EVERY;
+                    let is_full_audit = self.unchecked >= AUDIT_EVERY;
                     let violations =
-                        if all { self.state.audit() } else { self.state.audit_changed() };
-                    self.unchecked = if all { 0 } else { self.unchecked };
+                        if is_full_audit { self.state.audit() } else { self.state.audit_changed() };
+                    self.unchecked = if is_full_audit { 0 } else { self.unchecked };
                     assert!(violations.is_empty(), "an invariant is broken: {violations:?}");
                 }
+
                 self.tail.push(self.state.take_changes());
                 self.backlog.add(payload.bytes().len());
             }
         }
+
         self.applied = Some(log_id);
         Ok(BatchAnswers {
             term: log_id.leader_id.term,
@@ -183,7 +196,8 @@ impl Live {
         })
     }
 
-    /// The only place where a panic is caught: the state that it interrupted is never read or written again.
+    /// Applies an entry, and halts the group on an error or a panic. The interrupted state is never read or written
+    /// again.
     fn apply_or_halt(
         &mut self,
         group: &Group,
@@ -195,6 +209,7 @@ impl Live {
             Ok(Err(error)) => error.to_string().into(),
             Err(panic) => panic_text(&*panic).into(),
         };
+
         let halted = Halted { index: committed.entry.log_id.index, text };
         self.halted = Some(halted.clone());
         Err(halted)
@@ -222,18 +237,21 @@ impl StateMachine {
             };
             (progress, live.wants_flush(), result)
         };
+
         if let Err(halted) = &result {
             let shard = self.group.id.0;
             tracing::error!(shard, index = halted.index, text = &*halted.text, "group halted");
-            // A failure stops the node by itself.
+            // The error can be ignored here: a failed write or sync stops the node anyway.
             self.group.save_unapplied().and_then(|()| self.group.disk.sync()).ok();
         }
+
         self.group.progress.send_replace(progress);
         failpoint::pass(Point::Applied);
         // Entries applied before a halt stay applied, so their answers are sent.
         for (responder, answer) in answers {
             responder.send(answer);
         }
+
         if self.group.cuts.any() {
             self.group.reach_cuts(progress.clock_ms);
         }
@@ -253,6 +271,7 @@ fn apply_all(
     if let Some(halted) = &live.halted {
         return Err(halted.clone());
     }
+
     for mut committed in entries.drain(..) {
         let answer = live.apply_or_halt(group, &mut committed)?;
         group.log.record_committed(&committed.entry);
@@ -276,37 +295,43 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
     where
         S: Stream<Item = Result<EntryResponder<TypeConfig>, io::Error>> + Unpin + OptionalSend,
     {
-        let mut some = Vec::new();
+        let mut pending = Vec::new();
         let mut bytes = 0;
         while let Some(entry) = entries.next().await {
             let entry = entry?;
             bytes += raft_bytes::payload_bytes(&entry.0);
-            some.push(Committed::decode(entry));
+            pending.push(Committed::decode(entry));
+
             // Any entry may reach a cut.
             if bytes >= APPLY_BYTES_MAX || self.group.cuts.any() {
-                self.group.prefetch(|state| missing_for(state, &some)).await;
-                self.apply_some(&mut some).map_err(io::Error::other)?;
+                self.group.prefetch(|state| missing_for(state, &pending)).await;
+                self.apply_some(&mut pending).map_err(io::Error::other)?;
                 bytes = 0;
             }
         }
-        self.group.prefetch(|state| missing_for(state, &some)).await;
+        self.group.prefetch(|state| missing_for(state, &pending)).await;
+
         // The simulation's entries are all small, and it must defer too.
         let is_large = bytes >= DEFERRED_BYTES_MIN || self.group.syncer.is_manual();
         if is_large
-            && some.iter().all(|committed| committed.responder.is_none())
-            && let Some((first, last)) = some.first().zip(some.last())
+            && pending.iter().all(|committed| committed.responder.is_none())
+            && let Some((first, last)) = pending.first().zip(pending.last())
         {
-            let (first, last) = (first.entry.log_id.index, last.entry.log_id.index);
+            let first = first.entry.log_id.index;
+            let last = last.entry.log_id.index;
             self.group.deferral.wait(first, last, &mut self.timer).await;
         }
-        self.apply_some(&mut some).map_err(io::Error::other)
+
+        self.apply_some(&mut pending).map_err(io::Error::other)
     }
 
     /// Raft purges the log only after it has built a snapshot, and tries again later if it gets no builder.
     async fn try_create_snapshot_builder(&mut self, force: bool) -> Option<SnapshotBuilder> {
         let Group { transfers, log, .. } = &*self.group;
-        let waits = !force && transfers.any() && log.bytes() < TRANSFER_LOG_BYTES_MAX;
-        (!waits).then(|| SnapshotBuilder::new(Arc::clone(&self.group)))
+        // A follower that is receiving a snapshot will need the entries after it. Purging them would force another
+        // snapshot.
+        let is_postponed = !force && transfers.any() && log.bytes() < TRANSFER_LOG_BYTES_MAX;
+        (!is_postponed).then(|| SnapshotBuilder::new(Arc::clone(&self.group)))
     }
 
     async fn get_snapshot_builder(&mut self) -> SnapshotBuilder {
@@ -325,6 +350,7 @@ impl RaftStateMachine<TypeConfig> for StateMachine {
         if !self.group.disk_state().has_snapshot {
             return Ok(None);
         }
+
         // The state on disk is at least as new as any snapshot that was built before.
         snapshot::current(&self.group).map(Some).map_err(io::Error::other)
     }

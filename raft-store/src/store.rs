@@ -113,7 +113,7 @@ impl Default for Tuning {
     }
 }
 
-/// Why a store or a group does not open.
+/// Reason why a store or a group can't be opened.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("create the data directory")]
@@ -195,7 +195,7 @@ impl Error {
     }
 }
 
-/// Returns true if the id is of a replica that its shard began with. Such an id is computed, not drawn.
+/// Returns true if the id belongs to a founding replica of its shard. Such an id is computed, not random.
 pub const fn is_founder(replica: ReplicaId) -> bool {
     replica.0 < RANDOM_ID_MIN
 }
@@ -215,7 +215,8 @@ pub struct Group {
 
 impl Group {
     fn of(group: Arc<group::Group>) -> Self {
-        let (log, machine) = (group.log.clone(), StateMachine::new(Arc::clone(&group)));
+        let log = group.log.clone();
+        let machine = StateMachine::new(Arc::clone(&group));
         Self { log, machine, state: StateHandle::new(group) }
     }
 
@@ -382,6 +383,7 @@ impl Store {
         let log_writer = log_writer(disk.clone())?;
         let interval = tuning.flush_interval_ms.map(Duration::from_millis);
         let write_behind = WriteBehind::start(interval).map_err(Error::Thread)?;
+
         Ok(Self {
             identity: Mutex::new(identity),
             incarnation,
@@ -407,6 +409,7 @@ impl Store {
             }
             Entry::Occupied(_) => return Err(Error::AlreadyOpen(shard)),
         }
+
         let write_behind = || self.write_behind.lock().unwrap_or_else(PoisonError::into_inner);
         let waker = write_behind().waker();
         let group = group::Group::open(group::Parts {
@@ -423,6 +426,7 @@ impl Store {
             version_max: self.tuning.version_max,
             waker,
         })?;
+
         write_behind().add(&group);
         self.opened().insert(shard, Opened::Open(Arc::downgrade(&group)));
         Ok(Group::of(group))
@@ -430,16 +434,18 @@ impl Store {
 
     /// Opens all groups of this node, as many at a time as there are processors, since each reads all its events.
     pub fn groups(&self) -> Result<BTreeMap<ShardId, Group>, Error> {
-        let left = Mutex::new(self.identity().replicas.into_iter());
-        let next = || left.lock().unwrap_or_else(PoisonError::into_inner).next();
+        let unopened = Mutex::new(self.identity().replicas.into_iter());
+        let next = || unopened.lock().unwrap_or_else(PoisonError::into_inner).next();
         let open = || {
             let groups = std::iter::from_fn(next);
             let groups = groups.map(|(shard, replica)| Ok((shard, self.group(shard, replica)?)));
             groups.collect::<Result<Vec<_>, Error>>()
         };
+
         if self.log_writer.syncer().is_manual() {
             return Ok(open()?.into_iter().collect());
         }
+
         let processors = std::thread::available_parallelism().map_or(1, usize::from);
         std::thread::scope(|scope| {
             let threads: Vec<_> = (0..processors).map(|_| scope.spawn(open)).collect();
@@ -458,14 +464,17 @@ impl Store {
         if let Some(&replica) = identity.replicas.get(&shard) {
             return Ok(replica);
         }
+
         let replica = ReplicaId((Random.next_u64() & (RANDOM_ID_MIN - 1)) | RANDOM_ID_MIN);
         let mut next = identity.clone();
         next.replicas.insert(shard, replica);
+
         let mut batch = Batch::default();
         put(self.incarnation, &next, &mut batch);
         self.disk.write("add a replica", &batch)?;
         // Sync before the id is returned: otherwise the replica would get another id after a power cut.
         self.disk.sync()?;
+
         *identity = next;
         Ok(replica)
     }
@@ -481,16 +490,21 @@ impl Store {
             }
             Some(Opened::Open(_)) | None => {}
         }
+
         let mut next = identity.clone();
         if next.replicas.remove(&shard).is_none() {
             return Ok(());
         }
+
+        // One batch changes the identity and deletes the rows, so a crash can't leave a replica that has lost its log
+        // and its vote.
         let mut batch = Batch::default();
         put(self.incarnation, &next, &mut batch);
         let all = KeyRange::prefix(&shard.0.to_be_bytes());
         Space::ALL.into_iter().for_each(|space| batch.delete_range(space, &all));
         self.disk.write("delete a replica", &batch)?;
         self.disk.sync()?;
+
         opened.remove(&shard);
         *identity = next;
         Ok(())
@@ -518,7 +532,7 @@ impl Store {
         self.disk.faults()
     }
 
-    /// Stops the store because of what another node knows: every later write fails.
+    /// Stops the store because another node has evidence that it lost writes. Every later write fails.
     pub fn put_in_doubt(&self, doubt: Doubt) {
         self.disk.put_in_doubt(doubt);
     }
@@ -596,6 +610,7 @@ impl Store {
             group.flush()?;
             group.save_unapplied()?;
         }
+
         self.disk.sync()?;
         self.disk.secure_mark()
     }

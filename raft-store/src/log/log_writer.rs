@@ -93,11 +93,11 @@ impl LogWriter {
     /// `delay` is how long a round waits for more waiters after the first.
     pub(crate) fn start(disk: Disk, delay: Duration) -> std::io::Result<Self> {
         let shared = Shared::new(disk, None, delay);
-        let run = Arc::clone(&shared);
+        let writer = Arc::clone(&shared);
         let thread = std::thread::Builder::new()
             .name("log-writer".to_owned())
             // The fault is recorded in `disk`, where the node sees it.
-            .spawn(move || drop(run.disk.guard("sync the log", || run.rounds())))?;
+            .spawn(move || drop(writer.disk.guard("sync the log", || writer.rounds())))?;
         Ok(Self { syncer: Syncer { shared }, thread: Some(thread) })
     }
 
@@ -151,6 +151,7 @@ impl Rounds {
                 self.shared.begin_sync();
                 return Round { shared: Arc::clone(&self.shared), waiting };
             }
+
             match &self.shared.manual {
                 Some(queued) => queued.notified().await,
                 // The thread runs all rounds, so none is ever returned here.
@@ -206,6 +207,7 @@ impl Syncer {
             complete(waiter, Err(self.shared.disk.raise("append to a closed store", Closed)));
             return;
         }
+
         queue.waiting.push(waiter);
         if let Some(queued) = &self.shared.manual {
             queued.notify_one();
@@ -282,6 +284,7 @@ impl Shared {
         let result = self.disk.sync();
         *self.syncing_since() = None;
         let took = began.elapsed();
+
         if let Some(observe) = self.observer.get() {
             observe(took);
         }
@@ -289,6 +292,7 @@ impl Shared {
         self.synced_us.fetch_add(took_us, Ordering::Relaxed);
         self.syncs.fetch_add(1, Ordering::Relaxed);
         self.waiters.fetch_add(round.len() as u64, Ordering::Relaxed);
+
         for waiter in round.drain(..) {
             complete(waiter, result.clone());
         }
@@ -306,11 +310,15 @@ impl Shared {
             queue = self.wake.wait(queue).expect("nothing panics while it holds the queue");
         }
         queue.parked = false;
+
+        // The lock is released during the delay, so that more waiters can join this round.
         if !self.delay.is_zero() && !queue.stop {
             drop(queue);
             std::thread::sleep(self.delay);
             queue = self.lock();
         }
+
+        // `round` is empty here. Swapping reuses both allocations.
         std::mem::swap(&mut queue.waiting, round);
         true
     }

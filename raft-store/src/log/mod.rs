@@ -48,7 +48,7 @@ const READ_BYTES_MAX: usize = 2 << 20;
 const APPLIED_CHECKED_MAX: u64 = 1_024;
 /// Approximate size of an entry on disk without its commands.
 const STORED_ENTRY_BYTES: usize = 34;
-/// Room for the same, with its key.
+/// Bytes that a batch reserves for an entry's key and header.
 const ROW_HEAD_BYTES: usize = 64;
 
 /// Ways in which the log on disk can be corrupt.
@@ -148,16 +148,22 @@ impl GroupLog {
         let vote = read_meta(&disk, group, Meta::Vote, "vote", raft_bytes::decode_vote)?;
         let purged =
             read_meta(&disk, group, Meta::Purged, "purge mark", raft_bytes::decode_log_id)?;
-        let (mut last, mut sizes) = (purged, Sizes::default());
-        let mut corruption = None;
-        let (mut start, mut from) = (next_index(purged.as_ref()), 0);
+
+        // Old applied entries are skipped, so that a long log does not delay the start.
+        let mut start = next_index(purged.as_ref());
+        let mut from = 0;
         // The limit for pinned entries needs the sizes of all of them.
         let needed =
             pins.of(group).map_or(applied_next, |(archived, _)| archived.min(applied_next));
         let recent = needed.saturating_sub(APPLIED_CHECKED_MAX);
         if recent > start && disk.get(Space::Log, &keys::log(group, recent))?.is_some() {
-            (start, from) = (recent, recent);
+            start = recent;
+            from = recent;
         }
+
+        let mut last = purged;
+        let mut sizes = Sizes::default();
+        let mut corruption = None;
         disk.scan(Space::Log, &keys::log_range(group, from, u64::MAX), &mut |key, stored| {
             let checked = check_next(group, start, last, key, stored);
             match checked {
@@ -175,6 +181,7 @@ impl GroupLog {
         if let Some(corruption) = corruption {
             return Err(disk.raise_damage("open a log", corruption));
         }
+
         let memory = Memory { vote, purged, last, tail: Tail::default(), sizes, history };
         Ok(Self {
             shared: Arc::new(Shared { group, disk, syncer, pins, memory: Mutex::new(memory) }),
@@ -212,7 +219,7 @@ impl GroupLog {
         self.memory().history.save(self.shared.group, batch);
     }
 
-    /// Returns the indexes of the entries that are there.
+    /// Returns the range of indexes in the log.
     pub(crate) fn indexes(&self) -> Range<u64> {
         let memory = self.memory();
         next_index(memory.purged.as_ref())..next_index(memory.last.as_ref())
@@ -264,6 +271,7 @@ impl GroupLog {
         if from >= to {
             return Ok(found);
         }
+
         let cached_from = {
             let memory = self.memory();
             if memory.tail.read(from, to, bytes_max, &mut found) {
@@ -271,6 +279,7 @@ impl GroupLog {
             }
             memory.tail.first().unwrap_or(u64::MAX)
         };
+
         let group = self.shared.group;
         let mut bytes = 0;
         // The range may start before the log does, so gaps are checked only from the first entry found.
@@ -293,6 +302,7 @@ impl GroupLog {
                     return ControlFlow::Break(());
                 }
             }
+
             expected = Some(expected_index + 1);
             bytes += stored.len();
             if bytes >= bytes_max { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
@@ -300,6 +310,8 @@ impl GroupLog {
         if let Some(corruption) = corruption {
             return Err(self.shared.disk.raise_damage("read a log", corruption));
         }
+
+        // The rest of the range is in the cache, if the scan has reached its first entry.
         let next = expected.unwrap_or(cached_from);
         if next == cached_from && bytes < bytes_max {
             // The cache may have dropped entries meanwhile; then the caller asks again.
@@ -321,6 +333,7 @@ impl GroupLog {
         });
         self.shared.disk.write("rewrite an entry", &batch)?;
         self.shared.disk.sync()?;
+
         // The cache may have the old entry.
         self.memory().tail = Tail::default();
         Ok(())
@@ -351,6 +364,7 @@ fn check_next(
     if index != expected {
         return Err(Corruption::Gap { expected, index });
     }
+
     let body = check(index, stored)?;
     let id =
         raft_bytes::entry_log_id(body).map_err(|source| Corruption::Bytes { index, source })?;
@@ -459,6 +473,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
             checksum::wrap(VERSION, out, |out| raft_bytes::put_vote(vote, out));
         });
         self.shared.disk.write("write a vote", &batch)?;
+
         // A vote counts only once it is durable: a voter that forgot its vote would break P3.
         if !is_injected(Bug::VoteNotAwaited) {
             self.shared.syncer.barrier().await?;
@@ -481,6 +496,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
         let sizes = appended.iter().map(|entry| ROW_HEAD_BYTES + raft_bytes::payload_bytes(entry));
         let mut batch = Batch::with_capacity(ROW_HEAD_BYTES + sizes.sum::<usize>());
         self.save_history(&mut batch);
+
         // A log without entries or a purge mark may begin anywhere; any other must continue without a gap.
         let mut last = self.last();
         for entry in &appended {
@@ -495,8 +511,10 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
                 checksum::wrap(VERSION, out, |out| raft_bytes::put_entry(entry, out));
             });
         }
+
         self.shared.disk.write("append to a log", &batch)?;
         failpoint::pass(Point::LogWritten);
+
         {
             let mut memory = self.memory();
             memory.last = last;
@@ -507,6 +525,8 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
                 memory.tail.push(entry);
             }
         }
+
+        // P3: Raft counts the entries as stored only when the log writer has synced them and calls back.
         if is_injected(Bug::AppendNotAwaited) {
             callback.io_completed(Ok(()));
         } else {
@@ -522,6 +542,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
         batch.delete_range(Space::Log, &keys::log_range(self.shared.group, from, u64::MAX));
         // Unsynced: whatever is appended next comes later in the same write-ahead log.
         self.shared.disk.write("truncate a log", &batch)?;
+
         let mut memory = self.memory();
         memory.tail.drop_from(from);
         memory.sizes.drop_from(from);
@@ -534,6 +555,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
         if self.purged().is_some_and(|purged| purged >= upto) {
             return Ok(());
         }
+
         let mut batch = Batch::default();
         self.purge_in_batch(&upto, &mut batch);
         // Unsynced: the state that includes these entries comes before this in the write-ahead log.

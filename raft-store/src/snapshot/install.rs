@@ -36,9 +36,13 @@ pub(crate) async fn install(
         return Err(Error::Meta { expected: Box::new(meta.clone()), found });
     }
     failpoint::pass(Point::SnapshotReceived);
+
+    // Loading comes first, so that a snapshot that can't be loaded never replaces the state on disk.
     let (state, rows) = load(received).await?;
     received = rows;
     failpoint::pass(Point::SnapshotLoaded);
+
+    // Flushes pause during the switch: one would write an applied record that names the old generation.
     group.set_installing(true);
     let result = switch_generation(group, &mut received, state).await;
     group.set_installing(false);
@@ -64,10 +68,12 @@ async fn load(received: Received) -> Result<(State, Received), Error> {
 
 fn load_blocking(received: &Received) -> Result<State, Fault> {
     let Received { group, generation, revision, .. } = received;
-    let (disk, bytes_max) = (&group.disk, group.event_cache_bytes);
+    let disk = &group.disk;
+    let bytes_max = group.event_cache_bytes;
     let mut batch = Batch::default();
     received.index.finish(&mut batch);
     disk.write("write a snapshot's rows", &batch)?;
+
     let mut state = load_state(disk, group.config, group.id, *generation, *revision, bytes_max)?;
     if is_injected(Bug::SnapshotKeysLost) {
         state.forget_keys();
@@ -92,6 +98,8 @@ async fn switch_generation(
         revision: received.revision,
         feed_floor: feed.usage().floor,
     };
+
+    // One batch switches the generation and purges the log, so a crash leaves either the old state or the new one.
     let mut batch = Batch::default();
     applied.put(group.id, &mut batch);
     index::put_stamp(group.id, &applied, &mut batch);
@@ -103,12 +111,14 @@ async fn switch_generation(
     for space in [Space::State, Space::Feed] {
         batch.delete_range(space, &keys::generations_before(group.id, applied.generation));
     }
+
     // From here on these rows are the state, even if this process stops before the end.
     received.installed = true;
     group.disk.write("install a snapshot", &batch)?;
     failpoint::pass(Point::SnapshotFlipped);
     group.syncer.barrier().await?;
     failpoint::pass(Point::SnapshotSynced);
+
     replace_live_state(group, applied, state, feed);
     Ok(())
 }
@@ -118,6 +128,7 @@ fn replace_live_state(group: &Group, applied: Applied, state: State, feed: Rows)
     if let Some(upto) = applied.log_id {
         group.log.purged_in_batch(upto);
     }
+
     let progress = {
         let mut live = group.write();
         live.state = state;
@@ -135,6 +146,7 @@ fn replace_live_state(group: &Group, applied: Applied, state: State, feed: Rows)
             halted: false,
         }
     };
+
     group.set_persisted(applied.log_id);
     disk_state.feed = feed;
     disk_state.chains = Chains::default();

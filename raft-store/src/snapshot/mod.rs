@@ -118,7 +118,7 @@ impl From<applied::Error> for Error {
 
 pub type Snapshot = openraft::alias::SnapshotOf<TypeConfig, SnapshotData>;
 
-/// What openraft holds as a snapshot's data: a handle to the rows, never the rows themselves.
+/// A snapshot's data, as openraft holds it: a handle to the rows, never the rows themselves.
 #[derive(Debug)]
 pub enum SnapshotData {
     /// A view of this replica's state, to be sent.
@@ -154,13 +154,16 @@ impl BuiltSnapshot {
     /// Returns the position of the slowest consumer for which the feed is still kept.
     fn feed_floor_to_send(&mut self) -> Result<Option<u64>, Error> {
         let version = self.record(RecordKey::Version)?;
-        let version = version.map(|it| VersionRecord::decode(&it)).transpose()?;
+        let version = version.map(|bytes| VersionRecord::decode(&bytes)).transpose()?;
         if version.unwrap_or_default() < ClusterVersion::V3 {
             return Ok(None);
         }
+
         let Some(record) = self.record(RecordKey::Consumers)? else { return Ok(None) };
-        let positions =
-            ConsumersRecord::decode(&record)?.by_name.into_values().map(|it| it.position);
+        let positions = ConsumersRecord::decode(&record)?
+            .by_name
+            .into_values()
+            .map(|consumer| consumer.position);
         Ok(positions.filter(|&position| position >= self.applied.feed_floor).min())
     }
 }
@@ -176,11 +179,13 @@ impl fmt::Debug for BuiltSnapshot {
 
 /// Returns a snapshot of the current state on disk.
 pub(crate) fn current(group: &Group) -> Result<Snapshot, Error> {
+    // The applied record is read from the view, so it matches the rows even if a flush runs meanwhile.
     let mut view = group.disk.view()?;
     let applied = match view.get(Space::Meta, &keys::meta(group.id, Meta::Applied))? {
         Some(stored) => Applied::decode(&stored)?,
         None => Applied::default(),
     };
+
     let meta = applied.meta();
     let diverged = group.diverged.load(Ordering::Relaxed);
     let transfers = group.transfers.source();
@@ -210,6 +215,7 @@ async fn on_thread<T: Send + 'static>(
     if group.syncer.is_manual() {
         return work();
     }
+
     let (done, is_done) = oneshot::channel();
     let thread = std::thread::Builder::new().name(name.to_owned());
     thread.spawn(move || drop(done.send(work()))).map_err(Error::Thread)?;
@@ -232,6 +238,7 @@ impl SnapshotBuilder {
             // A halted group's state on disk is valid, but its log must not be purged before the repair.
             return Err(Error::Applied(Box::new(halted)));
         }
+
         self.group.flush()?;
         let snapshot = current(&self.group)?;
         self.group.disk_state().has_snapshot = true;
@@ -290,6 +297,7 @@ impl SnapshotReader {
         if built.diverged {
             return Err(Error::Diverged);
         }
+
         let prefix = state_prefix(built.group, built.applied.generation);
         Ok(Self {
             rest: KeyRange::prefix(&prefix),
@@ -323,7 +331,8 @@ impl SnapshotReader {
             }
             Phase::Rows => match (self.next_rows(Space::State, ROWS, &[])?, self.feed_floor) {
                 (None, Some(floor)) => {
-                    let (group, generation) = (self.built.group, self.built.applied.generation);
+                    let group = self.built.group;
+                    let generation = self.built.applied.generation;
                     self.rest.from =
                         keys::feed(group, generation, floor.saturating_add(1)).to_vec();
                     self.phase = Phase::Feed(floor);
@@ -354,12 +363,15 @@ impl SnapshotReader {
         if found.rows.is_empty() {
             return Ok(None);
         }
+
         self.rows += found.rows.len() as u64;
         self.rest.from = found.next.unwrap_or_else(|| self.rest.to.clone());
+
         Ok(Some(chunk(kind, |out| {
             let start = out.len();
             out.extend_from_slice(head);
             for (key, value) in &found.rows {
+                // Keys travel without their prefix, since the receiver stores them under a generation of its own.
                 let key = &key[self.prefix_len..];
                 put_len(key, out);
                 put_len(value, out);

@@ -109,8 +109,14 @@ impl SnapshotReceiver {
 
     /// Prepares for the chunks of a division's next round, which amend the rows so far.
     pub fn start_round(&mut self) {
-        (self.head, self.count, self.crc) = (None, 0, crc32fast::Hasher::new());
-        (self.ended, self.amends, self.is_divided) = (false, self.is_divided, true);
+        self.head = None;
+        self.count = 0;
+        self.crc = crc32fast::Hasher::new();
+        self.ended = false;
+
+        // The first round has nothing to amend.
+        self.amends = self.is_divided;
+        self.is_divided = true;
     }
 
     /// Takes the next chunk. Returns true if it was the last.
@@ -119,6 +125,7 @@ impl SnapshotReceiver {
         if self.ended {
             return Err(Error::Chunk("comes after the end"));
         }
+
         match (kind, self.head.is_some()) {
             (HEAD, false) => {
                 let (revision, meta) = split(body)?;
@@ -135,6 +142,7 @@ impl SnapshotReceiver {
 
     fn rows(&mut self, mut body: &[u8]) -> Result<(), Error> {
         self.crc.update(body);
+
         let prefix = state_prefix(self.rows.group.id, self.rows.generation);
         let mut row = prefix.to_vec();
         let mut batch = Batch::default();
@@ -145,6 +153,7 @@ impl SnapshotReceiver {
             if *key == *version_key && !is_deleted {
                 self.version = VersionRecord::decode(value)?.check(self.rows.group.version_max)?;
             }
+
             row.truncate(prefix.len());
             row.extend_from_slice(key);
             if self.amends && key.first().is_some_and(|tag| INDEXED_TAGS.contains(tag)) {
@@ -160,6 +169,7 @@ impl SnapshotReceiver {
             }
             self.count += 1;
         }
+
         self.rows.group.disk.write("write a snapshot's rows", &batch)?;
         failpoint::pass(Point::SnapshotPart);
         Ok(())
@@ -171,15 +181,21 @@ impl SnapshotReceiver {
         let Received { group, generation, feed, .. } = &mut self.rows;
         let feed =
             feed.get_or_insert_with(|| feed::Rows::at(group.retention, u64::from_be_bytes(floor)));
+
         let mut batch = Batch::default();
         while !body.is_empty() {
             let (key, value) = take_row(&mut body)?;
-            let last = key.try_into().ok().map(u64::from_be_bytes).filter(|&it| it > feed.newest());
+            let last = key
+                .try_into()
+                .ok()
+                .map(u64::from_be_bytes)
+                .filter(|&revision| revision > feed.newest());
             let last = last.ok_or(Error::Chunk("has a feed row that is out of order"))?;
             batch.put(Space::Feed, &keys::feed(group.id, *generation, last), value);
             feed.push(last, value.len() as u64);
             self.count += 1;
         }
+
         group.disk.write("write a snapshot's rows", &batch)?;
         failpoint::pass(Point::SnapshotPart);
         Ok(())
@@ -189,6 +205,7 @@ impl SnapshotReceiver {
     fn unindex(&mut self, key: &[u8], row: &[u8], batch: &mut Batch) -> Result<(), Error> {
         let Received { group, index, .. } = &mut self.rows;
         let Some(old) = group.disk.get(Space::State, row)? else { return Ok(()) };
+
         // The address of a deleted user may belong to a new one by now, whose row came first.
         group.disk.write("write a snapshot's rows", batch)?;
         batch.clear();
@@ -209,10 +226,12 @@ impl SnapshotReceiver {
         if !is_complete {
             return Err(Error::Chunk("has a row count or checksum that does not match the rows"));
         }
+
         let revision = self.head.as_ref().map(|&(revision, _)| revision);
         if self.rows.feed.as_ref().is_some_and(|feed| Some(feed.newest()) != revision) {
             return Err(Error::Chunk("ends a feed that does not reach the state's revision"));
         }
+
         self.ended = true;
         Ok(())
     }

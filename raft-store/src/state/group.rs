@@ -144,7 +144,7 @@ struct FlushData {
     positions: Vec<u64>,
 }
 
-/// Everything of one group that openraft does not own.
+/// The parts of one group that openraft does not own.
 #[derive(Debug)]
 pub(crate) struct Group {
     pub(crate) id: ShardId,
@@ -216,6 +216,7 @@ fn delete_orphans(disk: &Disk, group: ShardId, current: Generation) -> Result<()
             batch.delete_range(Space::Meta, &range);
         }
     }
+
     if batch.is_empty() { Ok(()) } else { disk.write("delete rows of obsolete snapshots", &batch) }
 }
 
@@ -229,6 +230,7 @@ fn check_version(
     let key = RecordKey::Version;
     let row = [&keys::generation(group, generation)[..], &key.to_bytes()[..]].concat();
     let Some(record) = disk.get(Space::State, &row)? else { return Ok(()) };
+
     let raise = |corruption: Corruption| disk.raise_damage("open the shard's state", corruption);
     let version = codec::VersionRecord::decode(&record)
         .map_err(|source| raise(Corruption::Record { key, source }))?;
@@ -239,6 +241,7 @@ impl Group {
     pub(crate) fn open(parts: Parts) -> Result<Arc<Self>, Fault> {
         let Parts { id, disk, syncer, config, retention, user_cache_bytes, .. } = parts;
         let Parts { change_bytes, event_cache_bytes, checked, version_max, waker, .. } = parts;
+
         let applied = match disk.get(Space::Meta, &keys::meta(id, Meta::Applied))? {
             Some(stored) => Applied::decode(&stored).map_err(|error| {
                 disk.raise_damage("open the shard's state", Corruption::from(error))
@@ -246,18 +249,23 @@ impl Group {
             None => Applied::default(),
         };
         let applied_next = applied.log_id.map_or(0, |applied| applied.index + 1);
+
+        // Raft replays the log from the applied index, so no later entry may have been purged.
         let log = GroupLog::open(id, disk.clone(), syncer.clone(), parts.pins, applied.log_id)?;
         let purged_next = log.purged().map_or(0, |purged| purged.index + 1);
         if purged_next > applied_next {
             let corruption = Corruption::Purged { purged: purged_next, applied: applied_next };
             return Err(disk.raise_damage("open the shard's state", corruption));
         }
+
         check_version(&disk, id, applied.generation, version_max)?;
         delete_orphans(&disk, id, applied.generation)?;
         index::ensure(&disk, id, &applied)?;
+
         let Applied { generation, revision, .. } = applied;
         let state = load_state(&disk, config, id, generation, revision, event_cache_bytes)?;
         let feed = Rows::open(&disk, retention, id, applied.generation, applied.feed_floor)?;
+
         let progress = Progress {
             applied: applied.log_id,
             revision: applied.revision,
@@ -265,7 +273,7 @@ impl Group {
             halted: false,
         };
         let skips = repair::prepared(&disk, id)?;
-        let mark = unapplied::take(&disk, id)?.filter(|&from| from >= applied_next);
+        let unapplied_from = unapplied::take(&disk, id)?.filter(|&from| from >= applied_next);
         Ok(Arc::new(Self {
             id,
             disk,
@@ -283,7 +291,7 @@ impl Group {
             deferral: Arc::default(),
             diverged: AtomicBool::new(false),
             transfers: Transfer::default(),
-            unapplied_at_open: mark.unwrap_or_else(|| log.indexes().end),
+            unapplied_at_open: unapplied_from.unwrap_or_else(|| log.indexes().end),
             live: RwLock::new(Live {
                 tail: Tail::at(applied.revision),
                 feed: feed.usage(),
@@ -326,7 +334,7 @@ impl Group {
         self.disk_state.lock().expect("nothing panics while it holds the disk state")
     }
 
-    /// Marks the begin or the end of the installation of a snapshot.
+    /// Marks the start or the end of a snapshot's installation.
     pub(crate) fn set_installing(&self, installing: bool) {
         let mut disk_state = self.disk_state();
         disk_state.installing = installing;
@@ -355,17 +363,19 @@ impl Group {
         self.evict()
     }
 
-    /// Writes the changes since the last flush, if there are any. Calls `pause` often, and holds only the disk state
-    /// then. Apply needs that lock at a cut and for a snapshot, and the log never does.
+    /// Writes the changes since the last flush, if there are any. Calls `pause` often, holding at most the lock of
+    /// `DiskState`. Apply needs that lock only at a cut and for a snapshot, and the log never needs it.
     pub(crate) fn write_dirty(&self, pause: &mut dyn FnMut()) -> Result<(), Fault> {
         let mut disk_state = self.disk_state();
         if disk_state.installing {
             return Ok(());
         }
+
         let DiskState { applied: on_disk, feed, chains, batch, .. } = &mut *disk_state;
         let Some(taken) = self.take_dirty(on_disk) else { return Ok(()) };
         let FlushData { mut applied, runs, records, index_rows, positions } = taken;
         failpoint::pass(Point::FlushCaptured);
+
         batch.clear();
         let prefix = keys::generation(self.id, applied.generation);
         let mut row = prefix.to_vec();
@@ -378,35 +388,44 @@ impl Group {
                 None => batch.delete(Space::State, &row),
             }
         }
+
         let index_prefix = keys::index(self.id, applied.generation);
         for (key, value) in index_rows {
             index::put(index_prefix, &key, value.as_deref(), batch);
         }
+
         let Some(numbers) = self.event_numbers(runs.iter().flat_map(|run| run.iter())) else {
             return Ok(());
         };
         failpoint::pass(Point::FlushEncoded);
+
         let changes = (runs.iter().inspect(|_| pause()), &numbers);
         let into = (self.change_bytes, &mut *batch);
         chains.add(&self.disk, self.id, applied.generation, changes, into)?;
+
         let pins_broken = feed.usage().pins_broken;
         feed.put(self.id, applied.generation, runs.iter().inspect(|_| pause()), &positions, batch);
         let usage = feed.usage();
         applied.feed_floor = usage.floor;
         if usage.pins_broken > pins_broken {
-            let (shard, oldest) = (self.id.0, usage.floor);
+            let shard = self.id.0;
+            let oldest = usage.floor;
             tracing::error!(
                 shard,
                 oldest,
                 "a consumer is too far behind: deleting changes that it has not read"
             );
         }
+
+        // The applied record is in the same batch as the records, so a restart replays exactly the entries that they
+        // lack. No sync is needed, since the log still has those entries.
         applied.put(self.id, batch);
         self.log.save_history(batch);
         index::put_stamp(self.id, &applied, batch);
         pause();
         self.disk.write("flush the shard's state", batch)?;
         failpoint::pass(Point::FlushWritten);
+
         self.set_persisted(applied.log_id);
         let old_runs = {
             let mut live = self.write();
@@ -414,6 +433,8 @@ impl Group {
             live.tail.flushed(applied.revision)
         };
         disk_state.applied = applied;
+
+        // Freeing old changes takes time, so it happens outside both locks.
         drop((runs, disk_state));
         for run in old_runs {
             pause();
@@ -434,6 +455,7 @@ impl Group {
             }
             live.evict()
         };
+        // Freeing the events takes time, so it happens outside both locks.
         drop(evicted);
         Ok(())
     }
@@ -452,9 +474,11 @@ impl Group {
         if live.halted.is_some() || live.applied == on_disk.log_id {
             return None;
         }
+
         let keys = live.state.take_dirty();
         let records = keys.into_iter().map(|key| (key, live.state.capture_record(key))).collect();
         let index_rows = live.state.take_index_rows();
+
         let applied = Applied {
             generation: on_disk.generation,
             log_id: if is_injected(Bug::AppliedBehind) { on_disk.log_id } else { live.applied },
@@ -462,7 +486,8 @@ impl Group {
             revision: live.state.revision(),
             feed_floor: on_disk.feed_floor,
         };
-        let (runs, positions) = (live.tail.unflushed(), live.state.consumer_positions());
+        let runs = live.tail.unflushed();
+        let positions = live.state.consumer_positions();
         Some(FlushData { applied, runs, records, index_rows, positions })
     }
 
@@ -478,6 +503,7 @@ impl Group {
                 events.insert(event);
             }
         }
+
         let live = self.read();
         let numbered = |event| Some((event, live.state.event_number(event)?));
         live.halted.is_none().then(|| events.into_iter().filter_map(numbered).collect())

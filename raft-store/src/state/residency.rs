@@ -210,16 +210,21 @@ pub(crate) fn load_state(
     let mut stored = StoredRows::latest(disk, group, generation);
     let state = State::with_rows_on_disk(config, &mut stored);
     let mut state = state.map_err(|error| error.raise(disk, "load the shard's state"))?;
+
     let raise = |corruption: Corruption| disk.raise_damage("load the shard's state", corruption);
     let prefix = keys::generation(group, generation);
-    let mut archived = BTreeSet::new();
     let tagged = |tag: u8| KeyRange::prefix(&[&prefix[..], &[tag]].concat());
+
+    // Archived events stay on disk. They are found first, so that the later passes can skip their records.
+    let mut archived = BTreeSet::new();
     load_rows(disk, &prefix, &tagged(Tag::Retention as u8), |key, bytes| {
         let is_archived = RetentionRecord::decode(bytes)?.is_archived();
         archived.extend(key.event().filter(|_| is_archived));
         Ok(())
     })?;
     let is_archived = |key: RecordKey| key.event().is_some_and(|no| archived.contains(&no));
+
+    // An event can only be loaded after its seat map.
     let mut maps = BTreeSet::new();
     load_rows(disk, &prefix, &tagged(Tag::Event as u8), |key, bytes| {
         if !is_archived(key) {
@@ -233,6 +238,9 @@ pub(crate) fn load_state(
             state.install(read.map_err(|error| error.raise(disk, "load the shard's state"))?);
         }
     }
+
+    // This pass reads the ranges between two kinds of tags: those of events' bodies, which follow below, and those of
+    // rows that are read on demand.
     let mut load = |key: RecordKey, bytes: &[u8]| {
         if is_archived(key) { Ok(()) } else { state.load_record(key, bytes) }
     };
@@ -244,13 +252,17 @@ pub(crate) fn load_state(
     }
     let KeyRange { to, .. } = KeyRange::prefix(&prefix);
     load_rows(disk, &prefix, &KeyRange { from, to }, &mut load)?;
+
+    // Evicting after each event lets a shard open even if its events don't all fit in memory.
     for no in state.event_numbers() {
         load_event(&mut state, disk, group, generation, no)?;
         drop(state.evict_over(bytes_max));
     }
+
     state
         .finish_load_without(archived.len() as u64)
         .map_err(|error| raise(Corruption::State(error)))?;
+
     let found = state.revision();
     if found == revision {
         Ok(state)

@@ -25,7 +25,8 @@ fn now() -> Instant {
 /// Returns a function that yields the processor if a slice has passed. The kernel would let a thread that was woken
 /// wait behind a flush for milliseconds. A lower priority would do the same job, but also while the flush holds a lock.
 fn pauses() -> impl FnMut() {
-    let (mut resumed, mut yielded) = (now(), Duration::ZERO);
+    let mut resumed = now();
+    let mut yielded = Duration::ZERO;
     move || {
         let paused = now();
         if paused.duration_since(resumed) >= SLICE && yielded < YIELDED_MAX {
@@ -79,13 +80,13 @@ impl WriteBehind {
     /// Starts the thread. Without an interval there is none, and the caller that opened the store flushes.
     pub(crate) fn start(interval: Option<Duration>) -> std::io::Result<Self> {
         let shared = Arc::new(Shared::default());
-        let run = Arc::clone(&shared);
+        let flusher = Arc::clone(&shared);
         let thread = match interval {
             None => None,
             Some(interval) => Some(
                 std::thread::Builder::new()
                     .name("write-behind".to_owned())
-                    .spawn(move || run.rounds(interval))?,
+                    .spawn(move || flusher.rounds(interval))?,
             ),
         };
         Ok(Self { shared, thread })
@@ -132,11 +133,14 @@ impl Shared {
         let period = interval / ROUNDS_PER_INTERVAL;
         let mut round = 0_u32;
         let mut last_round = now();
+
         while self.wait(period.saturating_sub(last_round.elapsed())) {
+            // An early wake-up does not count as a round, and flushes only the groups that ask for it.
             let is_due = last_round.elapsed() >= period;
             round = round.wrapping_add(u32::from(is_due));
             let ends_interval = is_due && round.is_multiple_of(ROUNDS_PER_INTERVAL);
             let reads_ahead = is_due && round.is_multiple_of(READ_AHEAD_ROUNDS);
+
             let mut pause = pauses();
             for group in &self.groups() {
                 let work = || {
@@ -148,18 +152,21 @@ impl Shared {
                     if flushes {
                         group.write_dirty(&mut pause)?;
                     }
+
                     group.evict_rows()?;
                     if ends_interval {
                         group.evict()?;
                     }
                     if reads_ahead { group.read_ahead() } else { Ok(()) }
                 };
+
                 let done = group.disk.guard("flush the shard's state", work);
                 // The fault is recorded, and the node sees it. Nothing is written after it.
                 if !matches!(done, Ok(Ok(()))) {
                     return;
                 }
             }
+
             if is_due {
                 last_round = now();
             }
@@ -173,6 +180,7 @@ impl Shared {
             .wake
             .wait_timeout_while(signal, interval, |signal| *signal == Signal::None)
             .unwrap_or_else(PoisonError::into_inner);
+
         let keep_running = *signal != Signal::Stop;
         if keep_running {
             *signal = Signal::None;
