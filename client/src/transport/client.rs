@@ -18,7 +18,7 @@ use tonic::transport::Endpoint;
 use crate::model::error::{ConnectError, Error};
 use crate::model::types::{ClusterMap, NodeEntry, Position, ReplicaId, ShardEntry, ShardId};
 use crate::trace::{Called, followed};
-use crate::transport::connection::{Attempt, Connection, endpoint};
+use crate::transport::connection::{Connection, EncodedCall, endpoint};
 use crate::transport::freshness::Freshness;
 use crate::transport::link::{Broken, Link, Transport};
 use crate::transport::route::{Outcome, Route, Step};
@@ -346,7 +346,7 @@ impl Client {
             let until = deadline.min(now + timeout);
             let timeout_ms = u32::try_from((until - now).as_millis()).unwrap_or(u32::MAX).max(1);
             let node = follower.unwrap_or_else(|| map.guess(shard));
-            let attempt = Attempt {
+            let attempt = EncodedCall {
                 slot: u32::from(slot.number()),
                 timeout_ms,
                 trace: called.as_deref_mut().map(Called::attempt),

@@ -27,9 +27,9 @@ use tonic::codegen::http::uri::PathAndQuery;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
-pub(crate) use calls::Attempt;
 pub use calls::Broken;
 use calls::Calls;
+pub(crate) use calls::EncodedCall;
 
 use crate::transport::feed_codec::{EncodedBatch, FeedCodec, WATCH};
 
@@ -86,7 +86,7 @@ impl Shared {
     }
 
     /// Queues a call, which the stream sends when the tasks that are ready have run.
-    fn push(&self, attempt: Attempt, deadline: Instant) -> Result<Pending<'_>, Broken> {
+    fn push(&self, attempt: EncodedCall, deadline: Instant) -> Result<Pending<'_>, Broken> {
         let mut state = self.lock();
         if state.health != Health::Up || state.closed || state.calls.queue_len() >= QUEUE_MAX {
             return Err(Broken::Unsent);
@@ -230,7 +230,7 @@ impl Connection {
     /// One attempt of a call.
     pub(crate) async fn call(
         &self,
-        attempt: Attempt,
+        attempt: EncodedCall,
         deadline: Instant,
     ) -> Result<Box<v1::Answer>, Broken> {
         let encoded = self.open.0.push(attempt, deadline)?.await?;
@@ -379,8 +379,8 @@ mod tests {
 
     use super::*;
 
-    fn attempt() -> Attempt {
-        Attempt { slot: 0, timeout_ms: 1, trace: None, body: Bytes::new() }
+    fn attempt() -> EncodedCall {
+        EncodedCall { slot: 0, timeout_ms: 1, trace: None, body: Bytes::new() }
     }
 
     #[tokio::test(start_paused = true)]

@@ -15,7 +15,7 @@ use tokio::time::Instant;
 pub use tonic::Status;
 
 pub use crate::transport::connection::Broken;
-use crate::transport::connection::{Attempt, Connection, Health};
+use crate::transport::connection::{Connection, EncodedCall, Health};
 use crate::transport::feed_codec::EncodedBatch;
 
 /// Future that a [`Transport`] returns.
@@ -59,7 +59,7 @@ pub trait Transport: Debug + Send + Sync {
     fn watch(&self, addr: &str, request: v1::WatchRequest) -> Carried<'_, Result<Feed, Status>>;
 }
 
-fn decoded(attempt: Attempt) -> v1::Call {
+fn decoded(attempt: EncodedCall) -> v1::Call {
     let (mut call, body) = attempt.into_parts(0);
     call.merge(body).expect("this client has encoded the body");
     call
@@ -83,7 +83,7 @@ impl Link {
     /// One attempt of a call.
     pub(crate) async fn call(
         &self,
-        attempt: Attempt,
+        attempt: EncodedCall,
         deadline: Instant,
     ) -> Result<Box<v1::Answer>, Broken> {
         match self {

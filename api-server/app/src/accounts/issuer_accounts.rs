@@ -26,7 +26,7 @@ use crate::auth::person::{check_email, check_name};
 use crate::auth::secrets::hash;
 use crate::auth::sessions::{self, Session};
 use crate::request::Request;
-use crate::tokens::code_flow::{Attempt, CodeFlow};
+use crate::tokens::code_flow::{CodeFlow, SignInAttempt};
 use crate::tokens::oidc::{ExternalUser, Profile};
 
 /// Returns the issuer at which users can sign in.
@@ -42,7 +42,7 @@ pub fn code_flow(app: &App) -> Result<&CodeFlow, Problem> {
 pub async fn sign_in(
     app: &App,
     request: &Request,
-    attempt: &Attempt,
+    attempt: &SignInAttempt,
     state: &str,
     code: &str,
     signed_in: Option<UserId>,

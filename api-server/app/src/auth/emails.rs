@@ -108,12 +108,12 @@ where
     Ok(())
 }
 
-type Attempt = BoxFuture<'static, Result<(), Problem>>;
+type SendFuture = BoxFuture<'static, Result<(), Problem>>;
 
 async fn retry(
     app: App,
     permit: OwnedSemaphorePermit,
-    mut attempt: Box<dyn FnMut(App) -> Attempt + Send>,
+    mut attempt: Box<dyn FnMut(App) -> SendFuture + Send>,
 ) {
     let mut pauses_s = RETRY_PAUSES_S.into_iter();
     let (mut first_permit, mut retry_permit) = (Some(permit), None);

@@ -31,7 +31,7 @@ const REQUESTS_MAX: usize = 100;
 
 /// A valid cart, and all that comes with it.
 #[derive(Debug)]
-pub struct Order {
+pub struct CheckedCart {
     pub cart: Cart,
     pub access_code: Option<String>,
     pub buyer: Option<Buyer>,
@@ -43,10 +43,10 @@ pub async fn hold(
     call: &Call,
     shop: Shop,
     event: &Event,
-    order: Order,
+    order: CheckedCart,
 ) -> Result<Answered<Booking>, Problem> {
     let Call { app, caller, request } = call;
-    let Order { cart, access_code, buyer, facts } = order;
+    let CheckedCart { cart, access_code, buyer, facts } = order;
     check_length("metadata", &json!(facts.metadata).to_string(), METADATA_BYTES_MAX)?;
     let claim = match &facts.reference {
         Some(reference) => Claim::prepare(call, shop, reference).await?,

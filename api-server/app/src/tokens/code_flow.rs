@@ -87,7 +87,7 @@ impl<'c> AsyncHttpClient<'c> for Http {
 
 /// The secrets of one attempt to sign in.
 #[expect(missing_debug_implementations, reason = "the secrets must not be printed")]
-pub struct Attempt {
+pub struct SignInAttempt {
     /// The secret that the client keeps until the issuer sends the user back.
     pub seed: String,
     state: String,
@@ -96,7 +96,7 @@ pub struct Attempt {
     redirect_url: RedirectUrl,
 }
 
-impl Attempt {
+impl SignInAttempt {
     /// Starts an attempt, after which the issuer sends the user to `redirect_url`.
     pub fn new(tokens: &Tokens, redirect_url: &str) -> Result<Self, Problem> {
         Self::resume(tokens, redirect_url, &hex::encode(rand::random::<[u8; 32]>()))
@@ -203,7 +203,7 @@ impl CodeFlow {
         })
     }
 
-    fn client(&self, attempt: &Attempt) -> Client {
+    fn client(&self, attempt: &SignInAttempt) -> Client {
         let client = Client::new(ClientId::new(self.client_id.clone()))
             .set_redirect_uri(attempt.redirect_url.clone());
         match &self.client_secret {
@@ -216,7 +216,7 @@ impl CodeFlow {
     /// user who is still signed in there.
     pub async fn authorization_url(
         &self,
-        attempt: &Attempt,
+        attempt: &SignInAttempt,
         reauthenticate: bool,
     ) -> Result<String, Problem> {
         let url = AuthUrl::new(self.endpoints().await?.authorization_endpoint);
@@ -243,7 +243,7 @@ impl CodeFlow {
     /// Redeems the `code` with which the issuer sent the user back, and returns the user.
     pub(crate) async fn finish(
         &self,
-        attempt: &Attempt,
+        attempt: &SignInAttempt,
         state: &str,
         code: &str,
     ) -> Result<ExternalUser, Problem> {

@@ -4,7 +4,7 @@ use api_app::accounts::{self, Registration, issuer_accounts};
 use api_app::app::Call;
 use api_app::auth::emails;
 use api_app::auth::sessions::{self, Session};
-use api_app::tokens::code_flow::Attempt;
+use api_app::tokens::code_flow::SignInAttempt;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_http::repeats::Repeats;
@@ -153,7 +153,7 @@ pub(crate) async fn start_at_issuer(
     body: Json<NewIssuerSignIn>,
 ) -> Result<Response, Problem> {
     let flow = issuer_accounts::code_flow(&call.app)?;
-    let attempt = Attempt::new(&call.app.tokens, &body.value.redirect_uri)?;
+    let attempt = SignInAttempt::new(&call.app.tokens, &body.value.redirect_uri)?;
     let authorization_url =
         flow.authorization_url(&attempt, body.value.reauthenticate == Some(true)).await?;
     let view =
@@ -190,7 +190,7 @@ pub(crate) async fn finish_at_issuer(
     body: Json<IssuerAnswer>,
 ) -> Result<Response, Problem> {
     let IssuerAnswer { redirect_uri, attempt, state, code } = body.value;
-    let attempt = Attempt::resume(&call.app.tokens, &redirect_uri, &attempt)?;
+    let attempt = SignInAttempt::resume(&call.app.tokens, &redirect_uri, &attempt)?;
     let session =
         issuer_accounts::sign_in(&call.app, &call.request, &attempt, &state, &code, None).await?;
     Ok(reply::json(StatusCode::OK, &TokenView::of(session)))

@@ -6,7 +6,7 @@ use api_app::access::shop::{Shop, ShopOrder};
 use api_app::app::Call;
 use api_app::layout::{Layout, SeatLabel, indexes_of_names};
 use api_app::places::SEATS_MAX;
-use api_app::shops::holds::{self, Order};
+use api_app::shops::holds::{self, CheckedCart};
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_domain::places::AreaId;
@@ -150,7 +150,7 @@ impl NewHold {
         call: &Call,
         event: EventId,
         layout: &Layout,
-    ) -> Result<Order, Problem> {
+    ) -> Result<CheckedCart, Problem> {
         let seats = self.seats.unwrap_or_default();
         let ids = [ids_of(&seats, event, layout)?, self.seat_ids.unwrap_or_default()].concat();
         let areas: Vec<_> = self
@@ -169,7 +169,7 @@ impl NewHold {
         let mut cart =
             parse_cart(&call.app, event, ids, None, self.best_available, Some(&areas)).await?;
         set_types(&mut cart, seats);
-        Ok(Order {
+        Ok(CheckedCart {
             cart,
             access_code: self.access_code,
             buyer: self.buyer.map(NewBuyer::validate).transpose()?,

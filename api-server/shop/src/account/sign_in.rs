@@ -5,7 +5,7 @@ use api_app::app::{App, Call};
 use api_app::auth::sessions::{self, Session};
 use api_app::brand;
 use api_app::identity::caller::Caller;
-use api_app::tokens::code_flow::Attempt;
+use api_app::tokens::code_flow::SignInAttempt;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::query::{Query, encode};
@@ -87,7 +87,7 @@ pub(crate) async fn start_at_issuer(
     query: Query,
 ) -> Result<Response, Problem> {
     let next = safe_next_path(query.get("next").unwrap_or("/"));
-    let attempt = Attempt::new(&app.tokens, &callback_url(&app, &headers).await)?;
+    let attempt = SignInAttempt::new(&app.tokens, &callback_url(&app, &headers).await)?;
     let reauthenticate = visitor.account.is_some() || visitor.has_signed_out(&headers);
     Ok(match issuer_accounts::code_flow(&app)?.authorization_url(&attempt, reauthenticate).await {
         Ok(url) => {
@@ -119,7 +119,7 @@ pub(crate) async fn finish_at_issuer(
     issuer_accounts::code_flow(&app)?;
     let (seed, next) = visitor.sign_in_cookie(&headers).unwrap_or_default();
     let next = safe_next_path(&next);
-    let attempt = Attempt::resume(&app.tokens, &callback_url(&app, &headers).await, &seed)?;
+    let attempt = SignInAttempt::resume(&app.tokens, &callback_url(&app, &headers).await, &seed)?;
     let session = match query.get("state").zip(query.get("code")) {
         Some((state, code)) => {
             let signed_in = visitor.account.as_ref().map(|it| it.user);

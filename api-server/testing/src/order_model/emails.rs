@@ -14,7 +14,7 @@ use base64::engine::general_purpose::STANDARD;
 use tokio::time::Instant;
 
 use super::history::{History, keep_waiting, printed_cents};
-use super::model::{Holder, Order, Ticket};
+use super::model::{Holder, ModelOrder, Ticket};
 use super::tickets::PICTURE;
 use super::{Loss, Stop};
 
@@ -138,14 +138,19 @@ impl History<'_> {
     }
 
     /// Returns each valid ticket with the address of its holder.
-    fn valid_tickets<'a>(&self, orders: &'a [Order]) -> Vec<(String, &'a Ticket)> {
+    fn valid_tickets<'a>(&self, orders: &'a [ModelOrder]) -> Vec<(String, &'a Ticket)> {
         let all = orders.iter().flat_map(|order| order.live().map(move |it| (order, it)));
         let valid = all.filter(|(order, it)| order.is_valid(it));
         valid.filter_map(|(order, it)| Some((self.address(order, it.holder)?, it))).collect()
     }
 
     /// Expects an email with `words` for the holder of each ticket that is valid in `valid`, but not in `void`.
-    pub(super) fn expect_for_tickets(&mut self, valid: &[Order], void: &[Order], words: &str) {
+    pub(super) fn expect_for_tickets(
+        &mut self,
+        valid: &[ModelOrder],
+        void: &[ModelOrder],
+        words: &str,
+    ) {
         let unchanged = self.valid_tickets(void);
         for (address, ticket) in self.valid_tickets(valid) {
             if unchanged.iter().all(|it| it.1.id != ticket.id) {
@@ -197,8 +202,9 @@ impl History<'_> {
             }
         }
         for (address, ticket) in self.valid_tickets(&self.before) {
-            let has_it =
-                |order: &Order| order.live().any(|it| it.id == ticket.id && order.is_valid(it));
+            let has_it = |order: &ModelOrder| {
+                order.live().any(|it| it.id == ticket.id && order.is_valid(it))
+            };
             if !self.orders.iter().any(has_it) && sent_to(&address).is_empty() {
                 return Some(format!("{address} was not told that {} has ended", ticket.id));
             }
@@ -218,7 +224,7 @@ impl History<'_> {
         if self.before.is_empty() || self.orders.iter().any(|it| it.address.is_none()) {
             return 0;
         }
-        let on_card = |orders: &[Order]| orders.iter().map(|it| it.on_card).sum::<i64>();
+        let on_card = |orders: &[ModelOrder]| orders.iter().map(|it| it.on_card).sum::<i64>();
         let reported = self.emails.iter().flat_map(|it| words_after(&it.text, "We have refunded "));
         on_card(&self.before) - on_card(&self.orders) - reported.map(printed_cents).sum::<i64>()
     }

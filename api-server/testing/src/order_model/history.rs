@@ -10,7 +10,7 @@ use rowlock_client::types::BookingId;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
-use super::model::{Date, Holder, Order, Origin};
+use super::model::{Date, Holder, ModelOrder, Origin};
 use super::theatre::Theatre;
 use super::tickets::DoorCase;
 use crate::transcript::{Call, Reply};
@@ -32,12 +32,12 @@ pub(super) struct History<'a> {
     pub(super) origin: Origin,
     pub(super) dates: Vec<Date>,
     /// The bookings of the first order, and those to which their tickets were moved.
-    pub(super) orders: Vec<Order>,
+    pub(super) orders: Vec<ModelOrder>,
     pub(super) accepted: Vec<Request>,
     pub(super) log: Vec<String>,
     pub(super) door_cases: Vec<DoorCase>,
     /// The orders before the last step.
-    pub(super) before: Vec<Order>,
+    pub(super) before: Vec<ModelOrder>,
     /// The addresses that must hear of the last step, each with words of its email.
     pub(super) due_emails: Vec<(String, String)>,
     /// True if the last step was a repeat, or was refused.
@@ -51,7 +51,7 @@ pub(super) struct History<'a> {
     /// The emails since the last step.
     pub(super) emails: Vec<Email>,
     /// Under faults, all earlier states of the orders: a late email may describe any of them.
-    pub(super) earlier: Vec<Order>,
+    pub(super) earlier: Vec<ModelOrder>,
 }
 
 pub(super) fn dollars(cents: i64) -> Value {
@@ -111,7 +111,7 @@ impl<'a> History<'a> {
         self.any(choices).unwrap()
     }
 
-    pub(super) fn address(&self, order: &Order, holder: Holder) -> Option<String> {
+    pub(super) fn address(&self, order: &ModelOrder, holder: Holder) -> Option<String> {
         match holder {
             Holder::Buyer => order.address.clone(),
             Holder::Friend => Some(self.theatre.address(&format!("friend{}", self.seed))),
@@ -119,7 +119,7 @@ impl<'a> History<'a> {
         }
     }
 
-    pub(super) fn buyer_token(&self, order: &Order) -> Option<String> {
+    pub(super) fn buyer_token(&self, order: &ModelOrder) -> Option<String> {
         if self.origin == Origin::Account {
             Some(self.theatre.ann.clone())
         } else {

@@ -128,7 +128,7 @@ pub(super) struct Chargeback {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(super) struct Order {
+pub(super) struct ModelOrder {
     pub(super) id: String,
     pub(super) reference: String,
     pub(super) date: usize,
@@ -166,7 +166,7 @@ pub(super) struct Order {
     pub(super) returned: Vec<Kind>,
 }
 
-impl Order {
+impl ModelOrder {
     pub(super) fn live(&self) -> impl Iterator<Item = &Ticket> {
         self.tickets.iter().filter(|it| !it.is_gone)
     }

@@ -4,7 +4,7 @@ use serde_json::Value;
 use tokio::time::Instant;
 
 use super::history::{History, cents, items, keep_waiting, printed_cents};
-use super::model::{Order, Origin, Sale, Tax};
+use super::model::{ModelOrder, Origin, Sale, Tax};
 use crate::pdf;
 
 fn sum<'a>(rows: impl IntoIterator<Item = &'a Value>, field: &str) -> i64 {
@@ -21,10 +21,10 @@ fn count(number: &Value) -> i64 {
 }
 
 /// Returns sales, refunds, chargebacks, their balance, and the money that was moved in and out.
-fn columns(orders: &[&Order]) -> [i64; 6] {
-    let of = |amount: fn(&Order) -> i64| orders.iter().map(|it| amount(it)).sum::<i64>();
+fn columns(orders: &[&ModelOrder]) -> [i64; 6] {
+    let of = |amount: fn(&ModelOrder) -> i64| orders.iter().map(|it| amount(it)).sum::<i64>();
     let [sales, refunds, taken] =
-        [of(|it| it.paid - it.carried_out), of(|it| it.refunded), of(Order::charged_back)];
+        [of(|it| it.paid - it.carried_out), of(|it| it.refunded), of(ModelOrder::charged_back)];
     [
         sales,
         refunds,
@@ -92,7 +92,7 @@ impl History<'_> {
         self.overcharged() > 0
     }
 
-    async fn check_order(&self, order: &Order) {
+    async fn check_order(&self, order: &ModelOrder) {
         let seen = self.get(&format!("/bookings/{}", order.id)).await.json;
         if order.places().is_empty() {
             check!(seen => .status == "REFUNDED");
@@ -119,7 +119,7 @@ impl History<'_> {
         check!(seen => .movedFrom.bookingReference == order.moved_from.map(|it| &self.orders[it].reference));
     }
 
-    async fn check_receipts(&mut self, order: &Order) {
+    async fn check_receipts(&mut self, order: &ModelOrder) {
         let list = self.get(&format!("/bookings/{}/receipts", order.id)).await;
         let [mut amount, mut tax] = [0; 2];
         for receipt in list.list("/receipts") {
@@ -153,7 +153,7 @@ impl History<'_> {
     }
 
     /// Returns the total and the tax that a PDF shows.
-    async fn read_receipt(&self, order: &Order, receipt: &Value) -> (i64, i64) {
+    async fn read_receipt(&self, order: &ModelOrder, receipt: &Value) -> (i64, i64) {
         let (_, path) = receipt["downloadUrl"].as_str().unwrap().split_once("/api/v1").unwrap();
         let text = pdf::text(&self.get(path).await.text);
         let lines = Vec::from_iter(text.lines().filter(|it| !it.is_empty()));

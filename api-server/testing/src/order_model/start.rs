@@ -4,7 +4,7 @@ use rowlock_client::types::BookingId;
 use serde_json::{Value, json};
 
 use super::history::{History, dollars};
-use super::model::{Date, Holder, Kind, Order, Origin, RETURN_FEE, Tax, Terms, Ticket};
+use super::model::{Date, Holder, Kind, ModelOrder, Origin, RETURN_FEE, Tax, Terms, Ticket};
 use super::{Loss, Stop};
 use crate::bodies::{changed, event_body, seat};
 
@@ -16,7 +16,7 @@ pub(super) fn payment(tender: &str, amount: i64) -> Value {
     json!({"tender": tender, "amount": dollars(amount), "reference": "till"})
 }
 
-impl Order {
+impl ModelOrder {
     pub(super) fn add_ticket(&mut self, kind: Kind, price: i64, holder: Holder) {
         let id: BookingId = self.id.parse().unwrap();
         let id = id.ticket(self.tickets.len().try_into().unwrap()).to_string();
@@ -57,7 +57,7 @@ impl History<'_> {
             Origin::Desk => self.sell(&kinds, &address).await,
             Origin::Imported => self.import(kinds, &address).await,
         };
-        self.orders.push(Order { paid: order.total(), address: Some(address), ..order });
+        self.orders.push(ModelOrder { paid: order.total(), address: Some(address), ..order });
         Ok(())
     }
 
@@ -146,17 +146,22 @@ impl History<'_> {
         cart
     }
 
-    fn order(&self, id: String, date: usize, kinds: &[Kind]) -> Order {
+    fn order(&self, id: String, date: usize, kinds: &[Kind]) -> ModelOrder {
         let reference = id.parse::<BookingId>().unwrap().reference().to_string();
-        let mut order =
-            Order { id, reference, date, terms: self.dates[date].terms, ..Order::default() };
+        let mut order = ModelOrder {
+            id,
+            reference,
+            date,
+            terms: self.dates[date].terms,
+            ..ModelOrder::default()
+        };
         for &kind in kinds {
             order.add_ticket(kind, self.dates[date].price(kind), Holder::Buyer);
         }
         order
     }
 
-    async fn buy(&mut self, kinds: Vec<Kind>, address: &str) -> Result<Order, Stop> {
+    async fn buy(&mut self, kinds: Vec<Kind>, address: &str) -> Result<ModelOrder, Stop> {
         let mut cart = self.cart(0, &kinds);
         cart["eventId"] = json!(self.dates[0].id);
         let mut token = self.theatre.ann.clone();
@@ -231,7 +236,7 @@ impl History<'_> {
             }
         }
         let others = Vec::from_iter((!is_season).then_some(&orders[1].id));
-        let amount = dollars(orders.iter().map(Order::total).sum());
+        let amount = dollars(orders.iter().map(ModelOrder::total).sum());
         let paying =
             json!({"paymentMethodId": "pm_card_visa", "amount": amount, "withBookingIds": others});
         self.ask(&token, "POST /bookings/{}/payment", &orders[0].id, paying).await;
@@ -240,7 +245,7 @@ impl History<'_> {
             orders.iter_mut().for_each(|it| it.cards = cards.texts("/cards/*/code"));
         }
         let address = Some(self.theatre.address("ann"));
-        let sold = |it: Order| Order {
+        let sold = |it: ModelOrder| ModelOrder {
             paid: it.total(),
             on_card: it.total(),
             address: address.clone(),
@@ -255,7 +260,7 @@ impl History<'_> {
     }
 
     /// Holds a seat and a standing place, at three quarters of their prices.
-    async fn hold_season(&mut self) -> Vec<Order> {
+    async fn hold_season(&mut self) -> Vec<ModelOrder> {
         let (token, [first, second]) =
             (self.theatre.ann.clone(), [0, 1].map(|it| self.dates[it].id.clone()));
         let season = json!({"name": "Both", "eventIds": [first, second], "prices": {"Balcony": 60, "Floor": 36}});
@@ -279,7 +284,7 @@ impl History<'_> {
         held.texts("/dates/*/bookingId").into_iter().enumerate().map(order).collect()
     }
 
-    async fn sell_in_own_shop(&mut self, kinds: Vec<Kind>, address: &str) -> Order {
+    async fn sell_in_own_shop(&mut self, kinds: Vec<Kind>, address: &str) -> ModelOrder {
         let (key, event) = (self.theatre.shop.key.clone(), self.dates[0].id.clone());
         let seats = (1..).zip(&kinds).filter(|it| !it.1.is_standing).map(|(number, kind)| {
             changed(seat(number), &json!({"ticketType": kind.ticket_type()}))
@@ -317,7 +322,7 @@ impl History<'_> {
             Value::Null,
         )
         .await;
-        Order { on_card: order.total(), ..order }
+        ModelOrder { on_card: order.total(), ..order }
     }
 
     pub(super) async fn hold_at_desk(
@@ -325,21 +330,21 @@ impl History<'_> {
         date: usize,
         kinds: &[Kind],
         buyer: Value,
-    ) -> Order {
+    ) -> ModelOrder {
         let mut cart = self.cart(date, kinds);
         cart["buyer"] = buyer;
         let held = self.staff("POST /events/{}/bookings", &self.dates[date].id.clone(), cart).await;
-        Order { is_paid_at_desk: true, ..self.order(held.id(), date, kinds) }
+        ModelOrder { is_paid_at_desk: true, ..self.order(held.id(), date, kinds) }
     }
 
-    async fn sell(&mut self, kinds: &[Kind], address: &str) -> Order {
+    async fn sell(&mut self, kinds: &[Kind], address: &str) -> ModelOrder {
         let order = self.hold_at_desk(0, kinds, json!({"name": "Dee Ek", "email": address})).await;
         let sale = payment(self.pick(["cash", "card", "invoice"]), order.total());
         self.staff("POST /bookings/{}/confirm-direct", &order.id, sale).await;
         order
     }
 
-    async fn import(&mut self, mut kinds: Vec<Kind>, address: &str) -> Order {
+    async fn import(&mut self, mut kinds: Vec<Kind>, address: &str) -> ModelOrder {
         // An import numbers the places of an area by their price.
         kinds.sort_by_key(|&it| (it.is_standing, self.dates[0].price(it)));
         let mut lines =
@@ -359,6 +364,6 @@ impl History<'_> {
         let order = self.order(found.text_at("/bookings/0/bookingId").to_owned(), 0, &kinds);
         // An import sends no email.
         self.staff("POST /bookings/{}/resend", &order.id, Value::Null).await;
-        Order { terms: Terms::default(), is_imported: true, is_paid_at_desk: true, ..order }
+        ModelOrder { terms: Terms::default(), is_imported: true, is_paid_at_desk: true, ..order }
     }
 }

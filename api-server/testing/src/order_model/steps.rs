@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::history::{History, cents, dollars, items};
-use super::model::{Chargeback, Holder, Order, Origin, RETURN_FEE, Sale};
+use super::model::{Chargeback, Holder, ModelOrder, Origin, RETURN_FEE, Sale};
 use super::start::{payment, start_time};
 
 const GRACE_SECONDS: u64 = 3_600;
@@ -130,7 +130,7 @@ impl History<'_> {
             self.must_be_silent = true;
             return None;
         }
-        self.orders.push(Order {
+        self.orders.push(ModelOrder {
             paid: price,
             address: old.address.clone(),
             moved_from: Some(at),
@@ -237,7 +237,7 @@ impl History<'_> {
     /// The bank knows only the first order. The server chooses each order's share, and the model checks their sum.
     async fn charge_back(&mut self) -> Option<()> {
         let first = &self.orders[0];
-        let standing: i64 = self.orders.iter().map(Order::charged_back).sum();
+        let standing: i64 = self.orders.iter().map(ModelOrder::charged_back).sum();
         let charge = match first.is_paid_at_desk {
             true => first.total() + first.owed,
             false => self.orders.iter().map(|it| it.on_card).sum(),
@@ -330,7 +330,7 @@ impl History<'_> {
             self.orders
                 .iter_mut()
                 .filter(|date| date.is_of_season())
-                .for_each(Order::end_season_cards);
+                .for_each(ModelOrder::end_season_cards);
         }
         Some(())
     }
@@ -370,7 +370,7 @@ impl History<'_> {
                 }
             }
         }
-        self.orders.iter_mut().for_each(Order::end_link);
+        self.orders.iter_mut().for_each(ModelOrder::end_link);
         Some(())
     }
 

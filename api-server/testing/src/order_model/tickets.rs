@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::history::{History, items, printed_cents};
-use super::model::{Holder, Order, Origin};
+use super::model::{Holder, ModelOrder, Origin};
 use crate::transcript::Reply;
 
 pub(super) const PICTURE: &str = "data:image/png;base64,";
@@ -48,7 +48,7 @@ impl History<'_> {
     }
 
     /// Returns the tickets that the API shows to a holder; `None` if they have no way to ask.
-    pub(super) async fn seen_by(&self, order: &Order, holder: Holder) -> Option<Vec<Value>> {
+    pub(super) async fn seen_by(&self, order: &ModelOrder, holder: Holder) -> Option<Vec<Value>> {
         let server = self.theatre;
         let token = match holder {
             Holder::Buyer => self.buyer_token(order)?,
@@ -145,7 +145,7 @@ impl History<'_> {
     }
 
     /// Scans every code that was ever shown, and undoes the admissions.
-    async fn check_door(&self, order: &Order, list: &Value) -> Vec<DoorCase> {
+    async fn check_door(&self, order: &ModelOrder, list: &Value) -> Vec<DoorCase> {
         let server = self.theatre;
         let scan = async |body: Value| http!(server, bearer(self.theatre.staff) POST "/tickets/redeem" {..body, "door": "South"});
         let mut cases = Vec::new();

@@ -13,8 +13,8 @@ const PARTS_MAX: usize = 250_000;
 type Counted = Vec<IgnoredAny>;
 
 #[derive(Default, Deserialize)]
-#[serde(default)]
-struct Plan {
+#[serde(default, expecting = "struct Plan")]
+struct PlanCounts {
     categories: Counted,
     zones: Vec<ZoneCounts>,
 }
@@ -47,7 +47,7 @@ impl From<Zone> for ZoneCounts {
 }
 
 pub(super) fn check(json: &str) -> Result<(), PlanErrors> {
-    let plan: Plan = serde_json::from_str(json).map_err(super::not_a_plan)?;
+    let plan: PlanCounts = serde_json::from_str(json).map_err(super::not_a_plan)?;
 
     let seats: usize = plan.zones.iter().map(|zone| zone.seats).sum();
     check_count(seats, SEATS_MAX, "seats")?;

@@ -35,7 +35,7 @@ pub enum Broken {
 
 /// A [`v1::Call`] without its id.
 #[derive(Debug)]
-pub(crate) struct Attempt {
+pub(crate) struct EncodedCall {
     pub(crate) slot: u32,
     pub(crate) timeout_ms: u32,
     pub(crate) trace: Option<Box<v1::Trace>>,
@@ -43,7 +43,7 @@ pub(crate) struct Attempt {
     pub(crate) body: Bytes,
 }
 
-impl Attempt {
+impl EncodedCall {
     /// Returns the call without a body, and the encoded body.
     pub(crate) fn into_parts(self, id: u64) -> (v1::Call, Bytes) {
         let Self { slot, timeout_ms, trace, body } = self;
@@ -69,7 +69,7 @@ enum Call {
 pub(super) struct Calls {
     all: Slab<Call>,
     /// Calls to send, by id. Some may have ended.
-    queue: VecDeque<(u64, Attempt)>,
+    queue: VecDeque<(u64, EncodedCall)>,
 }
 
 impl Calls {
@@ -78,7 +78,7 @@ impl Calls {
     }
 
     /// Queues a call, and returns its id. The caller must [`Self::poll`] it to its end, or [`Self::abandon`] it.
-    pub(super) fn push(&mut self, attempt: Attempt, deadline: Instant) -> u64 {
+    pub(super) fn push(&mut self, attempt: EncodedCall, deadline: Instant) -> u64 {
         let caller = Some(Waker::noop().clone());
         let id = self.all.insert(Call::Open { deadline, sent: false, caller });
         self.queue.push_back((id, attempt));
@@ -189,7 +189,8 @@ mod tests {
     const ANSWER: Bytes = Bytes::from_static(b"answer");
 
     fn push(calls: &mut Calls, deadline: Instant) -> u64 {
-        calls.push(Attempt { slot: 0, timeout_ms: 1, trace: None, body: Bytes::new() }, deadline)
+        calls
+            .push(EncodedCall { slot: 0, timeout_ms: 1, trace: None, body: Bytes::new() }, deadline)
     }
 
     /// Returns the ids of the next message.
@@ -249,7 +250,7 @@ mod tests {
     fn large_calls_go_in_messages_that_a_node_reads() {
         let (mut calls, body) = (Calls::default(), Bytes::from(vec![0; 1 << 20]));
         for _ in 0..10 {
-            let attempt = Attempt { slot: 0, timeout_ms: 1, trace: None, body: body.clone() };
+            let attempt = EncodedCall { slot: 0, timeout_ms: 1, trace: None, body: body.clone() };
             calls.push(attempt, Instant::now());
         }
         let count = |batch: batch::Outgoing| {

@@ -17,7 +17,7 @@ const PAUSE: Duration = Duration::from_millis(200);
 
 /// One attempt to pay a booking.
 #[derive(Clone, Debug)]
-pub(crate) struct Attempt {
+pub(crate) struct PaymentAttempt {
     pub(crate) booking: Booking,
     pub(crate) number: u32,
     /// The booking's total, and that of the others in its order.
@@ -29,7 +29,7 @@ pub(crate) struct Attempt {
     pub(crate) previous: String,
 }
 
-impl Attempt {
+impl PaymentAttempt {
     /// Returns the booking's current attempt, for resuming a payment that another request started.
     pub(crate) fn current(booking: Booking) -> Self {
         Self {
@@ -53,7 +53,7 @@ pub(crate) struct Ended {
 }
 
 /// Carries out the saga's steps, beginning with `step`, until the saga ends.
-pub(crate) async fn run_saga(app: &App, attempt: &Attempt, mut step: Step) -> Ended {
+pub(crate) async fn run_saga(app: &App, attempt: &PaymentAttempt, mut step: Step) -> Ended {
     let mut booking = None;
     // A failure erases the list of parts, so it is read first.
     let order = Box::pin(combined::led_by(app, &attempt.booking)).await;
@@ -86,7 +86,7 @@ pub(crate) async fn run_saga(app: &App, attempt: &Attempt, mut step: Step) -> En
 
 async fn execute_step(
     app: &App,
-    attempt: &Attempt,
+    attempt: &PaymentAttempt,
     step: &Step,
     last: &mut Option<Answered<Booking>>,
 ) -> StepResult {
@@ -159,7 +159,7 @@ pub(super) fn whole_refund(booking: BookingId, intent: &str) -> NewRefund {
 /// Carries out the steps that are commands to the cluster.
 async fn execute_on_cluster(
     app: &App,
-    attempt: &Attempt,
+    attempt: &PaymentAttempt,
     step: &Step,
     key: RequestKey,
     last: &mut Option<Answered<Booking>>,
@@ -184,7 +184,7 @@ async fn execute_on_cluster(
 }
 
 async fn await_intent(
-    attempt: &Attempt,
+    attempt: &PaymentAttempt,
     answer: api_payments::provider::Answer<'_, api_payments::provider::Intent>,
 ) -> StepResult {
     match with_timeout(answer).await {
@@ -193,7 +193,7 @@ async fn await_intent(
     }
 }
 
-fn provider_failure(attempt: &Attempt, error: &Error) -> StepResult {
+fn provider_failure(attempt: &PaymentAttempt, error: &Error) -> StepResult {
     match error {
         Error::Refused(reason) => {
             tracing::warn!(booking = %attempt.booking.id, reason, "the payment provider refused a call");

@@ -31,7 +31,7 @@ use serde_json::json;
 use tokio::time::Instant;
 
 use super::combined;
-use super::drive::{Attempt, Ended, run_saga};
+use super::drive::{Ended, PaymentAttempt, run_saga};
 use super::ownership::is_foreign;
 use super::reconcile::resume_step;
 use crate::app::App;
@@ -222,7 +222,7 @@ async fn begin_or_join(
                 begin_key = key::request_key();
             }
             Ok((Answered { value: begun, .. }, order)) => {
-                let attempt = Attempt {
+                let attempt = PaymentAttempt {
                     number: begun.attempt,
                     amount: order.as_ref().map_or(begun.total, |it| OrderShare::sum(&it.shares)),
                     booking: begun,
@@ -340,7 +340,7 @@ async fn confirm_free(app: &App, payment: &Payment, booking: &Booking) -> Result
 async fn result_of_attempt(
     app: &App,
     payment: &Payment,
-    attempt: Attempt,
+    attempt: PaymentAttempt,
     ended: Ended,
     deadline: Instant,
 ) -> Result<Paid, Problem> {
@@ -471,7 +471,7 @@ async fn poll_provider(app: &App, payment: &Payment, booking: &Booking) -> Progr
         step => step,
     };
     let _work = app.running_payments.enter(booking.id);
-    match run_saga(app, &Attempt::current(booking.clone()), step).await.outcome {
+    match run_saga(app, &PaymentAttempt::current(booking.clone()), step).await.outcome {
         Outcome::Open | Outcome::Action { .. } => Progress::None,
         Outcome::Paid | Outcome::Declined { .. } | Outcome::Overtaken | Outcome::Refunded => {
             Progress::Moved

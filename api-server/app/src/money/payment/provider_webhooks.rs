@@ -13,7 +13,7 @@ use rowlock_client::types::{Booking, BookingId, BookingState, ChargebackOrder};
 use rowlock_client::{Answered, CLUSTER, Error as ClusterError};
 use rowlock_proto::ErrorCode;
 
-use super::drive::{Attempt, run_saga};
+use super::drive::{PaymentAttempt, run_saga};
 use super::reconcile::reconcile_booking;
 use super::refunds::{owes_refund, prior_refunds};
 use super::{after_restore, shares};
@@ -155,7 +155,8 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
             tracing::error!(booking = %booking.id, intent = intent.id, "unexpected charge");
             let step = Step::Record { intent: intent.id };
             // No booking records this charge yet, so the provider has to send the webhook again.
-            if run_saga(app, &Attempt::current(booking), step).await.outcome == Outcome::Open {
+            if run_saga(app, &PaymentAttempt::current(booking), step).await.outcome == Outcome::Open
+            {
                 let what = "an unexpected charge is not resolved yet; send the webhook again";
                 return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
             }

@@ -30,7 +30,7 @@ use rowlock_client::{Answered, CLUSTER, Error, combined, exchange, key, moves};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::drive::{Attempt, run_saga};
+use super::drive::{PaymentAttempt, run_saga};
 use super::quota::Quota;
 use super::refunds::{self, Unfinished};
 use super::{ownership, shares};
@@ -517,7 +517,7 @@ async fn advance(
     }
     tracing::info!(booking = %id, ?step, "resuming an abandoned payment");
     let _work = app.running_payments.enter(id);
-    let ended = run_saga(app, &Attempt::current(found.value), step).await;
+    let ended = run_saga(app, &PaymentAttempt::current(found.value), step).await;
     match ended.outcome {
         Outcome::Open | Outcome::Action { .. } => Err(Unfinished::Open),
         Outcome::Paid | Outcome::Declined { .. } | Outcome::Overtaken | Outcome::Refunded => Ok(()),

@@ -11,11 +11,11 @@ use super::content::{Moved, Subject};
 use super::lines::to_signed;
 use crate::app::App;
 
-type Order<'a> = (&'a Booking, &'a Ledger);
+type BookingWithLedger<'a> = (&'a Booking, &'a Ledger);
 
 pub(super) async fn of(
     app: &App,
-    own: Order<'_>,
+    own: BookingWithLedger<'_>,
     subject: Subject,
 ) -> Result<Option<Moved>, Problem> {
     let (booking, ledger) = own;
@@ -48,7 +48,10 @@ pub(super) async fn of(
 
 /// Returns the amount that did not change hands; `None` unless each order names the other. Before cluster version 3 they
 /// do so in texts, which people write too.
-fn set_against((old, old_ledger): Order<'_>, (new, new_ledger): Order<'_>) -> Option<u64> {
+fn set_against(
+    (old, old_ledger): BookingWithLedger<'_>,
+    (new, new_ledger): BookingWithLedger<'_>,
+) -> Option<u64> {
     let link = moved_from(new, new_ledger).filter(|it| it.order == old.id.reference())?;
     let to = new.id.reference();
     let refund = refunds(old).find(|it| it.counterpart(old_ledger) == Some(to))?;
