@@ -2,6 +2,35 @@
 //! needs. [`Client`] has every call of the cluster, and [`retry`] the loop that they need.
 //!
 #![doc = include_str!("../README.md")]
+//!
+//! # How a call works
+//!
+//! A cluster is divided into *shards*, each a Raft group with one leader. An event and all its bookings are in one
+//! shard. The client learns the shards from any node, sends each call to the right leader, and follows elections and
+//! moved replicas by itself.
+//!
+//! **Connect once, and clone the client.** Clones share one stream of calls to each node. Calls that are ready at the
+//! same time travel in one message, so concurrent calls are batched without any work on your side.
+//!
+//! **A call retries within its timeout**, which is `Config::call_timeout`, 10 seconds by default. Suppose that a leader
+//! crashes after it has committed your hold, but before it has answered. The client sends the hold to the new leader,
+//! under the same key. Keys are replicated with the seats, so you get the booking that was already made.
+//!
+//! A command of `Client` ends in one of four ways:
+//!
+//! | result | meaning | `engine::Error` |
+//! |---|---|---|
+//! | `Ok` | a majority of the shard has the command on disk, and it was applied | |
+//! | `Error::Refused` | the command changed nothing, for the reason in its code | `Refused` |
+//! | `Error::Unavailable` | this call did nothing, and never will | `NotDone` |
+//! | `Error::Unknown` | the command was sent, and no answer has told its outcome | `InDoubt` |
+//!
+//! After `Unknown`, repeat the command with the **same key**: under a new one, a hold of the best seats could be made
+//! twice. `retry::Retry` is that loop, and the engine runs it for you until its own timeout. Dropping a future does not
+//! cancel its command.
+//!
+//! **Queries see every acknowledged write**, unless their documentation says otherwise. `Client::from_replicas` sends
+//! them to followers, and lets you choose how old an answer may be.
 
 // The layers, from the bottom up: `model` has the types; `transport` the shard map, routing, retries and one stream
 // per node that carries many calls at once; `inventory`, `directory` and `sales` the typed calls; `feed` the change

@@ -72,9 +72,12 @@ impl Command {
                 Ok(found) => found,
                 Err(error) => return Err(self.failure(scope, error)),
             };
+
+            // The command is done, so a failure from here on must not be reported as "not done".
             let Ok(scope) = Arc::clone(&scope).covering(&found.value).await else {
                 return Err(self.failure(scope, CallError::Unknown));
             };
+
             let order = Order::new(scope, found);
             if !order.state.owns_seats() && matches!(self.action, Action::Hold { .. }) {
                 return Err(Error::Ended(Box::new(order)));
@@ -92,8 +95,10 @@ impl Command {
 
     /// Sends the command once, and returns the order as it is now. Rare paths are boxed, to keep a hold's future small.
     async fn send(&self, client: &Client) -> Raw<Found> {
-        let (user, key) = (self.user, self.key.0);
+        let user = self.user;
+        let key = self.key.0;
         let write = |slot, kind| client.write::<buyers::Order>(slot, user, key, kind, booking);
+
         let sent = match self.action {
             Action::Hold { event, ref cart, ref code } => {
                 write(event.slot(), hold(event, cart, code))
@@ -102,13 +107,18 @@ impl Command {
                 write(id.slot(), Kind::ExtendHold(v1::ExtendHold { booking: id.into_wire() }))
             }
             Action::SellFree(id) => {
-                let (reference, reason) = (String::new(), String::new());
-                let sale = DirectSale { tender: Tender::Free, amount: 0, reference, reason };
+                let sale = DirectSale {
+                    tender: Tender::Free,
+                    amount: 0,
+                    reference: String::new(),
+                    reason: String::new(),
+                };
                 write(id.slot(), money(id, Deed::ConfirmDirect(sale.into_wire())))
             }
             Action::Refund(id, ref seats) => {
-                let (booking, seats, reason) =
-                    (id.into_wire(), seats.clone(), REFUND_REASON.to_owned());
+                let booking = id.into_wire();
+                let seats = seats.clone();
+                let reason = REFUND_REASON.to_owned();
                 let refund = v1::RefundPlaces { booking, seats, reason, ..Default::default() };
                 write(id.slot(), Kind::RefundPlaces(refund))
             }
@@ -122,6 +132,7 @@ impl Command {
                 return Box::pin(step.send(client, (id, provider), user, key)).await;
             }
         };
+
         let repeated = match sent.await {
             Ok(found) if found.at.first_index != 0 => found.value.id,
             first => return first,

@@ -55,7 +55,10 @@ impl Event {
         let mistake = (customer == Customer::ANY).then(|| {
             (ErrorCode::Invalid, "Customer::ANY can't hold seats; use Customer::new".to_owned())
         });
-        let (cart, scope, code) = (Cart::default(), Arc::clone(&self.scope), String::new());
+
+        let cart = Cart::default();
+        let scope = Arc::clone(&self.scope);
+        let code = String::new();
         HoldRequest { cart, scope, event: self.id, customer, key, code, mistake }
     }
 }
@@ -118,12 +121,15 @@ impl HoldRequest {
     ///
     /// The hold is refused with `not-enough-seats`, or with `area-unknown` unless exactly one area has this name.
     pub fn area(mut self, name: &str, count: u32) -> Self {
-        let mut named = (0..).zip(&self.scope.labels.map.areas).filter(|(_, it)| it.name == name);
+        let mut named =
+            (0..).zip(&self.scope.labels.map.areas).filter(|(_, area)| area.name == name);
         match (named.next(), named.next()) {
-            (Some((index, _)), None) => match self.cart.areas.iter_mut().find(|it| it.0 == index) {
-                Some((_, sum)) => *sum = sum.saturating_add(count),
-                None => self.cart.areas.push((index, count)),
-            },
+            (Some((index, _)), None) => {
+                match self.cart.areas.iter_mut().find(|entry| entry.0 == index) {
+                    Some((_, sum)) => *sum = sum.saturating_add(count),
+                    None => self.cart.areas.push((index, count)),
+                }
+            }
             (first, _) => {
                 let number = if first.is_some() { "more than one" } else { "no" };
                 let detail = format!("there is {number} area {name:?}");
@@ -160,6 +166,7 @@ impl IntoFuture for HoldRequest {
         if let Some((code, detail)) = mistake {
             return Box::pin(ready(Err(Error::refused(code, detail))));
         }
+
         Command { user: customer.into(), key, action: Action::Hold { event, cart, code } }
             .start(scope)
     }

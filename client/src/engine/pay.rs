@@ -97,16 +97,17 @@ impl Order {
     /// and with `booking-state-conflict` if one was paid without the others.
     pub async fn pay_with(&self, others: &[Self], provider: &impl Provider) -> Result<Paid, Error> {
         check_name(provider.name())?;
-        if others
-            .iter()
-            .any(|it| (it.details.user, &it.currency) != (self.details.user, &self.currency))
-        {
+        if others.iter().any(|other| {
+            (other.details.user, &other.currency) != (self.details.user, &self.currency)
+        }) {
             return Err(Error::refused(
                 ErrorCode::Invalid,
                 "the orders have different customers or currencies",
             ));
         }
-        let (engine, key) = (&self.scope.engine, self.key_for("pay"));
+
+        let engine = &self.scope.engine;
+        let key = self.key_for("pay");
         let paid = match Box::pin(self.try_pay(others, provider)).await {
             Err(Error::InDoubt(_)) => Paid::Open(self.clone()),
             Err(Error::NotDone(cause)) => match engine.keep_doubt(key, cause) {
@@ -115,6 +116,9 @@ impl Order {
             },
             decided => decided?,
         };
+
+        // The engine remembers the open payment. A later call that can't reach the cluster then returns `Open`, and not
+        // an error, which would suggest that nothing was charged.
         if let Paid::Open(_) | Paid::Action(..) = paid {
             engine.keep_doubt(key, CallError::Unknown);
         }
@@ -122,12 +126,15 @@ impl Order {
     }
 
     async fn try_pay(&self, others: &[Self], provider: &impl Provider) -> Result<Paid, Error> {
-        let (mut order, name) = (self.reload().await?, provider.name());
+        let mut order = self.reload().await?;
+        let name = provider.name();
         let is_open = is_in_payment(&order.details);
+
         // Only the cluster can say whether a payment is for the same orders.
         if !others.is_empty()
             || (!order.state.was_paid() && (!is_open || order.details.intent.is_empty()))
         {
+            // The key is derived from the attempt's number, so concurrent and repeated calls share one attempt.
             let attempt = order.details.attempt + u32::from(!is_open);
             let key = self.key_for(&format!("attempt:{attempt}:{name}"));
             let begun = match self.total {
@@ -135,13 +142,14 @@ impl Order {
                     let shares = [self]
                         .into_iter()
                         .chain(others)
-                        .map(|it| OrderShare::new(it.id, it.total))
+                        .map(|part| OrderShare::new(part.id, part.total))
                         .collect();
                     self.step(name, Step::BeginOrder { key, shares }).await
                 }
                 0 => self.send(key, Action::SellFree(self.id)).await,
                 amount => self.step(name, Step::Begin { key, amount }).await,
             };
+
             order = match begun {
                 // A concurrent call has already ended this attempt.
                 Err(error) if error.code() == Some(ErrorCode::PaymentFenced) => {
@@ -157,9 +165,12 @@ impl Order {
                 begun => begun?,
             };
         }
+
         if !is_in_payment(&order.details) {
             return Ok(Paid::of(order.pay_owed(provider).await));
         }
+
+        // The saga resumes from the provider's state, since an earlier call may have stopped at any step.
         let step = match (order.payment_at(name), order.details.intent.as_str()) {
             (Some(id), _) => match ask(provider, self.id, provider.status(id)).await {
                 Some(Status::Created) => SagaStep::Charge { intent: id.to_owned() },
@@ -205,6 +216,7 @@ impl Order {
             payment,
             order: self,
         };
+
         let outcome = loop {
             if let SagaStep::End(outcome) = step {
                 break outcome;
@@ -212,6 +224,7 @@ impl Order {
             let result = Box::pin(run.execute(&step)).await;
             step = saga::next(step, result);
         };
+
         let Run { order, .. } = run;
         match outcome {
             Outcome::Action { action, .. } => Paid::Action(order, action),
@@ -266,13 +279,16 @@ struct Run<'a, P> {
 
 impl<P: Provider> Run<'_, P> {
     async fn execute(&mut self, step: &SagaStep) -> StepResult<Intent> {
-        let (provider, attempt) = (self.provider, self.attempt);
+        let provider = self.provider;
+        let attempt = self.attempt;
+
         match step.clone() {
             SagaStep::Create => self.create().await,
             SagaStep::Charge { intent } => self.ask(&intent, provider.charge(&intent)).await,
             SagaStep::Capture { intent } => self.ask(&intent, provider.capture(&intent)).await,
             SagaStep::Cancel { intent, .. } => {
                 match self.ask(&intent, provider.cancel(&intent)).await {
+                    // After the cancellation, a decline is final.
                     StepResult::Intent((id, IntentState::Refused(reason))) => {
                         StepResult::Intent((id, IntentState::Declined(reason)))
                     }
@@ -307,13 +323,15 @@ impl<P: Provider> Run<'_, P> {
     }
 
     async fn create(&self) -> StepResult<Intent> {
-        let (order, currency) = (self.order.id, self.order.currency.clone());
+        let order = self.order.id;
+        let currency = self.order.currency.clone();
         let payment = Payment {
             key: format!("{order}:{}", self.attempt),
             order,
             amount: self.amount,
             currency,
         };
+
         let created = async {
             let id = self.provider.create(&payment).await?;
             check_id(&id)?;
@@ -357,17 +375,19 @@ impl<P: Provider> Run<'_, P> {
         let order = self.order.id;
         if self.order.state == BookingState::RefundDue && self.order.details.attempt == self.attempt
         {
-            // The order keeps what is left unpaid, for `recover`.
+            // Any part that can't be refunded now stays owed, and `recover` pays it later.
             self.order = self.order.clone().pay_owed(self.provider).await;
             return StepResult::Refunded;
         }
+
         // A later attempt has replaced this one, so the cluster has no record from which `recover` could refund it.
-        let (key, currency) =
-            (format!("{order}:{}:late", self.attempt), self.order.currency.clone());
+        let key = format!("{order}:{}:late", self.attempt);
+        let currency = self.order.currency.clone();
         let refund = Refund { key, order, number: 0, payment, amount: self.amount, currency };
         if ask(self.provider, order, self.provider.refund(&refund)).await.is_some() {
             return StepResult::Refunded;
         }
+
         tracing::error!(%order, payment = refund.payment, "a cancelled payment was charged; refund it by hand");
         StepResult::NoProvider
     }

@@ -85,10 +85,13 @@ impl Client {
         read: fn(Reply) -> Result<T, Unreadable>,
     ) -> impl Future<Output = Result<Answered<T>, Error>> {
         let command = wire::command(principal.into(), key, kind);
+
+        // Within a request of several commands, the shard also records the command as one of its steps.
         let call = match Attempt::current() {
             None => self.call(slot, &v1::call::Body::Command(command)),
             Some(attempt) => Box::pin(attempt.send(self, slot, command)),
         };
+
         async move {
             let (answer, at) = call.await?;
             let reply = match answer.body {
@@ -101,6 +104,7 @@ impl Client {
                 )
                 | None => Err(UNEXPECTED),
             };
+
             match reply {
                 Ok(value) => Ok(Answered { value, at }),
                 Err(error) => {
@@ -132,8 +136,10 @@ impl Client {
             self.age_max().map(|max| u32::try_from(max.as_millis()).unwrap_or(u32::MAX));
         let stale = stale || age_max_ms.is_some();
         let mut query = v1::Query { stale, age_max_ms, kind: Some(kind) };
+
         let ask = |query: &v1::Query| self.call(slot, &v1::call::Body::Query(query.clone()));
         let (mut answer, mut at) = ask(&query).await?;
+
         if age_max_ms.is_some_and(|max_ms| max_ms > 0) {
             if self.freshness().is_behind(slot, at.revision) {
                 // This replica is behind the one that answered before, so ask for the current state. If no node can
@@ -146,8 +152,10 @@ impl Client {
             }
             self.freshness().record_read(slot, at.revision);
         }
+
         // The answer to a query for the current state was confirmed by a round among the replicas: nothing is missing.
         at.age_ms = at.age_ms.filter(|_| stale && query.age_max_ms != Some(0));
+
         let value = match answer.body {
             Some(v1::answer::Body::Result(v1::QueryReply { kind: Some(found) })) => read(found),
             Some(

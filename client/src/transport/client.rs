@@ -52,6 +52,7 @@ impl Request {
     fn new(slot: Slot, body: &v1::call::Body) -> Self {
         let mut encoded = Vec::with_capacity(body.encoded_len());
         body.encode(&mut encoded);
+
         let is_command = matches!(body, v1::call::Body::Command(_));
         let read_by_any = matches!(body, v1::call::Body::Query(query) if query.stale);
         Self { slot, body: encoded.into(), is_command, read_by_any }
@@ -172,6 +173,7 @@ impl Client {
                 Err(error) => return Err(error),
             }
         };
+
         let inner = Inner {
             endpoints: config.endpoints,
             way,
@@ -194,7 +196,7 @@ impl Client {
     /// The same client with queries that followers answer, so that they cost the leaders next to nothing. An answer has
     /// everything that was acknowledged `age_max` before the query; with zero it is as current as the leader's.
     /// [`Position::age_ms`] says how old it is. While the shard has a leader, no answer is older than the one before.
-    /// Commands go to the leader as ever.
+    /// Commands still go to the leader.
     #[must_use]
     pub fn from_replicas(&self, age_max: Duration) -> Self {
         Self { age_max: Some(age_max), ..self.clone() }
@@ -266,10 +268,12 @@ impl Client {
 
     /// Replaces the map `stale` by the one that a node has now. Without an answer the old map stays.
     pub(crate) async fn refetch(&self, stale: &Arc<ShardMap>) {
-        let _one = self.inner.fetching.lock().await;
+        let _fetching = self.inner.fetching.lock().await;
+        // Another caller may have replaced the map while this one waited for the lock.
         if !Arc::ptr_eq(stale, &self.shard_map()) {
             return;
         }
+
         let known = stale.nodes.iter().map(|node| node.addr.clone());
         let endpoints: Vec<String> = known.chain(self.inner.endpoints.iter().cloned()).collect();
         match fetch(&endpoints, &self.inner.way, Some(stale)).await {
@@ -286,8 +290,10 @@ impl Client {
         if map.reaches_majority(shard) {
             return;
         }
+
         let Ok(turn) = Arc::clone(&self.inner.searching).try_lock_owned() else { return };
-        let (client, stale) = (self.clone(), Arc::clone(map));
+        let client = self.clone();
+        let stale = Arc::clone(map);
         tokio::spawn(async move {
             client.refetch(&stale).await;
             tokio::time::sleep(SEARCH_PAUSE).await;
@@ -310,18 +316,23 @@ impl Client {
         let request = Request::new(slot, body);
         // Boxed, because it is larger than the rest of the future, and few calls have it.
         let mut traced = followed().map(|followed| Box::new((followed.begin(body), followed)));
+
         Box::pin(async move {
-            let answer = self.repeat(&request, traced.as_mut().map(|it| &mut it.0)).await;
+            let called = traced.as_mut().map(|traced| &mut traced.0);
+            let answer = self.repeat(&request, called).await;
+
+            // A command with an unknown outcome may have changed the slot too, so the answer is not checked.
             if request.is_command {
                 self.inner.freshness.record_write(slot);
             }
-            if let Some((called, followed)) = traced.map(|it| *it) {
+            if let Some((called, followed)) = traced.map(|boxed| *boxed) {
                 followed.end(called, answer.as_ref().err());
             }
             answer
         })
     }
 
+    /// Sends one attempt after another, as `Route` directs. `called` is the call's trace, if it has one.
     async fn repeat(
         &self,
         request: &Request,
@@ -331,10 +342,12 @@ impl Client {
         let mut route = if is_command { Route::of_command() } else { Route::of_query() };
         let mut now = Instant::now();
         let deadline = now + self.call_timeout;
+
         loop {
             if now >= deadline {
                 return Err(route.end(false));
             }
+
             let map = self.shard_map();
             let shard = map.shard_of(slot);
             // If a follower could not answer, no other is asked: the leader can answer.
@@ -342,9 +355,11 @@ impl Client {
                 true => map.follower(shard, slot),
                 false => None,
             };
+
             let timeout = if follower.is_some() { FOLLOWER_TIMEOUT } else { ATTEMPT_TIMEOUT };
             let until = deadline.min(now + timeout);
             let timeout_ms = u32::try_from((until - now).as_millis()).unwrap_or(u32::MAX).max(1);
+
             let node = follower.unwrap_or_else(|| map.guess(shard));
             let attempt = EncodedCall {
                 slot: u32::from(slot.number()),
@@ -356,6 +371,8 @@ impl Client {
             if let (Some(called), Ok(answer)) = (called.as_deref_mut(), &answer) {
                 called.hear(answer);
             }
+
+            // A reply, a result or a refusal decides the call. `Route` judges everything else.
             let outcome = match answer {
                 Ok(mut answer) => match &mut answer.body {
                     Some(v1::answer::Body::Retry(retry)) => outcome(retry),
@@ -372,15 +389,20 @@ impl Client {
                 },
                 Err(broken) => Outcome::Lost { sent: broken == Broken::Sent },
             };
+
             if let Some(follower) = follower {
                 follower.rest();
             }
+
+            // The route must see the outcome before a denial ends the call: this attempt may have left it in doubt.
             let step = route.next(node.id, &outcome, self.jitter());
             if let Some(cause) = map.denial(shard) {
                 return Err(route.end_denied(&cause));
             }
+
             let pause = match step {
                 Step::Leader { node: leader, pause } => {
+                    // If the leader has no replica in the cached map, a replica may have moved since it was fetched.
                     if !map.learn(shard, leader) {
                         self.refetch_by(&map, deadline).await;
                     }
@@ -398,6 +420,7 @@ impl Client {
                     pause
                 }
             };
+
             if Instant::now() + pause >= deadline {
                 return Err(route.end(false));
             }
@@ -408,7 +431,7 @@ impl Client {
         }
     }
 
-    /// Different at each call: the steps of a multiplicative generator.
+    /// Returns a pseudo-random byte: the hash of a counter that starts at the client's seed.
     fn jitter(&self) -> u8 {
         let turn = self.inner.jitter.fetch_add(1, Ordering::Relaxed);
         turn.wrapping_mul(0x9e37_79b9).to_be_bytes()[0]
@@ -440,14 +463,15 @@ fn outcome(retry: &v1::Retry) -> Outcome {
     }
 }
 
-/// The map, from the first endpoint that gives one. Connections of `old` are kept where the
-/// address is still in use.
+/// Fetches the map from the first endpoint that has a usable one. Keeps the connections of `old` whose addresses are
+/// still in use.
 async fn fetch(
     endpoints: &[String],
     way: &Way,
     old: Option<&ShardMap>,
 ) -> Result<ShardMap, ConnectError> {
-    let (mut outages, mut mistakes) = (Vec::new(), Vec::new());
+    let mut outages = Vec::new();
+    let mut mistakes = Vec::new();
     for addr in endpoints {
         let map = async {
             match way {
@@ -458,6 +482,7 @@ async fn fetch(
             }
         };
         let map = tokio::time::timeout(MAP_TIMEOUT, map).await;
+
         match map.unwrap_or_else(|_| Err(outage(addr, "no answer in time"))) {
             // A node that was removed or away may not know the latest map.
             Ok(map) if old.is_some_and(|old| is_older(&map, &old.wire)) => {
@@ -468,7 +493,8 @@ async fn fetch(
             Err(error) => mistakes.push(error),
         }
     }
-    // One node with wrong files must not end the wait for the others.
+
+    // One misconfigured node must not end the wait for the others: only `Unreachable` is retried.
     Err(match (outages.pop(), mistakes.pop()) {
         (Some(outage), Some(mistake)) if mistakes.len() <= outages.len() => {
             ConnectError::Unreachable(format!("{outage}; {mistake}"))
@@ -490,9 +516,11 @@ async fn fetch_one(addr: &str, tls: Option<&Tls>) -> Result<v1::ClusterMap, Conn
     let malformed =
         || ConnectError::Endpoint(format!("{addr}: not an address of the form HOST:PORT"));
     // Without TLS, the port defaults to 80.
-    let has_port =
-        |it: &Endpoint| it.uri().port().is_some() || (tls.is_none() && !addr.contains(':'));
+    let has_port = |endpoint: &Endpoint| {
+        endpoint.uri().port().is_some() || (tls.is_none() && !addr.contains(':'))
+    };
     let endpoint = endpoint(addr).ok().filter(has_port).ok_or_else(malformed)?;
+
     let denied = |why: &str| ConnectError::Tls(format!("{addr}: {why}"));
     let failure = match rowlock_tls::connect(&endpoint, tls).await {
         Err(error) => cause(&error),
@@ -507,6 +535,7 @@ async fn fetch_one(addr: &str, tls: Option<&Tls>) -> Result<v1::ClusterMap, Conn
             },
         },
     };
+
     let mistake = Box::pin(rowlock_tls::diagnose(addr, tls)).await;
     Err(mistake.map_or_else(|| outage(addr, &failure), |why| denied(&why)))
 }
@@ -525,6 +554,7 @@ fn build(wire: v1::ClusterMap, way: &Way, old: Option<&ShardMap>) -> Result<Shar
         let node = old?.nodes.iter().find(|node| node.addr == addr)?;
         Some(Arc::clone(&node.connection))
     };
+
     // Opened first, so that a wrong address is an error and not a hole in the map.
     let mut connections = Vec::with_capacity(wire.nodes.len());
     for node in &wire.nodes {
@@ -540,5 +570,6 @@ fn build(wire: v1::ClusterMap, way: &Way, old: Option<&ShardMap>) -> Result<Shar
         };
         connections.push(connection);
     }
+
     ShardMap::new(wire, connections).map_err(|error| error.to_string())
 }

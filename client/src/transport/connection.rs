@@ -91,11 +91,14 @@ impl Shared {
         if state.health != Health::Up || state.closed || state.calls.queue_len() >= QUEUE_MAX {
             return Err(Broken::Unsent);
         }
+
         let id = state.calls.push(attempt, deadline);
         let is_earliest = state.alarm.is_none_or(|alarm| deadline < alarm);
         if is_earliest {
             state.alarm = Some(deadline);
         }
+
+        // The lock is released before any task is woken, since both tasks take it first.
         let sender = state.sender.take();
         drop(state);
         if is_earliest {
@@ -151,7 +154,8 @@ impl Shared {
         let callers = {
             let mut state = self.lock();
             let callers = state.calls.break_off(|deadline| deadline <= now);
-            state.alarm = state.calls.earliest_deadline().map(|it| it.max(now + EXPIRY_PAUSE));
+            state.alarm =
+                state.calls.earliest_deadline().map(|deadline| deadline.max(now + EXPIRY_PAUSE));
             callers
         };
         callers.into_iter().for_each(Waker::wake);
@@ -223,17 +227,20 @@ impl Connection {
         let grpc = tonic::client::Grpc::new(self.channel.clone());
         let mut grpc = grpc.max_decoding_message_size(MESSAGE_BYTES_MAX);
         grpc.ready().await.map_err(|error| Status::from_error(error.into()))?;
-        let (request, path) = (tonic::Request::new(request), PathAndQuery::from_static(WATCH));
+
+        let request = tonic::Request::new(request);
+        let path = PathAndQuery::from_static(WATCH);
         Ok(grpc.server_streaming(request, path, FeedCodec).await?.into_inner())
     }
 
-    /// One attempt of a call.
+    /// Sends one attempt of a call, and waits for its answer until `deadline`.
     pub(crate) async fn call(
         &self,
         attempt: EncodedCall,
         deadline: Instant,
     ) -> Result<Box<v1::Answer>, Broken> {
         let encoded = self.open.0.push(attempt, deadline)?.await?;
+
         // Decoded in place: an answer is too large to move.
         let mut answer = Box::<v1::Answer>::default();
         answer.merge(encoded).map_err(|error| {
@@ -283,7 +290,9 @@ async fn keep_stream(endpoint: &Endpoint, tls: Option<&Tls>, shared: &Arc<Shared
             Err(status) => {
                 tracing::debug!(uri = %endpoint.uri(), %status, "node can't be reached");
                 shared.fail();
-                let addr = endpoint.uri().authority().map_or("", |it| it.as_str());
+
+                // A probe tells a wrong certificate from an outage, so that calls need not retry in vain.
+                let addr = endpoint.uri().authority().map_or("", |authority| authority.as_str());
                 // A node that timed out would not answer the probe either.
                 let mistake = match began.elapsed() < CONNECT_TIMEOUT {
                     true => Box::pin(rowlock_tls::diagnose(addr, tls)).await,
@@ -292,6 +301,7 @@ async fn keep_stream(endpoint: &Endpoint, tls: Option<&Tls>, shared: &Arc<Shared
                 shared.lock().health = mistake.map_or(Health::Down, Health::Denied);
             }
         }
+
         // After a stream that lasted a while, the pauses start from the shortest again.
         pause = if began.elapsed() > RECONNECT_PAUSE_MAX { RECONNECT_PAUSE_MIN } else { pause * 2 };
         pause = pause.min(RECONNECT_PAUSE_MAX);
@@ -316,30 +326,37 @@ async fn open_stream(
 ) -> Result<(Channel, Answers), Status> {
     let channel = rowlock_tls::connect(endpoint, tls).await;
     let channel = channel.map_err(|error| Status::from_error(error.into()))?;
+
     let epoch = {
         let mut state = shared.lock();
-        // After a denial, calls wait for the node's consent: sending them would only put them in doubt.
+        // After a denial, calls fail until the node accepts a stream: sending them would only put them in doubt.
         if state.health == Health::Down {
             state.health = Health::Up;
         }
         state.epoch
     };
+
     let calls = tonic::Request::new(Outgoing { shared: Arc::clone(shared), epoch });
     let mut grpc =
         tonic::client::Grpc::new(channel.clone()).max_decoding_message_size(MESSAGE_BYTES_MAX);
     grpc.ready().await.map_err(|error| Status::from_error(error.into()))?;
+
     let path = PathAndQuery::from_static(batch::EXCHANGE);
     Ok((channel, grpc.streaming(calls, path, batch::Codec).await?.into_inner()))
 }
 
 /// Reads one stream to its end.
 async fn read_answers(mut batches: Answers, shared: &Shared) -> Result<(), Status> {
-    let (mut ids, mut callers) = (Vec::new(), Vec::new());
+    let mut ids = Vec::new();
+    let mut callers = Vec::new();
+
     while let Some(batch::Incoming { messages }) = batches.message().await? {
         for answer in &messages {
             let answer = AnswerId::decode(&answer[..]);
             ids.push(answer.map_err(|error| Status::internal(error.to_string()))?.id);
         }
+
+        // One lock serves the whole batch. Decoding and waking happen outside it.
         {
             let mut state = shared.lock();
             let answers = ids.drain(..).zip(messages);
@@ -365,6 +382,7 @@ impl Stream for Outgoing {
         if state.epoch != self.epoch {
             return Poll::Ready(None);
         }
+
         let Some(batch) = state.calls.next_batch() else {
             state.sender = Some(context.waker().clone());
             return Poll::Pending;

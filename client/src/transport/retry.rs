@@ -74,7 +74,9 @@ impl Retry {
     where
         F: Future<Output = Result<T, Error>>,
     {
-        let (began, mut pause) = (Instant::now(), PAUSE_MIN);
+        let began = Instant::now();
+        let mut pause = PAUSE_MIN;
+
         loop {
             // Set before the call, since its future may be dropped.
             let was_in_doubt = std::mem::replace(&mut self.is_in_doubt, true);
@@ -85,17 +87,21 @@ impl Retry {
                     return decided;
                 }
             };
+
+            // A call that did nothing says nothing about the calls before it.
             self.is_in_doubt = was_in_doubt || error == Error::Unknown;
             if error.is_permanent() || began.elapsed() + pause > limit {
                 return Err(if self.is_in_doubt { Error::Unknown } else { error });
             }
+
             tokio::time::sleep(pause).await;
             pause = (pause * 2).min(PAUSE_MAX);
         }
     }
 }
 
-/// A shard does not remember a refusal as overloaded, so a delayed call with the same key could still succeed.
+/// True if the error is a final refusal. A shard does not remember an `overloaded` refusal, so a delayed call with the
+/// same key could still succeed.
 pub(crate) fn decides(error: &Error) -> bool {
     error.code().is_some_and(|code| code != ErrorCode::Overloaded)
 }

@@ -102,6 +102,8 @@ impl Route {
     pub(crate) fn next(&mut self, from: NodeId, outcome: &Outcome, jitter: u8) -> Step {
         self.attempts = self.attempts.saturating_add(1);
         let pause = self.pause(outcome, jitter);
+
+        // Only a node's latest outcome decides whether it counts as failed.
         self.failed.retain(|&node| node != from);
         // A node that knows no leader may be about to win an election. If it was named already, it has lost its lead.
         let is_deposed = self.hint == Some(from)
@@ -109,8 +111,10 @@ impl Route {
         if is_deposed || matches!(outcome, Outcome::Down | Outcome::Lost { sent: false }) {
             self.failed.push(from);
         }
+
         match outcome {
-            // Otherwise a leader and a follower that are cut off together would keep the call between them.
+            // A hint at a failed node is ignored. Otherwise the call would bounce between a leader and a follower that
+            // are cut off together.
             Outcome::NotLeader { leader: Some(node) } if self.failed.contains(node) => {
                 Step::NextReplica { pause }
             }
@@ -190,6 +194,7 @@ impl Route {
             self.paused < FAILOVER_WAIT && !matches!(outcome, Outcome::Overloaded { .. });
         let full = self.backoff.min(if is_failover { FAILOVER_PAUSE_MAX } else { PAUSE_MAX });
         self.backoff = full * 2;
+
         // Between half of the full pause and all of it.
         let pause = full / 2 + full / 2 * u32::from(jitter) / 255;
         self.paused += pause;

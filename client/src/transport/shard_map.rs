@@ -45,7 +45,7 @@ impl Node {
 struct Shard {
     /// Indexes into `ShardMap::nodes`; never empty.
     replicas: Vec<usize>,
-    /// Index into `replicas`: whom to ask first.
+    /// Index into `replicas` of the presumed leader.
     guess: AtomicUsize,
 }
 
@@ -75,21 +75,25 @@ impl ShardMap {
                 rests_until: Mutex::new(None),
             })
             .collect();
+
         let index = |id: u64| nodes.iter().position(|node| node.id.0 == id);
         let mut shards = Vec::with_capacity(wire.shards.len());
         for (number, shard) in wire.shards.iter().enumerate() {
             if usize::try_from(shard.shard) != Ok(number) {
                 return Err(Unreadable::new("the cluster map lacks a shard"));
             }
+
             let replicas: Vec<usize> =
                 shard.replicas.iter().filter_map(|replica| index(replica.node)).collect();
             if replicas.is_empty() {
                 return Err(Unreadable::new("the cluster map has a shard without replicas"));
             }
+
             let leader = index(shard.leader_node);
             let guess = replicas.iter().position(|&node| Some(node) == leader).unwrap_or(0);
             shards.push(Shard { replicas, guess: AtomicUsize::new(guess) });
         }
+
         let slots: Vec<u16> =
             wire.slots.chunks_exact(2).map(|pair| u16::from_le_bytes([pair[0], pair[1]])).collect();
         if slots.len() != usize::from(SLOTS)
@@ -97,6 +101,7 @@ impl ShardMap {
         {
             return Err(Unreadable::new("the cluster map has an invalid slot table"));
         }
+
         Ok(Self { wire, nodes, shards, slots })
     }
 
@@ -131,6 +136,7 @@ impl ShardMap {
                 Health::Denied(cause) => causes.push(format!("{}: {cause}", node.addr)),
             }
         }
+
         if 2 * causes.len() > replicas.len() { causes.pop() } else { None }
     }
 
@@ -142,6 +148,7 @@ impl ShardMap {
         2 * up.count() > replicas.len()
     }
 
+    /// Returns the presumed leader of the shard.
     pub(crate) fn guess(&self, shard: usize) -> &Node {
         let shard = &self.shards[shard];
         let guess = shard.guess.load(Ordering::Relaxed) % shard.replicas.len();
@@ -157,6 +164,7 @@ impl ShardMap {
         let turn = usize::from(slot.number().wrapping_mul(0x9e37) >> 8);
         let count = shard.replicas.len();
         let leader = shard.guess.load(Ordering::Relaxed) % count;
+
         let others = count - 1;
         let mut followers = (0..others).map(|step| {
             let away = 1 + (turn + step) % others;

@@ -79,6 +79,7 @@ impl Calls {
 
     /// Queues a call, and returns its id. The caller must [`Self::poll`] it to its end, or [`Self::abandon`] it.
     pub(super) fn push(&mut self, attempt: EncodedCall, deadline: Instant) -> u64 {
+        // `None` would mean an abandoned call. The first poll replaces this placeholder.
         let caller = Some(Waker::noop().clone());
         let id = self.all.insert(Call::Open { deadline, sent: false, caller });
         self.queue.push_back((id, attempt));
@@ -91,6 +92,7 @@ impl Calls {
             caller.clone_from(waker);
             return Poll::Pending;
         }
+
         Poll::Ready(match self.all.remove(id) {
             Some(Call::Ended(outcome)) => outcome,
             Some(Call::Open { .. }) | None => Err(Broken::Sent),
@@ -109,6 +111,7 @@ impl Calls {
     pub(super) fn next_batch(&mut self) -> Option<batch::Outgoing> {
         let mut room = self.queue.len().min(CALLS_PER_BATCH_MAX);
         let mut batch = batch::Outgoing::with_capacity(room);
+
         while room > 0
             && !batch.is_full()
             && let Some((id, attempt)) = self.queue.pop_front()
@@ -121,6 +124,7 @@ impl Calls {
                 room -= 1;
             }
         }
+
         (!batch.is_empty()).then_some(batch)
     }
 
@@ -168,6 +172,8 @@ impl Calls {
     fn end(&mut self, id: u64, outcome: Outcome) -> Option<Waker> {
         let call = self.all.get_mut(id)?;
         let Call::Open { caller, .. } = call else { return None };
+
+        // The outcome is kept only for a caller that will collect it.
         let caller = caller.take();
         if caller.is_some() {
             *call = Call::Ended(outcome);
