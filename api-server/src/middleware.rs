@@ -78,6 +78,8 @@ impl Endpoint {
         if has_cors && request.method() == Method::OPTIONS {
             return cors::preflight_response();
         }
+
+        // The route consumes the request, so the outer steps read what they need from it first.
         let exchange = Exchange::begin(&app, self.declaration(), &request);
         let reader = Reader::of(&app, &request, self.surface == Surface::Pages);
         let may_compress = request.method() == Method::GET
@@ -89,17 +91,20 @@ impl Endpoint {
                     false
                 }
             };
+
         let routed = pin!(async {
             let caught = AssertUnwindSafe(self.check_and_serve(&app, request)).catch_unwind().await;
             caught.unwrap_or_else(panic_response)
         });
         let mut response = exchange.run(pin!(reader.serve(&app, routed))).await;
+
         if self.surface == Surface::Pages {
             response = Box::pin(reader.finish(&app, response)).await;
         }
         if may_compress && gzip::is_worthwhile(&response) {
             response = Box::pin(gzip::compress_response(&app, response)).await;
         }
+
         // Browsers hide a response without these headers from scripts, so refusals need them too.
         if has_cors {
             cors::allow(response.headers_mut());
@@ -110,29 +115,34 @@ impl Endpoint {
     async fn check_and_serve(self, app: &App, request: Request) -> Response {
         let mut incoming = Incoming::new(app.clone(), self.declaration(), request);
         let is_page = matches!(self.surface, Surface::Pages | Surface::Embed);
+
         let mut key_quota = None;
         if is_page {
             incoming.credentials = api_shop::credentials(app, &incoming.parts.headers);
         } else if self.surface == Surface::Api {
             match bearer::authenticate(&mut incoming).await {
-                Ok(own) => key_quota = own,
+                Ok(quota) => key_quota = quota,
                 Err(problem) => return problem.into_response(),
             }
         }
+
         let from = origin(&incoming.parts);
         let limit = incoming.route.rules.rate_limit;
         let charge =
             rate_limit::charge(&app.limiter, limit, from, incoming.credentials.valid(), key_quota)
                 .await;
         let prefix = ClientPrefix::of(app, &incoming.parts.method, from);
-        let early = match charge.refusal() {
+
+        // The session is checked only within the rate limit, since that check may ask the cluster.
+        let early_response = match charge.refusal() {
             Some(problem) => Some(problem.into_response()),
             None if is_page => Box::pin(api_shop::redirect_of_stranger(app, &incoming.parts)).await,
             None => bearer::check_session(&mut incoming).await.err().map(Response::from),
         };
-        if let Some(response) = early {
+        if let Some(response) = early_response {
             return charge.report(response);
         }
+
         let served = pin!(self.route.serve(incoming));
         charge.report(prefix.scope(body::with_ignored_fields(api_routes::openapi, served)).await)
     }

@@ -28,7 +28,7 @@ pub struct Request {
     digest: [u8; 32],
     /// True if the caller sent a key, so that the request can be repeated.
     pub repeatable: bool,
-    attempt: Arc<Arrival>,
+    arrival: Arc<Arrival>,
 }
 
 /// One arrival of a request.
@@ -45,14 +45,14 @@ impl Request {
     /// Only the router may call this; a test of the repository checks that.
     pub fn from_router(subject: &str, scope: String, key: Option<String>) -> Self {
         let digest = key.as_ref().map_or_else(rand::random, |key| digest(&[subject, &scope, key]));
-        let attempt = Arrival {
+        let arrival = Arrival {
             subject: subject.to_owned(),
             scope,
             key,
             nonce: rand::random(),
             steps: AtomicU32::new(0),
         };
-        Self { digest, repeatable: attempt.key.is_some(), attempt: Arc::new(attempt) }
+        Self { digest, repeatable: arrival.key.is_some(), arrival: Arc::new(arrival) }
     }
 
     /// Returns a repeatable request that is identified by `number`, for tests and simulations.
@@ -62,7 +62,7 @@ impl Request {
         Self {
             digest,
             repeatable: true,
-            attempt: Arc::new(Arrival { nonce: number, ..Arrival::default() }),
+            arrival: Arc::new(Arrival { nonce: number, ..Arrival::default() }),
         }
     }
 
@@ -112,34 +112,34 @@ impl Request {
     /// Returns this request for a caller whom only its body names, such as a guest.
     #[must_use]
     pub fn for_subject(&self, subject: &str) -> Self {
-        Self::from_router(subject, self.attempt.scope.clone(), self.attempt.key.clone())
+        Self::from_router(subject, self.arrival.scope.clone(), self.arrival.key.clone())
     }
 
     /// Returns the request for one of several things, such as a row of an import.
     #[must_use]
     pub fn for_part(&self, part: impl Display) -> Self {
-        let Arrival { subject, scope, key, .. } = &*self.attempt;
+        let Arrival { subject, scope, key, .. } = &*self.arrival;
         Self::from_router(subject, format!("{scope}/{part}"), key.clone())
     }
 
     /// Returns the request for one choice on a form, which can be sent again with another.
     #[must_use]
     pub fn for_choice(&self, choice: &str) -> Self {
-        let Arrival { subject, scope, key, .. } = &*self.attempt;
+        let Arrival { subject, scope, key, .. } = &*self.arrival;
         Self::from_router(subject, scope.clone(), key.as_ref().map(|key| format!("{key}-{choice}")))
     }
 
     /// Returns the key as the caller sent it.
     pub(crate) fn sent_key(&self) -> Option<&str> {
-        self.attempt.key.as_deref()
+        self.arrival.key.as_deref()
     }
 
-    /// Returns the key of the next further command of this attempt. A repeat gets other keys, since it may skip steps.
+    /// Returns a new key for an additional command of this attempt. A repeat gets other keys, since it may skip steps.
     /// The cluster recognises such a command by its content, so one that is computed from the state needs [`Self::key`]
     /// or `once`.
     pub fn step_key(&self) -> RequestKey {
-        let step = self.attempt.steps.fetch_add(1, Ordering::Relaxed);
-        RequestKey(self.attempt.nonce.wrapping_add(step.into()))
+        let step = self.arrival.steps.fetch_add(1, Ordering::Relaxed);
+        RequestKey(self.arrival.nonce.wrapping_add(step.into()))
     }
 
     /// Returns the key of the command that carries out the request.
@@ -160,6 +160,7 @@ impl Request {
             Err(error) if error.code() == Some(ErrorCode::IdempotencyKeyReused) => {}
             answer => return answer,
         }
+
         // The command differs from that of an earlier attempt, which may have been refused.
         send(self.step_key()).await
     }
@@ -216,6 +217,7 @@ fn digest(parts: &[&str]) -> [u8; 32] {
     let mut hash = Sha256::new();
     hash.update(b"rowlock request:");
     for part in parts {
+        // The length keeps ("ab", "c") apart from ("a", "bc").
         hash.update((part.len() as u64).to_be_bytes());
         hash.update(part.as_bytes());
     }
@@ -233,7 +235,7 @@ struct Remembered {
 }
 
 tokio::task_local! {
-    /// The keys whose first body on this server is that of the current request.
+    /// The keys that the current request has added to `RecentRequests`.
     static ADDED: RefCell<Vec<[u8; 32]>>;
 }
 
@@ -247,11 +249,12 @@ impl RecentRequests {
     ) -> T {
         let work = async { (work.await, ADDED.with(RefCell::take)) };
         let (response, added) = ADDED.scope(RefCell::default(), work).await;
+
         if !added.is_empty() && may_be_reuse(&response) {
             let mut memory = self.0.lock().unwrap_or_else(PoisonError::into_inner);
             for digest in added {
                 memory.bodies.remove(&digest);
-                if let Some(place) = memory.order.iter().rposition(|it| *it == digest) {
+                if let Some(place) = memory.order.iter().rposition(|known| *known == digest) {
                     memory.order.remove(place);
                 }
             }
@@ -264,18 +267,22 @@ impl RecentRequests {
         if !request.repeatable {
             return Ok(());
         }
+
         let mut memory = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         match memory.bodies.entry(request.digest) {
             Entry::Occupied(before) if *before.get() != body => return Err(Problem::key_reused()),
             Entry::Occupied(_) => return Ok(()),
             Entry::Vacant(new) => new.insert(body),
         };
+
         if memory.order.len() >= REMEMBERED_MAX
             && let Some(oldest) = memory.order.pop_front()
         {
             memory.bodies.remove(&oldest);
         }
         memory.order.push_back(request.digest);
+
+        // Outside `serve` the task-local is not set, and the body simply stays remembered.
         ADDED.try_with(|added| added.borrow_mut().push(request.digest)).ok();
         Ok(())
     }

@@ -74,6 +74,7 @@ impl Repeats {
         {
             return None;
         }
+
         let is_unread =
             rules.body == BodyLimit::NoBody || rules.on_repeat == OnRepeat::AfterHandler;
         let body = incoming.fingerprint.or(is_unread.then_some([0; 32]));
@@ -84,23 +85,31 @@ impl Repeats {
     }
 
     pub(crate) fn of(incoming: &Incoming) -> Self {
-        let (Some(key), route) = (&incoming.key, incoming.route) else { return Self(None) };
+        let Some(key) = &incoming.key else { return Self(None) };
+        let route = incoming.route;
         let caller = incoming.credentials.valid().filter(|_| route.token != Token::Optional);
+
+        // Ids are normalised, so that a booking's id and its reference name the same request.
         let resources: Vec<_> = incoming
             .parameters
             .iter()
             .map(|(name, text)| resource(name, text).ok_or(text))
             .collect();
         let home = resources.iter().flatten().next().map(|(slot, _)| *slot);
-        let names: Vec<_> =
-            resources.iter().map(|it| it.as_ref().map_or_else(|text| *text, |it| &it.1)).collect();
+        let names: Vec<_> = resources
+            .iter()
+            .map(|parsed| parsed.as_ref().map_or_else(|text| *text, |resource| &resource.1))
+            .collect();
+
         // An order's link has the subject of the order's owner, but fewer rights.
-        let sender = caller.map(|it| (&it.subject, it.order.map(|order| order.to_string())));
+        let sender =
+            caller.map(|caller| (&caller.subject, caller.order.map(|order| order.to_string())));
         let query = incoming.parts.uri.query();
         let identity = json!([sender, key, route.method.as_str(), route.path, names, query]);
+
         Self(Some(Box::new(Keyed {
             app: incoming.app.clone(),
-            home: home.or(caller.map(|it| it.user.slot())),
+            home: home.or(caller.map(|caller| caller.user.slot())),
             identity: Sha256::new_with_prefix(identity.to_string()),
             on_repeat: route.rules.on_repeat,
             upload: incoming.parts.extensions.get().cloned(),
@@ -139,7 +148,10 @@ impl Keyed {
     /// Runs `work` outside any attempt, since only its upload tells which request this is.
     async fn serve_upload(self, work: Work<'_>) -> Response {
         let response = work.await;
-        let Some(&hash) = self.upload.as_ref().and_then(|it| it.0.get()) else { return response };
+        let Some(&hash) = self.upload.as_ref().and_then(|upload| upload.0.get()) else {
+            return response;
+        };
+
         let mut own = Some(response);
         let served = self.serve(&hash, pin!(async { own.take().expect("it runs once") })).await;
         // The work is done, so its response counts even if the journal can't be read.
@@ -149,6 +161,7 @@ impl Keyed {
     async fn serve(self, content: &[u8], work: Work<'_>) -> Result<Response, Problem> {
         let app = &self.app;
         let identity: [u8; 32] = self.identity.chain_update(content).finalize().into();
+
         // A backup must not help to guess a password. Other names need no secret, and so outlast a key rotation.
         let name: [u8; 32] = match self.may_have_password {
             true => app.tokens.derive_secret("name of a request", &[&identity]),
@@ -156,6 +169,7 @@ impl Keyed {
         };
         let key = RequestKey::from_bytes(*name.first_chunk().expect("it has 32 bytes"));
         let home = self.home.unwrap_or_else(|| Slot::of(&name));
+
         let cipher = Cipher::new(&app.tokens, "response to a request", &[&identity]);
         let stored = |attempt: &Attempt| Stored::open(&cipher, attempt.outcome()?);
 
@@ -166,15 +180,20 @@ impl Keyed {
             }
             first => first,
         };
+
         let response = Attempt::scope(Some(attempt.clone()), work).await;
         let is_success = response.status().is_success();
         let is_unfinished = response.extensions().get::<Unfinished>().is_some();
+
+        // A repeat shows the current state if it can, and the first response otherwise.
         if let Some(first) = first {
             return if is_success && !is_unfinished { Ok(response) } else { first.response() };
         }
+
+        // A concurrent attempt may have acted or finished while this one ran, so the journal is read again.
         if !is_success || attempt.is_replay() {
             let again = Attempt::begin(&app.inventory, home, key).await;
-            // A refusal tells the caller that the request had no effect.
+            // A refusal tells the caller that the request had no effect, which is wrong if another attempt has acted.
             let may_be_wrong = response.status().is_client_error()
                 && again.as_ref().ok().is_none_or(|again| attempt.is_overtaken(again));
             return match again.as_ref().ok().and_then(stored) {
@@ -185,9 +204,12 @@ impl Keyed {
                 None => Ok(response),
             };
         }
+
+        // A partial success is not stored, so that a repeat tries the failed parts again.
         if is_unfinished {
             return Ok(response);
         }
+
         let (head, body) = response.into_parts();
         let body = to_bytes(body, usize::MAX).await.map_err(|_| Problem::internal())?;
         if let Err(error) =
@@ -217,13 +239,17 @@ impl Stored {
 
     fn seal(mut self, cipher: &Cipher) -> Vec<u8> {
         loop {
-            let (text, mut packed) = (json!(self).to_string(), Vec::new());
+            let text = json!(self).to_string();
+            let mut packed = Vec::new();
             let mut encoder = DeflateEncoder::new(text.as_bytes(), Compression::default());
             encoder.read_to_end(&mut packed).expect("memory can be read");
+
             let sealed = cipher.encrypt(packed);
             if sealed.len() <= OUTCOME_BYTES_MAX || self.body == "{}" {
                 return sealed;
             }
+
+            // The response is too large for the journal, so it loses its largest members until it fits.
             let mut members: Map<String, Value> =
                 serde_json::from_str(&self.body).unwrap_or_default();
             let largest = members.values().map(|value| value.to_string().len()).max();

@@ -86,13 +86,15 @@ impl Route {
             }
         }
 
+        // A caller without the right must not make the server buffer a large body.
         if incoming.may_have_large_body()
             && let Some(refusal) = (self.screen)(&mut incoming).await
         {
             return Box::pin(refuse_unread(incoming, refusal)).await;
         }
 
-        // After a failure nobody knows whose key it is. Handlers that serve their own repeats find that out again.
+        // After a server error, the key may still belong to another body, so this one is forgotten. Handlers that serve
+        // their own repeats compare the key again on the retry.
         let checks_key = self.declaration.rules.on_repeat == OnRepeat::ByHandler;
         let may_be_reuse = |response: &Response| {
             response.extensions().get() == Some(&ErrorCode::IdempotencyKeyReused)
@@ -103,7 +105,8 @@ impl Route {
     }
 }
 
-/// Asks an audience, and drops what it grants. That depends on the body's hash, and may be out of date after an upload.
+/// Returns the audience's refusal, if any. A grant is dropped: it depends on the body's hash, and may be out of date
+/// after an upload.
 fn refusal_by<A: Audience + 'static>(incoming: &mut Incoming) -> BoxFuture<'_, Option<Response>> {
     Box::pin(async move { A::admit(incoming).await.err().map(IntoResponse::into_response) })
 }
@@ -148,6 +151,9 @@ macro_rules! handlers {
                         Ok(input) => input,
                         Err(problem) => return problem.into_response(),
                     };)*
+
+                    // The audience is asked inside `work`, so the repeat of a success still succeeds after its caller
+                    // has lost the right.
                     let repeats = Repeats::of_router(&incoming);
                     let work = std::pin::pin!(async {
                         let ($($grant,)*) = match A::admit(&mut incoming).await {
@@ -156,6 +162,7 @@ macro_rules! handlers {
                         };
                         self($($grant,)* $($input,)*).await.into_response()
                     });
+
                     match repeats {
                         Some((repeats, body)) => repeats.serve(&body, work).await,
                         None => work.await,

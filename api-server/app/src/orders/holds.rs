@@ -65,6 +65,7 @@ impl Customer {
                 return Err(Problem::new(ErrorCode::NotSignedIn, detail));
             }
         };
+
         Ok(Self { call: Call { app, caller, request }, buyer, is_guest })
     }
 
@@ -73,6 +74,7 @@ impl Customer {
     pub async fn find_event(&self, id: &str, pass: Option<&str>) -> Result<Arc<Event>, Problem> {
         let Call { app, caller, .. } = &self.call;
         let event = access::cached_visible_event(app, id, Some(caller)).await?;
+
         if pass.is_some_and(|pass| !app.tokens.is_pass_of(caller.user, event.id, pass)) {
             let detail = "sessionToken is not the caller's waiting room pass for this event";
             let problem = Problem::new(ErrorCode::QueuePassNeeded, detail);
@@ -92,12 +94,14 @@ impl Customer {
         if let Some(email) = email {
             rate_limit::check_account(&app.limiter, Policy::GuestAccount, email).await?;
         }
+
         let held =
             season_sales::hold(&self.call, season, cart, self.buyer.clone(), Sold::Online).await;
         if let (Some(email), Err(_)) = (email, &held) {
             rate_limit::refund(&app.limiter, Policy::GuestAccount, email);
         }
         let held = held?;
+
         let token = email.map(|email| orders::token(app, held.value.lead().id, email));
         Ok((held, token))
     }
@@ -111,15 +115,18 @@ impl Customer {
     ) -> Result<NewHold, Problem> {
         let Call { app, caller, request } = &self.call;
         code.map_or(Ok(()), |code| check_text("accessCode", code, CODE_BYTES_MAX))?;
+
         // Load the layout before the hold: a failure afterwards would wrongly report that nothing was
         // done.
         let mut layout = app.layout(event.id.slot(), event.spec.map).await?;
+
         let email = self.buyer.as_ref().map(|buyer| buyer.email.as_str()).filter(|_| self.is_guest);
         // Check the rate limit before the hold, too. If the hold were made first and then released
         // because of the limit, a retry would still get the cached success.
         if let Some(email) = email {
             rate_limit::check_account(&app.limiter, Policy::GuestAccount, email).await?;
         }
+
         let held = hold(app, caller, event.id, cart, code, request).await;
         if let (Some(email), Err(_)) = (email, &held) {
             // Only successful holds count against the limit: in a busy sale, many attempts lose the
@@ -127,6 +134,7 @@ impl Customer {
             rate_limit::refund(&app.limiter, Policy::GuestAccount, email);
         }
         let held = held?;
+
         if let Some(email) = email
             && let Err(problem) =
                 Box::pin(orders::check_purchase_limit(app, email, event, &held.value)).await
@@ -139,14 +147,18 @@ impl Customer {
             }
             return Err(problem.after_side_effect());
         }
+
         if let Some(buyer) = &self.buyer {
             Box::pin(buyer_details::set_on_new_hold(&self.call, &held, buyer.clone())).await?;
         }
+
+        // The seating plan may have grown since the event was cached.
         if !layout.covers(&held.value) {
             layout = Box::pin(find::layout_for(app, &held.value))
                 .await
                 .map_err(Problem::after_side_effect)?;
         }
+
         let order_token = email.map(|email| orders::token(app, held.value.id, email));
         Ok(NewHold { held, layout, order_token })
     }
@@ -161,7 +173,9 @@ pub async fn hold(
     code: Option<&str>,
     request: &Request,
 ) -> Result<Answered<Booking>, Problem> {
-    let (size, key) = (cart_size(&cart), request.key());
+    let size = cart_size(&cart);
+    let key = request.key();
+
     let checks = async {
         require_eligible(app, caller, event).await?;
         risk_checks::before_hold(app, caller, event).await?;
@@ -176,11 +190,16 @@ pub async fn hold(
         Err(problem) => {
             let known =
                 find::optional(Box::pin(app.inventory.has_hold(event, caller.user, key)).await)?;
-            known.filter(|it| it.value).map(|_| GuestPlaces::default()).ok_or(problem)?
+            known
+                .filter(|has_hold| has_hold.value)
+                .map(|_| GuestPlaces::default())
+                .ok_or(problem)?
         }
     };
+
     let attempt = pin!(async {
-        let (inventory, user) = (&app.inventory, caller.user);
+        let inventory = &app.inventory;
+        let user = caller.user;
         let held = if let Some(code) = code {
             Box::pin(inventory.hold_with_code(event, cart.clone(), code, user, key)).await
         } else if cart.best.is_none() && cart.areas.is_empty() && cart.types.is_empty() {
@@ -189,6 +208,8 @@ pub async fn hold(
             inventory.hold_cart(event, cart.clone(), user, key).await
         };
         let Err(refused) = held else { return held };
+
+        // A refused hold may succeed with the stored spelling of its code, or with the code for late sales.
         let typed = code.unwrap_or_default();
         match Box::pin(codes::code_for_retry(app, event, typed, request, &refused)).await? {
             Some((code, key)) => {
@@ -197,11 +218,13 @@ pub async fn hold(
             None => Err(refused),
         }
     });
+
     let held = pin!(with_metrics(app, caller, event, attempt));
     let held = match code {
         Some(_) => Box::pin(risk_checks::limit_code_guesses(app, caller, event, held)).await,
         None => held.await,
     };
+
     reserved.settle(app, held.as_ref().map(|held| &held.value));
     held
 }
@@ -216,6 +239,7 @@ pub(super) async fn with_metrics(
     let started = Instant::now();
     app.metrics.count_booking(BookingStatus::attempt);
     let held = attempt.await;
+
     let took = started.elapsed();
     app.metrics.record_booking_duration(took);
     if held.is_ok() {
@@ -226,8 +250,10 @@ pub(super) async fn with_metrics(
         Err(Error::Refused(_)) => BookingStatus::refused,
         Err(Error::Unknown | Error::Unavailable { .. }) => BookingStatus::failed,
     });
+
     match held {
         Ok(held) => {
+            // `first_index` is 0 unless the answer repeats an earlier one.
             if held.at.first_index == 0 {
                 app.expiry_tracker.track(&held.value);
             }
@@ -240,10 +266,13 @@ pub(super) async fn with_metrics(
 /// Releases the caller's hold, with the other dates of its season ticket. If the release's outcome is unknown, reads the
 /// booking to learn whether it took effect.
 pub async fn release(call: &Call, hold: &Booking) -> Result<Position, Error> {
-    let (Call { app, caller, request }, id) = (call, hold.id);
+    let Call { app, caller, request } = call;
+    let id = hold.id;
+
     if let Some(ticket) = Box::pin(SeasonTicket::read(app, hold)).await? {
         return Box::pin(season_holds::release(call, &ticket)).await;
     }
+
     match app.inventory.release(id, caller.user, request.step_key()).await {
         Ok(released) => Ok(released.at),
         Err(Error::Unknown) => {
@@ -294,6 +323,7 @@ pub async fn set_promotion(
 ) -> Result<Answered<Booking>, Problem> {
     let Call { app, caller, request } = call;
     let key = request.key();
+
     let changed = async {
         let mut changed = app.inventory.apply_promotion(hold.id, code, caller.user, key).await;
         if changed.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::PromotionUnknown))
@@ -303,6 +333,8 @@ pub async fn set_promotion(
         }
         changed.map_err(|error| Problem::of_booking(error, hold))
     };
+
+    // Removing a promotion guesses no code.
     if code.is_empty() {
         return changed.await;
     }

@@ -85,6 +85,8 @@ pub(crate) async fn create(
     let call = &customer.call;
     call.caller.require_user_id(new.user_id.as_deref())?;
     call.app.recent_requests.check(&call.request, body.fingerprint)?;
+
+    // The event's visibility is checked first: errors in a cart would reveal the sections of a draft.
     let event = customer.find_event(&new.event_id, new.session_token.as_deref()).await?;
     let cart = parse_cart(
         &call.app,
@@ -95,6 +97,7 @@ pub(crate) async fn create(
         new.areas.as_deref(),
     )
     .await?;
+
     let held = customer.hold(&event, cart, new.access_code.as_deref()).await?;
     Ok(hold_response(call, held))
 }

@@ -33,7 +33,7 @@ pub fn check_count(others: usize) -> Result<(), Problem> {
 pub async fn check(app: &App, lead: &Booking, parts: &[Booking]) -> Result<(), Problem> {
     for (at, part) in parts.iter().enumerate() {
         let email = buyer_email(part);
-        let fault = if parts[..at].iter().chain([lead]).any(|it| it.event == part.event) {
+        let fault = if parts[..at].iter().chain([lead]).any(|other| other.event == part.event) {
             "has a second booking of one event; put its places into one hold"
         } else if part.currency != lead.currency {
             "has a booking in another currency"
@@ -54,11 +54,15 @@ pub async fn check(app: &App, lead: &Booking, parts: &[Booking]) -> Result<(), P
 }
 
 pub fn shares(lead: &Booking, parts: &[Booking]) -> Vec<OrderShare> {
-    [lead].into_iter().chain(parts).map(|it| OrderShare::new(it.id, it.total)).collect()
+    [lead]
+        .into_iter()
+        .chain(parts)
+        .map(|booking| OrderShare::new(booking.id, booking.total))
+        .collect()
 }
 
 pub fn total(lead: &Booking, parts: &[Booking]) -> u64 {
-    parts.iter().fold(lead.total, |sum, it| sum.saturating_add(it.total))
+    parts.iter().fold(lead.total, |sum, part| sum.saturating_add(part.total))
 }
 
 pub(crate) fn amount_mismatch(total: u64, currency: &str) -> Problem {
@@ -72,10 +76,11 @@ pub(crate) fn amount_mismatch(total: u64, currency: &str) -> Problem {
 
 /// Refuses a booking that has other places or another buyer than the customer saw.
 pub(super) fn check_unchanged(shown: &Booking, now: &Booking) -> Result<(), Problem> {
-    let tickets = |it| places(it).map(|place| (place.kind, place.ticket_type));
+    let tickets = |booking| places(booking).map(|place| (place.kind, place.ticket_type));
     if tickets(shown).eq(tickets(now)) && shown.extras.buyer == now.extras.buyer {
         return Ok(());
     }
+
     let detail = "the order has changed, and nothing was charged; check it, and pay again";
     Err(Problem::new(ErrorCode::BookingStateConflict, detail))
 }
@@ -93,16 +98,19 @@ pub(super) async fn join(
     shown: &[Booking],
 ) -> Result<(), Problem> {
     let joined = app.inventory.join_parts(order).await.map_err(|JoinError { booking, error, .. }| {
-        let Some(part) = shown.iter().find(|it| it.id == booking && error.code().is_some()) else {
+        let Some(part) = shown.iter().find(|part| part.id == booking && error.code().is_some()) else {
             let detail = "not all dates could be reserved for the payment; nothing was charged; send it again";
             return Problem::new(ErrorCode::Unavailable, detail).after_side_effect();
         };
+
         let mut problem = Problem::of_booking(error, part);
         problem.detail = format!("{}: {}", booking.reference(), problem.detail);
         problem.with("bookingId", json!(booking.to_string()))
     })?;
+
+    // A part could be changed until it joined the payment, so the comparison comes afterwards.
     let mut pairs =
-        joined.iter().filter_map(|now| Some((shown.iter().find(|it| it.id == now.id)?, now)));
+        joined.iter().filter_map(|now| Some((shown.iter().find(|part| part.id == now.id)?, now)));
     let unchanged = pairs.try_for_each(|(shown, now)| check_unchanged(shown, now));
     abort_unless(app, order, unchanged).await
 }
@@ -113,7 +121,7 @@ async fn abort_unless<T>(
     result: Result<T, Problem>,
 ) -> Result<T, Problem> {
     if result.is_err() {
-        // Otherwise the reconciler ends the attempt.
+        // If the abort fails, the reconciler ends the attempt.
         drop(Box::pin(app.inventory.abort_order(order)).await);
     }
     result
@@ -122,7 +130,7 @@ async fn abort_unless<T>(
 /// Checks that the lead's payment is for these parts, and sells them if it has succeeded.
 pub(super) async fn finish(app: &App, lead: &Booking, parts: &[Booking]) -> Result<(), Problem> {
     let found = app.inventory.order(lead.id).await.map_err(|_| Error::Unknown)?.value;
-    match found.as_lead().filter(|it| it.has_bookings(&shares(lead, parts))) {
+    match found.as_lead().filter(|order| order.has_bookings(&shares(lead, parts))) {
         Some(order) => {
             Ok(app.inventory.settle_parts(order).await.map(drop).map_err(|_| Error::Unknown)?)
         }
@@ -144,32 +152,38 @@ pub(crate) async fn sell(
     sale: DirectSale,
     principal: Principal,
 ) -> Result<Answered<Booking>, Problem> {
-    let (inventory, shares) = (&app.inventory, shares(lead, parts));
+    let inventory = &app.inventory;
+    let shares = shares(lead, parts);
     let of_lead = |error| Problem::of_booking(error, lead);
+
     let work = async {
         let mut found: StoredOrder = inventory.order(lead.id).await?.value;
         let total = total(lead, parts);
         if !found.state.was_sold() && sale.tender != Tender::Complimentary && sale.amount != total {
             return Err(amount_mismatch(total, &lead.currency));
         }
-        if found.as_lead().is_none_or(|it| !it.has_bookings(&shares)) {
+
+        if found.as_lead().is_none_or(|order| !order.has_bookings(&shares)) {
             found = inventory
                 .begin_order(lead.id, &shares, principal, request_key())
                 .await
                 .map_err(of_lead)?
                 .value;
         }
+
         let order = found.as_lead().ok_or(Error::Unknown)?;
         if !order.prepared {
             abort_unless(app, order, check_unchanged(lead, &found)).await?;
             join(app, order, parts).await?;
         }
+
         let sold =
             inventory.sell_order(lead.id, order.attempt, sale, principal, request_key()).await;
         let sold = sold.map_err(|error| of_lead(error).after_side_effect())?;
         inventory.settle_parts(order).await.map_err(|_| Error::Unknown)?;
-        Ok(sold.map(|it| it.booking))
+        Ok(sold.map(|order| order.booking))
     };
-    // The journal would answer a new attempt's commands like those of one that has failed.
+
+    // This runs outside the request's journal, which would answer a new attempt's commands like those of a failed one.
     Attempt::scope(None, Box::pin(work)).await
 }

@@ -34,7 +34,7 @@ impl PaymentAttempt {
     pub(crate) fn current(booking: Booking) -> Self {
         Self {
             number: booking.attempt,
-            // Its intent has been created, or never will be.
+            // Only `Step::Create` reads the amount, and the intent has been created already or never will be.
             amount: 0,
             booking,
             method: String::new(),
@@ -57,6 +57,7 @@ pub(crate) async fn run_saga(app: &App, attempt: &PaymentAttempt, mut step: Step
     let mut booking = None;
     // A failure erases the list of parts, so it is read first.
     let order = Box::pin(combined::led_by(app, &attempt.booking)).await;
+
     loop {
         if let Step::End(outcome) = step {
             app.metrics.count_payment(match &outcome {
@@ -67,6 +68,7 @@ pub(crate) async fn run_saga(app: &App, attempt: &PaymentAttempt, mut step: Step
                 Outcome::Refunded => "refunded",
                 Outcome::Open => "open",
             });
+
             if let Some(order) = &order
                 && let Err(error) = Box::pin(app.inventory.settle_parts(order)).await
             {
@@ -74,6 +76,7 @@ pub(crate) async fn run_saga(app: &App, attempt: &PaymentAttempt, mut step: Step
             }
             return Ended { outcome, booking };
         }
+
         let step_result = execute_step(app, attempt, &step, &mut booking).await;
         if let (Step::Record { .. }, StepResult::Fenced | StepResult::SeatsGone) =
             (&step, &step_result)
@@ -105,6 +108,7 @@ async fn execute_step(
                 fingerprint: attempt.fingerprint.clone(),
                 previous: attempt.previous.clone(),
             };
+
             let created = await_intent(attempt, provider.create(new)).await;
             if let StepResult::Intent(intent) = &created {
                 Box::pin(ownership::mark(app, attempt.booking.id, attempt.number, &intent.id))
@@ -125,6 +129,7 @@ async fn execute_step(
                 }
                 Err(error) => return provider_failure(attempt, &error),
             };
+
             let booking = last.as_ref().map_or(&attempt.booking, |answered| &answered.value);
             // If recording the refund in the log fails, the reconciler later repeats the refund under the same key.
             match refunds::record_late_refund(app, booking, id, &reference).await {
@@ -137,6 +142,7 @@ async fn execute_step(
         | Step::Commit { .. }
         | Step::Record { .. }
         | Step::Fail { .. } => {
+            // All tries share one key, so the step takes effect once even if an answer was lost.
             let key = key::request_key();
             for _ in 1..TRIES_MAX {
                 match execute_on_cluster(app, attempt, step, key, last).await {
@@ -164,7 +170,10 @@ async fn execute_on_cluster(
     key: RequestKey,
     last: &mut Option<Answered<Booking>>,
 ) -> StepResult {
-    let (id, number, user) = (attempt.booking.id, attempt.number, attempt.booking.user);
+    let id = attempt.booking.id;
+    let number = attempt.number;
+    let user = attempt.booking.user;
+
     let sent = app.inventory.send_payment_step((id, number), step, user, key).await;
     let result = sent.map(|(step_result, order)| {
         if let Some(order) = order {
@@ -172,6 +181,7 @@ async fn execute_on_cluster(
         }
         step_result
     });
+
     result.unwrap_or_else(|error| match error {
         ClusterError::Refused(refusal) => {
             if refusal.code != ErrorCode::PaymentFenced {

@@ -41,6 +41,7 @@ pub(super) async fn mark(app: &App, booking: BookingId, attempt: u32, intent: &s
     if !app.provider.expires_unapproved(intent) {
         return;
     }
+
     let patch = AttributePatch::default().set(OWN_ATTEMPT, attempt);
     if let Err(error) = app.set_attributes(booking, patch, CLUSTER, request_key()).await {
         tracing::debug!(%booking, %error, "marking a payment attempt failed");
@@ -55,6 +56,8 @@ pub(super) async fn was_deleted(app: &App, booking: &Booking) -> Result<bool, Er
     if app.fresh_attributes(booking.id).await?.parse(OWN_ATTEMPT) == Some(booking.attempt) {
         return Ok(true);
     }
+
+    // Earlier releases set no mark, so for bookings of their time the form of the id decides.
     let since_ms: Option<u64> = app.fresh_attributes(cluster_holder()).await?.parse(MARKED_SINCE);
     Ok(since_ms.is_none_or(|since_ms| booking.created_ms <= since_ms)
         && is_usual_order_id(strip_test_prefix(&booking.intent)))
@@ -65,10 +68,13 @@ pub(super) async fn record_start_of_marks(app: &App) -> Result<bool, Error> {
     if app.provider.health().iter().all(|(name, _)| *name != "paypal") {
         return Ok(true);
     }
+
     let shard = app.inventory.shard_of(cluster_holder().slot());
     if app.inventory.cluster_version(shard).await? < ClusterVersion::V3 {
         return Ok(false);
     }
+
+    // Only the first server sets the time. The others are refused, which is as good.
     let now_ms = time::now(app.inventory.stats(shard).await?.at).ms();
     let patch = AttributePatch::default().only_if(MARKED_SINCE, None).set(MARKED_SINCE, now_ms);
     match app.set_attributes(cluster_holder(), patch, CLUSTER, request_key()).await {

@@ -78,7 +78,8 @@ pub enum Paid {
 
 /// Pays for a booking and returns it. The payment runs in its own task, so it continues if the caller disconnects.
 pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
-    let (app, trace) = (app.clone(), trace::current());
+    let app = app.clone();
+    let trace = trace::current();
     let work = async move {
         let started = Instant::now();
         let paid = match pay_in_current_task(&app, payment).await {
@@ -88,6 +89,7 @@ pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
         app.metrics.record_payment_duration(started.elapsed());
         paid
     };
+
     let work = tokio::spawn(trace::within(trace, work));
     work.await.unwrap_or_else(|error| {
         tracing::error!(%error, "a payment's task failed");
@@ -96,11 +98,15 @@ pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
 }
 
 pub async fn pay_in_current_task(app: &App, mut payment: Payment) -> Result<Paid, Problem> {
-    let (id, user) = (payment.booking, payment.user);
-    let found = match payment.known.take().filter(|it| (it.value.id, it.value.user) == (id, user)) {
+    let id = payment.booking;
+    let user = payment.user;
+    let known =
+        payment.known.take().filter(|known| (known.value.id, known.value.user) == (id, user));
+    let found = match known {
         Some(known) => *known,
         None => own_booking(app, id, user).await?,
     };
+
     combined::check(app, &found.value, &payment.parts).await?;
     for part in &payment.parts {
         if part.state == BookingState::Held
@@ -113,6 +119,7 @@ pub async fn pay_in_current_task(app: &App, mut payment: Payment) -> Result<Paid
             ));
         }
     }
+
     let paid = Box::pin(pay_lead(app, &payment, found)).await?;
     if !payment.parts.is_empty() {
         let (Paid::Done(booking) | Paid::Action { booking, .. }) = &paid;
@@ -121,19 +128,24 @@ pub async fn pay_in_current_task(app: &App, mut payment: Payment) -> Result<Paid
     Ok(paid)
 }
 
+/// Pays for the booking that carries the charge: the only one, or the lead of an order for several dates.
 async fn pay_lead(app: &App, payment: &Payment, found: Answered<Booking>) -> Result<Paid, Problem> {
     if Box::pin(has_paid_before(app, payment, &found.value)).await? {
         return Ok(Paid::Done(found));
     }
     check_order(payment, &found.value)?;
+
     let mut own_attempt = None;
     let paid = Box::pin(begin_or_join(app, payment, found, &mut own_attempt)).await;
+
+    // P4: the provider knows only the key of the request that paid, so the cluster records any other success.
     if let Ok(Paid::Done(sold)) = &paid
         && payment.request.repeatable
         && own_attempt != Some(sold.value.attempt)
     {
         Box::pin(record_success(app, payment)).await?;
     }
+
     // Meanwhile a copy of this request may have paid, and the order may have been refunded or exchanged.
     let code = paid.as_ref().err().map(Problem::code);
     if matches!(code, Some(ErrorCode::BookingStateConflict | ErrorCode::AmountMismatch)) {
@@ -145,6 +157,8 @@ async fn pay_lead(app: &App, payment: &Payment, found: Answered<Booking>) -> Res
     paid
 }
 
+/// Begins an attempt and runs it, or waits for the one that is open.
+///
 /// Sets `own_attempt` to the booking's attempt if that is known to have this request's key.
 async fn begin_or_join(
     app: &App,
@@ -165,6 +179,8 @@ async fn begin_or_join(
             check_method(app, &payment.method, &Booking { total, ..found.value.clone() })?
         }
     }
+
+    // The repeat of a declined request gets the same decline, and does not try the card again.
     if payment.request.repeatable
         && let Some(earlier) = find_earlier_intent(app, payment, &found.value).await?
     {
@@ -175,11 +191,13 @@ async fn begin_or_join(
             found.value.state == BookingState::Confirmed && earlier.id == found.value.intent;
         *own_attempt = has_paid.then_some(found.value.attempt);
     }
+
     // The risk check runs before any money moves, but after the retry check above, so that a retry gets its original
     // response.
     for hold in [&found.value].into_iter().chain(&payment.parts) {
         risk_checks::before_payment(app, hold).await?;
     }
+
     let deadline = Instant::now() + JOIN_TIME_MAX;
     let mut begin_key = key::request_key();
     let mut may_have_begun = false;
@@ -204,11 +222,14 @@ async fn begin_or_join(
             }
             BookingState::Held => {}
         }
+
         // If the provider is down, refuse before the payment starts, so that the hold's price and deadline stay
         // unchanged.
         if let Some(wait) = app.provider.outage_retry_after(&payment.method) {
             return Err(provider_down_problem(wait));
         }
+
+        // While this guard lives, this server's reconciler and waiting requests don't resume the attempt.
         let _work = app.running_payments.enter(booking.id);
         let previous = last_own_intent(app, booking).to_owned();
         match begin(app, payment, booking, begin_key).await {
@@ -224,13 +245,16 @@ async fn begin_or_join(
             Ok((Answered { value: begun, .. }, order)) => {
                 let attempt = PaymentAttempt {
                     number: begun.attempt,
-                    amount: order.as_ref().map_or(begun.total, |it| OrderShare::sum(&it.shares)),
+                    amount: order
+                        .as_ref()
+                        .map_or(begun.total, |order| OrderShare::sum(&order.shares)),
                     booking: begun,
                     method: payment.method.clone(),
                     request: request_id(payment),
                     fingerprint: hex::encode(payment.fingerprint),
                     previous,
                 };
+
                 // The hold could be exchanged until its payment began.
                 if let Err(changed) = check_order(payment, &attempt.booking) {
                     run_saga(app, &attempt, Step::Fail { reason: CANCELED.to_owned() }).await;
@@ -239,10 +263,12 @@ async fn begin_or_join(
                 if let Some(order) = &order {
                     Box::pin(combined::join(app, order, &payment.parts)).await?;
                 }
+
                 *own_attempt = Some(attempt.number);
                 let ended = run_saga(app, &attempt, Step::Create).await;
                 return result_of_attempt(app, payment, attempt, ended, deadline).await;
             }
+            // Another request began an attempt first. The next iteration joins it.
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::PaymentInProgress => {}
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::BookingExpired => {
                 return Err(expired_problem(app));
@@ -253,6 +279,7 @@ async fn begin_or_join(
             Err(Error::Unavailable { .. }) if may_have_begun => return Err(Error::Unknown.into()),
             Err(error) => return Err(error.into()),
         }
+
         if Instant::now() >= deadline {
             return Err(in_progress_problem());
         }
@@ -272,13 +299,14 @@ async fn begin(
 ) -> Result<(Answered<Booking>, Option<Box<CombinedOrder>>), Error> {
     if parts.is_empty() {
         let begun = app.inventory.begin_payment(hold.id, hold.total, *user, key).await?;
-        return Ok((begun.map(|it| it.booking), None));
+        return Ok((begun.map(|begun| begun.booking), None));
     }
+
     let mut begun =
         Box::pin(app.inventory.begin_order(hold.id, &combined::shares(hold, parts), *user, key))
             .await?;
     let order = begun.value.ledger.combined.take();
-    Ok((begun.map(|it| it.booking), order))
+    Ok((begun.map(|lead| lead.booking), order))
 }
 
 async fn read_record(app: &App, payment: &Payment) -> Result<requests::Attempt, Error> {
@@ -297,7 +325,7 @@ async fn record_success(app: &App, payment: &Payment) -> Result<(), Error> {
     }
 }
 
-/// True if this request has succeeded for a booking whose state or total has changed since, which would refuse a new one.
+/// True if this request succeeded earlier, and the booking has since changed so that a new request would be refused.
 async fn has_paid_before(app: &App, payment: &Payment, booking: &Booking) -> Result<bool, Problem> {
     if !payment.request.repeatable
         || booking.confirmed_ms == 0
@@ -305,30 +333,39 @@ async fn has_paid_before(app: &App, payment: &Payment, booking: &Booking) -> Res
     {
         return Ok(false);
     }
+
     if read_record(app, payment).await?.is_replay() {
         return Ok(true);
     }
-    if booking.extras.charged == 0 && payment.parts.iter().all(|it| it.extras.charged == 0) {
-        // The cluster answers the key of the sale, and refuses any other.
+
+    if booking.extras.charged == 0 && payment.parts.iter().all(|part| part.extras.charged == 0) {
+        // A free sale has no intent. The cluster repeats its answer for the key that made it, and refuses any other.
         return match confirm_free(app, payment, booking).await {
             Err(problem) if problem.code().http_status() >= 500 => Err(problem),
             answer => Ok(answer.is_ok()),
         };
     }
+
     let earlier = find_earlier_intent(app, payment, booking).await?;
     Ok(earlier.is_some_and(|intent| intent.id == booking.intent))
 }
 
 /// Confirms a free booking without a provider, since providers refuse an amount of zero.
 async fn confirm_free(app: &App, payment: &Payment, booking: &Booking) -> Result<Paid, Problem> {
-    let (reference, reason) = (String::new(), String::new());
-    let free = DirectSale { tender: Tender::Free, amount: 0, reference, reason };
+    let free = DirectSale {
+        tender: Tender::Free,
+        amount: 0,
+        reference: String::new(),
+        reason: String::new(),
+    };
+
     if !payment.parts.is_empty() {
         let holds = (booking, &payment.parts[..]);
         return Box::pin(combined::sell(app, holds, free, payment.user.into()))
             .await
             .map(Paid::Done);
     }
+
     let key = payment.request.with_body(&payment.fingerprint).key();
     let taken = match &payment.shown {
         Some(shown) => app.inventory.confirm_unchanged(shown, free, key).await,
@@ -358,6 +395,7 @@ async fn result_of_attempt(
             ErrorCode::BookingExpired,
             "the payment came after the hold had expired, and was refunded",
         )),
+        // The saga has no booking to return, so the result is read from the cluster.
         (Outcome::Overtaken | Outcome::Paid, _) => {
             match join_attempt(app, payment, attempt.number, deadline).await? {
                 Some(paid) => Ok(paid),
@@ -379,6 +417,7 @@ async fn join_attempt(
     let mut pause = JOIN_PAUSE_MIN;
     let mut poll_at = Instant::now();
     let mut is_other_purchase = false;
+
     loop {
         let order = own_order_in_payment(app, payment).await?;
         if matches!(order.value.state, BookingState::Paying | BookingState::Capturing) {
@@ -459,6 +498,7 @@ async fn poll_provider(app: &App, payment: &Payment, booking: &Booking) -> Progr
     let Ok((step, method)) = resume_step(app, booking, ResumeReason::Poll).await else {
         return Progress::None;
     };
+
     let step = match step {
         Step::End(Outcome::Action { action, .. }) if method == payment.method => {
             return Progress::Action(action);
@@ -470,6 +510,7 @@ async fn poll_provider(app: &App, payment: &Payment, booking: &Booking) -> Progr
         Step::End(_) => return Progress::None,
         step => step,
     };
+
     let _work = app.running_payments.enter(booking.id);
     match run_saga(app, &PaymentAttempt::current(booking.clone()), step).await.outcome {
         Outcome::Open | Outcome::Action { .. } => Progress::None,
@@ -525,6 +566,7 @@ fn check_method(app: &App, method: &str, booking: &Booking) -> Result<(), Proble
         return Err(Problem::new(ErrorCode::PaymentMethodUnknown, detail)
             .with("field", json!("paymentMethodId")));
     }
+
     // Paid bookings skip the amount check: after a refund, the remaining total may be one that the method can't charge.
     let is_unpaid = matches!(
         booking.state,
@@ -557,6 +599,7 @@ fn check_amount(payment: &Payment, booking: &Booking) -> Result<(), Problem> {
     let minor = amount
         .minor(&booking.currency)
         .map_err(|error| Problem::field("amount", error).with("code", json!("amount-mismatch")))?;
+
     let total = combined::total(booking, &payment.parts);
     if minor == total { Ok(()) } else { Err(combined::amount_mismatch(total, &booking.currency)) }
 }
@@ -595,6 +638,7 @@ async fn find_earlier_intent(
             return Err(Problem::new(ErrorCode::PaymentProviderDown, what));
         }
     };
+
     let body = hex::encode(payment.fingerprint);
     if earlier.iter().any(|intent| intent.fingerprint != body) {
         return Err(Problem::key_reused());
@@ -608,10 +652,12 @@ fn earlier_decline_reason(earlier: &Intent, booking: &Booking) -> Option<String>
     if booking.state == BookingState::Confirmed {
         return None;
     }
+
     let logged = booking.decline_reason.as_str();
     if booking.intent == earlier.id && !logged.is_empty() && !INTERRUPTED.contains(&logged) {
         return Some(logged.to_owned());
     }
+
     match &earlier.state {
         IntentState::Declined(reason) => Some(reason.clone()),
         // Not every provider can cancel a refused intent.

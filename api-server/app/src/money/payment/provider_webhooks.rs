@@ -34,6 +34,7 @@ pub async fn receive(
         let detail = "the webhook can't be checked now; send it again";
         return Err(Problem::new(ErrorCode::PaymentProviderDown, detail));
     }
+
     let webhook = app.provider.parse_webhook(provider, signature, body, now_s);
     let webhook = webhook.map_err(|refused| match refused {
         WebhookError::Unsupported => Problem::new(
@@ -46,6 +47,7 @@ pub async fn receive(
             Problem::new(ErrorCode::NotAllowed, detail)
         }
     })?;
+
     handle(app, request, webhook).await
 }
 
@@ -58,6 +60,7 @@ async fn handle(app: &App, request: &Request, webhook: ProviderWebhook) -> Resul
             if is_already_paid(app, &id, &booking).await? {
                 return Ok(());
             }
+
             match find_intent(app, &id).await? {
                 Some((intent, booking)) => handle_intent(app, intent, booking).await,
                 None => {
@@ -128,6 +131,7 @@ async fn find_intent(app: &App, id: &str) -> Result<Option<(Intent, Answered<Boo
     let Some(intent) = none_if_missing(with_timeout(app.provider.retrieve(id)).await)? else {
         return Ok(None);
     };
+
     let Ok(booking) = intent.booking.parse::<BookingId>() else { return Ok(None) };
     match app.inventory.booking(booking).await {
         Ok(found) => Ok(Some((intent, found))),
@@ -142,12 +146,14 @@ async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> R
     let is_attached = booking.intent == intent.id;
     let in_payment = matches!(booking.state, BookingState::Paying | BookingState::Capturing);
     let paid = is_paid(&booking);
+
     if is_attached && in_payment {
         if !app.running_payments.contains(booking.id) {
             reconcile_booking(app, booking.id, |_| ResumeReason::Poll).await;
         }
         return Ok(());
     }
+
     match intent.state {
         // P6: no attempt of ours made this charge. The charge pays for the seats if the booking may still have them and
         // they are free; otherwise the charge is refunded.
@@ -190,6 +196,7 @@ async fn handle_dispute(app: &App, request: &Request, dispute: Dispute) -> Resul
     if dispute.state == DisputeState::Inquiry {
         return Ok(());
     }
+
     let mut order = ChargebackOrder {
         reference: dispute.id.clone(),
         amount: dispute.amount,
@@ -226,6 +233,7 @@ async fn handle_dispute(app: &App, request: &Request, dispute: Dispute) -> Resul
         }
     }
     app.metrics.count_payment("charged_back");
+
     if dispute.state == DisputeState::Won {
         let reversed = Box::pin(chargebacks::unmark(
             app,
@@ -254,6 +262,7 @@ async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result
     else {
         return Ok(());
     };
+
     let others = Box::pin(shares::others(app, booking)).await?;
     let decided: u64 = match booking.state {
         // The charge belongs to no attempt of this booking. Such a charge is refunded in full, without a record in any
@@ -268,13 +277,18 @@ async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result
         | BookingState::Released
         | BookingState::Expired
         | BookingState::Refunded => {
-            let all = others.iter().chain([booking]).map(|it| prior_refunds(it, u32::MAX));
-            all.map(|it| it.refunded + if summary.lists_chargebacks { it.charged_back } else { 0 })
-                .sum()
+            let all =
+                others.iter().chain([booking]).map(|booking| prior_refunds(booking, u32::MAX));
+            all.map(|prior| {
+                prior.refunded + if summary.lists_chargebacks { prior.charged_back } else { 0 }
+            })
+            .sum()
         }
     };
+
     if summary.amount > decided {
-        let (amount, booking) = (summary.amount, booking.id);
+        let amount = summary.amount;
+        let booking = booking.id;
         tracing::error!(%booking, amount, decided, "the provider has refunded more than the booking records");
         app.metrics.count_payment("refunded_elsewhere");
     }
@@ -282,6 +296,7 @@ async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result
         tracing::error!(booking = %booking.id, refunds = ?summary.failed, "the payment provider reports failed refunds");
         app.metrics.count_payment("refund_failed");
     }
+
     // A refund that was pending at the provider may be paid by now, or has to be paid again.
     for booking in others.iter().chain([booking]) {
         if owes_refund(booking) && !app.running_payments.contains(booking.id) {

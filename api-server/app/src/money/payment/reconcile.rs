@@ -228,8 +228,10 @@ impl Reconciler {
     fn due_bookings(&self, now: Instant, is_busy: impl Fn(BookingId) -> bool) -> Vec<BookingId> {
         let open = self.lock_backlog();
         let due = open.payments.iter().filter(|(booking, at)| **at <= now && !is_busy(**booking));
-        let mut due = Vec::from_iter(due.map(|(&it, &at)| (open.owing.contains(&it), at, it)));
+        let mut due =
+            Vec::from_iter(due.map(|(&booking, &at)| (open.owing.contains(&booking), at, booking)));
         due.sort_unstable();
+
         // All servers have the same backlog. Each begins elsewhere, or they would ask for the same refunds.
         let first_refund = due.partition_point(|(is_refund, ..)| !is_refund);
         let refunds = &mut due[first_refund..];
@@ -238,6 +240,7 @@ impl Reconciler {
                 usize::try_from(key::request_key().0 % refunds.len() as u128).unwrap_or(0),
             );
         }
+
         due.into_iter().take(SETTLED_MAX).map(|(.., booking)| booking).collect()
     }
 
@@ -260,8 +263,10 @@ impl Reconciler {
     async fn run_rounds(self, app: App, stop: CancellationToken, again: bool) {
         if again {
             // The round that panicked has lost the items that it had taken from the backlog.
-            (0..app.inventory.shard_count()).for_each(|it| self.schedule_shard_scan(ShardId(it)));
+            (0..app.inventory.shard_count())
+                .for_each(|shard| self.schedule_shard_scan(ShardId(shard)));
         }
+
         let endless = async {
             loop {
                 tokio::time::sleep(ROUND_INTERVAL).await;
@@ -273,12 +278,13 @@ impl Reconciler {
         }
     }
 
-    /// Returns true if more bookings may be due than it has taken.
+    /// Runs one round: continues the scans, and checks the bookings that are due. Returns true if more may be due.
     pub async fn round(&self, app: &App, now: Instant) -> bool {
         if !self.lock_backlog().has_recorded_marks {
             let is_recorded = ownership::record_start_of_marks(app).await == Ok(true);
             self.lock_backlog().has_recorded_marks = is_recorded;
         }
+
         let shards = std::mem::take(&mut self.lock_backlog().shards);
         for (shard, after) in shards {
             let next = match self.scan_shard_page(app, shard, after).await {
@@ -292,6 +298,7 @@ impl Reconciler {
             // Continue after this page, unless a scan from the start was scheduled meanwhile.
             self.lock_backlog().shards.entry(shard).or_insert(next);
         }
+
         for _ in 0..EVENTS_MAX {
             let Some(event) = self.lock_backlog().events.pop_front() else { break };
             if let Err(error) = self.scan_event(app, event).await {
@@ -300,16 +307,21 @@ impl Reconciler {
                 break;
             }
         }
+
         let due = self.due_bookings(now, |booking| app.running_payments.contains(booking));
-        let (is_full, until) = (due.len() == SETTLED_MAX, Instant::now() + ROUND_TIME_MAX);
-        let checks =
-            Vec::from_iter(due.into_iter().map(|it| self.check(app, it, now, until).boxed()));
+        let is_full = due.len() == SETTLED_MAX;
+        let until = Instant::now() + ROUND_TIME_MAX;
+        let checks = Vec::from_iter(
+            due.into_iter().map(|booking| self.check(app, booking, now, until).boxed()),
+        );
         stream::iter(checks).buffer_unordered(WINDOW).collect::<()>().await;
+
         app.metrics.set_refunds_owed(self.owed_count());
         let open = self.lock_backlog();
-        let attempts = open.foreign.values().filter(|(it, _)| *it != Unfinished::ForeignRefund);
+        let attempts = open.foreign.values().filter(|(kind, _)| *kind != Unfinished::ForeignRefund);
         let ages = attempts.map(|(_, since)| now.saturating_duration_since(*since));
         app.metrics.set_payments_unresolved(ages.clone().count(), ages.max().unwrap_or_default());
+
         is_full || Instant::now() >= until
     }
 
@@ -321,7 +333,7 @@ impl Reconciler {
                 .inventory
                 .booking(booking)
                 .await
-                .map_or(true, |it| refunds::owes_refund(&it.value))
+                .map_or(true, |found| refunds::owes_refund(&found.value))
     }
 
     /// Waits for the provider's quota. Returns false if there was none `until` then.
@@ -346,6 +358,7 @@ impl Reconciler {
         if app.running_payments.contains(booking) {
             return;
         }
+
         let resume_reason = |found: &Answered<Booking>| match self.is_overdue(found, now) {
             true => ResumeReason::Overdue,
             false => ResumeReason::Stale,
@@ -355,6 +368,7 @@ impl Reconciler {
         if !self.take_if_due(booking, now) {
             return;
         }
+
         // Clear the pending mark that an earlier request or webhook may have left, so that it reflects only this
         // check.
         app.pending_refunds.remove(booking);
@@ -366,11 +380,14 @@ impl Reconciler {
                 return;
             }
         };
+
+        // The provider has accepted the refund and will send a webhook, so the next check can wait much longer.
         if !is_settled && app.pending_refunds.remove(booking) {
             self.lock_backlog().accepted.insert(booking);
             self.schedule_check_within(booking, PENDING_REFUND_RETRY_AFTER);
             return;
         }
+
         self.lock_backlog().accepted.remove(&booking);
         if is_settled {
             self.mark_settled(booking);
@@ -381,6 +398,7 @@ impl Reconciler {
 
     async fn watch_foreign(&self, app: &App, booking: BookingId, what: Unfinished, now: Instant) {
         self.schedule_check_within(booking, FOREIGN_RETRY_AFTER);
+
         let is_reported = {
             let mut open = self.lock_backlog();
             if open.foreign.get(&booking).is_none_or(|(known, _)| *known != what) {
@@ -392,6 +410,7 @@ impl Reconciler {
             }
             open.reported.contains(&booking)
         };
+
         let (Unfinished::ForeignAttempt(attempt), false) = (what, is_reported) else { return };
         match app
             .inventory
@@ -414,11 +433,13 @@ impl Reconciler {
         after: Option<EventId>,
     ) -> Result<Option<EventId>, Error> {
         let page = app.inventory.events_of(shard, after, PAGE_EVENTS).await?.value;
+
         let mut asked = Vec::with_capacity(page.items.len());
         for event in &page.items {
             asked.push(has_open_payments(app, event));
         }
         let open = try_join_all(asked).await?;
+
         for (event, _) in page.items.iter().zip(open).filter(|(_, is_open)| *is_open) {
             self.schedule_event_scan(event.id);
         }
@@ -442,6 +463,7 @@ impl Reconciler {
                     BookingState::Held | BookingState::Released | BookingState::Expired => {}
                 }
             }
+
             match page.items.last() {
                 Some(last) if page.more => after = last.id.locator().seq(),
                 Some(_) | None => return Ok(()),
@@ -458,6 +480,7 @@ async fn has_open_payments(app: &App, event: &Event) -> Result<bool, Error> {
     if count_places(event).held > 0 {
         return Ok(true);
     }
+
     match app.inventory.event_money(event.id).await {
         Ok(money) => Ok(money.value.owed > 0),
         Err(Error::Refused(_)) => Ok(false),
@@ -497,6 +520,7 @@ async fn advance(
         Err(Error::Refused(_)) => return Ok(()),
         Err(_) => return Err(Unfinished::Open),
     };
+
     let step = match found.value.state {
         BookingState::Held | BookingState::Released | BookingState::Expired => return Ok(()),
         BookingState::Confirmed | BookingState::Refunded => {
@@ -515,6 +539,7 @@ async fn advance(
     if let Step::End(_) = step {
         return Err(Unfinished::Open);
     }
+
     tracing::info!(booking = %id, ?step, "resuming an abandoned payment");
     let _work = app.running_payments.enter(id);
     let ended = run_saga(app, &PaymentAttempt::current(found.value), step).await;
@@ -536,6 +561,7 @@ async fn look_up(app: &App, booking: &Booking) -> Result<Lookup, Unfinished> {
     if ownership::is_foreign(app, booking) {
         return Ok(Lookup::Foreign);
     }
+
     // Without a timeout, one call that never ends would block the reconciliation of all other payments.
     match with_timeout(app.provider.retrieve(&booking.intent)).await {
         Ok(intent) if intent.booking == booking.id.to_string() => Ok(Lookup::Own(Box::new(intent))),
@@ -562,6 +588,7 @@ pub(super) async fn resume_step(
     if saga::attached_intent_id(&booking.intent).is_none() {
         return Ok((saga::resume(None, resume_reason), String::new()));
     }
+
     match look_up(app, booking).await? {
         Lookup::Own(intent) => {
             let method = intent.method.clone();

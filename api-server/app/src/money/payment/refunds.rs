@@ -56,6 +56,7 @@ pub(crate) async fn record_late_refund(
     if !booking.owes_late() || booking.intent != intent {
         return true;
     }
+
     let key = request_key();
     let settling = app.inventory.settle_refund(booking.id, LATE_REFUND, reference, CLUSTER, key);
     match settling.await {
@@ -69,7 +70,7 @@ pub(crate) async fn record_late_refund(
 
 /// Returns the refunds and chargebacks that precede refund `number`.
 pub(crate) fn prior_refunds(booking: &Booking, number: u32) -> PriorRefunds {
-    let earlier = provider_refunds(booking).take_while(|it| it.number < number);
+    let earlier = provider_refunds(booking).take_while(|refund| refund.number < number);
     PriorRefunds {
         refunded: earlier.map(|refund| refund.amount).sum(),
         charged_back: Totals::of(booking).charged_back,
@@ -88,7 +89,8 @@ pub(crate) fn refund_key(booking: &Booking, number: u32) -> String {
 
 /// Returns the ids of the provider's refunds that the booking has recorded, each with its number in the booking.
 pub(super) fn recorded_refunds(booking: &Booking) -> impl Iterator<Item = (&str, u32)> {
-    provider_refunds(booking).flat_map(|it| it.provider_ids().map(move |id| (id, it.number)))
+    provider_refunds(booking)
+        .flat_map(|refund| refund.provider_ids().map(move |id| (id, refund.number)))
 }
 
 /// Asks the provider to pay a refund. Returns the provider's id of the refund, once it is paid.
@@ -96,12 +98,15 @@ async fn request_refund(app: &App, booking: &Booking, refund: Refund<'_>) -> Res
     if ownership::is_foreign(app, booking) {
         return Err(Error::NoIntent(booking.intent.clone()));
     }
+
     let number = refund.number;
     // The note describes the booking as it is now, which is its state after its latest refund.
-    let is_latest = provider_refunds(booking).all(|it| it.number <= number || it.amount == 0);
+    let is_latest =
+        provider_refunds(booking).all(|other| other.number <= number || other.amount == 0);
     let shared = shares::of(app, booking, Some(refund))
         .await
         .map_err(|error| Error::no_response(error.to_string()))?;
+
     let new = NewRefund {
         key: refund_key(booking, number),
         note: if is_latest { Note::of(booking).to_string() } else { String::new() },
@@ -169,7 +174,10 @@ pub(super) enum Unfinished {
 }
 
 pub(super) async fn try_pay_owed(app: &App, booking: &Booking) -> Result<Booking, Unfinished> {
-    let (mut settled, mut is_pending, mut is_refused) = (booking.clone(), false, false);
+    let mut settled = booking.clone();
+    let mut is_pending = false;
+    let mut is_refused = false;
+
     for refund in owed_refunds(booking) {
         let number = refund.number;
         let reference = if refund.amount == 0 {
@@ -194,6 +202,7 @@ pub(super) async fn try_pay_owed(app: &App, booking: &Booking) -> Result<Booking
                 }
             }
         };
+
         let settling =
             app.inventory.settle_refund(booking.id, number, &reference, CLUSTER, request_key());
         match settling.await {
@@ -205,6 +214,8 @@ pub(super) async fn try_pay_owed(app: &App, booking: &Booking) -> Result<Booking
         }
         app.metrics.count_payment("paid_back");
     }
+
+    // The pending mark silences the alert and slows the checks, so it must not hide a refused refund.
     if is_pending && !is_refused {
         app.pending_refunds.insert(booking.id);
     }
