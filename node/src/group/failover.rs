@@ -57,11 +57,14 @@ impl Failover {
     /// Campaigns whenever the leader's port closes. Never ends.
     pub(super) async fn run(&self) {
         loop {
-            let next = self.others.next_closed_port();
-            if let Some(leader) = self.followed().filter(|it| self.others.is_port_closed(it.node)) {
+            // Subscribe before the check, so that a port that closes during a campaign is not missed.
+            let port_closed = self.others.next_closed_port();
+            if let Some(leader) =
+                self.followed().filter(|leader| self.others.is_port_closed(leader.node))
+            {
                 self.campaign(leader).await;
             }
-            next.await;
+            port_closed.await;
         }
     }
 
@@ -71,28 +74,35 @@ impl Failover {
             let metrics = watch.borrow_watched();
             (metrics.vote, metrics.current_leader)
         };
+
         let replica = leader.map(ReplicaId).filter(|&leader| leader != self.replica)?;
         Some(Followed { vote, replica, node: members::node_of(&self.raft, replica)? })
     }
 
-    /// Returns `None` if this replica has no vote, or Raft has stopped.
+    /// Gives up the leader's lease, and asks for pre-votes until the leader changes or its port opens again. Returns
+    /// `None` if this replica has no vote, or Raft has stopped.
     async fn campaign(&self, leader: Followed) -> Option<()> {
         let mut voters = members::voters(&self.raft);
         voters.retain(|&voter| voter != leader.replica);
-        let (first, between) = turns(&voters, self.replica, self.shard)?;
+        let (until_first_turn, between_turns) = turns(&voters, self.replica, self.shard)?;
+
         tracing::info!(shard = %self.shard, node = %leader.node, "the leader's port is closed");
         *self.suspected.lock().unwrap_or_else(PoisonError::into_inner) = Some(leader);
+
         // A transfer to the leader itself only ends its lease here. One to this replica would skip the pre-vote.
         let end_lease = TransferLeaderRequest::new(leader.vote, leader.replica.0, None);
         self.raft.handle_transfer_leader(end_lease).await.ok()?.ok()?;
-        tokio::time::sleep(first).await;
+
+        // Followers take turns, since simultaneous candidates could split the vote.
+        tokio::time::sleep(until_first_turn).await;
         for _ in 0..TURNS_MAX {
             if self.followed() != Some(leader) || !self.others.is_port_closed(leader.node) {
                 break;
             }
             self.raft.trigger().elect(true).await.ok()?;
-            tokio::time::sleep(between).await;
+            tokio::time::sleep(between_turns).await;
         }
+
         Some(())
     }
 
@@ -102,14 +112,17 @@ impl Failover {
         request: VoteRequest<TypeConfig>,
     ) -> Result<VoteResponse<TypeConfig>, RaftError<TypeConfig>> {
         let suspected = *self.suspected.lock().unwrap_or_else(PoisonError::into_inner);
-        if let Some(leader) = suspected.filter(|it| !self.others.is_port_closed(it.node)) {
-            let (vote, heard) =
-                self.raft.with_raft_state(|it| (*it.vote_ref(), it.vote_last_modified())).await?;
+        if let Some(leader) = suspected.filter(|leader| !self.others.is_port_closed(leader.node)) {
+            let (vote, heard) = self
+                .raft
+                .with_raft_state(|state| (*state.vote_ref(), state.vote_last_modified()))
+                .await?;
             let lease = Duration::from_millis(self.raft.config().election_timeout_max);
             if vote == leader.vote && heard.is_some_and(|heard| heard.elapsed() <= lease) {
                 return Ok(VoteResponse::new(vote, None, false));
             }
         }
+
         self.raft.pre_vote(request).await
     }
 }
@@ -122,7 +135,7 @@ fn turns(
     shard: ShardId,
 ) -> Option<(Duration, Duration)> {
     let count = u32::try_from(followers.len()).ok()?;
-    let (position, _) = (0..count).zip(followers).find(|(_, it)| **it == replica)?;
+    let (position, _) = (0..count).zip(followers).find(|(_, follower)| **follower == replica)?;
     Some((TURN * ((position + shard.0 % count) % count), TURN * count))
 }
 

@@ -69,13 +69,19 @@ pub(super) async fn follow(
     shutdown: &CancellationToken,
 ) {
     let mut metrics: Metrics = raft.server_metrics();
-    let (mut leader, mut last_contact) = (None, Instant::now());
+    let mut leader = None;
+    let mut last_contact = Instant::now();
+
     loop {
         let reported = {
-            let now = metrics.borrow_watched();
-            let location = now.current_leader.and_then(|it| now.membership_config.get_node(&it));
+            let server = metrics.borrow_watched();
+            let location = server
+                .current_leader
+                .and_then(|replica| server.membership_config.get_node(&replica));
             location.map(|location| NodeId(location.node))
         };
+
+        // A new leader does not inherit the silence of the last one.
         let now = Instant::now();
         if std::mem::replace(&mut leader, reported) != leader {
             last_contact = now;
@@ -84,6 +90,7 @@ pub(super) async fn follow(
         last_contact = contact
             .and_then(|ago| now.checked_sub(ago))
             .map_or(last_contact, |contact| last_contact.max(contact));
+
         let leader_state = leader_state(leader, now - last_contact);
         if leader_state != leadership.leader.swap(leader_state, Ordering::Relaxed) {
             if leader_state == DOWN {
@@ -92,6 +99,8 @@ pub(super) async fn follow(
                 tracing::info!(%shard, leader = leader_state, "leader changed");
             }
         }
+
+        // Raft reports no change when a leader falls silent, so a known leader is polled too.
         tokio::select! {
             biased;
             changed = metrics.changed() => if changed.is_err() { break },
@@ -99,6 +108,7 @@ pub(super) async fn follow(
             () = tokio::time::sleep(POLL_INTERVAL), if leader.is_some() => {}
         }
     }
+
     leadership.leader.store(UNKNOWN, Ordering::Relaxed);
 }
 
@@ -117,6 +127,7 @@ fn time_since_contact(raft: &Raft, others: &Transports, leader: NodeId) -> Optio
     if let Some(other) = others.get(leader) {
         return other.is_up().then_some(Duration::ZERO);
     }
+
     let watch = raft.metrics();
     let metrics = watch.borrow_watched();
     if metrics.membership_config.voter_ids().count() == 1 {

@@ -140,7 +140,9 @@ impl Group {
             parts;
         let mut tasks = JoinSet::new();
         let leadership = Arc::new(Leadership::new(here));
-        let (staleness, transports) = (Arc::new(Staleness::default()), Arc::clone(&others));
+        let staleness = Arc::new(Staleness::default());
+        let transports = Arc::clone(&others);
+
         let following = (Arc::clone(&leadership), raft.clone(), shutdown.clone());
         let panics = metrics.panics.clone();
         tasks.spawn(on_this_machine(async move {
@@ -148,23 +150,29 @@ impl Group {
             let follow = || leadership::follow(leadership, raft, shard, &others, shutdown);
             while panics.catch("leadership", follow()).await {}
         }));
+
         let failover =
             Arc::new(Failover::new(raft.clone(), shard, replica, Arc::clone(&transports)));
-        let (campaigner, panics, stop) =
-            (Arc::clone(&failover), metrics.panics.clone(), shutdown.clone());
+        let campaigner = Arc::clone(&failover);
+        let panics = metrics.panics.clone();
+        let stop = shutdown.clone();
         tasks.spawn(on_this_machine(async move {
             let run = async { while panics.catch("failover", campaigner.run()).await {} };
             stop.run_until_cancelled(run).await;
         }));
+
+        // A command whose event or user is on disk waits in the cold queue, and is queued again once that is loaded.
         let (commands, waiting) = queue::queue(limits.queued_calls, proposer::subject_of);
         let (cold, loader) = cold_queue(&state, limits.queued_calls, &metrics.retries);
-        let (again, retries) = (commands.clone(), metrics.retries.clone());
+        let requeue = commands.clone();
+        let retries = metrics.retries.clone();
         let propose = move |call| {
-            if let Err(retry) = again.put(call) {
+            if let Err(retry) = requeue.put(call) {
                 retries.count(retry, 1);
             }
         };
         tasks.spawn(on_this_machine(loader.run(shutdown.clone(), propose)));
+
         let proposer = proposer::Proposer {
             raft: raft.clone(),
             state: state.clone(),
@@ -177,11 +185,14 @@ impl Group {
             metrics: metrics.clone(),
         };
         tasks.spawn(on_this_machine(proposer.run(waiting, shutdown.clone())));
+
         let (queries, asked) = queue::queue(limits.queued_calls, Query::subject);
         let (cold, loader) = cold_queue(&state, limits.queued_calls, &metrics.query_retries);
-        let (from, as_of) = (state.clone(), Arc::clone(&staleness));
-        let answer = move |call| reads::answer(&from, shard, &as_of, call);
+        let loader_state = state.clone();
+        let loader_staleness = Arc::clone(&staleness);
+        let answer = move |call| reads::answer(&loader_state, shard, &loader_staleness, call);
         tasks.spawn(on_this_machine(loader.run(shutdown.clone(), answer)));
+
         let (scans, waiting_scans) = queue::queue(limits.queued_calls, Query::subject);
         let reader = Arc::new(reads::Reader {
             raft: raft.clone(),
@@ -197,6 +208,7 @@ impl Group {
         });
         tasks.spawn(on_this_machine(Arc::clone(&reader).run(asked, shutdown.clone())));
         tasks.spawn(on_this_machine(Arc::clone(&reader).scan(waiting_scans, shutdown.clone())));
+
         Arc::new(Self {
             shard,
             replica,
@@ -328,10 +340,12 @@ impl Group {
             self.metrics.retries.count(retry, 1);
             return call.retry(retry);
         }
+
         if let Some(retry) = self.admission.refusal(call.since, &call.body.kind, &|| self.nodes()) {
             self.metrics.retries.count(retry, 1);
             return call.retry(retry);
         }
+
         if let Err(retry) = self.commands.put(call) {
             self.metrics.retries.count(retry, 1);
         }
@@ -394,17 +408,20 @@ impl Group {
             self.metrics.query_retries.count(Retry::Sealed, 1);
             return call.retry(Retry::Sealed);
         }
+
         // A replica that has applied nothing may have lost its disk, so it must not answer "not found".
         if consistency.allows(self.staleness.age()) && self.state.applied_index().is_some() {
             self.metrics.queries.inc();
             return self.reader.answer_all(&mut vec![call]);
         }
+
         if consistency == Consistency::Leader
             && let Some(retry) = self.leadership.retry_unless_leader()
         {
             self.metrics.query_retries.count(retry, 1);
             return call.retry(retry);
         }
+
         if let Err(retry) = self.queries.put(call) {
             self.metrics.query_retries.count(retry, 1);
         }

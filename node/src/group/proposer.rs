@@ -28,7 +28,7 @@ use crate::base::clock::Clock;
 use crate::group::metrics::GroupMetrics;
 use crate::group::seal::Seal;
 
-/// Most bytes of one entry, counted by the messages that its commands came in. A single command may exceed it. An
+/// Size limit of one entry, measured by the messages that its commands came in. A single command may exceed it. An
 /// entry that is too large for a message to a follower would never be replicated, nor anything after it.
 const BATCH_BYTES_MAX: usize = 4 << 20;
 /// Times that the proposer yields before a batch closes, so that clients that are ready can add to it.
@@ -82,8 +82,11 @@ impl Proposer {
     }
 
     async fn run_loop(&self, queue: &mut Receiver<Command>, shutdown: &CancellationToken) {
-        let (mut waiting, mut gather) = (Calls::new(), Gather::default());
+        let mut waiting = Calls::new();
+        let mut gather = Gather::default();
+
         loop {
+            // Calls that did not fit the last entry are proposed without waiting for more.
             if waiting.is_empty() {
                 tokio::select! {
                     biased;
@@ -96,18 +99,23 @@ impl Proposer {
                 if queue.len() == 0 {
                     return;
                 }
+
                 for _ in 0..YIELDS {
                     tokio::task::yield_now().await;
                 }
                 wait_for_more(&mut gather, queue).await;
             }
+
             let room = self.batch_commands_max - waiting.len();
             queue.take_ready(&mut waiting, room);
             self.cold_queue.divert(&mut waiting);
             self.refuse_too_new(&mut waiting).await;
-            let (asked, began) = (waiting.len(), Instant::now());
+
+            let taken = waiting.len();
+            let began = Instant::now();
             self.round(&mut waiting, began).await;
-            let answered = asked - waiting.len();
+
+            let answered = taken - waiting.len();
             gather.record_round(Round {
                 began,
                 ended: Instant::now(),
@@ -126,10 +134,13 @@ impl Proposer {
         {
             return;
         }
+
         // A refusal is final. A new or deposed leader may not have applied the entry that raised the version, and the
         // command may be the retry of one that took effect after it.
         let confirm = self.raft.ensure_linearizable(ReadPolicy::ReadIndex);
         let is_current = matches!(tokio::time::timeout(CONFIRM_WAIT_MAX, confirm).await, Ok(Ok(_)));
+
+        // An entry that raises the version may have been applied during the confirmation.
         let version = self.state.version();
         for call in std::mem::take(calls) {
             match call.body.kind.check_version(version) {
@@ -155,25 +166,34 @@ impl Proposer {
     async fn round(&self, waiting: &mut Calls, began: Instant) {
         let nodes = members::nodes(&self.raft);
         loop {
+            // The guard is held until the answers are sent, so that sealing can wait for an entry that passed this
+            // check.
             let _proposing = self.seal.proposing().await;
             if self.seal.is_set() {
                 self.refuse_sealed(waiting);
             }
+
             let now = Instant::now();
             self.drop_expired(waiting, now);
             let count = count_fitting(waiting);
             if count == 0 {
                 return;
             }
+
+            // The leader may have changed while the calls were queued.
             if let Some(retry) = self.leadership.retry_unless_leader() {
                 return self.retry_all(waiting.drain(..count), retry);
             }
+
+            // P5: the replicated clock never goes back, so one stamp from a wrong clock could end holds early. There is
+            // no stamp unless this node's clock was checked recently.
             let Some(stamp_ms) = self.clock.stamp_ms(self.clock.now(), &nodes) else {
                 let has_jumped = self.clock.reading(self.clock.now()).jump_us > 0;
                 let unavailable = Retry::Unavailable { after_ms: CLOCK_RETRY_MS };
                 let retry = if has_jumped { Retry::Down } else { unavailable };
                 return self.retry_all(waiting.drain(..count), retry);
             };
+
             let retry = match self.propose(stamp_ms, &waiting[..count]).await {
                 Proposed::Answers(answers) => {
                     self.record_entry(&waiting[..count], answers.index, now);
@@ -201,6 +221,7 @@ impl Proposer {
             self.metrics.waited_seconds.inc_by(waited);
         }
         self.metrics.entries.inc();
+
         tracing::debug!(
             shard = %self.shard,
             index,
@@ -211,10 +232,12 @@ impl Proposer {
         self.metrics.busiest.record(calls.iter().map(|call| subject_of(&call.body)), proposed);
     }
 
+    /// Hands the calls to Raft as one entry, and waits until a majority has synced it and this replica has applied it.
     async fn propose(&self, stamp_ms: u64, calls: &[Call<Command>]) -> Proposed {
         let bytes = codec::encode_batch(stamp_ms, calls.iter().map(|call| &call.body));
         let count = u32::try_from(calls.len()).expect("a batch is bounded");
         self.metrics.batch_commands.observe(f64::from(count));
+
         let write = self.raft.client_write(EntryPayload::new(count, bytes));
         match tokio::time::timeout(ENTRY_WAIT_MAX, write).await {
             Ok(Ok(written)) => Proposed::Answers(written.data),
@@ -272,10 +295,12 @@ impl Proposer {
         }
     }
 
+    /// Sends each caller the answer to its command, with the command's position in the log.
     fn fan_out(&self, calls: Drain<'_, Call<Command>>, answers: BatchAnswers, proposed: Instant) {
         // Only a bug in the state machine could give fewer or more answers than commands.
         assert_eq!(calls.len(), answers.answers.len(), "one answer a command");
         let BatchAnswers { term, index, log_time_ms, .. } = answers;
+
         let mut refused = 0;
         let total = calls.len() as u64;
         for ((call, applied), offset) in calls.zip(answers.answers).zip(0_u32..) {
@@ -292,6 +317,7 @@ impl Proposer {
                 applied_us,
                 age_ms: None,
             };
+
             let body = match applied.answer {
                 Ok(reply) => Body::Reply(reply),
                 Err(refusal) => {
@@ -301,6 +327,7 @@ impl Proposer {
             };
             answer(call, Some(at), body);
         }
+
         self.metrics.refused.inc_by(refused);
         self.metrics.done.inc_by(total - refused);
     }
@@ -321,6 +348,7 @@ fn answer(call: Call<Command>, at: Option<Position>, body: Body) {
         let retry = if let Body::Retry(retry) = &body { Some(retry) } else { None };
         tracing::debug!(trace = parent, request, ?at, ?retry, "command answered");
     }
+
     call.answer_to.send(Answer { id: call.id, at, body });
 }
 
@@ -334,12 +362,15 @@ fn count_fitting(calls: &[Call<Command>]) -> usize {
     calls.iter().take_while(fits).count().max(1).min(calls.len())
 }
 
+/// Outcome of handing one entry to Raft.
 enum Proposed {
+    /// The entry was committed, and applied here.
     Answers(BatchAnswers),
     /// Nothing was proposed. The caller has to try again, here or at another node.
     Nothing(Retry),
     /// Nothing was proposed, but it may work here in a moment.
     NotYet,
+    /// The entry may be in the log, and may still be committed.
     Unknown,
 }
 

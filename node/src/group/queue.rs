@@ -55,7 +55,7 @@ struct State<T> {
     calls: VecDeque<Call<T>>,
     capacity: usize,
     subject_of: SubjectOf<T>,
-    /// Number of calls by share, of the first `counted` calls. Entries of 0 are removed.
+    /// Number of calls in each share, among the first `counted` calls. Entries of 0 are removed.
     shares: HashMap<Share, usize>,
     counted: usize,
     /// The receiver while it waits, and the number of calls that it waits for.
@@ -64,14 +64,17 @@ struct State<T> {
 }
 
 impl<T> State<T> {
-    /// Returns the answer to a call that may not be queued.
+    /// Returns the retry to answer with, or `None` if the call may be queued.
     fn refusal(&mut self, call: &Call<T>) -> Option<Retry> {
         if self.is_closed {
             return Some(Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS });
         }
+
         let len = self.calls.len();
         // The capacity that is free with this call in the queue.
         let free = self.capacity.checked_sub(len + 1);
+
+        // If even the whole queue would be within one share, the calls need not be counted.
         let is_admitted = free.is_some_and(|free| len <= free || self.count_share(call) <= free);
         (!is_admitted).then_some(Retry::Overloaded { after_ms: OVERLOADED_RETRY_MS })
     }
@@ -79,15 +82,20 @@ impl<T> State<T> {
     /// Returns the number of queued calls that have the share of `call`.
     fn count_share(&mut self, call: &Call<T>) -> usize {
         let share_of = |call: &Call<T>| Share::from((self.subject_of)(&call.body));
+
+        // Earlier counts are kept, so each call is counted at most once.
         for queued in self.calls.range(self.counted..) {
             *self.shares.entry(share_of(queued)).or_default() += 1;
         }
         self.counted = self.calls.len();
+
         self.shares.get(&share_of(call)).copied().unwrap_or(0)
     }
 
     fn take(&mut self, into: &mut Vec<Call<T>>, max: usize) -> usize {
         let count = self.calls.len().min(max);
+
+        // Only the first calls of the queue are in `shares`.
         let counted = self.counted.min(count);
         for call in self.calls.range(..counted) {
             let share = (self.subject_of)(&call.body).into();
@@ -99,6 +107,7 @@ impl<T> State<T> {
             }
         }
         self.counted -= counted;
+
         if into.is_empty() && count == self.calls.len() {
             // Calls are large, so the two buffers are exchanged instead of copying them.
             let empty = VecDeque::from(std::mem::take(into));
@@ -107,6 +116,8 @@ impl<T> State<T> {
         } else {
             into.extend(self.calls.drain(..count));
         }
+
+        // Release the memory of a burst.
         if self.calls.is_empty() {
             self.calls.shrink_to(KEPT_CAPACITY);
         }
@@ -155,7 +166,10 @@ impl<T> Sender<T> {
             call.retry(retry);
             return Err(retry);
         }
+
         state.calls.push_back(call);
+
+        // The receiver may be waiting for a whole batch, so it is woken only when that many calls are queued.
         let len = state.calls.len();
         let receiver = state.receiver.take_if(|(_, wanted)| *wanted <= len);
         drop(state);
@@ -179,6 +193,7 @@ impl<T> Receiver<T> {
             if state.calls.len() >= count || state.is_closed {
                 return Poll::Ready(());
             }
+
             state.receiver = Some((context.waker().clone(), count));
             Poll::Pending
         })

@@ -30,7 +30,7 @@ use crate::group::{Answer, AnswerTo, Answers, Connection, connection};
 use crate::net::MESSAGE_BYTES_MAX;
 use crate::net::access::CommandAudit;
 
-/// Answers of one message.
+/// Maximum number of answers in one message.
 const ANSWERS_PER_BATCH_MAX: usize = 1024;
 /// Answers that a client may leave unread before its stream is ended.
 const ANSWERS_WAITING_MAX: usize = 65_536;
@@ -54,6 +54,7 @@ impl StreamingService<Bytes> for Exchange {
         let (connection, answers) = connection();
         let audit = CommandAudit::of(&request);
         tokio::spawn(read_calls(self.0.clone(), request, connection, audit.clone()));
+
         let writer = AnswerWriter {
             answers,
             ready: Vec::new(),
@@ -65,6 +66,7 @@ impl StreamingService<Bytes> for Exchange {
             let batch = writer.next_batch().await?;
             Some((Ok(batch), writer))
         });
+
         ready(Ok(Response::new(Box::pin(batches))))
     }
 }
@@ -76,13 +78,15 @@ async fn read_calls(
     connection: Connection,
     audit: Option<Arc<CommandAudit>>,
 ) {
-    let address = request.extensions().get::<Caller>().and_then(Caller::address).map(|it| it.ip());
+    let address =
+        request.extensions().get::<Caller>().and_then(Caller::address).map(|socket| socket.ip());
     let mut last_seen = None;
     let mut inspect = |call: &v1::Call| {
         if let Some(seen) = service.earlier_api_servers.record(call, address) {
             last_seen.replace(seen);
         }
     };
+
     let mut batches = request.into_inner();
     let mut shutdown = pin!(service.shutdown.clone().cancelled_owned());
     loop {
@@ -92,16 +96,20 @@ async fn read_calls(
         };
         let Ok(Some(batch)) = next else { return };
         let Some(batch) = call_size::split(batch) else { return };
+
+        // Groups never wait to deliver an answer, so unread answers are bounded by taking no more calls.
         if connection.waiting() > ANSWERS_WAITING_MAX {
             tracing::warn!("a client does not read its answers; stream ended");
             return;
         }
+
         if take_calls(&service, batch, &connection, audit.as_deref(), &mut inspect).is_err() {
             return;
         }
     }
 }
 
+/// Decodes the calls of one batch, and passes each to its group. Never waits for an answer.
 fn take_calls(
     service: &Service,
     batch: batch::Incoming,
@@ -111,6 +119,7 @@ fn take_calls(
 ) -> Result<(), DecodeError> {
     let mut intake = Intake::new(service, Instant::now());
     let mut counts = audit.map(CommandAudit::for_calls);
+
     for message in batch.messages {
         let answer_to = AnswerTo::Connection(connection.clone());
         if let Err(refusal) = call_size::check(&message) {
@@ -121,10 +130,12 @@ fn take_calls(
         let bytes = message.len();
         let mut call = v1::Call::default();
         call.merge(message)?;
+
         inspect(&call);
         if let Some(counts) = &mut counts {
             counts.record_call(&call);
         }
+
         intake.take(call, bytes, answer_to);
     }
     Ok(())
@@ -149,12 +160,14 @@ impl AnswerWriter {
         if ready.is_empty() && answers.take(ready, ANSWERS_PER_BATCH_MAX).await == 0 {
             return None;
         }
+
         let map = map.borrow();
         let mut counts = audit.as_deref().map(CommandAudit::for_answers);
         Some(take_fitting(ready, |answer, batch| {
             if let Some(counts) = &mut counts {
                 reply::count(&answer, counts);
             }
+
             fields.clear();
             if answer_bytes(&answer, fields) {
                 // `()` is the message without fields.
@@ -178,6 +191,8 @@ fn take_fitting(
     {
         write(answer, &mut batch);
     }
+
+    // Dropping the drain would discard the remaining answers, which belong in the next message.
     let rest: Vec<_> = rest.collect();
     ready.extend(rest);
     batch

@@ -81,10 +81,12 @@ impl Opener {
         if let Some(group) = self.groups.get(shard) {
             return Ok(group);
         }
+
         let replica = self.store.add_replica(shard)?;
         self.group(shard, self.store.group(shard, replica)?).await
     }
 
+    /// Starts Raft and the group's tasks on a stored replica, and adds the group to those of this node.
     pub(super) async fn group(
         &self,
         shard: ShardId,
@@ -92,11 +94,13 @@ impl Opener {
     ) -> anyhow::Result<Arc<Group>> {
         let replica = self.store.identity().replicas.get(&shard).copied();
         let replica = replica.context("a replica that is open has an id")?;
+
         let store::Group { log, machine, state } = stored;
         let transports = Arc::clone(&self.transports);
         let factory = Factory { transports, shard, replica };
         let config = Arc::clone(&self.raft_config);
         let raft = Raft::new(replica.0, config, factory, log, machine).await?;
+
         let parts = Parts {
             shard,
             here: self.here,
@@ -126,11 +130,13 @@ impl Opener {
             // A cluster can only be reconfigured after all its groups were bootstrapped.
             return Ok(());
         }
+
         for shard in &map.shards {
             let Some(group) = self.groups.get(shard.id) else { continue };
-            let founds = shard.replica_on(self.here).is_some_and(|it| it.id == group.replica());
+            let is_founder =
+                shard.replica_on(self.here).is_some_and(|replica| replica.id == group.replica());
             let is_first = map.preferred_leader(shard.id) == Some(self.here);
-            if founds && is_first && is_unbegun(&group).await? {
+            if is_founder && is_first && needs_bootstrap(&group).await? {
                 let bootstrap = Bootstrap {
                     group,
                     here: self.here,
@@ -147,16 +153,18 @@ impl Opener {
                 }));
             }
         }
+
         Ok(())
     }
 }
 
-/// Returns true if the group never began here, or a crash interrupted its beginning.
-async fn is_unbegun(group: &Group) -> anyhow::Result<bool> {
+/// Returns true if the group was never initialised here, or a crash interrupted its initialisation.
+async fn needs_bootstrap(group: &Group) -> anyhow::Result<bool> {
     // The metrics are current only after Raft has answered once.
     if !group.raft().is_initialized().await? {
         return Ok(true);
     }
+
     let watch = group.raft().metrics();
     let metrics = watch.borrow_watched();
     Ok(snapshot::is_uninitialized(&metrics.vote, metrics.last_log_index))
@@ -183,6 +191,7 @@ pub(crate) fn tuning(config: &Config, groups: usize) -> store::Tuning {
     };
     let event_cache_kib =
         config.test_limits.test_event_cache_kib.map_or(config.event_cache_mib << 10, u64::from);
+
     store::Tuning {
         feed,
         reserve: Some(config.disk.reserve()),
@@ -199,13 +208,17 @@ pub(crate) fn limits(test: TestLimits) -> (LogLength, Limits) {
     fn lower<T: Ord + Copy + From<u16>>(limit: &mut T, to: Option<NonZeroU16>) {
         *limit = to.map_or(*limit, |to| T::from(to.get()).min(*limit));
     }
-    let (mut log, mut limits) = (LogLength::default(), Limits::default());
+    let mut log = LogLength::default();
+    let mut limits = Limits::default();
+
     lower(&mut log.snapshot_entries, test.test_snapshot_entries);
     log.keep_entries = log.keep_entries.min(log.snapshot_entries.div_ceil(2));
     log.purge_entries = log.purge_entries.min(log.keep_entries);
+
     lower(&mut limits.batch_commands, test.test_batch_commands);
     lower(&mut limits.append_entries, test.test_append_entries);
     lower(&mut limits.queued_calls, test.test_queued_calls);
+
     if test != TestLimits::default() {
         tracing::warn!(?test, "internal limits are lowered for a test");
     }
@@ -259,7 +272,8 @@ struct Bootstrap {
 }
 
 impl Bootstrap {
-    /// Ends with the group. On an emptied disk the wait may never end, and a repair can't delete a replica that is in use.
+    /// Bootstraps the group, but gives up when it shuts down. On an emptied disk the wait for the founders may never
+    /// end, and a repair can't delete a replica that is still in use.
     async fn run(self) {
         let stopped = self.group.shutdown().clone();
         stopped.run_until_cancelled(self.bootstrap()).await;
@@ -271,17 +285,20 @@ impl Bootstrap {
     async fn bootstrap(self) {
         let shard = self.group.shard();
         tracing::info!(%shard, nodes = ?self.others, "waiting for these nodes before initialising the shard");
+
         // `None`: the cluster was reconfigured meanwhile, so the group exists already.
         let Some(version) = self.await_version().await else { return };
         let members = self.members.clone();
         let connected =
             await_founders(&self.transports, self.here, self.incarnation, members).await;
         let Some(members) = connected else { return };
+
         // Nobody refuses an empty node whose replicas have moved away, and two such would be a majority of founders.
         if self.was_reconfigured(version).await {
             tracing::info!(%shard, "skipping bootstrap: the cluster was reconfigured, so the shard already exists");
             return;
         }
+
         match self.begin(version, members).await {
             Ok(()) => tracing::info!(%shard, %version, "shard initialised"),
             Err(error) => {
@@ -328,6 +345,7 @@ impl Bootstrap {
         if version == ClusterVersion::V1 && !raft.is_initialized().await? {
             return Ok(raft.initialize(members).await?);
         }
+
         self.versions.require(version).context("record the cluster version")?;
         let receiver = self.group.state().receive_snapshot();
         let (vote, snapshot) = receiver.empty_as_bootstrap(version, members)?;
@@ -354,6 +372,7 @@ pub(crate) async fn await_founders(
                 transports.get(node)?.await_handshake().await.incarnation
             };
         }
+
         // Repeat until nothing changes: a member may have returned with another disk while we waited for the others.
         if members == before {
             return Some(members);

@@ -107,6 +107,7 @@ impl Stream for Appends {
         if self.ended {
             return Poll::Ready(None);
         }
+
         while !self.in_flight.is_full()
             && let Some(requests) = self.requests.as_mut()
         {

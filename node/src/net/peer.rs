@@ -60,7 +60,7 @@ pub(crate) struct Peer {
     /// Stores of the other node that the cluster record lists as discarded.
     discarded: Mutex<Vec<u64>>,
     next_exchange: AtomicU64,
-    /// Since the last connection, one with gRPC was given up in order to try a framed one again.
+    /// True if a gRPC connection was dropped in order to try a framed one again. Reset when a connection is up.
     has_declined_grpc: AtomicBool,
     /// When an operator last accepted a loss on that node, as of the last connection.
     accepted_loss_ms: AtomicU64,
@@ -108,8 +108,11 @@ impl Peer {
         tls: Option<Tls>,
         channel: Channel,
     ) -> Arc<Self> {
-        let (link, refused) = (Mutex::new(None), Mutex::new(None));
-        let (remote, next_exchange) = (watch::Sender::new(None), AtomicU64::new(1));
+        let link = Mutex::new(None);
+        let refused = Mutex::new(None);
+        let remote = watch::Sender::new(None);
+        let next_exchange = AtomicU64::new(1);
+
         Arc::new(Self {
             here,
             there,
@@ -178,7 +181,11 @@ impl Peer {
             return;
         }
 
-        let (mut backoff, mut serial, mut was_up) = (BACKOFF_MIN, 0_u64, true);
+        let mut backoff = BACKOFF_MIN;
+        let mut serial = 0_u64;
+        // This starts as true, so that a failure of the first attempt is logged.
+        let mut was_up = true;
+
         loop {
             serial += 1;
             let began = Instant::now();
@@ -189,13 +196,18 @@ impl Peer {
                     return;
                 }
             };
+
+            // Dropping the link ends every exchange on it. A closed port also starts a failover in the groups that this
+            // peer leads.
             let was_live = self.lock().take().is_some();
             self.remote.send_replace(None);
             set_port_closed(matches!(ended, Ended::PortClosed));
+
             // A node that was stopped may come back with other flags or a repaired store, but not with lost data.
             if matches!(ended, Ended::PortClosed) {
                 self.set_refused(self.refused().filter(|refused| refused.wiped_node.is_some()));
             }
+
             match ended {
                 // This lasts until an operator acts, so it is logged once, not at every try.
                 Ended::Refused(why) if self.refused().as_ref() != Some(&why) => {
@@ -211,7 +223,8 @@ impl Peer {
                 Ended::Refused(_) | Ended::Down(_) | Ended::PortClosed => {}
             }
             was_up = was_live;
-            // The connection lasted, so the next one is tried at once.
+
+            // Only a connection that lasted resets the backoff, so that one that fails at once is not retried rapidly.
             backoff = if was_live && began.elapsed() > BACKOFF_MAX {
                 BACKOFF_MIN
             } else {
@@ -233,9 +246,10 @@ impl Peer {
     ) -> Ended {
         let down = |reason: &str| Ended::Down(reason.to_owned());
         let (out, queue) = mpsc::channel(QUEUE_MAX);
-        let (announced, mut required) =
-            (self.here.versions.required(), self.here.versions.watch_required());
+        let announced = self.here.versions.required();
+        let mut required = self.here.versions.watch_required();
         let outgoing = Outgoing { queue, announced, required: required.clone() };
+
         let (mut answers, hello) = match self.connect(announced, outgoing).await {
             Ok(opened) => opened,
             Err(ended) => return ended,
@@ -257,8 +271,10 @@ impl Peer {
         self.set_refused(None);
         set_port_closed(false);
         self.has_declined_grpc.store(false, Ordering::Relaxed);
+
         let framed = matches!(answers, Answers::Framed(..));
         tracing::info!(node = %self.there, framed, "connection up");
+
         let mut raised = pin!(required.changed());
         loop {
             let next = tokio::select! {
@@ -291,9 +307,11 @@ impl Peer {
             Ok(Err(error)) => return Err(Ended::by(&error)),
             Err(_) => return Err(Ended::Down("the connection timed out".to_owned())),
         };
-        let (mut framed, mut nothing) =
-            (Box::new(Framed::new(io, Side::Client)), stream::pending());
+
+        let mut framed = Box::new(Framed::new(io, Side::Client));
+        let mut nothing = stream::pending();
         framed.push(hello).map_err(|error| Ended::Down(error.to_string()))?;
+
         let first = tokio::time::timeout(HELLO_TIMEOUT, framed.next(&mut nothing)).await;
         match first.map_err(|_| Ended::unanswered())? {
             Ok(Some(first)) => Ok(FramedAttempt::Open(framed, first.hello.map(Box::new))),
@@ -317,14 +335,18 @@ impl Peer {
             FramedAttempt::Closed => true,
             FramedAttempt::Unsupported => false,
         };
-        let (mut client, outgoing) = (self.client(), stream::iter([hello]).chain(outgoing));
+
+        let mut client = self.client();
+        let outgoing = stream::iter([hello]).chain(outgoing);
         let open = tokio::time::timeout(HELLO_TIMEOUT, async move {
             let mut answers = Box::new(client.frames(outgoing).await?.into_inner());
             let first = answers.message().await?;
             Ok::<_, tonic::Status>((answers, first.and_then(|batch| batch.hello)))
         });
+
         match open.await.map_err(|_| Ended::unanswered())? {
-            // The node may just have learnt of this one. Connections last, so this one would stay on gRPC for good.
+            // The peer closed the framed connection but accepts gRPC, perhaps because it learnt of this node in
+            // between. Connections are long-lived, so the framed one gets another try.
             // If that happens twice in a row, gRPC is better than no connection.
             Ok(_) if has_frames && !self.has_declined_grpc.swap(true, Ordering::Relaxed) => {
                 Err(Ended::Down("the node accepted only the second handshake".to_owned()))
@@ -346,6 +368,7 @@ impl Peer {
         let node = self.there.0;
         let refused = |reason| v1::RefusedNode { node, reason, wiped_node: None };
         let remote = self.here.check_hello(self.there, hello).map_err(refused)?;
+
         let discarded = self.discarded.lock().unwrap_or_else(PoisonError::into_inner).clone();
         check_incarnation(groups, self.there, remote.incarnation, &discarded)
             .map_err(|reason| v1::RefusedNode { node, reason, wiped_node: Some(node) })?;
@@ -405,6 +428,7 @@ impl Peer {
         let (answer, answered) = oneshot::channel();
         let exchange = self.open(Waiting::Once(answer))?;
         frame.exchange = exchange.number;
+
         let sent = exchange.out.try_send(frame).map_err(|_| Error::Full);
         let answer = match sent {
             Ok(()) => tokio::time::timeout(timeout, answered).await,
@@ -413,6 +437,7 @@ impl Peer {
                 return Err(full);
             }
         };
+
         match answer {
             Ok(Ok(frame)) if frame.kind() == v1::frame::Kind::Reject => Err(Error::Rejected),
             Ok(Ok(frame)) => Ok(frame),
@@ -444,9 +469,9 @@ impl Ended {
         use std::io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof};
         let is_closed = std::iter::successors(Some(error), |error| error.source())
             .filter_map(|cause| cause.downcast_ref::<std::io::Error>())
-            .any(|it| {
+            .any(|cause| {
                 matches!(
-                    it.kind(),
+                    cause.kind(),
                     ConnectionRefused | ConnectionReset | BrokenPipe | UnexpectedEof
                 )
             });

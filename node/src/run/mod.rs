@@ -101,12 +101,14 @@ pub fn run(config: Config) -> anyhow::Result<()> {
                 _ = interrupt.recv() => tracing::info!("SIGINT: stopping"),
             }
         });
+
         loop {
             let mut node = Node::start(config.clone())?;
             tokio::select! {
                 () = &mut signalled => return node.stop(),
                 _ = &mut node.ended => {}
             }
+
             let is_released = node.released.is_cancelled();
             let reopens = node.reopen.is_cancelled();
             match node.stop() {
@@ -125,6 +127,8 @@ pub fn run(config: Config) -> anyhow::Result<()> {
                 }
                 ended => return ended,
             }
+
+            // Only a released store gets here. The next start finds none, and begins with an empty one.
             kept_stores::set_aside(&config.data, store::now_ms())
                 .context("set the old store aside")?;
         }
@@ -142,20 +146,24 @@ impl Node {
     /// Starts a node on a socket that is bound already.
     pub fn start_on(config: Config, grpc: TcpListener) -> anyhow::Result<Self> {
         let access = Arc::new(Access::open(&config)?);
-        let changed =
+
+        let has_record =
             meta::load_record(&config.data).context("read the cluster's record")?.is_some();
-        claim(&config, changed).context("claim the data directory")?;
+        claim(&config, has_record).context("claim the data directory")?;
         let directory_lock = store::lock_directory(&config.data)?;
         survivor::delete_checkpoint(&config.data);
         repair::delete_discarded(&config.data).context("delete a discarded store")?;
+
         let metrics_port = TcpListener::bind(config.metrics_listen)
             .with_context(|| format!("listen on {}", config.metrics_listen))?;
-        let (grpc_addr, metrics_addr) = (grpc.local_addr()?, metrics_port.local_addr()?);
+        let grpc_addr = grpc.local_addr()?;
+        let metrics_addr = metrics_port.local_addr()?;
         grpc.set_nonblocking(true)?;
         metrics_port.set_nonblocking(true)?;
         tracing::info!(version = %crate::base::BUILD, node = %config.node, cluster = %config.cluster, grpc = %grpc_addr, metrics = %metrics_addr, "starting");
 
-        let (stop, released) = (CancellationToken::new(), CancellationToken::new());
+        let stop = CancellationToken::new();
+        let released = CancellationToken::new();
         let reopen = CancellationToken::new();
         let (ended_sender, ended) = oneshot::channel();
         let loaded = http::Loaded::default();
@@ -169,6 +177,7 @@ impl Node {
             reopen: reopen.clone(),
             loaded: Arc::clone(&loaded),
         };
+
         let raft = thread("raft", move |runtime| {
             fault_injection::inject_named(|| std::env::var("ROWLOCK_INJECTED_BUG").ok());
             let result = runtime.block_on(core.run());
@@ -176,6 +185,7 @@ impl Node {
             ended_sender.send(()).ok();
             result
         })?;
+
         let shutdown = stop.clone();
         let admin = thread("admin", move |runtime| {
             runtime.block_on(async move {
@@ -183,6 +193,7 @@ impl Node {
                 http::serve(loaded, listener, shutdown).await.context("serve the metrics port")
             })
         })?;
+
         Ok(Self {
             grpc_addr,
             metrics_addr,
@@ -261,13 +272,16 @@ impl Loops {
 }
 
 impl Core {
+    /// Opens the store and its groups, starts the background loops, and serves until a stop or a storage fault.
     async fn run(self) -> anyhow::Result<()> {
         let Self { config, access, grpc, metrics_addr, stop, released, reopen, loaded } = self;
         let started = Instant::now();
+
         let mut map = Map::load(&config)?;
         let zone = config.placement.zone.clone().unwrap_or_default();
         map.zones.insert(config.node, zone.clone());
         let (map_sender, current) = watch::channel(Arc::new(map.clone()));
+
         let clock = Arc::new(Clock::default());
         let metrics = Arc::new(Metrics::new());
         metrics.set_zone(&zone);
@@ -286,7 +300,9 @@ impl Core {
             health.start_pulse(&store, shutdown.child_token()).context("start a thread")?;
         let sync_seconds = metrics.log_sync_seconds.clone();
         store.on_sync(move |took| sync_seconds.observe(took.as_secs_f64()));
-        let (groups, transports) = (Arc::<Groups>::default(), Arc::<Transports>::default());
+
+        let groups = Arc::<Groups>::default();
+        let transports = Arc::<Transports>::default();
         let (log_length, limits) = host::limits(config.test_limits);
         let opener = Opener {
             here: config.node,
@@ -300,6 +316,7 @@ impl Core {
             groups: Arc::clone(&groups),
             shutdown: shutdown.clone(),
         };
+
         let pinned_bytes_max = u64::from(config.archive_pinned_mib) << 20;
         let log_archive = LogArchiveServer::new(grpc::LogArchive {
             cluster: config.cluster.0,
@@ -311,9 +328,11 @@ impl Core {
             data: config.data.as_path().into(),
             shutdown: shutdown.clone(),
         });
-        // Raft passes a fault on as text.
+
+        // Raft reduces a storage fault to text, so the typed fault is taken from the store: callers act on its kind.
         let fault = || store.faults().borrow().clone();
         opener.open_all().await.map_err(|error| fault().map_or(error, anyhow::Error::new))?;
+
         let file = Box::new(meta::IdentityFile(config.data.clone()));
         let versions = Versions::open(
             ClusterVersion::NEWEST,
@@ -322,6 +341,7 @@ impl Core {
             &groups.versions(),
         );
         let versions = Arc::new(versions.context("read the cluster version")?);
+
         let witness = Arc::new(Witness::new(
             Arc::clone(&store),
             starts,
@@ -335,12 +355,22 @@ impl Core {
             versions: Arc::clone(&versions),
             evidence: Some(Arc::<Witness>::clone(&witness)),
         };
+
+        // The groups are open by now, so each handshake can be checked against the memberships in their logs.
         let panics = Panics(metrics.task_panics.clone());
-        let (own, others) = (Arc::<Groups>::clone(&groups), Arc::clone(&transports));
+        let memberships = Arc::<Groups>::clone(&groups);
+        let others = Arc::clone(&transports);
         let tls = access.tls.clone();
-        let peers =
-            Arc::new(Peers::new(here.clone(), tls, own, others, panics.clone(), shutdown.clone()));
+        let peers = Arc::new(Peers::new(
+            here.clone(),
+            tls,
+            memberships,
+            others,
+            panics.clone(),
+            shutdown.clone(),
+        ));
         peers.update(&map);
+
         let parts = integrity::Parts {
             here: config.node,
             data: config.data.clone(),
@@ -360,22 +390,25 @@ impl Core {
         let integrity = Integrity::open(parts, suspension);
         let mut loops = Loops { tasks: JoinSet::new(), panics, shutdown: shutdown.clone() };
         loops.supervise("integrity", Arc::clone(&integrity), |integrity, _| integrity.run());
+
         if config.bootstrap {
             opener.bootstrap(&map, &versions, Some(&peers), &mut loops.tasks).await?;
         }
+
         if let Some(unix_us) = saved::read(&config.data) {
             clock.restore(unix_us);
         }
-        let (others, own) = (Arc::clone(&peers), Arc::clone(&groups));
+        let clock_peers = Arc::clone(&peers);
+        let own_groups = Arc::clone(&groups);
         let reports = Arc::clone(&health);
         let others = move || -> Vec<Remote> {
             let remote = |(node, client)| Remote(node, client, Arc::clone(&reports));
-            others.clusters().into_iter().map(remote).collect()
+            clock_peers.clusters().into_iter().map(remote).collect()
         };
         let checker = Checker {
             clock: Arc::clone(&clock),
             others: Arc::new(others),
-            shards: Arc::new(move || own.voter_sets(here.node)),
+            shards: Arc::new(move || own_groups.voter_sets(here.node)),
             bound: config.clock_bound,
         };
         loops.supervise("clock", checker, Checker::run);
@@ -383,19 +416,22 @@ impl Core {
         loops.supervise("kept-clock", Arc::clone(&clock), move |clock, shutdown| {
             saved::save_periodically(dir.clone(), clock, shutdown)
         });
+
         let sweeper = Sweeper { groups: Arc::clone(&groups), clock: Arc::clone(&clock) };
         loops.supervise("sweeper", sweeper, Sweeper::run);
         let collector = Collector { groups: Arc::clone(&groups), clock: Arc::clone(&clock) };
         loops.supervise("collector", collector, Collector::run);
+
         let handover = Handover {
             health: Arc::clone(&health),
             groups: Arc::clone(&groups),
             store: Arc::clone(&store),
         };
-        loops.supervise("leaderless-sync", handover.clone(), |it, shutdown| {
-            shutdown.run_until_cancelled_owned(it.sync_leaderless()).map(drop)
+        loops.supervise("leaderless-sync", handover.clone(), |handover, shutdown| {
+            shutdown.run_until_cancelled_owned(handover.sync_leaderless()).map(drop)
         });
         loops.supervise("handover", handover, Handover::run);
+
         let map_sync = Arc::new(MapSync {
             here: config.node,
             map: map_sender,
@@ -403,14 +439,15 @@ impl Core {
             peers: Arc::clone(&peers),
             data: config.data.clone(),
         });
-        loops.supervise("follower", map_sync, async |it, shutdown| it.run(shutdown).await);
+        loops.supervise("follower", map_sync, async |sync, shutdown| sync.run(shutdown).await);
         if let Some(tls) = access.tls.clone() {
-            let (disconnect, stopped) =
-                (disconnect_removed(tls, current.clone()), shutdown.clone());
+            let disconnect = disconnect_removed(tls, current.clone());
+            let stopped = shutdown.clone();
             loops.tasks.spawn(async move {
                 stopped.run_until_cancelled(disconnect).await;
             });
         }
+
         let replicas = Arc::new(Replicas::new(opener));
         let mover = Arc::new(Mover {
             here: config.node,
@@ -419,7 +456,8 @@ impl Core {
             map: current.clone(),
             peers: Arc::clone(&peers),
         });
-        loops.supervise("mover", mover, async |it, shutdown| it.run(shutdown).await);
+        loops.supervise("mover", mover, async |mover, shutdown| mover.run(shutdown).await);
+
         let keeper = RecordKeeper {
             groups: Arc::clone(&groups),
             map: current.clone(),
@@ -430,6 +468,7 @@ impl Core {
         loops.supervise("record-keeper", keeper, move |keeper, _| {
             stopped.clone().run_until_cancelled_owned(keeper.run()).map(drop)
         });
+
         let rebalancer = Rebalancer {
             here: config.node,
             groups: Arc::clone(&groups),
@@ -443,12 +482,15 @@ impl Core {
         loops.supervise("take-back", rebalancer, move |rebalancer, _| {
             stopped.clone().run_until_cancelled_owned(rebalancer.run()).map(drop)
         });
+
         let watchdog = Arc::new(http::Watchdog::new());
-        let (running, stopped) = (Arc::clone(&watchdog), shutdown.clone());
+        let running = Arc::clone(&watchdog);
+        let stopped = shutdown.clone();
         loops.tasks.spawn(async move {
             stopped.run_until_cancelled(running.run()).await;
         });
-        let port = http::NodeState {
+
+        let node_state = http::NodeState {
             here: config.node,
             map: current.clone(),
             groups: Arc::clone(&groups),
@@ -463,8 +505,8 @@ impl Core {
             rendering: Arc::default(),
         };
         let diagnosis =
-            grpc::Diagnosis { node: port.clone(), config: Arc::new(config.clone()), started };
-        assert!(loaded.set(port).is_ok(), "a node is loaded once");
+            grpc::Diagnosis { node: node_state.clone(), config: Arc::new(config.clone()), started };
+        assert!(loaded.set(node_state).is_ok(), "a node is loaded once");
 
         // The map still lists the replicas of a suspended node, so it sends clients to others as a stopping one does.
         let stopping = Arc::new(AtomicBool::new(suspended.is_some()));
@@ -478,6 +520,7 @@ impl Core {
             stopping: Arc::clone(&stopping),
             shutdown: shutdown.clone(),
         });
+
         let successors = Arc::clone(&health.successors);
         let compaction = Compaction {
             store: Arc::clone(&store),
@@ -506,6 +549,7 @@ impl Core {
         })
         .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
         .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
+
         let backup = BackupServer::new(grpc::Backup {
             map: current.clone(),
             here: config.node,
@@ -525,6 +569,7 @@ impl Core {
         })
         .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
         .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
+
         let repair = RepairServer::new(grpc::Repair {
             groups: Arc::clone(&groups),
             here: here.clone(),
@@ -536,6 +581,7 @@ impl Core {
         })
         .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
         .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
+
         let members = MembersServer::new(grpc::Members {
             here: here.clone(),
             map: current.clone(),
@@ -545,6 +591,7 @@ impl Core {
             health,
             integrity,
         });
+
         let authorize = AuthorizeLayer::new(current.clone());
         let service = grpc::Raft {
             map: current,
@@ -555,6 +602,7 @@ impl Core {
         let raft = RaftServer::new(service.clone())
             .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
             .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
+
         let connections =
             TcpIncoming::from(tokio::net::TcpListener::from_std(grpc)?).with_nodelay(Some(true));
         let connections = incoming(access, open_files::with_accept_backoff(connections));
@@ -607,8 +655,12 @@ impl Core {
         // Some loops end with this token, also if the node stops in order to start again.
         stop.cancel();
         stopping.store(true, Ordering::Relaxed);
+
+        // Leaderships are transferred while the connections are still open, so that no shard has to detect a failure.
         transfer_all(&groups).await;
         shutdown.cancel();
+
+        // Raft stops only after the queues are drained, so that queued calls still get their answers.
         let ended = async { while loops.tasks.join_next().await.is_some() {} };
         let queues = groups.iter().map(|group| async move { group.drained(DRAIN_WAIT_MAX).await });
         let (ended, drained) =
@@ -621,10 +673,12 @@ impl Core {
                 tracing::warn!(shard = %group.shard(), %error, "Raft did not shut down cleanly");
             }
         }
+
         let ended = tokio::time::timeout(CONNECTIONS_WAIT_MAX, serving).await;
         if ended.is_err() {
             tracing::info!("connections were still open at shutdown");
         }
+
         store.close().context("close the store")?;
         compaction.abandon();
         tracing::info!("stopped");

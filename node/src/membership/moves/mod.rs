@@ -58,20 +58,26 @@ pub(crate) fn committed_members(group: &Group) -> Option<v1::ShardMembers> {
     if !group.is_leader() {
         return None;
     }
+
     let watch = group.raft().metrics();
     let metrics = watch.borrow_watched();
     let members = &metrics.membership_config;
     let is_settled = members.log_id() == metrics.committed_membership_config.log_id()
         && members.get_joint_config().len() == 1;
     let matched = metrics.replication.as_ref().filter(|_| is_settled)?;
+
     let last = metrics.last_log_index.unwrap_or(0);
     let voters: BTreeSet<u64> = members.voter_ids().collect();
     let member = |(&replica, location): (&u64, &ReplicaLocation)| {
-        let has = matched.get(&replica).and_then(Option::as_ref).map_or(0, |id: &LogId| id.index);
-        let missing = if replica == group.replica().0 { 0 } else { last.saturating_sub(has) };
-        let (node, incarnation) = (location.node, location.incarnation.0);
+        let matched_index =
+            matched.get(&replica).and_then(Option::as_ref).map_or(0, |id: &LogId| id.index);
+        let missing =
+            if replica == group.replica().0 { 0 } else { last.saturating_sub(matched_index) };
+        let node = location.node;
+        let incarnation = location.incarnation.0;
         v1::ShardMember { replica, node, votes: voters.contains(&replica), missing, incarnation }
     };
+
     Some(v1::ShardMembers {
         shard: group.shard().0,
         index: members.log_id().as_ref()?.index,
@@ -100,6 +106,7 @@ impl Replicas {
         index: u64,
     ) -> anyhow::Result<(ReplicaId, Incarnation)> {
         let _guard = self.busy.lock().await;
+
         let group = self.opener.groups.get(shard);
         // A stored replica that is not open was closed earlier, but could not be deleted then.
         let is_removed = group.is_none_or(|group| {
@@ -111,6 +118,7 @@ impl Replicas {
         if is_removed {
             self.close(shard).await?;
         }
+
         let group = self.opener.join(shard).await?;
         Ok((group.replica(), self.opener.store.incarnation()))
     }
@@ -119,17 +127,20 @@ impl Replicas {
     /// `epoch`.
     async fn delete_unwanted(&self, map: &CurrentMap, epoch: u64) {
         let _guard = self.busy.lock().await;
+
         // Read the map under the lock: a newer record may want a replica that was just opened and has no log yet.
         let map = Arc::clone(&map.borrow());
         if map.record.epoch != epoch {
             return;
         }
+
         let here = self.opener.here.0;
         for (shard, replica) in self.opener.store.identity().replicas {
-            let known = usize::try_from(shard.0).ok().and_then(|it| map.shards.get(it));
+            let known = usize::try_from(shard.0).ok().and_then(|index| map.shards.get(index));
             let Some(known) = known.filter(|_| !map.wanted(shard).contains(&here)) else {
                 continue;
             };
+
             let members: Vec<u64> = known.replicas.iter().map(|replica| replica.id.0).collect();
             let group = self.opener.groups.get(shard);
             let is_removed = match (&group, known.index) {
@@ -139,6 +150,8 @@ impl Replicas {
                 // The replica was closed before, but something was still reading from it.
                 (None, _) => true,
             };
+
+            // The store can't delete a replica that is still in use, and this handle would count as a use.
             drop(group);
             if is_removed && let Err(error) = self.close(shard).await {
                 tracing::debug!(%shard, %replica, %error, "failed to delete a replica; will retry");
@@ -162,13 +175,17 @@ impl Replicas {
     ) -> anyhow::Result<()> {
         let _guard = self.busy.lock().await;
         let shard = group.shard();
-        let is_current = self.opener.groups.get(shard).is_some_and(|it| Arc::ptr_eq(&it, group));
+
+        let is_current =
+            self.opener.groups.get(shard).is_some_and(|current| Arc::ptr_eq(&current, group));
         anyhow::ensure!(is_current, "the replica was rebuilt or removed meanwhile");
+
         let member = snapshot.meta.last_membership.get_node(&group.replica().0);
         anyhow::ensure!(
-            member.is_some_and(|it| it.incarnation == self.opener.store.incarnation()),
+            member.is_some_and(|location| location.incarnation == self.opener.store.incarnation()),
             "the state is of a shard that this replica is no member of"
         );
+
         stop(group).await;
         let stored = store::Group::rebuild(group.state(), snapshot).await?;
         self.opener.group(shard, stored).await?.set_condition(group.condition());
@@ -190,6 +207,7 @@ fn has_left(group: &Group, members: &[u64], index: u64) -> Option<bool> {
     if members.contains(&group.replica().0) {
         return Some(false);
     }
+
     let watch = group.raft().server_metrics();
     let metrics = watch.borrow_watched();
     // The replica's own membership may be newer than the one passed in.
@@ -198,8 +216,11 @@ fn has_left(group: &Group, members: &[u64], index: u64) -> Option<bool> {
 
 /// Returns true if the shard's leader reports the local replica as removed, and the record does not want it here.
 fn is_obsolete(group: &Group, map: &Map, here: NodeId) -> bool {
-    let known = usize::try_from(group.shard().0).ok().and_then(|it| map.shards.get(it));
-    let Some((known, index)) = known.and_then(|it| Some((it, it.index?))) else { return false };
+    let known = usize::try_from(group.shard().0).ok().and_then(|index| map.shards.get(index));
+    let Some((known, index)) = known.and_then(|shard| Some((shard, shard.index?))) else {
+        return false;
+    };
+
     let members: Vec<u64> = known.replicas.iter().map(|replica| replica.id.0).collect();
     !map.wanted(known.id).contains(&here.0) && has_left(group, &members, index) == Some(true)
 }
@@ -228,23 +249,32 @@ struct StepInput {
 
 impl Mover {
     pub(crate) async fn run(&self, shutdown: CancellationToken) {
-        let (mut epoch, mut since) = (0, Instant::now());
+        let mut epoch = 0;
+        let mut epoch_since = Instant::now();
+
         loop {
             tokio::select! {
                 biased;
                 () = tokio::time::sleep(INTERVAL) => {}
                 () = shutdown.cancelled() => return,
             }
+
+            // At epoch 0 the cluster was never reconfigured, so there is nothing to move.
             let map = Arc::clone(&self.map.borrow());
             if map.record.epoch == 0 {
                 continue;
             }
             if epoch != map.record.epoch {
-                (epoch, since) = (map.record.epoch, Instant::now());
+                epoch = map.record.epoch;
+                epoch_since = Instant::now();
             }
+
+            // A removed replica gets no more entries, so it stops serving clients before it is deleted.
             for group in self.groups.iter() {
                 group.set_left(is_obsolete(&group, &map, self.here));
             }
+
+            // Shards with members in discarded stores go first, since `false` sorts before `true`.
             let mut led: Vec<_> = self.groups.iter().filter(|group| group.is_leader()).collect();
             led.sort_by_cached_key(|group| {
                 step_input(group, self).is_none_or(|input| input.view.discarded.is_empty())
@@ -256,7 +286,8 @@ impl Mover {
                     Some(_) => break,
                 }
             }
-            if since.elapsed() >= CLEANUP_DELAY {
+
+            if epoch_since.elapsed() >= CLEANUP_DELAY {
                 self.replicas.delete_unwanted(&self.map, epoch).await;
             }
         }
@@ -274,11 +305,12 @@ impl ReplicaHosts for Mover {
         if node == self.here {
             return self.replicas.open(shard, &members, index).await.ok();
         }
+
         let from = Some(self.peers.hello(node));
         let request = v1::OpenReplicaRequest { from, shard: shard.0, members, index };
-        let mut there = self.peers.members(node)?;
-        let asked = tokio::time::timeout(OPEN_WAIT_MAX, there.open_replica(request)).await;
-        let opened = asked.ok()?.ok()?.into_inner();
+        let mut client = self.peers.members(node)?;
+        let response = tokio::time::timeout(OPEN_WAIT_MAX, client.open_replica(request)).await;
+        let opened = response.ok()?.ok()?.into_inner();
         Some((ReplicaId(opened.replica), Incarnation(opened.incarnation)))
     }
 
@@ -328,7 +360,10 @@ pub(crate) async fn advance(
 ) -> Option<Step> {
     let shard = group.shard();
     let StepInput { view, at, committed } = step_input(group, hosts)?;
-    let (mut open, mut incarnations) = (BTreeMap::new(), BTreeMap::new());
+
+    // `next_step` is pure. It asks for a node's replica with `Step::Open`, and is called again with the answer.
+    let mut open = BTreeMap::new();
+    let mut incarnations = BTreeMap::new();
     let step = loop {
         let step = next_step(&view, wanted, &open);
         let Step::Open(node) = step else { break step };
@@ -338,15 +373,18 @@ pub(crate) async fn advance(
         incarnations.extend(opened.map(|(_, incarnation)| (node, incarnation)));
         open.insert(node, opened.map(|(replica, _)| replica));
     };
+
     let change = match &step {
         Step::Done | Step::Open(_) => return Some(step),
         // An unresponsive node must not block the moves of other shards.
         Step::Wait => {
-            let others = group.followers();
-            let answers = |node: NodeId| others.iter().any(|it| it.node == node.0 && it.answers);
+            let followers = group.followers();
+            let answers = |node: NodeId| {
+                followers.iter().any(|follower| follower.node == node.0 && follower.answers)
+            };
             let mut open = open.iter().filter_map(|(&node, &replica)| Some((node, replica?)));
             let is_catching_up =
-                open.any(|(node, it)| view.learners.contains_key(&it) && answers(node));
+                open.any(|(node, replica)| view.learners.contains_key(&replica) && answers(node));
             return is_catching_up.then_some(step);
         }
         Step::TransferLeader(to) => {
@@ -366,6 +404,7 @@ pub(crate) async fn advance(
             ChangeMembers::RemoveNodes(learners.iter().map(|id| id.0).collect())
         }
     };
+
     tracing::info!(%shard, ?step, "changing the members of a shard");
     let changed = group.raft().change_membership_if(change, false, preconditions(at, committed));
     match tokio::time::timeout(CHANGE_WAIT_MAX, changed).await {
@@ -373,6 +412,7 @@ pub(crate) async fn advance(
         Ok(Err(error)) => tracing::info!(%shard, %error, "failed to change the members of a shard"),
         Err(_) => tracing::warn!(%shard, "a membership change timed out waiting for a majority"),
     }
+
     // The step failed, so other shards have their turn.
     None
 }
@@ -403,22 +443,32 @@ fn step_input(group: &Group, hosts: &impl ReplicaHosts) -> Option<StepInput> {
     if members.log_id() != metrics.committed_membership_config.log_id() {
         return None;
     }
+
+    // In a joint configuration the last set is the new one. A voter of only the old set is not a learner.
     let sets = members.get_joint_config();
-    let (voters, all) = (sets.last()?, members.voter_ids().collect::<BTreeSet<u64>>());
+    let voters = sets.last()?;
+    let all_voters = members.voter_ids().collect::<BTreeSet<u64>>();
+
     let location =
         |(&id, location): (&u64, &ReplicaLocation)| (ReplicaId(id), NodeId(location.node));
-    let discarded =
-        members.nodes().filter(|(_, at)| hosts.is_discarded(NodeId(at.node), at.incarnation));
-    let nodes = members.nodes().map(|(_, at)| NodeId(at.node));
+    let discarded = members
+        .nodes()
+        .filter(|(_, member)| hosts.is_discarded(NodeId(member.node), member.incarnation));
+    let nodes = members.nodes().map(|(_, member)| NodeId(member.node));
     let view = View {
         here: group.replica(),
         voters: members.nodes().filter(|(id, _)| voters.contains(id)).map(location).collect(),
-        learners: members.nodes().filter(|(id, _)| !all.contains(id)).map(location).collect(),
+        learners: members
+            .nodes()
+            .filter(|(id, _)| !all_voters.contains(id))
+            .map(location)
+            .collect(),
         is_joint: sets.len() > 1,
         ready,
         discarded: discarded.map(|(&id, _)| ReplicaId(id)).collect(),
         zones: nodes.filter_map(|node| Some((node, hosts.zone(node)?))).collect(),
     };
+
     Some(StepInput { view, at: *members.log_id(), committed: metrics.local_committed? })
 }
 

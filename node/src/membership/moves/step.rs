@@ -64,28 +64,31 @@ pub(crate) enum Step {
 
 impl View {
     fn has_voter_on(&self, node: NodeId) -> bool {
-        self.voters.values().any(|&it| it == node)
+        self.voters.values().any(|&voter_node| voter_node == node)
     }
 
     /// Returns the next leader: the ready voter whose node comes first in `wanted`. In a joint configuration it may be
     /// on an unwanted node.
     fn successor(&self, wanted: &[NodeId]) -> Option<ReplicaId> {
         let others = self.voters.iter().filter(|(id, _)| **id != self.here);
-        let rank = |node: &NodeId| wanted.iter().position(|it| it == node).unwrap_or(usize::MAX);
+        let rank =
+            |node: &NodeId| wanted.iter().position(|other| other == node).unwrap_or(usize::MAX);
         let ready = others.filter(|(id, _)| self.ready.contains(id));
         ready.min_by_key(|(_, node)| rank(node)).map(|(&id, _)| id)
     }
 
     /// Returns the voter to remove next: failed ones first, then one of the fullest zone, and the leader last.
     fn next_to_remove(&self, wanted: &[NodeId], incoming: Option<NodeId>) -> Option<ReplicaId> {
-        let sharing = |node: &NodeId| {
+        let others_in_zone = |node: &NodeId| {
             let all = self.voters.values().chain(&incoming);
             let zone = self.zones.get(node);
-            all.filter(|&it| it != node && zone.is_some() && self.zones.get(it) == zone).count()
+            all.filter(|&other| other != node && zone.is_some() && self.zones.get(other) == zone)
+                .count()
         };
+
         let unwanted = self.voters.iter().filter(|(_, node)| !wanted.contains(node));
         let next = unwanted.min_by_key(|&(id, node)| {
-            (self.ready.contains(id), Reverse(sharing(node)), *id == self.here)
+            (self.ready.contains(id), Reverse(others_in_zone(node)), *id == self.here)
         });
         next.map(|(&id, _)| id)
     }
@@ -110,9 +113,13 @@ pub(crate) fn next_step(
     open: &BTreeMap<NodeId, Option<ReplicaId>>,
 ) -> Step {
     let votes = |id: &ReplicaId| view.voters.contains_key(id);
+
+    // An unfinished change is completed first, by a leader that keeps its vote.
     if view.is_joint {
         return if votes(&view.here) { Step::LeaveJoint } else { view.transfer_leadership(wanted) };
     }
+
+    // A node can replace a discarded store only after its replicas were removed.
     let voters = || view.voters.keys().copied();
     match view.discarded.first() {
         Some(_) if view.discarded.contains(&view.here) => return view.transfer_leadership(wanted),
@@ -120,6 +127,8 @@ pub(crate) fn next_step(
         Some(&old) => return Step::RemoveLearners(BTreeSet::from([old])),
         None => {}
     }
+
+    // Each wanted node gets a voter, one node at a time. A node that does not answer is skipped.
     let missing: Vec<NodeId> =
         wanted.iter().copied().filter(|&node| !view.has_voter_on(node)).collect();
     for &node in &missing {
@@ -128,17 +137,22 @@ pub(crate) fn next_step(
             Some(None) => continue,
             Some(&Some(replica)) => replica,
         };
-        let before = view.learners.iter().filter(|&(&id, &at)| at == node && id != replica);
-        let before: BTreeSet<ReplicaId> = before.map(|(&id, _)| id).collect();
-        if !before.is_empty() {
-            return Step::RemoveLearners(before);
+
+        // A node has one replica of a shard, so a learner there under another id no longer exists.
+        let outdated = view.learners.iter().filter(|&(&id, &at)| at == node && id != replica);
+        let outdated: BTreeSet<ReplicaId> = outdated.map(|(&id, _)| id).collect();
+        if !outdated.is_empty() {
+            return Step::RemoveLearners(outdated);
         }
+
+        // The replica catches up as a learner: with an empty voter, one more failure could stop the shard.
         if !view.learners.contains_key(&replica) {
             return Step::AddLearner(replica, node);
         }
         if !view.ready.contains(&replica) {
             return Step::Wait;
         }
+
         return match view.next_to_remove(wanted, Some(node)) {
             // A sole voter has nobody to transfer leadership to until the new replica is promoted.
             Some(outgoing) if outgoing == view.here && view.voters.len() > 1 => {
@@ -150,9 +164,13 @@ pub(crate) fn next_step(
             Some(_) | None => view.set_voters(voters().chain([replica])),
         };
     }
+
+    // Only unresponsive nodes still lack a voter. The old voters stay until those nodes are back.
     if !missing.is_empty() {
         return Step::Wait;
     }
+
+    // Every wanted node has a voter, so the surplus can go: voters first, then learners.
     match view.next_to_remove(wanted, None) {
         Some(outgoing) if outgoing == view.here => return view.transfer_leadership(wanted),
         Some(outgoing) => return view.set_voters(voters().filter(|&id| id != outgoing)),
