@@ -1,4 +1,10 @@
-//! Whole clusters in one thread under virtual time, with faults by a plan that a seed decides.
+//! Deterministic simulation: runs whole clusters on one thread under virtual time, with faults that a seed decides.
+//!
+//! Many bugs of a replicated system need a rare order of events, such as a power cut between a write and its sync
+//! during an election. Real processes seldom meet that order, and can't repeat it. Here one number decides every delay
+//! and fault, so many orders can be tried, and a failing one can be replayed.
+//!
+//! # Real and simulated parts
 //!
 //! The simulation runs the code that serves customers: the client with its routing and retries, the nodes with their
 //! proposers, reads, sweepers and clock checks, Raft, and the storage down to the engine's interface. Simulated are
@@ -12,9 +18,75 @@
 //!                                                              checkers <--------------'
 //! ```
 //!
+//! RocksDB, gRPC, HTTP and threads are absent. The tests with real processes, in `real/`, cover them.
+//!
+//! # Virtual time
+//!
+//! All tasks run on one tokio runtime whose clock is paused. Whenever no task can run, time jumps to the next timer, so
+//! waiting for an election or an expiry costs no real time. The product is written on tokio, and therefore needs no
+//! second implementation for this (decision 0012).
+//!
+//! Each task of a node belongs to a simulated *machine*. A machine that loses its power runs and writes nothing more,
+//! and the node's next start finds only what the disk kept.
+//!
+//! # The phases of a run
+//!
+//! The seed yields a `Plan`: the shape of the cluster, its callers, and a list of timed faults. A plan has only a few
+//! kinds of fault, so that they often coincide. The *nemesis* carries out the faults while *workers* call the cluster.
+//! The *history* records each call with its outcome: done, refused or unknown.
+//!
 //! A run has two phases. *Safety*: faults happen as planned, and no promise may be broken. *Liveness*: there are no
 //! faults; within [`liveness::SETTLE_MAX`] each shard has one leader and takes holds, and at the end all replicas of a
 //! shard have the same state. A [`variant`] may leave a minority broken, or skip days before the end.
+//!
+//! # The checks
+//!
+//! A run is judged from several sides, since each can miss what another sees:
+//!
+//! - The *checkers* read the history. Some order of the calls must explain every answer that a caller got.
+//! - The *observer* compares the disks and states of all replicas during the run. It finds a replica that diverges even
+//!   if no caller ever reads from it.
+//! - The *ledger* adds up the change feed, and shares no code with the rules that made the changes.
+//! - `money` compares the bookings with the charges at the simulated payment provider.
+//!
+//! A panic in any task is a violation too. Other tests inject bugs, to show that these checks can fail.
+//!
+//! # An example
+//!
+//! Suppose that a bug let followers acknowledge an entry before they had synced it. A seed could find it like this:
+//!
+//! ```text
+//!   2.000 s   Ann asks for seat A1; node 1 leads, and syncs the entry
+//!   2.002 s   node 2 acknowledges it without a sync; Ann is told that she holds A1
+//!   2.003 s   all machines lose their power; only the disk of node 1 keeps the entry
+//!   4.000 s   the nodes have restarted; nodes 2 and 3 elect a leader without the entry
+//!   4.500 s   Bob asks for A1, and gets it
+//! ```
+//!
+//! No order of the calls gives A1 to both while Ann's hold lasts, so the checkers reject the history. The observer may
+//! notice the bug even without the power cut, if it sees an applied entry that no majority has synced.
+//!
+//! The sweep then *shrinks* the failure: it runs the seed again with fewer faults, and prints a command with those that
+//! are needed. For seed 7 and two of its faults:
+//!
+//! ```text
+//! rowlock-jepsen sim --seed 7 --plan                   # lists the faults
+//! rowlock-jepsen sim --seed 7 --seeds 1 --steps 2,5    # replays only these two
+//! ```
+//!
+//! # Reading order
+//!
+//! 1. `plan.rs`: the kinds of fault, and the plan of a seed.
+//! 2. `play` and `run` in this file: one run, and the checks of its history.
+//! 3. `world.rs`, `network.rs` and `time.rs`: the simulated machines; `nemesis.rs` breaks them.
+//! 4. `observer.rs`, `quorum.rs`, `liveness.rs` and `ledger/`: the checks.
+//! 5. `money.rs` and `parts/`: payments and further workloads.
+//! 6. `sweep.rs`: many seeds, and shrinking.
+//!
+//! # Determinism
+//!
+//! Simulated code must draw from seeded generators, iterate only over ordered maps, and use `biased` in `select!`. A
+//! change to the code can change the order of events, so a seed repeats only on the same commit.
 //!
 //! Invariant: a seed always gives the same run, since nothing here depends on a clock, a thread or a random number of
 //! the real machine. The hash of the run's trace shows it.
@@ -155,13 +227,15 @@ pub fn in_virtual_time<T>(seed: u64, world: impl Future<Output = T>) -> (T, Vec<
     SIMULATING.set(true);
     PANICS.take();
     runtime::seed(Some(seed));
-    // Must differ from the first worker's numbers: a key names one request.
+    // Request keys need a seed of their own: with the first worker's, two requests could get the same key.
     key::seed(Some(seed ^ 0x6b65_7973_0000));
+
     let built =
         tokio::runtime::Builder::new_current_thread().enable_time().start_paused(true).build();
     let runtime = built.expect("a runtime without I/O needs nothing of the machine");
     let result = runtime.block_on(world);
     drop(runtime);
+
     runtime::seed(None);
     key::seed(None);
     SIMULATING.set(false);
@@ -171,8 +245,11 @@ pub fn in_virtual_time<T>(seed: u64, world: impl Future<Output = T>) -> (T, Vec<
 /// A cluster of one shard without faults, and a client beside it: for tests that cause faults of their own.
 pub async fn calm(seed: u64) -> Result<(Arc<World>, Client), Error> {
     let mut plan = Plan::of(seed);
-    (plan.shape.nodes, plan.shape.replicas, plan.shape.shards) = (3, 3, 1);
+    plan.shape.nodes = 3;
+    plan.shape.replicas = 3;
+    plan.shape.shards = 1;
     plan.versions = Versions::Fixed(ClusterVersion::NEWEST);
+
     let world = boot(&plan, seed).await;
     let client = client(&world, NodeId(1), seed).await?;
     Ok((world, client))
@@ -195,6 +272,7 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
         world.find(format!("the cluster did not start: {error}"));
         Outcome::default()
     });
+
     let finding = |(violation, at): (Violation, Instant)| {
         let since = ran.clock.map(|clock| at - clock.at(Duration::ZERO));
         Violation { at_ns: since.map(nanos), ..violation }
@@ -202,6 +280,7 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
     let mut violations: Vec<Violation> = world.timed_findings().into_iter().map(finding).collect();
     violations.append(&mut ran.violations);
     violations.extend(deadline::check(&ran.entries, Way::Cluster));
+
     let cases = &mut ran.cases;
     cases.count("cluster", "runs", 1);
     match history::operations(&ran.entries) {
@@ -219,23 +298,28 @@ async fn run(seed: u64, plan: &Plan) -> Outcome {
             // The observer compares how far replicas are in the end, and feeds with holes.
             let found = feed::check(&ran.shown, &operations, &BTreeMap::new());
             violations.extend(cases.decided("feed", found));
+
             // A seed that fails already is run again many times: it needs no long search.
             if violations.is_empty() {
                 // If the blind search gives up, the witness has decided all the same.
                 cases.count("blind", "events", checker::by_key(&operations).len());
                 violations.extend(cases.decided("blind", checker::blind::check(&operations)));
             }
-            let of = |end| operations.iter().filter(|operation| operation.outcome == end).count();
+
+            let count_with =
+                |end| operations.iter().filter(|operation| operation.outcome == end).count();
             ran.operations += operations.len();
-            ran.done += of(Ended::Done);
-            ran.unknown += of(Ended::Unknown);
+            ran.done += count_with(Ended::Done);
+            ran.unknown += count_with(Ended::Unknown);
         }
         Err(error) => violations.push(Violation::new("history", error.to_string())),
     }
     cases.note_failures(&violations);
+
     for entry in &ran.entries {
         world.trace_text(&serde_json::to_string(entry).unwrap_or_default());
     }
+
     let coverage = world.meter().coverage.clone();
     Outcome {
         coverage,
@@ -267,6 +351,7 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
     for beside in world.nodes() {
         clients.push(client(world, beside, seed).await?);
     }
+
     let mut random = StdRng::seed_from_u64(seed ^ 0x7374_6167_6500);
     let stages = Stages::prepare(&clients[0], BOUNDS, &mut random).await?;
     let probe = Probe::open(&clients[0], seed).await?;
@@ -274,11 +359,14 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
     let carts = Carts::new(Recorder::in_memory(clock), stages);
     let env = WorkloadEnv { clients, seed, clock, until: plan.length, history: None, web: None };
     let clients = &env.clients;
+
+    // The network becomes unreliable only now, after the first events were created.
     *world.network_faults() = plan.network_faults.clone();
     let observer = Arc::new(Mutex::new(Observer::default()));
     let is_hour_long = plan.variants.contains(&Variant::HourLong);
     let observing =
         tokio::spawn(observer::run(Arc::clone(&observer), Arc::clone(world), is_hour_long));
+
     let mut workers = JoinSet::new();
     let pace = Duration::from_secs(1) * plan.workers / plan.rate.max(1);
     for number in 0..plan.workers {
@@ -286,6 +374,7 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
         let worker = Worker::new(&carts, CallerProfile::default(), client, seed);
         workers.spawn(worker.run(pace, env.end()));
     }
+
     let desk = desk(seed, plan, clients).await.unwrap_or_else(|error| {
         world.find(format!("failed to create events for shoppers: {error}"));
         None
@@ -300,6 +389,7 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
         let client = env.client(number as usize).clone();
         workers.spawn(money::shop(desk, client, number.into(), seed, env.end()));
     }
+
     let start = clock.at(Duration::ZERO);
     let stale_readers = (plan.has_stale_readers && !is_hour_long).then(|| {
         tokio::spawn(staleness::run(Arc::clone(world), probe.0.clone(), start, env.end()))
@@ -315,9 +405,12 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
     if is_hour_long {
         Box::pin(watchers.watch_minutes(world, &env)).await?;
     }
+
+    // The safety phase ends when the nemesis returns, and the liveness phase begins.
     let (mut faults, calm) = nemesis::play(world, desk.as_deref(), plan, start).await;
     probe.settle(world, &clients[0], calm, nemesis::replace_all(world)).await;
     let settled = Instant::now();
+
     let is_finalized = match upgrade {
         Some(upgrade) => upgrade.finish(world, &clients[0]).await,
         None => false,
@@ -326,6 +419,8 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
     if world.lasting().has_begun() {
         sales = lasting::check_sales(world, clients, seed, clock).await;
     }
+
+    // The final reads wait until the callers have finished, and the holds that they left have expired.
     while workers.join_next().await.is_some() {}
     parts.leave().await;
     if plan.workers > 0 {
@@ -336,6 +431,7 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
     if let Some(desk) = &desk {
         money::verify(world, desk, &clients[0]).await;
     }
+
     let entries = carts.recorder.entries();
     let mut rules = parts.rules.clone();
     let operations = history::operations(&entries).unwrap_or_default();
@@ -349,10 +445,11 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
         found.cases.merge(&reads.cases);
         found.violations.extend(reads.violations);
     }
+
     if plan.variants.contains(&Variant::SkipDays) {
         // Waitlists are judged now, since an event that is over makes no more offers.
         caught_up(world).await;
-        lock(&observer).last_look(world, &rules, &mut found);
+        lock(&observer).check_final_state(world, &rules, &mut found);
         rules.values_mut().for_each(|rules| rules.seats = 0);
         match Box::pin(watchers.skip_days(world, &env, plan)).await {
             Ok(later) => faults.extend(later),
@@ -362,16 +459,19 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
     if plan.ages() {
         watchers.verify(&mut found, &mut records).await;
     }
+
+    // Final states can be compared only at the same applied index.
     caught_up(world).await;
-    for fault in faults.iter_mut().filter(|it| Kind::LASTING.contains(&it.kind)) {
+    for fault in faults.iter_mut().filter(|fault| Kind::LASTING.contains(&fault.kind)) {
         fault.to = start.elapsed();
     }
     observing.abort();
     let shown = {
         let mut observer = lock(&observer);
-        observer.last_look(world, &rules, &mut found);
-        observer.shown(&operations.iter().filter_map(Evidence::key_of).collect())
+        observer.check_final_state(world, &rules, &mut found);
+        observer.feed_lines(&operations.iter().filter_map(Evidence::key_of).collect())
     };
+
     let Analysis { violations, counts: calls, cases, .. } = found;
     let unrest = faults.iter().map(|done| (nanos(done.from), nanos(done.to))).collect();
     let clocks_wrong = plan.clocks == Clocks::Any;
@@ -381,6 +481,7 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
     for done in faults.iter().filter(|done| done.happened) {
         *happened.entry(done.kind).or_insert(0) += 1;
     }
+
     Ok(Outcome {
         operations: calls.total,
         done: calls.done,
@@ -418,7 +519,7 @@ async fn caught_up(world: &World) {
     let deadline = Instant::now() + CATCH_UP_MAX;
     let apart = |shard| {
         let members = world.healthy_members(ShardId(shard));
-        let mut applied: Vec<_> = members.iter().map(|(_, standing)| standing.applied).collect();
+        let mut applied: Vec<_> = members.iter().map(|(_, status)| status.applied).collect();
         applied.dedup();
         applied.len() != 1
     };

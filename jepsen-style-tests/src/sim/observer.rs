@@ -36,9 +36,9 @@ use crate::checker::feed::Line;
 use crate::sync::lock;
 
 const INTERVAL: Duration = Duration::from_millis(250);
-/// Intervals from one look to the next, while little happens.
+/// Intervals from one check to the next, while little happens.
 const SPARSE_TURNS: u64 = 20;
-/// Number of looks from one comparison of digests to the next.
+/// Number of checks from one comparison of digests to the next.
 const DIGEST_TURNS: u64 = 4;
 const DISK_DIGEST_TURNS: u64 = 2 * DIGEST_TURNS;
 /// Far more events than a simulation makes.
@@ -46,9 +46,9 @@ const EVENTS_MAX: usize = 1_000;
 
 #[derive(Debug, Default)]
 struct Replica {
-    /// Start number of the process that `standing` is from.
+    /// Start number of the process that `status` is from.
     start: u64,
-    standing: Option<ReplicaStatus>,
+    status: Option<ReplicaStatus>,
     /// Entries below this index were compared since that start.
     compared: u64,
 }
@@ -69,43 +69,47 @@ pub struct Observer {
     feeds: ReplicaFeeds,
 }
 
-/// Looks at all replicas at regular intervals. If the load `is_sparse`, it looks less often between faults.
+/// Checks all replicas at regular intervals. If the load `is_sparse`, it checks less often between faults.
 pub async fn run(observer: Arc<Mutex<Observer>>, world: Arc<World>, is_sparse: bool) {
     for turn in 0_u64.. {
         tokio::time::sleep(INTERVAL).await;
         if !is_sparse || world.meter().is_fault_active || turn.is_multiple_of(SPARSE_TURNS) {
-            lock(&observer).look(&world);
+            lock(&observer).check_replicas(&world);
         }
     }
 }
 
 impl Observer {
-    /// Looks once.
-    pub fn look(&mut self, world: &World) {
+    /// Checks every running replica once.
+    pub fn check_replicas(&mut self, world: &World) {
         self.turns += 1;
         for id in world.nodes() {
             let Some((machine, node)) = world.running(id) else { continue };
             if !machine.is_on() {
                 continue;
             }
-            let (engine, start) = (world.engine(id), world.starts(id));
-            for standing in node.replica_statuses() {
-                self.standing(world, id, start, &standing);
-                self.entries(world, id, &engine, &standing);
-                self.tail(world, id, &engine, &standing);
-                self.state(world, id, &node, standing.shard);
+
+            let engine = world.engine(id);
+            let start = world.starts(id);
+            for status in node.replica_statuses() {
+                self.check_progress(world, id, start, &status);
+                self.check_applied_entries(world, id, &engine, &status);
+                self.check_unapplied_entries(world, id, &engine, &status);
+                self.check_state_machine(world, id, &node, status.shard);
             }
         }
     }
 
-    fn standing(&mut self, world: &World, id: NodeId, start: u64, now: &ReplicaStatus) {
+    /// Checks that a replica's term and log indexes never fall, and that the indexes are in order.
+    fn check_progress(&mut self, world: &World, id: NodeId, start: u64, now: &ReplicaStatus) {
         if now.term == 0 && now.last.is_none() {
             // A process that was just started has not reported anything yet.
             return;
         }
+
         let replica = self.replicas.entry((now.shard, id)).or_default();
         let same_process = replica.start == start;
-        if let Some(before) = &replica.standing {
+        if let Some(before) = &replica.status {
             let falls = before.term > now.term
                 || same_process
                     && (before.applied > now.applied
@@ -115,6 +119,7 @@ impl Observer {
                 world.find(format!("node {id}: a replica regressed from {before:?} to {now:?}"));
             }
         }
+
         // A leader's snapshot replaces the log before it is installed, which takes a slow disk some time.
         let is_installing = now.snapshot > now.applied && now.purged == now.snapshot;
         let applied = if is_installing { now.snapshot } else { now.applied };
@@ -122,23 +127,34 @@ impl Observer {
         if !order.is_sorted() {
             world.find(format!("node {id}: a replica's log indexes are out of order: {now:?}"));
         }
+
+        // A restart may have changed the log on disk, so its entries are compared again.
         if !same_process {
             replica.compared = 0;
         }
         replica.start = start;
-        replica.standing = Some(now.clone());
+        replica.status = Some(now.clone());
         self.quorums.standing(world, id, start, now);
     }
 
-    fn entries(&mut self, world: &World, id: NodeId, engine: &MemEngine, now: &ReplicaStatus) {
+    /// Checks that each applied entry is the same on every replica, and is on the disks of a majority.
+    fn check_applied_entries(
+        &mut self,
+        world: &World,
+        id: NodeId,
+        engine: &MemEngine,
+        now: &ReplicaStatus,
+    ) {
         let Some(replica) = self.replicas.get_mut(&(now.shard, id)) else { return };
         let Some(applied) = now.applied else { return };
+
         let first = now.purged.map_or(0, |purged| purged + 1);
         for index in replica.compared.max(first)..=applied {
             // A missing row was purged after the replica had reported its progress.
             let Ok(Some(row)) = engine.get(Space::Log, &keys::log(now.shard, index)) else {
                 continue;
             };
+
             let sum: [u8; 32] = Sha256::digest(&row).into();
             let first_seen = self.committed.get(&(now.shard, index)).copied();
             if first_seen.is_none() {
@@ -151,18 +167,28 @@ impl Observer {
                 world.find(format!("node {id}: replicas differ in entry {index} of shard {shard}"));
             }
         }
+
         replica.compared = applied + 1;
     }
 
     /// Checks that entries with the same id are the same everywhere, even those that will never be committed.
-    fn tail(&mut self, world: &World, id: NodeId, engine: &MemEngine, now: &ReplicaStatus) {
-        let (shard, applied) = (now.shard, now.applied.map_or(0, |applied| applied + 1));
-        for index in applied..=now.last.unwrap_or(0) {
+    fn check_unapplied_entries(
+        &mut self,
+        world: &World,
+        id: NodeId,
+        engine: &MemEngine,
+        now: &ReplicaStatus,
+    ) {
+        let shard = now.shard;
+        let first_unapplied = now.applied.map_or(0, |applied| applied + 1);
+
+        for index in first_unapplied..=now.last.unwrap_or(0) {
             let Ok(Some(row)) = engine.get(Space::Log, &keys::log(shard, index)) else { continue };
             let entry = checksum::verify(VERSION, &row).ok();
             let Some(log_id) = entry.and_then(|entry| raft_bytes::entry_log_id(entry).ok()) else {
                 continue;
             };
+
             let sum: [u8; 32] = Sha256::digest(&row).into();
             if *self.written.entry((shard, log_id)).or_insert(sum) != sum {
                 world
@@ -171,18 +197,21 @@ impl Observer {
         }
     }
 
-    fn state(&mut self, world: &World, id: NodeId, node: &Node, shard: ShardId) {
+    /// Checks that a replica has not halted, and that its feed and digests match those of the others.
+    fn check_state_machine(&mut self, world: &World, id: NodeId, node: &Node, shard: ShardId) {
         let Some(state) = node.state(shard) else { return };
         if let Some(halted) = state.halted() {
             world.find(format!("node {id}: shard {shard} halted: {halted}"));
             return;
         }
+
         let start = world.starts(id);
         world.meter().caches(id, start, shard, &state);
         self.feeds.look(world, id, shard, &state);
         if !self.turns.is_multiple_of(DIGEST_TURNS) {
             return;
         }
+
         // The rows on disk can only be compared after a flush, which leaves a crash less to lose. So that is done only
         // where they are what the run is about, and less often.
         if world.shape().tiny_user_cache.is_some()
@@ -192,10 +221,12 @@ impl Observer {
         {
             world.find(format!("node {id}: the rows of shard {shard} differ after entry {index}"));
         }
+
         // Replicas evict different events, so only their rows on disk can be compared then.
         if state.residency().cold_events > 0 {
             return;
         }
+
         // Nothing is applied in between: all of this runs on one thread.
         let (Some(index), Ok(digest)) = (state.applied_index(), state.read(State::events_digest))
         else {
@@ -208,24 +239,26 @@ impl Observer {
     }
 
     /// Returns the change feeds, as far as any replica has them, with the keys in `asked`.
-    pub fn shown(&self, asked: &BTreeSet<String>) -> Vec<Line> {
+    pub fn feed_lines(&self, asked: &BTreeSet<String>) -> Vec<Line> {
         self.feeds.shown(asked)
     }
 
     /// Checks that the memory of each replica is consistent, that all replicas of a shard are in one state, and that
     /// what happened adds up.
-    pub fn last_look(
+    pub fn check_final_state(
         &mut self,
         world: &World,
         rules: &BTreeMap<EventId, Rules>,
         found: &mut Analysis,
     ) {
-        self.look(world);
+        self.check_replicas(world);
+
         for (shard, changes, whole) in self.feeds.shards() {
             found.cases.count("ledger", "shards", 1);
             found.cases.tolerate("ledger", usize::from(!whole));
             found.violations.extend(ledger::verify(shard, changes, rules, whole));
         }
+
         for shard in (0..world.shape().shards).map(ShardId) {
             let mut first: Option<(NodeId, End)> = None;
             for (id, _) in world.healthy_members(shard) {
@@ -240,9 +273,10 @@ impl Observer {
                     // An inconsistent state can't be compared either.
                     continue;
                 }
+
                 let end = End::of(&state);
                 let (other, expected) = first.get_or_insert_with(|| (id, end.clone()));
-                if let Some(what) = expected.differs_in(&end) {
+                if let Some(what) = expected.first_difference(&end) {
                     world.find(format!(
                         "shard {shard}: nodes {other} and {id} end with different {what}"
                     ));
@@ -273,12 +307,12 @@ impl End {
         };
         Self {
             revision: state.progress().revision,
-            digest: state.digest().ok().map(|it| it.digest),
+            digest: state.digest().ok().map(|rows| rows.digest),
             chains: events.into_iter().map(|view| chain(view.event)).collect(),
         }
     }
 
-    fn differs_in(&self, other: &Self) -> Option<&'static str> {
+    fn first_difference(&self, other: &Self) -> Option<&'static str> {
         if self.revision != other.revision {
             Some("revisions")
         } else if self.digest != other.digest {
