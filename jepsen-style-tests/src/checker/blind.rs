@@ -6,7 +6,7 @@
 use std::collections::BTreeMap;
 
 use super::event_model::EventModel;
-use super::search::{Order, Verdict, search};
+use super::search::{SearchOrder, Verdict, search};
 use super::{Violation, by_key, describe};
 use crate::history::{Observed, Operation, Outcome};
 
@@ -19,7 +19,9 @@ const NAMED_MAX: usize = 6;
 /// Returns a violation for every event whose answers no order explains.
 pub fn check(operations: &[Operation]) -> Vec<Violation> {
     let events = by_key(operations).into_iter();
-    events.flat_map(|(key, operations)| event(CHECK, key, &operations, Order::RealTime)).collect()
+    events
+        .flat_map(|(key, operations)| event(CHECK, key, &operations, SearchOrder::RealTime))
+        .collect()
 }
 
 /// Returns the violations of one event, or of each of its seats if no request names more than one.
@@ -27,7 +29,7 @@ pub(super) fn event(
     check: &'static str,
     key: &str,
     operations: &[&Operation],
-    order: Order,
+    order: SearchOrder,
 ) -> Vec<Violation> {
     let Some(seats) = by_seat(operations) else {
         return verify(check, &format!("event {key}"), operations, order).into_iter().collect();
@@ -99,7 +101,7 @@ fn verify(
     check: &'static str,
     name: &str,
     operations: &[&Operation],
-    order: Order,
+    order: SearchOrder,
 ) -> Option<Violation> {
     let (model, kept) = EventModel::new(operations, order);
     match search(&model, order, STATES_MAX) {

@@ -23,7 +23,7 @@ use std::collections::btree_map::Entry;
 use std::time::Duration;
 
 use super::refusals::{BOOKING_EXPIRED, BOOKING_STATE_CONFLICT, IN_PAYMENT, SEAT_TAKEN};
-use super::search::{Model, Order, Span, scatter};
+use super::search::{Model, SearchOrder, Span, scatter};
 use crate::history::{BookingState, Function, Observed, Operation, Outcome, Position, SeatState};
 
 const NANOS_PER_MILLI: u64 = 1_000_000;
@@ -119,7 +119,7 @@ pub struct EventModel {
 impl EventModel {
     /// Builds a model from the operations of one key, for a search in `order`. Operations that decided nothing, and
     /// reads without an answer, are left out; `kept` maps the model's operations to the given ones.
-    pub fn new(operations: &[&Operation], order: Order) -> (Self, Vec<usize>) {
+    pub fn new(operations: &[&Operation], order: SearchOrder) -> (Self, Vec<usize>) {
         let mut grants = Grants::default();
         for operation in operations {
             grants.learn_hold(operation);
@@ -146,7 +146,7 @@ impl EventModel {
                 continue;
             }
             // A stale read is true of the revision that it names, so its own time shows nothing.
-            if operation.value.stale && order == Order::RealTime {
+            if operation.value.stale && order == SearchOrder::RealTime {
                 continue;
             }
             let action = grants.action(operation);
@@ -155,7 +155,7 @@ impl EventModel {
             }
             kept.push(index);
             model.actions.push(action);
-            if order == Order::Log {
+            if order == SearchOrder::Log {
                 model.at.push(operation.at);
             }
             model.spans.push(Span {

@@ -4,9 +4,9 @@
 //! operation does.
 //!
 //! An operation with a known answer must take effect between its invocation and its return. One whose outcome is
-//! unknown may take effect at any time after its invocation, or never. In [`Order::Log`] the answered operations are
-//! tried in the order of the shard's log. Operations with an unknown outcome may come anywhere, and those whose answer
-//! may repeat an earlier one may come before their place.
+//! unknown may take effect at any time after its invocation, or never. In [`SearchOrder::Log`] the answered operations
+//! are tried in the order of the shard's log. Operations with an unknown outcome may come anywhere, and those whose
+//! answer may repeat an earlier one may come before their place.
 //!
 //! An answer that fits the current state and changes nothing is placed at once, without alternatives: if an order with
 //! that answer at a later point explains the rest, so does the order with it here.
@@ -21,7 +21,7 @@ use crate::history::Place;
 
 /// Orders of the answered operations to try.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub enum Order {
+pub enum SearchOrder {
     /// Every order that real time allows.
     RealTime,
     /// The order of [`Span::place`] alone.
@@ -82,15 +82,15 @@ pub fn scatter(number: u64) -> u128 {
 }
 
 /// Looks for an order, visiting at most `budget` states.
-pub fn search<M: Model>(model: &M, order: Order, budget: usize) -> Verdict<M::State> {
+pub fn search<M: Model>(model: &M, order: SearchOrder, budget: usize) -> Verdict<M::State> {
     let spans = model.spans();
     let mut known: Vec<usize> =
         (0..spans.len()).filter(|&op| spans[op].return_ns.is_some()).collect();
     let mut unknown: Vec<usize> =
         (0..spans.len()).filter(|&op| spans[op].return_ns.is_none()).collect();
     match order {
-        Order::RealTime => known.sort_by_key(|&op| (spans[op].invoke_ns, op)),
-        Order::Log => known.sort_by_key(|&op| (spans[op].place, op)),
+        SearchOrder::RealTime => known.sort_by_key(|&op| (spans[op].invoke_ns, op)),
+        SearchOrder::Log => known.sort_by_key(|&op| (spans[op].place, op)),
     }
     unknown.sort_by_key(|&op| (spans[op].invoke_ns, op));
     let tracks = Tracks { spans, order, known, unknown };
@@ -127,9 +127,9 @@ pub fn search<M: Model>(model: &M, order: Order, budget: usize) -> Verdict<M::St
         };
         level.next += 1;
         let before_ns = match order {
-            Order::RealTime => level.before_ns,
+            SearchOrder::RealTime => level.before_ns,
             // Real time is compared with the log elsewhere; here only the operation's own return counts.
-            Order::Log => spans[op].return_ns.unwrap_or(level.before_ns),
+            SearchOrder::Log => spans[op].return_ns.unwrap_or(level.before_ns),
         };
         let Some(state) = model.step(&level.state, op, before_ns) else { continue };
         let placed = level.placed ^ scatter(op as u64);
@@ -156,7 +156,7 @@ pub fn search<M: Model>(model: &M, order: Order, budget: usize) -> Verdict<M::St
 
 struct Tracks<'a> {
     spans: &'a [Span],
-    order: Order,
+    order: SearchOrder,
     known: Vec<usize>,
     unknown: Vec<usize>,
 }
@@ -177,7 +177,7 @@ impl Tracks<'_> {
                     .step(state, op, before_ns)
                     .is_some_and(|after| model.fingerprint(&after) == print)
         };
-        match candidates.iter().find(fits).filter(|_| self.order == Order::RealTime) {
+        match candidates.iter().find(fits).filter(|_| self.order == SearchOrder::RealTime) {
             Some(&op) => (vec![op], before_ns),
             None => (candidates, before_ns),
         }
@@ -191,7 +191,7 @@ impl Tracks<'_> {
         let mut before_ns = u64::MAX;
         let return_of = |op: usize| self.spans[op].return_ns.unwrap_or(u64::MAX);
         match self.order {
-            Order::RealTime => {
+            SearchOrder::RealTime => {
                 for op in open {
                     if self.spans[op].invoke_ns > before_ns {
                         break;
@@ -202,7 +202,7 @@ impl Tracks<'_> {
                 found.retain(|&op| self.spans[op].invoke_ns <= before_ns);
                 found.sort_by_key(|&op| return_of(op));
             }
-            Order::Log => {
+            SearchOrder::Log => {
                 if let Some(op) = open.next() {
                     before_ns = return_of(op);
                     found.push(op);
@@ -210,10 +210,9 @@ impl Tracks<'_> {
             }
         }
         let ahead = found.first().copied();
-        let early =
-            self.known.iter().copied().filter(|&op| {
-                self.order == Order::Log && self.spans[op].early && Some(op) != ahead
-            });
+        let early = self.known.iter().copied().filter(|&op| {
+            self.order == SearchOrder::Log && self.spans[op].early && Some(op) != ahead
+        });
         let floating = self.unknown.iter().copied().chain(early);
         found.extend(floating.filter(|&op| self.spans[op].invoke_ns <= before_ns && !done[op]));
         (found, before_ns)

@@ -20,7 +20,7 @@ use super::cases::{Cases, WITNESS_REFUSALS};
 use super::feed::Evidence;
 use super::record::{Call, Line};
 use super::refusals::{IN_PAYMENT, SEAT_TAKEN};
-use super::search::Order;
+use super::search::SearchOrder;
 use super::{Violation, blind, by_key, crowd, describe};
 use crate::history::{Function, Operation, Outcome, Position};
 
@@ -108,7 +108,7 @@ pub(super) fn check_counting(
 fn replay(key: &str, operations: &[&Operation], feed: &Evidence) -> Vec<Violation> {
     let known = resolved(operations, feed);
     let known: Vec<&Operation> = known.iter().map(AsRef::as_ref).collect();
-    blind::event(CHECK, key, &known, Order::Log)
+    blind::event(CHECK, key, &known, SearchOrder::Log)
 }
 
 /// The same for positions alone, which need not include the place within an entry.

@@ -46,7 +46,7 @@ pub enum Bug {
 
 /// Move that the cluster map asks for: the new replica takes the place of the old one.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, Debug)]
-pub struct Plan {
+pub struct ReplicaMove {
     pub from: usize,
     /// An id that no replica ever had.
     pub to: usize,
@@ -66,7 +66,7 @@ pub enum Step {
     /// The old machine deletes its replica.
     Delete { replica: usize },
     /// The map drops this plan, if it is still the current one.
-    Close { plan: Plan },
+    Close { plan: ReplicaMove },
 }
 
 /// Facts that a driver reads before it decides: from the shard's leader, the last members, which are committed, and
@@ -82,7 +82,7 @@ pub struct View {
 }
 
 /// Returns the next step of the plan. `None`: the driver has to wait.
-pub fn next_step(plan: Plan, view: View) -> Option<Step> {
+pub fn next_step(plan: ReplicaMove, view: View) -> Option<Step> {
     let View { place, members: Members { old, new }, .. } = view;
     let change = if old.is_some() {
         // Another driver began the change, and may be gone.
@@ -117,7 +117,7 @@ pub fn next_step(plan: Plan, view: View) -> Option<Step> {
 #[derive(Clone, PartialEq, Eq, Hash, Debug)]
 pub struct State {
     group: Group,
-    plan: Option<Plan>,
+    plan: Option<ReplicaMove>,
     /// The next id that no replica had.
     fresh: usize,
     /// Replicas that were deleted, or lost with their machine's disk.
@@ -272,16 +272,18 @@ impl Moving {
     }
 
     /// Returns the plan that the map needs but does not have.
-    fn plan(state: &State) -> Option<Plan> {
+    fn plan(state: &State) -> Option<ReplicaMove> {
         let members = state.group.replicas[state.group.leader()?].log.members().1;
         let to = state.fresh;
         match state.plan {
             Some(plan) => {
                 let is_wanted = members.all().has(plan.from) && !members.all().has(plan.to);
                 let is_lost = is_wanted && state.gone.has(plan.to);
-                is_lost.then_some(Plan { to, ..plan })
+                is_lost.then_some(ReplicaMove { to, ..plan })
             }
-            None => members.all().both(state.gone).iter().next().map(|from| Plan { from, to }),
+            None => {
+                members.all().both(state.gone).iter().next().map(|from| ReplicaMove { from, to })
+            }
         }
     }
 }
@@ -294,7 +296,7 @@ impl Model for Moving {
         let to = VOTERS.len();
         State {
             group: Group::of(VOTERS),
-            plan: Some(Plan { from: to - 1, to }),
+            plan: Some(ReplicaMove { from: to - 1, to }),
             fresh: to + 1,
             gone: Set::default(),
             drivers: [None; DRIVERS_MAX],

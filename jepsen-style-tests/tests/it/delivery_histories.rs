@@ -1,7 +1,7 @@
 //! The checker of emails and webhooks accepts a right record, and rejects each doctored copy of it.
 
 use rowlock_jepsen::checker::cases::Cases;
-use rowlock_jepsen::checker::delivery::owed::{Op, Order};
+use rowlock_jepsen::checker::delivery::owed::{Op, TwoSeatOrder};
 use rowlock_jepsen::checker::delivery::{Call, Email, Entry, Webhook, check};
 use rowlock_jepsen::checker::record::End;
 use rowlock_jepsen::history::faults::{Fault, FaultLog, Kind};
@@ -29,8 +29,8 @@ fn subscribe(types: &[&str], is_concurrent: bool) -> Call {
     op(Op::Subscribe { endpoint: 0, types, is_concurrent })
 }
 
-fn order() -> Order {
-    Order { booking: "b".to_owned(), buyer: "ann".to_owned(), by_shop: false }
+fn order() -> TwoSeatOrder {
+    TwoSeatOrder { booking: "b".to_owned(), buyer: "ann".to_owned(), by_shop: false }
 }
 
 fn tickets(id: &str, to: &str, has_tickets: bool) -> Call {

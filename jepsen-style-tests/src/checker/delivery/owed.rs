@@ -19,7 +19,7 @@ pub(super) const WITH_TICKETS: [&str; 4] = [TICKETS, RECEIVED, EXCHANGED, MOVED]
 
 /// An order of two seats.
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub struct Order {
+pub struct TwoSeatOrder {
     pub booking: String,
     /// An address that no other order has.
     pub buyer: String,
@@ -47,10 +47,10 @@ pub enum Op {
     Publish,
     Pause,
     Resume,
-    Pay(Order),
-    Resend(Order),
+    Pay(TwoSeatOrder),
+    Resend(TwoSeatOrder),
     Transfer {
-        order: Order,
+        order: TwoSeatOrder,
         ticket: String,
         friend: String,
     },
@@ -61,12 +61,12 @@ pub enum Op {
         ticket: String,
     },
     Void {
-        order: Order,
+        order: TwoSeatOrder,
         ticket: String,
     },
-    Exchange(Order),
-    Refund(Order),
-    Settle(Order),
+    Exchange(TwoSeatOrder),
+    Refund(TwoSeatOrder),
+    Settle(TwoSeatOrder),
     Announce,
     Move,
     Cancel,
@@ -75,7 +75,7 @@ pub enum Op {
         reference: String,
     },
     /// An attempt is left open.
-    Stall(Order),
+    Stall(TwoSeatOrder),
     /// Seats become free while only the user with this address is on the waitlist.
     Offer(String),
     Register(String),
@@ -119,7 +119,7 @@ pub(super) struct Expected<'a> {
 pub(super) struct Model<'a> {
     pub expected: Vec<Expected<'a>>,
     /// Each with the addresses of its holders. [`Duty::Allowed`] marks a payment that was not acknowledged.
-    sold: Vec<(&'a Order, Vec<&'a str>, Duty)>,
+    sold: Vec<(&'a TwoSeatOrder, Vec<&'a str>, Duty)>,
     now_ns: u64,
 }
 
@@ -210,7 +210,7 @@ impl<'a> Model<'a> {
         }
     }
 
-    fn refund(&mut self, order: &'a Order, duty: Duty) {
+    fn refund(&mut self, order: &'a TwoSeatOrder, duty: Duty) {
         self.about(order, "booking.refunded", duty);
         if order.by_shop {
             self.about(order, "refund.owed", duty);
@@ -252,7 +252,7 @@ impl<'a> Model<'a> {
         });
     }
 
-    fn about(&mut self, order: &Order, kind: &'static str, duty: Duty) {
+    fn about(&mut self, order: &TwoSeatOrder, kind: &'static str, duty: Duty) {
         self.webhook(kind, json!({"bookingId": order.booking}), duty);
     }
 

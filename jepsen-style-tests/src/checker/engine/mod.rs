@@ -99,7 +99,7 @@ pub fn check(calls: &[Call], _: &FaultLog, cases: &mut Cases) -> Vec<Violation> 
     }
     let mut found = Vec::new();
     for (event, calls) in events {
-        let mut orders: BTreeMap<&str, Order<'_>> = BTreeMap::new();
+        let mut orders: BTreeMap<&str, OrderCalls<'_>> = BTreeMap::new();
         for call in calls.iter().filter(|it| it.ask.step != Step::Last) {
             orders.entry(&call.ask.order).or_default().0.push(call);
         }
@@ -165,9 +165,9 @@ fn check_end(bookings: &[Settled], sold_seats: &[u32]) -> Result<(), String> {
 }
 
 #[derive(Default)]
-struct Order<'a>(Vec<&'a Call>);
+struct OrderCalls<'a>(Vec<&'a Call>);
 
-impl<'a> Order<'a> {
+impl<'a> OrderCalls<'a> {
     fn answers(&self) -> impl Iterator<Item = (&'a Call, &'a Shown)> {
         self.0.iter().filter_map(|&call| Some((call, shown(call)?)))
     }

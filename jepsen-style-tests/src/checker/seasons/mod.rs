@@ -22,7 +22,7 @@ pub enum Ask {
 
 /// A season ticket or a single one, as the cluster and the provider have it.
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub struct Order {
+pub struct ObservedOrder {
     pub lead: String,
     /// The number of dates that it is for.
     pub size: usize,
@@ -44,9 +44,9 @@ pub struct Date {
 }
 
 /// Returns what is wrong with the orders of one season.
-pub fn faults_of(orders: &[Order]) -> Vec<String> {
+pub fn faults_of(orders: &[ObservedOrder]) -> Vec<String> {
     let (mut found, mut taken) = (Vec::new(), BTreeSet::new());
-    for Order { lead, size, is_acknowledged, balance, dates } in orders {
+    for ObservedOrder { lead, size, is_acknowledged, balance, dates } in orders {
         let sold = Vec::from_iter(dates.iter().filter(|it| it.was_sold));
         if sold.len() != *size && (*is_acknowledged || !sold.is_empty()) {
             found.push(format!("P11: {} of the {size} dates of {lead} are sold", sold.len()));
@@ -71,7 +71,11 @@ pub fn faults_of(orders: &[Order]) -> Vec<String> {
     found
 }
 
-pub fn check(calls: &[Call<Ask, Vec<Order>>], _: &FaultLog, cases: &mut Cases) -> Vec<Violation> {
+pub fn check(
+    calls: &[Call<Ask, Vec<ObservedOrder>>],
+    _: &FaultLog,
+    cases: &mut Cases,
+) -> Vec<Violation> {
     let mut found = Vec::new();
     for call in calls.iter().filter(|it| matches!(it.ask, Ask::Sale)) {
         let faults = match &call.end {
@@ -99,21 +103,24 @@ mod tests {
             is_paying: false,
             share: 40,
         };
-        let whole = || Order {
+        let whole = || ObservedOrder {
             size: 2,
             balance: 80,
             dates: vec![date("a"), date("b")],
-            ..Order::default()
+            ..ObservedOrder::default()
         };
         assert_eq!(faults_of(&[whole()]), [""; 0]);
         for (orders, words) in [
-            (vec![Order { size: 3, ..whole() }], "2 of the 3"),
-            (vec![Order { size: 2, is_acknowledged: true, ..Order::default() }], "0 of the 2"),
-            (vec![Order { balance: 120, ..whole() }], "add up to 80"),
+            (vec![ObservedOrder { size: 3, ..whole() }], "2 of the 3"),
             (
-                vec![Order {
+                vec![ObservedOrder { size: 2, is_acknowledged: true, ..ObservedOrder::default() }],
+                "0 of the 2",
+            ),
+            (vec![ObservedOrder { balance: 120, ..whole() }], "add up to 80"),
+            (
+                vec![ObservedOrder {
                     dates: vec![Date { is_paying: true, ..Date::default() }],
-                    ..Order::default()
+                    ..ObservedOrder::default()
                 }],
                 "never ends",
             ),

@@ -17,7 +17,7 @@ use super::Services;
 use crate::checker::deadline::Way;
 use crate::checker::record::{Call, End};
 pub(super) use crate::checker::seasons::check;
-use crate::checker::seasons::{Ask, Date, Order, faults_of};
+use crate::checker::seasons::{Ask, Date, ObservedOrder, faults_of};
 use crate::workload::driver::{Caller, Driver, Failed, RunningWorkload, WorkloadEnv};
 use crate::workload::web::organiser::{Organiser, REPEAT_MAX, Request, list, text};
 
@@ -62,7 +62,7 @@ async fn send(caller: &Caller<Services>, who: &str, line: String, body: Value) -
     let answer = end.done().cloned();
     let call = Call {
         start_ns,
-        ..Call::new(who, Ask::Request(line), end.and_then(|_| Some(Vec::<Order>::new())))
+        ..Call::new(who, Ask::Request(line), end.and_then(|_| Some(Vec::<ObservedOrder>::new())))
     };
     // Only a single copy has a deadline.
     shared.record.ended(if copies == 1 { Call { way: Way::Http, ..call } } else { call });
@@ -84,7 +84,7 @@ async fn buy(
     send(caller, &who, format!("POST /bookings/{id}/payment"), payment).await.map(|_| id)
 }
 
-async fn sell(caller: &mut Caller<Services>) -> Result<Vec<Order>, String> {
+async fn sell(caller: &mut Caller<Services>) -> Result<Vec<ObservedOrder>, String> {
     let Services { web, foreign, .. } = caller.shared.state.clone();
     let organiser = Organiser::create(&web, &caller.name()).await?;
     let staff = |line: String, body| Request::new(&organiser.staff, line, body).done(&web);
@@ -155,8 +155,8 @@ async fn observe(
     events: &[EventId],
     cancelled: Option<EventId>,
     paid: &[String],
-) -> Result<Vec<Order>, Error> {
-    let acknowledged = Order { is_acknowledged: true, size: 1, ..Order::default() };
+) -> Result<Vec<ObservedOrder>, Error> {
+    let acknowledged = ObservedOrder { is_acknowledged: true, size: 1, ..ObservedOrder::default() };
     let mut orders = BTreeMap::from_iter(paid.iter().map(|it| (it.clone(), acknowledged.clone())));
     for &event in events {
         for booking in caller.client.orders(event, 0, 500).await?.value.items {
@@ -185,6 +185,6 @@ async fn observe(
     };
     Ok(orders
         .into_iter()
-        .map(|(lead, order)| Order { balance: balance(&lead), lead, ..order })
+        .map(|(lead, order)| ObservedOrder { balance: balance(&lead), lead, ..order })
         .collect())
 }

@@ -7,7 +7,7 @@ use serde_json::{Value, json};
 
 use super::Receivers;
 use crate::checker::deadline::Way;
-use crate::checker::delivery::owed::{DOOR, EVENT_NAME, MESSAGE, NEW_DATE, Op, Order};
+use crate::checker::delivery::owed::{DOOR, EVENT_NAME, MESSAGE, NEW_DATE, Op, TwoSeatOrder};
 use crate::checker::delivery::{Call, Entry, SHOP_TYPES};
 use crate::checker::record::End;
 use crate::workload::driver::Caller;
@@ -166,7 +166,7 @@ impl Sale<'_> {
         self.post(Op::Invite(email.clone()), path, json!({"email": email, "role": "door"})).await
     }
 
-    async fn hold(&mut self, by_shop: bool) -> Option<(Order, Value)> {
+    async fn hold(&mut self, by_shop: bool) -> Option<(TwoSeatOrder, Value)> {
         let (buyer, seats) = (self.address(), [self.seats.remove(0), self.seats.remove(0)]);
         let mut body = json!({"seatIds": seats, "buyer": {"email": buyer}});
         let request = if by_shop {
@@ -177,7 +177,7 @@ impl Sale<'_> {
             Request::new("", "POST /bookings", body)
         };
         let held = self.prepare(request).await?;
-        Some((Order { booking: text(&held["bookingId"]), buyer, by_shop }, held))
+        Some((TwoSeatOrder { booking: text(&held["bookingId"]), buyer, by_shop }, held))
     }
 
     /// Takes the steps of a shop's payment. [`Op::Stall`] leaves out the confirmation.

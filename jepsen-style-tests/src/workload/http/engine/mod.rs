@@ -92,13 +92,13 @@ impl Shared {
     async fn recover(&self) -> Result<usize, String> {
         let attempts = self.pages("attempts?open=true&limit=3", "attempts").await?;
         for it in &attempts {
-            Order::listed(self, it)
+            TrackedOrder::listed(self, it)
                 .finish(it["attempt"].as_u64().unwrap_or(0), it["intent"].as_str())
                 .await;
         }
         let refunds = self.pages("owed-refunds?limit=3", "refunds").await?;
         for it in &refunds {
-            Order::listed(self, it).settle(it).await;
+            TrackedOrder::listed(self, it).settle(it).await;
         }
         Ok(attempts.len() + refunds.len())
     }
@@ -152,7 +152,7 @@ impl Caller {
             shared.open().await.ok()?;
         }
         let (event, name) = (shared.events.last()?, format!("order-{}", self.name()));
-        let mut order = Order {
+        let mut order = TrackedOrder {
             shared: &shared,
             event: event.to_string(),
             name,
@@ -177,7 +177,7 @@ impl Caller {
         order.send(Step::Read, &read).await.map(drop)
     }
 
-    async fn hold(&mut self, order: &mut Order<'_>, seats: &[u32]) -> Option<()> {
+    async fn hold(&mut self, order: &mut TrackedOrder<'_>, seats: &[u32]) -> Option<()> {
         let labels: Value = seats.iter().copied().map(seat).collect();
         let body = json!({"customer": order.name, "reference": order.name, "seats": labels});
         let mut request = order.request(format!("POST /events/{}/holds", order.event), body);
@@ -208,7 +208,7 @@ impl Caller {
     }
 
     /// Returns `None` unless a charge was confirmed.
-    async fn pay(&mut self, order: &mut Order<'_>, amount: u64) -> Option<()> {
+    async fn pay(&mut self, order: &mut TrackedOrder<'_>, amount: u64) -> Option<()> {
         let bank = &order.shared.state.bank;
         for _ in 0..ATTEMPTS_MAX {
             let begun = order
@@ -242,7 +242,7 @@ impl Caller {
         None
     }
 
-    async fn refund(&mut self, order: &mut Order<'_>) {
+    async fn refund(&mut self, order: &mut TrackedOrder<'_>) {
         let part = (Step::RefundPart, 0.4, json!({"reason": "bad view", "amountMinor": PART}));
         for (step, share, body) in [part, (Step::Refund, 0.7, json!({"reason": "can't come"}))] {
             if self.random.random_bool(share)
@@ -259,7 +259,7 @@ impl Caller {
     /// Does not call [`Engine::recover`], which would also close the attempts of other workloads.
     async fn sell_by_client(
         &mut self,
-        order: &Order<'_>,
+        order: &TrackedOrder<'_>,
         event: EventId,
         seats: Vec<u32>,
     ) -> Option<()> {
@@ -291,7 +291,7 @@ impl Caller {
 }
 
 /// A shop's knowledge of one order.
-struct Order<'a> {
+struct TrackedOrder<'a> {
     shared: &'a Shared,
     event: String,
     name: String,
@@ -300,7 +300,7 @@ struct Order<'a> {
     sent: Vec<(Step, Request)>,
 }
 
-impl<'a> Order<'a> {
+impl<'a> TrackedOrder<'a> {
     fn listed(shared: &'a Shared, item: &Value) -> Self {
         let [event, name, booking] =
             ["eventId", "reference", "bookingId"].map(|it| text(&item[it]));
