@@ -29,7 +29,7 @@ COMPARISON = --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGE
 # Many tests wait for processes and timers, so it takes two for each core to keep the cores busy.
 TEST_THREADS ?= $(shell echo $$((2 * $$(nproc))))
 # The features that tests ask for. With them, all targets share what one of them has compiled. They name
-# no package: `rowlock-cluster/…` would select that crate's dev-dependency on itself, which a build ignores.
+# no package: `rowlock-cluster-backup/…` would select that crate's dev-dependency on itself, which a build ignores.
 TEST_FEATURES = --features fault-injection,testing
 # The variables of `cargo clippy -- -Dwarnings`. With them, `cargo doc` does not check each crate again.
 AS_CLIPPY = RUSTC_WORKSPACE_WRAPPER="$$(rustc --print sysroot)/bin/clippy-driver" CLIPPY_ARGS=-Dwarnings__CLIPPY_HACKERY__
@@ -39,7 +39,7 @@ up: build
 
 build:
 	.ci/tools/install build
-	cargo build --locked $(PROGRAMS) -p rowlock-workspace-hack -p rowlock-raft-store $(TEST_FEATURES)
+	cargo build --locked $(PROGRAMS) -p rowlock-workspace-hack -p rowlock-raft-store -p rowlock-cluster-backup $(TEST_FEATURES)
 
 # Needs nothing that `make up` does not need. A library is tested if its language is installed, and always in test-system.
 test:

@@ -116,12 +116,12 @@
 
 pub mod backup;
 mod base;
-mod group;
+pub mod group;
 mod grpc;
 mod health;
 mod membership;
 mod monitoring;
-mod net;
+pub mod net;
 pub mod run;
 
 pub use self::base::{BUILD, args, clock, config, log};

@@ -3,36 +3,35 @@
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, bail, ensure};
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
 use tonic::Code;
 
-use crate::admin;
-use crate::admin::majority::named;
-use crate::admin::status::Known;
-use crate::context::Context;
+use crate::majority::named;
+use crate::status::Known;
 
 const PAUSE: Duration = Duration::from_millis(250);
 /// Time for the node to load its store.
 const START_WAIT_MAX: Duration = Duration::from_secs(120);
 
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct Args {
+pub struct Args {
     /// The node's id, as `rowctl node list` shows it.
-    pub(crate) node: u64,
+    pub node: u64,
     /// Do not ask for confirmation. Required without a terminal.
     #[arg(long, short)]
     yes: bool,
 }
 
 /// Returns once the node runs on its store again.
-pub(crate) async fn run(args: &Args, context: &Context) -> anyhow::Result<()> {
+pub async fn run(args: &Args, context: &Context) -> anyhow::Result<()> {
     let node = args.node;
-    let map = admin::map(&context.endpoints()?).await?;
+    let map = crate::map(&context.endpoints()?).await?;
     let entry = map.nodes.iter().find(|entry| entry.node == node);
     let addr =
         &entry.with_context(|| format!("there is no node {node}: see `rowctl node list`"))?.addr;
 
-    let statuses = admin::statuses(&map).await;
+    let statuses = crate::statuses(&map).await;
     let Some(Some(status)) = statuses.get(&node) else {
         bail!("node {node} does not answer: start it first")
     };
@@ -50,13 +49,13 @@ pub(crate) async fn run(args: &Args, context: &Context) -> anyhow::Result<()> {
     confirm(args, context, suspension, &silent)?;
 
     let request = v1::AcceptLossRequest { node };
-    admin::repair(addr).await?.accept_loss(request).await.map_err(admin::status_error)?;
+    crate::repair(addr).await?.accept_loss(request).await.map_err(crate::status_error)?;
 
     let _starting = context.reporter.spinner("opening the store");
     let deadline = Instant::now() + START_WAIT_MAX;
     loop {
         tokio::time::sleep(PAUSE).await;
-        match admin::status(addr).await.map(|status| status.suspension) {
+        match crate::status(addr).await.map(|status| status.suspension) {
             Ok(None) => return Ok(()),
             Ok(Some(again)) => bail!(
                 "node {node} has stopped again, because {}. Run `rowctl doctor`",
@@ -82,12 +81,12 @@ async fn survey_all(
             continue;
         }
 
-        match admin::backup(&entry.addr).await?.survey(v1::SurveyRequest {}).await {
+        match crate::backup(&entry.addr).await?.survey(v1::SurveyRequest {}).await {
             Ok(survey) => surveys.push(survey.into_inner()),
             // Its store can't be opened.
             Err(status) if status.code() == Code::FailedPrecondition => {}
             Err(status) => {
-                return Err(admin::status_error(status)
+                return Err(crate::status_error(status)
                     .context(format!("read the store of node {}", entry.node)));
             }
         }
@@ -96,7 +95,11 @@ async fn survey_all(
 }
 
 /// Refuses to give a shard its majority back while a node that is still in doubt has more of it than all who would vote.
-fn check_order(node: u64, map: &v1::ClusterMap, surveys: &[v1::SurveyReply]) -> anyhow::Result<()> {
+pub fn check_order(
+    node: u64,
+    map: &v1::ClusterMap,
+    surveys: &[v1::SurveyReply],
+) -> anyhow::Result<()> {
     for shard in &map.shards {
         let mut voters = Vec::new();
         let mut in_doubt = Vec::new();
@@ -161,36 +164,4 @@ fn confirm(
         );
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Accepts a node of three, each with the index at which its log ends and whether it is in doubt.
-    fn accept(node: u64, nodes: [(u64, bool); 3]) -> anyhow::Result<()> {
-        let shard =
-            v1::ShardEntry { replicas: vec![v1::ReplicaEntry::default(); 3], ..Default::default() };
-        let surveys = (1..).zip(nodes).map(|(node, (index, is_in_doubt))| v1::SurveyReply {
-            node,
-            doubt: if is_in_doubt { "short" } else { "" }.to_owned(),
-            replicas: vec![v1::SurvivingReplica { index, ..Default::default() }],
-            ..Default::default()
-        });
-        check_order(
-            node,
-            &v1::ClusterMap { shards: vec![shard], ..Default::default() },
-            &surveys.collect::<Vec<_>>(),
-        )
-    }
-
-    #[test]
-    fn p3_majority_is_not_restored_without_the_node_that_has_most() {
-        accept(1, [(5, true), (5, true), (8, true)]).unwrap();
-        accept(3, [(5, false), (5, true), (8, true)]).unwrap();
-        accept(2, [(8, false), (5, true), (8, true)]).unwrap();
-
-        let refused = accept(2, [(5, false), (5, true), (8, true)]).unwrap_err().to_string();
-        assert!(refused.contains("accept-loss 3` first"), "{refused}");
-    }
 }

@@ -5,15 +5,14 @@ use std::str::FromStr;
 use anyhow::{Context as _, bail};
 use jiff::Timestamp;
 use rowlock_client::types::{self, BookingState, ErrorCode, EventId};
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::ids::{BookingId, BookingReference, TicketId};
 use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
 
-use crate::context::Context;
-
 /// Any name of a booking that a customer, a log or a ticket may have.
 #[derive(Clone, Copy, Debug)]
-pub(crate) enum Name {
+pub enum Name {
     Id(BookingId),
     Reference(BookingReference),
     Ticket(TicketId),
@@ -33,53 +32,53 @@ impl FromStr for Name {
 
 /// Amounts are in minor units of `currency`.
 #[derive(Debug, Serialize)]
-pub(crate) struct Summary {
-    pub(crate) id: String,
-    pub(crate) reference: String,
-    pub(crate) state: &'static str,
-    pub(crate) user: String,
-    pub(crate) total_minor: u64,
-    pub(crate) currency: String,
-    pub(crate) created: Timestamp,
+pub struct Summary {
+    pub id: String,
+    pub reference: String,
+    pub state: &'static str,
+    pub user: String,
+    pub total_minor: u64,
+    pub currency: String,
+    pub created: Timestamp,
     /// The end of a hold, or the deadline of its payment.
-    pub(crate) expires: Option<Timestamp>,
+    pub expires: Option<Timestamp>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Booking {
+pub struct Booking {
     #[serde(flatten)]
-    pub(crate) summary: Summary,
-    pub(crate) event: String,
-    pub(crate) event_name: String,
-    pub(crate) shard: u32,
-    pub(crate) confirmed: Option<Timestamp>,
+    pub summary: Summary,
+    pub event: String,
+    pub event_name: String,
+    pub shard: u32,
+    pub confirmed: Option<Timestamp>,
     /// The last payment at the provider.
-    pub(crate) payment: Option<String>,
-    pub(crate) payment_attempts: u32,
-    pub(crate) decline_reason: Option<String>,
-    pub(crate) places: Vec<Place>,
-    pub(crate) refunds: Vec<Refund>,
+    pub payment: Option<String>,
+    pub payment_attempts: u32,
+    pub decline_reason: Option<String>,
+    pub places: Vec<Place>,
+    pub refunds: Vec<Refund>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Place {
-    pub(crate) label: String,
-    pub(crate) price_minor: u64,
+pub struct Place {
+    pub label: String,
+    pub price_minor: u64,
     /// Set if the ticket was passed on.
-    pub(crate) holder: Option<String>,
-    pub(crate) admitted: Option<Timestamp>,
-    pub(crate) void: bool,
+    pub holder: Option<String>,
+    pub admitted: Option<Timestamp>,
+    pub void: bool,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Refund {
-    pub(crate) amount_minor: u64,
-    pub(crate) decided: Timestamp,
-    pub(crate) paid: bool,
-    pub(crate) reason: String,
+pub struct Refund {
+    pub amount_minor: u64,
+    pub decided: Timestamp,
+    pub paid: bool,
+    pub reason: String,
 }
 
-pub(crate) async fn show(context: &Context, name: Name) -> anyhow::Result<Booking> {
+pub async fn show(context: &Context, name: Name) -> anyhow::Result<Booking> {
     const NOT_FOUND: &str =
         "this cluster has no such booking. An unpaid hold is deleted a day after its end";
     let client = context.connect().await?;
@@ -118,7 +117,7 @@ pub(crate) async fn show(context: &Context, name: Name) -> anyhow::Result<Bookin
 }
 
 /// Returns an event's bookings, oldest first.
-pub(crate) async fn list(
+pub async fn list(
     context: &Context,
     event: EventId,
     only_held: bool,

@@ -2,37 +2,35 @@
 
 use anyhow::Context as _;
 use jiff::Timestamp;
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
 use serde::Serialize;
 
-use crate::admin;
-use crate::context::Context;
-
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Node {
-    pub(crate) id: u64,
-    pub(crate) addr: String,
+pub struct Node {
+    pub id: u64,
+    pub addr: String,
     /// The wall clock.
-    pub(crate) time: Option<String>,
-    pub(crate) checked: Option<bool>,
+    pub time: Option<String>,
+    pub checked: Option<bool>,
     /// Seconds by which the clocks of a majority jumped ahead.
-    pub(crate) jump_seconds: Option<u64>,
+    pub jump_seconds: Option<u64>,
     /// True if the operator's confirmation was needed, and accepted.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) accepted: Option<bool>,
+    pub accepted: Option<bool>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) error: Option<String>,
+    pub error: Option<String>,
 }
 
 impl Node {
-    pub(crate) fn is_sound(&self) -> bool {
+    pub fn is_sound(&self) -> bool {
         self.error.is_none() && (self.accepted.is_some() || self.jump_seconds == Some(0))
     }
 }
 
 /// Returns every node's clock. With `time`, in microseconds since 1970, the nodes accept that time first.
-pub(crate) async fn read(context: &Context, time: Option<u64>) -> anyhow::Result<Vec<Node>> {
-    let map = admin::map(&context.endpoints()?).await?;
+pub async fn read(context: &Context, time: Option<u64>) -> anyhow::Result<Vec<Node>> {
+    let map = crate::map(&context.endpoints()?).await?;
     let asked = map.nodes.iter().map(|entry| async move {
         let mut node = Node { id: entry.node, addr: entry.addr.clone(), ..Node::default() };
         node.error = ask(&mut node, time).await.err().map(|error| format!("{error:#}"));
@@ -42,15 +40,15 @@ pub(crate) async fn read(context: &Context, time: Option<u64>) -> anyhow::Result
 }
 
 async fn ask(node: &mut Node, accept: Option<u64>) -> anyhow::Result<()> {
-    let mut client = admin::node(&node.addr).await?;
+    let mut client = crate::node(&node.addr).await?;
     if let Some(unix_us) = accept {
         let accepted = client.accept_time(v1::AcceptTimeRequest { unix_us }).await;
         let accepted = accepted.map_err(|status| anyhow::anyhow!(status.message().to_owned()));
         node.accepted = Some(accepted.context("accept the time")?.into_inner().accepted);
     }
-    let status = admin::status(&node.addr).await?;
+    let status = crate::status(&node.addr).await?;
     let unix_us =
-        client.clock(v1::ClockRequest {}).await.map_err(admin::status_error)?.into_inner().unix_us;
+        client.clock(v1::ClockRequest {}).await.map_err(crate::status_error)?.into_inner().unix_us;
     let time =
         i64::try_from(unix_us / 1_000_000).ok().and_then(|it| Timestamp::from_second(it).ok());
     node.time = time.map(|time| time.to_string());

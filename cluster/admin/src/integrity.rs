@@ -4,8 +4,6 @@ use futures_util::future::join_all;
 use rowlock_proto::v1;
 use tonic::Code;
 
-use crate::admin;
-
 pub const DAMAGED: &str = "replica-damaged";
 pub const DIFFER: &str = "replicas-differ";
 pub const IN_DOUBT: &str = "store-in-doubt";
@@ -16,8 +14,8 @@ pub const FORKED: &str = "history-forked";
 pub async fn check_now(nodes: &[v1::NodeEntry]) -> Vec<String> {
     let checks = nodes.iter().map(|node| async move {
         // A node that hangs accepts connections, and a check may take long.
-        admin::status(&node.addr).await.ok()?;
-        let mut repair = admin::repair(&node.addr).await.ok()?;
+        crate::status(&node.addr).await.ok()?;
+        let mut repair = crate::repair(&node.addr).await.ok()?;
         let status = repair.check(v1::CheckRequest {}).await.err()?;
         (status.code() == Code::Aborted)
             .then(|| format!("node {} could not check its store: {}", node.node, status.message()))
@@ -27,7 +25,7 @@ pub async fn check_now(nodes: &[v1::NodeEntry]) -> Vec<String> {
 
 /// Returns a line for each alarm about the nodes' data.
 pub async fn findings(nodes: &[v1::NodeEntry]) -> Vec<String> {
-    let statuses = join_all(nodes.iter().map(|node| admin::status(&node.addr))).await;
+    let statuses = join_all(nodes.iter().map(|node| crate::status(&node.addr))).await;
     let mut lines = Vec::new();
     for status in statuses.into_iter().flatten() {
         let alarms = status

@@ -2,24 +2,23 @@
 
 use std::collections::BTreeSet;
 
+use rowlock_cluster_base::context::Context;
 use rowlock_registry::{Kind, Record, Stored};
 use serde::Serialize;
-
-use crate::context::Context;
 
 const ATTEMPTS_MAX: u32 = 10;
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Keys {
-    pub(crate) keys: Vec<Key>,
+pub struct Keys {
+    pub keys: Vec<Key>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Key {
-    pub(crate) kind: Kind,
-    pub(crate) id: String,
+pub struct Key {
+    pub kind: Kind,
+    pub id: String,
     /// `signing`, `accepted`, `restored` or `missing`.
-    pub(crate) state: &'static str,
+    pub state: &'static str,
 }
 
 impl Keys {
@@ -48,12 +47,12 @@ impl Keys {
     }
 }
 
-pub(crate) async fn list(context: &Context) -> anyhow::Result<Keys> {
+pub async fn list(context: &Context) -> anyhow::Result<Keys> {
     Ok(Keys::of(&Stored::read(&context.connect().await?).await?.record))
 }
 
 /// Retires all of these keys or none, and returns those that are left.
-pub(crate) async fn retire(context: &Context, ids: &[String], yes: bool) -> anyhow::Result<Keys> {
+pub async fn retire(context: &Context, ids: &[String], yes: bool) -> anyhow::Result<Keys> {
     let client = context.connect().await?;
     for attempt in 0..ATTEMPTS_MAX {
         let stored = Stored::read(&client).await?;

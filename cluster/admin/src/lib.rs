@@ -2,28 +2,28 @@
 //!
 //! This file owns the calls to single nodes, which a routing client must not make.
 
-pub(crate) mod accept_loss;
-pub(crate) mod bookings;
+pub mod accept_loss;
+pub mod bookings;
 pub mod certs;
-pub(crate) mod clock;
-pub(crate) mod diagnosis;
+pub mod clock;
+pub mod diagnosis;
 pub mod integrity;
-pub(crate) mod keys;
-pub(crate) mod log;
-pub(crate) mod log_level;
-pub(crate) mod lost_sales;
-pub(crate) mod maintenance;
+pub mod keys;
+pub mod log;
+pub mod log_level;
+pub mod lost_sales;
+pub mod maintenance;
 pub mod majority;
 pub mod members;
-pub(crate) mod nodes;
+pub mod nodes;
 pub mod rebalance;
-pub(crate) mod repair;
-pub(crate) mod shards;
-mod shares;
-pub(crate) mod status;
+pub mod repair;
+pub mod shards;
+pub mod shares;
+pub mod status;
 pub mod token;
 pub mod upgrade;
-pub(crate) mod verify;
+pub mod verify;
 
 use std::collections::BTreeMap;
 use std::error::Error as _;
@@ -33,6 +33,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use futures_util::future::join_all;
 use rowlock_client::{Client, Config};
+use rowlock_cluster_base::context::WITHOUT_TLS;
 use rowlock_proto::failure::Failure;
 use rowlock_proto::v1;
 use rowlock_proto::v1::backup_client::BackupClient;
@@ -46,8 +47,6 @@ use rowlock_proto::v1::repair_client::RepairClient;
 use rowlock_tls::Tls;
 use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
-
-use crate::context::WITHOUT_TLS;
 
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(1);
 /// For answers that a node has at hand. A node that hangs still accepts connections.
@@ -87,7 +86,7 @@ async fn channel(addr: &str, timeout: Duration) -> anyhow::Result<Channel> {
 }
 
 /// Connects a routing client whose calls give up after `timeout`.
-pub(crate) async fn client(endpoints: Vec<String>, timeout: Duration) -> anyhow::Result<Client> {
+pub async fn client(endpoints: Vec<String>, timeout: Duration) -> anyhow::Result<Client> {
     let config = Config { endpoints, call_timeout: timeout, connect_timeout: timeout };
     Ok(Client::connect_with(config, TLS.get().cloned()).await?)
 }

@@ -20,22 +20,21 @@
 //!
 //! No promise binds an earlier release, a silent non-voter, or a replica that is created during an unfinished skip.
 
-pub(crate) mod rebuild;
+pub mod rebuild;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use futures_util::future::join_all;
 use jiff::Timestamp;
 use rowlock_client::types::{RequestKey, UserId};
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
 use serde::Serialize;
 use tonic::Code;
 
-use crate::admin;
-use crate::admin::majority::{has_begun, named};
-use crate::context::Context;
+use crate::majority::{has_begun, named};
 
 /// Reads entries from `node`, or from the replica that is furthest along.
-pub(crate) async fn read(
+pub async fn read(
     context: &Context,
     shard: u32,
     from: Option<u64>,
@@ -43,7 +42,7 @@ pub(crate) async fn read(
     node: Option<u64>,
     details: bool,
 ) -> anyhow::Result<Vec<Entry>> {
-    let map = admin::map(&context.endpoints()?).await?;
+    let map = crate::map(&context.endpoints()?).await?;
     let (replicas, silent): (Vec<_>, Vec<_>) =
         ask(&map, shard, node).await?.replicas.into_iter().partition(Result::is_ok);
     let mut silent = silent.into_iter().filter_map(Result::err);
@@ -67,13 +66,13 @@ pub(crate) async fn read(
         details,
         truncated: false,
     };
-    let mut client = admin::repair(&replica.addr).await?;
-    let found = client.read_log(request).await.map_err(admin::status_error)?.into_inner();
+    let mut client = crate::repair(&replica.addr).await?;
+    let found = client.read_log(request).await.map_err(crate::status_error)?.into_inner();
     Ok(found.entries.into_iter().map(Entry::of).collect())
 }
 
 /// Reads the entries that later leaders have replaced on `node`.
-pub(crate) async fn read_truncated(
+pub async fn read_truncated(
     context: &Context,
     node: u64,
     shard: u32,
@@ -81,17 +80,17 @@ pub(crate) async fn read_truncated(
     count: u32,
     details: bool,
 ) -> anyhow::Result<Vec<Entry>> {
-    let map = admin::map(&context.endpoints()?).await?;
+    let map = crate::map(&context.endpoints()?).await?;
     let entry = map.nodes.iter().find(|entry| entry.node == node);
     let addr =
         &entry.with_context(|| format!("there is no node {node}: see `rowctl node list`"))?.addr;
 
     let request = v1::ReadLogRequest { shard, from, count, details, truncated: true };
-    let found = admin::repair(addr)
+    let found = crate::repair(addr)
         .await?
         .read_log(request)
         .await
-        .map_err(admin::status_error)?
+        .map_err(crate::status_error)?
         .into_inner();
     ensure!(
         found.truncated,
@@ -101,13 +100,13 @@ pub(crate) async fn read_truncated(
 }
 
 /// Empties an entry in every replica of its shard.
-pub(crate) async fn skip(
+pub async fn skip(
     context: &Context,
     shard: u32,
     index: u64,
     accept_loss: bool,
 ) -> anyhow::Result<Skipped> {
-    let map = admin::map(&context.endpoints()?).await?;
+    let map = crate::map(&context.endpoints()?).await?;
     let Answers { replicas, silent_others } = ask(&map, shard, None).await?;
     let replicas: anyhow::Result<Vec<_>> = replicas.into_iter().collect();
     let mut replicas = replicas.context(
@@ -130,7 +129,7 @@ pub(crate) async fn skip(
         })?;
     }
     for replica in &replicas {
-        let mut node = admin::repair(&replica.addr).await?;
+        let mut node = crate::repair(&replica.addr).await?;
         let emptied = node.empty_entry(v1::EmptyEntryRequest { shard, index }).await;
         let what = || {
             format!(
@@ -138,7 +137,7 @@ pub(crate) async fn skip(
                 replica.node
             )
         };
-        emptied.map_err(admin::status_error).with_context(what)?;
+        emptied.map_err(crate::status_error).with_context(what)?;
     }
     Ok(Skipped { shard, index, nodes })
 }
@@ -149,7 +148,7 @@ async fn prepare(
     request: v1::PrepareSkipRequest,
 ) -> anyhow::Result<()> {
     let accept_loss = request.accept_loss;
-    let mut node = admin::repair(&replica.addr).await?;
+    let mut node = crate::repair(&replica.addr).await?;
     match node.prepare_skip(request).await {
         Err(status) if status.code() == Code::Unimplemented && accept_loss => {
             context.reporter.note(&format!(
@@ -159,24 +158,25 @@ async fn prepare(
             ));
             Ok(())
         }
-        reply => reply.map(drop).map_err(admin::status_error),
+        reply => reply.map(drop).map_err(crate::status_error),
     }
 }
 
-#[derive(Serialize)]
-pub(crate) struct Skipped {
-    pub(crate) shard: u32,
-    pub(crate) index: u64,
+#[derive(Debug, Serialize)]
+pub struct Skipped {
+    pub shard: u32,
+    pub index: u64,
     /// To be started again.
-    pub(crate) nodes: Vec<u64>,
+    pub nodes: Vec<u64>,
 }
 
-struct Replica {
-    node: u64,
-    addr: String,
+#[derive(Debug)]
+pub struct Replica {
+    pub node: u64,
+    pub addr: String,
     /// False for a replica that is joining or leaving.
-    votes: bool,
-    status: v1::ReplicaStatus,
+    pub votes: bool,
+    pub status: v1::ReplicaStatus,
 }
 
 impl Replica {
@@ -199,16 +199,16 @@ impl Replica {
 }
 
 /// The nodes' answers about one shard.
-#[derive(Default)]
-struct Answers {
+#[derive(Debug, Default)]
+pub struct Answers {
     /// Has an error for each voter that is silent or lacks the shard.
-    replicas: Vec<anyhow::Result<Replica>>,
+    pub replicas: Vec<anyhow::Result<Replica>>,
     /// Silent nodes that are not voters. Each may have a replica that is joining or leaving.
-    silent_others: Vec<u64>,
+    pub silent_others: Vec<u64>,
 }
 
 impl Answers {
-    fn add(
+    pub fn add(
         &mut self,
         map: &v1::ClusterMap,
         entry: &v1::ShardEntry,
@@ -245,7 +245,7 @@ async fn ask(map: &v1::ClusterMap, shard: u32, only: Option<u64>) -> anyhow::Res
     let voters = || entry.replicas.iter().map(|it| it.node);
     let others = map.nodes.iter().map(|it| it.node).filter(|&node| voters().all(|it| it != node));
     let nodes = voters().chain(others).filter(|&node| only.is_none_or(|only| node == only));
-    let asked = nodes.map(|node| async move { (node, admin::status(addr_of(map, node)).await) });
+    let asked = nodes.map(|node| async move { (node, crate::status(addr_of(map, node)).await) });
     let mut answers = Answers::default();
     for (node, reply) in join_all(asked).await {
         answers.add(map, entry, node, reply);
@@ -254,7 +254,7 @@ async fn ask(map: &v1::ClusterMap, shard: u32, only: Option<u64>) -> anyhow::Res
 }
 
 /// Refuses an entry that does not halt a majority, or that a node has applied or may have applied.
-fn check(
+pub fn check(
     replicas: &[Replica],
     silent: &[u64],
     shard: u32,
@@ -298,25 +298,25 @@ fn check(
     Ok(())
 }
 
-#[derive(Serialize)]
-pub(crate) struct Entry {
-    pub(crate) term: u64,
-    pub(crate) index: u64,
-    pub(crate) kind: String,
+#[derive(Debug, Serialize)]
+pub struct Entry {
+    pub term: u64,
+    pub index: u64,
+    pub kind: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) time: Option<Timestamp>,
+    pub time: Option<Timestamp>,
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub(crate) error: String,
-    pub(crate) commands: Vec<Command>,
+    pub error: String,
+    pub commands: Vec<Command>,
 }
 
-#[derive(Serialize)]
-pub(crate) struct Command {
-    pub(crate) name: String,
-    pub(crate) user: Option<String>,
-    pub(crate) key: Option<String>,
+#[derive(Debug, Serialize)]
+pub struct Command {
+    pub name: String,
+    pub user: Option<String>,
+    pub key: Option<String>,
     #[serde(skip_serializing_if = "String::is_empty")]
-    pub(crate) details: String,
+    pub details: String,
 }
 
 impl Entry {
@@ -331,114 +331,5 @@ impl Entry {
             details: command.details,
         });
         Self { term, index, kind, time, error, commands: commands.collect() }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    pub(super) fn replica(node: u64, role: &str, applied_index: u64) -> Replica {
-        let status = v1::ReplicaStatus {
-            role: role.to_owned(),
-            applied_index,
-            last_log_index: applied_index,
-            unapplied_from: applied_index + 1,
-            halted_index: (role == "halted").then_some(applied_index + 1),
-            ..v1::ReplicaStatus::default()
-        };
-        Replica { node, addr: String::new(), votes: true, status }
-    }
-
-    fn check_needs_accepted_loss(third: Replica, reason: &str) {
-        let replicas = [replica(1, "halted", 8), replica(2, "halted", 8), third];
-        let refused = check(&replicas, &[], 0, 9, false).unwrap_err().to_string();
-        for part in ["node 3 may have applied", reason, "--accept-loss"] {
-            assert!(refused.contains(part), "{refused}");
-        }
-        check(&replicas, &[], 0, 9, true).unwrap();
-    }
-
-    #[test]
-    fn p3_skip_with_a_replica_of_an_earlier_release_needs_accepted_loss() {
-        for (role, votes) in [("halted", true), ("follower", true), ("learner", false)] {
-            let mut earlier = Replica { votes, ..replica(3, role, 8) };
-            earlier.status.unapplied_from = 0;
-            check_needs_accepted_loss(earlier, "earlier release");
-        }
-    }
-
-    #[test]
-    fn p3_skip_with_a_crashed_or_empty_replica_needs_accepted_loss_even_if_it_has_no_vote() {
-        for votes in [true, false] {
-            let mut crashed = Replica { votes, ..replica(3, "halted", 8) };
-            crashed.status.unapplied_from = 10;
-            check_needs_accepted_loss(crashed, "crash");
-            check_needs_accepted_loss(Replica { votes, ..replica(3, "learner", 0) }, "disk");
-        }
-    }
-
-    #[test]
-    fn p3_skip_with_a_silent_non_voter_needs_accepted_loss() {
-        let learner = Replica { votes: false, ..replica(2, "learner", 8) };
-        let replicas = [replica(1, "halted", 8), learner];
-        check(&replicas, &[], 0, 9, false).unwrap();
-        let refused = check(&replicas, &[4], 0, 9, false).unwrap_err().to_string();
-        assert!(refused.contains("node 4 does not answer: start it"), "{refused}");
-        check(&replicas, &[4], 0, 9, true).unwrap();
-    }
-
-    #[test]
-    fn p3_node_is_left_out_only_if_it_has_no_vote_and_itself_reports_no_replica() {
-        let voter = v1::ReplicaEntry { node: 1, ..Default::default() };
-        let entry = v1::ShardEntry { replicas: vec![voter], ..Default::default() };
-        // Counts replicas, errors and other silent nodes.
-        let count = |node: u64, reply: Option<v1::StatusReply>| {
-            let mut answers = Answers::default();
-            answers.add(&v1::ClusterMap::default(), &entry, node, reply.context("no answer"));
-            let found = answers.replicas.iter().flatten().count();
-            [found, answers.replicas.len() - found, answers.silent_others.len()]
-        };
-        for (node, if_lacking, if_silent) in [(1, [0, 1, 0], [0, 1, 0]), (4, [0; 3], [0, 0, 1])] {
-            let lacking = || v1::StatusReply { node, ..Default::default() };
-            let having =
-                || v1::StatusReply { replicas: vec![v1::ReplicaStatus::default()], ..lacking() };
-            assert_eq!(count(node, Some(having())), [1, 0, 0]);
-            assert_eq!(count(node, Some(lacking())), if_lacking);
-            let other_node = v1::StatusReply { node: 9, ..having() };
-            let other_cluster = v1::StatusReply { cluster: vec![7_u8; 16].into(), ..having() };
-            for reply in [None, Some(other_node), Some(other_cluster)] {
-                assert_eq!(count(node, reply), if_silent);
-            }
-        }
-    }
-
-    #[test]
-    fn p3_entry_that_a_learner_has_applied_is_never_skipped() {
-        let learner = Replica { votes: false, ..replica(2, "learner", 9) };
-        let refused = check(&[replica(1, "halted", 8), learner], &[], 0, 9, true).unwrap_err();
-        assert!(refused.to_string().contains("rowctl shard rebuild 0"), "{refused}");
-    }
-
-    #[test]
-    fn entry_after_a_halt_outside_apply_is_not_skipped() {
-        let mut stopped = replica(1, "halted", 8);
-        stopped.status.halted_index = None;
-        let refused = check(&[stopped], &[], 0, 9, true).unwrap_err().to_string();
-        assert!(refused.contains("no replica of shard 0 is halted at entry 9"), "{refused}");
-    }
-
-    #[test]
-    fn only_an_entry_that_halts_the_shard_may_be_skipped() {
-        let halted = [replica(1, "halted", 8), replica(2, "halted", 8), replica(3, "follower", 7)];
-        assert!(check(&halted, &[], 0, 9, false).is_ok());
-        assert!(check(&halted, &[], 0, 10, false).is_err());
-        let one = [replica(1, "halted", 8), replica(2, "leader", 9)];
-        let refused = check(&one, &[], 0, 9, false).unwrap_err().to_string();
-        assert!(refused.contains("node 2 has applied entry 9"), "{refused}");
-        // These two were just started, and may have acknowledged the entry before.
-        let started = [replica(1, "halted", 8), replica(2, "leader", 5), replica(3, "follower", 5)];
-        let refused = check(&started, &[], 0, 9, false).unwrap_err().to_string();
-        assert!(refused.contains("2 of 3 replicas of shard 0 are not halted"), "{refused}");
     }
 }

@@ -1,35 +1,35 @@
 //! Reads and changes the log levels of running nodes.
 
 use futures_util::future::join_all;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::usage;
 use rowlock_proto::log::Filter;
 use rowlock_proto::v1;
 use serde::Serialize;
 
-use crate::admin;
-use crate::admin::diagnosis::{facts, printable};
-use crate::context::Context;
-use crate::error::usage;
+use crate::diagnosis::{facts, printable};
 
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Node {
-    pub(crate) id: u64,
-    pub(crate) filter: Option<String>,
-    pub(crate) configured: Option<String>,
-    pub(crate) seconds_left: Option<u64>,
+pub struct Node {
+    pub id: u64,
+    pub filter: Option<String>,
+    pub configured: Option<String>,
+    pub seconds_left: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) error: Option<String>,
+    pub error: Option<String>,
 }
 
 /// A new log level.
-pub(crate) struct Change {
+#[derive(Debug)]
+pub struct Change {
     /// `None`: the configured level.
-    pub(crate) filter: Option<Filter>,
+    pub filter: Option<Filter>,
     /// `None`: until the next restart.
-    pub(crate) seconds: Option<u64>,
+    pub seconds: Option<u64>,
 }
 
 /// Returns the levels of the nodes in `only`, or of all if it is empty, after making `change`.
-pub(crate) async fn apply(
+pub async fn apply(
     context: &Context,
     only: &[u64],
     change: Option<&Change>,
@@ -54,7 +54,7 @@ pub(crate) async fn apply(
 }
 
 async fn call(addr: &str, change: Option<&Change>) -> anyhow::Result<v1::LogLevel> {
-    let mut client = admin::diagnosis(addr).await?;
+    let mut client = crate::diagnosis(addr).await?;
     let Some(change) = change else {
         return Ok(client.get_log_level(v1::GetLogLevelRequest {}).await?.into_inner());
     };

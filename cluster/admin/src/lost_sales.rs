@@ -17,13 +17,12 @@ use rowlock_client::restores::LostSale;
 use rowlock_client::restores::LostSaleState::{self, Open, Refunded, Refunding, Resolved};
 use rowlock_client::types::ShardId;
 use rowlock_client::{CLUSTER, Client, Error};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::usage;
 use rowlock_proto::backup::RESTORE_CONSUMER;
 use rowlock_proto::lost_sales::NOTE_BYTES_MAX;
 use rowlock_proto::version::ClusterVersion;
 use tokio::time::Instant;
-
-use crate::context::Context;
-use crate::error::usage;
 
 /// The wait for refunds ends after this time without progress.
 const PROGRESS_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -31,15 +30,15 @@ const POLL: Duration = Duration::from_millis(250);
 
 /// Some or all entries of the list.
 #[derive(Debug)]
-pub(crate) struct List {
+pub struct List {
     client: Client,
     /// False while API servers may still add to it.
-    pub(crate) is_complete: bool,
-    pub(crate) sales: Vec<LostSale>,
+    pub is_complete: bool,
+    pub sales: Vec<LostSale>,
 }
 
 impl List {
-    pub(crate) async fn read(context: &Context) -> anyhow::Result<Self> {
+    pub async fn read(context: &Context) -> anyhow::Result<Self> {
         let client = context.connect().await?;
         ensure!(
             client.cluster_version(ShardId(0)).await? > ClusterVersion::V1,
@@ -52,7 +51,7 @@ impl List {
     }
 
     /// Asks the API servers to compare the provider's payments since a time with the bookings.
-    pub(crate) async fn search(mut self, since: jiff::Timestamp) -> anyhow::Result<Self> {
+    pub async fn search(mut self, since: jiff::Timestamp) -> anyhow::Result<Self> {
         let since_ms = since.as_millisecond().max(0);
         let now_ms = jiff::Timestamp::now().as_millisecond();
         if since_ms > now_ms {
@@ -70,7 +69,7 @@ impl List {
     }
 
     /// Keeps the named sales, or without names all that are not settled.
-    pub(crate) fn select(mut self, names: &[String]) -> anyhow::Result<Self> {
+    pub fn select(mut self, names: &[String]) -> anyhow::Result<Self> {
         let named = names
             .iter()
             .map(|it| find(&self.sales, it))
@@ -89,7 +88,7 @@ impl List {
             .collect()
     }
 
-    pub(crate) async fn decide(mut self, to: LostSaleState, note: &str) -> anyhow::Result<Self> {
+    pub async fn decide(mut self, to: LostSaleState, note: &str) -> anyhow::Result<Self> {
         if note.len() > NOTE_BYTES_MAX {
             usage!("--note must be at most {NOTE_BYTES_MAX} bytes long");
         }
@@ -128,7 +127,7 @@ impl List {
     }
 
     /// Asks for the refunds, and waits while API servers pay them.
-    pub(crate) async fn refund(self, context: &Context, yes: bool) -> anyhow::Result<Self> {
+    pub async fn refund(self, context: &Context, yes: bool) -> anyhow::Result<Self> {
         let due = self.due(Refunding)?;
         if !due.is_empty() {
             let warning = format!(
@@ -159,7 +158,7 @@ impl List {
 }
 
 /// Returns the number of the one sale with this payment, booking id or reference.
-fn find(sales: &[LostSale], name: &str) -> anyhow::Result<u32> {
+pub fn find(sales: &[LostSale], name: &str) -> anyhow::Result<u32> {
     let (id, reference) = (name.parse().ok(), name.parse().ok());
     let is_named = |it: &&LostSale| {
         it.payment == name || id == Some(it.booking) || reference == Some(it.booking.reference())
@@ -175,7 +174,7 @@ fn find(sales: &[LostSale], name: &str) -> anyhow::Result<u32> {
 }
 
 /// Returns false if the sale has this decision already, and fails if it has another.
-fn is_due(sale: &LostSale, to: LostSaleState) -> anyhow::Result<bool> {
+pub fn is_due(sale: &LostSale, to: LostSaleState) -> anyhow::Result<bool> {
     let payment = &sale.payment;
     match (sale.state, to) {
         (Open, Refunding | Resolved) | (Resolved, Open) => Ok(true),
@@ -187,36 +186,15 @@ fn is_due(sale: &LostSale, to: LostSaleState) -> anyhow::Result<bool> {
     }
 }
 
-pub(crate) fn amount(minor: u64, currency: &str) -> String {
+pub fn amount(minor: u64, currency: &str) -> String {
     format!("{} {currency}", money::format(minor, currency))
 }
 
 /// Returns the sum in each currency.
-fn total(sales: &[&LostSale]) -> String {
+pub fn total(sales: &[&LostSale]) -> String {
     let mut sums = BTreeMap::<&str, u64>::new();
     for sale in sales {
         *sums.entry(&sale.currency).or_default() += sale.amount;
     }
     Vec::from_iter(sums.into_iter().map(|(currency, sum)| amount(sum, currency))).join(" and ")
-}
-
-#[cfg(test)]
-mod tests {
-    use rowlock_client::types::BookingId;
-
-    use super::*;
-
-    #[test]
-    fn refund_excludes_other_decisions_and_a_repeat_changes_nothing() {
-        let open = LostSale::open("pi_1", BookingId(7), 500, "JPY", 0);
-        let due = |from| {
-            [Refunding, Resolved, Open].map(|to| is_due(&open.changed(from, "", 1), to).ok())
-        };
-        assert_eq!(due(Open), [Some(true), Some(true), Some(false)]);
-        assert_eq!(due(Resolved), [None, Some(false), Some(true)]);
-        assert_eq!([due(Refunding), due(Refunded)], [[Some(false), None, None]; 2]);
-        assert_eq!(due(LostSaleState::Booked), [None; 3]);
-        assert_eq!(total(&[&open, &open]), "1000 JPY");
-        assert!(find(&[open.clone(), open], &BookingId(7).to_string()).is_err());
-    }
 }

@@ -4,28 +4,27 @@ use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow, ensure};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::usage;
 use rowlock_proto::v1;
 use serde::Serialize;
 use tonic::{Code, Status};
 
-use crate::admin;
-use crate::admin::majority::named;
-use crate::admin::members::{View, wait};
-use crate::context::Context;
-use crate::error::usage;
+use crate::majority::named;
+use crate::members::{View, wait};
 
 /// Longer than a passing alarm of slowness, during which a node takes no leaderships.
 const TRANSFERS_WAIT_MAX: Duration = Duration::from_secs(60);
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Compacted {
-    pub(crate) node: u64,
-    pub(crate) bytes_before: u64,
-    pub(crate) bytes_after: u64,
+pub struct Compacted {
+    pub node: u64,
+    pub bytes_before: u64,
+    pub bytes_after: u64,
 }
 
 /// Moves all leaderships off a node until that is undone. The node itself keeps the drain and makes the transfers.
-pub(crate) async fn drain_leaders(
+pub async fn drain_leaders(
     context: &Context,
     node: u64,
     undo: bool,
@@ -41,7 +40,7 @@ pub(crate) async fn drain_leaders(
          drained. See rowctl node list",
         named("shard", &alone)
     );
-    let asked = admin::node(addr).await?.drain_leaders(v1::DrainLeadersRequest { undo }).await;
+    let asked = crate::node(addr).await?.drain_leaders(v1::DrainLeadersRequest { undo }).await;
     asked.map_err(|status| refusal(status, node, "drain its leaders"))?;
     if no_wait || (undo && !before.leaders_drained.contains(&node)) {
         return Ok(());
@@ -65,16 +64,16 @@ pub(crate) async fn drain_leaders(
 }
 
 /// Returns the shards of `node` that no other node could lead.
-fn without_other_leader(view: &View, node: u64) -> Vec<u32> {
+pub fn without_other_leader(view: &View, node: u64) -> Vec<u32> {
     let can_lead =
         |it: &u64| *it != node && view.up.contains(it) && !view.leaders_drained.contains(it);
     let is_alone = |voters: Vec<u64>| voters.contains(&node) && !voters.iter().any(can_lead);
     view.all().filter(|&shard| is_alone(view.voters(shard))).collect()
 }
 
-pub(crate) async fn compact(context: &Context, node: u64) -> anyhow::Result<Compacted> {
+pub async fn compact(context: &Context, node: u64) -> anyhow::Result<Compacted> {
     let view = View::read(&context.endpoints()?).await?;
-    let mut client = admin::node(address(&view, node)?).await?;
+    let mut client = crate::node(address(&view, node)?).await?;
     context.reporter.note(&format!("compacting the store of node {node}"));
     let asked = client.compact(v1::CompactRequest {}).await;
     let v1::CompactReply { bytes_before, bytes_after } =
@@ -83,12 +82,9 @@ pub(crate) async fn compact(context: &Context, node: u64) -> anyhow::Result<Comp
 }
 
 /// Returns the settings that a node runs with, by the names of their flags.
-pub(crate) async fn settings(
-    context: &Context,
-    node: u64,
-) -> anyhow::Result<BTreeMap<String, String>> {
+pub async fn settings(context: &Context, node: u64) -> anyhow::Result<BTreeMap<String, String>> {
     let view = View::read(&context.endpoints()?).await?;
-    let asked = admin::diagnosis(address(&view, node)?).await?.collect(v1::CollectRequest {}).await;
+    let asked = crate::diagnosis(address(&view, node)?).await?.collect(v1::CollectRequest {}).await;
     let reply = asked.map_err(|status| refusal(status, node, "report its settings"))?;
     Ok(reply.into_inner().settings.into_iter().map(|it| (it.name, it.value)).collect())
 }
@@ -101,32 +97,11 @@ fn address(view: &View, node: u64) -> anyhow::Result<&str> {
     addr.with_context(|| format!("node {node} ({}) does not answer: start it first", known.addr))
 }
 
-fn refusal(status: Status, node: u64, task: &str) -> anyhow::Error {
+pub fn refusal(status: Status, node: u64, task: &str) -> anyhow::Error {
     match status.code() {
         Code::Unimplemented => {
             anyhow!("node {node} runs an earlier release, which can't {task}: upgrade it first")
         }
-        _ => admin::status_error(status).context(format!("node {node} can't {task}")),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::admin::members::tests::view;
-
-    #[test]
-    fn drain_needs_another_voter_that_is_up_and_not_drained() {
-        let mut view = view();
-        view.leaders_drained.insert(2);
-        assert!(without_other_leader(&view, 1).is_empty());
-        view.up.remove(&3);
-        assert_eq!(without_other_leader(&view, 1), [0, 1], "node 4 is only a learner");
-    }
-
-    #[test]
-    fn node_without_the_call_is_told_to_upgrade() {
-        let error = refusal(Status::unimplemented(""), 2, "compact its store").to_string();
-        assert!(error.starts_with("node 2 runs an earlier release"), "{error}");
+        _ => crate::status_error(status).context(format!("node {node} can't {task}")),
     }
 }

@@ -4,12 +4,10 @@
 
 use std::collections::BTreeMap;
 
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::causes;
 use rowlock_proto::v1;
 use serde::Serialize;
-
-use crate::admin;
-use crate::context::Context;
-use crate::error::causes;
 
 /// Advice for an operator whose cluster has lost a majority.
 pub const WAY_OUT: &str = "If the missing nodes are stopped and still have their data, start them: nothing is lost. If they run, see `rowctl doctor`. \
@@ -57,8 +55,8 @@ pub fn lost(map: &v1::ClusterMap, known: &BTreeMap<u64, Option<v1::StatusReply>>
 
 /// Asks the cluster for its shards without a majority. Finds none if no node answers.
 pub async fn find(endpoints: &[String]) -> Vec<Lost> {
-    match admin::map(endpoints).await {
-        Ok(map) => lost(&map, &admin::statuses(&map).await),
+    match crate::map(endpoints).await {
+        Ok(map) => lost(&map, &crate::statuses(&map).await),
         Err(_) => Vec::new(),
     }
 }
@@ -89,67 +87,10 @@ pub fn advice(lost: &[Lost]) -> Option<String> {
 }
 
 /// Adds the way out to an error if the cluster has lost a majority, which makes most commands fail with a timeout.
-pub(crate) async fn explain(error: anyhow::Error, context: &Context) -> anyhow::Error {
+pub async fn explain(error: anyhow::Error, context: &Context) -> anyhow::Error {
     let lost = find(&context.endpoints().unwrap_or_default()).await;
     match advice(&lost) {
         Some(advice) => anyhow::anyhow!("{}\nrowctl: {advice}", causes(&error)),
         None => error,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[derive(Clone, Copy)]
-    enum Node {
-        Down,
-        Empty,
-        HasData,
-        /// Has data, and refuses the nodes that are empty.
-        Refuses,
-    }
-    use Node::{Down, Empty, HasData, Refuses};
-
-    /// Returns the summary for five nodes, with shard 0 on the first three and shard 1 on the last three.
-    fn check(nodes: [Node; 5]) -> Option<String> {
-        let entry = |shard, nodes: [u64; 3]| v1::ShardEntry {
-            shard,
-            replicas: nodes.map(|node| v1::ReplicaEntry { replica: node, node }).to_vec(),
-            leader_node: 0,
-        };
-        let shards = vec![entry(0, [1, 2, 3]), entry(1, [3, 4, 5])];
-        let map = v1::ClusterMap { shards, ..v1::ClusterMap::default() };
-        let empty = (1..).zip(nodes).filter(|(_, it)| matches!(it, Empty));
-        let empty: Vec<_> = empty
-            .map(|(node, _)| v1::RefusedNode { node, reason: String::new(), wiped_node: None })
-            .collect();
-        let status = |node: Node| {
-            let (last_log_index, refused_nodes) = match node {
-                Down => return None,
-                Empty => (0, Vec::new()),
-                HasData => (9, Vec::new()),
-                Refuses => (9, empty.clone()),
-            };
-            let replica = |shard| v1::ReplicaStatus { shard, last_log_index, ..Default::default() };
-            let replicas = vec![replica(0), replica(1)];
-            Some(v1::StatusReply { replicas, refused_nodes, ..Default::default() })
-        };
-        let lost = lost(&map, &(1..).zip(nodes.map(status)).collect());
-        (!lost.is_empty()).then(|| summary(&lost))
-    }
-
-    #[test]
-    fn shard_is_lost_when_half_of_its_replicas_are_down_or_wiped() {
-        assert_eq!(check([Down, HasData, HasData, Down, HasData]), None);
-        assert_eq!(check([Empty, Down, Down, Down, Down]), None, "the cluster has not begun");
-        assert_eq!(check([HasData, Empty, Empty, Empty, Empty]), None, "a restore is under way");
-        let first = "the majority of shard 0 is lost without nodes 1, 2";
-        assert_eq!(check([Down, Down, HasData, HasData, HasData]).unwrap(), first);
-        assert_eq!(check([Empty, Down, Refuses, HasData, HasData]).unwrap(), first);
-        assert_eq!(
-            check([Down, Down, Down, Down, HasData]).unwrap(),
-            "the majority of shards 0, 1 is lost without nodes 1, 2, 3, 4, and no replica of shard 0 answers"
-        );
     }
 }

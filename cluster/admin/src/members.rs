@@ -5,12 +5,11 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use futures_util::future::join_all;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_proto::placement::{fullest_zone, is_leaving, most_in_one_zone, zone_of};
 use rowlock_proto::v1;
 
-use crate::admin;
-use crate::admin::majority::{self, Lost};
-use crate::reporter::Reporter;
+use crate::majority::{self, Lost};
 
 const PAUSE: Duration = Duration::from_millis(500);
 /// A wait says what it is waiting for after this time, and again when that changes, but not more often.
@@ -54,8 +53,8 @@ impl View {
     }
 
     pub async fn read(endpoints: &[String]) -> anyhow::Result<Self> {
-        let map = admin::map(endpoints).await?;
-        let asked = join_all(map.nodes.iter().map(|node| admin::look(&node.addr))).await;
+        let map = crate::map(endpoints).await?;
+        let asked = join_all(map.nodes.iter().map(|node| crate::look(&node.addr))).await;
         let (said, silent): (Vec<_>, Vec<_>) = asked.into_iter().partition(Result::is_ok);
         let said: Vec<v1::LookReply> = said.into_iter().flatten().collect();
         if said.is_empty() {
@@ -64,7 +63,7 @@ impl View {
         }
         let mut view = Self::of(&map, said);
         if view.all().any(|shard| !view.shards.contains_key(&shard)) {
-            let known = admin::statuses(&map).await;
+            let known = crate::statuses(&map).await;
             view.lost = majority::lost(&map, &known);
             for (node, status) in known {
                 let replicas = status.into_iter().flat_map(|status| status.replicas);
@@ -138,7 +137,7 @@ impl View {
     }
 
     /// Says why these shards are not where they should be.
-    fn obstacle(&self, shards: &[u32]) -> String {
+    pub fn obstacle(&self, shards: &[u32]) -> String {
         if let Some(advice) = majority::advice(&self.lost) {
             return advice;
         }
@@ -200,8 +199,8 @@ pub async fn transfer(view: &View, shard: u32, to: u64) -> anyhow::Result<()> {
     let known = view.record.nodes.iter().find(|node| node.node == *leader);
     let addr = &known.with_context(|| format!("node {leader} has no address"))?.addr;
     let request = v1::TransferLeaderRequest { shard, to_node: to };
-    let asked = admin::node(addr).await?.transfer_leader(request).await;
-    asked.map_err(admin::status_error)?;
+    let asked = crate::node(addr).await?.transfer_leader(request).await;
+    asked.map_err(crate::status_error)?;
     Ok(())
 }
 
@@ -253,59 +252,5 @@ pub async fn wait(
             (noted, noted_at) = (note, Instant::now());
         }
         tokio::time::sleep(PAUSE).await;
-    }
-}
-
-#[cfg(test)]
-pub(crate) mod tests {
-    use super::*;
-
-    /// Three nodes, and two shards on them; the second is moving to node 4.
-    pub(crate) fn view() -> View {
-        let node = |node| v1::ClusterNode {
-            node,
-            addr: format!("h:{node}"),
-            draining: node == 3,
-            ..Default::default()
-        };
-        let place = |nodes: &[u64]| v1::Placement { nodes: nodes.to_vec() };
-        let member = |node, votes, missing| v1::ShardMember {
-            replica: node,
-            node,
-            votes,
-            missing,
-            incarnation: 0,
-        };
-        let voters = || vec![member(1, true, 0), member(2, true, 0), member(3, true, 4)];
-        let moving = [voters(), vec![member(4, false, 700)]].concat();
-        let led = |shard, members| v1::ShardMembers { shard, index: 7, members };
-        View {
-            cluster: "0a".repeat(16),
-            record: v1::ClusterRecord {
-                epoch: 2,
-                nodes: (1..=4).map(node).collect(),
-                last_node: 4,
-                placements: vec![place(&[1, 2, 3]), place(&[1, 2, 4])],
-            },
-            up: [1, 2, 3, 4].into(),
-            shards: [(0, (1, led(0, voters()))), (1, (2, led(1, moving)))].into(),
-            ..View::default()
-        }
-    }
-
-    #[test]
-    fn shard_is_healthy_once_its_voters_match_the_placement() {
-        let mut view = view();
-        assert_eq!(
-            [0, 1].map(|it| view.standing(it)),
-            [Standing::Sound, Standing::Moving(Some(700))]
-        );
-        assert_eq!([0, 1].map(|it| view.is_on(it, 4)), [false, true]);
-        view.up.remove(&4);
-        assert_eq!(view.standing(1), Standing::NodeDown(4));
-        assert_eq!(view.obstacle(&[1]), "waiting for shard 1: no answer from node 4");
-        view.shards.remove(&0);
-        assert_eq!(view.standing(0), Standing::NoLeader);
-        assert!(view.is_on(0, 4), "who can't be asked may have it");
     }
 }

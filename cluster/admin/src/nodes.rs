@@ -4,6 +4,7 @@ use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
 use rowlock_proto::v1::change_request::Change;
 use rowlock_tls::Role;
@@ -11,71 +12,71 @@ use rowlock_tls::token::{Pem, Token};
 use serde::Serialize;
 
 use super::diagnosis::facts::quoted;
-use crate::admin::certs::{Authority, write_secret};
-use crate::admin::diagnosis::stalled_archives;
-use crate::admin::members::{View, wait, warn_of_zones};
-use crate::admin::{self, maintenance, majority};
-use crate::context::Context;
+use crate::certs::{Authority, write_secret};
+use crate::diagnosis::stalled_archives;
+use crate::members::{View, wait, warn_of_zones};
+use crate::{maintenance, majority};
 
 /// The default of `rowctl cert issue`.
 const CERTIFICATE_DAYS: u32 = 365;
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Node {
-    pub(crate) id: u64,
-    pub(crate) addr: String,
-    pub(crate) up: bool,
-    pub(crate) draining: bool,
+pub struct Node {
+    pub id: u64,
+    pub addr: String,
+    pub up: bool,
+    pub draining: bool,
     /// Shards that have a replica there.
-    pub(crate) replicas: usize,
+    pub replicas: usize,
     /// Shards that should have one.
-    pub(crate) wanted: usize,
-    pub(crate) leads: usize,
+    pub wanted: usize,
+    pub leads: usize,
     /// True if its replicas were placed elsewhere, since it did not answer for too long.
-    pub(crate) dead: bool,
-    pub(crate) zone: Option<String>,
+    pub dead: bool,
+    pub zone: Option<String>,
     /// Known only while the node is up.
-    pub(crate) leaders_drained: bool,
+    pub leaders_drained: bool,
 }
 
 /// A node that is to be started.
 #[derive(Debug, Serialize)]
-pub(crate) struct Expected {
-    pub(crate) node: u64,
-    pub(crate) addr: String,
+pub struct Expected {
+    pub node: u64,
+    pub addr: String,
     /// Command that makes the node's token, to be run where the cluster's CA is.
-    pub(crate) token: String,
+    pub token: String,
     /// Command that starts the node with the token.
-    pub(crate) start: String,
+    pub start: String,
     /// The other nodes have zones, so this one needs one too.
     #[serde(skip)]
-    pub(crate) has_zones: bool,
+    pub has_zones: bool,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Made {
-    pub(crate) node: u64,
-    pub(crate) file: PathBuf,
+pub struct Made {
+    pub node: u64,
+    pub file: PathBuf,
 }
 
-pub(crate) struct Listed {
-    pub(crate) nodes: Vec<Node>,
+#[derive(Debug)]
+pub struct Listed {
+    pub nodes: Vec<Node>,
     /// What to do, if a shard has lost its majority.
-    pub(crate) advice: Option<String>,
+    pub advice: Option<String>,
 }
 
-pub(crate) async fn list(context: &Context) -> anyhow::Result<Listed> {
+pub async fn list(context: &Context) -> anyhow::Result<Listed> {
     let view = View::read(&context.endpoints()?).await?;
     Ok(Listed { nodes: nodes(&view), advice: majority::advice(&view.lost) })
 }
 
-pub(crate) async fn add(context: &Context, addr: &str) -> anyhow::Result<Expected> {
+pub async fn add(context: &Context, addr: &str) -> anyhow::Result<Expected> {
     let add = Change::Add(v1::AddNode { addr: addr.to_owned() });
-    expect(context, &admin::change(&context.endpoints()?, add).await?, addr)
+    expect(context, &crate::change(&context.endpoints()?, add).await?, addr)
 }
 
 /// Replaces a lost node with a new one at `addr`, or at the same address.
-pub(crate) async fn replace(
+pub async fn replace(
     context: &Context,
     node: u64,
     addr: Option<String>,
@@ -86,10 +87,10 @@ pub(crate) async fn replace(
         None => address(&View::read(&endpoints).await?, node)?,
     };
     let replace = Change::Replace(v1::ReplaceNode { node, addr: addr.clone() });
-    expect(context, &admin::change(&endpoints, replace).await?, &addr)
+    expect(context, &crate::change(&endpoints, replace).await?, &addr)
 }
 
-pub(crate) async fn write_join_token(
+pub async fn write_join_token(
     context: &Context,
     node: u64,
     certs: Option<&Path>,
@@ -103,19 +104,14 @@ pub(crate) async fn write_join_token(
     Ok(Made { node, file })
 }
 
-pub(crate) async fn drain(
-    context: &Context,
-    node: u64,
-    undo: bool,
-    no_wait: bool,
-) -> anyhow::Result<()> {
+pub async fn drain(context: &Context, node: u64, undo: bool, no_wait: bool) -> anyhow::Result<()> {
     let endpoints = context.endpoints()?;
     if !undo {
         stalled_archives::warn(&endpoints, context.reporter).await;
     }
     let drain = Change::Drain(v1::DrainNode { node, undo });
     let before = View::read(&endpoints).await?;
-    warn_of_zones(&before, &admin::change(&endpoints, drain).await?, context.reporter);
+    warn_of_zones(&before, &crate::change(&endpoints, drain).await?, context.reporter);
     if undo && before.leaders_drained.contains(&node) {
         maintenance::drain_leaders(context, node, true, true).await?;
     }
@@ -126,13 +122,13 @@ pub(crate) async fn drain(
     Ok(())
 }
 
-pub(crate) async fn remove(context: &Context, node: u64) -> anyhow::Result<()> {
-    admin::change(&context.endpoints()?, Change::Remove(v1::RemoveNode { node })).await.map(drop)
+pub async fn remove(context: &Context, node: u64) -> anyhow::Result<()> {
+    crate::change(&context.endpoints()?, Change::Remove(v1::RemoveNode { node })).await.map(drop)
 }
 
-pub(crate) async fn set_address(context: &Context, node: u64, addr: &str) -> anyhow::Result<()> {
+pub async fn set_address(context: &Context, node: u64, addr: &str) -> anyhow::Result<()> {
     let set = v1::SetAddress { node, addr: addr.to_owned() };
-    admin::change(&context.endpoints()?, Change::SetAddress(set)).await.map(drop)
+    crate::change(&context.endpoints()?, Change::SetAddress(set)).await.map(drop)
 }
 
 fn address(view: &View, node: u64) -> anyhow::Result<String> {
@@ -169,13 +165,13 @@ fn expect(context: &Context, reply: &v1::ChangeReply, addr: &str) -> anyhow::Res
 }
 
 /// Returns the address that a node with this address listens on. A name is no address to listen on.
-fn listen(addr: &str) -> SocketAddr {
+pub fn listen(addr: &str) -> SocketAddr {
     let port = addr.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
     addr.parse().unwrap_or_else(|_| SocketAddr::from(([0, 0, 0, 0], port.unwrap_or(0))))
 }
 
 /// All that a node needs to join.
-fn token(view: &View, node: u64, pem: Option<Pem>) -> anyhow::Result<Token> {
+pub fn token(view: &View, node: u64, pem: Option<Pem>) -> anyhow::Result<Token> {
     let addr = address(view, node)?;
     let others = view.record.nodes.iter().filter(|other| other.node != node && !other.draining);
     Ok(Token {
@@ -196,7 +192,7 @@ fn certs_dir(context: &Context, given: Option<&Path>) -> PathBuf {
 }
 
 /// Revokes the certificate of a node that has left, or says how to. The node has left either way.
-pub(crate) fn revoke(context: &Context, certs: Option<&Path>, node: u64) -> anyhow::Result<()> {
+pub fn revoke(context: &Context, certs: Option<&Path>, node: u64) -> anyhow::Result<()> {
     let Some(tls) = context.tls()? else { return Ok(()) };
     let revoked = Authority::open(&certs_dir(context, certs)).and_then(|authority| {
         anyhow::ensure!(
@@ -245,7 +241,7 @@ fn pem(context: &Context, certs: Option<&Path>, node: u64) -> anyhow::Result<Opt
     Ok(Some(Pem { cert: read(&cert)?, key: read(&key)?, ca: read(&dir.join("ca.crt"))? }))
 }
 
-pub(crate) fn nodes(view: &View) -> Vec<Node> {
+pub fn nodes(view: &View) -> Vec<Node> {
     let count = |is_it: &dyn Fn(u32) -> bool| view.all().filter(|&shard| is_it(shard)).count();
     let node = |node: &v1::ClusterNode| {
         let id = node.node;
@@ -267,25 +263,4 @@ pub(crate) fn nodes(view: &View) -> Vec<Node> {
         }
     };
     view.record.nodes.iter().map(node).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::admin::members::tests::view;
-
-    #[test]
-    fn join_token_lists_only_remaining_nodes() {
-        let token = token(&view(), 4, None).unwrap();
-        assert_eq!((token.node, token.join), (4, vec!["h:1".to_owned(), "h:2".to_owned()]));
-        assert_eq!(token.listen, "0.0.0.0:4", "a name is nothing to listen on");
-        assert_eq!(listen("10.0.0.4:6800").to_string(), "10.0.0.4:6800");
-        assert!(super::token(&view(), 9, None).is_err());
-    }
-
-    #[test]
-    fn printed_arguments_are_shell_quoted() {
-        assert_eq!(quoted("/data/one-1"), "/data/one-1");
-        assert_eq!(quoted("it's mine"), r"'it'\''s mine'");
-    }
 }

@@ -12,18 +12,17 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::{bail, ensure};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_proto::failure::FailureCode;
 use rowlock_proto::placement::{self, majority_zone};
 use rowlock_proto::v1::change_request::Change;
 use rowlock_proto::v1::{self, PlaceShard, PlaceShards};
 use serde::Serialize;
 
-use crate::admin;
-use crate::admin::diagnosis::stalled_archives;
-use crate::admin::majority::{self, named};
-use crate::admin::members::{self, View};
-use crate::context::Context;
-use crate::reporter::Reporter;
+use crate::diagnosis::stalled_archives;
+use crate::majority::{self, named};
+use crate::members::{self, View};
 
 /// Number of shards that move at a time, unless the operator says otherwise.
 pub const PARALLEL: u16 = 2;
@@ -60,7 +59,7 @@ impl std::fmt::Display for Move {
 
 /// The change of one shard.
 #[derive(Clone, Debug)]
-struct Step {
+pub struct Step {
     place: PlaceShard,
     moves: Vec<Move>,
 }
@@ -70,7 +69,7 @@ struct Step {
 pub struct Rebalancing {
     /// The cluster as it was seen, with the planned placements in its record.
     pub view: View,
-    steps: Vec<Step>,
+    pub steps: Vec<Step>,
     /// Reasons why shards can't get to their placements.
     pub problems: BTreeMap<u32, String>,
 }
@@ -97,7 +96,7 @@ impl Rebalancing {
         }
     }
 
-    fn of(mut view: View) -> Self {
+    pub fn of(mut view: View) -> Self {
         let down = view.down();
         let planned = placement::plan(&view.record, &down);
         let (mut steps, mut problems) = (Vec::new(), BTreeMap::new());
@@ -235,7 +234,7 @@ impl Run<'_> {
         if shards.is_empty() {
             return Ok(Some(0));
         }
-        match admin::change(self.endpoints, Change::Place(PlaceShards { shards })).await {
+        match crate::change(self.endpoints, Change::Place(PlaceShards { shards })).await {
             Ok(reply) => Ok(Some(reply.record.map_or(0, |record| record.epoch))),
             Err(error) if FailureCode::PlacementChanged.matches(&*error) => {
                 tokio::time::sleep(PAUSE).await;
@@ -263,28 +262,28 @@ impl Run<'_> {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Report {
-    pub(crate) dry_run: bool,
-    pub(crate) moves: Vec<Move>,
+pub struct Report {
+    pub dry_run: bool,
+    pub moves: Vec<Move>,
     /// The nodes after the moves.
-    pub(crate) nodes: Vec<Node>,
+    pub nodes: Vec<Node>,
     /// Nodes that do not answer, whose shards were left alone.
-    pub(crate) down: BTreeSet<u64>,
+    pub down: BTreeSet<u64>,
     /// Shards that the failure of one zone would still stop.
-    pub(crate) majority_in_one_zone: Vec<u32>,
-    pub(crate) problems: Vec<String>,
+    pub majority_in_one_zone: Vec<u32>,
+    pub problems: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Node {
-    pub(crate) id: u64,
-    pub(crate) zone: Option<String>,
-    pub(crate) replicas: usize,
-    pub(crate) leads: usize,
+pub struct Node {
+    pub id: u64,
+    pub zone: Option<String>,
+    pub replicas: usize,
+    pub leads: usize,
 }
 
 /// Plans a rebalance, passes its moves to `announce`, and makes them unless this is a dry run.
-pub(crate) async fn rebalance(
+pub async fn rebalance(
     context: &Context,
     dry_run: bool,
     parallel: u16,
@@ -320,46 +319,5 @@ fn node(view: &View, node: &v1::ClusterNode) -> Node {
         zone: view.zone(id),
         replicas: placements.iter().filter(|it| it.nodes.contains(&id)).count(),
         leads: placements.iter().filter(|it| it.nodes.first() == Some(&id)).count(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::admin::members::tests::view;
-
-    fn moves(view: View) -> Vec<String> {
-        Rebalancing::of(view).moves().iter().map(Move::to_string).collect()
-    }
-
-    #[test]
-    fn plan_begins_with_the_move_under_way_and_empties_a_draining_node() {
-        let mut view = view();
-        view.record.placements[1].nodes = vec![2, 1, 4];
-        let expected =
-            ["shard 1: replica from node 3 to node 4", "shard 0: replica from node 3 to node 4"];
-        assert_eq!(moves(view), expected);
-    }
-
-    #[test]
-    fn plan_returns_no_leadership_to_a_drained_node() {
-        let mut view = view();
-        view.record.placements[1].nodes = vec![2, 1, 4];
-        view.shards.get_mut(&0).unwrap().0 = 2;
-        let back = "shard 0: leader from node 2 to node 1".to_owned();
-        assert!(moves(view.clone()).contains(&back));
-        view.leaders_drained.insert(1);
-        assert!(!moves(view).contains(&back));
-    }
-
-    #[test]
-    fn move_to_a_node_that_is_down_is_a_problem_and_is_not_waited_for() {
-        let mut view = view();
-        view.record.nodes[2].draining = false;
-        view.record.placements[1].nodes = vec![2, 1, 4];
-        view.up.remove(&4);
-        let plan = Rebalancing::of(view);
-        assert!(plan.steps.is_empty(), "{plan:?}");
-        assert_eq!(plan.problems[&1], "its replica is moving to node 4, which does not answer");
     }
 }

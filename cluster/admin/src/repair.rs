@@ -7,15 +7,15 @@ use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::failure::FailureCode;
 use rowlock_proto::v1;
 use rowlock_proto::v1::change_request::Change;
 use serde::Serialize;
 
-use crate::admin::diagnosis::stalled_archives;
-use crate::admin::members::View;
-use crate::admin::{self, integrity};
-use crate::context::Context;
+use crate::diagnosis::stalled_archives;
+use crate::integrity;
+use crate::members::View;
 
 const PAUSE: Duration = Duration::from_millis(250);
 /// Shortest time between two lines about the same step.
@@ -28,27 +28,27 @@ const RESTART_WAIT: Duration = Duration::from_secs(10);
 const LEADERS_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct Args {
+pub struct Args {
     /// The node's id, as `rowctl node list` shows it.
-    pub(crate) node: u64,
+    pub node: u64,
     /// Rebuild a running node even if the check finds no damage.
     #[arg(long)]
-    pub(crate) force: bool,
+    pub force: bool,
     /// Rebuild a node whose history has forked. The cluster gives up the sales that only this node has, so save them
     /// first, as `rowctl doctor` says. The node keeps its old store until you delete it.
     #[arg(long)]
-    pub(crate) discard_fork: bool,
+    pub discard_fork: bool,
     /// Return as soon as the repair has begun.
     #[arg(long)]
-    pub(crate) no_wait: bool,
+    pub no_wait: bool,
     /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
     #[arg(long, short)]
-    pub(crate) yes: bool,
+    pub yes: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Outcome {
+pub enum Outcome {
     NotDamaged,
     Begun,
     WaitingForStart,
@@ -57,13 +57,13 @@ pub(crate) enum Outcome {
 
 /// Repairs a node. If it is stopped, `start` is called once its store is no longer needed, and returns whether it could
 /// start the node.
-pub(crate) async fn repair(
+pub async fn repair(
     args: &Args,
     context: &Context,
     start: impl AsyncFn() -> anyhow::Result<bool>,
 ) -> anyhow::Result<Outcome> {
     let (node, endpoints) = (args.node, context.endpoints()?);
-    let nodes = admin::map(&endpoints).await?.nodes;
+    let nodes = crate::map(&endpoints).await?.nodes;
     let addr = nodes.iter().find(|it| it.node == node).map(|it| it.addr.clone());
     let addr = addr.with_context(|| format!("there is no node {node}: see `rowctl node list`"))?;
     // The peers are checked too, since theirs will be the only copies.
@@ -75,7 +75,7 @@ pub(crate) async fn repair(
     let view = settled_view(&endpoints).await?;
     // In this order, a node that restarts on its new store meanwhile is not taken for damaged.
     let store = store_of(&addr, &view, node).await;
-    let status = admin::status(&addr).await.ok();
+    let status = crate::status(&addr).await.ok();
 
     let fork = status.as_ref().and_then(|status| status.suspension.as_ref()?.fork);
     if let Some(fork) = fork.filter(|fork| !fork.is_discarded) {
@@ -95,7 +95,7 @@ pub(crate) async fn repair(
             context.reporter.confirm(&warning, &format!("Repair node {node} now?"), args.yes)?;
         }
         let order = Change::Repair(v1::RepairNode { node, stores });
-        let reply = admin::change(&endpoints, order).await.map_err(|error| {
+        let reply = crate::change(&endpoints, order).await.map_err(|error| {
             // The answer of a node that does not know this change.
             match FailureCode::UnknownChange.matches(&*error) {
                 true => anyhow::anyhow!(
@@ -141,7 +141,7 @@ async fn discard_fork(
     context.reporter.confirm(&danger, "Discard that history?", args.yes)?;
 
     let request = v1::DiscardForkRequest { node };
-    admin::repair(addr).await?.discard_fork(request).await.map_err(admin::status_error)?;
+    crate::repair(addr).await?.discard_fork(request).await.map_err(crate::status_error)?;
     Ok(())
 }
 
@@ -159,7 +159,7 @@ async fn settled_view(endpoints: &[String]) -> anyhow::Result<View> {
 
 /// Returns the incarnation of the store that the node runs on, or `None` if it does not say.
 async fn store_of(addr: &str, view: &View, node: u64) -> Option<u64> {
-    let reply = admin::look(addr).await.ok()?;
+    let reply = crate::look(addr).await.ok()?;
     let is_it = reply.node == node && hex::encode(&reply.cluster) == view.cluster;
     reply.store.filter(|_| is_it).map(|store| store.incarnation)
 }
@@ -176,7 +176,7 @@ fn members(view: &View, shard: u32, node: u64) -> impl Iterator<Item = &v1::Shar
 
 /// Returns the stores of `node` that must go and are not discarded yet: the running one if it is damaged, and any
 /// other that has members, since it is lost or can't be opened.
-fn to_discard(view: &View, node: u64, running: Option<u64>, is_damaged: bool) -> Vec<u64> {
+pub fn to_discard(view: &View, node: u64, running: Option<u64>, is_damaged: bool) -> Vec<u64> {
     let named = view.all().flat_map(|shard| members(view, shard, node)).map(|it| it.incarnation);
     let mut stores: BTreeSet<u64> = named.filter(|&store| Some(store) != running).collect();
     stores.extend(running.filter(|_| is_damaged));
@@ -184,7 +184,7 @@ fn to_discard(view: &View, node: u64, running: Option<u64>, is_damaged: bool) ->
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-enum Step {
+pub enum Step {
     /// This number of shards still has a replica in the old store, or no leader to say so.
     Removing {
         left: usize,
@@ -199,7 +199,7 @@ enum Step {
     Done,
 }
 
-fn step(view: &View, node: u64, running: Option<u64>) -> Step {
+pub fn step(view: &View, node: u64, running: Option<u64>) -> Step {
     let discarded = discarded(view, node);
     let is_old = |store: u64| discarded.contains(&store);
     let has_old = |shard: u32| members(view, shard, node).any(|it| is_old(it.incarnation));
@@ -245,7 +245,7 @@ async fn follow(
         // A node that was stopped learns of a fork only when it starts.
         if step != Step::Done
             && let Ok(v1::StatusReply { suspension: Some(suspension), .. }) =
-                admin::status(addr).await
+                crate::status(addr).await
             && suspension.fork.is_some_and(|fork| !fork.is_discarded)
         {
             anyhow::bail!(
@@ -287,44 +287,5 @@ async fn follow(
             context.reporter.note(&note);
             (noted, noted_at, last_step) = (note, Instant::now(), kind);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::admin::members::tests::view;
-
-    /// Node 2 has a voter in both shards of this view. Gives them these stores; 0 removes the voter.
-    fn with_stores(stores: [u64; 2], discarded: &[u64]) -> View {
-        let mut view = view();
-        view.record.nodes[1].discarded_stores = discarded.to_vec();
-        for ((_, led), store) in view.shards.values_mut().zip(stores) {
-            led.members[1].incarnation = store;
-            led.members.retain(|it| it.node != 2 || store > 0);
-        }
-        view
-    }
-
-    #[test]
-    fn repeated_repair_does_not_discard_the_new_store() {
-        let none: [u64; 0] = [];
-        assert_eq!(to_discard(&with_stores([7, 7], &[]), 2, Some(7), false), none);
-        assert_eq!(to_discard(&with_stores([7, 7], &[]), 2, Some(7), true), [7]);
-        assert_eq!(to_discard(&with_stores([7, 7], &[]), 2, None, false), [7], "it is down");
-        assert_eq!(to_discard(&with_stores([7, 7], &[]), 2, Some(8), false), [7], "it was wiped");
-        assert_eq!(to_discard(&with_stores([7, 0], &[7]), 2, Some(7), true), none);
-        assert_eq!(to_discard(&with_stores([8, 0], &[7]), 2, Some(8), false), none);
-    }
-
-    #[test]
-    fn repair_is_done_when_every_wanted_replica_votes_in_a_new_store() {
-        let step = |stores, running| step(&with_stores(stores, &[7]), 2, running);
-        assert_eq!(step([7, 0], Some(7)), Step::Removing { left: 1 });
-        assert_eq!(step([7, 7], Some(8)), Step::Removing { left: 2 });
-        assert_eq!(step([0, 0], Some(7)), Step::Starting);
-        assert_eq!(step([0, 0], None), Step::Starting);
-        assert_eq!(step([8, 0], Some(8)), Step::Copying { done: 1, all: 2, entries_missing: 0 });
-        assert_eq!(step([8, 8], Some(8)), Step::Done);
     }
 }

@@ -3,44 +3,45 @@
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
 use rowlock_proto::v1::change_request::Change;
 use serde::Serialize;
 
-use crate::admin::diagnosis::stalled_archives;
-use crate::admin::members::{Standing, View, transfer, wait, warn_of_zones};
-use crate::admin::{self, majority};
-use crate::context::Context;
+use crate::diagnosis::stalled_archives;
+use crate::majority;
+use crate::members::{Standing, View, transfer, wait, warn_of_zones};
 
 /// Time for a new cluster to record its zones. Under cluster version 1 it never does.
 const FIRST_RECORD_WAIT: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Shard {
-    pub(crate) id: u32,
-    pub(crate) leader: Option<u64>,
+pub struct Shard {
+    pub id: u32,
+    pub leader: Option<u64>,
     /// Nodes that have a replica with a vote.
-    pub(crate) nodes: Vec<u64>,
+    pub nodes: Vec<u64>,
     /// Nodes that should have a replica with a vote.
-    pub(crate) wanted: Vec<u64>,
-    pub(crate) sound: bool,
+    pub wanted: Vec<u64>,
+    pub sound: bool,
     /// The problem, or the change under way.
-    pub(crate) state: String,
+    pub state: String,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Replica {
-    pub(crate) replica: u64,
-    pub(crate) node: u64,
-    pub(crate) role: &'static str,
+pub struct Replica {
+    pub replica: u64,
+    pub node: u64,
+    pub role: &'static str,
     /// Entries of the log that it lacks.
-    pub(crate) missing: u64,
+    pub missing: u64,
 }
 
-pub(crate) struct Listed {
-    pub(crate) shards: Vec<Shard>,
+#[derive(Debug)]
+pub struct Listed {
+    pub shards: Vec<Shard>,
     /// What to do, if a shard has lost its majority.
-    pub(crate) advice: Option<String>,
+    pub advice: Option<String>,
 }
 
 impl Listed {
@@ -49,21 +50,22 @@ impl Listed {
     }
 }
 
-pub(crate) struct Shown {
-    pub(crate) replicas: Vec<Replica>,
-    pub(crate) is_sound: bool,
+#[derive(Debug)]
+pub struct Shown {
+    pub replicas: Vec<Replica>,
+    pub is_sound: bool,
 }
 
-pub(crate) async fn list(context: &Context) -> anyhow::Result<Listed> {
+pub async fn list(context: &Context) -> anyhow::Result<Listed> {
     Ok(Listed::of(&View::read(&context.endpoints()?).await?))
 }
 
-pub(crate) async fn show(context: &Context, shard: u32) -> anyhow::Result<Shown> {
+pub async fn show(context: &Context, shard: u32) -> anyhow::Result<Shown> {
     let view = View::read(&context.endpoints()?).await?;
     Ok(Shown { replicas: replicas(&view, shard)?, is_sound: view.is_sound(shard) })
 }
 
-pub(crate) async fn move_replica(
+pub async fn move_replica(
     context: &Context,
     shard: u32,
     from: u64,
@@ -74,7 +76,7 @@ pub(crate) async fn move_replica(
     stalled_archives::warn(&endpoints, context.reporter).await;
     let moved = Change::Move(v1::MoveReplica { shard, from, to });
     let before = View::read(&endpoints).await?;
-    warn_of_zones(&before, &admin::change(&endpoints, moved).await?, context.reporter);
+    warn_of_zones(&before, &crate::change(&endpoints, moved).await?, context.reporter);
     if no_wait {
         return list(context).await;
     }
@@ -82,17 +84,13 @@ pub(crate) async fn move_replica(
     Ok(Listed::of(&wait(&endpoints, "moving replicas", is_there, context.reporter).await?))
 }
 
-pub(crate) async fn transfer_leader(
-    context: &Context,
-    shard: u32,
-    to: u64,
-) -> anyhow::Result<Listed> {
+pub async fn transfer_leader(context: &Context, shard: u32, to: u64) -> anyhow::Result<Listed> {
     transfer(&View::read(&context.endpoints()?).await?, shard, to).await?;
     list(context).await
 }
 
 /// Waits for all moves, also for those that are planned only once the zone of a new node or cluster is known.
-pub(crate) async fn settled(context: &Context) -> anyhow::Result<Listed> {
+pub async fn settled(context: &Context) -> anyhow::Result<Listed> {
     let endpoints = context.endpoints()?;
     let what = "moving replicas";
     let is_done = |view: &View, shard| view.is_sound(shard) && view.awaited().next().is_none();
@@ -116,7 +114,7 @@ fn state(standing: Standing) -> String {
     }
 }
 
-fn shards(view: &View) -> Vec<Shard> {
+pub fn shards(view: &View) -> Vec<Shard> {
     let shard = |id| {
         let standing = view.standing(id);
         Shard {
@@ -131,7 +129,7 @@ fn shards(view: &View) -> Vec<Shard> {
     view.all().map(shard).collect()
 }
 
-fn replicas(view: &View, shard: u32) -> anyhow::Result<Vec<Replica>> {
+pub fn replicas(view: &View, shard: u32) -> anyhow::Result<Vec<Replica>> {
     let known = view.shards.get(&shard);
     let (leader, members) = known.with_context(|| {
         format!("shard {shard} has no leader or does not exist: see `rowctl shard list`")
@@ -147,21 +145,4 @@ fn replicas(view: &View, shard: u32) -> anyhow::Result<Vec<Replica>> {
         missing: member.missing,
     };
     Ok(members.members.iter().map(replica).collect())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::admin::members::tests::view;
-
-    #[test]
-    fn move_is_shown_with_its_remaining_entries() {
-        let shards = shards(&view());
-        let states: Vec<&str> = shards.iter().map(|shard| shard.state.as_str()).collect();
-        assert_eq!(states, ["ok", "moving: 700 entries left"]);
-        assert_eq!((shards[1].nodes.as_slice(), shards[1].leader), (&[1, 2, 3][..], Some(2)));
-        let roles: Vec<_> = replicas(&view(), 1).unwrap().iter().map(|it| it.role).collect();
-        assert_eq!(roles, ["follower", "leader", "follower", "learner"]);
-        assert!(replicas(&view(), 9).is_err());
-    }
 }

@@ -16,8 +16,6 @@ use rowlock_proto::BookingId;
 use rowlock_proto::v1::{self, ChargeShare};
 use tonic::Code;
 
-use crate::admin;
-
 /// Limit of one shard's list. It allows more than ten million shares.
 const REPLY_BYTES_MAX: usize = 1 << 30;
 const PROBLEMS_MAX: usize = 100;
@@ -42,7 +40,7 @@ pub(super) fn problems(unmatched: Vec<String>) -> Vec<String> {
 
 /// Returns each shard's latest list among the first `replicas_max` that answer. A replica may just have moved away.
 async fn read(endpoints: &[String], replicas_max: usize) -> anyhow::Result<Vec<v1::SharesReply>> {
-    let map = &admin::map(endpoints).await?;
+    let map = &crate::map(endpoints).await?;
     let reads = map.shards.iter().map(|entry| async move {
         let (mut replies, mut failure) = (Vec::new(), anyhow!("it has no replica"));
         for node in &map.nodes {
@@ -61,14 +59,14 @@ async fn read(endpoints: &[String], replicas_max: usize) -> anyhow::Result<Vec<v
 }
 
 async fn list(addr: &str, shard: u32) -> anyhow::Result<v1::SharesReply> {
-    let mut node = admin::node(addr).await?.max_decoding_message_size(REPLY_BYTES_MAX);
+    let mut node = crate::node(addr).await?.max_decoding_message_size(REPLY_BYTES_MAX);
     match node.list_shares(v1::SharesRequest { shard }).await {
         Err(status) if status.code() == Code::Unimplemented => Ok(v1::SharesReply::default()),
-        reply => Ok(reply.map_err(admin::status_error)?.into_inner()),
+        reply => Ok(reply.map_err(crate::status_error)?.into_inner()),
     }
 }
 
-fn differences(shards: &[v1::SharesReply]) -> BTreeSet<String> {
+pub fn differences(shards: &[v1::SharesReply]) -> BTreeSet<String> {
     // A booking receives at most one share.
     let mut received =
         BTreeMap::from_iter(shards.iter().flat_map(|it| &it.received).map(|it| (&it.to, it)));
@@ -104,54 +102,4 @@ fn describe(share: &ChargeShare, fault: &str) -> String {
         name(&share.to),
         share.total
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn share(from: u8, to: u8, amount: u64) -> ChargeShare {
-        let [from, to, charged_for] = [from, to, 1].map(|it| vec![it; 16].into());
-        ChargeShare {
-            from,
-            to,
-            total: amount,
-            provider: amount,
-            charged_for,
-            ..ChargeShare::default()
-        }
-    }
-
-    fn count(given: Vec<ChargeShare>, received: Vec<ChargeShare>) -> usize {
-        let none = v1::SharesReply::default;
-        differences(&[v1::SharesReply { given, ..none() }, v1::SharesReply { received, ..none() }])
-            .len()
-    }
-
-    #[test]
-    fn shares_of_finished_and_running_moves_add_up() {
-        let chain = || vec![share(1, 2, 50), share(1, 3, 20), share(2, 4, 30)];
-        assert_eq!(count(chain(), chain()), 0);
-        let pending = || vec![ChargeShare { is_pending: true, provider: 0, ..share(1, 2, 50) }];
-        assert_eq!(count(Vec::new(), pending()), 0);
-        assert_eq!(count(vec![share(1, 2, 50)], pending()), 0);
-        assert_eq!(
-            count(Vec::new(), vec![ChargeShare { is_refunded: true, ..share(1, 2, 50) }]),
-            0
-        );
-    }
-
-    #[test]
-    fn share_that_is_lost_doubled_or_changed_is_reported() {
-        let one = || share(1, 2, 50);
-        assert_eq!(count(vec![one()], Vec::new()), 1);
-        assert_eq!(count(Vec::new(), vec![one()]), 1);
-        assert_eq!(count(vec![one(), one()], vec![one()]), 1);
-        let other_charge = ChargeShare { charged_for: vec![9; 16].into(), ..one() };
-        for changed in
-            [share(1, 2, 51), share(3, 2, 50), ChargeShare { provider: 49, ..one() }, other_charge]
-        {
-            assert_eq!(count(vec![one()], vec![changed]), 2);
-        }
-    }
 }

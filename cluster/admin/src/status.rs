@@ -2,30 +2,30 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{or_dash, row, table};
 use rowlock_proto::v1;
 use serde::Serialize;
 
-use crate::admin::majority::{self, named};
-use crate::admin::members::View;
-use crate::admin::{self, upgrade};
-use crate::context::Context;
-use crate::table::{or_dash, row, table};
+use crate::majority::{self, named};
+use crate::members::View;
+use crate::upgrade;
 
 /// The status of each node, or `None` if it does not answer.
 pub(crate) type Known = BTreeMap<u64, Option<v1::StatusReply>>;
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Status {
-    pub(crate) nodes: Vec<Node>,
-    pub(crate) shards: Vec<Shard>,
+pub struct Status {
+    pub nodes: Vec<Node>,
+    pub shards: Vec<Shard>,
     /// Why the cluster is not clean.
-    pub(crate) problems: Vec<String>,
+    pub problems: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Node {
-    pub(crate) id: u64,
-    pub(crate) addr: String,
+pub struct Node {
+    pub id: u64,
+    pub addr: String,
     alive: bool,
     version: Option<String>,
     /// Also unknown for programs of cluster version 1.
@@ -34,20 +34,20 @@ pub(crate) struct Node {
     uptime_ms: Option<u64>,
     clock_offset_us: Option<i64>,
     clock_error_us: Option<u64>,
-    clock_checked: Option<bool>,
-    pub(crate) leads: usize,
+    pub clock_checked: Option<bool>,
+    pub leads: usize,
     zone: Option<String>,
     /// Kinds of its alarms.
-    alarms: BTreeSet<String>,
+    pub alarms: BTreeSet<String>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Shard {
-    pub(crate) id: u32,
+pub struct Shard {
+    pub id: u32,
     /// Node of the leader, if one is known.
-    pub(crate) leader: Option<u64>,
+    pub leader: Option<u64>,
     revision: Option<u64>,
-    pub(crate) replicas: Vec<Replica>,
+    pub replicas: Vec<Replica>,
     cluster_version: Option<u32>,
 }
 
@@ -61,31 +61,31 @@ impl Shard {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Replica {
-    pub(crate) node: u64,
+pub struct Replica {
+    pub node: u64,
     replica: u64,
-    pub(crate) role: String,
+    pub role: String,
     term: Option<u64>,
     revision: Option<u64>,
     /// Revisions behind the most advanced replica, as that was just before this one was asked.
-    pub(crate) lag: Option<u64>,
-    applied_index: Option<u64>,
-    pub(crate) queue: Option<u64>,
+    pub lag: Option<u64>,
+    pub applied_index: Option<u64>,
+    pub queue: Option<u64>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) fault: Option<String>,
+    pub fault: Option<String>,
     #[serde(skip)]
-    pub(crate) halted_entry: Option<u64>,
+    pub halted_entry: Option<u64>,
 }
 
-pub(crate) async fn read(context: &Context) -> anyhow::Result<Status> {
-    let map = admin::map(&context.endpoints()?).await?;
-    let known = admin::statuses(&map).await;
+pub async fn read(context: &Context) -> anyhow::Result<Status> {
+    let map = crate::map(&context.endpoints()?).await?;
+    let known = crate::statuses(&map).await;
     let again = map.nodes.iter().map(|node| async {
         let Some(Some(first)) = known.get(&node.node) else { return (node.node, None) };
-        (node.node, Some(admin::status(&node.addr).await.unwrap_or_else(|_| first.clone())))
+        (node.node, Some(crate::status(&node.addr).await.unwrap_or_else(|_| first.clone())))
     });
     let alive = map.nodes.iter().filter(|node| matches!(known.get(&node.node), Some(Some(_))));
-    let looks = futures_util::future::join_all(alive.map(|node| admin::look(&node.addr)));
+    let looks = futures_util::future::join_all(alive.map(|node| crate::look(&node.addr)));
     let (later, looks) = tokio::join!(futures_util::future::join_all(again), looks);
     let view = View::of(&map, looks.into_iter().flatten().collect());
     Ok(build(&map, &later.into_iter().collect()).with_lag_behind(&known).with_zones(&view))
@@ -189,7 +189,7 @@ fn problems(known: &Known, shards: &[Shard]) -> Vec<String> {
     found
 }
 
-pub(crate) fn build(map: &v1::ClusterMap, known: &Known) -> Status {
+pub fn build(map: &v1::ClusterMap, known: &Known) -> Status {
     let of = |node: u64| known.get(&node).and_then(Option::as_ref);
     let nodes = map.nodes.iter().map(|entry| {
         let status = of(entry.node);
@@ -263,7 +263,7 @@ pub(crate) fn build(map: &v1::ClusterMap, known: &Known) -> Status {
 }
 
 /// Formats the status, for the terminal and for a debug bundle.
-pub(crate) fn text(status: &Status) -> String {
+pub fn text(status: &Status) -> String {
     let nodes = table(
         &[
             "NODE",
@@ -310,84 +310,4 @@ pub(crate) fn text(status: &Status) -> String {
     let problems: String = status.problems.iter().map(|it| format!("\n{it}")).collect();
     let gap = if problems.is_empty() { "" } else { "\n" };
     format!("{nodes}\n\n{shards}{gap}{problems}")
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn replica(shard: u32, role: &str) -> v1::ReplicaStatus {
-        v1::ReplicaStatus { shard, role: role.to_owned(), ..v1::ReplicaStatus::default() }
-    }
-
-    /// A node that leads the only shard, and nothing is wrong with.
-    fn sound(node: u64) -> v1::StatusReply {
-        let replicas = vec![replica(0, if node == 1 { "leader" } else { "follower" })];
-        v1::StatusReply { node, clock_checked: true, replicas, ..v1::StatusReply::default() }
-    }
-
-    fn check(change: impl FnOnce(&mut [Option<v1::StatusReply>; 3]), expected: &[&str]) {
-        let mut nodes = [1, 2, 3].map(|node| Some(sound(node)));
-        change(&mut nodes);
-        let entry = |node| v1::NodeEntry { node, ..v1::NodeEntry::default() };
-        let place = |node| v1::ReplicaEntry { replica: node, node };
-        let replicas = [1, 2, 3].map(place).to_vec();
-        let map = v1::ClusterMap {
-            nodes: [1, 2, 3].map(entry).to_vec(),
-            shards: vec![v1::ShardEntry { shard: 0, replicas, leader_node: 0 }],
-            ..v1::ClusterMap::default()
-        };
-        let status = build(&map, &(1..).zip(nodes).collect());
-        assert_eq!(status.problems, expected);
-    }
-
-    #[test]
-    fn seal_on_any_node_is_one_problem() {
-        let seal = |nodes: &mut [Option<v1::StatusReply>; 3]| {
-            let alarm = v1::Alarm { kind: "sealed".into(), detail: "no sales".into(), shard: None };
-            nodes[1..].iter_mut().flatten().for_each(|it| it.alarms.push(alarm.clone()));
-        };
-        check(seal, &["the cluster is sealed on nodes 2, 3: no sales; see rowctl doctor"]);
-    }
-
-    #[test]
-    fn take_over_is_a_problem_until_its_shards_have_begun() {
-        let at = |applied_index| {
-            move |nodes: &mut [Option<v1::StatusReply>; 3]| {
-                let node = nodes[0].as_mut().unwrap();
-                node.take_over = Some(v1::TakeOver::default());
-                node.replicas[0].applied_index = applied_index;
-            }
-        };
-        check(at(0), &["a take-over into this cluster is not finished; see rowctl doctor"]);
-        check(at(1), &[]);
-    }
-
-    #[test]
-    fn status_is_clean_only_without_problems() {
-        check(|_| (), &[]);
-        check(|nodes| nodes[1] = None, &["node 2 does not answer"]);
-        let refuse = |node: &mut Option<v1::StatusReply>, it| {
-            let reason = "came back without its data".to_owned();
-            node.as_mut().unwrap().refused_nodes =
-                vec![v1::RefusedNode { node: it, reason, wiped_node: None }];
-        };
-        check(|nodes| refuse(&mut nodes[0], 3), &["nodes 1 and 3: came back without its data"]);
-        let lose = |nodes: &mut [Option<v1::StatusReply>; 3]| {
-            nodes[0].as_mut().unwrap().replicas = vec![replica(0, "candidate")];
-        };
-        check(lose, &["shard 0 has no leader"]);
-        let halt = |nodes: &mut [Option<v1::StatusReply>; 3]| {
-            nodes[2].as_mut().unwrap().replicas[0].fault = "group is halted".to_owned();
-        };
-        check(halt, &["shard 0 on node 3: group is halted"]);
-        check(
-            |nodes| nodes[1].as_mut().unwrap().clock_checked = false,
-            &["node 2: no majority confirms its clock"],
-        );
-        check(
-            |nodes| nodes[1].as_mut().unwrap().clock_jump_us = 86_400_000_000,
-            &["node 2: its clocks jumped 86400 seconds ahead: see rowctl clock"],
-        );
-    }
 }

@@ -52,7 +52,7 @@ pub enum Error {
 
 /// The key that a playground's tokens are signed with.
 #[derive(Clone, Debug)]
-pub struct TokenKey(SigningKey);
+pub struct TokenKey(pub SigningKey);
 
 /// Reads the first key of a file: a seed of 32 bytes in hexadecimal.
 pub fn read_key(path: &Path) -> Result<TokenKey, Error> {
@@ -76,7 +76,13 @@ impl TokenKey {
         self.sign_at(role, subject, now, hours)
     }
 
-    fn sign_at(&self, role: Role, subject: &str, now: u64, hours: u64) -> Result<String, Error> {
+    pub fn sign_at(
+        &self,
+        role: Role,
+        subject: &str,
+        now: u64,
+        hours: u64,
+    ) -> Result<String, Error> {
         let public = Sha256::digest(self.0.verifying_key().as_bytes());
         let header = Header { alg: "EdDSA", typ: "at+jwt", kid: hex::encode(&public[..8]) };
         let claims = Claims {
@@ -94,27 +100,5 @@ impl TokenKey {
         token.push('.');
         token.push_str(&URL_SAFE_NO_PAD.encode(signature));
         Ok(token)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use ed25519_dalek::{Signature, Verifier as _};
-
-    use super::*;
-
-    #[test]
-    fn a_token_carries_its_claims_and_verifies() {
-        let key = TokenKey(SigningKey::from_bytes(&[7; 32]));
-        let token = key.sign_at(Role::Organiser, "olga", 1_000, 2).unwrap();
-        let parts: Vec<_> = token.split('.').collect();
-        let decode = |part: &str| URL_SAFE_NO_PAD.decode(part).unwrap();
-        let claims: serde_json::Value = serde_json::from_slice(&decode(parts[1])).unwrap();
-        assert_eq!(claims["sub"], "olga");
-        assert_eq!(claims["role"], "organiser");
-        assert_eq!(claims["exp"], 1_000 + 2 * 3600);
-        let signed = format!("{}.{}", parts[0], parts[1]);
-        let signature = Signature::from_slice(&decode(parts[2])).unwrap();
-        key.0.verifying_key().verify(signed.as_bytes(), &signature).unwrap();
     }
 }

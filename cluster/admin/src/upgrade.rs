@@ -10,14 +10,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_proto::v1;
 use rowlock_proto::version::ClusterVersion;
 use serde::Serialize;
 use tonic::Code;
-
-use crate::admin;
-use crate::context::Context;
-use crate::reporter::Reporter;
 
 /// Time for a shard to have a leader that raises it, and for all replicas to follow.
 const WAIT_MAX: Duration = Duration::from_secs(30);
@@ -96,9 +94,9 @@ pub(crate) fn earlier_api_servers<'a>(
 impl Survey {
     /// Asks all nodes.
     pub async fn take(endpoints: &[String]) -> anyhow::Result<Self> {
-        let map = admin::map(endpoints).await?;
+        let map = crate::map(endpoints).await?;
         let asked = map.nodes.iter().map(|node| async {
-            let status = admin::status(&node.addr).await;
+            let status = crate::status(&node.addr).await;
             (node.node, status.map_err(|error| tracing::debug!("{error:#}")).ok())
         });
         Ok(Self::of(&map, &futures_util::future::join_all(asked).await.into_iter().collect()))
@@ -251,7 +249,7 @@ impl Shard {
 }
 
 /// Raises every shard of `survey` to its target version. Returns the survey afterwards.
-pub(crate) async fn raise_all(
+pub async fn raise_all(
     endpoints: &[String],
     mut survey: Survey,
     reporter: Reporter,
@@ -301,7 +299,7 @@ struct Failure {
 async fn raise(survey: &Survey, shard: u32, version: u32) -> Result<(), Failure> {
     let passing = |reason: String| Failure { reason, is_final: false };
     let addr = survey.leader_addr(shard).ok_or_else(|| passing("it has no leader".to_owned()))?;
-    let mut leader = admin::node(addr).await.map_err(|error| passing(format!("{error:#}")))?;
+    let mut leader = crate::node(addr).await.map_err(|error| passing(format!("{error:#}")))?;
     let call = leader.raise_version(v1::RaiseVersionRequest { shard, version });
     let answer = tokio::time::timeout(CALL_TIMEOUT, call).await;
     let answer = answer.map_err(|_| passing(format!("{addr} does not answer")))?;
@@ -310,7 +308,7 @@ async fn raise(survey: &Survey, shard: u32, version: u32) -> Result<(), Failure>
             status.code(),
             Code::FailedPrecondition | Code::PermissionDenied | Code::Unauthenticated
         ),
-        reason: format!("{:#}", admin::status_error(status)),
+        reason: format!("{:#}", crate::status_error(status)),
     })
 }
 
@@ -318,7 +316,7 @@ async fn raise(survey: &Survey, shard: u32, version: u32) -> Result<(), Failure>
 const DUE_WAIT_MAX: Duration = Duration::from_secs(2);
 
 /// Returns how far an upgrade is.
-pub(crate) async fn status(context: &Context) -> anyhow::Result<Survey> {
+pub async fn status(context: &Context) -> anyhow::Result<Survey> {
     let mut survey = Survey::take(&context.endpoints()?).await?;
     // A read-only certificate can't ask, and still gets the rest of the status.
     let is_due = Box::pin(async { desk_ends::is_due(&context.connect().await?).await });
@@ -330,13 +328,14 @@ pub(crate) async fn status(context: &Context) -> anyhow::Result<Survey> {
     Ok(survey)
 }
 
-pub(crate) enum Finalized {
+#[derive(Debug)]
+pub enum Finalized {
     Already(Survey),
     Now(Survey),
 }
 
 /// Puts the newest cluster version in force. Calls `confirm` before the first step that can't be undone.
-pub(crate) async fn finalize(
+pub async fn finalize(
     context: &Context,
     confirm: impl FnOnce() -> anyhow::Result<bool>,
 ) -> anyhow::Result<Finalized> {
@@ -367,56 +366,4 @@ pub(crate) async fn finalize(
         "desks may sell after an event's end of sale until you run rowctl upgrade finalize again",
     )?;
     Ok(Finalized::Now(survey))
-}
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Supported version, required version, and the versions of shards 0 and 1. All are 0 on a node of `ea85dc10`.
-    type Reported = Option<(u32, u32, [u32; 2])>;
-
-    fn survey(nodes: [Reported; 2]) -> Survey {
-        let shard = |shard| v1::ShardEntry { shard, ..v1::ShardEntry::default() };
-        let node = |node| v1::NodeEntry { node, ..v1::NodeEntry::default() };
-        let (nodes_of_map, shards) = ([1, 2].map(node).to_vec(), [0, 1].map(shard).to_vec());
-        let map = v1::ClusterMap { nodes: nodes_of_map, shards, ..v1::ClusterMap::default() };
-        let replica = |(shard, cluster_version)| v1::ReplicaStatus {
-            shard,
-            cluster_version,
-            ..v1::ReplicaStatus::default()
-        };
-        let status = |(max, required, shards): (u32, u32, [u32; 2])| v1::StatusReply {
-            cluster_version_max: max,
-            cluster_version_required: required,
-            replicas: (0..).zip(shards).map(replica).collect(),
-            ..v1::StatusReply::default()
-        };
-        Survey::of(&map, &(1..).zip(nodes.map(|node| node.map(status))).collect())
-    }
-
-    #[test]
-    fn stage_and_obstacles_follow_from_the_nodes_reports() {
-        let (old, new) = (Some((0, 0, [0, 0])), Some((4, 1, [1, 1])));
-        let (previous, upgraded) = (Some((3, 3, [3, 3])), Some((4, 3, [3, 3])));
-        for (nodes, stage, can_go_back, obstacle) in [
-            ([old, old], Stage::Upgrading, true, "node 1 runs a program that supports only"),
-            ([new, old], Stage::Upgrading, true, "node 2 runs a program that supports only"),
-            ([new, None], Stage::Upgrading, false, "node 2 does not answer"),
-            ([None, None], Stage::Unknown, false, "node 1 does not answer"),
-            ([new, new], Stage::Ready, true, ""),
-            ([new, Some((4, 4, [1, 1]))], Stage::Finalizing, false, ""),
-            ([old, Some((4, 4, [4, 1]))], Stage::Finalizing, false, "node 1 runs a program"),
-            ([new, Some((4, 4, [4, 4]))], Stage::Finalized, false, ""),
-            ([upgraded, previous], Stage::Upgrading, true, "node 2 runs a program"),
-            ([upgraded, upgraded], Stage::Ready, true, ""),
-        ] {
-            let survey = survey(nodes);
-            assert_eq!((survey.stage, survey.can_go_back), (stage, can_go_back), "{nodes:?}");
-            let first = survey.obstacles.first().map_or("", String::as_str);
-            assert!(
-                first.starts_with(obstacle) && first.is_empty() == obstacle.is_empty(),
-                "{first}"
-            );
-        }
-    }
 }

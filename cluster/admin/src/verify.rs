@@ -2,12 +2,12 @@
 
 use std::time::{Duration, Instant};
 
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::causes;
 use rowlock_proto::v1;
 use serde::Serialize;
 
-use crate::admin::{self, integrity, majority, shares};
-use crate::context::Context;
-use crate::error::causes;
+use crate::{integrity, majority, shares};
 
 /// Timeout for the replicas of a shard to reach one revision.
 const AGREE_WAIT: Duration = Duration::from_secs(30);
@@ -18,31 +18,31 @@ const POLL: Duration = Duration::from_millis(200);
 const DIGEST_WAIT_MS: u32 = 2_000;
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Report {
-    pub(crate) ok: bool,
-    pub(crate) shards: Vec<Shard>,
-    pub(crate) problems: Vec<String>,
+pub struct Report {
+    pub ok: bool,
+    pub shards: Vec<Shard>,
+    pub problems: Vec<String>,
     /// Shares of moves and combined orders that only one booking has. They are compared only if there is no other problem.
-    pub(crate) unmatched_shares: usize,
+    pub unmatched_shares: usize,
 }
 
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Shard {
-    pub(crate) id: u32,
-    pub(crate) revision: Option<u64>,
-    pub(crate) digest: Option<String>,
-    pub(crate) events: u64,
-    pub(crate) bookings: u64,
-    pub(crate) seats_held: u64,
-    pub(crate) seats_sold: u64,
+pub struct Shard {
+    pub id: u32,
+    pub revision: Option<u64>,
+    pub digest: Option<String>,
+    pub events: u64,
+    pub bookings: u64,
+    pub seats_held: u64,
+    pub seats_sold: u64,
 }
 
-pub(crate) async fn run(context: &Context) -> anyhow::Result<Report> {
+pub async fn run(context: &Context) -> anyhow::Result<Report> {
     let deadline = Instant::now() + AGREE_WAIT;
     let endpoints = context.endpoints()?;
     // Nodes that were just started listen before they have loaded what they store.
     let map = loop {
-        match admin::map(&endpoints).await {
+        match crate::map(&endpoints).await {
             Ok(map) => break map,
             Err(error) if Instant::now() >= deadline => return Err(error),
             Err(_) => tokio::time::sleep(POLL).await,
@@ -55,7 +55,7 @@ pub(crate) async fn run(context: &Context) -> anyhow::Result<Report> {
     report.problems = integrity::check_now(&map.nodes).await;
 
     // A suspended node has no replicas, so there is nothing to wait for.
-    let statuses = admin::statuses(&map).await.into_values().flatten();
+    let statuses = crate::statuses(&map).await.into_values().flatten();
     let suspended: Vec<u64> =
         statuses.filter(|status| status.suspension.is_some()).map(|status| status.node).collect();
     let findings = integrity::findings(&map.nodes).await;
@@ -207,14 +207,14 @@ async fn agree(
         min_index = digests.iter().map(|(_, digest)| digest.applied_index).max().unwrap_or(0);
         tokio::time::sleep(POLL).await;
         // A replica may just have moved, and not every node has heard of it.
-        if let Ok(map) = admin::map(endpoints).await {
+        if let Ok(map) = crate::map(endpoints).await {
             *places = self::places(&map, shard, suspended);
         }
     }
 }
 
 #[derive(Debug, PartialEq)]
-enum Compared {
+pub enum Compared {
     /// Nobody answered.
     Nothing,
     Equal(v1::DigestReply),
@@ -226,7 +226,7 @@ enum Compared {
 }
 
 /// Compares the digests of those replicas that answered, by node.
-fn compare(shard: u32, digests: &[(u64, v1::DigestReply)]) -> Compared {
+pub fn compare(shard: u32, digests: &[(u64, v1::DigestReply)]) -> Compared {
     let Some((_, first)) = digests.first() else { return Compared::Nothing };
     let is_same = |what: fn(&v1::DigestReply) -> u64| {
         digests.iter().all(|(_, digest)| what(digest) == what(first))
@@ -245,36 +245,13 @@ fn compare(shard: u32, digests: &[(u64, v1::DigestReply)]) -> Compared {
     Compared::Differ { problem, for_good }
 }
 
-async fn digest(addr: &str, shard: u32, min_index: u64) -> anyhow::Result<v1::DigestReply> {
+pub async fn digest(addr: &str, shard: u32, min_index: u64) -> anyhow::Result<v1::DigestReply> {
     let request = v1::DigestRequest { shard, min_index, timeout_ms: DIGEST_WAIT_MS };
-    let reply = admin::node(addr).await?.replica_digest(request).await;
-    Ok(reply.map_err(admin::status_error)?.into_inner())
+    let reply = crate::node(addr).await?.replica_digest(request).await;
+    Ok(reply.map_err(crate::status_error)?.into_inner())
 }
 
 async fn audit(addr: &str, shard: u32) -> anyhow::Result<v1::AuditReply> {
-    let reply = admin::node(addr).await?.audit(v1::AuditRequest { shard }).await;
-    Ok(reply.map_err(admin::status_error)?.into_inner())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn reachable_replicas_are_compared_despite_unreachable_ones() {
-        let digest = |revision, applied_index, byte| {
-            let digest = vec![byte; 32].into();
-            v1::DigestReply { revision, applied_index, digest, log_time_ms: 0 }
-        };
-        assert_eq!(compare(0, &[]), Compared::Nothing);
-        let same = digest(7, 9, 1);
-        assert_eq!(compare(0, &[(1, same.clone()), (3, same.clone())]), Compared::Equal(same));
-        let for_good = |other| match compare(0, &[(1, digest(7, 9, 1)), (3, other)]) {
-            Compared::Differ { for_good, .. } => for_good,
-            equal => panic!("{equal:?}"),
-        };
-        assert!(for_good(digest(7, 9, 2)));
-        assert!(!for_good(digest(8, 10, 2)));
-        assert!(!for_good(digest(7, 10, 2)));
-    }
+    let reply = crate::node(addr).await?.audit(v1::AuditRequest { shard }).await;
+    Ok(reply.map_err(crate::status_error)?.into_inner())
 }

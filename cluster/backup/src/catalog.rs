@@ -31,7 +31,7 @@ const NAME_FORMAT: &str = "%Y%m%dT%H%M%S%.3fZ";
 const READS_IN_FLIGHT: usize = 16;
 
 /// Returns the name of a backup that begins at `time`.
-pub(super) fn name_at(time: Timestamp) -> String {
+pub fn name_at(time: Timestamp) -> String {
     time.strftime(NAME_FORMAT).to_string()
 }
 

@@ -7,13 +7,13 @@ use std::process::Stdio;
 
 use anyhow::Context as _;
 use indicatif::ProgressBar;
+use rowlock_cluster_base::process;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 use tokio::io::{AsyncBufReadExt as _, BufReader};
 use tokio::process::Command;
 
 use super::{MANIFEST, Manifest, SUMS, noted_hash};
-use crate::process;
 
 const READ_BYTES: usize = 1 << 20;
 

@@ -13,6 +13,8 @@ use indicatif::ProgressBar;
 use jiff::Timestamp;
 use rowlock_client::Client;
 use rowlock_client::types::ShardId;
+use rowlock_cluster_admin as admin;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{backup, v1};
 use tonic::Streaming;
@@ -20,8 +22,6 @@ use tonic::Streaming;
 use super::destination::{Destination, Stored, Upload};
 use super::lineage::{self, Identity, Member, Purpose};
 use super::{Manifest, Shard};
-use crate::admin;
-use crate::reporter::Reporter;
 
 /// Time after which a node that sends nothing is given up.
 const CHUNK_WAIT_MAX: Duration = Duration::from_secs(60);

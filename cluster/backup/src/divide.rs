@@ -20,6 +20,9 @@ use futures_util::future::{join_all, try_join_all};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use jiff::Timestamp;
+use rowlock_cluster_admin as admin;
+use rowlock_cluster_base::process;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_proto::v1;
 use rowlock_proto::v1::backup_client::BackupClient;
 use serde::{Deserialize, Serialize};
@@ -29,8 +32,6 @@ use tonic::Code;
 use tonic::transport::Channel;
 
 use super::{Manifest, restore, source, time};
-use crate::reporter::Reporter;
-use crate::{admin, process};
 
 /// Replicas that are sent rows at a time.
 const STREAMS_MAX: usize = 64;
@@ -48,10 +49,10 @@ pub(super) struct Log {
 
 /// Position of an old shard after a round.
 #[derive(Clone, Copy, Debug, Deserialize)]
-pub(super) struct Position {
-    pub(super) revision: u64,
+pub struct Position {
+    pub revision: u64,
     /// Index of the last entry that was read.
-    pub(super) passed: u64,
+    pub passed: u64,
 }
 
 /// Answer of `rowlock-node divide-backup` to one round.

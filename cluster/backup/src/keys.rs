@@ -21,7 +21,7 @@ pub struct RecipientArgs {
     /// Encrypt for this age public key, or for those in this file, as `rowctl backup keygen` makes it. May be
     /// repeated: any one of the secret keys can decrypt.
     #[arg(long, env = "ROWLOCK_BACKUP_RECIPIENT", value_name = "KEY|FILE")]
-    pub(super) recipient: Vec<String>,
+    pub recipient: Vec<String>,
 }
 
 /// The public keys to encrypt for, each with its short form. Without any, files are written as they are.
@@ -43,7 +43,7 @@ impl Recipients {
     }
 
     /// Checks public keys, and files of them relative to `base`. Returns the text of one file with all of them.
-    pub(crate) fn file_of(given: &[String], base: &Path) -> anyhow::Result<String> {
+    pub fn file_of(given: &[String], base: &Path) -> anyhow::Result<String> {
         let mut keys = Vec::new();
         for given in given {
             let path = base.join(given);
@@ -91,8 +91,8 @@ impl Recipients {
 }
 
 /// Collects what `age` writes. It owns its writer until the end, so the buffer is shared.
-#[derive(Clone, Default)]
-struct Output(Arc<Mutex<Vec<u8>>>);
+#[derive(Clone, Debug, Default)]
+pub struct Output(Arc<Mutex<Vec<u8>>>);
 
 impl Output {
     fn take(&self) -> Vec<u8> {
@@ -112,7 +112,7 @@ impl Write for Output {
 
 /// Turns the pieces of a file into those that are stored.
 pub struct Encoder {
-    age: Option<StreamWriter<Output>>,
+    pub age: Option<StreamWriter<Output>>,
     output: Output,
 }
 
@@ -196,7 +196,7 @@ fn identity_file(file: &Path) -> anyhow::Result<IdentityFile<age::NoCallbacks>> 
 
 /// Returns the public keys of the secret ones in `file`, one on each line. Fails unless they can decrypt a backup that
 /// has these `recipients`.
-pub(crate) fn public_keys(file: &Path, recipients: &[String]) -> anyhow::Result<String> {
+pub fn public_keys(file: &Path, recipients: &[String]) -> anyhow::Result<String> {
     let mut text = Vec::new();
     identity_file(file)?.write_recipients_file(&mut text)?;
     let text = String::from_utf8(text)?;
@@ -235,41 +235,4 @@ pub fn generate(file: &Path) -> anyhow::Result<(PathBuf, String)> {
             .with_context(|| format!("write {}", path.display()))?;
     }
     Ok((public_file, public))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_recipient_decrypts() {
-        let dir = tempfile::tempdir().unwrap();
-        let files = ["a", "b", "c"].map(|name| dir.path().join(name));
-        let made = files.each_ref().map(|file| generate(file).unwrap());
-        assert!(generate(&files[0]).unwrap_err().to_string().contains("never overwritten"));
-        let read = |recipient| Recipients::read(&RecipientArgs { recipient });
-        let recipients = read(vec![made[0].0.display().to_string(), made[1].1.clone()]).unwrap();
-
-        // Longer than one chunk of age.
-        let plain = b"a buyer's name ".repeat(5_000);
-        let mut encoder = recipients.encoder().unwrap();
-        let mut stored: Vec<u8> =
-            plain.chunks(7_000).flat_map(|piece| encoder.push(piece).unwrap()).collect();
-        stored.extend(encoder.finish().unwrap());
-        assert!(!stored.windows(5).any(|it| it == b"buyer"));
-
-        let decrypted = |file: Option<&Path>, stored: &[u8]| {
-            let mut plain = Vec::new();
-            let done = Identities::read(file).unwrap().decrypt("f.age", stored, &mut plain);
-            done.map(|()| plain).map_err(|error| error.to_string())
-        };
-        assert_eq!(decrypted(Some(&files[0]), &stored).unwrap(), plain);
-        assert_eq!(decrypted(Some(&files[1]), &stored).unwrap(), plain);
-        assert!(decrypted(Some(&files[2]), &stored).unwrap_err().starts_with("wrong key"));
-        assert!(decrypted(None, &stored).unwrap_err().contains("--identity"));
-        assert!(decrypted(Some(&files[0]), &stored[..stored.len() - 1]).is_err());
-
-        let secret = read(vec![files[0].display().to_string()]).unwrap_err().to_string();
-        assert!(secret.contains("not the secret one"), "{secret}");
-    }
 }

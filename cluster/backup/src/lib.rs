@@ -21,26 +21,24 @@ pub mod check;
 pub mod create;
 pub mod destination;
 pub mod differences;
-mod divide;
+pub mod divide;
 pub mod keys;
 pub mod lineage;
-pub(crate) mod list;
+pub mod list;
 pub mod log_archive;
 mod origin;
 pub mod prune;
-pub(crate) mod recover;
+pub mod recover;
 pub mod restore;
-pub(crate) mod save;
+pub mod save;
 pub mod seal;
-pub(crate) mod service;
+pub mod service;
 pub mod source;
 pub mod survivor;
 pub mod switch;
 pub mod take_over;
-#[cfg(test)]
-mod tests;
 pub mod time;
-pub(crate) mod verify;
+pub mod verify;
 
 use std::path::Path;
 
@@ -56,8 +54,8 @@ const FORMAT_FIRST: u32 = 1;
 const FORMAT_SECOND: u32 = 2;
 /// Version for a later history with a cluster id. Earlier programs would replay the first history's log on it.
 const FORMAT: u32 = 3;
-const MANIFEST: &str = "manifest.json";
-const SUMS: &str = "SHA256SUMS";
+pub const MANIFEST: &str = "manifest.json";
+pub const SUMS: &str = "SHA256SUMS";
 
 /// Contents of a backup.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -114,8 +112,10 @@ fn first_cluster_version() -> u32 {
 
 impl Manifest {
     pub fn new(cluster: String, began: Timestamp, shards: Vec<Shard>) -> Self {
-        let (version, commit) =
-            (crate::version::BUILD.version.to_owned(), crate::version::BUILD.commit.to_owned());
+        let (version, commit) = (
+            rowlock_cluster_base::version::BUILD.version.to_owned(),
+            rowlock_cluster_base::version::BUILD.commit.to_owned(),
+        );
         Self {
             format: FORMAT_FIRST,
             version,
@@ -132,7 +132,7 @@ impl Manifest {
     }
 
     /// Sets the recipients, and the lowest format that protects older programs from this backup.
-    fn encrypted_for(self, recipients: Vec<String>) -> Self {
+    pub fn encrypted_for(self, recipients: Vec<String>) -> Self {
         let is_first = recipients.is_empty() && self.cluster_version() == ClusterVersion::V1;
         let format = match (self.history() == self.cluster, is_first) {
             (true, true) => FORMAT_FIRST,
@@ -143,7 +143,7 @@ impl Manifest {
     }
 
     /// Returns the contents of the manifest's file, and of the file of hashes.
-    fn texts(&self) -> anyhow::Result<(Vec<u8>, String)> {
+    pub fn texts(&self) -> anyhow::Result<(Vec<u8>, String)> {
         let text = serde_json::to_vec_pretty(self)?;
         let mut sums = format!("{}  {MANIFEST}\n", hex::encode(Sha256::digest(&text)));
         for shard in &self.shards {
@@ -240,11 +240,11 @@ struct Format {
     format: u32,
 }
 
-fn file_of(shard: u32) -> String {
+pub fn file_of(shard: u32) -> String {
     format!("shard-{shard:04}.snapshot")
 }
 
-fn stored_file_of(shard: u32, is_encrypted: bool) -> String {
+pub fn stored_file_of(shard: u32, is_encrypted: bool) -> String {
     file_of(shard) + if is_encrypted { keys::SUFFIX } else { "" }
 }
 

@@ -6,59 +6,59 @@ use jiff::Timestamp;
 use rowlock_location::Location;
 use serde::Serialize;
 
-use crate::backup::catalog::{Catalog, Window};
-use crate::backup::keys::Identities;
-use crate::backup::log_archive::Gap;
-use crate::backup::source::{Choice, ShardEnd};
-use crate::backup::{api_files, lineage};
+use crate::catalog::{Catalog, Window};
+use crate::keys::Identities;
+use crate::log_archive::Gap;
+use crate::source::{Choice, ShardEnd};
+use crate::{api_files, lineage};
 
-#[derive(Serialize)]
-pub(crate) struct Listed {
+#[derive(Debug, Serialize)]
+pub struct Listed {
     #[serde(skip)]
-    pub(crate) location: String,
+    pub location: String,
     /// Clusters that have a log archive, but no backup.
     #[serde(skip)]
-    pub(crate) without_backup: Vec<String>,
+    pub without_backup: Vec<String>,
     /// The parts that the default backup lacks.
     #[serde(skip)]
-    pub(crate) missing: Vec<api_files::Missing>,
-    pub(crate) backups: Vec<ListedBackup>,
-    pub(crate) histories: Vec<lineage::Summary>,
+    pub missing: Vec<api_files::Missing>,
+    pub backups: Vec<ListedBackup>,
+    pub histories: Vec<lineage::Summary>,
     /// Set if a restore could not be sure which history is the real one.
-    pub(crate) lineage_warning: Option<String>,
+    pub lineage_warning: Option<String>,
     /// The end of each shard in a restore without a time.
-    pub(crate) ends: Vec<ShardEnd>,
-    pub(crate) restorable: Vec<Window>,
-    pub(crate) gaps: Vec<ListedGap>,
-    pub(crate) unfinished: Vec<String>,
-    pub(crate) problems: Vec<String>,
+    pub ends: Vec<ShardEnd>,
+    pub restorable: Vec<Window>,
+    pub gaps: Vec<ListedGap>,
+    pub unfinished: Vec<String>,
+    pub problems: Vec<String>,
 }
 
-#[derive(Serialize)]
-pub(crate) struct ListedBackup {
-    pub(crate) name: String,
-    pub(crate) location: String,
-    pub(crate) cluster: String,
-    pub(crate) history: String,
-    pub(crate) began: Timestamp,
-    pub(crate) shards: usize,
-    pub(crate) bytes: u64,
-    pub(crate) encrypted: bool,
-    pub(crate) version: String,
+#[derive(Debug, Serialize)]
+pub struct ListedBackup {
+    pub name: String,
+    pub location: String,
+    pub cluster: String,
+    pub history: String,
+    pub began: Timestamp,
+    pub shards: usize,
+    pub bytes: u64,
+    pub encrypted: bool,
+    pub version: String,
     pub(crate) commit: String,
     pub(crate) cluster_version: u32,
-    pub(crate) api_files: Option<api_files::Summary>,
+    pub api_files: Option<api_files::Summary>,
 }
 
-#[derive(Serialize)]
-pub(crate) struct ListedGap {
+#[derive(Debug, Serialize)]
+pub struct ListedGap {
     #[serde(flatten)]
-    pub(crate) gap: Gap,
+    pub gap: Gap,
     /// A later backup makes up for it.
-    pub(crate) healed: bool,
+    pub healed: bool,
 }
 
-pub(crate) async fn list(location: &Path) -> anyhow::Result<Listed> {
+pub async fn list(location: &Path) -> anyhow::Result<Listed> {
     let mut catalog = Catalog::read(&Location::open(location)?).await?;
     catalog.check_sizes().await?;
     let backups = catalog.backups.iter().map(|backup| ListedBackup {

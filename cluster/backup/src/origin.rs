@@ -6,13 +6,13 @@
 use anyhow::{Context as _, bail};
 use futures_util::future::join_all;
 use jiff::Timestamp;
+use rowlock_cluster_admin as admin;
+use rowlock_cluster_admin::diagnosis::facts;
 use rowlock_proto::v1;
 use sha2::{Digest as _, Sha256};
 use tonic::Code;
 
 use super::Manifest;
-use crate::admin;
-use crate::admin::diagnosis::facts;
 
 /// Bytes of a backup's id that messages show.
 const SHOWN_ID_BYTES: usize = 6;

@@ -179,20 +179,16 @@ impl<'a> Deletions<'a> {
     }
 }
 
-#[derive(Serialize)]
-pub(crate) struct Pruned {
-    pub(crate) dry_run: bool,
+#[derive(Debug, Serialize)]
+pub struct Pruned {
+    pub dry_run: bool,
     #[serde(flatten)]
-    pub(crate) summary: Summary,
-    pub(crate) problems: Vec<String>,
+    pub summary: Summary,
+    pub problems: Vec<String>,
 }
 
 /// Deletes what `policy` does not keep. A dry run only lists it.
-pub(crate) async fn prune(
-    location: &Path,
-    policy: Policy,
-    dry_run: bool,
-) -> anyhow::Result<Pruned> {
+pub async fn prune(location: &Path, policy: Policy, dry_run: bool) -> anyhow::Result<Pruned> {
     let (mut catalog, now) = (Catalog::read(&Location::open(location)?).await?, Timestamp::now());
     catalog.check_sizes().await?;
     if !Deletions::of(&catalog, policy, now).backups.is_empty() {

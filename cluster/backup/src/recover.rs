@@ -1,15 +1,16 @@
 //! Restores a location into a new cluster: checks that the two fit, builds the state, and begins the cluster with it.
 
-pub(crate) mod preview;
+pub mod preview;
 
 use std::path::Path;
 
-use crate::backup::api_files::{self, Targets};
-use crate::backup::restore::{self, Restored};
-use crate::backup::{Manifest, lineage, source, take_over};
-use crate::context::Context;
+use rowlock_cluster_base::context::Context;
 
-pub(crate) async fn restore(
+use crate::api_files::{self, Targets};
+use crate::restore::{self, Restored};
+use crate::{Manifest, lineage, source, take_over};
+
+pub async fn restore(
     location: &Path,
     source: &source::Args,
     targets: &Targets,
@@ -65,6 +66,6 @@ pub(crate) async fn restore(
 /// Returns the id of the cluster if its nodes are bound to a backup, and so refuse every other. Empty nodes with the id
 /// of a lost cluster are not: they would get that one's predecessor.
 async fn bound_cluster(endpoints: &[String]) -> Option<String> {
-    let map = crate::admin::map(endpoints).await.ok()?;
+    let map = rowlock_cluster_admin::map(endpoints).await.ok()?;
     lineage::origin_of(&map).await.map(|_| hex::encode(&map.cluster))
 }

@@ -22,6 +22,8 @@ use bytes::Bytes;
 use futures_util::future::try_join_all;
 use futures_util::{Stream, StreamExt as _, stream};
 use indicatif::ProgressBar;
+use rowlock_cluster_admin::{self as admin, majority};
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{backup, v1};
 use serde::Serialize;
@@ -31,8 +33,6 @@ use super::differences::{self, Difference};
 use super::divide::Division;
 use super::source::ShardEnd;
 use super::{Manifest, check, mib, origin};
-use crate::admin::{self, majority};
-use crate::reporter::Reporter;
 
 /// Time for replicas to get the state from the first one, once all shards have begun.
 const COPIED_WAIT_MAX: Duration = Duration::from_secs(60 * 60);
@@ -236,7 +236,7 @@ async fn statuses(map: &v1::ClusterMap) -> anyhow::Result<Statuses> {
 }
 
 /// Refuses a backup of a cluster version that a node does not support.
-fn check_version(version: ClusterVersion, nodes: &Statuses) -> anyhow::Result<()> {
+pub fn check_version(version: ClusterVersion, nodes: &Statuses) -> anyhow::Result<()> {
     for (node, status) in nodes {
         let supported = ClusterVersion::of(status.cluster_version_max);
         ensure!(
@@ -265,11 +265,7 @@ fn begun(shard: u32, nodes: &Statuses) -> impl Iterator<Item = (u64, &v1::Replic
 
 /// Returns the shards that are still to be sent. Refuses a cluster that has, or had, other data.
 /// `is_recorded` says that the nodes have recorded this backup.
-pub(super) fn unrestored(
-    begins: &[u64],
-    nodes: &Statuses,
-    is_recorded: bool,
-) -> anyhow::Result<Vec<u32>> {
+pub fn unrestored(begins: &[u64], nodes: &Statuses, is_recorded: bool) -> anyhow::Result<Vec<u32>> {
     let mut left = Vec::new();
     for (shard, &begins_at) in (0..).zip(begins) {
         // Without a record, as after a restore by an earlier version, only the exact revision identifies a shard's state.
@@ -383,50 +379,5 @@ fn there(shard: u32, begins_at: u64, nodes: &Statuses) -> RestoredShard {
         shard,
         revision: there.iter().map(|(_, replica)| replica.revision).max().unwrap_or(0),
         nodes: there.iter().map(|(node, _)| *node).collect(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the shards that a node with such indexes and revisions still lacks.
-    fn left(replicas: [(u64, u64); 2], is_recorded: bool) -> anyhow::Result<Vec<u32>> {
-        let begins = [5, 7].map(|revision| revision + backup::REVISIONS_SKIPPED);
-        let replicas = (0..).zip(replicas).map(|(shard, (applied_index, revision))| {
-            v1::ReplicaStatus { shard, applied_index, revision, ..v1::ReplicaStatus::default() }
-        });
-        let status = v1::StatusReply { replicas: replicas.collect(), ..Default::default() };
-        unrestored(&begins, &BTreeMap::from([(1, status)]), is_recorded)
-    }
-
-    #[test]
-    fn backup_of_a_later_cluster_version_is_refused_by_name() {
-        let node =
-            |cluster_version_max| v1::StatusReply { cluster_version_max, ..Default::default() };
-        let nodes = BTreeMap::from([(1, node(2)), (2, node(0))]);
-        check_version(ClusterVersion::V1, &nodes).unwrap();
-        let refused = check_version(ClusterVersion::V2, &nodes).unwrap_err().to_string();
-        assert!(refused.contains("version 2, but node 2 supports only up to 1"), "{refused}");
-    }
-
-    #[test]
-    fn only_uninitialised_shards_are_restored() {
-        let there = backup::REVISIONS_SKIPPED + 7;
-        assert_eq!(left([(0, 0), (0, 0)], false).unwrap(), [0, 1]);
-        assert_eq!(
-            left([(0, 0), (2, there)], false).unwrap(),
-            [0],
-            "it goes on where it broke off"
-        );
-        assert_eq!(left([(0, 0), (3, there + 1)], true).unwrap(), [0], "a hold has expired since");
-        let refused = |replicas| left(replicas, false).unwrap_err().to_string();
-        assert!(refused([(0, 0), (1, 0)]).contains("shard 1 is already initialised"));
-        assert!(
-            refused([(0, 0), (2, there + 1)]).contains("shard 1 is already initialised"),
-            "a later backup"
-        );
-        assert!(refused([(3, 40), (2, there)]).contains("shard 0 is already initialised"));
-        assert!(left([(2, there - 2), (2, there)], false).unwrap().is_empty());
     }
 }

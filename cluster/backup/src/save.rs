@@ -4,40 +4,40 @@ use std::path::PathBuf;
 use std::time::Instant;
 
 use anyhow::Context as _;
+use rowlock_cluster_admin as admin;
+use rowlock_cluster_base::context::Context;
 use serde::Serialize;
 
-use crate::admin;
-use crate::backup::create::{BackupSettings, create};
-use crate::backup::destination::{self, Destination};
-use crate::backup::{Manifest, api_files, survivor};
-use crate::context::Context;
+use crate::create::{BackupSettings, create};
+use crate::destination::{self, Destination};
+use crate::{Manifest, api_files, survivor};
 
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct CreateArgs {
+pub struct CreateArgs {
     #[command(flatten)]
     pub(crate) destination: destination::Args,
     #[command(flatten)]
-    pub(crate) api_files: api_files::Args,
+    pub api_files: api_files::Args,
     /// Maximum rate at which the cluster is read, in MiB per second.
     #[arg(long, value_parser = clap::value_parser!(u32).range(1..), conflicts_with = "from_survivor")]
     pub(crate) mib_per_second: Option<u32>,
     /// Do not ask for confirmation. Only a terminal is asked; a script gets a warning.
     #[arg(long, short)]
-    pub(crate) yes: bool,
+    pub yes: bool,
     #[command(flatten)]
-    pub(crate) survivor: survivor::Args,
+    pub survivor: survivor::Args,
 }
 
-#[derive(Serialize)]
-pub(crate) struct Created {
-    pub(crate) dir: PathBuf,
-    pub(crate) seconds: f64,
-    pub(crate) bytes: u64,
+#[derive(Debug, Serialize)]
+pub struct Created {
+    pub dir: PathBuf,
+    pub seconds: f64,
+    pub bytes: u64,
     #[serde(flatten)]
-    pub(crate) manifest: Manifest,
+    pub manifest: Manifest,
 }
 
-pub(crate) async fn save(args: &CreateArgs, context: &Context) -> anyhow::Result<Created> {
+pub async fn save(args: &CreateArgs, context: &Context) -> anyhow::Result<Created> {
     let began = Instant::now();
     let settings = BackupSettings {
         mib_per_second: args.mib_per_second,

@@ -12,6 +12,9 @@ use futures_util::future::{join_all, try_join, try_join_all};
 use jiff::Timestamp;
 use rowlock_client::Client;
 use rowlock_client::types::ShardId;
+use rowlock_cluster_admin as admin;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 use rowlock_proto::backup::RESTORE_CONSUMER;
 use rowlock_proto::v1;
@@ -25,9 +28,6 @@ use super::keys::{RecipientArgs, Recipients};
 use super::lineage;
 use super::log_archive::follow::Archiver;
 use super::switch::{End, Seal, Standby, Successor, Switch};
-use crate::admin;
-use crate::context::Context;
-use crate::reporter::Reporter;
 
 const POLL: Duration = Duration::from_millis(50);
 /// Time for a node to finish its entries in flight, and to answer.
@@ -402,7 +402,7 @@ async fn check_finished(client: &Client, args: &Args) -> anyhow::Result<()> {
     check_webhooks(client, args).await
 }
 
-fn check_no_lags(lags: &BTreeMap<String, u64>) -> anyhow::Result<()> {
+pub fn check_no_lags(lags: &BTreeMap<String, u64>) -> anyhow::Result<()> {
     ensure!(
         lags.is_empty(),
         "the cluster was sealed before the consumers had finished ({}): run this again",
@@ -453,7 +453,7 @@ async fn late_endpoints(client: &Client) -> anyhow::Result<BTreeSet<String>> {
 }
 
 /// Seals the cluster whose backups and log archive are in `location`.
-pub(crate) async fn seal(
+pub async fn seal(
     context: &Context,
     location: &Path,
     recipients: &RecipientArgs,
@@ -472,7 +472,7 @@ pub(crate) async fn seal(
 }
 
 /// Lets a sealed cluster sell again, and returns the nodes that were sealed.
-pub(crate) async fn undo(
+pub async fn undo(
     context: &Context,
     location: &Path,
     discard: Option<&str>,
@@ -483,16 +483,4 @@ pub(crate) async fn undo(
 async fn sealer(context: &Context, location: &Path) -> anyhow::Result<Sealer> {
     let location = Location::open(location)?;
     Sealer::open(context.endpoints()?, location, context.reporter).await
-}
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn consumer_that_is_behind_at_the_seal_is_named() {
-        check_no_lags(&BTreeMap::new()).unwrap();
-        let lags = BTreeMap::from([("letters".to_owned(), 2), ("webhooks".to_owned(), 3)]);
-        let said = check_no_lags(&lags).unwrap_err().to_string();
-        assert!(said.contains("letters lacks 2 changes, webhooks lacks 3 changes"), "{said}");
-    }
 }

@@ -8,7 +8,7 @@
 //! - Every file is compared with its hash before it is decrypted, so damage is never taken for a wrong key.
 
 mod ends;
-mod scratch;
+pub mod scratch;
 
 use std::fs::{self, File};
 use std::io::{BufWriter, Write};
@@ -19,20 +19,20 @@ use anyhow::{Context as _, bail, ensure};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use jiff::Timestamp;
+use rowlock_cluster_base::process;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 use serde::Deserialize;
 use sha2::{Digest as _, Sha256};
 
-pub use self::ends::{Choice, ShardEnd, Source};
-pub(super) use self::ends::{LogId, ShardPlan};
+pub(super) use self::ends::ShardPlan;
+pub use self::ends::{Choice, LogId, ShardEnd, Source};
 pub use self::scratch::{PrivateDir, private_dir, sweep};
 use super::catalog::{Backup, Catalog, Reach};
 use super::keys::Identities;
 use super::log_archive::{Archive, Segment};
 use super::time::{self, At, shown};
 use super::{MANIFEST, Manifest, SUMS, Shard, check, file_of, survivor};
-use crate::process;
-use crate::reporter::Reporter;
 
 /// Segments that are downloaded at a time.
 const SEGMENTS_IN_FLIGHT: usize = 16;
@@ -139,7 +139,7 @@ pub async fn prepare_if(
 }
 
 /// Lists what a restore with `args` may need.
-pub(super) async fn read_catalog(
+pub async fn read_catalog(
     place: &Path,
     args: &Args,
     reporter: Reporter,
@@ -147,7 +147,7 @@ pub(super) async fn read_catalog(
     catalog_of(Location::open(place)?, args, reporter).await
 }
 
-pub(crate) async fn catalog_of(
+pub async fn catalog_of(
     location: Location,
     args: &Args,
     reporter: Reporter,

@@ -20,6 +20,10 @@ use futures_util::stream::{self, BoxStream, StreamExt as _, TryStreamExt as _};
 use indicatif::ProgressBar;
 use jiff::Timestamp;
 use prost::Message;
+use rowlock_cluster_admin as admin;
+use rowlock_cluster_admin::majority::named;
+use rowlock_cluster_base::process;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 use rowlock_proto::{backup, v1};
 use serde::{Deserialize, Serialize};
@@ -31,9 +35,6 @@ use super::keys::Identities;
 use super::lineage::{Identity, Stores};
 use super::source::{self, Choice, LogId, PrivateDir, ShardPlan};
 use super::{Manifest, Shard};
-use crate::admin::majority::named;
-use crate::reporter::Reporter;
-use crate::{admin, process};
 
 /// The file that marks a directory as a store that a repair has set aside.
 const KEPT_LABEL: &str = "kept.json";
@@ -244,7 +245,7 @@ pub async fn create(
 }
 
 /// Returns the cluster's id and its number of shards.
-fn cluster_of(surveys: &[&v1::SurveyReply]) -> anyhow::Result<(String, u32)> {
+pub fn cluster_of(surveys: &[&v1::SurveyReply]) -> anyhow::Result<(String, u32)> {
     let first =
         surveys.first().context("no surviving node was found: use --endpoints or --node-data")?;
     let cluster = hex::encode(&first.cluster);
@@ -257,7 +258,7 @@ fn cluster_of(surveys: &[&v1::SurveyReply]) -> anyhow::Result<(String, u32)> {
 
 /// Returns the positions of the surveys that have a readable replica of the shard, the most advanced first. A
 /// forked store precedes all others: it was named in order to save what they lack.
-fn ranked(surveys: &[&v1::SurveyReply], shard: u32) -> Vec<usize> {
+pub fn ranked(surveys: &[&v1::SurveyReply], shard: u32) -> Vec<usize> {
     let ends = surveys.iter().enumerate().filter_map(|(position, survey)| {
         let it = survey.replicas.iter().find(|it| it.shard == shard && it.error.is_empty())?;
         Some((std::cmp::Reverse((survey.is_forked, it.term, it.leader, it.index)), position))
@@ -285,7 +286,7 @@ fn unreadable(surveys: &[&v1::SurveyReply], shard: u32) -> Vec<String> {
 }
 
 /// Fails if a shard has no readable replica.
-fn check_complete(surveys: &[&v1::SurveyReply], count: u32) -> anyhow::Result<()> {
+pub fn check_complete(surveys: &[&v1::SurveyReply], count: u32) -> anyhow::Result<()> {
     let lost: Vec<u32> = (0..count).filter(|&shard| ranked(surveys, shard).is_empty()).collect();
     let problems: Vec<_> = lost.iter().flat_map(|&shard| unreadable(surveys, shard)).collect();
     if lost.is_empty() { Ok(()) } else { Err(incomplete(&lost, &problems)) }
@@ -520,55 +521,4 @@ fn parts_of_file(dir: &Path, saved: &Shard) -> anyhow::Result<Parts> {
     let chunks = std::iter::from_fn(move || backup::read_chunk(&mut file).transpose());
     let rest = chunks.map(|chunk| Ok(v1::SavedPart { chunk: chunk?.into(), ..Default::default() }));
     Ok(stream::iter(std::iter::once(Ok(first)).chain(rest)).boxed())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the survey of a node whose logs end at these shards, terms and indexes.
-    fn survey(node: u64, ends: &[(u32, u64, u64)]) -> v1::SurveyReply {
-        let replica = |&(shard, term, index): &(u32, u64, u64)| v1::SurvivingReplica {
-            shard,
-            term,
-            index,
-            ..Default::default()
-        };
-        let replicas = ends.iter().map(replica).collect();
-        v1::SurveyReply {
-            node,
-            cluster: vec![7; 16].into(),
-            shards: 4,
-            replicas,
-            incarnation: node,
-            ..v1::SurveyReply::default()
-        }
-    }
-
-    #[test]
-    fn later_term_ranks_above_longer_log() {
-        let (one, two) =
-            (survey(1, &[(0, 2, 90), (1, 5, 40)]), survey(2, &[(0, 3, 80), (1, 5, 39)]));
-        assert_eq!(ranked(&[&one, &two], 0), [1, 0]);
-        assert_eq!(ranked(&[&one, &two], 1), [0, 1]);
-    }
-
-    #[test]
-    fn shards_without_a_readable_replica_are_named() {
-        let mut one = survey(1, &[(0, 1, 9), (1, 1, 9), (2, 0, 0)]);
-        one.replicas[2].error = "checksum mismatch".to_owned();
-        let refused = check_complete(&[&one], 4).unwrap_err().to_string();
-        assert!(
-            refused.contains("of shards 2, 3 (node 1 can't be read: checksum mismatch)"),
-            "{refused}"
-        );
-        check_complete(&[&one, &survey(2, &[(2, 1, 5), (3, 1, 5)])], 4).unwrap();
-    }
-
-    #[test]
-    fn survivors_of_two_clusters_are_refused() {
-        let other = v1::SurveyReply { cluster: vec![8; 16].into(), ..survey(2, &[]) };
-        let refused = cluster_of(&[&survey(1, &[]), &other]).unwrap_err().to_string();
-        assert!(refused.contains("node 2 to cluster 0808"), "{refused}");
-    }
 }

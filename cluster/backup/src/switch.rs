@@ -43,16 +43,16 @@ const FOLDER: &str = "switch";
 const UNDONE: &str = "undone";
 
 /// A kind of file, of which there is one for each seal or cluster.
-pub(super) trait Record: Serialize + DeserializeOwned {
+pub trait Record: Serialize + DeserializeOwned {
     const KIND: &'static str;
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Seal {
+pub struct Seal {
     /// Start of the pause; `None` while the cluster still sells.
-    pub(super) paused: Option<Timestamp>,
+    pub paused: Option<Timestamp>,
     /// By shard. Empty until the archive has everything.
-    pub(super) ends: Vec<End>,
+    pub ends: Vec<End>,
 }
 
 /// The end of a sealed shard. Later entries have no commands.
@@ -64,7 +64,7 @@ pub struct End {
 }
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
-pub(super) struct Standby {
+pub struct Standby {
     /// Seals that were recorded before its last round.
     pub(super) seen: BTreeSet<String>,
     /// Last staged index of each old shard. Empty until the backup is staged.
@@ -72,14 +72,14 @@ pub(super) struct Standby {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct Successor {
-    pub(super) seal: String,
+pub struct Successor {
+    pub seal: String,
     /// Addresses of its nodes.
-    pub(super) nodes: Vec<String>,
+    pub nodes: Vec<String>,
     /// False while it may still give way to an undo, or to another successor.
-    pub(super) is_decided: bool,
+    pub is_decided: bool,
     /// End of the pause.
-    pub(super) served: Option<Timestamp>,
+    pub served: Option<Timestamp>,
 }
 
 impl Record for Seal {
@@ -96,11 +96,11 @@ impl Record for Successor {
 
 /// All records of one old cluster, by the id of their seal or cluster.
 #[derive(Debug, Default)]
-pub(super) struct Records {
+pub struct Records {
     pub(super) seals: BTreeMap<String, Seal>,
     pub(super) undone: BTreeSet<String>,
     pub(super) standbys: BTreeMap<String, Standby>,
-    pub(super) successors: BTreeMap<String, Successor>,
+    pub successors: BTreeMap<String, Successor>,
 }
 
 impl Records {
@@ -110,21 +110,21 @@ impl Records {
     }
 
     /// Returns the seal that a successor may take over from.
-    pub(super) fn complete_seal(&self) -> Option<(&String, &Seal)> {
+    pub fn complete_seal(&self) -> Option<(&String, &Seal)> {
         self.valid_seals().filter(|(_, it)| !it.ends.is_empty()).max_by_key(|(_, it)| it.paused)
     }
 }
 
 /// The folder with the records of one old cluster.
 #[derive(Clone, Debug)]
-pub(super) struct Switch(Location);
+pub struct Switch(Location);
 
 impl Switch {
-    pub(super) fn of(location: &Location, cluster: &str) -> anyhow::Result<Self> {
+    pub fn of(location: &Location, cluster: &str) -> anyhow::Result<Self> {
         Ok(Self(location.folder(log_archive::FOLDER)?.folder(cluster)?.folder(FOLDER)?))
     }
 
-    pub(super) async fn read(&self) -> anyhow::Result<Records> {
+    pub async fn read(&self) -> anyhow::Result<Records> {
         let names: Vec<String> = self.0.files().map_ok(|(name, _)| name).try_collect().await?;
         let mut records = Records::default();
         for (kind, id) in names.iter().filter_map(|name| name.split_once('-')) {
@@ -146,7 +146,7 @@ impl Switch {
         Ok(Some((id.to_owned(), serde_json::from_slice(&text).with_context(damaged)?)))
     }
 
-    pub(super) async fn put<R: Record>(&self, id: &str, record: &R) -> anyhow::Result<()> {
+    pub async fn put<R: Record>(&self, id: &str, record: &R) -> anyhow::Result<()> {
         self.0.put(&format!("{}-{id}", R::KIND), serde_json::to_vec(record)?).await
     }
 
@@ -155,7 +155,7 @@ impl Switch {
     }
 
     /// Makes `cluster` the successor. Returns false if its seal was undone, and fails if another cluster takes over.
-    pub(super) async fn decide(&self, cluster: &str, record: &Successor) -> anyhow::Result<bool> {
+    pub async fn decide(&self, cluster: &str, record: &Successor) -> anyhow::Result<bool> {
         self.put(cluster, &Successor { is_decided: false, ..record.clone() }).await?;
         let records = self.read().await?;
         let other = records.successors.keys().find(|other| *other != cluster);
@@ -168,7 +168,7 @@ impl Switch {
     }
 
     /// Makes seals void. Returns the successors, which may have been quicker: the old cluster must stay sealed for them.
-    pub(super) async fn undo(
+    pub async fn undo(
         &self,
         seals: &BTreeSet<String>,
     ) -> anyhow::Result<BTreeMap<String, Successor>> {
@@ -184,37 +184,4 @@ pub(super) fn taken_over_by(successor: &str) -> anyhow::Error {
         "cluster {successor} has taken over already, and two successors would sell the same seats. If it is lost, \
          restore its own backup, or this one without --take-over"
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    async fn sealed() -> (Switch, Successor) {
-        let switch = Switch::of(&Location::in_memory(), "old").unwrap();
-        let ends = vec![End { shard: 0, index: 9, revision: 5 }];
-        switch.put("1", &Seal { paused: Some(Timestamp::UNIX_EPOCH), ends }).await.unwrap();
-        switch.put("2", &Seal::default()).await.unwrap();
-        let seal = switch.read().await.unwrap().complete_seal().unwrap().0.clone();
-        (switch, Successor { seal, nodes: Vec::new(), is_decided: false, served: None })
-    }
-
-    #[tokio::test]
-    async fn undone_seal_gets_no_successor() {
-        let (switch, successor) = sealed().await;
-        assert!(switch.undo(&["1".to_owned()].into()).await.unwrap().is_empty());
-        assert!(!switch.decide("new", &successor).await.unwrap());
-        let records = switch.read().await.unwrap();
-        assert!(records.complete_seal().is_none() && records.successors.is_empty());
-    }
-
-    #[tokio::test]
-    async fn successor_excludes_an_undo_and_a_second_successor() {
-        let (switch, successor) = sealed().await;
-        assert!(switch.decide("new", &successor).await.unwrap());
-        let refused = switch.decide("other", &successor).await.unwrap_err().to_string();
-        assert!(refused.contains("cluster new has taken over"), "{refused}");
-        let quicker = switch.undo(&["1".to_owned()].into()).await.unwrap();
-        assert!(quicker.len() == 1 && quicker["new"].is_decided);
-    }
 }

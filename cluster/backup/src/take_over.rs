@@ -10,6 +10,8 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 use indicatif::ProgressBar;
 use jiff::Timestamp;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 use rowlock_proto::{backup, v1};
 use serde::Serialize;
@@ -22,8 +24,6 @@ use super::restore::{self, Restored};
 use super::source::{self, Choice};
 use super::switch::{self, End, Seal, Standby, Successor, Switch};
 use super::{lineage, origin, time};
-use crate::context::Context;
-use crate::reporter::Reporter;
 
 /// Interval at which the records of the switch are read.
 const POLL: Duration = Duration::from_secs(1);
@@ -373,7 +373,7 @@ impl TakeOver<'_> {
 }
 
 /// Proves that the staged state is the old cluster's last.
-fn check_complete(positions: &[Position], ends: &[End]) -> anyhow::Result<()> {
+pub fn check_complete(positions: &[Position], ends: &[End]) -> anyhow::Result<()> {
     ensure!(
         positions.len() == ends.len(),
         "the sealed cluster has {} shards, which does not match the backup",
@@ -395,23 +395,4 @@ fn check_complete(positions: &[Position], ends: &[End]) -> anyhow::Result<()> {
         );
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_sealed_end_of_every_shard_is_complete() {
-        let ends = [0, 1].map(|shard| End { shard, index: 9, revision: 5 });
-        let check = |passed, revision| {
-            let positions = [Position { passed: 9, revision: 5 }, Position { passed, revision }];
-            check_complete(&positions, &ends).map_err(|error| error.to_string())
-        };
-        check(9, 5).unwrap();
-        // An election adds an entry without commands.
-        check(10, 5).unwrap();
-        assert!(check(7, 5).unwrap_err().contains("lacks entries 8 to 9 of shard 1"));
-        assert!(check(11, 6).unwrap_err().contains("has written since its seal"));
-    }
 }

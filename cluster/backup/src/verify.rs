@@ -2,41 +2,41 @@
 
 use std::path::Path;
 
+use rowlock_cluster_base::reporter::Reporter;
+use rowlock_cluster_base::signals::until_signal;
 use rowlock_location::Location;
 use serde::Serialize;
 
-use crate::backup::api_files::{self, Saved};
-use crate::backup::catalog::Catalog;
-use crate::backup::check::{self, FileReport};
-use crate::backup::{Manifest, source};
-use crate::reporter::Reporter;
-use crate::signals::until_signal;
+use crate::api_files::{self, Saved};
+use crate::catalog::Catalog;
+use crate::check::{self, FileReport};
+use crate::{Manifest, source};
 
-#[derive(Serialize)]
-pub(crate) struct Verified {
-    pub(crate) ok: bool,
-    pub(crate) cluster: String,
-    pub(crate) began: jiff::Timestamp,
-    pub(crate) shards: Vec<VerifiedShard>,
-    pub(crate) problems: Vec<String>,
+#[derive(Debug, Serialize)]
+pub struct Verified {
+    pub ok: bool,
+    pub cluster: String,
+    pub began: jiff::Timestamp,
+    pub shards: Vec<VerifiedShard>,
+    pub problems: Vec<String>,
     /// Things that events refer to and no shard has: they were made in the moment of the backup.
-    pub(crate) missing: Vec<String>,
+    pub missing: Vec<String>,
 }
 
-#[derive(Default, Serialize)]
-pub(crate) struct VerifiedShard {
-    pub(crate) shard: u32,
-    pub(crate) revision: u64,
+#[derive(Debug, Default, Serialize)]
+pub struct VerifiedShard {
+    pub shard: u32,
+    pub revision: u64,
     /// Hash of the file that was checked.
     pub(crate) sha256: String,
     /// `None`: the state was not looked at.
-    pub(crate) events: Option<u64>,
-    pub(crate) bookings: Option<u64>,
-    pub(crate) seats_held: Option<u64>,
-    pub(crate) seats_sold: Option<u64>,
+    pub events: Option<u64>,
+    pub bookings: Option<u64>,
+    pub seats_held: Option<u64>,
+    pub seats_sold: Option<u64>,
 }
 
-pub(crate) async fn verify(
+pub async fn verify(
     location: &Path,
     source: &source::Args,
     files_only: bool,

@@ -3,19 +3,20 @@
 /// Wrong usage: the command line can't be followed, as opposed to a command that failed.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("{0}")]
-pub(crate) struct Usage(pub(crate) String);
+pub struct Usage(pub String);
 
 /// Returns early with a [`Usage`] error, as `bail!` does with any other.
+#[macro_export]
 macro_rules! usage {
     ($($message:tt)+) => {
         return Err($crate::error::Usage(format!($($message)+)).into())
     };
 }
 
-pub(crate) use usage;
+pub use usage;
 
 /// Formats an error with its causes. Some errors repeat the text of their source, which is then shown once.
-pub(crate) fn causes(error: &anyhow::Error) -> String {
+pub fn causes(error: &anyhow::Error) -> String {
     let text = format!("{error:#}");
     let mut parts: Vec<&str> = text.split(": ").collect();
     parts.dedup();

@@ -161,7 +161,7 @@ pub async fn end(targets: &[Target]) -> anyhow::Result<()> {
 }
 
 /// Returns false for a job in the background of a shell, which would be stopped if it read from the terminal.
-pub(crate) fn is_in_foreground() -> bool {
+pub fn is_in_foreground() -> bool {
     let stat = std::fs::read_to_string("/proc/self/stat").unwrap_or_default();
     // After the name: state, parent, process group, session, terminal, and the terminal's foreground group.
     let fields: Vec<_> = stat.rsplit(')').next().unwrap_or_default().split_whitespace().collect();

@@ -5,14 +5,15 @@ use tokio::signal::unix::{Signal, SignalKind, signal};
 use tokio::sync::watch;
 
 /// Catches the signals from its creation on, so that none is lost between two steps.
-pub(crate) struct Signals {
+#[derive(Debug)]
+pub struct Signals {
     interrupt: Signal,
     terminate: Signal,
     hangup: Option<Signal>,
 }
 
 impl Signals {
-    pub(crate) fn catch() -> std::io::Result<Self> {
+    pub fn catch() -> std::io::Result<Self> {
         Ok(Self {
             interrupt: signal(SignalKind::interrupt())?,
             terminate: signal(SignalKind::terminate())?,
@@ -21,7 +22,7 @@ impl Signals {
     }
 
     /// Also catches the end of the terminal, unless that is ignored, as under `nohup`.
-    pub(crate) fn catch_with_hangup() -> std::io::Result<Self> {
+    pub fn catch_with_hangup() -> std::io::Result<Self> {
         let status = std::fs::read_to_string("/proc/self/status").unwrap_or_default();
         let ignored = status.lines().find_map(|line| line.strip_prefix("SigIgn:"));
         let ignored = ignored.and_then(|mask| u128::from_str_radix(mask.trim(), 16).ok());
@@ -32,10 +33,7 @@ impl Signals {
     }
 
     /// Runs `work`. At a signal, drops it and returns `None`.
-    pub(crate) fn cancel<T>(
-        &mut self,
-        work: impl Future<Output = T>,
-    ) -> impl Future<Output = Option<T>> {
+    pub fn cancel<T>(&mut self, work: impl Future<Output = T>) -> impl Future<Output = Option<T>> {
         // Callers' futures would otherwise hold two copies of a large one.
         let work = Box::pin(work);
         async move {
@@ -49,7 +47,7 @@ impl Signals {
     }
 
     /// Runs `work`. At a signal, tells it to stop, and waits until it has.
-    pub(crate) async fn stop_gracefully<T>(
+    pub async fn stop_gracefully<T>(
         &mut self,
         work: impl AsyncFnOnce(&watch::Sender<bool>) -> T,
     ) -> T {
@@ -64,7 +62,7 @@ impl Signals {
 }
 
 /// Drops `work` at a signal, which removes a partial backup and decrypted files.
-pub(crate) fn until_signal<T>(
+pub fn until_signal<T>(
     work: impl Future<Output = anyhow::Result<T>>,
     outcome: &str,
 ) -> impl Future<Output = anyhow::Result<T>> {

@@ -11,10 +11,10 @@ use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
 
 /// A stream of bytes in both directions.
-pub(crate) trait Duplex: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
+pub trait Duplex: AsyncRead + AsyncWrite + Unpin + Send + Sync {}
 impl<T: AsyncRead + AsyncWrite + Unpin + Send + Sync> Duplex for T {}
 
-pub(crate) type Socket = BufStream<Box<dyn Duplex>>;
+pub type Socket = BufStream<Box<dyn Duplex>>;
 
 /// Host and port of a server.
 #[derive(Clone, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -39,7 +39,7 @@ impl Server {
         is_host.then(|| Self { host: inner.unwrap_or(host).to_owned(), port })
     }
 
-    pub(crate) async fn connect(&self) -> anyhow::Result<TcpStream> {
+    pub async fn connect(&self) -> anyhow::Result<TcpStream> {
         let connection = TcpStream::connect((self.host.as_str(), self.port)).await;
         let connection = connection.with_context(|| format!("connect to {self}"))?;
         connection.set_nodelay(true)?;
@@ -47,7 +47,7 @@ impl Server {
     }
 
     /// Switches to TLS.
-    pub(crate) async fn secure(
+    pub async fn secure(
         &self,
         plain: TcpStream,
         config: ClientConfig,

@@ -4,7 +4,7 @@ use comfy_table::Table;
 use comfy_table::presets;
 
 /// A plain table under `head`.
-pub(crate) fn table(head: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
+pub fn table(head: &[&str], rows: impl IntoIterator<Item = Vec<String>>) -> String {
     let mut table = Table::new();
     table.load_style(presets::NOTHING);
     table.set_header(head.iter().copied());
@@ -13,15 +13,16 @@ pub(crate) fn table(head: &[&str], rows: impl IntoIterator<Item = Vec<String>>) 
 }
 
 /// Makes a row of a table from values of different types.
+#[macro_export]
 macro_rules! row {
     ($($cell:expr),+ $(,)?) => {
         vec![$(format!("{}", $cell)),+]
     };
 }
 
-pub(crate) use row;
+pub use row;
 
 /// Formats a value that may be unknown.
-pub(crate) fn or_dash(value: Option<impl ToString>) -> String {
+pub fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "-".to_owned(), |it| it.to_string())
 }

@@ -4,70 +4,70 @@ use std::path::PathBuf;
 
 use rowlock_client::audit::{AsOfError, BookingAsOf, EventAsOf, SeatAsOf, Until};
 use rowlock_client::types::{BookingId, EventId};
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::backup::restores;
 use serde::Serialize;
 
-use crate::context::Context;
-use crate::feeds::archive::Archive;
+use crate::archive::Archive;
 
 #[derive(Debug, Serialize)]
-pub(crate) struct PastState {
-    pub(crate) event: String,
+pub struct PastState {
+    pub event: String,
     /// Revision of the shard's last change that is included.
-    pub(crate) revision: u64,
-    pub(crate) time_ms: u64,
+    pub revision: u64,
+    pub time_ms: u64,
     /// Missing if the event did not exist yet.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) state: Option<String>,
+    pub state: Option<String>,
     /// Seats that were not free.
-    pub(crate) seats: Vec<Seat>,
+    pub seats: Vec<Seat>,
     /// Area, how many places of it were not for sale, and why.
-    pub(crate) blocked_places: Vec<(u32, u32, String)>,
-    pub(crate) bookings: Vec<Booking>,
+    pub blocked_places: Vec<(u32, u32, String)>,
+    pub bookings: Vec<Booking>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Seat {
-    pub(crate) seat: u32,
-    pub(crate) state: &'static str,
+pub struct Seat {
+    pub seat: u32,
+    pub state: &'static str,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) booking: Option<String>,
+    pub booking: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) user: Option<String>,
+    pub user: Option<String>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Booking {
-    pub(crate) booking: String,
+pub struct Booking {
+    pub booking: String,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) user: Option<String>,
-    pub(crate) state: String,
-    pub(crate) seats: Vec<u32>,
+    pub user: Option<String>,
+    pub state: String,
+    pub seats: Vec<u32>,
     /// Area and places.
-    pub(crate) areas: Vec<(u32, u32)>,
+    pub areas: Vec<(u32, u32)>,
     /// Tickets that were passed on, let in, or void.
-    pub(crate) tickets: Vec<Ticket>,
-    pub(crate) refunds: Vec<Refund>,
+    pub tickets: Vec<Ticket>,
+    pub refunds: Vec<Refund>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Ticket {
+pub struct Ticket {
     pub(crate) place: u32,
     /// Its holder, if not the buyer any more.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) holder: Option<String>,
+    pub holder: Option<String>,
     /// Door at which it had been let in.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) door: Option<String>,
+    pub door: Option<String>,
     pub(crate) void: bool,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Refund {
+pub struct Refund {
     pub(crate) refund: u32,
     /// In minor units.
-    pub(crate) amount: u64,
-    pub(crate) paid: bool,
+    pub amount: u64,
+    pub paid: bool,
 }
 
 impl Booking {
@@ -123,7 +123,7 @@ impl PastState {
     }
 }
 
-pub(crate) async fn read(
+pub async fn read(
     event: EventId,
     until: Until,
     archives: &[PathBuf],

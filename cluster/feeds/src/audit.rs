@@ -13,15 +13,15 @@ use rowlock_client::audit::{AuditHead, Chain};
 use rowlock_client::restores::Restores;
 use rowlock_client::types::{Change, EventId};
 use rowlock_client::{Client, WatchError};
+use rowlock_cluster_base::context::Context;
 use serde::{Deserialize, Serialize};
 
-use crate::context::Context;
-use crate::feeds::archive::Archive;
+use crate::archive::Archive;
 
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct Which {
+pub struct Which {
     /// The event's id.
-    pub(crate) event: EventId,
+    pub event: EventId,
     /// Start from the head that was saved in this file, instead of from the event's beginning.
     #[arg(long)]
     pub(crate) since: Option<PathBuf>,
@@ -31,43 +31,43 @@ pub(crate) struct Which {
     /// Read changes from this archive, and only those that it lacks from the cluster. After a restore, name the old
     /// cluster's archive first, and repeat the flag for the new one's.
     #[arg(long, value_name = "DIR")]
-    pub(crate) from: Vec<PathBuf>,
+    pub from: Vec<PathBuf>,
 }
 
 /// A head, as it is kept in a file.
 #[derive(Debug, Serialize, Deserialize)]
-pub(crate) struct SavedHead {
-    pub(crate) event: String,
-    pub(crate) head: String,
-    pub(crate) changes: u64,
-    pub(crate) revision: u64,
+pub struct SavedHead {
+    pub event: String,
+    pub head: String,
+    pub changes: u64,
+    pub revision: u64,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Verified {
+pub struct Verified {
     #[serde(flatten)]
-    pub(crate) head: SavedHead,
+    pub head: SavedHead,
     /// Changes that were looked at.
-    pub(crate) looked_at: u64,
-    pub(crate) matches: bool,
+    pub looked_at: u64,
+    pub matches: bool,
     /// Changes of the event from before a restore that were not available, and so were not checked.
-    pub(crate) unchecked: u64,
-    pub(crate) trail: Vec<Line>,
+    pub unchecked: u64,
+    pub trail: Vec<Line>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Line {
-    pub(crate) revision: u64,
+pub struct Line {
+    pub revision: u64,
     pub(crate) index: u64,
-    pub(crate) time_ms: u64,
-    pub(crate) principal: String,
-    pub(crate) command: String,
+    pub time_ms: u64,
+    pub principal: String,
+    pub command: String,
     pub(crate) key: String,
-    pub(crate) change: String,
+    pub change: String,
 }
 
 /// Checks an event's chain, and saves its head if that is asked for. With `with_trail`, also lists the changes.
-pub(crate) async fn verify(
+pub async fn verify(
     context: &Context,
     which: &Which,
     with_trail: bool,

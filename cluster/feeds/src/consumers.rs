@@ -1,32 +1,31 @@
 //! The named consumers, for which shards keep their feeds.
 
 use rowlock_client::types::ShardId;
+use rowlock_cluster_base::context::Context;
 use serde::Serialize;
 
-use crate::context::Context;
-
 #[derive(Debug, Serialize)]
-pub(crate) struct Consumer {
-    pub(crate) shard: u32,
-    pub(crate) name: String,
-    pub(crate) position: u64,
+pub struct Consumer {
+    pub shard: u32,
+    pub name: String,
+    pub position: u64,
     /// Changes that it has not acknowledged.
-    pub(crate) lag: u64,
+    pub lag: u64,
     /// Time since its position last moved.
-    pub(crate) still_ms: u64,
+    pub still_ms: u64,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) holder: Option<String>,
+    pub holder: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) lease_left_ms: Option<u64>,
+    pub lease_left_ms: Option<u64>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Unregistered {
-    pub(crate) name: String,
-    pub(crate) shards: u32,
+pub struct Unregistered {
+    pub name: String,
+    pub shards: u32,
 }
 
-pub(crate) async fn list(context: &Context) -> anyhow::Result<Vec<Consumer>> {
+pub async fn list(context: &Context) -> anyhow::Result<Vec<Consumer>> {
     let client = context.connect().await?;
     let mut all = Vec::new();
     for shard in (0..client.shard_count()).map(ShardId) {
@@ -48,7 +47,7 @@ pub(crate) async fn list(context: &Context) -> anyhow::Result<Vec<Consumer>> {
     Ok(all)
 }
 
-pub(crate) async fn unregister(context: &Context, name: String) -> anyhow::Result<Unregistered> {
+pub async fn unregister(context: &Context, name: String) -> anyhow::Result<Unregistered> {
     let client = context.connect().await?;
     let shards = client.shard_count();
     for shard in (0..shards).map(ShardId) {

@@ -2,8 +2,8 @@
 
 pub mod analytics;
 pub mod archive;
-pub(crate) mod as_of;
-pub(crate) mod audit;
-pub(crate) mod consumers;
+pub mod as_of;
+pub mod audit;
+pub mod consumers;
 pub mod follow;
 pub mod publish;

@@ -10,7 +10,7 @@ use super::draft::EventDraft;
 const ASSUMED_LENGTH_MS: u64 = 60 * 60 * 1_000;
 
 /// Returns pairs of overlapping events, the earlier first, of which at least one is in `drafts`.
-pub(super) fn find<'a>(drafts: &'a [EventDraft], stored: &'a [Event]) -> Vec<[&'a EventSpec; 2]> {
+pub fn find<'a>(drafts: &'a [EventDraft], stored: &'a [Event]) -> Vec<[&'a EventSpec; 2]> {
     let mut all: BTreeMap<_, _> = drafts.iter().map(|it| (it.id, (&it.spec, 0, true))).collect();
     for event in stored {
         // An event of an earlier import may have been moved or cancelled since.

@@ -144,6 +144,3 @@ fn event(
     };
     Ok(EventDraft { id, spec, map_bytes: venue.map_bytes.clone() })
 }
-
-#[cfg(test)]
-mod tests;

@@ -22,15 +22,3 @@ impl FromStr for Currency {
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn code_that_is_not_three_capitals_is_refused() {
-        for wrong in ["", "eur", "EURO", "E1R"] {
-            wrong.parse::<Currency>().expect_err(wrong);
-        }
-    }
-}

@@ -75,7 +75,7 @@ pub fn event_id(catalogue: &str, source: &str, number: usize, venue: VenueId) ->
 
 /// Returns a digest of the parts, 16 bytes long. Each part is preceded by its length, so that no two lists of parts
 /// look the same.
-fn digest(domain: &str, parts: &[&[u8]]) -> [u8; 16] {
+pub fn digest(domain: &str, parts: &[&[u8]]) -> [u8; 16] {
     let mut hasher = Sha256::new();
     for part in std::iter::once(&domain.as_bytes()).chain(parts) {
         hasher.update((part.len() as u64).to_le_bytes());
@@ -103,44 +103,4 @@ pub fn degrees_e6(text: &str, bound: u32) -> Result<i64, String> {
     let e6 = whole.checked_mul(1_000_000).and_then(|whole| whole.checked_add(fraction));
     let e6 = e6.filter(|&e6| e6 <= i64::from(bound) * 1_000_000).ok_or_else(wrong)?;
     Ok(if text.starts_with('-') { -e6 } else { e6 })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::import::hall;
-
-    fn venue(name: &str, seats: u32) -> VenueDraft {
-        let details = VenueDetails {
-            name: name.to_owned(),
-            city: "Here".to_owned(),
-            ..VenueDetails::default()
-        };
-        VenueDraft::new(details, hall::draw(seats).expect("a hall")).expect("a valid map")
-    }
-
-    #[test]
-    fn ids_are_made_from_content() {
-        let hall = venue("Hall", 300);
-        assert_eq!(hall.id, venue("Hall", 300).id);
-        assert_ne!(hall.id, venue("Hall", 301).id);
-        assert_ne!(hall.id, venue("Haus", 300).id);
-        assert_eq!(hall.doc.capacity, 300);
-        let event = |source, number| event_id("nyphil", source, number, hall.id);
-        assert_eq!(event("p-1", 0), event("p-1", 0));
-        assert_ne!(event("p-1", 0), event("p-1", 1));
-        assert_ne!(event("p-1", 0), event("p-2", 0));
-        // Moving a letter from one part to the next is another list of parts.
-        assert_ne!(digest("d", &[b"ab", b"c"]), digest("d", &[b"a", b"bc"]));
-    }
-
-    #[test]
-    fn degrees_become_millionths() {
-        assert_eq!(degrees_e6("25.000463", 90), Ok(25_000_463));
-        assert_eq!(degrees_e6("-73.98", 180), Ok(-73_980_000));
-        assert_eq!(degrees_e6("121.20012345", 180), Ok(121_200_123));
-        for wrong in ["", "-", "91", "90.000001", "1e1", "x", ".5", "5.", "+5", "--5"] {
-            degrees_e6(wrong, 90).expect_err(wrong);
-        }
-    }
 }

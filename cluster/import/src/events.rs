@@ -15,26 +15,26 @@ use rowlock_client::plan::season::{self, Hall, Import};
 use rowlock_client::plan::table::Mapping;
 use rowlock_client::plan::text::Encoding;
 use rowlock_client::types::EventSpec;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_proto::VenueId;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
 
 use super::preview::Preview;
-use crate::context::Context;
-use crate::import::concerts::{self, Drafts, Terms};
-use crate::import::currency::Currency;
-use crate::import::draft::VenueDraft;
-use crate::import::load::{Loaded, find_events, load};
-use crate::import::nyphil::{self, Calendar, Concert};
-use crate::import::sale::SaleRule;
-use crate::import::target::ClusterTarget;
-use crate::import::venue_rule::{Seating, VenueRule};
-use crate::import::{Refused, clashes, hall, text};
-use crate::reporter::Reporter;
+use crate::concerts::{self, Drafts, Terms};
+use crate::currency::Currency;
+use crate::draft::VenueDraft;
+use crate::load::{Loaded, find_events, load};
+use crate::nyphil::{self, Calendar, Concert};
+use crate::sale::SaleRule;
+use crate::target::ClusterTarget;
+use crate::venue_rule::{Seating, VenueRule};
+use crate::{Refused, clashes, hall, text};
 
 #[derive(Clone, Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("seats").required(true))]
-pub(crate) struct ImportArgs {
+pub struct ImportArgs {
     /// A table of events as CSV, xlsx or ods, or programmes of the performance history as JSON.
     file: PathBuf,
     /// The encoding of files that are neither UTF-8 nor UTF-16, such as windows-1252.
@@ -108,31 +108,31 @@ fn zone(name: &str) -> Result<TimeZone, String> {
 
 /// Result of an import of events.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Report {
+pub struct Report {
     /// Concerts in the file.
-    pub(crate) concerts: usize,
+    pub concerts: usize,
     /// Of these, left out by --hall, --from, --to and --limit.
-    pub(crate) left_out: usize,
-    pub(crate) venues_created: usize,
-    pub(crate) venues_already_there: usize,
-    pub(crate) events_created: usize,
-    pub(crate) events_already_there: usize,
-    pub(crate) published: usize,
-    pub(crate) refused: Vec<String>,
-    pub(crate) notes: Vec<String>,
+    pub left_out: usize,
+    pub venues_created: usize,
+    pub venues_already_there: usize,
+    pub events_created: usize,
+    pub events_already_there: usize,
+    pub published: usize,
+    pub refused: Vec<String>,
+    pub notes: Vec<String>,
     /// Pairs of events that overlap in one hall.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) clashes: Vec<[String; 2]>,
+    pub clashes: Vec<[String; 2]>,
     /// Meanings of a table's columns, as `date=Datum`.
     #[serde(skip_serializing_if = "Vec::is_empty")]
-    pub(crate) columns: Vec<String>,
+    pub columns: Vec<String>,
     /// In a dry run, the events as they were understood.
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) events: Option<Vec<Preview>>,
-    pub(crate) dry_run: bool,
+    pub events: Option<Vec<Preview>>,
+    pub dry_run: bool,
 }
 
-pub(crate) async fn import(args: &ImportArgs, context: &Context) -> anyhow::Result<Report> {
+pub async fn import(args: &ImportArgs, context: &Context) -> anyhow::Result<Report> {
     let catalogue = read_file(args)?;
     let terms = Terms {
         venues: match (args.venue, &args.map_by_venue) {

@@ -88,7 +88,7 @@ fn arc(seats: u32, category: u8, y: i32) -> Vec<Seat> {
 }
 
 /// A, B, … Z, AA, AB, …: as rows are called.
-fn row_label(number: u32) -> String {
+pub fn row_label(number: u32) -> String {
     let letter = |place: u32| char::from_digit(place % 26 + 10, 36).map(|c| c.to_ascii_uppercase());
     let first = if number < 26 { None } else { letter(number / 26 - 1) };
     first.into_iter().chain(letter(number)).collect()
@@ -105,39 +105,5 @@ fn center(map: &mut SeatMap) {
     for seat in map.sections.iter_mut().flat_map(|s| &mut s.rows).flat_map(|row| &mut row.seats) {
         seat.x_mm += MARGIN_MM - left;
         seat.y_mm += MARGIN_MM - top;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn largest_hall_of_a_workload_is_a_valid_map() {
-        let map = draw_for_load(LOAD_SEATS_MAX).expect("a hall");
-        assert_eq!(map.seat_count(), 100_000);
-        map.encode().expect("a valid map");
-    }
-
-    #[test]
-    fn a_hall_has_the_seats_that_were_asked_for() {
-        for seats in [1, 7, 199, 200, 800, 2_738, HALL_SEATS_MAX] {
-            let map = draw(seats).expect("a hall");
-            assert_eq!(map.seat_count(), seats as usize);
-            map.encode().expect("a valid map");
-            let inside = |at: i32, size: u32| u32::try_from(at).is_ok_and(|at| at < size);
-            for (_, _, _, seat) in map.seats() {
-                assert!(inside(seat.x_mm, map.width_mm), "{seat:?}");
-                assert!(inside(seat.y_mm, map.height_mm), "{seat:?}");
-            }
-        }
-        assert_eq!(draw(0), None);
-        assert_eq!(draw(HALL_SEATS_MAX + 1), None);
-    }
-
-    #[test]
-    fn rows_are_called_like_columns_of_a_sheet() {
-        let labels: Vec<_> = [0, 25, 26, 51, 52].map(row_label).to_vec();
-        assert_eq!(labels, ["A", "Z", "AA", "AZ", "BA"]);
     }
 }

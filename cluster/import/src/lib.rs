@@ -11,16 +11,16 @@
 //!   makes nothing twice.
 //! - Nothing is written before every input has been read and found right.
 
-mod clashes;
+pub mod clashes;
 pub mod concerts;
 pub mod currency;
 pub mod draft;
-pub(crate) mod events;
+pub mod events;
 pub mod hall;
 pub mod load;
 pub mod nyphil;
-pub(crate) mod orders;
-pub(crate) mod plan_changes;
+pub mod orders;
+pub mod plan_changes;
 mod plan_file;
 pub(crate) mod preview;
 pub mod sale;
@@ -29,7 +29,7 @@ pub mod spreadsheet;
 pub mod target;
 pub mod text;
 pub mod venue_rule;
-pub(crate) mod venues;
+pub mod venues;
 
 /// A part of a file that can't be imported, and the reason.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

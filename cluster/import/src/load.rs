@@ -19,7 +19,7 @@ use super::draft::{EventDraft, VenueDraft};
 /// Number of drafts that are sent at once. They share log entries, which are the main cost.
 const IN_FLIGHT_MAX: usize = 64;
 /// Tries of a step with an unknown outcome before the import gives up.
-const TRIES_MAX: usize = 5;
+pub const TRIES_MAX: usize = 5;
 
 /// The calls that an import makes to a cluster. Every method may be repeated.
 pub trait Target: Sync {
@@ -153,7 +153,9 @@ async fn load_event(
 }
 
 /// Repeats a step while its outcome is unknown. This is safe, since each step takes effect only once.
-async fn repeat<T, F: Future<Output = Result<T, Error>>>(step: impl Fn() -> F) -> Result<T, Error> {
+pub async fn repeat<T, F: Future<Output = Result<T, Error>>>(
+    step: impl Fn() -> F,
+) -> Result<T, Error> {
     let (mut retry, mut tries) = (Retry::new(), 1);
     loop {
         match retry.run(Duration::ZERO, &step).await {
@@ -162,6 +164,3 @@ async fn repeat<T, F: Future<Output = Result<T, Error>>>(step: impl Fn() -> F) -
         }
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -9,14 +9,14 @@ use rowlock_client::plan::money;
 use rowlock_client::plan::orders::{BYTES_MAX, FIELDS, Problem};
 use rowlock_client::plan::table::Mapping;
 use rowlock_client::plan::text::Encoding;
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::EventId;
 use serde::Serialize;
 
-use crate::context::Context;
-use crate::import::text;
+use crate::text;
 
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct ImportArgs {
+pub struct ImportArgs {
     /// The table, as CSV or xlsx.
     file: PathBuf,
     /// The event that the tickets are for. It may still be a draft.
@@ -41,40 +41,40 @@ pub(crate) struct ImportArgs {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Report {
-    pub(crate) dry_run: bool,
-    pub(crate) event: String,
-    pub(crate) event_name: String,
-    pub(crate) orders: usize,
-    pub(crate) tickets: usize,
-    pub(crate) barcodes: usize,
+pub struct Report {
+    pub dry_run: bool,
+    pub event: String,
+    pub event_name: String,
+    pub orders: usize,
+    pub tickets: usize,
+    pub barcodes: usize,
     /// A decimal number, such as `79.50`.
-    pub(crate) total_amount: String,
-    pub(crate) currency: String,
-    pub(crate) cancelled_lines: usize,
-    pub(crate) left_out_lines: usize,
-    pub(crate) imported: usize,
-    pub(crate) already_imported: usize,
-    pub(crate) remaining: usize,
+    pub total_amount: String,
+    pub currency: String,
+    pub cancelled_lines: usize,
+    pub left_out_lines: usize,
+    pub imported: usize,
+    pub already_imported: usize,
+    pub remaining: usize,
     /// Each as `MEANING=HEADER`.
-    pub(crate) columns: Vec<String>,
-    pub(crate) unused_columns: Vec<String>,
-    pub(crate) notes: Vec<String>,
+    pub columns: Vec<String>,
+    pub unused_columns: Vec<String>,
+    pub notes: Vec<String>,
     /// The notes that may mean wrong tickets or money.
-    pub(crate) warnings: Vec<String>,
-    pub(crate) problem_count: usize,
-    pub(crate) problems: Vec<ProblemRow>,
+    pub warnings: Vec<String>,
+    pub problem_count: usize,
+    pub problems: Vec<ProblemRow>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct ProblemRow {
+pub struct ProblemRow {
     pub(crate) line: u64,
     pub(crate) column: Option<String>,
     pub(crate) header: Option<String>,
     pub(crate) code: &'static str,
     pub(crate) detail: String,
     #[serde(skip)]
-    pub(crate) text: String,
+    pub text: String,
 }
 
 impl ProblemRow {
@@ -92,7 +92,7 @@ impl ProblemRow {
     }
 }
 
-pub(crate) async fn import(args: ImportArgs, context: &Context) -> anyhow::Result<Report> {
+pub async fn import(args: ImportArgs, context: &Context) -> anyhow::Result<Report> {
     let ImportArgs { file, event, columns, encoding, sheet, dry_run } = args;
     let text = text::read_table(&file, BYTES_MAX as u64, encoding, sheet.as_deref())?;
     ensure!(

@@ -6,14 +6,14 @@ use rowlock_client::plan::change::{PlanChange, Renames};
 use rowlock_client::plan_changes::PlanPreview;
 use rowlock_client::types::EventId;
 use rowlock_client::{CLUSTER, Error};
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
 
-use crate::context::Context;
-use crate::import::plan_file::{self, PlanFile};
+use crate::plan_file::{self, PlanFile};
 
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct ChangeArgs {
+pub struct ChangeArgs {
     /// The event's id.
     event: EventId,
     #[command(flatten)]
@@ -33,28 +33,28 @@ pub(crate) struct ChangeArgs {
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Report {
-    pub(crate) changed: bool,
-    pub(crate) added: usize,
-    pub(crate) removed: usize,
-    pub(crate) renamed: usize,
-    pub(crate) moved: usize,
-    pub(crate) recategorised: usize,
+pub struct Report {
+    pub changed: bool,
+    pub added: usize,
+    pub removed: usize,
+    pub renamed: usize,
+    pub moved: usize,
+    pub recategorised: usize,
     /// Places in standing areas, before and after.
-    pub(crate) standing: [u64; 2],
+    pub standing: [u64; 2],
     /// Number of the affected seats that prevent the change.
-    pub(crate) conflicts: usize,
-    pub(crate) affected: Vec<Affected>,
-    pub(crate) notes: Vec<String>,
+    pub conflicts: usize,
+    pub affected: Vec<Affected>,
+    pub notes: Vec<String>,
 }
 
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Affected {
-    pub(crate) booking: String,
-    pub(crate) effect: &'static str,
+pub struct Affected {
+    pub booking: String,
+    pub effect: &'static str,
     /// Section, row and number.
-    pub(crate) before: [String; 3],
-    pub(crate) after: [String; 3],
+    pub before: [String; 3],
+    pub after: [String; 3],
 }
 
 fn label_parts(label: &str) -> Vec<String> {
@@ -74,7 +74,7 @@ impl ChangeArgs {
     }
 }
 
-pub(crate) async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Report> {
+pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Report> {
     let (renames, (plan, _)) = (args.renames()?, plan_file::read(&args.plan)?);
     let client = context.connect().await?;
     let event = client.event(args.event).await.context("find the event")?.value;

@@ -7,7 +7,7 @@ use rowlock_client::plan::layout::Arrangement;
 use rowlock_client::plan::text::Encoding;
 use rowlock_client::plan::{Plan, PlanErrors, companion, csv, pretix};
 
-use crate::import::text;
+use crate::text;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct PlanFile {

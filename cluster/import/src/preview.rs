@@ -12,7 +12,7 @@ use serde::{Serialize, Serializer};
 use serde_json::Number;
 
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Preview {
+pub struct Preview {
     name: String,
     venue: String,
     /// The start by the venue's clock, in RFC 3339.

@@ -7,33 +7,33 @@ use anyhow::{Context as _, anyhow, bail};
 use jiff::tz::TimeZone;
 use rowlock_client::plan::{best_rows, csv, pretix};
 use rowlock_client::types::VenueId;
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::SeatMapHash;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
 
-use crate::context::Context;
-use crate::import::draft::{VenueDetails, VenueDraft, degrees_e6};
-use crate::import::load::{VenueLoaded, load_venue};
-use crate::import::plan_file::{self, PlanFile};
-use crate::import::target::ClusterTarget;
+use crate::draft::{VenueDetails, VenueDraft, degrees_e6};
+use crate::load::{VenueLoaded, load_venue};
+use crate::plan_file::{self, PlanFile};
+use crate::target::ClusterTarget;
 
 /// Number of best rows that a report names.
 const BEST_ROWS_SHOWN: usize = 3;
 
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct ExportArgs {
+pub struct ExportArgs {
     /// The venue's id.
-    pub(crate) venue: VenueId,
+    pub venue: VenueId,
     /// File for the plan, instead of standard output.
     #[arg(long)]
-    pub(crate) to: Option<PathBuf>,
+    pub to: Option<PathBuf>,
     /// File for everything that the plan's format can't express.
     #[arg(long)]
-    pub(crate) companion: Option<PathBuf>,
+    pub companion: Option<PathBuf>,
 }
 
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct ImportArgs {
+pub struct ImportArgs {
     #[command(flatten)]
     plan: PlanFile,
     /// The venue's name; without it, the plan's own.
@@ -80,38 +80,38 @@ fn time_zone(text: &str) -> Result<String, String> {
 
 /// Result of an import of a venue.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Report {
-    pub(crate) id: String,
-    pub(crate) outcome: Outcome,
-    pub(crate) name: String,
-    pub(crate) seats: usize,
-    pub(crate) sections: usize,
-    pub(crate) areas: usize,
+pub struct Report {
+    pub id: String,
+    pub outcome: Outcome,
+    pub name: String,
+    pub seats: usize,
+    pub sections: usize,
+    pub areas: usize,
     /// People that fit: seats, and places in areas.
-    pub(crate) capacity: u32,
-    pub(crate) categories: Vec<String>,
+    pub capacity: u32,
+    pub categories: Vec<String>,
     /// SHA-256 of the seat map.
-    pub(crate) map: String,
-    pub(crate) map_bytes: usize,
+    pub map: String,
+    pub map_bytes: usize,
     /// Contents of the file that the map can't hold.
-    pub(crate) notes: Vec<String>,
+    pub notes: Vec<String>,
     /// Headers of the columns that were read from a seat list, by their meaning.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
-    pub(crate) columns: BTreeMap<&'static str, String>,
+    pub columns: BTreeMap<&'static str, String>,
     /// Rows that are sold first as "best available".
-    pub(crate) best_rows: Vec<String>,
+    pub best_rows: Vec<String>,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "kebab-case")]
-pub(crate) enum Outcome {
+pub enum Outcome {
     Created,
     Updated,
     AlreadyThere,
     DryRun,
 }
 
-pub(crate) async fn import(args: &ImportArgs, context: &Context) -> anyhow::Result<Report> {
+pub async fn import(args: &ImportArgs, context: &Context) -> anyhow::Result<Report> {
     let (notes, columns, draft) = read(args)?;
     let outcome = if args.dry_run {
         Outcome::DryRun
@@ -129,7 +129,7 @@ pub(crate) async fn import(args: &ImportArgs, context: &Context) -> anyhow::Resu
 }
 
 /// Returns a venue's plan, and writes the files that `args` names.
-pub(crate) async fn export(args: &ExportArgs, context: &Context) -> anyhow::Result<pretix::Export> {
+pub async fn export(args: &ExportArgs, context: &Context) -> anyhow::Result<pretix::Export> {
     let client = context.connect().await?;
     let venue = client.venue(args.venue).await.context("find the venue")?.value.venue;
     let bytes =

@@ -45,14 +45,14 @@ pub(super) struct Machine {
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(crate) enum Service {
+pub enum Service {
     Node,
     Api,
     Backup,
 }
 
 impl Service {
-    pub(crate) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::Node => "node",
             Self::Api => "api",

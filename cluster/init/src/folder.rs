@@ -6,6 +6,9 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
+use rowlock_cluster_admin::certs::{self, Authority, CA_DAYS, DAYS, Listed, State, write_secret};
+use rowlock_cluster_backup::keys;
+use rowlock_cluster_base::context::saved::Entry;
 use rowlock_location::make_private;
 use rowlock_tls::{Identity, Role};
 use serde::{Deserialize, Serialize};
@@ -13,9 +16,6 @@ use serde::{Deserialize, Serialize};
 use super::file::Service;
 use super::plan::{ClusterPlan, Machine};
 use super::settings::{API_KEYS, RECIPIENTS, Settings};
-use crate::admin::certs::{self, Authority, CA_DAYS, DAYS, Listed, State, write_secret};
-use crate::backup::keys;
-use crate::context::saved::Entry;
 
 pub(super) const RECORD: &str = "cluster.json";
 pub(super) const BACKUP_KEY: &str = "backup.key";

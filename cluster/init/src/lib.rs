@@ -32,22 +32,22 @@ use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
+use rowlock_cluster_backup::keys::Recipients;
+use rowlock_cluster_base::context::overriding_variable;
+use rowlock_cluster_base::context::saved::Contexts;
+use rowlock_cluster_base::error::{Usage, causes};
+use rowlock_cluster_base::reporter::Reporter;
 use serde::Serialize;
 
 use self::file::{File, Service};
 use self::folder::{Attached, BACKUP_KEY, RECORD, Record};
 use self::plan::ClusterPlan;
-use crate::backup::keys::Recipients;
-use crate::context::overriding_variable;
-use crate::context::saved::Contexts;
-use crate::error::{Usage, causes};
-use crate::reporter::Reporter;
 
-pub(crate) const EXAMPLE: &str = include_str!("example.toml");
+pub const EXAMPLE: &str = include_str!("example.toml");
 
 #[derive(Clone, Debug, clap::Args)]
 #[group(skip)]
-pub(crate) struct Args {
+pub struct Args {
     /// TOML file with the machines, their zones and the backup location.
     #[arg(default_value = "cluster.toml")]
     file: PathBuf,
@@ -61,38 +61,38 @@ pub(crate) struct Args {
     restore: restore::Args,
 }
 
-#[derive(Serialize)]
-pub(crate) struct Written {
-    pub(crate) name: String,
-    pub(crate) cluster: String,
-    pub(crate) dir: PathBuf,
+#[derive(Debug, Serialize)]
+pub struct Written {
+    pub name: String,
+    pub cluster: String,
+    pub dir: PathBuf,
     /// False if the folder existed, and was updated.
-    pub(crate) new: bool,
-    pub(crate) shards: usize,
-    pub(crate) machines: Vec<WrittenMachine>,
+    pub new: bool,
+    pub shards: usize,
+    pub machines: Vec<WrittenMachine>,
     /// The secret key of the backups, if it is in the folder.
-    pub(crate) backup_key: Option<PathBuf>,
+    pub backup_key: Option<PathBuf>,
     /// The script that is still to be run.
-    pub(crate) restore: Option<PathBuf>,
+    pub restore: Option<PathBuf>,
     /// The context that was created.
-    pub(crate) context: Option<String>,
-    pub(crate) warnings: Vec<String>,
+    pub context: Option<String>,
+    pub warnings: Vec<String>,
 }
 
-#[derive(Serialize)]
-pub(crate) struct WrittenMachine {
-    pub(crate) name: String,
-    pub(crate) address: String,
-    pub(crate) zone: Option<String>,
-    pub(crate) runs: Vec<Service>,
-    pub(crate) node: Option<String>,
-    pub(crate) api: Option<String>,
-    pub(crate) folder: PathBuf,
+#[derive(Debug, Serialize)]
+pub struct WrittenMachine {
+    pub name: String,
+    pub address: String,
+    pub zone: Option<String>,
+    pub runs: Vec<Service>,
+    pub node: Option<String>,
+    pub api: Option<String>,
+    pub folder: PathBuf,
     #[serde(skip)]
-    pub(crate) is_local: bool,
+    pub is_local: bool,
 }
 
-pub(crate) async fn init(args: &Args, reporter: Reporter) -> anyhow::Result<Written> {
+pub async fn init(args: &Args, reporter: Reporter) -> anyhow::Result<Written> {
     let path = args.file.display();
     let text = fs::read_to_string(&args.file).with_context(|| {
         format!("read {path} (`rowctl cluster init --example` prints such a file)")

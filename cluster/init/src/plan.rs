@@ -9,12 +9,12 @@ use std::num::NonZeroU16;
 use std::path::Path;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
+use rowlock_cluster_base::context::saved::check_name;
 use rowlock_location::Location;
 use rowlock_proto::placement::parse_zone;
 use rowlock_proto::shard::SLOTS;
 
 use super::file::{self, File, Service, Variables};
-use crate::context::saved::check_name;
 
 /// The limits of `rowlock-node`.
 const MACHINES_MAX: usize = 999;

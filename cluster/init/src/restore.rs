@@ -3,18 +3,18 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
+use rowlock_cluster_admin::diagnosis::facts::quoted;
+use rowlock_cluster_backup::api_files::{Saved, Targets};
+use rowlock_cluster_backup::keys::{Identities, public_keys};
+use rowlock_cluster_backup::source;
+use rowlock_cluster_backup::time::At;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 
 use super::file::{Service, Variables};
 use super::folder;
 use super::plan::{ClusterPlan, is_bucket, open_bucket};
 use super::settings::{RECIPIENTS, variables};
-use crate::admin::diagnosis::facts::quoted;
-use crate::backup::api_files::{Saved, Targets};
-use crate::backup::keys::{Identities, public_keys};
-use crate::backup::source;
-use crate::backup::time::At;
-use crate::reporter::Reporter;
 
 pub(super) const SCRIPT: &str = "restore";
 const NO_KEYS: &str = "the backup lacks the API servers' keys, so new ones were made. If you have the old ones, put them \

@@ -9,14 +9,14 @@ use std::process::Command;
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use clap::{Args as _, FromArgMatches as _};
+use rowlock_cluster_backup::service;
+use rowlock_cluster_base::process;
+use rowlock_cluster_base::reporter::Reporter;
 use toml::Value;
 
 use super::file::Service;
 use super::folder::Record;
 use super::plan::{ClusterPlan, Machine, is_bucket};
-use crate::backup::service;
-use crate::process;
-use crate::reporter::Reporter;
 
 pub(super) const HEADER: &str =
     "# Written by `rowctl cluster init`. Make changes in the cluster file, and run it again.\n";

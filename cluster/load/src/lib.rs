@@ -1,5 +1,5 @@
 //! Load generators: measured workloads, users for sizing a node, and a crowd that goes through the waiting room.
 
 pub mod crowd;
-pub(crate) mod sizing;
+pub mod sizing;
 pub mod workload;

@@ -12,14 +12,13 @@ use nix::fcntl::{PosixFadviseAdvice, posix_fadvise};
 use rowlock_client::accounts::LinkPurpose;
 use rowlock_client::types::{ShardId, User};
 use rowlock_client::{Client, key};
+use rowlock_cluster_admin::diagnosis::facts::Round;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::context::state::{self, NodeProcess};
+use rowlock_cluster_base::error::{Usage, usage};
+use rowlock_cluster_base::process;
+use rowlock_cluster_playground::{start, stop};
 use serde::Serialize;
-
-use crate::admin::diagnosis::facts::Round;
-use crate::context::Context;
-use crate::context::state::{self, NodeProcess};
-use crate::error::{Usage, usage};
-use crate::playground::{start, stop};
-use crate::process;
 
 const USERS_MAX: u64 = 1_000_000_000;
 /// Users that register at the same time: enough to fill log entries.
@@ -50,32 +49,32 @@ pub struct Args {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Report {
+pub struct Report {
     /// Resident memory of the empty node.
-    pub(crate) empty_mib: u64,
-    pub(crate) sizes: Vec<Measured>,
+    pub empty_mib: u64,
+    pub sizes: Vec<Measured>,
 }
 
 /// Measurements at one number of users. Memory is resident memory above that of the empty node.
 #[derive(Debug, Serialize)]
-pub(crate) struct Measured {
-    pub(crate) users: u64,
-    pub(crate) registered_per_s: u128,
+pub struct Measured {
+    pub users: u64,
+    pub registered_per_s: u128,
     /// After the last registration, and at most until then.
-    pub(crate) memory_mib: u64,
-    pub(crate) memory_peak_mib: u64,
+    pub memory_mib: u64,
+    pub memory_peak_mib: u64,
     /// After the restart and the sign-ins.
-    pub(crate) memory_restarted_mib: u64,
+    pub memory_restarted_mib: u64,
     /// From the start of the process to the first sign-in.
-    pub(crate) restart_ms: u128,
-    pub(crate) sign_in_p50_ms: f64,
-    pub(crate) sign_in_p99_ms: f64,
+    pub restart_ms: u128,
+    pub sign_in_p50_ms: f64,
+    pub sign_in_p99_ms: f64,
     /// Tables of the state and its index, without the log and the feed.
-    pub(crate) disk_bytes_per_user: u64,
+    pub disk_bytes_per_user: u64,
 }
 
 /// Measures each size. `so_far` gets the results before each further step.
-pub(crate) async fn measure(
+pub async fn measure(
     args: &Args,
     context: &Context,
     so_far: impl Fn(&Report),
@@ -246,7 +245,8 @@ fn memory_mib(node: &NodeProcess, name: &str) -> anyhow::Result<u64> {
 }
 
 async fn state_bytes(node: &NodeProcess) -> anyhow::Result<u64> {
-    let round = Round::ask(&crate::admin::map(std::slice::from_ref(&node.grpc)).await?).await;
+    let round =
+        Round::ask(&rowlock_cluster_admin::map(std::slice::from_ref(&node.grpc)).await?).await;
     let sizes = round.get(node.id).map(|it| it.metrics.series("rowlock_store_bytes"));
     let sizes =
         sizes.filter(|it| !it.is_empty()).context("the node reports no size of its store")?;

@@ -2,11 +2,10 @@
 
 use std::path::PathBuf;
 
+use rowlock_cluster_admin::certs::Authority;
+use rowlock_cluster_base::context::Directory;
+use rowlock_cluster_base::context::state::{OPERATOR, OperatorFiles, PlaygroundPlan};
 use rowlock_tls::{Files, Role};
-
-use crate::admin::certs::Authority;
-use crate::context::Directory;
-use crate::context::state::{OPERATOR, OperatorFiles, PlaygroundPlan};
 
 /// Name in the certificate that all API servers share.
 pub const API: &str = "playground";

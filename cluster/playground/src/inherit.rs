@@ -7,11 +7,10 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
-
-use crate::backup::api_files::{self, Targets};
-use crate::backup::{Manifest, source};
-use crate::context::{Directory, state};
-use crate::reporter::Reporter;
+use rowlock_cluster_backup::api_files::{self, Targets};
+use rowlock_cluster_backup::{Manifest, source};
+use rowlock_cluster_base::context::{Directory, state};
+use rowlock_cluster_base::reporter::Reporter;
 
 /// Returns the playground that `cluster` ran in, if it belongs to the same user and lies beside `new` or the backup.
 fn find(new: &Directory, backup: &Path, cluster: &str) -> Option<Directory> {

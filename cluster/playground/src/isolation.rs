@@ -3,7 +3,7 @@
 //! An API server calls only webhooks, and services that its settings name. Here it writes webhooks to files, and
 //! inherits only the settings that are known to name no service. So a new setting is left out by default.
 
-use crate::context::Directory;
+use rowlock_cluster_base::context::Directory;
 
 const PREFIX: &str = "ROWLOCK_API_";
 const HARMLESS: [&str; 9] = [

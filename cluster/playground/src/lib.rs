@@ -10,7 +10,7 @@ mod inherit;
 mod isolation;
 pub mod ports;
 pub mod secrets;
-pub(crate) mod session;
+pub mod session;
 pub mod showcase;
 pub mod start;
 pub mod stop;

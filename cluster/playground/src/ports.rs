@@ -3,7 +3,7 @@
 
 use std::net::TcpListener;
 
-use crate::error::Usage;
+use rowlock_cluster_base::error::Usage;
 
 /// Checks that `count` ports from `first` on are free right now.
 pub fn check_free(first: u16, count: u64, what: &str) -> anyhow::Result<()> {

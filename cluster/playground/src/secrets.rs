@@ -5,8 +5,7 @@ use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
 use anyhow::Context as _;
-
-use crate::context::Directory;
+use rowlock_cluster_base::context::Directory;
 
 /// Makes the keys that are not there yet.
 pub fn ensure(directory: &Directory) -> anyhow::Result<()> {

@@ -4,19 +4,19 @@ use std::collections::BTreeSet;
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rowlock_cluster_admin::token;
+use rowlock_cluster_admin::upgrade::{Stage, Survey};
+use rowlock_cluster_backup::{Manifest, source};
+use rowlock_cluster_base::context::{Context, Directory, state};
+use rowlock_cluster_base::error::{Usage, usage};
+use rowlock_cluster_base::reporter::Reporter;
+use rowlock_cluster_base::signals::Signals;
 use rowlock_proto::placement::parse_zone;
 use rowlock_proto::version::ClusterVersion;
 use serde::Serialize;
 
-use crate::admin::token;
-use crate::admin::upgrade::{Stage, Survey};
-use crate::backup::{Manifest, source};
-use crate::context::{Context, Directory, state};
-use crate::error::{Usage, usage};
-use crate::playground::start::{self, Request};
-use crate::playground::stop;
-use crate::reporter::Reporter;
-use crate::signals::Signals;
+use crate::start::{self, Request};
+use crate::stop;
 
 const NODES_MAX: u64 = 99;
 const APIS_MAX: u64 = 99;
@@ -24,7 +24,7 @@ const APIS_MAX: u64 = 99;
 const LOOK: Duration = Duration::from_millis(500);
 
 #[derive(Clone, Debug, clap::Args)]
-pub(crate) struct Settings {
+pub struct Settings {
     /// Number of nodes.
     #[arg(long, default_value_t = 3, value_parser = clap::value_parser!(u64).range(1..=NODES_MAX))]
     nodes: u64,
@@ -96,18 +96,18 @@ pub(crate) struct Settings {
     without_tls: bool,
 }
 
-#[derive(Serialize)]
-pub(crate) struct Started {
-    pub(crate) nodes: Vec<state::NodeProcess>,
+#[derive(Debug, Serialize)]
+pub struct Started {
+    pub nodes: Vec<state::NodeProcess>,
     pub(crate) apis: Vec<state::ApiProcess>,
-    pub(crate) page: Option<String>,
+    pub page: Option<String>,
     /// Link that opens the organisers' desk, signed in.
-    pub(crate) desk: Option<String>,
+    pub desk: Option<String>,
 }
 
 /// Starts a playground, and calls `announce` when it serves. Unless it is detached, runs it until a signal. Returns
 /// false if the start was interrupted.
-pub(crate) async fn run(
+pub async fn run(
     args: Settings,
     context: &Context,
     announce: impl FnOnce(&Started) -> anyhow::Result<()>,
@@ -210,7 +210,7 @@ pub(crate) async fn run(
 /// A link to the desk with a token for a day; none if the key can't be read.
 fn desk(page: &str, directory: &Directory) -> Option<String> {
     let key = token::read_key(&directory.token_key()).ok()?;
-    let token = key.sign(token::Role::Organiser, crate::import::sample::OWNER).ok()?;
+    let token = key.sign(token::Role::Organiser, rowlock_cluster_import::sample::OWNER).ok()?;
     Some(format!("{page}desk/#token={token}"))
 }
 
@@ -241,8 +241,7 @@ async fn interrupted(context: &Context) -> anyhow::Result<bool> {
 async fn sample(context: &Context, api: Option<&str>) -> anyhow::Result<()> {
     let client = context.connect().await?;
     let progress = context.reporter.progress("sample data");
-    let loaded =
-        crate::playground::showcase::load(&client, &context.directory(), api, &progress).await?;
+    let loaded = crate::showcase::load(&client, &context.directory(), api, &progress).await?;
     progress.finish_and_clear();
     context.reporter.note(&format!(
         "sample data: {} venues, {} events",

@@ -10,14 +10,14 @@ use indicatif::ProgressBar;
 use jiff::{SignedDuration, Timestamp};
 use reqwest::{Method, RequestBuilder};
 use rowlock_client::Client;
+use rowlock_cluster_admin::token::{self, Role};
+use rowlock_cluster_base::context::Directory;
+use rowlock_cluster_import::draft::EventDraft;
+use rowlock_cluster_import::load::Loaded;
+use rowlock_cluster_import::sample::{self, Sample};
 use serde_json::{Value, json};
 
 use super::artwork::{Artwork, CONCERT_POSTERS};
-use crate::admin::token::{self, Role};
-use crate::context::Directory;
-use crate::import::draft::EventDraft;
-use crate::import::load::Loaded;
-use crate::import::sample::{self, Sample};
 
 /// One poster is drawn while the server converts another.
 const UPLOADS_MAX: usize = 2;
@@ -74,7 +74,7 @@ pub async fn load(
     sample::found_theatre(client).await?;
     let Some(address) = api.filter(|_| is_new) else { return sample.load(client, progress).await };
     let token = token::read_key(&directory.token_key())?.sign(Role::Organiser, sample::OWNER)?;
-    let http = crate::socket::http().build()?;
+    let http = rowlock_cluster_base::socket::http().build()?;
     let api = Api { http, address: address.to_owned(), token };
     add_posters(&api, &mut sample).await.context("upload the sample's posters")?;
     add_brand(&api).await.context("set the sample's brand")?;
@@ -174,7 +174,8 @@ mod tests {
                 write!(stream, "HTTP/1.1 {status} No\r\nconnection: close\r\n\r\n{{}}").unwrap();
             }
         });
-        let error = send(crate::socket::http().build().unwrap().get(url)).await.unwrap_err();
+        let error =
+            send(rowlock_cluster_base::socket::http().build().unwrap().get(url)).await.unwrap_err();
         assert!(error.to_string().starts_with("422"), "{error}");
     }
 }

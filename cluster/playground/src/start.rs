@@ -6,16 +6,19 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use rowlock_client::types::ShardId;
 use rowlock_client::{Client, Config};
+use rowlock_cluster_admin as admin;
+use rowlock_cluster_backup::{Manifest, restore, source};
+use rowlock_cluster_base::context::state::{
+    self, ApiProcess, NodeProcess, PlaygroundPlan, Running,
+};
+use rowlock_cluster_base::context::{Context, Directory};
+use rowlock_cluster_base::error::{Usage, usage};
+use rowlock_cluster_base::process;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_tls::{Role, Tls};
 use tokio::net::TcpStream;
 
 use super::{certs, isolation, ports, secrets, stop};
-use crate::backup::{Manifest, restore, source};
-use crate::context::state::{self, ApiProcess, NodeProcess, PlaygroundPlan, Running};
-use crate::context::{Context, Directory};
-use crate::error::{Usage, usage};
-use crate::reporter::Reporter;
-use crate::{admin, process};
 
 /// Timeout for every shard of a new cluster to answer, on a machine that is slow and busy.
 const SERVE_WAIT: Duration = Duration::from_secs(120);
@@ -337,7 +340,7 @@ async fn listening(
 /// Waits until an API server has read every shard, so that searches are complete. If there is very much to read, it
 /// serves before that.
 async fn ready(addr: &str) -> anyhow::Result<()> {
-    let http = crate::socket::http().timeout(PROBE_WAIT).build()?;
+    let http = rowlock_cluster_base::socket::http().timeout(PROBE_WAIT).build()?;
     let url = format!("http://{addr}/readyz");
     let deadline = Instant::now() + READY_WAIT;
     while Instant::now() < deadline {
@@ -394,7 +397,7 @@ pub async fn restart_node(directory: &Directory, id: u64) -> anyhow::Result<Node
 }
 
 /// Starts a node if it belongs to the playground that `context` names. Returns false for any other node.
-pub(crate) async fn restart_own_node(context: &Context, node: u64) -> anyhow::Result<bool> {
+pub async fn restart_own_node(context: &Context, node: u64) -> anyhow::Result<bool> {
     if !context.endpoints.is_empty() {
         return Ok(false);
     }

@@ -2,9 +2,9 @@
 
 use std::path::PathBuf;
 
-use crate::context::Directory;
-use crate::context::state::{self, ApiProcess, NodeProcess, Running};
-use crate::process::{self, Target};
+use rowlock_cluster_base::context::Directory;
+use rowlock_cluster_base::context::state::{self, ApiProcess, NodeProcess, Running};
+use rowlock_cluster_base::process::{self, Target};
 
 pub fn node_target(directory: &Directory, node: &NodeProcess) -> Target {
     let data = directory.node(node.id).display().to_string();

@@ -2,12 +2,12 @@
 //! complete and unchanged.
 
 use rowlock_client::audit::Until;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_feeds::as_of::{self, PastState};
+use rowlock_cluster_feeds::audit::{self, Verified, Which};
 
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::feeds::as_of::{self, PastState};
-use crate::feeds::audit::{self, Verified, Which};
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

@@ -10,19 +10,20 @@ mod seal;
 
 use std::path::{Path, PathBuf};
 
+use rowlock_cluster_backup::api_files::{self, Targets};
+use rowlock_cluster_backup::recover;
+use rowlock_cluster_backup::recover::preview::{self, Preview};
+use rowlock_cluster_backup::restore::Restored;
+use rowlock_cluster_backup::save::{self, CreateArgs, Created};
+use rowlock_cluster_backup::take_over::{self, TakenOver};
+use rowlock_cluster_backup::verify::{self, Verified};
+use rowlock_cluster_backup::{keys, mib, service, source};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::signals::until_signal;
+use rowlock_cluster_base::table::{or_dash, row, table};
 use serde::Serialize;
 
-use crate::backup::api_files::{self, Targets};
-use crate::backup::recover::preview::{self, Preview};
-use crate::backup::restore::Restored;
-use crate::backup::save::{self, CreateArgs, Created};
-use crate::backup::take_over::{self, TakenOver};
-use crate::backup::verify::{self, Verified};
-use crate::backup::{keys, mib, recover, service, source};
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::signals::until_signal;
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

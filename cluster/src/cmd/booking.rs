@@ -2,13 +2,13 @@
 
 use rowlock_client::plan::money;
 use rowlock_client::types::EventId;
+use rowlock_cluster_admin::bookings::{self, Booking, Name, Summary};
+use rowlock_cluster_admin::diagnosis::printable;
+use rowlock_cluster_backup::time::shown;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{or_dash, row, table};
 
-use crate::admin::bookings::{self, Booking, Name, Summary};
-use crate::admin::diagnosis::printable;
-use crate::backup::time::shown;
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

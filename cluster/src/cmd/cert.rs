@@ -2,13 +2,13 @@
 
 use std::path::PathBuf;
 
+use rowlock_cluster_admin::certs::folder::{self, Shown};
+use rowlock_cluster_admin::certs::{CA_DAYS, DAYS};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{row, table};
 use rowlock_tls::Role;
 
-use crate::admin::certs::folder::{self, Shown};
-use crate::admin::certs::{CA_DAYS, DAYS};
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::table::{row, table};
 
 const DAYS_MAX: i64 = 3650;
 

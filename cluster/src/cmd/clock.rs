@@ -1,12 +1,12 @@
 //! `rowctl clock`: shows the nodes' clocks, and lets an operator accept a time that the nodes refuse.
 
 use jiff::Timestamp;
+use rowlock_cluster_admin::clock::{self, Node};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::Usage;
+use rowlock_cluster_base::table::{or_dash, row, table};
 
-use crate::admin::clock::{self, Node};
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::error::Usage;
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
@@ -38,7 +38,7 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
 }
 
 /// A time to the minute, or with seconds.
-fn parse(time: &str) -> anyhow::Result<u64> {
+pub fn parse(time: &str) -> anyhow::Result<u64> {
     let parsed: Result<Timestamp, _> = time.parse();
     let unix_us = parsed.ok().and_then(|time| u64::try_from(time.as_microsecond()).ok());
     let usage =
@@ -61,17 +61,4 @@ fn text(nodes: &[Node]) -> String {
     let hint = "\n\nThe clocks jumped ahead, so nothing is sold. If they are wrong, set them right. If they are \
                 right: rowctl clock accept TIME";
     if refused { format!("{nodes_table}{hint}") } else { nodes_table }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_time_is_read_to_the_minute_or_the_second() {
-        assert_eq!(parse("1970-01-01T00:01Z").unwrap(), 60_000_000);
-        assert_eq!(parse("1970-01-01T01:00:07+01:00").unwrap(), 7_000_000);
-        assert!(parse("20:15").unwrap_err().is::<Usage>());
-        assert!(parse("1969-12-31T23:59Z").unwrap_err().is::<Usage>());
-    }
 }

@@ -2,11 +2,12 @@
 
 mod init;
 
-use crate::admin::majority::named;
-use crate::admin::rebalance::{self, Move, Node, Report};
+use rowlock_cluster_admin::majority::named;
+use rowlock_cluster_admin::rebalance::{self, Move, Node, Report};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{or_dash, row, table};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

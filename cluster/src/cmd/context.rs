@@ -1,12 +1,12 @@
 //! `rowctl context`: names for clusters.
 
 use anyhow::Context as _;
+use rowlock_cluster_base::context::saved::{Contexts, Entry};
+use rowlock_cluster_base::context::{Flags, overriding_variable};
+use rowlock_cluster_base::table::{or_dash, row, table};
 use serde::Serialize;
 
 use crate::cmd::output::Output;
-use crate::context::saved::{Contexts, Entry};
-use crate::context::{Flags, overriding_variable};
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

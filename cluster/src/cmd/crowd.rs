@@ -1,12 +1,12 @@
 //! `rowctl crowd`: a crowd goes through a waiting room, and the room is measured and checked.
 
 use anyhow::Context as _;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_load::crowd::Part;
+use rowlock_cluster_load::crowd::check::Wrong;
+use rowlock_cluster_load::crowd::run::{self, Args, Summary};
 
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::load::crowd::Part;
-use crate::load::crowd::check::Wrong;
-use crate::load::crowd::run::{self, Args, Summary};
 
 pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     if let Some(part) = &args.part {

@@ -2,10 +2,11 @@
 
 use std::fmt;
 
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_import::events::{self, ImportArgs, Report};
+use rowlock_cluster_import::plan_changes;
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::import::events::{self, ImportArgs, Report};
-use crate::import::plan_changes;
 
 /// Refusals that a report shows as text.
 const REFUSED_SHOWN_MAX: usize = 20;
@@ -42,88 +43,92 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
         Verb::Import(args) => args,
         Verb::ChangePlan(args) => {
             let report = plan_changes::change(&args, context).await?;
-            output.show(&report, ToString::to_string)?;
+            output.show(&report, |report| {
+                fmt::from_fn(|f| write_plan_change(report, f)).to_string()
+            })?;
             return Ok(report.conflicts == 0);
         }
     };
     let report = events::import(&args, context).await?;
-    output.show(&report, Report::to_string)?;
+    output.show(&report, |report| fmt::from_fn(|f| write_import(report, f)).to_string())?;
     // Refused events stay refused when the import is run again: a person must look.
     Ok(report.refused.is_empty())
 }
 
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        if !self.columns.is_empty() {
-            writeln!(f, "columns: {}", self.columns.join(", "))?;
-        }
-        for event in self.events.iter().flatten() {
-            writeln!(f, "{event}")?;
-        }
-        for note in &self.notes {
-            writeln!(f, "note: {note}")?;
-        }
-        for [first, second] in self.clashes.iter().take(REFUSED_SHOWN_MAX) {
-            writeln!(
-                f,
-                "warning: {first} and {second} overlap in one hall, and both sell all its seats"
-            )?;
-        }
-        if let more @ 1.. = self.clashes.len().saturating_sub(REFUSED_SHOWN_MAX) {
-            writeln!(f, "warning: and {more} more")?;
-        }
-        for refused in self.refused.iter().take(REFUSED_SHOWN_MAX) {
-            writeln!(f, "refused: {refused}")?;
-        }
-        if let more @ 1.. = self.refused.len().saturating_sub(REFUSED_SHOWN_MAX) {
-            writeln!(f, "refused: and {more} more")?;
-        }
-        let done = if self.dry_run { "would be created" } else { "created" };
+fn write_import(report: &Report, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    if !report.columns.is_empty() {
+        writeln!(f, "columns: {}", report.columns.join(", "))?;
+    }
+    for event in report.events.iter().flatten() {
+        writeln!(f, "{event}")?;
+    }
+    for note in &report.notes {
+        writeln!(f, "note: {note}")?;
+    }
+    for [first, second] in report.clashes.iter().take(REFUSED_SHOWN_MAX) {
         writeln!(
             f,
-            "venues: {} {done}, {} already there",
-            self.venues_created, self.venues_already_there
+            "warning: {first} and {second} overlap in one hall, and both sell all its seats"
         )?;
-        write!(
-            f,
-            "events: {} of {} {done}, {} already there, {} published, {} refused, {} left out",
-            self.events_created,
-            self.concerts,
-            self.events_already_there,
-            self.published,
-            self.refused.len(),
-            self.left_out
-        )
     }
+    if let more @ 1.. = report.clashes.len().saturating_sub(REFUSED_SHOWN_MAX) {
+        writeln!(f, "warning: and {more} more")?;
+    }
+    for refused in report.refused.iter().take(REFUSED_SHOWN_MAX) {
+        writeln!(f, "refused: {refused}")?;
+    }
+    if let more @ 1.. = report.refused.len().saturating_sub(REFUSED_SHOWN_MAX) {
+        writeln!(f, "refused: and {more} more")?;
+    }
+    let done = if report.dry_run { "would be created" } else { "created" };
+    writeln!(
+        f,
+        "venues: {} {done}, {} already there",
+        report.venues_created, report.venues_already_there
+    )?;
+    write!(
+        f,
+        "events: {} of {} {done}, {} already there, {} published, {} refused, {} left out",
+        report.events_created,
+        report.concerts,
+        report.events_already_there,
+        report.published,
+        report.refused.len(),
+        report.left_out
+    )
 }
 
-impl fmt::Display for plan_changes::Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let Self {
-            added, removed, renamed, moved, recategorised, standing: [before, after], ..
-        } = self;
-        for note in &self.notes {
-            writeln!(f, "note: {note}")?;
-        }
-        for it in &self.affected {
-            let to = if it.effect == "renamed" {
-                format!(" to {}", it.after.join("/"))
-            } else {
-                String::new()
-            };
-            writeln!(f, "{}: {} {}{to}", it.booking, it.before.join("/"), it.effect)?;
-        }
-        writeln!(
-            f,
-            "seats: {added} added, {removed} removed, {renamed} renamed, {moved} moved, {recategorised} recategorised"
-        )?;
-        if before != after {
-            writeln!(f, "standing places: {after} instead of {before}")?;
-        }
-        f.write_str(match (self.changed, self.conflicts) {
+fn write_plan_change(report: &plan_changes::Report, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    let plan_changes::Report {
+        added,
+        removed,
+        renamed,
+        moved,
+        recategorised,
+        standing: [before, after],
+        ..
+    } = report;
+    for note in &report.notes {
+        writeln!(f, "note: {note}")?;
+    }
+    for it in &report.affected {
+        let to = if it.effect == "renamed" {
+            format!(" to {}", it.after.join("/"))
+        } else {
+            String::new()
+        };
+        writeln!(f, "{}: {} {}{to}", it.booking, it.before.join("/"), it.effect)?;
+    }
+    writeln!(
+        f,
+        "seats: {added} added, {removed} removed, {renamed} renamed, {moved} moved, {recategorised} recategorised"
+    )?;
+    if before != after {
+        writeln!(f, "standing places: {after} instead of {before}")?;
+    }
+    f.write_str(match (report.changed, report.conflicts) {
             (true, _) => "the plan has changed",
             (false, 0) => "nothing changed: this was a dry run",
             (false, _) => "nothing changed: exchange or refund the removed seats first, and keep the category of booked ones",
         })
-    }
 }

@@ -6,10 +6,11 @@ mod publish;
 
 use std::path::PathBuf;
 
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_feeds::consumers::{self, Consumer};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::feeds::consumers::{self, Consumer};
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

@@ -1,9 +1,10 @@
 //! `rowctl keys`: the API servers' keys, by the public halves that the cluster records.
 
-use crate::admin::keys::{self, Keys};
+use rowlock_cluster_admin::keys::{self, Keys};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{row, table};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::table::{row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

@@ -1,9 +1,10 @@
 //! `rowctl log`: shows the log of a shard, and skips an entry that halts all of its replicas.
 
-use crate::admin::log::{self, Entry};
+use rowlock_cluster_admin::log::{self, Entry};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{or_dash, row, table};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

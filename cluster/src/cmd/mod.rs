@@ -32,22 +32,22 @@ use std::io::IsTerminal as _;
 use std::path::PathBuf;
 use std::process::ExitCode;
 
+use rowlock_cluster_admin::{self as admin, majority};
+use rowlock_cluster_base::context::{Context, Flags, Sources};
+use rowlock_cluster_base::error::Usage;
+use rowlock_cluster_load as load;
 use rowlock_process::{hangup, open_files, stderr};
 use tracing_subscriber::EnvFilter;
 
 use self::diagnosis::{debug, doctor, log_level, top};
 use self::help::completion;
 use self::output::{Output, REPORTER};
-use crate::admin::{self, majority};
-use crate::context::{Context, Flags, Sources};
-use crate::error::Usage;
-use crate::load;
 
 /// A service has a few files and connections for each shard.
 const SERVICE_FILES_MIN: u64 = 1_024;
 
 #[derive(Clone, Debug, clap::Parser)]
-#[command(name = "rowctl", version = crate::version::BUILD.text, about = "Runs, checks and loads Rowlock clusters")]
+#[command(name = "rowctl", version = rowlock_cluster_base::version::BUILD.text, about = "Runs, checks and loads Rowlock clusters")]
 pub struct Cli {
     /// Format of results: `table` for people, or `json` with one line for each result.
     #[arg(long, global = true, value_enum, default_value_t)]
@@ -168,6 +168,9 @@ impl Command {
 /// Runs a command, and returns its exit code.
 pub fn main(cli: Cli) -> ExitCode {
     let wanted = rowlock_proto::log::filter(|name| std::env::var(name).ok());
+    // Filters written for 0.2.0 call the crate `rowlock_cluster_backup` a module, `rowlock_cluster::backup`.
+    let wanted = wanted
+        .map(|text| format!("{text},{}", text.replace("rowlock_cluster::", "rowlock_cluster_")));
     let filter = wanted.and_then(|wanted| EnvFilter::try_new(wanted).ok());
     let filter = filter.unwrap_or_else(|| EnvFilter::new("warn"));
     tracing_subscriber::fmt()

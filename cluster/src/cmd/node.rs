@@ -2,17 +2,17 @@
 
 use std::path::PathBuf;
 
+use rowlock_cluster_admin::diagnosis::printable;
+use rowlock_cluster_admin::nodes::{self, Expected, Node};
+use rowlock_cluster_admin::repair::{self, Outcome};
+use rowlock_cluster_admin::{accept_loss, maintenance};
+use rowlock_cluster_backup::mib;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_playground::start;
 use serde::Serialize;
 
-use crate::admin::diagnosis::printable;
-use crate::admin::nodes::{self, Expected, Node};
-use crate::admin::repair::{self, Outcome};
-use crate::admin::{accept_loss, maintenance};
-use crate::backup::mib;
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::playground::start;
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
@@ -265,7 +265,7 @@ fn how_to_start(expected: &Expected) -> String {
     )
 }
 
-fn text(nodes: &[Node]) -> String {
+pub fn text(nodes: &[Node]) -> String {
     let row = |node: &Node| {
         let state = match (node.up, node.draining) {
             (false, _) if node.dead => "dead",
@@ -281,21 +281,4 @@ fn text(nodes: &[Node]) -> String {
         &["NODE", "ADDRESS", "STATE", "REPLICAS", "WANTED", "LEADS", "ZONE"],
         nodes.iter().map(row),
     )
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::admin::members::tests::view;
-
-    #[test]
-    fn node_list_shows_actual_and_desired_replicas() {
-        let shown = text(&nodes::nodes(&view()));
-        let words = |line: usize| {
-            shown.lines().nth(line).unwrap().split_whitespace().collect::<Vec<_>>().join(" ")
-        };
-        assert_eq!(words(1), "1 h:1 up 2 2 1 -");
-        assert_eq!(words(3), "3 h:3 draining 2 1 0 -");
-        assert_eq!(words(4), "4 h:4 up 1 1 0 -");
-    }
 }

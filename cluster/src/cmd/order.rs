@@ -2,9 +2,10 @@
 
 use std::fmt::Write as _;
 
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_import::orders::{self, ImportArgs, Report};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::import::orders::{self, ImportArgs, Report};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

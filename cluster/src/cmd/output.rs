@@ -10,11 +10,10 @@ use anyhow::Context as _;
 use indicatif::{ProgressBar, ProgressStyle};
 use mio::unix::SourceFd;
 use mio::{Events, Interest, Poll, Token};
+use rowlock_cluster_base::error::causes;
+use rowlock_cluster_base::process::is_in_foreground;
+use rowlock_cluster_base::reporter::{Reporter, Unit};
 use serde::Serialize;
-
-use crate::error::causes;
-use crate::process::is_in_foreground;
-use crate::reporter::{Reporter, Unit};
 
 /// Shows progress on standard error. Bars appear only on a terminal.
 pub const REPORTER: Reporter =

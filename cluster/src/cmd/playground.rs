@@ -1,12 +1,12 @@
 //! `rowctl playground`: start, stop, restart a node.
 
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::usage;
+use rowlock_cluster_playground::session::{self, Settings, Started};
+use rowlock_cluster_playground::{start, stop};
 use serde::Serialize;
 
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::error::usage;
-use crate::playground::session::{self, Settings, Started};
-use crate::playground::{start, stop};
 
 #[derive(Clone, Debug, clap::Args)]
 #[command(args_conflicts_with_subcommands = true)]

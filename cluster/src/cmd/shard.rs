@@ -1,10 +1,11 @@
 //! `rowctl shard`: where the replicas of each shard are, and where they should be.
 
-use crate::admin::log::rebuild::{Copied, Rebuilt, rebuild};
-use crate::admin::shards::{self, Listed, Replica, Shard};
+use rowlock_cluster_admin::log::rebuild::{Copied, Rebuilt, rebuild};
+use rowlock_cluster_admin::shards::{self, Listed, Replica, Shard};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{or_dash, row, table};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

@@ -1,9 +1,10 @@
 //! `rowctl sizing`: fills a playground of one node with users, and measures what they cost.
 
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{row, table};
+use rowlock_cluster_load::sizing::{self, Args, Report};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::load::sizing::{self, Args, Report};
-use crate::table::{row, table};
 
 pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     let report = sizing::measure(args, context, |so_far| output.note(&text(so_far))).await?;

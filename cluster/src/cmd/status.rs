@@ -1,8 +1,9 @@
 //! `rowctl status`: every node and every shard's replicas.
 
-use crate::admin::status;
+use rowlock_cluster_admin::status;
+use rowlock_cluster_base::context::Context;
+
 use crate::cmd::output::Output;
-use crate::context::Context;
 
 pub async fn run(context: &Context, output: Output) -> anyhow::Result<bool> {
     let status = status::read(context).await?;

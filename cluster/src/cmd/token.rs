@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use anyhow::Context as _;
+use rowlock_cluster_admin::token::{self, Role};
+use rowlock_cluster_base::context::Context;
 
-use crate::admin::token::{self, Role};
 use crate::cmd::output::Output;
-use crate::context::Context;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

@@ -2,10 +2,11 @@
 
 use std::io::IsTerminal as _;
 
-use crate::admin::upgrade::{self, Finalized, Survey};
+use rowlock_cluster_admin::upgrade::{self, Finalized, Survey};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{or_dash, row, table};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

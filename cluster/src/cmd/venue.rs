@@ -3,9 +3,10 @@
 
 use std::fmt;
 
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_import::venues::{self, ExportArgs, ImportArgs, Outcome, Report};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::import::venues::{self, ExportArgs, ImportArgs, Outcome, Report};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
@@ -24,9 +25,9 @@ enum Verb {
 
 pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     match args.command {
-        Verb::Import(args) => {
-            output.show(&venues::import(&args, context).await?, Report::to_string)?
-        }
+        Verb::Import(args) => output.show(&venues::import(&args, context).await?, |report| {
+            fmt::from_fn(|f| write_import(report, f)).to_string()
+        })?,
         Verb::Export(args) => {
             let export = venues::export(&args, context).await?;
             if args.to.is_none() {
@@ -44,31 +45,28 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
     Ok(true)
 }
 
-impl fmt::Display for Report {
-    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        for note in &self.notes {
-            writeln!(f, "note: {note}")?;
-        }
-        let outcome = match self.outcome {
-            Outcome::Created => "created",
-            Outcome::Updated => "updated",
-            Outcome::AlreadyThere => "already there",
-            Outcome::DryRun => "dry run, nothing changed",
-        };
-        write!(f, "{}: {} seats in {} sections", self.name, self.seats, self.sections)?;
-        if self.areas > 0 {
-            write!(f, ", {} areas, {} people", self.areas, self.capacity)?;
-        }
-        writeln!(f)?;
-        writeln!(f, "categories: {}", self.categories.join(", "))?;
-        if !self.columns.is_empty() {
-            let columns =
-                self.columns.iter().map(|(meaning, header)| format!("{meaning}={header}"));
-            writeln!(f, "columns: {}", columns.collect::<Vec<_>>().join(", "))?;
-        }
-        if !self.best_rows.is_empty() {
-            writeln!(f, "sold first as best available: {}", self.best_rows.join("; "))?;
-        }
-        write!(f, "{} ({outcome})", self.id)
+fn write_import(report: &Report, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    for note in &report.notes {
+        writeln!(f, "note: {note}")?;
     }
+    let outcome = match report.outcome {
+        Outcome::Created => "created",
+        Outcome::Updated => "updated",
+        Outcome::AlreadyThere => "already there",
+        Outcome::DryRun => "dry run, nothing changed",
+    };
+    write!(f, "{}: {} seats in {} sections", report.name, report.seats, report.sections)?;
+    if report.areas > 0 {
+        write!(f, ", {} areas, {} people", report.areas, report.capacity)?;
+    }
+    writeln!(f)?;
+    writeln!(f, "categories: {}", report.categories.join(", "))?;
+    if !report.columns.is_empty() {
+        let columns = report.columns.iter().map(|(meaning, header)| format!("{meaning}={header}"));
+        writeln!(f, "columns: {}", columns.collect::<Vec<_>>().join(", "))?;
+    }
+    if !report.best_rows.is_empty() {
+        writeln!(f, "sold first as best available: {}", report.best_rows.join("; "))?;
+    }
+    write!(f, "{} ({outcome})", report.id)
 }

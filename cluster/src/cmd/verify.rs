@@ -1,9 +1,10 @@
 //! `rowctl verify`: replicas of each shard brought to one revision, compared, and audited.
 
-use crate::admin::verify::{self, Report};
+use rowlock_cluster_admin::verify::{self, Report};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{or_dash, row, table};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::table::{or_dash, row, table};
 
 pub async fn run(context: &Context, output: Output) -> anyhow::Result<bool> {
     let report = verify::run(context).await?;

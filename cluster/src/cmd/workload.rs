@@ -1,10 +1,11 @@
 //! `rowctl workload`: load, measure, read back.
 
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{row, table};
+use rowlock_cluster_load::workload::measure::{self, Args};
+use rowlock_cluster_load::workload::{Kind, Summary, purchase};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::load::workload::measure::{self, Args};
-use crate::load::workload::{Kind, Summary, purchase};
-use crate::table::{row, table};
 
 pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     args.check()?;

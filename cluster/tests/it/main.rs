@@ -2,8 +2,10 @@
 #![cfg(test)]
 
 mod booking_lifecycle;
+mod cmd;
 mod contexts;
 mod conventions;
+mod diagnosis;
 mod imports;
 mod init;
 mod lost_sales;

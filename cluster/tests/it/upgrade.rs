@@ -30,7 +30,7 @@ fn old_playground_keeps_its_version_until_it_is_finalised_with_all_nodes_up() {
     let status = cluster.json("upgrade status");
     assert_eq!((&status["stage"], &status["cluster_version"]), (&"ready".into(), &1.into()));
     assert_eq!(status["can_go_back"], true);
-    let build = rowlock_cluster::version::BUILD;
+    let build = rowlock_cluster_base::version::BUILD;
     assert_eq!(cluster.json("status")["nodes"][0]["version"], build.version);
     assert!(rowctl(&["--version"]).stdout.contains(build.commit));
 

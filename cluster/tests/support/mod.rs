@@ -120,7 +120,7 @@ pub(crate) fn require_servers() {
 /// Returns a client that reuses no connection. Tests block their runtime while they run programs, so a pool would not
 /// notice that the server has closed an idle one.
 pub(crate) fn http_client() -> reqwest::Client {
-    rowlock_cluster::socket::http().pool_max_idle_per_host(0).build().unwrap()
+    rowlock_cluster_base::socket::http().pool_max_idle_per_host(0).build().unwrap()
 }
 
 /// Returns the metrics of the server at `addr`.

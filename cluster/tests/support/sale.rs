@@ -8,7 +8,7 @@ use std::time::Duration;
 use indicatif::ProgressBar;
 use rowlock_client::types::{BookingId, EventId, UserId};
 use rowlock_client::{Client, Error, key};
-use rowlock_cluster::load::workload::setup;
+use rowlock_cluster_load::workload::setup;
 use tokio::task::JoinHandle;
 
 const SEATS: u32 = 2_000;

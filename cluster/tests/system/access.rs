@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use rowlock_client::types::ShardId;
 use rowlock_client::{CLUSTER, Client, Config, ConnectError, key};
-use rowlock_cluster::admin::certs::{Authority, Issued};
+use rowlock_cluster_admin::certs::{Authority, Issued};
 use rowlock_proto::v1;
 use rowlock_proto::v1::change_request::Change;
 use rowlock_proto::v1::cluster_client::ClusterClient;

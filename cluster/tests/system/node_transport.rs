@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use futures_util::stream::{self, BoxStream, StreamExt as _};
-use rowlock_cluster::admin::certs::{Authority, Issued};
+use rowlock_cluster_admin::certs::{Authority, Issued};
 use rowlock_proto::v1;
 use rowlock_proto::v1::raft_server::{Raft, RaftServer};
 use rowlock_testing::logged;

@@ -5,7 +5,7 @@ use std::path::Path;
 
 use rowlock_client::types::{BookingId, EventId, UserId};
 use rowlock_client::{Client, key};
-use rowlock_cluster::admin;
+use rowlock_cluster_admin as admin;
 use rowlock_proto::v1;
 use rowlock_testing::{Process, eventually, logged, ports};
 use serde_json::{Value, json};

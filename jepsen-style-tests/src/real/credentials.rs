@@ -3,7 +3,7 @@
 use std::ffi::OsString;
 use std::path::{Path, PathBuf};
 
-use rowlock_cluster::admin::certs::{Authority, Issued};
+use rowlock_cluster_admin::certs::{Authority, Issued};
 use rowlock_tls::{Files, Role, Tls};
 
 const DAYS: u32 = 365;

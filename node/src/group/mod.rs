@@ -34,7 +34,7 @@ mod leadership;
 mod limits;
 mod members;
 pub(crate) mod metrics;
-mod proposer;
+pub mod proposer;
 mod query;
 mod queue;
 mod reads;

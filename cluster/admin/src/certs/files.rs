@@ -38,7 +38,7 @@ pub(super) fn write_key(path: &Path, der: &[u8]) -> anyhow::Result<()> {
 }
 
 /// Writes a file that only this user can read.
-pub(crate) fn write_secret(path: &Path, text: &str) -> anyhow::Result<()> {
+pub fn write_secret(path: &Path, text: &str) -> anyhow::Result<()> {
     replace(path, text, 0o600)
 }
 

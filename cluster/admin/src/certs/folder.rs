@@ -2,30 +2,30 @@
 
 use std::path::{Path, PathBuf};
 
+use rowlock_cluster_base::error::Usage;
 use rowlock_tls::{Certificate, Role};
 use serde::Serialize;
 
-use crate::admin::certs::{self, Authority, Issued, State};
-use crate::error::Usage;
+use crate::certs::{self, Authority, Issued, State};
 
 /// Remaining validity from which `list` says that a certificate expires soon, and the alert fires.
 const SOON_S: i64 = 30 * 24 * 60 * 60;
 
-#[derive(Serialize)]
-pub(crate) struct Shown {
-    pub(crate) role: Option<&'static str>,
-    pub(crate) name: String,
-    pub(crate) cluster: Option<String>,
-    pub(crate) state: &'static str,
+#[derive(Debug, Serialize)]
+pub struct Shown {
+    pub role: Option<&'static str>,
+    pub name: String,
+    pub cluster: Option<String>,
+    pub state: &'static str,
     #[serde(skip)]
-    pub(crate) has_expired: bool,
-    pub(crate) expires: String,
-    pub(crate) hosts: Vec<String>,
-    pub(crate) certificate: PathBuf,
+    pub has_expired: bool,
+    pub expires: String,
+    pub hosts: Vec<String>,
+    pub certificate: PathBuf,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) key: Option<PathBuf>,
+    pub key: Option<PathBuf>,
     #[serde(skip_serializing_if = "Option::is_none")]
-    pub(crate) new: Option<bool>,
+    pub new: Option<bool>,
 }
 
 impl Shown {
@@ -64,21 +64,21 @@ impl From<Issued> for Shown {
     }
 }
 
-#[derive(Serialize)]
-pub(crate) struct Made {
-    pub(crate) cluster: String,
-    pub(crate) ca: PathBuf,
-    pub(crate) new: bool,
+#[derive(Debug, Serialize)]
+pub struct Made {
+    pub cluster: String,
+    pub ca: PathBuf,
+    pub new: bool,
 }
 
-#[derive(Serialize)]
-pub(crate) struct Revoked {
-    pub(crate) revoked: String,
-    pub(crate) ca: PathBuf,
+#[derive(Debug, Serialize)]
+pub struct Revoked {
+    pub revoked: String,
+    pub ca: PathBuf,
 }
 
 /// Creates the CA of `cluster`, or of a new cluster, unless the folder has it.
-pub(crate) fn create_ca(dir: &Path, cluster: Option<String>, days: u32) -> anyhow::Result<Made> {
+pub fn create_ca(dir: &Path, cluster: Option<String>, days: u32) -> anyhow::Result<Made> {
     let cluster = match cluster {
         Some(cluster) => cluster.to_ascii_lowercase(),
         // An existing CA stays, and says which cluster it belongs to.
@@ -94,7 +94,7 @@ pub(crate) fn create_ca(dir: &Path, cluster: Option<String>, days: u32) -> anyho
     Ok(Made { cluster, ca: dir.join("ca.crt"), new })
 }
 
-pub(crate) fn issue(
+pub fn issue(
     dir: &Path,
     role: Role,
     name: &str,
@@ -107,7 +107,7 @@ pub(crate) fn issue(
 }
 
 /// Without `hosts`, the new certificate has those of the old one.
-pub(crate) fn renew(
+pub fn renew(
     dir: &Path,
     role: Role,
     name: &str,
@@ -121,7 +121,7 @@ pub(crate) fn renew(
 }
 
 /// Passes each certificate to `renewed` at once, so that the caller knows of it even if a later one fails.
-pub(crate) fn renew_all(
+pub fn renew_all(
     dir: &Path,
     days: u32,
     renewed: impl Fn(&Shown) -> anyhow::Result<()>,
@@ -134,14 +134,14 @@ pub(crate) fn renew_all(
     Ok(())
 }
 
-pub(crate) fn revoke(dir: &Path, role: Role, name: &str) -> anyhow::Result<Revoked> {
+pub fn revoke(dir: &Path, role: Role, name: &str) -> anyhow::Result<Revoked> {
     let authority = Authority::open(dir)?;
     let identity = authority.identity(role, name)?;
     let ca = authority.revoke(&identity)?;
     Ok(Revoked { revoked: identity.to_string(), ca })
 }
 
-pub(crate) fn list(dir: &Path) -> anyhow::Result<Vec<Shown>> {
+pub fn list(dir: &Path) -> anyhow::Result<Vec<Shown>> {
     Ok(certs::list(dir)?
         .into_iter()
         .map(|it| Shown::new(it.certificate, it.path, it.state))

@@ -17,7 +17,7 @@
 //!   start of their validity ([`RevokedName`]). A certificate that is issued later begins later.
 
 mod files;
-pub(crate) mod folder;
+pub mod folder;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
@@ -34,10 +34,10 @@ use rustls::pki_types::pem::PemObject as _;
 use time::OffsetDateTime;
 
 /// Default validity of the CA, and of the certificates that it issues.
-pub(crate) const CA_DAYS: u32 = 3650;
-pub(crate) const DAYS: u32 = 365;
-const DAY_S: i64 = 24 * 60 * 60;
-pub(crate) use files::write_secret;
+pub const CA_DAYS: u32 = 3650;
+pub const DAYS: u32 = 365;
+pub const DAY_S: i64 = 24 * 60 * 60;
+pub use files::write_secret;
 
 /// Certificates are backdated, since the clocks of machines differ: a new one must be valid at once on all of them.
 const BACKDATED_S: i64 = 60 * 60;
@@ -46,7 +46,7 @@ const BACKDATED_S: i64 = 60 * 60;
 const SUBJECT: &str = "Rowlock CA ";
 /// In `ca.crt`, the list of revoked certificates begins with this line.
 const REVOKED: &str = "-----BEGIN X509 CRL-----";
-const ISSUED_DIR: &str = "issued";
+pub const ISSUED_DIR: &str = "issued";
 const REVOKED_DIR: &str = "revoked";
 
 /// A certificate with the files that it is in.
@@ -65,7 +65,7 @@ pub struct Authority {
     dir: PathBuf,
     cluster: String,
     subject: String,
-    expires_unix_s: i64,
+    pub expires_unix_s: i64,
     issuer: Issuer<'static, KeyPair>,
 }
 
@@ -75,7 +75,7 @@ impl std::fmt::Debug for Authority {
     }
 }
 
-fn now_s() -> i64 {
+pub fn now_s() -> i64 {
     jiff::Timestamp::now().as_second()
 }
 
@@ -102,11 +102,11 @@ fn authority_params(common_name: &str, to_s: i64) -> anyhow::Result<CertificateP
     Ok(params)
 }
 
-fn ca_cert(dir: &Path) -> PathBuf {
+pub fn ca_cert(dir: &Path) -> PathBuf {
     dir.join("ca.crt")
 }
 
-fn ca_key(dir: &Path) -> PathBuf {
+pub fn ca_key(dir: &Path) -> PathBuf {
     dir.join("ca.key")
 }
 
@@ -272,7 +272,7 @@ impl Authority {
         std::fs::read_to_string(ca_cert(&self.dir)).context("read the CA's certificate")
     }
 
-    fn revoked_names(&self) -> anyhow::Result<Vec<RevokedName>> {
+    pub fn revoked_names(&self) -> anyhow::Result<Vec<RevokedName>> {
         RevokedName::all_in(&self.ca_text()?).context("read the CA's certificate")
     }
 
@@ -366,6 +366,3 @@ pub fn list(dir: &Path) -> anyhow::Result<Vec<Listed>> {
     found.sort_by_key(|it| (it.state, it.path != ca_cert(dir), it.path.clone()));
     Ok(found)
 }
-
-#[cfg(test)]
-mod tests;

@@ -7,7 +7,7 @@
 //! |---|---|
 //! | log lines and settings | in the node |
 //! | labels of metrics | [`Metrics::redact`](super::metrics::Metrics::redact) |
-//! | a node's status: the message of a failed assertion may quote a command | [`redact_status`] |
+//! | a node's status: the message of a failed assertion may quote a command | `redact_status` |
 //! | the operator's name and paths, in the commands of findings | [`redact`] |
 
 use std::collections::BTreeMap;
@@ -18,6 +18,8 @@ use std::time::Duration;
 use anyhow::Context as _;
 use futures_util::future::join_all;
 use jiff::Timestamp;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::usage;
 use rowlock_proto::v1;
 use serde::Serialize;
 use serde_json::{Value, json};
@@ -29,9 +31,7 @@ use super::facts::{self, Facts, Silence, Target};
 use super::findings::Report;
 use super::load::Load;
 use super::printable;
-use crate::admin::{self, status};
-use crate::context::Context;
-use crate::error::usage;
+use crate::status;
 
 /// Deadline for a node's log lines, which may be megabytes.
 const COLLECT_WAIT: Duration = Duration::from_secs(10);
@@ -41,23 +41,23 @@ const REDACTED: &str = "<redacted>";
 
 /// Contents of a bundle.
 #[derive(Debug, Default)]
-pub(crate) struct Bundle {
+pub struct Bundle {
     /// Contents by path.
-    pub(crate) files: BTreeMap<String, String>,
+    pub files: BTreeMap<String, String>,
     /// Parts that could not be collected, each with the reason.
-    pub(crate) missing: Vec<String>,
+    pub missing: Vec<String>,
 }
 
 impl Bundle {
     /// Asks the nodes that have answered for their settings and logs, and renders all files.
-    pub(crate) async fn collect(mut facts: Facts) -> anyhow::Result<Self> {
+    pub async fn collect(mut facts: Facts) -> anyhow::Result<Self> {
         redact(&mut facts);
         let asked = facts.map.nodes.iter().map(|node| async {
             if let Some(Err(silence)) = facts.later.0.get(&node.node) {
                 return (node.node, Err(silence.clone()));
             }
             let collect = async {
-                let mut client = admin::diagnosis(&node.addr).await?;
+                let mut client = crate::diagnosis(&node.addr).await?;
                 Ok(client.collect(v1::CollectRequest {}).await?.into_inner())
             };
             (node.node, facts::within(COLLECT_WAIT, collect).await)
@@ -65,7 +65,7 @@ impl Bundle {
         Self::of(&facts, join_all(asked).await)
     }
 
-    fn of(
+    pub fn of(
         facts: &Facts,
         collected: Vec<(u64, Result<v1::CollectReply, Silence>)>,
     ) -> anyhow::Result<Self> {
@@ -126,7 +126,7 @@ fn versions(facts: &Facts) -> Value {
             "cluster_version_by_shard": shards.collect::<BTreeMap<_, _>>(),
         })
     });
-    json!({"rowctl": crate::version::BUILD.to_string(), "nodes": nodes.collect::<Vec<_>>()})
+    json!({"rowctl": rowlock_cluster_base::version::BUILD.to_string(), "nodes": nodes.collect::<Vec<_>>()})
 }
 
 fn members(facts: &Facts) -> Value {
@@ -147,7 +147,7 @@ fn members(facts: &Facts) -> Value {
 }
 
 /// Removes free text from the facts, before anything is made of them.
-fn redact(facts: &mut Facts) {
+pub fn redact(facts: &mut Facts) {
     let Target { playground, flags: _, certificate } = std::mem::take(&mut facts.target);
     facts.target = Target {
         playground: playground.map(|_| "DIR".to_owned()),
@@ -218,17 +218,17 @@ fn redact_status(status: v1::StatusReply) -> v1::StatusReply {
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Written {
-    pub(crate) file: PathBuf,
-    pub(crate) bytes: u64,
+pub struct Written {
+    pub file: PathBuf,
+    pub bytes: u64,
     /// Parts that could not be collected.
-    pub(crate) missing: Vec<String>,
+    pub missing: Vec<String>,
     #[serde(skip)]
-    pub(crate) has_answers: bool,
+    pub has_answers: bool,
 }
 
 /// Collects a bundle, and writes it to a new zip file.
-pub(crate) async fn write(context: &Context, file: Option<PathBuf>) -> anyhow::Result<Written> {
+pub async fn write(context: &Context, file: Option<PathBuf>) -> anyhow::Result<Written> {
     let time = Timestamp::now().strftime("%Y%m%dT%H%M%SZ").to_string();
     let file = file.unwrap_or_else(|| format!("rowlock-debug-{time}.zip").into());
     if file.exists() {
@@ -254,40 +254,4 @@ fn pack(bundle: &Bundle, file: &mut NamedTempFile) -> anyhow::Result<()> {
     }
     zip.finish()?;
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use rowlock_tls::Expiry;
-
-    use super::*;
-    use crate::admin::diagnosis::findings::tests::{both, healthy};
-    use crate::admin::diagnosis::metrics::Metrics;
-
-    #[test]
-    fn free_text_of_a_sick_cluster_stays_out() {
-        let mut facts = healthy();
-        let expired = Expiry { own_unix_s: 1, ca_unix_s: u64::MAX };
-        facts.target = Target {
-            playground: Some("/home/zelda".to_owned()),
-            flags: " --data /home/zelda".to_owned(),
-            certificate: Some(("operator zelda".to_owned(), expired)),
-        };
-        both(&mut facts, 1, |node| {
-            node.status.replicas[0].fault = "group is halted at entry 7: zelda".to_owned();
-            node.status.replicas[1].fault = "raft failed at zelda".to_owned();
-            node.status.alarms =
-                vec![v1::Alarm { kind: "new".into(), detail: "zelda".into(), shard: None }];
-            node.metrics = Metrics::parse("rowlock_log_archive_broken{location=\"s3://zelda\"} 1");
-        });
-        let text = |facts: &Facts| {
-            let bundle = Bundle::of(facts, vec![(1, Err(Silence::Old))]).unwrap();
-            assert_eq!(bundle.missing, ["log and settings of node 1: its version lacks this call"]);
-            bundle.files.into_values().collect::<String>()
-        };
-        assert!(text(&facts).matches("zelda").count() > 5);
-        redact(&mut facts);
-        let text = text(&facts);
-        assert!(!text.contains("zelda") && text.contains("halted at entry 7"), "{text}");
-    }
 }

@@ -9,6 +9,7 @@ use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use jiff::Timestamp;
+use rowlock_cluster_base::context::{Context, ENDPOINTS};
 use rowlock_proto::v1;
 use rowlock_registry::presence;
 use rowlock_tls::Expiry;
@@ -16,10 +17,9 @@ use tokio::time::{Instant, timeout, timeout_at};
 
 use super::metrics::Metrics;
 use super::printable;
-use crate::admin::members::View;
-use crate::admin::status::{self, Known, Status};
-use crate::admin::{self, integrity};
-use crate::context::{Context, ENDPOINTS};
+use crate::integrity;
+use crate::members::View;
+use crate::status::{self, Known, Status};
 
 /// Deadline of one question, with its connection.
 const ANSWER_WAIT: Duration = Duration::from_millis(1_900);
@@ -33,7 +33,7 @@ const CHECKED_STORE_BYTES_MAX: u64 = 256 << 20;
 
 /// Reason why a node gave no answer.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Silence {
+pub enum Silence {
     #[error("nothing listens at its address")]
     Refused,
     #[error("no answer came in time")]
@@ -78,16 +78,16 @@ pub(crate) fn within<T>(
 }
 
 /// Sets the deadline of a call that a node answers from memory.
-pub(crate) fn ask<T>(
+pub fn ask<T>(
     call: impl Future<Output = anyhow::Result<T>>,
 ) -> impl Future<Output = Result<T, Silence>> {
     within(ANSWER_WAIT, call)
 }
 
 /// Returns the newest map that the endpoints give, or else why each was silent.
-pub(crate) async fn map(endpoints: &[String]) -> Result<v1::ClusterMap, Vec<(String, Silence)>> {
+pub async fn map(endpoints: &[String]) -> Result<v1::ClusterMap, Vec<(String, Silence)>> {
     let asked = endpoints.iter().map(|addr| async move {
-        ask(admin::map(std::slice::from_ref(addr))).await.map_err(|why| (addr.clone(), why))
+        ask(crate::map(std::slice::from_ref(addr))).await.map_err(|why| (addr.clone(), why))
     });
     let mut asked: FuturesUnordered<_> = asked.collect();
     let (mut maps, mut silent) = (Vec::new(), Vec::new());
@@ -113,37 +113,37 @@ pub(crate) fn no_answer(silent: &[(String, Silence)]) -> anyhow::Error {
 
 /// One node's answers at one moment.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Reading {
-    pub(crate) status: v1::StatusReply,
+pub struct Reading {
+    pub status: v1::StatusReply,
     /// Empty if the node is old, or did not send them in time.
-    pub(crate) metrics: Metrics,
+    pub metrics: Metrics,
     /// The node's uptime when it sampled the metrics.
-    pub(crate) sampled: Duration,
+    pub sampled: Duration,
     /// Time since the node learned of the last change of members or placement.
-    pub(crate) record_age: Duration,
+    pub record_age: Duration,
     /// 0 if it is not known.
-    pub(crate) store_bytes: u64,
+    pub store_bytes: u64,
 }
 
 /// The answers of all nodes to one round of questions.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Round(pub(crate) BTreeMap<u64, Result<Reading, Silence>>);
+pub struct Round(pub BTreeMap<u64, Result<Reading, Silence>>);
 
 impl Round {
     /// Returns true if a node has sent its metrics, and they have no archive at `location`.
-    pub(crate) fn lacks_archive(&self, node: u64, location: &str) -> bool {
+    pub fn lacks_archive(&self, node: u64, location: &str) -> bool {
         let Some(Ok(Reading { metrics, .. })) = self.0.get(&node) else { return false };
         let archives = metrics.series("rowlock_log_archive_broken");
         metrics.sum("rowlock_last_backup_timestamp_seconds").is_some()
             && archives.iter().all(|it| it.label("location") != location)
     }
 
-    pub(crate) async fn ask(map: &v1::ClusterMap) -> Self {
+    pub async fn ask(map: &v1::ClusterMap) -> Self {
         let asked = map.nodes.iter().map(|node| async { (node.node, read(map, node).await) });
         Self(join_all(asked).await.into_iter().collect())
     }
 
-    pub(crate) fn get(&self, node: u64) -> Option<&Reading> {
+    pub fn get(&self, node: u64) -> Option<&Reading> {
         self.0.get(&node)?.as_ref().ok()
     }
 
@@ -159,10 +159,10 @@ impl Round {
 
 async fn read(map: &v1::ClusterMap, node: &v1::NodeEntry) -> Result<Reading, Silence> {
     let metrics = async {
-        let mut client = admin::diagnosis(&node.addr).await?;
+        let mut client = crate::diagnosis(&node.addr).await?;
         Ok(client.metrics(v1::MetricsRequest {}).await?.into_inner())
     };
-    let (status, metrics) = tokio::join!(ask(admin::status(&node.addr)), ask(metrics));
+    let (status, metrics) = tokio::join!(ask(crate::status(&node.addr)), ask(metrics));
     let (status, metrics) = (status?, metrics.unwrap_or_default());
     if (status.node, &status.cluster) != (node.node, &map.cluster) {
         let (id, cluster) = (status.node, hex::encode(&status.cluster));
@@ -190,13 +190,13 @@ async fn check_small_stores(map: &v1::ClusterMap, round: &Round) {
 
 /// The operator's way to this cluster, which the commands in findings repeat.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Target {
+pub struct Target {
     /// Directory of a playground, quoted for a shell.
-    pub(crate) playground: Option<String>,
+    pub playground: Option<String>,
     /// Flags that select the cluster, each after a space. Those that the environment gives are left out.
-    pub(crate) flags: String,
+    pub flags: String,
     /// Role and name of the operator's certificate, as `rowctl cert` takes them, and its expiry.
-    pub(crate) certificate: Option<(String, Expiry)>,
+    pub certificate: Option<(String, Expiry)>,
 }
 
 impl Target {
@@ -232,41 +232,41 @@ impl Target {
 }
 
 /// Returns `word` as one word of a shell command.
-pub(crate) fn quoted(word: &str) -> String {
+pub fn quoted(word: &str) -> String {
     let is_plain = word.chars().all(|it| it.is_ascii_alphanumeric() || "/._-:,=+@%".contains(it));
     if is_plain { word.to_owned() } else { format!("'{}'", word.replace('\'', r"'\''")) }
 }
 
 /// The result of reading a location of backups.
 #[derive(Clone, Debug)]
-pub(crate) struct Restorable {
-    pub(crate) location: String,
+pub struct Restorable {
+    pub location: String,
     /// Its files restore every shard up to this time; 0 if they restore nothing.
-    pub(crate) until_ms: u64,
+    pub until_ms: u64,
     /// Idle time after that which an archiver may not have recorded yet.
-    pub(crate) idle_ms_max: u64,
-    pub(crate) is_broken: bool,
+    pub idle_ms_max: u64,
+    pub is_broken: bool,
 }
 
 /// Everything that findings are made of.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Facts {
-    pub(crate) now: Timestamp,
-    pub(crate) target: Target,
+pub struct Facts {
+    pub now: Timestamp,
+    pub target: Target,
     /// The endpoints with their errors, if none answered. The remaining facts are empty then.
-    pub(crate) silent: Vec<(String, Silence)>,
-    pub(crate) map: v1::ClusterMap,
-    pub(crate) view: View,
-    pub(crate) earlier: Round,
+    pub silent: Vec<(String, Silence)>,
+    pub map: v1::ClusterMap,
+    pub view: View,
+    pub earlier: Round,
     /// Asked a second after the last answer of `earlier`.
-    pub(crate) later: Round,
-    pub(crate) api_servers: Vec<v1::ApiServer>,
+    pub later: Round,
+    pub api_servers: Vec<v1::ApiServer>,
     /// Set by a caller that has read a location, or tried to.
-    pub(crate) restorable: Option<Result<Restorable, String>>,
+    pub restorable: Option<Result<Restorable, String>>,
 }
 
 impl Facts {
-    pub(crate) async fn collect(context: &Context) -> anyhow::Result<Self> {
+    pub async fn collect(context: &Context) -> anyhow::Result<Self> {
         let (endpoints, target) = (context.endpoints()?, Target::of(context)?);
         let now = Timestamp::now();
         let map = match map(&endpoints).await {
@@ -275,8 +275,8 @@ impl Facts {
         };
         let earlier = Round::ask(&map).await;
         tokio::join!(tokio::time::sleep(ROUND_PAUSE), check_small_stores(&map, &earlier));
-        let looks = join_all(map.nodes.iter().map(|node| ask(admin::look(&node.addr))));
-        let servers = join_all(map.nodes.iter().map(|node| ask(admin::api_servers(&node.addr))));
+        let looks = join_all(map.nodes.iter().map(|node| ask(crate::look(&node.addr))));
+        let servers = join_all(map.nodes.iter().map(|node| ask(crate::api_servers(&node.addr))));
         let (later, looks, servers) = tokio::join!(Round::ask(&map), looks, servers);
         let api_servers = presence::merge(servers.into_iter().flatten());
         let view = View::of(&map, looks.into_iter().flatten().collect());
@@ -294,31 +294,9 @@ impl Facts {
     }
 
     /// Returns what `rowctl status` would show. A replica's lag is what it still lacked a second later.
-    pub(crate) fn status(&self) -> Status {
+    pub fn status(&self) -> Status {
         status::build(&self.map, &self.later.known())
             .with_lag_behind(&self.earlier.known())
             .with_zones(&self.view)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn words_with_special_characters_are_quoted() {
-        assert_eq!(["/a/b-1", "Ann's $x"].map(quoted), ["/a/b-1", r"'Ann'\''s $x'"]);
-    }
-
-    #[tokio::test]
-    async fn frozen_and_stopped_endpoints_are_told_apart() {
-        // The kernel accepts connections for a process that does not run.
-        let frozen = std::net::TcpListener::bind("127.0.0.1:0").unwrap();
-        let stopped = tokio::net::TcpSocket::new_v4().unwrap();
-        stopped.bind(([127, 0, 0, 1], 0).into()).unwrap();
-        let endpoints =
-            [frozen.local_addr(), stopped.local_addr()].map(|it| it.unwrap().to_string());
-        let silent: BTreeMap<_, _> = map(&endpoints).await.unwrap_err().into_iter().collect();
-        assert_eq!(endpoints.map(|it| silent[&it].clone()), [Silence::TimedOut, Silence::Refused]);
     }
 }

@@ -9,57 +9,57 @@ use serde::Serialize;
 use super::facts::{Reading, Round};
 use super::metrics::Series;
 use super::printable;
-use crate::admin::status;
+use crate::status;
 
 /// A value is `None` if its node did not report it, or if nothing happened to take the mean of.
 #[derive(Debug, Serialize)]
-pub(crate) struct Load {
-    pub(crate) time: Timestamp,
-    pub(crate) nodes: Vec<Node>,
+pub struct Load {
+    pub time: Timestamp,
+    pub nodes: Vec<Node>,
     /// The busiest comes first.
-    pub(crate) shards: Vec<Shard>,
+    pub shards: Vec<Shard>,
     /// The busiest comes first.
-    pub(crate) events: Vec<Event>,
+    pub events: Vec<Event>,
 }
 
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Node {
-    pub(crate) id: u64,
-    pub(crate) addr: String,
-    pub(crate) alive: bool,
-    pub(crate) leads: usize,
+pub struct Node {
+    pub id: u64,
+    pub addr: String,
+    pub alive: bool,
+    pub leads: usize,
     /// 100 is one core.
-    pub(crate) cpu_percent: Option<f64>,
-    pub(crate) memory_bytes: Option<u64>,
-    pub(crate) disk_free_bytes: Option<u64>,
-    pub(crate) disk_total_bytes: Option<u64>,
+    pub cpu_percent: Option<f64>,
+    pub memory_bytes: Option<u64>,
+    pub disk_free_bytes: Option<u64>,
+    pub disk_total_bytes: Option<u64>,
     /// Mean time of a sync of the log, or the time of the running one if that is longer.
-    pub(crate) sync_ms: Option<f64>,
-    pub(crate) commands_per_s: Option<f64>,
-    pub(crate) alarms: Vec<String>,
+    pub sync_ms: Option<f64>,
+    pub commands_per_s: Option<f64>,
+    pub alarms: Vec<String>,
 }
 
 #[derive(Debug, Serialize)]
-pub(crate) struct Shard {
-    pub(crate) id: u32,
-    pub(crate) leader: Option<u64>,
-    pub(crate) commands_per_s: Option<f64>,
+pub struct Shard {
+    pub id: u32,
+    pub leader: Option<u64>,
+    pub commands_per_s: Option<f64>,
     /// Commands that were turned away by a full queue.
-    pub(crate) overloaded_per_s: Option<f64>,
-    pub(crate) queue: Option<u64>,
+    pub overloaded_per_s: Option<f64>,
+    pub queue: Option<u64>,
     /// Mean time that the first command of an entry waited.
-    pub(crate) queue_wait_ms: Option<f64>,
+    pub queue_wait_ms: Option<f64>,
     /// Log entries that the slowest follower lacks, as the leader knows it.
-    pub(crate) lag_entries: Option<u64>,
-    pub(crate) lag_node: Option<u64>,
+    pub lag_entries: Option<u64>,
+    pub lag_node: Option<u64>,
 }
 
 #[derive(Debug, PartialEq, Serialize)]
-pub(crate) struct Event {
-    pub(crate) id: String,
-    pub(crate) name: String,
-    pub(crate) shard: u32,
-    pub(crate) commands_per_s: f64,
+pub struct Event {
+    pub id: String,
+    pub name: String,
+    pub shard: u32,
+    pub commands_per_s: f64,
 }
 
 /// Two readings of one run of a node.
@@ -124,12 +124,7 @@ fn mean_ms(seconds: Option<f64>, count: Option<f64>) -> Option<f64> {
 
 impl Load {
     /// Computes the load of nodes and shards. `events` stays empty: nodes compute those rates themselves.
-    pub(crate) fn between(
-        map: &v1::ClusterMap,
-        earlier: &Round,
-        later: &Round,
-        time: Timestamp,
-    ) -> Self {
+    pub fn between(map: &v1::ClusterMap, earlier: &Round, later: &Round, time: Timestamp) -> Self {
         let status = status::build(map, &later.known());
         let intervals: BTreeMap<u64, Interval<'_>> = later
             .0
@@ -219,7 +214,7 @@ fn largest_lags(round: &Round) -> BTreeMap<(u64, u32), (f64, u64)> {
 }
 
 /// Merges the nodes' busiest events. After a change of leader, two nodes report the same one.
-pub(crate) fn busiest(reported: impl Iterator<Item = v1::BusyEvent>, limit: usize) -> Vec<Event> {
+pub fn busiest(reported: impl Iterator<Item = v1::BusyEvent>, limit: usize) -> Vec<Event> {
     let mut events = BTreeMap::new();
     for v1::BusyEvent { event, shard, name, commands_per_s } in reported {
         let Some(id) = EventId::from_slice(&event) else { continue };
@@ -232,73 +227,4 @@ pub(crate) fn busiest(reported: impl Iterator<Item = v1::BusyEvent>, limit: usiz
     events.sort_by(|one, other| other.commands_per_s.total_cmp(&one.commands_per_s));
     events.truncate(limit);
     events
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use serde_json::json;
-
-    use super::*;
-    use crate::admin::diagnosis::findings::tests::{healthy, reading};
-    use crate::admin::diagnosis::metrics::Metrics;
-
-    /// Returns the metrics of node 1, which leads shard 0, after it has worked steadily for `seconds`.
-    fn after(seconds: u32) -> Metrics {
-        let lines = [
-            ("process_cpu_seconds_total", 0.5),
-            ("rowlock_commands_total{shard=\"0\",outcome=\"done\"}", 900.0),
-            ("rowlock_commands_total{shard=\"0\",outcome=\"refused\"}", 100.0),
-            ("rowlock_commands_total{shard=\"0\",outcome=\"overloaded\"}", 7.0),
-            ("rowlock_shard_entries_total{shard=\"0\"}", 100.0),
-            ("rowlock_shard_queue_wait_seconds_total{shard=\"0\"}", 0.3),
-            ("rowlock_log_sync_seconds_count", 200.0),
-            ("rowlock_log_sync_seconds_sum", 0.4),
-        ];
-        let lines = lines.map(|(name, rate)| format!("{name} {}\n", rate * f64::from(seconds)));
-        let lag = "rowlock_follower_lag_entries{shard=\"0\",node=\"2\"} 1\n\
-                   rowlock_follower_lag_entries{shard=\"0\",node=\"3\"} 40\n";
-        Metrics::parse(&(lines.concat() + lag))
-    }
-
-    fn load(earlier_s: u32, later_s: u32) -> Load {
-        let mut facts = healthy();
-        for (round, seconds) in [(&mut facts.earlier, earlier_s), (&mut facts.later, later_s)] {
-            let node = reading(round, 1);
-            (node.metrics, node.sampled) = (after(seconds), Duration::from_secs(seconds.into()));
-        }
-        Load::between(&facts.map, &facts.earlier, &facts.later, facts.now)
-    }
-
-    #[test]
-    fn rates_are_differences_over_the_time_of_the_node() {
-        let load = load(10, 12);
-        let Node { cpu_percent, sync_ms, commands_per_s, .. } = load.nodes[0];
-        assert_eq!([cpu_percent, sync_ms, commands_per_s], [50.0, 2.0, 1e3].map(Some));
-        let expected = json!({"id": 0, "leader": 1, "commands_per_s": 1e3, "overloaded_per_s": 7.0,
-            "queue": 0, "queue_wait_ms": 3.0, "lag_entries": 40, "lag_node": 3});
-        assert_eq!(json!(load.shards[0]), expected);
-    }
-
-    #[test]
-    fn restarted_and_old_nodes_have_no_rates() {
-        let load = load(10, 1);
-        assert!(load.nodes.iter().all(|node| node.alive && node.commands_per_s.is_none()));
-        assert!(load.shards.iter().all(|shard| shard.commands_per_s.is_none()));
-    }
-
-    #[test]
-    fn events_of_two_leaders_are_added_up_and_their_names_cleaned() {
-        let event = |id: u8, commands_per_s| v1::BusyEvent {
-            event: vec![id; 16].into(),
-            shard: 0,
-            name: format!("\u{1b}{id}"),
-            commands_per_s,
-        };
-        let reported = [event(1, 5.0), event(2, 4.0), event(3, 1.0), event(2, 3.0)];
-        let events = busiest(reported.into_iter(), 2);
-        let found: Vec<_> = events.iter().map(|it| (it.name.as_str(), it.commands_per_s)).collect();
-        assert_eq!(found, [("\u{fffd}2", 7.0), ("\u{fffd}1", 5.0)]);
-    }
 }

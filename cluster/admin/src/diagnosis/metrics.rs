@@ -11,27 +11,27 @@ const SAFE_CONSUMERS: &[&str] =
 
 /// One sample of a node's metrics.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Metrics {
+pub struct Metrics {
     /// Series by the name of their metric.
     series: BTreeMap<String, Vec<Series>>,
 }
 
 #[derive(Clone, Debug)]
-pub(crate) struct Series {
+pub struct Series {
     labels: Vec<(String, String)>,
-    pub(crate) value: f64,
+    pub value: f64,
 }
 
 impl Series {
     /// Returns the value of a label, or "" if the series lacks it.
-    pub(crate) fn label(&self, name: &str) -> &str {
+    pub fn label(&self, name: &str) -> &str {
         self.labels.iter().find(|(it, _)| it == name).map_or("", |(_, value)| value)
     }
 }
 
 impl Metrics {
     /// Reads the text format. Comments and malformed lines are skipped.
-    pub(crate) fn parse(text: &str) -> Self {
+    pub fn parse(text: &str) -> Self {
         let mut metrics = Self::default();
         for (name, series) in text.lines().filter_map(parse_line) {
             metrics.series.entry(name.to_owned()).or_default().push(series);
@@ -39,21 +39,17 @@ impl Metrics {
         metrics
     }
 
-    pub(crate) fn series(&self, name: &str) -> &[Series] {
+    pub fn series(&self, name: &str) -> &[Series] {
         self.series.get(name).map_or(&[], Vec::as_slice)
     }
 
     /// Returns the sum of a metric's series, or `None` if it has none.
-    pub(crate) fn sum(&self, name: &str) -> Option<f64> {
+    pub fn sum(&self, name: &str) -> Option<f64> {
         self.series(name).iter().map(|series| series.value).reduce(|sum, value| sum + value)
     }
 
     /// Returns the sums, by shard, of the series that `wanted` selects.
-    pub(crate) fn by_shard(
-        &self,
-        name: &str,
-        wanted: impl Fn(&Series) -> bool,
-    ) -> BTreeMap<u32, f64> {
+    pub fn by_shard(&self, name: &str, wanted: impl Fn(&Series) -> bool) -> BTreeMap<u32, f64> {
         let mut sums = BTreeMap::new();
         for series in self.series(name).iter().filter(|series| wanted(series)) {
             if let Ok(shard) = series.label("shard").parse() {
@@ -64,7 +60,7 @@ impl Metrics {
     }
 
     /// Replaces the values of all labels that are not known to be safe. Different values stay different.
-    pub(crate) fn redact(&mut self) {
+    pub fn redact(&mut self) {
         let mut numbers = BTreeMap::new();
         for (name, value) in self.series.values_mut().flatten().flat_map(|it| &mut it.labels) {
             let is_safe = SAFE_LABELS.contains(&name.as_str())
@@ -77,7 +73,7 @@ impl Metrics {
     }
 
     /// Returns the text format, without comments.
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let line = |name: &str, Series { labels, value }: &Series| {
             let labels: Vec<_> =
                 labels.iter().map(|(name, it)| format!("{name}=\"{it}\"")).collect();
@@ -106,32 +102,4 @@ fn parse_line(line: &str) -> Option<(&str, Series)> {
         }
     };
     is_name(name).then_some((name, Series { labels, value: value.parse().ok()? }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn series_are_summed_by_name_and_by_shard() {
-        let metrics = Metrics::parse(
-            "# HELP c Commands 7\nc{shard=\"0\",outcome=\"done\"} 5\nc{shard=\"0\",outcome=\"x y\"} 2.5\n\
-             c{shard=\"3\",outcome=\"done\"} 1e1\nc{shard=\"9 1\nup 1\n# EOF\n",
-        );
-        assert_eq!(["c", "up", "d"].map(|it| metrics.sum(it)), [Some(17.5), Some(1.0), None]);
-        let done = metrics.by_shard("c", |series| series.label("outcome") == "done");
-        assert_eq!(done, [(0, 5.0), (3, 10.0)].into());
-    }
-
-    #[test]
-    fn labels_that_operators_choose_are_redacted() {
-        let mut metrics = Metrics::parse(
-            "a{location=\"/home/ann\"} 1\nb{shard=\"0\",consumer=\"ann\"} 2\nb{shard=\"0\",consumer=\"texts\"} 3\n",
-        );
-        metrics.redact();
-        assert_eq!(
-            metrics.text(),
-            "a{location=\"redacted-1\"} 1\nb{shard=\"0\",consumer=\"redacted-2\"} 2\nb{shard=\"0\",consumer=\"texts\"} 3\n"
-        );
-    }
 }

@@ -8,25 +8,16 @@
 //! - A node that is down, frozen or old delays the result by seconds at most, and is named in it.
 //! - Text from a node reaches a terminal only through [`printable`].
 
-pub(crate) mod bundle;
-pub(crate) mod facts;
-pub(crate) mod findings;
-pub(crate) mod load;
-mod metrics;
-pub(crate) mod monitor;
+pub mod bundle;
+pub mod facts;
+pub mod findings;
+pub mod load;
+pub mod metrics;
+pub mod monitor;
+pub mod stalled_archives;
 
 /// Replaces characters that would control a terminal, break a line or reorder it.
-pub(crate) fn printable(text: &str) -> String {
+pub fn printable(text: &str) -> String {
     let is_layout = |it| matches!(it, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     text.replace(|it: char| it.is_control() || is_layout(it), "\u{fffd}")
 }
-
-#[cfg(test)]
-mod tests {
-    #[test]
-    fn control_characters_are_replaced_and_letters_stay() {
-        let name = "\u{1b}[2JÄrzte\n\u{9b}第九\u{202e}";
-        assert_eq!(super::printable(name), "\u{fffd}[2JÄrzte\u{fffd}\u{fffd}第九\u{fffd}");
-    }
-}
-pub(crate) mod stalled_archives;

@@ -5,15 +5,14 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use jiff::Timestamp;
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
 
-use crate::admin;
-use crate::admin::diagnosis::facts::{self, Round};
-use crate::admin::diagnosis::load::{self, Event, Load};
-use crate::context::Context;
+use crate::diagnosis::facts::{self, Round};
+use crate::diagnosis::load::{self, Event, Load};
 
 /// Passes the load of each interval to `show`, until that breaks. Returns whether any node answered in the last one.
-pub(crate) async fn watch(
+pub async fn watch(
     context: &Context,
     interval: Duration,
     events_max: u32,
@@ -39,7 +38,7 @@ pub(crate) async fn watch(
 async fn events(map: &v1::ClusterMap, limit: u32) -> Vec<Event> {
     let asked = map.nodes.iter().map(|node| {
         facts::ask(async move {
-            let mut client = admin::diagnosis(&node.addr).await?;
+            let mut client = crate::diagnosis(&node.addr).await?;
             Ok(client.busiest_events(v1::BusiestEventsRequest { limit }).await?.into_inner().events)
         })
     });

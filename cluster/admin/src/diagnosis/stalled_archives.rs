@@ -5,24 +5,23 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_proto::v1;
 use tokio::time::{Instant, sleep};
 
-use crate::admin;
-use crate::admin::diagnosis::facts::{ask, quoted};
-use crate::admin::diagnosis::metrics::Metrics;
-use crate::reporter::Reporter;
+use crate::diagnosis::facts::{ask, quoted};
+use crate::diagnosis::metrics::Metrics;
 
 /// A running archiver reports every five seconds.
 const REPORT_WAIT_MAX: Duration = Duration::from_secs(8);
 const POLL: Duration = Duration::from_millis(500);
 
 /// The time that each archive covers, by location.
-type Covered = BTreeMap<String, f64>;
+pub type Covered = BTreeMap<String, f64>;
 
 /// Returns a warning unless every archive advances.
 pub(crate) async fn warning(endpoints: &[String]) -> Option<String> {
-    let nodes = admin::map(endpoints).await.ok()?.nodes;
+    let nodes = crate::map(endpoints).await.ok()?.nodes;
     let location = stalled(async || covered(&nodes).await).await?;
     Some(format!(
         "the log archive in {location} is not advancing, and a rebuilt or moved replica lacks the entries that were \
@@ -39,7 +38,7 @@ pub(crate) async fn warn(endpoints: &[String], reporter: Reporter) {
     }
 }
 
-async fn stalled(read: impl AsyncFn() -> Covered) -> Option<String> {
+pub async fn stalled(read: impl AsyncFn() -> Covered) -> Option<String> {
     let (mut still, began) = (read().await, Instant::now());
     while !still.is_empty() && began.elapsed() < REPORT_WAIT_MAX {
         sleep(POLL).await;
@@ -52,7 +51,7 @@ async fn stalled(read: impl AsyncFn() -> Covered) -> Option<String> {
 async fn covered(nodes: &[v1::NodeEntry]) -> Covered {
     let asked = nodes.iter().map(|node| {
         ask(async move {
-            let mut client = admin::diagnosis(&node.addr).await?;
+            let mut client = crate::diagnosis(&node.addr).await?;
             Ok(Metrics::parse(&client.metrics(v1::MetricsRequest {}).await?.into_inner().text))
         })
     });
@@ -64,22 +63,4 @@ async fn covered(nodes: &[v1::NodeEntry]) -> Covered {
         }
     }
     newest
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn only_an_archive_without_new_reports_is_stalled() {
-        let began = Instant::now();
-        assert_eq!(
-            (stalled(async || Covered::new()).await, began.elapsed()),
-            (None, Duration::ZERO)
-        );
-        let running = || ("a".to_owned(), (began.elapsed().as_secs_f64() / 5.0).floor());
-        assert_eq!(stalled(async || [running()].into()).await, None);
-        let both = async || [running(), ("b".to_owned(), 1.0)].into();
-        assert_eq!(stalled(both).await.unwrap(), "b");
-    }
 }

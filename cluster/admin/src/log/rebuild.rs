@@ -15,15 +15,14 @@ use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow, bail, ensure};
 use futures_util::stream;
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
 use serde::Serialize;
 use tokio::sync::mpsc;
 use tonic::Code;
 
 use super::{Replica, ask};
-use crate::admin;
-use crate::admin::majority::named;
-use crate::context::Context;
+use crate::majority::named;
 
 const PAUSE: Duration = Duration::from_millis(250);
 /// Time for the replicas to elect a leader and to catch up.
@@ -31,21 +30,21 @@ const CATCH_UP_MAX: Duration = Duration::from_secs(60);
 /// Copies for one replica.
 const ATTEMPTS_MAX: usize = 4;
 
-#[derive(Serialize)]
-pub(crate) struct Rebuilt {
-    pub(crate) shard: u32,
-    pub(crate) rebuilt: Vec<Copied>,
+#[derive(Debug, Serialize)]
+pub struct Rebuilt {
+    pub shard: u32,
+    pub rebuilt: Vec<Copied>,
 }
 
-#[derive(Serialize)]
-pub(crate) struct Copied {
-    pub(crate) node: u64,
-    pub(crate) from_node: u64,
-    pub(crate) applied_index: u64,
+#[derive(Debug, Serialize)]
+pub struct Copied {
+    pub node: u64,
+    pub from_node: u64,
+    pub applied_index: u64,
 }
 
-pub(crate) async fn rebuild(context: &Context, shard: u32) -> anyhow::Result<Rebuilt> {
-    let map = admin::map(&context.endpoints()?).await?;
+pub async fn rebuild(context: &Context, shard: u32) -> anyhow::Result<Rebuilt> {
+    let map = crate::map(&context.endpoints()?).await?;
     let (mut rebuilt, mut attempts) = (Vec::new(), BTreeMap::<u64, usize>::new());
     let (mut goal, mut since) = (None, Instant::now());
     loop {
@@ -97,7 +96,7 @@ pub(crate) async fn rebuild(context: &Context, shard: u32) -> anyhow::Result<Reb
 }
 
 /// Returns a halted replica, and the running ones that have applied its entry, furthest first.
-fn next_copy(replicas: &[Replica]) -> Option<(&Replica, Vec<&Replica>)> {
+pub fn next_copy(replicas: &[Replica]) -> Option<(&Replica, Vec<&Replica>)> {
     replicas.iter().find_map(|halted| {
         let entry = halted.status.halted_entry()?;
         let running = replicas.iter().filter(|it| it.status.halted_entry().is_none());
@@ -124,15 +123,15 @@ async fn copy(
     to: &Replica,
 ) -> anyhow::Result<Copied> {
     let (mut source, mut target) =
-        (admin::backup(&from.addr).await?, admin::repair(&to.addr).await?);
+        (crate::backup(&from.addr).await?, crate::repair(&to.addr).await?);
     let request = v1::SaveShardRequest { shard, min_index: from.status.applied_index };
-    let mut saved = source.save(request).await.map_err(admin::status_error)?.into_inner();
+    let mut saved = source.save(request).await.map_err(crate::status_error)?.into_inner();
     let (sender, mut parts) = mpsc::channel(1);
     let progress = context.reporter.count_of_bytes();
     let read = async move {
         // The first part has no chunk in either stream. A target that stops reading gives its own reason.
         while let Some(v1::SavedPart { chunk, .. }) =
-            saved.message().await.map_err(admin::status_error)?
+            saved.message().await.map_err(crate::status_error)?
         {
             progress.inc(chunk.len() as u64);
             if sender.send(v1::RebuildPart { shard, chunk }).await.is_err() {
@@ -147,29 +146,9 @@ async fn copy(
             Code::Unimplemented => {
                 anyhow!("node {} runs an earlier version: upgrade it first", to.node)
             }
-            _ => admin::status_error(status),
+            _ => crate::status_error(status),
         })
     };
     let ((), reply) = tokio::try_join!(read, write)?;
     Ok(Copied { node: to.node, from_node: from.node, applied_index: reply.get_ref().applied_index })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::admin::log::tests::replica;
-
-    #[test]
-    fn source_is_a_running_replica_that_has_applied_the_entry() {
-        let next = |roles: [(&str, u64); 3]| {
-            let all: Vec<_> =
-                (1..).zip(roles).map(|(node, it)| replica(node, it.0, it.1)).collect();
-            next_copy(&all)
-                .map(|(to, from)| (to.node, Vec::from_iter(from.iter().map(|it| it.node))))
-        };
-        assert_eq!(next([("candidate", 9), ("halted", 8), ("halted", 8)]), Some((2, vec![1])));
-        assert_eq!(next([("halted", 8), ("follower", 9), ("leader", 12)]), Some((1, vec![3, 2])));
-        assert_eq!(next([("halted", 11), ("halted", 8), ("follower", 10)]), Some((2, vec![3])));
-        assert_eq!(next([("halted", 11), ("halted", 8), ("follower", 8)]), None);
-    }
 }

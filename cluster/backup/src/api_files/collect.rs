@@ -8,15 +8,15 @@ use base64::engine::general_purpose::STANDARD;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use jiff::Timestamp;
+use rowlock_cluster_admin::diagnosis::printable;
+use rowlock_cluster_base::context::{Context, state};
 use rowlock_location::Location;
 use rowlock_registry::{KeyFiles, Kind, Record, Secrets, Setup, Stored};
 
 use super::set::{KeysInUse, READS_IN_FLIGHT, Writer, is_picture};
 use super::{Args, FOLDER, Missing, Part, Summary};
-use crate::admin::diagnosis::printable;
-use crate::backup::keys::Recipients;
-use crate::backup::{Manifest, time};
-use crate::context::{Context, state};
+use crate::keys::Recipients;
+use crate::{Manifest, time};
 
 const KEY_FILE_BYTES_MAX: u64 = 64 << 10;
 
@@ -90,19 +90,19 @@ impl Source {
 }
 
 /// The keys and pictures within reach.
-#[derive(Default)]
-pub(super) struct Found {
-    pub(super) time: Timestamp,
-    pub(super) keys: Option<KeysInUse>,
-    pub(super) encrypted_keys: Option<Vec<u8>>,
+#[derive(Debug, Default)]
+pub struct Found {
+    pub time: Timestamp,
+    pub keys: Option<KeysInUse>,
+    pub encrypted_keys: Option<Vec<u8>>,
     /// Each with its store.
-    pub(super) pictures: BTreeMap<String, Location>,
-    pub(super) missing: Vec<Missing>,
+    pub pictures: BTreeMap<String, Location>,
+    pub missing: Vec<Missing>,
 }
 
 impl Found {
     /// `pictures` replaces the stores in the record.
-    pub(super) async fn search(
+    pub async fn search(
         record: &Record,
         pictures: Option<&Path>,
         recipients: &Recipients,
@@ -192,7 +192,7 @@ impl Found {
         Ok(())
     }
 
-    pub(super) async fn write(
+    pub async fn write(
         mut self,
         to: Location,
         recipients: &Recipients,

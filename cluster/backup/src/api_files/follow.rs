@@ -5,6 +5,8 @@ use std::time::Duration;
 
 use indicatif::ProgressBar;
 use rowlock_client::Client;
+use rowlock_cluster_admin as admin;
+use rowlock_cluster_base::context::Context;
 use rowlock_location::Location;
 use rowlock_registry::{Record, Stored};
 use tokio::time::Instant;
@@ -12,11 +14,9 @@ use tokio::time::Instant;
 use super::collect::{Found, Source};
 use super::set::{Folder, Sets, new_addition};
 use super::{Args, Missing};
-use crate::admin;
-use crate::backup::catalog::Catalog;
-use crate::backup::keys::Recipients;
-use crate::backup::lineage;
-use crate::context::Context;
+use crate::catalog::Catalog;
+use crate::keys::Recipients;
+use crate::lineage;
 
 /// The stores are also listed without a change of the record: a server may have died before it recorded an upload.
 const LIST_INTERVAL: Duration = Duration::from_secs(600);
@@ -114,7 +114,7 @@ impl Follower {
 }
 
 /// Stores what the newest backup and its additions lack. Returns `None` if there is no backup yet.
-pub(super) async fn add(
+pub async fn add(
     location: &Location,
     history: &str,
     mut found: Found,

@@ -18,13 +18,11 @@
 //! - Only an expired backup has an intact copy of a picture or of any keys: it moves to an addition first.
 //! - A key file exists where one is to be restored: it is never overwritten.
 
-mod collect;
-mod follow;
+pub mod collect;
+pub mod follow;
 mod pruning;
 mod saved;
-mod set;
-#[cfg(test)]
-mod tests;
+pub mod set;
 
 use std::fmt;
 use std::path::PathBuf;

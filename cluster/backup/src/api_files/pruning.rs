@@ -10,7 +10,7 @@ use rowlock_location::Location;
 use rowlock_registry::PublicKeys;
 
 use super::set::{Folder, Set, Sets, Writer, new_addition};
-use crate::backup::catalog::{Catalog, UNFINISHED_AGE};
+use crate::catalog::{Catalog, UNFINISHED_AGE};
 
 /// The sets to delete.
 #[derive(Debug)]

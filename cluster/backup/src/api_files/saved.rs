@@ -8,18 +8,18 @@ use std::{fmt, fs};
 use anyhow::{Context as _, ensure};
 use futures_util::TryStreamExt as _;
 use jiff::Timestamp;
+use rowlock_cluster_admin::diagnosis::printable;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::{Location, url};
 use rowlock_registry::{Kind, PublicKeys, Secrets};
 use serde::Serialize;
 
 use super::set::{Folder, KEYS, PICTURES, Set, Sets};
 use super::{Missing, Part};
-use crate::admin::diagnosis::printable;
-use crate::backup::catalog::{Backup, Catalog};
-use crate::backup::keys::Identities;
-use crate::backup::time::At;
-use crate::backup::{Manifest, source};
-use crate::reporter::Reporter;
+use crate::catalog::{Backup, Catalog};
+use crate::keys::Identities;
+use crate::time::At;
+use crate::{Manifest, source};
 
 #[derive(Clone, Debug, Default, clap::Args)]
 #[group(id = "targets")]
@@ -185,7 +185,7 @@ impl Saved {
     }
 
     /// Adds the keys with these ids, from any history. Each comes with the others of its kind that its last server had.
-    pub(super) fn with_keys(mut self, ids: &[String]) -> anyhow::Result<Self> {
+    pub fn with_keys(mut self, ids: &[String]) -> anyhow::Result<Self> {
         for id in ids {
             let keys = self.newest_with(id).cloned();
             let keys = keys.with_context(|| {

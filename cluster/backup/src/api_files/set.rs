@@ -22,12 +22,12 @@ use sha2::{Digest as _, Sha256};
 use tokio::io::AsyncWriteExt as _;
 
 use super::FOLDER;
-use crate::backup::catalog::{self, Backup, Catalog};
-use crate::backup::{SUMS, noted_hash};
+use crate::catalog::{self, Backup, Catalog};
+use crate::{SUMS, noted_hash};
 
 const INDEX: &str = "index.json";
-pub(super) const KEYS: &str = "keys.age";
-pub(super) const PICTURES: &str = "pictures.pack";
+pub const KEYS: &str = "keys.age";
+pub const PICTURES: &str = "pictures.pack";
 pub(super) const READS_IN_FLIGHT: usize = 8;
 
 #[derive(Clone, Debug, Default, Serialize, Deserialize)]
@@ -41,7 +41,7 @@ pub(super) struct Index {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-pub(super) struct KeysInUse {
+pub struct KeysInUse {
     pub(super) public: PublicKeys,
     pub(super) since: Timestamp,
     /// Ids of further keys that the cluster expected.

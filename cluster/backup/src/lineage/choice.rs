@@ -2,13 +2,13 @@
 
 use anyhow::{bail, ensure};
 use jiff::Timestamp;
+use rowlock_cluster_base::table::{or_dash, row, table};
 use serde::Serialize;
 
 use super::histories::{entries, revisions};
 use super::{History, cluster_of};
-use crate::backup::catalog::{Backup, Catalog};
-use crate::backup::time::{self, shown};
-use crate::table::{or_dash, row, table};
+use crate::catalog::{Backup, Catalog};
+use crate::time::{self, shown};
 
 /// The standing of a history in its location. A restore prefers the later variants.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize)]

@@ -9,10 +9,10 @@ use rowlock_proto::backup::restores;
 use super::identity::id_of;
 use super::records::Records;
 use super::{Identity, Restore, Stores, cluster_of};
-use crate::backup::catalog::{Backup, Catalog};
-use crate::backup::log_archive::{self, Archive, Covered, Segment};
-use crate::backup::switch::{self, Switch};
-use crate::backup::{Manifest, Shard, time};
+use crate::catalog::{Backup, Catalog};
+use crate::log_archive::{self, Archive, Covered, Segment};
+use crate::switch::{self, Switch};
+use crate::{Manifest, Shard, time};
 
 /// A leader vouches for a time that lies two clock bounds back.
 const VOUCHED_LAG_MS: u64 = 1_000;

@@ -87,7 +87,7 @@ impl Stores {
         self.0.iter().filter_map(|(node, own)| Some(!own.is_disjoint(other.0.get(node)?))).max()
     }
 
-    pub(super) fn id(&self, cluster: &str) -> String {
+    pub fn id(&self, cluster: &str) -> String {
         id_of(&format!("{cluster}{}", self.0.values().flatten().next().map_or("", String::as_str)))
     }
 }

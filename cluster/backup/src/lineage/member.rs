@@ -8,6 +8,7 @@ use anyhow::{Context as _, bail, ensure};
 use futures_util::future::join_all;
 use jiff::Timestamp;
 use rowlock_client::types::ShardId;
+use rowlock_cluster_admin as admin;
 use rowlock_location::Location;
 use rowlock_proto::backup::restores;
 use rowlock_proto::v1;
@@ -15,10 +16,9 @@ use tokio::time::{sleep, timeout};
 
 use super::records::{self, Records};
 use super::{History, Identity, Origin, Stores, cluster_of};
-use crate::admin;
-use crate::backup::catalog::Catalog;
-use crate::backup::log_archive::continuity;
-use crate::backup::time;
+use crate::catalog::Catalog;
+use crate::log_archive::continuity;
+use crate::time;
 
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(3);
 /// Time for a cluster that has just started to elect its leaders.
@@ -37,13 +37,13 @@ pub enum Purpose {
 
 /// A running cluster, as far as it answers.
 #[derive(Debug)]
-pub(super) struct Observed {
-    pub(super) cluster: String,
-    pub(super) identity: Identity,
+pub struct Observed {
+    pub cluster: String,
+    pub identity: Identity,
     /// Log index and revision by shard; `None` for one without a leader.
-    pub(super) shards: Vec<Option<(u64, u64)>>,
+    pub shards: Vec<Option<(u64, u64)>>,
     /// Histories whose archives end with other entries than the cluster has at those indexes.
-    pub(super) diverged_from: Vec<String>,
+    pub diverged_from: Vec<String>,
 }
 
 async fn looks(map: &v1::ClusterMap) -> Vec<v1::LookReply> {
@@ -185,7 +185,7 @@ impl Observed {
     }
 
     /// Returns the cluster's history, which may be a new one.
-    pub(super) fn history(&self, catalog: &Catalog) -> History {
+    pub fn history(&self, catalog: &Catalog) -> History {
         let candidates = catalog.lineage.candidates(&self.cluster, &self.identity.stores);
         let mut history =
             match candidates.into_iter().find(|it| self.continues(it, catalog)).cloned() {
@@ -390,7 +390,7 @@ pub async fn report(map: &v1::ClusterMap, location: &str, successor: Option<Stri
 }
 
 /// Returns a history that may sell the same seats, since it was restored from this one or, later, from a relative.
-pub(super) fn successor(catalog: &Catalog, name: &str) -> Option<String> {
+pub fn successor(catalog: &Catalog, name: &str) -> Option<String> {
     let (lineage, own) = (&catalog.lineage, catalog.lineage.get(name)?);
     let is_later = |it: &&History| {
         !it.is_abandoned

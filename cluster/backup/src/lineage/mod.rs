@@ -28,11 +28,9 @@
 mod choice;
 mod histories;
 mod identity;
-mod member;
-mod records;
-mod succession;
-#[cfg(test)]
-mod tests;
+pub mod member;
+pub mod records;
+pub mod succession;
 
 pub use self::choice::{State, Summary, text};
 pub use self::histories::{History, Lineage};

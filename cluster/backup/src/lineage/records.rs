@@ -15,19 +15,19 @@ use rowlock_location::Location;
 use serde::{Deserialize, Serialize};
 
 use super::Identity;
-use crate::backup::switch::Record;
+use crate::switch::Record;
 
 /// Hidden, since scripts take the last folder of a directory for its newest backup.
 const FOLDER: &str = ".lineage";
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
-pub(super) struct Restore {
+pub struct Restore {
     /// Id of the new history.
-    pub(super) id: String,
-    pub(super) predecessor: String,
-    pub(super) at: Timestamp,
+    pub id: String,
+    pub predecessor: String,
+    pub at: Timestamp,
     /// True if the predecessor was still running then, or has entries that the restore left behind.
-    pub(super) is_fork: bool,
+    pub is_fork: bool,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -93,11 +93,7 @@ async fn get<R: Record>(
     Ok(())
 }
 
-pub(super) async fn put<R: Record>(
-    location: &Location,
-    name: &str,
-    record: &R,
-) -> anyhow::Result<()> {
+pub async fn put<R: Record>(location: &Location, name: &str, record: &R) -> anyhow::Result<()> {
     location.folder(FOLDER)?.put(&file_of::<R>(name), serde_json::to_vec(record)?).await
 }
 

@@ -6,18 +6,18 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 use futures_util::future::join_all;
 use jiff::{SignedDuration, Timestamp};
+use rowlock_cluster_admin as admin;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 use rowlock_proto::v1;
 use tokio::net::TcpStream;
 use tokio::time::{sleep, timeout};
 
 use super::{Abandoned, History, Restore, Stores, cluster_of, member, records};
-use crate::admin;
-use crate::backup::catalog::{self, Catalog};
-use crate::backup::log_archive::Archive;
-use crate::backup::source::ShardEnd;
-use crate::backup::{Manifest, time};
-use crate::reporter::Reporter;
+use crate::catalog::{self, Catalog};
+use crate::log_archive::Archive;
+use crate::source::ShardEnd;
+use crate::{Manifest, time};
 
 /// An archive whose end is older is not watched. It allows for a clock that is wrong.
 const RECENT: SignedDuration = SignedDuration::from_mins(5);
@@ -109,7 +109,7 @@ async fn answers(history: &History, new: Option<&v1::ClusterMap>) -> Option<Stri
     join_all(asked).await.into_iter().flatten().next()
 }
 
-pub(super) async fn grows(catalog: &Catalog, history: &History) -> Option<String> {
+pub async fn grows(catalog: &Catalog, history: &History) -> Option<String> {
     // In a shared folder, `covered` is that of the later history.
     let own =
         catalog.archives.get(&history.name).filter(|_| catalog.sharing(&history.name).is_empty());

@@ -9,15 +9,15 @@ use rowlock_proto::v1;
 
 use super::merged::{self, File};
 use super::{Archive, MAGIC, Segment, end_of, hash_of};
-use crate::backup::keys::Identities;
-use crate::backup::{lineage, time};
+use crate::keys::Identities;
+use crate::{lineage, time};
 
 /// Number of listings in search of one segment. Its replacement may be merged meanwhile too.
 const SEARCHES_MAX: usize = 3;
 
 /// Results of the last search for a segment that was gone. Its neighbours are read next, and are gone too.
 #[derive(Debug, Default)]
-pub(in crate::backup) struct Search {
+pub(crate) struct Search {
     shard: Option<u32>,
     listed: Vec<Segment>,
     files: BTreeMap<Segment, Bytes>,

@@ -7,12 +7,12 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use futures_util::future::join_all;
+use rowlock_cluster_admin as admin;
 use rowlock_proto::v1;
 use sha2::{Digest as _, Sha256};
 
 use super::Covered;
-use crate::admin;
-use crate::backup::create::addresses;
+use crate::create::addresses;
 
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
 
@@ -46,10 +46,7 @@ pub(super) async fn differs(
 }
 
 /// Returns true if any of these shards is known to have another entry where its archive ends.
-pub(in crate::backup) async fn any_differs(
-    map: &v1::ClusterMap,
-    ends: Vec<(u32, Covered)>,
-) -> bool {
+pub(crate) async fn any_differs(map: &v1::ClusterMap, ends: Vec<(u32, Covered)>) -> bool {
     let replicas = addresses(map);
     let ask_shard = async |(shard, end): (u32, Covered)| {
         // The leader is listed last.

@@ -20,6 +20,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, anyhow, bail};
 use futures_util::future::{join_all, try_join_all};
 use jiff::Timestamp;
+use rowlock_cluster_admin as admin;
 use rowlock_location::Location;
 use rowlock_proto::v1;
 use serde::Serialize;
@@ -28,11 +29,10 @@ use tonic::{Code, Status};
 
 use super::pending::{self, Pending};
 use super::{Archive, Covered, Gap, Segment, continuity, merge};
-use crate::admin;
-use crate::backup::catalog::Catalog;
-use crate::backup::keys::Recipients;
-use crate::backup::lineage::{self, Member, Purpose};
-use crate::backup::time;
+use crate::catalog::Catalog;
+use crate::keys::Recipients;
+use crate::lineage::{self, Member, Purpose};
+use crate::time;
 
 /// Time after which a node that does not answer is given up.
 const ANSWER_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -292,7 +292,7 @@ impl Archiver {
 
     /// Returns the addresses of a shard's replicas, the leader's first.
     fn replicas(&self, shard: u32) -> Vec<String> {
-        let mut addresses = crate::backup::create::addresses(&self.map.borrow());
+        let mut addresses = crate::create::addresses(&self.map.borrow());
         let found = addresses.get_mut(shard as usize).map(std::mem::take).unwrap_or_default();
         found.into_iter().rev().collect()
     }

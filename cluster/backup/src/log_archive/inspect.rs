@@ -12,26 +12,26 @@ use std::time::Duration;
 
 use anyhow::Context as _;
 use jiff::Timestamp;
+use rowlock_cluster_admin::diagnosis::facts::Restorable;
 use rowlock_location::{Location, Retry};
 use rowlock_proto::v1;
 
 use super::{Archive, IDLE_INTERVAL_MS, Segment};
-use crate::admin::diagnosis::facts::Restorable;
-use crate::backup::catalog::{self, Catalog};
-use crate::backup::{lineage, time};
+use crate::catalog::{self, Catalog};
+use crate::{lineage, time};
 
 const DOCTOR_WAIT_MAX: Duration = Duration::from_secs(60);
 
 /// Names of backups, and of segments as [`name_of`] gives them.
-pub(crate) type Names = BTreeSet<String>;
+pub type Names = BTreeSet<String>;
 
-pub(crate) fn name_of(archive: &Archive, segment: &Segment) -> String {
+pub fn name_of(archive: &Archive, segment: &Segment) -> String {
     format!("{}/{}", archive.files, segment.path())
 }
 
 /// Reason why a restore would not reach the present. A new backup mends each.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
-pub(crate) enum Fault {
+pub enum Fault {
     #[error("there is no backup of this cluster to replay the log on")]
     NoBackup,
     #[error("a file of the newest backup, {0}, is missing or damaged")]
@@ -41,24 +41,24 @@ pub(crate) enum Fault {
 }
 
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Inspection {
-    pub(crate) fault: Option<Fault>,
+pub struct Inspection {
+    pub fault: Option<Fault>,
     /// Name and start of the history's backups, oldest first.
-    pub(crate) backups: Vec<(String, Timestamp)>,
+    pub backups: Vec<(String, Timestamp)>,
     /// Start of the newest backup that is being written, or broke off.
-    pub(crate) unfinished: Option<Timestamp>,
+    pub unfinished: Option<Timestamp>,
     /// Indexes of the newest intact backup, by shard.
-    pub(super) indexes: Vec<u64>,
+    pub indexes: Vec<u64>,
     /// The files restore every shard up to this time; 0 if they restore nothing.
-    pub(crate) until_ms: u64,
+    pub until_ms: u64,
     /// True if entries that are archived from now on can be restored too.
-    pub(crate) is_continuous: bool,
-    has_archive: bool,
+    pub is_continuous: bool,
+    pub has_archive: bool,
 }
 
 impl Inspection {
     /// `stored` has the last index of each shard that was archived before the call, as far as the caller knows.
-    pub(crate) async fn of(
+    pub async fn of(
         location: &Location,
         history: &str,
         stored: &[u64],
@@ -98,7 +98,7 @@ impl Inspection {
     }
 
     /// Follows each shard's log from the backup on.
-    fn follow(&mut self, archive: &Archive, began_ms: u64, stored: &[u64], damaged: &Names) {
+    pub fn follow(&mut self, archive: &Archive, began_ms: u64, stored: &[u64], damaged: &Names) {
         (self.until_ms, self.is_continuous) = (u64::MAX, true);
         self.has_archive = !archive.covered.is_empty();
         for (shard, &index) in (0..).zip(&self.indexes) {
@@ -117,7 +117,7 @@ impl Inspection {
 }
 
 /// Inspects a location without an archiver, for `rowctl doctor`.
-pub(crate) async fn restorable(place: &Path, map: &v1::ClusterMap) -> anyhow::Result<Restorable> {
+pub async fn restorable(place: &Path, map: &v1::ClusterMap) -> anyhow::Result<Restorable> {
     let location = Location::open_with(place, Retry::BRIEF)?;
     let look = Box::pin(async {
         let history = lineage::history_of(&location, map).await?;
@@ -132,45 +132,4 @@ pub(crate) async fn restorable(place: &Path, map: &v1::ClusterMap) -> anyhow::Re
         idle_ms_max: if may_be_idle { IDLE_INTERVAL_MS } else { 0 },
         is_broken: found.fault.is_some(),
     })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the restorable time after a backup at index 10 and time 100. An entry takes 10 ms.
-    async fn until(
-        segments: &[(u64, u64)],
-        stored: u64,
-        damaged: Option<usize>,
-    ) -> (u64, Option<Fault>) {
-        let mut archive = Archive::covered_only(&Location::in_memory(), "a").await.unwrap();
-        let segment = |&(first, last): &(u64, u64)| Segment {
-            shard: 0,
-            first,
-            last,
-            until_ms: last * 10,
-            hash: [0; 16],
-            is_encrypted: false,
-            bytes: 1,
-        };
-        archive.segments.insert(0, segments.iter().map(segment).collect());
-        let damaged = Names::from_iter(damaged.map(|at| name_of(&archive, &archive.of(0)[at])));
-        let mut found = Inspection { indexes: vec![10], ..Inspection::default() };
-        found.follow(&archive, 100, &[stored], &damaged);
-        assert_eq!(found.is_continuous, found.fault.is_none());
-        (found.until_ms, found.fault)
-    }
-
-    #[tokio::test]
-    async fn restorable_time_ends_before_the_first_missing_or_damaged_segment() {
-        let gap = |ms| (ms, Some(Fault::Gap(0)));
-        let all = [(1, 8), (9, 20), (21, 30)];
-        assert_eq!(until(&[], 7, None).await, (100, None));
-        assert_eq!(until(&all, 30, Some(0)).await, (300, None));
-        assert_eq!(until(&all, 30, Some(1)).await, gap(100));
-        assert_eq!(until(&all, 30, Some(2)).await, gap(200));
-        assert_eq!(until(&all[..2], 30, None).await, gap(200));
-        assert_eq!(until(&all[2..], 0, None).await, gap(100));
-    }
 }

@@ -28,8 +28,8 @@ use serde::Serialize;
 
 use super::merged::{self, File};
 use super::{Archive, Segment};
-use crate::backup::catalog::Catalog;
-use crate::backup::time;
+use crate::catalog::Catalog;
+use crate::time;
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;
 /// Limit of the members of one segment. A restore has many segments in memory.
@@ -37,18 +37,14 @@ const MERGED_BYTES_MAX: u64 = 8 << 20;
 const READS_IN_FLIGHT: usize = 16;
 
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Merged {
-    pub(crate) segments_written: usize,
-    pub(crate) segments_deleted: usize,
-    pub(crate) problems: BTreeSet<String>,
+pub struct Merged {
+    pub segments_written: usize,
+    pub segments_deleted: usize,
+    pub problems: BTreeSet<String>,
 }
 
 /// Merges the segments of all archives in a location that are older than `age_ms`.
-pub(crate) async fn merge(
-    place: &Path,
-    age_ms: u64,
-    progress: &ProgressBar,
-) -> anyhow::Result<Merged> {
+pub async fn merge(place: &Path, age_ms: u64, progress: &ProgressBar) -> anyhow::Result<Merged> {
     let catalog = Catalog::read(&Location::open(place)?).await?;
     let before_ms = time::to_ms(Timestamp::now()).saturating_sub(age_ms);
     let mut merged = Merged::default();
@@ -72,7 +68,7 @@ pub(super) async fn keep_merging(location: &Location, history: &str, has_failed:
 }
 
 /// Merges whole hours only, so that no entry is copied twice.
-pub(in crate::backup) async fn merge_past_hours(
+pub async fn merge_past_hours(
     location: &Location,
     history: &str,
     now_ms: u64,
@@ -88,7 +84,7 @@ pub(in crate::backup) async fn merge_past_hours(
 }
 
 impl Merged {
-    pub(in crate::backup) async fn archive(
+    pub async fn archive(
         &mut self,
         catalog: &Catalog,
         archive: &Archive,

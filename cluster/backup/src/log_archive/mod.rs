@@ -16,11 +16,11 @@
 mod contents;
 pub(super) mod continuity;
 pub mod follow;
-pub(crate) mod inspect;
-pub(crate) mod merge;
+pub mod inspect;
+pub mod merge;
 mod merged;
-mod pending;
-pub(crate) mod service;
+pub mod pending;
+pub mod service;
 
 use std::collections::BTreeMap;
 use std::fmt;
@@ -271,7 +271,7 @@ impl Archive {
         self.segments.values().flatten()
     }
 
-    fn of(&self, shard: u32) -> &[Segment] {
+    pub fn of(&self, shard: u32) -> &[Segment] {
         self.segments.get(&shard).map_or(&[], Vec::as_slice)
     }
 

@@ -18,18 +18,18 @@ const ACTIVE_MS: u64 = 10_000;
 
 /// The entries of a shard that were received, and are not stored yet.
 #[derive(Clone, Debug, Default)]
-pub(super) struct Pending {
-    pub(super) part: v1::LogPart,
+pub struct Pending {
+    pub part: v1::LogPart,
     bytes: u64,
     /// True if the entries must be stored before their time counts as covered.
-    pub(super) is_due: bool,
+    pub is_due: bool,
     /// `covered` must be written until it has this time for all shards.
-    pub(super) record_until_ms: u64,
+    pub record_until_ms: u64,
 }
 
 impl Pending {
     /// Appends the part that follows.
-    pub(super) fn push(&mut self, part: &v1::LogPart) {
+    pub fn push(&mut self, part: &v1::LogPart) {
         let is_idle = (part.is_housekeeping || part.entries.is_empty())
             && part.revision.is_some()
             && part.revision == self.part.revision;
@@ -54,12 +54,12 @@ impl Pending {
         };
     }
 
-    pub(super) fn count(&self) -> u64 {
+    pub fn count(&self) -> u64 {
         self.part.entries.len() as u64
     }
 
     /// Drops the entries once they are stored.
-    pub(super) fn clear(&mut self) {
+    pub fn clear(&mut self) {
         (self.part.entries, self.bytes, self.is_due) = (Vec::new(), 0, false);
     }
 
@@ -70,63 +70,7 @@ impl Pending {
 }
 
 /// Returns true if `covered` must be written for a shard. A bucket with versions keeps every write as an object.
-pub(super) fn is_record_due(known: Covered, recorded: Covered, record_until_ms: u64) -> bool {
+pub fn is_record_due(known: Covered, recorded: Covered, record_until_ms: u64) -> bool {
     let behind_ms = known.until_ms.saturating_sub(recorded.until_ms);
     behind_ms >= IDLE_INTERVAL_MS || (behind_ms > 0 && recorded.until_ms < record_until_ms)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the only entry of a second. It has the size of eight leases.
-    fn lease(second: u64) -> v1::LogPart {
-        v1::LogPart {
-            first: second,
-            entries: vec![vec![0; 1_000].into()],
-            until_ms: second * 1_000,
-            revision: Some(7),
-            clock_bound_ms: 250,
-            is_housekeeping: true,
-            pinned_bytes_max: 1 << 30,
-            ..v1::LogPart::default()
-        }
-    }
-
-    #[test]
-    fn idle_day_writes_few_objects_and_skips_no_entry() {
-        let (mut pending, mut recorded) = (Pending::default(), Covered::default());
-        let (mut segments, mut records, mut index) = (0, 0, 0);
-        for second in 1..=24 * 60 * 60 {
-            pending.push(&lease(second));
-            assert_eq!((pending.part.first, index + pending.count()), (index + 1, second));
-            if pending.is_due {
-                (segments, index) = (segments + 1, second);
-                pending.clear();
-            }
-            let known = Covered { index, until_ms: pending.part.until_ms, checksum: None };
-            if is_record_due(known, recorded, pending.record_until_ms) {
-                (records, recorded) = (records + 1, known);
-            }
-        }
-        assert_eq!((segments, records), (11, 59));
-    }
-
-    #[test]
-    fn waiting_entries_go_with_the_next_that_may_not_wait() {
-        for next in [
-            v1::LogPart { is_housekeeping: false, ..lease(3) },
-            v1::LogPart { revision: Some(8), ..lease(3) },
-            v1::LogPart { revision: None, ..lease(3) },
-            v1::LogPart { pinned_bytes_max: 3_000, ..lease(3) },
-        ] {
-            let mut pending = Pending::default();
-            pending.push(&lease(1));
-            pending.clear();
-            pending.push(&lease(2));
-            assert!(!pending.is_due);
-            pending.push(&next);
-            assert_eq!((pending.is_due, pending.part.first, pending.count()), (true, 2, 2));
-        }
-    }
 }

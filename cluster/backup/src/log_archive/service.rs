@@ -4,24 +4,25 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::signals::Signals;
 use rowlock_location::Location;
 
-use crate::backup::api_files::{self, Follower};
-use crate::backup::keys::{RecipientArgs, Recipients};
-use crate::backup::log_archive::follow::{self, Archiver, Summary};
-use crate::context::Context;
-use crate::signals::Signals;
+use crate::api_files::{self, Follower};
+use crate::keys::{RecipientArgs, Recipients};
+use crate::log_archive::follow::{self, Archiver, Summary};
 
 /// Time for the last entries after a signal.
 const STOP_WAIT_MAX: Duration = Duration::from_secs(5);
 
-pub(crate) struct Archived {
-    pub(crate) summary: Summary,
-    pub(crate) has_gap: bool,
+#[derive(Debug)]
+pub struct Archived {
+    pub summary: Summary,
+    pub has_gap: bool,
 }
 
 /// Archives the log every `interval` until a signal. Without an interval, only catches up.
-pub(crate) async fn run(
+pub async fn run(
     context: &Context,
     location: &Path,
     recipients: &RecipientArgs,
@@ -57,7 +58,7 @@ pub(crate) async fn run(
 }
 
 /// Tells the nodes to keep no more entries for an archive, and returns the name by which they knew it.
-pub(crate) async fn forget(context: &Context, location: &Path) -> anyhow::Result<String> {
+pub async fn forget(context: &Context, location: &Path) -> anyhow::Result<String> {
     let endpoints = context.endpoints()?;
     let location = rowlock_location::name_of(location)?;
     follow::forget(&endpoints, &location).await?;

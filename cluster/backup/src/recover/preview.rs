@@ -4,33 +4,33 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use futures_util::future::OptionFuture;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 use serde::Serialize;
 
-use crate::backup::api_files::{self, Targets};
-use crate::backup::catalog::{self, Catalog};
-use crate::backup::keys::Identities;
-use crate::backup::source::{self, Choice, ShardEnd};
-use crate::backup::{Manifest, lineage, restore, take_over};
-use crate::context::Context;
-use crate::reporter::Reporter;
+use crate::api_files::{self, Targets};
+use crate::catalog::{self, Catalog};
+use crate::keys::Identities;
+use crate::source::{self, Choice, ShardEnd};
+use crate::{Manifest, lineage, restore, take_over};
 
-#[derive(Serialize)]
-pub(crate) struct Preview {
+#[derive(Debug, Serialize)]
+pub struct Preview {
     /// The old cluster's id.
-    pub(crate) cluster: String,
-    pub(crate) backup: String,
+    pub cluster: String,
+    pub backup: String,
     /// Size of the shards' files and segments.
-    pub(crate) bytes: u64,
-    pub(crate) ends: Vec<ShardEnd>,
+    pub bytes: u64,
+    pub ends: Vec<ShardEnd>,
     /// False if no new cluster was named.
-    pub(crate) target_checked: bool,
-    pub(crate) warnings: Vec<String>,
+    pub target_checked: bool,
+    pub warnings: Vec<String>,
     /// Reasons why the restore would be refused.
-    pub(crate) problems: Vec<String>,
+    pub problems: Vec<String>,
 }
 
-pub(crate) async fn dry_run(
+pub async fn dry_run(
     place: &Path,
     args: &source::Args,
     abandon_take_over: bool,
@@ -87,7 +87,7 @@ pub(crate) async fn dry_run(
     let target_checked = context.data.is_some() || !context.endpoints.is_empty();
     let mut map = None;
     let check_target = async {
-        let map = map.insert(crate::admin::map(&context.endpoints()?).await?);
+        let map = map.insert(rowlock_cluster_admin::map(&context.endpoints()?).await?);
         if !abandon_take_over {
             take_over::check_none_started(place, manifest.history(), map).await?;
         }

@@ -7,14 +7,14 @@ use anyhow::{Context as _, ensure};
 use futures_util::{StreamExt as _, stream};
 use nix::sys::signal::{Signal, killpg};
 use nix::unistd::Pid;
+use rowlock_cluster_base::process;
+use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 
 use super::Args;
-use crate::backup::catalog::Catalog;
-use crate::backup::log_archive::inspect::{Names, name_of};
-use crate::backup::{api_files, source};
-use crate::process;
-use crate::reporter::Reporter;
+use crate::catalog::Catalog;
+use crate::log_archive::inspect::{Names, name_of};
+use crate::{api_files, source};
 
 const SEGMENTS_IN_FLIGHT: usize = 4;
 

@@ -15,13 +15,19 @@
 //! - Two services run: each sees the other's backups. At worst both make one.
 
 mod checks;
-mod schedule;
-mod tasks;
+pub mod schedule;
+pub mod tasks;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
+use rowlock_cluster_admin as admin;
+use rowlock_cluster_admin::diagnosis::facts::{self, Round, ask};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::usage;
+use rowlock_cluster_base::reporter::Reporter;
+use rowlock_cluster_base::signals::Signals;
 use rowlock_location::{Location, Retry};
 use rowlock_proto::v1;
 use tokio::time::{sleep, timeout};
@@ -32,12 +38,6 @@ use super::api_files::{self, Follower};
 use super::catalog::Catalog;
 use super::keys::{Identities, RecipientArgs, Recipients};
 use super::log_archive::follow::Archiver;
-use crate::admin;
-use crate::admin::diagnosis::facts::{self, Round, ask};
-use crate::context::Context;
-use crate::error::usage;
-use crate::reporter::Reporter;
-use crate::signals::Signals;
 
 const START_PAUSE_MAX: Duration = Duration::from_secs(5);
 const WARN_INTERVAL: Duration = Duration::from_secs(60);
@@ -46,7 +46,7 @@ const STOP_WAIT_MAX: Duration = Duration::from_secs(5);
 
 #[derive(Clone, Debug, clap::Args)]
 #[group(id = "service")]
-pub(crate) struct Args {
+pub struct Args {
     /// The location of the backups: a directory or s3://bucket/prefix.
     #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
     location: PathBuf,
@@ -85,7 +85,7 @@ pub(crate) struct Args {
 
 impl Args {
     /// Refuses flags that contradict each other.
-    pub(crate) fn check(&self) -> anyhow::Result<()> {
+    pub fn check(&self) -> anyhow::Result<()> {
         if !self.schedule.fits_days() {
             usage!("with --backup-at, --backup-every must divide a day, or be a number of days");
         }
@@ -94,7 +94,7 @@ impl Args {
 }
 
 /// Runs until a signal, and returns the name of the location. Fails only at the start, for settings that can't work.
-pub(crate) async fn run(args: &Args, context: &Context) -> anyhow::Result<String> {
+pub async fn run(args: &Args, context: &Context) -> anyhow::Result<String> {
     args.check()?;
     let reporter = Reporter { on_note: context.reporter.on_note, ..Reporter::SILENT };
     let context = &Context { reporter, ..context.clone() };

@@ -6,18 +6,18 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use jiff::Timestamp;
+use rowlock_cluster_base::context::Context;
 use rowlock_location::Location;
 use tokio::sync::Notify;
 use tokio::time::{Instant, sleep, timeout};
 
 use super::schedule::backoff;
 use super::{Args, checks};
-use crate::backup::log_archive::follow::Archiver;
-use crate::backup::log_archive::inspect::{Inspection, Names};
-use crate::backup::prune::{Policy, prune};
-use crate::backup::save::{CreateArgs, save};
-use crate::backup::{destination, mib, survivor};
-use crate::context::Context;
+use crate::log_archive::follow::Archiver;
+use crate::log_archive::inspect::{Inspection, Names};
+use crate::prune::{Policy, prune};
+use crate::save::{CreateArgs, save};
+use crate::{destination, mib, survivor};
 
 const KEEP_DAYS: u16 = 14;
 /// Interval at which the schedule is compared with the archiver's last inspection, which is in memory.
@@ -217,7 +217,7 @@ impl<'a> Tasks<'a> {
 
 /// Widens a policy so that it keeps the verified backup and the one that restores the start of the kept days, among those
 /// that began at these times. Returns `None` if the verified one is gone.
-fn protecting(
+pub fn protecting(
     wanted: Policy,
     verified: Timestamp,
     began: &[Timestamp],
@@ -230,33 +230,4 @@ fn protecting(
     let verified = began.iter().rev().position(|&it| it == verified)?;
     let needed = verified.max(began.iter().rev().position(is_before).unwrap_or(0)) + 1;
     Some(Policy { keep_days, keep_last: wanted.keep_last.max(u32::try_from(needed).ok()) })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::backup::time::from_ms;
-
-    #[test]
-    fn backup_before_the_first_kept_day_stays() {
-        let day = |number: u64| from_ms(number * 24 * 60 * 60 * 1_000);
-        let wanted = Policy { keep_days: None, keep_last: None };
-        let kept =
-            |today| protecting(wanted, day(21), &[0, 7, 14, 21].map(day), day(today))?.keep_last;
-        assert_eq!([22, 27, 28].map(kept), [Some(3), Some(3), Some(2)]);
-    }
-
-    #[test]
-    fn unverified_backups_never_displace_the_verified_one() {
-        let kept = |keep_last, verified| {
-            let wanted = Policy { keep_days: None, keep_last };
-            let policy =
-                protecting(wanted, from_ms(verified), &[1, 2, 3].map(from_ms), from_ms(4))?;
-            Some((policy.keep_days, policy.keep_last?))
-        };
-        assert_eq!(kept(None, 3), Some((Some(14), 1)));
-        assert_eq!(kept(Some(2), 3), Some((None, 2)));
-        assert_eq!(kept(Some(1), 1), Some((None, 3)));
-        assert_eq!(kept(Some(1), 9), None);
-    }
 }

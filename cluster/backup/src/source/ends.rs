@@ -11,15 +11,15 @@
 use anyhow::Context as _;
 use jiff::Timestamp;
 use prost::Message as _;
+use rowlock_cluster_base::reporter::Reporter;
+use rowlock_cluster_base::table::{row, table};
 use rowlock_proto::v1;
 use serde::{Deserialize, Serialize};
 
-use crate::backup::catalog::{Backup, Catalog, Reach};
-use crate::backup::keys::Identities;
-use crate::backup::log_archive::{Archive, Gap, Segment};
-use crate::backup::{Manifest, Shard, time};
-use crate::reporter::Reporter;
-use crate::table::{row, table};
+use crate::catalog::{Backup, Catalog, Reach};
+use crate::keys::Identities;
+use crate::log_archive::{Archive, Gap, Segment};
+use crate::{Manifest, Shard, time};
 
 /// The place of a shard's last restored entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -46,7 +46,7 @@ pub struct ShardEnd {
 
 impl ShardEnd {
     /// Returns the end of a shard that is restored from its file alone.
-    pub(crate) fn of(manifest: &Manifest, shard: &Shard) -> Self {
+    pub fn of(manifest: &Manifest, shard: &Shard) -> Self {
         Self {
             shard: shard.shard,
             source: if manifest.is_committed() { Source::Backup } else { Source::Survivor },
@@ -83,11 +83,11 @@ impl ShardEnd {
 
 /// The last entry of a log.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct LogId {
-    pub(crate) term: u64,
+pub struct LogId {
+    pub term: u64,
     /// Of two leaders in one term, the greater one is the later. Only segments and survivors tell it.
-    pub(crate) leader: Option<u64>,
-    pub(crate) index: u64,
+    pub leader: Option<u64>,
+    pub index: u64,
 }
 
 impl LogId {
@@ -103,7 +103,7 @@ impl LogId {
     }
 
     /// Returns true if this log has every committed entry of the other one, by the rule of Raft's elections.
-    pub(crate) fn includes(self, other: Self) -> bool {
+    pub fn includes(self, other: Self) -> bool {
         let (own, others) = self.leader.zip(other.leader).unwrap_or_default();
         (self.term, own, self.index) >= (other.term, others, other.index)
     }
@@ -123,13 +123,13 @@ pub struct Choice<'a> {
 
 /// The material of one shard.
 #[derive(Debug)]
-pub(crate) struct ShardPlan<'a> {
-    pub(crate) backup: &'a Backup,
-    pub(crate) file: &'a Shard,
-    pub(crate) segments: &'a [&'a Segment],
+pub struct ShardPlan<'a> {
+    pub backup: &'a Backup,
+    pub file: &'a Shard,
+    pub segments: &'a [&'a Segment],
     /// The gap that ends the shard early.
-    pub(crate) gap: Option<&'a Gap>,
-    pub(crate) end: ShardEnd,
+    pub gap: Option<&'a Gap>,
+    pub end: ShardEnd,
 }
 
 impl ShardPlan<'_> {
@@ -178,12 +178,12 @@ impl<'a> Choice<'a> {
         self.estimates().map(|plan| plan.end).collect()
     }
 
-    pub(crate) fn estimates(&self) -> impl Iterator<Item = ShardPlan<'_>> {
+    pub fn estimates(&self) -> impl Iterator<Item = ShardPlan<'_>> {
         self.reach.backup.manifest.shards.iter().map(|file| self.plan(file, None))
     }
 
     /// Reads the last segment of each shard for which a survivor competes with the archive.
-    pub(crate) async fn plans(&self, keys: &Identities) -> anyhow::Result<Vec<ShardPlan<'_>>> {
+    pub async fn plans(&self, keys: &Identities) -> anyhow::Result<Vec<ShardPlan<'_>>> {
         let mut plans = Vec::new();
         for file in &self.reach.backup.manifest.shards {
             let mut plan = self.plan(file, None);

@@ -16,15 +16,14 @@ use std::path::Path;
 use std::time::Duration;
 
 use anyhow::Context as _;
+use rowlock_cluster_base::reporter::Reporter;
 use tempfile::TempDir;
 
-use crate::reporter::Reporter;
-
-const PREFIX: &str = "rowlock-restore-";
+pub const PREFIX: &str = "rowlock-restore-";
 const SWEPT_PREFIXES: [&str; 3] = [PREFIX, "rowlock-survivor-", "rowlock-audit-"];
 /// Marks a directory whose process has locked it.
-const MARK: &str = ".locked";
-const UNMARKED_AGE_MIN: Duration = Duration::from_secs(60);
+pub const MARK: &str = ".locked";
+pub const UNMARKED_AGE_MIN: Duration = Duration::from_secs(60);
 
 /// A directory that only its user can read. It is deleted when this is dropped.
 #[derive(Debug)]
@@ -74,7 +73,7 @@ pub fn sweep(scratch: &Path, reporter: Reporter) {
 }
 
 /// Deletes a directory if a killed run has left it. Returns what the user should know.
-fn sweep_directory(path: &Path) -> Option<String> {
+pub fn sweep_directory(path: &Path) -> Option<String> {
     let (found, shown) = (own_directory(path)?, path.display());
     if !path.join(MARK).exists() {
         let is_old = found.modified().ok()?.elapsed().ok()? > UNMARKED_AGE_MIN;
@@ -93,7 +92,7 @@ fn sweep_directory(path: &Path) -> Option<String> {
     }
 }
 
-fn delete_all_but_mark(dir: &Path) -> io::Result<()> {
+pub fn delete_all_but_mark(dir: &Path) -> io::Result<()> {
     for entry in fs::read_dir(dir)? {
         let entry = entry?;
         if entry.file_type()?.is_dir() {
@@ -108,54 +107,4 @@ fn delete_all_but_mark(dir: &Path) -> io::Result<()> {
 fn own_directory(path: &Path) -> Option<fs::Metadata> {
     let user = fs::metadata("/proc/self").ok()?.uid();
     fs::symlink_metadata(path).ok().filter(|it| it.is_dir() && it.uid() == user)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::SystemTime;
-
-    use super::*;
-
-    #[test]
-    fn sweep_deletes_only_marked_directories_that_no_process_uses() {
-        let scratch = tempfile::tempdir().unwrap();
-        let used = private_dir(scratch.path()).unwrap();
-        let [killed, unmarked] = ["killed", "rehearsal"].map(|name| {
-            let dir = scratch.path().join(format!("{PREFIX}{name}"));
-            fs::create_dir(&dir).unwrap();
-            dir
-        });
-        File::create(killed.join(MARK)).unwrap();
-        sweep(scratch.path(), Reporter::SILENT);
-        assert_eq!([used.path(), &killed, &unmarked].map(Path::exists), [true, false, true]);
-    }
-
-    #[test]
-    fn old_unmarked_directory_causes_a_warning_only_if_it_has_files() {
-        let dir = tempfile::tempdir().unwrap();
-        let sweep_later = || {
-            let long_ago = SystemTime::now() - 2 * UNMARKED_AGE_MIN;
-            File::open(dir.path()).unwrap().set_modified(long_ago).unwrap();
-            sweep_directory(dir.path())
-        };
-        assert_eq!(sweep_later(), None);
-        File::create(dir.path().join("shard-0")).unwrap();
-        assert!(sweep_later().is_some_and(|note| note.starts_with("warning:")));
-        assert!(dir.path().join("shard-0").exists());
-    }
-
-    #[test]
-    fn directory_keeps_its_mark_until_its_data_is_deleted() {
-        let scratch = tempfile::tempdir().unwrap();
-        let dir = private_dir(scratch.path()).unwrap();
-        fs::create_dir(dir.path().join("store")).unwrap();
-        for file in ["shard-0", "store/CURRENT"] {
-            File::create(dir.path().join(file)).unwrap();
-        }
-        delete_all_but_mark(dir.path()).unwrap();
-        let left = fs::read_dir(dir.path()).unwrap().map(|entry| entry.unwrap().file_name());
-        assert_eq!(Vec::from_iter(left), [MARK]);
-        drop(dir);
-        assert_eq!(fs::read_dir(scratch.path()).unwrap().count(), 0);
-    }
 }

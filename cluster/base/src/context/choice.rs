@@ -17,18 +17,18 @@ use crate::reporter::Reporter;
 
 /// The global flags that name a cluster. Those for TLS may come from their variables.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Flags {
-    pub(crate) context: Option<String>,
-    pub(crate) data: Option<PathBuf>,
-    pub(crate) endpoints: Vec<String>,
-    pub(crate) tls_ca: Option<PathBuf>,
-    pub(crate) tls_cert: Option<PathBuf>,
-    pub(crate) tls_key: Option<PathBuf>,
+pub struct Flags {
+    pub context: Option<String>,
+    pub data: Option<PathBuf>,
+    pub endpoints: Vec<String>,
+    pub tls_ca: Option<PathBuf>,
+    pub tls_cert: Option<PathBuf>,
+    pub tls_key: Option<PathBuf>,
 }
 
 /// The sources from which a command takes its cluster. Each includes those before it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) enum Sources {
+pub enum Sources {
     Flags,
     Variables,
     CurrentContext,
@@ -62,11 +62,7 @@ impl Flags {
         self
     }
 
-    pub(crate) fn choose(
-        mut self,
-        sources: Sources,
-        reporter: Reporter,
-    ) -> anyhow::Result<Context> {
+    pub fn choose(mut self, sources: Sources, reporter: Reporter) -> anyhow::Result<Context> {
         let variable = |name: &str| std::env::var_os(name);
         if self.context.is_some() {
             self = self.without_tls_variables(&variable);
@@ -104,7 +100,7 @@ fn current(reporter: Reporter) -> anyhow::Result<Option<String>> {
 }
 
 /// Returns a warning if a variable of this session overrides the current context.
-pub(crate) fn overriding_variable() -> Option<String> {
+pub fn overriding_variable() -> Option<String> {
     let is_set = |name: &&str| std::env::var_os(name).is_some_and(|it| !it.is_empty());
     let name = [ENDPOINTS, "ROWLOCK_CONTEXT", "ROWLOCK_TLS_CERT"].into_iter().find(is_set)?;
     Some(format!("{name} is set, and overrides the current context: unset it, or use --context"))

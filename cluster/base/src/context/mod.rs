@@ -5,24 +5,22 @@
 
 mod choice;
 mod directory;
-pub(crate) mod saved;
+pub mod saved;
 pub mod state;
 
-use crate::reporter::Reporter;
-use anyhow::Context as _;
-use rowlock_client::Client;
-use rowlock_client::Config;
-use rowlock_tls::Files;
-use rowlock_tls::Tls;
-use std::path::Path;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-pub(crate) use self::choice::{Flags, Sources, overriding_variable};
+use anyhow::Context as _;
+use rowlock_client::{Client, Config};
+use rowlock_tls::{Files, Tls};
+
+pub use self::choice::{Flags, Sources, overriding_variable};
 pub use self::directory::Directory;
+use crate::reporter::Reporter;
 
 /// Environment variable that names the nodes for a whole session, as `--endpoints` does for one command.
-pub(crate) const ENDPOINTS: &str = "ROWLOCK_ENDPOINTS";
+pub const ENDPOINTS: &str = "ROWLOCK_ENDPOINTS";
 const PLAYGROUND: &str = "data/playground";
 
 /// Timeout for a cluster's answer: nodes that were just started load their data first.
@@ -50,13 +48,13 @@ impl Context {
     }
 
     /// The folder with the CA of a cluster that is no playground: that of its context, or else `certs`.
-    pub(crate) fn certs(&self) -> PathBuf {
+    pub fn certs(&self) -> PathBuf {
         let own = self.named.as_ref().and(self.tls.as_ref()).and_then(|it| it.ca.parent());
         own.filter(|dir| dir.join("ca.key").exists()).unwrap_or(Path::new("certs")).to_owned()
     }
 
     /// The token key in the folder that `rowctl cluster init` wrote for a context, or else the playground's.
-    pub(crate) fn token_key(&self) -> PathBuf {
+    pub fn token_key(&self) -> PathBuf {
         match self.named.is_some() && self.data.is_none() {
             true => self.certs().with_file_name("keys").join("token.key"),
             false => self.directory().token_key(),

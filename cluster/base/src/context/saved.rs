@@ -22,12 +22,12 @@ const NAME_BYTES_MAX: usize = 40;
 /// One cluster: a playground, or nodes with an operator's certificate. Paths are absolute.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Entry {
-    pub(crate) data: Option<PathBuf>,
-    pub(crate) endpoints: Vec<String>,
-    pub(crate) tls_ca: Option<PathBuf>,
-    pub(crate) tls_cert: Option<PathBuf>,
-    pub(crate) tls_key: Option<PathBuf>,
+pub struct Entry {
+    pub data: Option<PathBuf>,
+    pub endpoints: Vec<String>,
+    pub tls_ca: Option<PathBuf>,
+    pub tls_cert: Option<PathBuf>,
+    pub tls_key: Option<PathBuf>,
 }
 
 impl Entry {
@@ -56,9 +56,9 @@ impl Entry {
 
 #[derive(Debug, Default, Serialize, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-pub(crate) struct Contexts {
-    pub(crate) current: Option<String>,
-    pub(crate) contexts: BTreeMap<String, Entry>,
+pub struct Contexts {
+    pub current: Option<String>,
+    pub contexts: BTreeMap<String, Entry>,
 }
 
 /// Returns the file's path. `None` if contexts are turned off, or there is no home directory.
@@ -72,7 +72,7 @@ fn path(variable: impl Fn(&str) -> Option<OsString>) -> Option<PathBuf> {
 }
 
 /// Refuses a name that would need quoting in a shell, a path or a systemd unit.
-pub(crate) fn check_name(name: &str) -> Result<(), Usage> {
+pub fn check_name(name: &str) -> Result<(), Usage> {
     let is_plain = name.chars().all(|it| it.is_ascii_alphanumeric() || "-_.".contains(it));
     let begins_well = name.starts_with(|it: char| it.is_ascii_alphanumeric());
     if !is_plain || !begins_well || name.len() > NAME_BYTES_MAX {
@@ -86,7 +86,7 @@ pub(crate) fn check_name(name: &str) -> Result<(), Usage> {
 
 impl Contexts {
     /// Reads the user's contexts. A service that can't enter its home directory has none.
-    pub(crate) fn read() -> anyhow::Result<Self> {
+    pub fn read() -> anyhow::Result<Self> {
         let path = path(|name| std::env::var_os(name)).filter(|it| it.exists());
         path.map_or_else(|| Ok(Self::default()), |path| Self::read_from(&path))
     }
@@ -100,9 +100,7 @@ impl Contexts {
     }
 
     /// Changes the user's contexts, unless `change` fails.
-    pub(crate) fn change<T>(
-        change: impl FnOnce(&mut Self) -> anyhow::Result<T>,
-    ) -> anyhow::Result<T> {
+    pub fn change<T>(change: impl FnOnce(&mut Self) -> anyhow::Result<T>) -> anyhow::Result<T> {
         let path = path(|name| std::env::var_os(name))
             .context("there is no file for contexts: name one in ROWLOCK_CONFIG")?;
         // A symbolic link stays one.
@@ -122,7 +120,7 @@ impl Contexts {
         Ok(result)
     }
 
-    pub(crate) fn get(&self, name: &str) -> anyhow::Result<&Entry> {
+    pub fn get(&self, name: &str) -> anyhow::Result<&Entry> {
         let names: Vec<&str> = self.contexts.keys().map(String::as_str).collect();
         match self.contexts.get(name) {
             Some(entry) => Ok(entry),
@@ -134,7 +132,7 @@ impl Contexts {
     }
 
     /// Creates a context from flags and variables, or changes one by flags alone.
-    pub(crate) fn set(&mut self, name: &str, flags: Flags) -> anyhow::Result<()> {
+    pub fn set(&mut self, name: &str, flags: Flags) -> anyhow::Result<()> {
         check_name(name)?;
         let variable = |name: &str| std::env::var_os(name);
         let mut entry = match self.contexts.get(name) {
@@ -162,13 +160,13 @@ impl Contexts {
         Ok(())
     }
 
-    pub(crate) fn select(&mut self, name: &str) -> anyhow::Result<()> {
+    pub fn select(&mut self, name: &str) -> anyhow::Result<()> {
         self.get(name)?;
         self.current = Some(name.to_owned());
         Ok(())
     }
 
-    pub(crate) fn rename(&mut self, old: &str, new: &str) -> anyhow::Result<()> {
+    pub fn rename(&mut self, old: &str, new: &str) -> anyhow::Result<()> {
         check_name(new)?;
         let entry = self.get(old)?.clone();
         ensure!(!self.contexts.contains_key(new), "context {new} exists already: delete it first");
@@ -179,7 +177,7 @@ impl Contexts {
         self.delete(old)
     }
 
-    pub(crate) fn delete(&mut self, name: &str) -> anyhow::Result<()> {
+    pub fn delete(&mut self, name: &str) -> anyhow::Result<()> {
         self.get(name)?;
         self.contexts.remove(name);
         self.current.take_if(|current| current == name);

@@ -13,14 +13,14 @@ use super::Row;
 
 /// Rows of one change. A line has all of them or nothing.
 #[derive(Clone, Debug, PartialEq, Serialize, Deserialize)]
-pub(super) struct Step {
-    pub(super) revision: u64,
-    pub(super) time_ms: u64,
-    pub(super) rows: Vec<Row>,
+pub struct Step {
+    pub revision: u64,
+    pub time_ms: u64,
+    pub rows: Vec<Row>,
 }
 
 #[derive(Debug)]
-pub(super) struct Journal {
+pub struct Journal {
     dir: PathBuf,
     shard: ShardId,
     /// Revision of the newest change in the journal.
@@ -35,13 +35,13 @@ pub(super) fn day(time_ms: u64) -> String {
     at.unwrap_or(Timestamp::MAX).strftime("%Y-%m-%d").to_string()
 }
 
-fn path(dir: &Path, day: &str, shard: ShardId) -> PathBuf {
+pub fn path(dir: &Path, day: &str, shard: ShardId) -> PathBuf {
     dir.join("journal").join(day).join(format!("shard-{:04}.jsonl", shard.0))
 }
 
 impl Journal {
     /// Continues after the last complete line.
-    pub(super) fn open(dir: &Path, shard: ShardId) -> anyhow::Result<Self> {
+    pub fn open(dir: &Path, shard: ShardId) -> anyhow::Result<Self> {
         let mut journal = Self { dir: dir.to_owned(), shard, last: 0, file: None };
         // A day that had just begun may have no whole line: then the last one is in a day before.
         for day in journal.days()?.into_iter().rev() {
@@ -61,7 +61,7 @@ impl Journal {
         Ok(journal)
     }
 
-    pub(super) const fn last(&self) -> u64 {
+    pub const fn last(&self) -> u64 {
         self.last
     }
 
@@ -83,7 +83,7 @@ impl Journal {
     }
 
     /// Adds steps, and syncs them. Returns the days that got any.
-    pub(super) fn append(&mut self, steps: &[Step]) -> anyhow::Result<Vec<String>> {
+    pub fn append(&mut self, steps: &[Step]) -> anyhow::Result<Vec<String>> {
         let mut days = Vec::new();
         for of_day in steps.chunk_by(|one, next| day(one.time_ms) == day(next.time_ms)) {
             let Some(last) = of_day.last() else { continue };
@@ -118,7 +118,7 @@ impl Journal {
 }
 
 /// The rows of a day of a shard, in the order of the feed.
-pub(super) fn rows(
+pub fn rows(
     dir: &Path,
     day: &str,
     shard: ShardId,
@@ -147,51 +147,4 @@ pub(super) fn rows(
             }
         }
     }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
-
-    fn step(revision: u64, time_ms: u64) -> Step {
-        let row = Row { time_ms, step: "held".to_owned(), places: 2, ..Row::default() };
-        Step { revision, time_ms, rows: vec![row] }
-    }
-
-    #[test]
-    fn journal_resumes_after_its_last_complete_line() {
-        let dir = tempfile::tempdir().unwrap();
-        let shard = ShardId(3);
-        let mut journal = Journal::open(dir.path(), shard).unwrap();
-        let days = journal.append(&[step(4, 5), step(7, DAY_MS), step(8, DAY_MS + 1)]).unwrap();
-        assert_eq!(days, ["1970-01-01", "1970-01-02"]);
-        let file = path(dir.path(), "1970-01-02", shard);
-        let whole = fs::read_to_string(&file).unwrap();
-        fs::write(&file, whole.clone() + "{\"revision\": 9").unwrap();
-        let mut journal = Journal::open(dir.path(), shard).unwrap();
-        assert_eq!((journal.last(), fs::read_to_string(&file).unwrap()), (8, whole));
-        journal.append(&[step(9, DAY_MS + 2)]).unwrap();
-        let found: Vec<Row> =
-            rows(dir.path(), "1970-01-02", shard).unwrap().map(Result::unwrap).collect();
-        assert_eq!(
-            found.iter().map(|row| row.time_ms).collect::<Vec<_>>(),
-            [DAY_MS, DAY_MS + 1, DAY_MS + 2]
-        );
-    }
-
-    #[test]
-    fn empty_day_does_not_hide_earlier_days() {
-        let dir = tempfile::tempdir().unwrap();
-        let shard = ShardId(3);
-        let days = [step(4, 5), step(7, DAY_MS), step(8, 2 * DAY_MS)];
-        Journal::open(dir.path(), shard).unwrap().append(&days).unwrap();
-        fs::write(path(dir.path(), "1970-01-02", shard), "").unwrap();
-        let newest = path(dir.path(), "1970-01-03", shard);
-        // The first byte of an "ü".
-        fs::write(&newest, b"{\"revision\": 8, \"\xc3").unwrap();
-        assert_eq!(Journal::open(dir.path(), shard).unwrap().last(), 4);
-        assert_eq!(fs::read(&newest).unwrap(), b"");
-    }
 }

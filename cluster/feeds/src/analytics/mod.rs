@@ -14,9 +14,9 @@
 //! - A Parquet file depends on its journal alone, so making it again gives the same bytes. It replaces the old one
 //!   atomically.
 
-mod journal;
-mod steps;
-mod table;
+pub mod journal;
+pub mod steps;
+pub mod table;
 mod visits;
 
 use std::collections::BTreeSet;
@@ -26,16 +26,16 @@ use std::time::Duration;
 
 use rowlock_client::Client;
 use rowlock_client::types::{Change, ShardId};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::signals::Signals;
 use rowlock_location::Location;
 use serde::{Deserialize, Serialize};
 use tokio::sync::watch;
 
 use self::journal::Journal;
 use self::steps::Reader;
-use crate::context::Context;
-use crate::feeds::archive::own;
-use crate::feeds::follow::{self, Work, follow};
-use crate::signals::Signals;
+use crate::archive::own;
+use crate::follow::{self, Work, follow};
 
 /// One step of one booking, or of people in a waiting room. A booking with places of several price categories has a
 /// row for each. All numeric columns can be summed over rows.
@@ -225,7 +225,7 @@ impl Work for Exporter {
 }
 
 /// Exports until a signal or, if the settings say so, until it has caught up.
-pub(crate) async fn run(context: &Context, settings: &ExportSettings) -> anyhow::Result<Exported> {
+pub async fn run(context: &Context, settings: &ExportSettings) -> anyhow::Result<Exported> {
     let mut signals = Signals::catch()?;
     let client = context.connect().await?;
     if !settings.once {

@@ -53,10 +53,7 @@ fn schema() -> String {
 }
 
 /// Writes a file whole, or leaves the old one.
-pub(super) fn write(
-    path: &Path,
-    rows: impl Iterator<Item = anyhow::Result<Row>>,
-) -> anyhow::Result<()> {
+pub fn write(path: &Path, rows: impl Iterator<Item = anyhow::Result<Row>>) -> anyhow::Result<()> {
     // Spark and Arrow read every file of the directory, unless its name begins with a dot.
     let name = path.file_name().context("the export path has no file name")?;
     let next = path.with_file_name(format!(".{}.next", name.display()));
@@ -107,19 +104,4 @@ fn write_group(writer: &mut SerializedFileWriter<File>, rows: &[Row]) -> anyhow:
     }
     group.close()?;
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn unfinished_file_is_hidden_from_readers_of_the_directory() {
-        let dir = tempfile::tempdir().unwrap();
-        let rows = [Ok(Row::default()), Err(anyhow::anyhow!("interrupted"))];
-        write(&dir.path().join("shard-0000.parquet"), rows.into_iter()).unwrap_err();
-        let names: Vec<_> =
-            fs::read_dir(dir.path()).unwrap().map(|it| it.unwrap().file_name()).collect();
-        assert_eq!(names, [".shard-0000.parquet.next"]);
-    }
 }

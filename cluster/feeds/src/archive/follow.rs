@@ -10,13 +10,13 @@ use indicatif::ProgressBar;
 use rowlock_client::consume::{Consumer, Handle};
 use rowlock_client::types::{Change, ShardId};
 use rowlock_client::{Client, WatchError};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::signals::Signals;
 use serde::Serialize;
 use tokio::sync::{Notify, watch};
 
 use super::Archive;
 use super::writer::Writer;
-use crate::context::Context;
-use crate::signals::Signals;
 
 const LEASE: Duration = Duration::from_secs(15);
 

@@ -15,10 +15,8 @@
 
 mod check;
 mod follow;
-mod segment;
-#[cfg(test)]
-mod tests;
-mod writer;
+pub mod segment;
+pub mod writer;
 
 use std::fs::{self, File};
 use std::io;
@@ -53,7 +51,7 @@ impl Archive {
         Ok(Self { root: root.to_owned(), _lock: Some(own(root, cluster)?) })
     }
 
-    fn shard(&self, shard: ShardId) -> PathBuf {
+    pub fn shard(&self, shard: ShardId) -> PathBuf {
         self.root.join(format!("shard-{:04}", shard.0))
     }
 

@@ -10,7 +10,7 @@ const SUFFIX: &str = ".changes";
 
 /// Reason why the rest of a file can't be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, thiserror::Error)]
-pub(super) enum Damage {
+pub enum Damage {
     #[error("the file is truncated in change {0}")]
     Torn(u64),
     #[error("the file is corrupt at change {0}")]
@@ -24,12 +24,12 @@ impl Damage {
 }
 
 /// The name of the file that begins with a revision.
-pub(super) fn name(first: u64) -> String {
+pub fn name(first: u64) -> String {
     format!("{first:020}{SUFFIX}")
 }
 
 /// The files of a shard by their first revisions; none: nothing was ever written.
-pub(super) fn segments(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
+pub fn segments(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     let entries = match fs::read_dir(dir) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
@@ -49,7 +49,7 @@ pub(super) fn segments(dir: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
 
 /// A file that is read from its beginning.
 #[derive(Debug)]
-pub(super) struct Segment {
+pub struct Segment {
     bytes: Vec<u8>,
     /// Offset of the next change, and the revision that it must have.
     at: usize,
@@ -57,7 +57,7 @@ pub(super) struct Segment {
 }
 
 impl Segment {
-    pub(super) fn open(first: u64, path: &Path) -> io::Result<Self> {
+    pub fn open(first: u64, path: &Path) -> io::Result<Self> {
         Ok(Self::of(first, fs::read(path)?))
     }
 
@@ -66,7 +66,7 @@ impl Segment {
     }
 
     /// The next change as it came; `None` at the end.
-    pub(super) fn advance(&mut self) -> Result<Option<&[u8]>, Damage> {
+    pub fn advance(&mut self) -> Result<Option<&[u8]>, Damage> {
         let mut rest = &self.bytes[self.at..];
         if rest.is_empty() {
             return Ok(None);

@@ -16,7 +16,7 @@ const SUMS: &str = "SHA256SUMS";
 
 /// Writes the changes of a shard. After an error it must be reopened: a part of a change may be in the file.
 #[derive(Debug)]
-pub(super) struct Writer {
+pub struct Writer {
     dir: PathBuf,
     /// The file that is written to: its first revision, and its length.
     file: Option<(u64, File, usize)>,
@@ -26,7 +26,7 @@ pub(super) struct Writer {
 
 impl Writer {
     /// Continues after the last complete change.
-    pub(super) fn open(dir: &Path) -> io::Result<Self> {
+    pub fn open(dir: &Path) -> io::Result<Self> {
         fs::create_dir_all(dir)?;
         let mut writer = Self { dir: dir.to_owned(), file: None, last: 0, full: FULL_BYTES };
         let checksum_path = checksum_path(dir)?;
@@ -52,18 +52,18 @@ impl Writer {
         Ok(writer)
     }
 
-    #[cfg(test)]
-    pub(super) fn with_full(self, full: usize) -> Self {
+    /// Sets the size at which a file is full, so that tests get several files from a few changes.
+    pub fn with_full(self, full: usize) -> Self {
         Self { full, ..self }
     }
 
     /// The newest change that is on disk; 0: none is.
-    pub(super) const fn last(&self) -> u64 {
+    pub const fn last(&self) -> u64 {
         self.last
     }
 
     /// Writes the changes that are not on disk yet, and syncs them. Returns their number.
-    pub(super) fn append(&mut self, changes: &[Change]) -> io::Result<u64> {
+    pub fn append(&mut self, changes: &[Change]) -> io::Result<u64> {
         let (mut bytes, mut last, mut count) = (Vec::new(), self.last, 0);
         let before = self.last;
         for change in changes.iter().filter(|change| change.revision > before) {

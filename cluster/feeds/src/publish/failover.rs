@@ -9,17 +9,17 @@ use std::time::Duration;
 use anyhow::{Context as _, bail};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use rowlock_cluster_base::socket::Server;
 use tokio::time::{Instant, timeout};
 
 use super::{Broker, DeadLetter, Event};
-use crate::socket::Server;
 
 /// Time in which one server must accept a connection and its login.
-pub(super) const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
+pub const CONNECT_TIME_MAX: Duration = Duration::from_secs(5);
 /// Timeout for storing events through one server.
 const STORE_TIME_MAX: Duration = Duration::from_secs(60);
 /// Age from which an idle connection is opened again: servers and firewalls drop those that are silent for minutes.
-const IDLE_MAX: Duration = Duration::from_secs(60);
+pub const IDLE_MAX: Duration = Duration::from_secs(60);
 
 /// The way to talk to one kind of broker.
 pub trait Protocol: Debug + Send + Sync {
@@ -41,7 +41,7 @@ pub trait Protocol: Debug + Send + Sync {
 
 /// A broker, reached through any of its servers.
 pub struct Failover<P: Protocol> {
-    protocol: P,
+    pub protocol: P,
     /// The one in use comes first.
     servers: Vec<Server>,
     /// The connection to the first server, and the time of its last use.
@@ -104,68 +104,5 @@ impl<P: Protocol> Broker for Failover<P> {
         events: &'a [Event],
     ) -> BoxFuture<'a, anyhow::Result<Vec<DeadLetter>>> {
         self.store_anywhere(events).boxed()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Mutex;
-
-    use super::*;
-
-    /// Servers that behave as their names say.
-    #[derive(Debug, Default)]
-    struct Script {
-        connected: Mutex<Vec<String>>,
-    }
-
-    impl Protocol for Script {
-        /// The server's name, and the number of batches that it has stored.
-        type Connection = (String, u32);
-
-        async fn connect(&self, server: &Server) -> anyhow::Result<Self::Connection> {
-            self.connected.lock().unwrap().push(server.host.clone());
-            match server.host.as_str() {
-                "silent" => std::future::pending().await,
-                "closed" => bail!("refused"),
-                name => Ok((name.to_owned(), 0)),
-            }
-        }
-
-        async fn store(
-            &self,
-            (name, stored): &mut Self::Connection,
-            _: &[Event],
-        ) -> anyhow::Result<Vec<DeadLetter>> {
-            if name == "freezes" && *stored == 1 {
-                std::future::pending::<()>().await;
-            }
-            *stored += 1;
-            Ok(Vec::new())
-        }
-    }
-
-    fn broker(names: &[&str]) -> Failover<Script> {
-        let servers = names.iter().map(|name| Server::parse(name, 1).unwrap());
-        Failover::new(Script::default(), servers.collect())
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn a_failed_server_costs_its_own_timeout_and_is_tried_last_afterwards() {
-        let (mut broker, began) =
-            (broker(&["silent", "closed", "freezes", "well"]), Instant::now());
-        broker.store(&[]).await.unwrap();
-        assert_eq!(began.elapsed(), CONNECT_TIME_MAX);
-        broker.store(&[]).await.unwrap();
-        tokio::time::advance(IDLE_MAX).await;
-        broker.store(&[]).await.unwrap();
-        let connected = broker.protocol.connected.into_inner().unwrap();
-        assert_eq!(connected, ["silent", "closed", "freezes", "well", "well"]);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn the_error_names_each_server_with_its_fault() {
-        let error = broker(&["closed", "silent"]).store(&[]).await.unwrap_err().to_string();
-        assert!(error.contains("closed:1: refused; silent:1: no answer"), "{error}");
     }
 }

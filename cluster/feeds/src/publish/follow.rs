@@ -8,7 +8,7 @@ use serde::Serialize;
 use tokio::sync::watch;
 
 use super::{Broker, DeadLetters, Metrics, Writer};
-use crate::feeds::follow::{self, Followed, Work, follow};
+use crate::follow::{self, Followed, Work, follow};
 
 /// Settings for publishing events.
 #[derive(Clone, Debug)]

@@ -15,15 +15,15 @@
 //! - Events with the same subject are stored in the order of the feed. An event that is sent again has the same id.
 
 mod access;
-mod dead_letters;
+pub mod dead_letters;
 mod event;
-mod failover;
+pub mod failover;
 mod follow;
 pub mod kafka;
 mod metrics;
 pub mod nats;
-pub(crate) mod republish;
-pub(crate) mod service;
+pub mod republish;
+pub mod service;
 
 use std::fmt::Debug;
 

@@ -12,11 +12,11 @@ use anyhow::{Context as _, anyhow, bail};
 use async_nats::jetstream::context::{GetStreamByNameErrorKind, PublishError, PublishErrorKind};
 use async_nats::jetstream::{self, ErrorCode, stream};
 use async_nats::{ConnectOptions, HeaderMap};
+use rowlock_cluster_base::socket::Server;
 use tokio::sync::watch;
 
 use super::event::MEDIA_TYPE;
 use super::{Access, DeadLetter, Event, Login, Protocol};
-use crate::socket::Server;
 
 /// Default port of NATS.
 pub const PORT: u16 = 4222;
@@ -189,7 +189,7 @@ fn is_too_long(error: &PublishError) -> bool {
 
 /// Splits events into parts that are sent one after the other. A message can be lost with its connection while a later
 /// one is stored, which would change their order. So no part has two events with the same subject.
-fn waves(events: &[Event]) -> Vec<Vec<&Event>> {
+pub fn waves(events: &[Event]) -> Vec<Vec<&Event>> {
     let mut waves: Vec<Vec<&Event>> = Vec::new();
     let mut seen: BTreeMap<&str, usize> = BTreeMap::new();
     for event in events {
@@ -201,25 +201,4 @@ fn waves(events: &[Event]) -> Vec<Vec<&Event>> {
         *nth += 1;
     }
     waves
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn events_of_one_booking_are_never_in_flight_together() {
-        let event = |id: &str, subject: &str| -> Event {
-            let json_event = json!({"specversion": "1.0", "id": id, "source": "", "type": "", "subject": subject,
-                "time": "", "datacontenttype": "", "sequence": "", "data": {}});
-            serde_json::from_value(json_event).unwrap()
-        };
-        let of = [("1", "a"), ("2", "b"), ("3", "a"), ("4", "a"), ("5", "b")];
-        let events = of.map(|(id, subject)| event(id, subject));
-        let ids = |wave: Vec<&Event>| wave.iter().map(|it| it.id.clone()).collect::<String>();
-        let waves: Vec<String> = waves(&events).into_iter().map(ids).collect();
-        assert_eq!(waves, ["12", "35", "4"]);
-    }
 }

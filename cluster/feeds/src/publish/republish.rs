@@ -4,26 +4,23 @@ use std::path::Path;
 
 use anyhow::{Context as _, bail};
 use rowlock_client::types::{Change, ShardId};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::usage;
 use serde::Serialize;
 
-use crate::context::Context;
-use crate::error::usage;
-use crate::feeds::archive::Archive;
-use crate::feeds::publish::{Broker, DeadLetter, DeadLetters, Event, Writer};
+use crate::archive::Archive;
+use crate::publish::{Broker, DeadLetter, DeadLetters, Event, Writer};
 
 /// Changes that are read and sent again together.
 const STEP_MAX: usize = 512;
 
 #[derive(Debug, Default, Serialize)]
-pub(crate) struct Again {
-    pub(crate) published: usize,
-    pub(crate) refused: usize,
+pub struct Again {
+    pub published: usize,
+    pub refused: usize,
 }
 
-pub(crate) async fn dead_letters(
-    broker: &mut dyn Broker,
-    file: &DeadLetters,
-) -> anyhow::Result<Again> {
+pub async fn dead_letters(broker: &mut dyn Broker, file: &DeadLetters) -> anyhow::Result<Again> {
     let letters = file.read()?;
     let mut done = Again::default();
     for step in letters.chunks(STEP_MAX) {
@@ -38,7 +35,7 @@ pub(crate) async fn dead_letters(
 }
 
 /// Sends the events of a range of changes again, whether or not they were stored before.
-pub(crate) async fn range(
+pub async fn range(
     context: &Context,
     broker: &mut dyn Broker,
     archive: Option<&Path>,

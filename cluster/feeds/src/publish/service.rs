@@ -4,13 +4,13 @@ use std::net::SocketAddr;
 use std::sync::Arc;
 
 use anyhow::Context as _;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::signals::Signals;
 use tokio::net::TcpListener;
 
-use crate::context::Context;
-use crate::feeds::publish::{self, Broker, PublishSettings, Published};
-use crate::signals::Signals;
+use crate::publish::{self, Broker, PublishSettings, Published};
 
-pub(crate) async fn run(
+pub async fn run(
     context: &Context,
     settings: &PublishSettings,
     connect: impl Fn() -> Box<dyn Broker>,

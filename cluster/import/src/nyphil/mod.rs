@@ -4,8 +4,8 @@
 //! This module converts the archive's data and decides nothing about seats or prices.
 
 mod file;
-mod place;
-mod text;
+pub mod place;
+pub mod text;
 
 use jiff::civil::{Date, Time};
 use jiff::tz::TimeZone;
@@ -140,6 +140,3 @@ fn read(
         listed: None,
     })
 }
-
-#[cfg(test)]
-mod tests;

@@ -2,13 +2,13 @@
 
 /// A place; its zone is `None` if it is not known.
 #[derive(Debug, PartialEq, Eq)]
-pub(super) struct Place {
-    pub(super) city: String,
-    pub(super) country: String,
-    pub(super) zone: Option<&'static str>,
+pub struct Place {
+    pub city: String,
+    pub country: String,
+    pub zone: Option<&'static str>,
 }
 
-pub(super) fn find(location: &str) -> Place {
+pub fn find(location: &str) -> Place {
     let (city, region) = location.rsplit_once(',').unwrap_or((location, location));
     let (city, region) = (city.trim(), region.trim());
     let state = STATES.iter().find(|(states, _)| states.split(' ').any(|state| state == region));
@@ -31,7 +31,7 @@ pub(super) fn find(location: &str) -> Place {
 }
 
 /// US states by time zone. A state with two zones is listed under the one in which most of its people live.
-const STATES: &[(&str, &str)] = &[
+pub const STATES: &[(&str, &str)] = &[
     ("NY NJ PA CT MA RI NH VT ME DE MD DC VA WV NC SC GA FL OH KY", "America/New_York"),
     ("MI", "America/Detroit"),
     ("IN", "America/Indiana/Indianapolis"),
@@ -46,7 +46,7 @@ const STATES: &[(&str, &str)] = &[
 ];
 
 /// The archive's name for a country, our name if it differs, and the time zone.
-const COUNTRIES: &[(&str, &str, &str)] = &[
+pub const COUNTRIES: &[(&str, &str, &str)] = &[
     ("Argentina", "", "America/Argentina/Buenos_Aires"),
     ("Australia", "", "Australia/Sydney"),
     ("Austria", "", "Europe/Vienna"),
@@ -116,32 +116,3 @@ const COUNTRIES: &[(&str, &str, &str)] = &[
     ("Venezuela", "", "America/Caracas"),
     ("Vietnam", "", "Asia/Ho_Chi_Minh"),
 ];
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn check(location: &str, city: &str, country: &str, zone: Option<&'static str>) {
-        let (city, country) = (city.to_owned(), country.to_owned());
-        assert_eq!(find(location), Place { city, country, zone });
-    }
-
-    #[test]
-    fn places_are_found_by_state_or_country() {
-        check("Manhattan, NY", "New York", "United States", Some("America/New_York"));
-        check("Vail, CO", "Vail", "United States", Some("America/Denver"));
-        check("Stuttgart, W. GERMANY", "Stuttgart", "Germany", Some("Europe/Berlin"));
-        check("Incheon, South Korea", "Incheon", "South Korea", Some("Asia/Seoul"));
-        check("Hong Kong, CHINA", "Hong Kong", "China", Some("Asia/Shanghai"));
-        check("Singapore", "Singapore", "Singapore", Some("Asia/Singapore"));
-        check("Atlantis", "Atlantis", "Atlantis", None);
-    }
-
-    #[test]
-    fn every_zone_is_one_that_is_known() {
-        let zones = STATES.iter().map(|row| row.1).chain(COUNTRIES.iter().map(|row| row.2));
-        for zone in zones {
-            jiff::tz::TimeZone::get(zone).expect(zone);
-        }
-    }
-}

@@ -54,7 +54,7 @@ const CATALOGUES: [&str; 6] = ["BWV", "HWV", "RV", "TWV", "BB", "FP"];
 
 /// Turns "SYMPHONY NO. 7 IN A MAJOR, OP.92" into "Symphony No. 7 in A Major, Op.92". Words that are not all in
 /// capitals are kept as written.
-pub(super) fn title(archived: &str) -> String {
+pub fn title(archived: &str) -> String {
     let line = one_line(archived);
     let words: Vec<_> = line.split(' ').collect();
     let mut out = Vec::with_capacity(words.len());

@@ -6,7 +6,7 @@
 
 mod archive;
 mod merged;
-mod number;
+pub mod number;
 mod ods;
 mod xlsx;
 
@@ -145,6 +145,3 @@ impl<'a> Sheets<'a> {
         Ok(())
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -65,25 +65,3 @@ pub fn bookings(all: &[Booking], people: &[Seen], pass_ms: u64) -> (u64, u64) {
     }
     (without_turn, twice)
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn early_admission_is_detected() {
-        let draw = Draw { seed: [3; 32], entries: 6 };
-        let mut people: Vec<Seen> = (0..6)
-            .map(|entry| Seen {
-                entry: Some(entry),
-                // Two people are admitted at a time.
-                admitted_ms: Some(1_000 + u64::from(draw.place(entry) / 2)),
-                ..Seen::default()
-            })
-            .collect();
-        assert_eq!(out_of_order(&draw, &people), 0);
-        let last = people.iter_mut().find(|seen| draw.place(seen.entry.unwrap()) == 5).unwrap();
-        last.admitted_ms = Some(999);
-        assert_eq!(out_of_order(&draw, &people), 1);
-    }
-}

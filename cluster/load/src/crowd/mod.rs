@@ -13,7 +13,7 @@ pub mod check;
 pub mod http;
 pub mod order;
 pub mod person;
-pub(crate) mod run;
+pub mod run;
 
 use serde::{Deserialize, Serialize};
 

@@ -8,19 +8,19 @@ use futures_util::future::join_all;
 use nix::sys::resource::{Resource, getrlimit, setrlimit};
 use reqwest::Method;
 use rowlock_client::types::EventId;
+use rowlock_cluster_admin::token::{self, Role};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::context::state::{self, Running};
+use rowlock_cluster_base::error::{Usage, usage};
 use serde::Serialize;
 use serde_json::{Value, json};
 use tokio::process::{Child, Command};
 
-use crate::admin::token::{self, Role};
-use crate::context::Context;
-use crate::context::state::{self, Running};
-use crate::error::{Usage, usage};
-use crate::load::crowd::check::{self, Wrong};
-use crate::load::crowd::http::Caller;
-use crate::load::crowd::order::{Draw, seed};
-use crate::load::crowd::{End, Part, Seen, now_ms, person, subject};
-use crate::load::workload::{cpu, setup};
+use crate::crowd::check::{self, Wrong};
+use crate::crowd::http::Caller;
+use crate::crowd::order::{Draw, seed};
+use crate::crowd::{End, Part, Seen, now_ms, person, subject};
+use crate::workload::{cpu, setup};
 
 const PEOPLE_MAX: u64 = 1_000_000;
 const SECONDS_MAX: u64 = 3_600;
@@ -55,40 +55,40 @@ pub struct Args {
     seats: u32,
     /// Task of one process of several, as JSON.
     #[arg(long, hide = true)]
-    pub(crate) part: Option<String>,
+    pub part: Option<String>,
 }
 
 /// Result of the run.
 #[derive(Clone, Debug, Serialize)]
-pub(crate) struct Summary {
-    pub(crate) people: u64,
-    pub(crate) api_servers: usize,
+pub struct Summary {
+    pub people: u64,
+    pub api_servers: usize,
     /// People who entered, and those of them who were let in.
-    pub(crate) entered: u64,
-    pub(crate) admitted: u64,
-    pub(crate) bought: u64,
-    pub(crate) gave_back: u64,
-    pub(crate) gave_up: u64,
-    pub(crate) on_waitlist: u64,
-    pub(crate) waiting: u64,
-    pub(crate) failed: u64,
+    pub entered: u64,
+    pub admitted: u64,
+    pub bought: u64,
+    pub gave_back: u64,
+    pub gave_up: u64,
+    pub on_waitlist: u64,
+    pub waiting: u64,
+    pub failed: u64,
     /// Time from the request to enter until its answer.
-    pub(crate) enter_p50_ms: u64,
-    pub(crate) enter_p99_ms: u64,
+    pub enter_p50_ms: u64,
+    pub enter_p99_ms: u64,
     /// Time from a person's admission until their page shows it.
-    pub(crate) heard_p50_ms: u64,
-    pub(crate) heard_p99_ms: u64,
+    pub heard_p50_ms: u64,
+    pub heard_p99_ms: u64,
     /// Messages to each person.
     pub(crate) messages_each: f64,
     /// Memory of the API servers for each open page.
-    pub(crate) page_kib: f64,
+    pub page_kib: f64,
     /// Processors that were busy, first while people arrived, then while they were let in.
-    pub(crate) nodes_cpu: [f64; 2],
-    pub(crate) apis_cpu: [f64; 2],
+    pub nodes_cpu: [f64; 2],
+    pub apis_cpu: [f64; 2],
     /// People who tried to buy before their turn, and were refused.
-    pub(crate) stopped: u64,
+    pub stopped: u64,
     #[serde(flatten)]
-    pub(crate) wrong: Wrong,
+    pub wrong: Wrong,
 }
 
 fn playground(context: &Context) -> anyhow::Result<(Running, token::TokenKey)> {
@@ -106,7 +106,7 @@ fn playground(context: &Context) -> anyhow::Result<(Running, token::TokenKey)> {
 
 /// Runs a crowd, and returns whether the room kept its rules. `show` gets the summary before the event's sale is
 /// ended, which may fail.
-pub(crate) async fn run(
+pub async fn run(
     args: &Args,
     context: &Context,
     show: impl FnOnce(&Summary) -> anyhow::Result<()>,
@@ -197,7 +197,7 @@ fn caller(
     until_ms: u64,
 ) -> anyhow::Result<Caller> {
     let api = running.apis.get(number).context("there is no API server")?;
-    let http = crate::socket::http().build()?;
+    let http = rowlock_cluster_base::socket::http().build()?;
     Ok(Caller { http, base: format!("http://{}/api/v1", api.http), token, until_ms })
 }
 
@@ -303,11 +303,11 @@ async fn collect(children: Vec<Child>) -> anyhow::Result<Vec<Seen>> {
 }
 
 /// Runs the people of one process, and returns their observations.
-pub(crate) async fn people(part: &Part, context: &Context) -> anyhow::Result<Vec<Seen>> {
+pub async fn people(part: &Part, context: &Context) -> anyhow::Result<Vec<Seen>> {
     let (_, key) = playground(context)?;
     let (_, files) = getrlimit(Resource::RLIMIT_NOFILE)?;
     setrlimit(Resource::RLIMIT_NOFILE, files, files).context("raise the limit of open files")?;
-    let http = crate::socket::http().build()?;
+    let http = rowlock_cluster_base::socket::http().build()?;
     let mut lives = Vec::new();
     for number in part.first..part.first + part.count {
         let api = &part.apis[number as usize % part.apis.len()];

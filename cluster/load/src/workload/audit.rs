@@ -81,7 +81,7 @@ fn is_live(booking: &Booking) -> bool {
     }
 }
 
-fn count_violations(bookings: &[Booking], states: &[SeatState]) -> Found {
+pub fn count_violations(bookings: &[Booking], states: &[SeatState]) -> Found {
     let mut found = Found::default();
     let mut owners: Vec<Vec<BookingState>> = vec![Vec::new(); states.len()];
     for booking in bookings.iter().filter(|booking| is_live(booking)) {
@@ -106,45 +106,4 @@ fn count_violations(bookings: &[Booking], states: &[SeatState]) -> Found {
         found.mismatches += u64::from(!fits);
     }
     found
-}
-
-#[cfg(test)]
-mod tests {
-    use rowlock_client::types::{BookingExtras, UserId};
-
-    use super::*;
-
-    fn booking(seats: &[u32], state: BookingState) -> Booking {
-        Booking {
-            id: BookingId(1),
-            event: EventId(1),
-            user: UserId(1),
-            state,
-            seats: seats.to_vec(),
-            prices: vec![1; seats.len()],
-            total: 0,
-            currency: "USD".to_owned(),
-            created_ms: 0,
-            expires_ms: 0,
-            payment_deadline_ms: 0,
-            attempt: 0,
-            intent: String::new(),
-            confirmed_ms: 0,
-            decline_reason: String::new(),
-            extras: BookingExtras::default(),
-        }
-    }
-
-    #[test]
-    fn a_seat_sold_twice_is_found() {
-        use BookingState::{Confirmed, Held, Released};
-        use SeatState::{Available, Sold};
-        let clean = [booking(&[0, 1], Confirmed), booking(&[1, 2], Released)];
-        assert_eq!(count_violations(&clean, &[Sold, Sold, Available]), Found::default());
-        let twice = [booking(&[0, 1], Confirmed), booking(&[1, 2], Held)];
-        let found = count_violations(&twice, &[Sold, Sold, SeatState::Held]);
-        assert_eq!((found.double_sales, found.mismatches), (1, 1));
-        let free = count_violations(&[booking(&[0], Confirmed)], &[Available]);
-        assert_eq!((free.double_sales, free.mismatches), (0, 1));
-    }
 }

@@ -1,8 +1,8 @@
 //! Warns when a workload measures programs that are not optimised.
 
-use crate::admin;
-use crate::context::Context;
-use crate::version::BUILD;
+use rowlock_cluster_admin as admin;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::version::BUILD;
 
 /// Names the nodes that are development builds, and `rowctl` if it is one: a slow load generator lowers the figures too.
 pub(super) async fn warn_of_development_builds(context: &Context) -> anyhow::Result<()> {

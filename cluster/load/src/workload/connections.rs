@@ -21,7 +21,7 @@ const ANSWER_BYTES_MAX: usize = 1 << 20;
 const NO_CONTENT: u16 = 204;
 
 #[derive(Debug, thiserror::Error)]
-pub(super) enum Error {
+pub enum Error {
     #[error("connect to the API server")]
     Unsent(#[source] std::io::Error),
     /// The request may have been carried out.
@@ -30,15 +30,15 @@ pub(super) enum Error {
 }
 
 #[derive(Debug)]
-pub(super) struct Answer {
-    pub(super) status: u16,
+pub struct Answer {
+    pub status: u16,
     bytes: Vec<u8>,
     head_bytes: usize,
-    is_last: bool,
+    pub is_last: bool,
 }
 
 impl Answer {
-    pub(super) fn body(&self) -> &[u8] {
+    pub fn body(&self) -> &[u8] {
         &self.bytes[self.head_bytes..]
     }
 }
@@ -56,7 +56,7 @@ impl Connections {
     }
 
     /// Sends a whole request, head and body, and returns its answer.
-    pub(super) async fn send(&self, request: &str) -> Result<Answer, Error> {
+    pub async fn send(&self, request: &str) -> Result<Answer, Error> {
         let exchange = async {
             let mut stream = match self.take_idle() {
                 Some(stream) => stream,
@@ -86,7 +86,7 @@ impl Connections {
         std::iter::from_fn(|| self.lock_idle().pop()).find(is_open)
     }
 
-    fn lock_idle(&self) -> MutexGuard<'_, Vec<TcpStream>> {
+    pub fn lock_idle(&self) -> MutexGuard<'_, Vec<TcpStream>> {
         self.idle.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -104,7 +104,7 @@ async fn exchange(stream: &mut TcpStream, request: &str) -> anyhow::Result<Answe
 }
 
 /// Takes the answer out of `bytes` once it is complete.
-fn take_answer(bytes: &mut Vec<u8>) -> anyhow::Result<Option<Answer>> {
+pub fn take_answer(bytes: &mut Vec<u8>) -> anyhow::Result<Option<Answer>> {
     let mut headers = [httparse::EMPTY_HEADER; HEADERS_MAX];
     let mut head = httparse::Response::new(&mut headers);
     let httparse::Status::Complete(head_bytes) = head.parse(bytes)? else { return Ok(None) };
@@ -120,53 +120,4 @@ fn take_answer(bytes: &mut Vec<u8>) -> anyhow::Result<Option<Answer>> {
     let is_last = header("connection").is_some_and(|it| it.eq_ignore_ascii_case(b"close"));
     let is_complete = bytes.len() - head_bytes >= body_bytes;
     Ok(is_complete.then(|| Answer { status, bytes: std::mem::take(bytes), head_bytes, is_last }))
-}
-
-#[cfg(test)]
-mod tests {
-    use tokio::net::TcpListener;
-
-    use super::*;
-
-    const CREATED: &str = "HTTP/1.1 201 Created\r\nContent-Length: 2\r\n\r\n{}";
-
-    #[test]
-    fn answer_is_taken_only_when_it_is_complete() {
-        let take = |text: &str| take_answer(&mut text.as_bytes().to_vec());
-        for end in 0..CREATED.len() {
-            assert!(take(&CREATED[..end]).unwrap().is_none(), "{end}");
-        }
-        let answer = take(CREATED).unwrap().unwrap();
-        assert_eq!((answer.status, answer.body(), answer.is_last), (201, &b"{}"[..], false));
-        let last = take("HTTP/1.1 204 No Content\r\nconnection: close\r\n\r\n").unwrap().unwrap();
-        assert!(last.is_last && last.body().is_empty());
-        assert!(take("HTTP/1.1 200 OK\r\ntransfer-encoding: chunked\r\n\r\n").is_err());
-        assert!(take("nonsense\r\n\r\n").is_err());
-    }
-
-    #[tokio::test]
-    async fn connection_is_reused_until_the_server_closes_it() {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let server = Connections::new(listener.local_addr().unwrap().to_string());
-        // Accepts one connection, reads a request for each of `answers`, and closes it.
-        let serve = async |answers: &[&str]| {
-            let (mut stream, _) = listener.accept().await.unwrap();
-            for answer in answers {
-                stream.read_u8().await.unwrap();
-                stream.write_all(answer.as_bytes()).await.unwrap();
-            }
-        };
-        tokio::join!(serve(&[CREATED, CREATED]), async {
-            for _ in 0..2 {
-                assert_eq!(server.send("x").await.unwrap().status, 201);
-            }
-        });
-        let closed = server.lock_idle().pop().unwrap();
-        closed.peek(&mut [0]).await.unwrap();
-        server.lock_idle().push(closed);
-        let cut_off = [&CREATED[..20]];
-        let ((), sent) = tokio::join!(serve(&cut_off), server.send("x"));
-        assert!(matches!(sent, Err(Error::Unanswered(_))));
-        assert!(server.lock_idle().is_empty());
-    }
 }

@@ -38,7 +38,7 @@ pub struct Cost {
 #[derive(Clone, Debug)]
 pub struct Meter {
     pids: Vec<u32>,
-    used: Duration,
+    pub used: Duration,
     used_by_generator: Duration,
     /// Most CPU time that the servers use in a step without requests.
     at_rest: Duration,
@@ -55,9 +55,10 @@ struct Waited {
 }
 
 /// A process as `/proc` shows it.
-struct Process {
-    parent: u32,
-    used: Duration,
+#[derive(Debug)]
+pub struct Process {
+    pub parent: u32,
+    pub used: Duration,
 }
 
 impl Meter {
@@ -117,7 +118,7 @@ pub(crate) fn memory_kib(pid: u32) -> io::Result<u64> {
 }
 
 /// CPU time of these processes and their descendants so far, those that have ended included.
-pub(crate) fn used_by(pids: &[u32]) -> io::Result<Duration> {
+pub fn used_by(pids: &[u32]) -> io::Result<Duration> {
     let mut all: BTreeMap<u32, Process> = BTreeMap::new();
     for entry in fs::read_dir("/proc")? {
         let Some(pid) = entry?.file_name().to_str().and_then(|name| name.parse().ok()) else {
@@ -139,7 +140,7 @@ pub(crate) fn used_by(pids: &[u32]) -> io::Result<Duration> {
 }
 
 /// Reads a line of `/proc/PID/stat`.
-fn process(stat: &str) -> Option<Process> {
+pub fn process(stat: &str) -> Option<Process> {
     // The name stands in brackets and may hold anything.
     let (_, rest) = stat.rsplit_once(')')?;
     let fields: Vec<&str> = rest.split_ascii_whitespace().collect();
@@ -147,27 +148,4 @@ fn process(stat: &str) -> Option<Process> {
     let ticks =
         fields.get(11..15)?.iter().map(|ticks| ticks.parse::<u32>().ok()).sum::<Option<u32>>()?;
     Some(Process { parent: fields.get(1)?.parse().ok()?, used: TICK * ticks })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn work_of_a_process_is_counted_with_that_of_its_children() {
-        let line = "7 (a (b) c) S 3 7 7 0 -1 4 9 9 0 0 1 20 300 4000 20 0 5 0 99 0";
-        let process = process(line).unwrap();
-        assert_eq!((process.parent, process.used), (3, Duration::from_millis(43_210)));
-
-        let this = [std::process::id()];
-        let before = used_by(&this).unwrap();
-        while used_by(&this).unwrap() == before {}
-    }
-
-    #[test]
-    fn a_server_that_has_ended_is_named() {
-        // Larger than any process id.
-        let error = used_by(&[u32::MAX]).unwrap_err().to_string();
-        assert!(error.contains(&u32::MAX.to_string()), "{error}");
-    }
 }

@@ -8,19 +8,19 @@ use anyhow::Context as _;
 use hdrhistogram::Histogram;
 use rowlock_client::Client;
 use rowlock_client::types::EventId;
+use rowlock_cluster_admin::token;
+use rowlock_cluster_base::context::{Context, state};
+use rowlock_cluster_base::error::{Usage, usage};
+use rowlock_cluster_base::signals::Signals;
 
-use crate::admin::token;
-use crate::context::{Context, state};
-use crate::error::{Usage, usage};
-use crate::load::workload::connections::Connections;
-use crate::load::workload::cpu::{Cost, Meter};
-use crate::load::workload::ending::{self, Ending, Ends};
-use crate::load::workload::path::Caller;
-use crate::load::workload::run::{self, After, Seen, Shared, Source};
-use crate::load::workload::schedule::Schedule;
-use crate::load::workload::seats::{Cursor, InTurn, SeatOrder};
-use crate::load::workload::{Kind, Open, Summary, Via, audit, purchase, setup};
-use crate::signals::Signals;
+use crate::workload::connections::Connections;
+use crate::workload::cpu::{Cost, Meter};
+use crate::workload::ending::{self, Ending, Ends};
+use crate::workload::path::Caller;
+use crate::workload::run::{self, After, Seen, Shared, Source};
+use crate::workload::schedule::Schedule;
+use crate::workload::seats::{Cursor, InTurn, SeatOrder};
+use crate::workload::{Kind, Open, Summary, Via, audit, purchase, setup};
 
 const ONSALE_SEATS: u32 = 20_000;
 /// Largest number of on-sale events that can be sold out in a second.
@@ -44,7 +44,7 @@ const END_WAIT_AFTER_FAILURE: Duration = Duration::from_secs(3);
 pub struct Args {
     /// The load to generate.
     #[arg(value_enum)]
-    pub(crate) kind: Kind,
+    pub kind: Kind,
     /// Number of concurrent clients [default: 64, with --rate 10000; purchase: 16, with --rate all].
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=CLIENTS_MAX))]
     pub(super) clients: Option<u64>,
@@ -83,7 +83,7 @@ pub struct Args {
 
 impl Args {
     /// Refuses flags that belong to another kind of load.
-    pub(crate) fn check(&self) -> anyhow::Result<()> {
+    pub fn check(&self) -> anyhow::Result<()> {
         if self.release && self.kind != Kind::Hotseats {
             usage!("--release applies only to the hotseats workload");
         }
@@ -110,7 +110,7 @@ impl Args {
 
 /// Runs a workload, and returns whether the cluster kept its guarantees. `confirm` is called before a cluster that is
 /// not a playground is loaded. `show` gets the summary before the sale is ended, which may take long.
-pub(crate) async fn run(
+pub async fn run(
     args: &Args,
     context: &Context,
     confirm: impl FnOnce() -> anyhow::Result<()>,

@@ -12,7 +12,7 @@ mod builds;
 pub mod connections;
 pub mod cpu;
 pub mod ending;
-pub(crate) mod measure;
+pub mod measure;
 pub mod path;
 pub mod purchase;
 pub mod run;

@@ -7,11 +7,11 @@ use rowlock_client::types::{
     Best, Booking, BookingId, Cart, Confirmed, ErrorCode, EventId, SeatId, UserId,
 };
 use rowlock_client::{Client, Error, key, subject};
+use rowlock_cluster_admin::token::{Role, TokenKey};
 use serde::Deserialize;
 use serde_json::json;
 
 use super::connections::{self, Answer, Connections};
-use crate::admin::token::{Role, TokenKey};
 
 /// The sandbox's test card that always works.
 const PAYMENT_METHOD: &str = "pm_card_visa";
@@ -223,7 +223,7 @@ fn http_held(event: EventId, answer: Result<Answer, connections::Error>) -> Held
 }
 
 /// Returns `None` if the answer does not tell the outcome.
-fn read_held(event: EventId, status: u16, body: &[u8]) -> Option<Held> {
+pub fn read_held(event: EventId, status: u16, body: &[u8]) -> Option<Held> {
     // The text is validated once, or the parser would validate each string.
     let body = str::from_utf8(body).ok()?;
     if status == 201 {
@@ -249,27 +249,4 @@ fn won(event: EventId, reply: &BookingReply<'_>) -> Option<Won> {
     let total = (reply.total_amount * 100.0).round() as u64;
     let seats = reply.seats.iter().map(|seat| seat_index(event, seat.id)).collect::<Option<_>>()?;
     Some(Won { booking: reply.booking_id.parse().ok()?, total, seats })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn http_answers_give_the_outcome_of_a_hold() {
-        let (event, booking) = (EventId(1), BookingId(2));
-        let seat = SeatId::new(event, 7).to_string();
-        let read =
-            |status, body: serde_json::Value| read_held(event, status, body.to_string().as_bytes());
-        let granted = json!({"bookingId": booking.to_string(), "totalAmount": 80.1,
-            "seats": [{"id": seat, "row": "A"}]});
-        let won = Won { booking, total: 8_010, seats: vec![7] };
-        assert_eq!(read(201, granted), Some(Held::Yes(won)));
-        assert_eq!(read(201, json!({})), None);
-        assert_eq!(read(409, json!({"seatIds": [seat]})), Some(Held::No(vec![7])));
-        assert_eq!(read(429, json!({"code": "rate-limited"})), Some(Held::No(Vec::new())));
-        assert_eq!(read(503, json!({"code": "overloaded"})), Some(Held::Unavailable));
-        assert_eq!(read(503, json!({"code": ErrorCode::UnknownOutcome.as_str()})), None);
-        assert_eq!(read(500, json!({})), None);
-    }
 }

@@ -5,8 +5,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
 use rowlock_client::types::{EventId, EventSpec, Venue};
 use rowlock_client::{Client, key, load_test, subject};
-
-use crate::import::hall;
+use rowlock_cluster_import::hall;
 
 /// Events that are made at once.
 const IN_FLIGHT_MAX: usize = 32;

@@ -2,11 +2,11 @@
 
 use std::path::PathBuf;
 
+use rowlock_cluster_backup::lineage;
+use rowlock_cluster_base::context::Context;
 use serde::Serialize;
 
-use crate::backup::lineage;
 use crate::cmd::output::Output;
-use crate::context::Context;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {

@@ -3,13 +3,14 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
-use crate::backup::api_files;
-use crate::backup::keys::RecipientArgs;
-use crate::backup::log_archive::follow::Summary;
-use crate::backup::log_archive::service;
-use crate::backup::time::shown;
+use rowlock_cluster_backup::api_files;
+use rowlock_cluster_backup::keys::RecipientArgs;
+use rowlock_cluster_backup::log_archive::follow::Summary;
+use rowlock_cluster_backup::log_archive::service;
+use rowlock_cluster_backup::time::shown;
+use rowlock_cluster_base::context::Context;
+
 use crate::cmd::output::Output;
-use crate::context::Context;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {

@@ -2,12 +2,13 @@
 
 use std::path::PathBuf;
 
-use crate::backup::list::{Listed, list};
-use crate::backup::source::ShardEnd;
-use crate::backup::time::shown;
-use crate::backup::{lineage, mib};
+use rowlock_cluster_backup::list::{Listed, list};
+use rowlock_cluster_backup::source::ShardEnd;
+use rowlock_cluster_backup::time::shown;
+use rowlock_cluster_backup::{lineage, mib};
+use rowlock_cluster_base::table::{or_dash, row, table};
+
 use crate::cmd::output::Output;
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {

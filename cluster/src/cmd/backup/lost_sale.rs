@@ -2,12 +2,12 @@
 
 use jiff::Timestamp;
 use rowlock_client::restores::{LostSale, LostSaleState};
+use rowlock_cluster_admin::lost_sales::{List, amount};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{row, table};
 use serde_json::{Value, json};
 
-use crate::admin::lost_sales::{List, amount};
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::table::{row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 
-use crate::backup::log_archive::merge::{Merged, merge};
+use rowlock_cluster_backup::log_archive::merge::{Merged, merge};
+use rowlock_cluster_base::context::Context;
+
 use crate::cmd::output::Output;
-use crate::context::Context;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {

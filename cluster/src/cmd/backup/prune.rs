@@ -2,8 +2,9 @@
 
 use std::path::PathBuf;
 
-use crate::backup::mib;
-use crate::backup::prune::{Policy, Pruned, Summary, prune};
+use rowlock_cluster_backup::mib;
+use rowlock_cluster_backup::prune::{Policy, Pruned, Summary, prune};
+
 use crate::cmd::output::{Output, REPORTER};
 
 #[derive(Clone, Debug, clap::Args)]

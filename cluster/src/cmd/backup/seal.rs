@@ -2,12 +2,13 @@
 
 use std::path::PathBuf;
 
-use crate::backup::keys::RecipientArgs;
-use crate::backup::seal::{self, Sealed};
-use crate::backup::time::shown;
+use rowlock_cluster_backup::keys::RecipientArgs;
+use rowlock_cluster_backup::seal::{self, Sealed};
+use rowlock_cluster_backup::time::shown;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{row, table};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::table::{row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {

@@ -2,12 +2,13 @@
 
 use std::path::Path;
 
-use crate::admin::diagnosis::facts::quoted;
+use rowlock_cluster_admin::diagnosis::facts::quoted;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::signals::until_signal;
+use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_init::{self as init, Written};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::init::{self, Written};
-use crate::signals::until_signal;
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {

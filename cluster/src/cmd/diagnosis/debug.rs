@@ -2,9 +2,10 @@
 
 use std::path::PathBuf;
 
-use crate::admin::diagnosis::bundle;
+use rowlock_cluster_admin::diagnosis::bundle;
+use rowlock_cluster_base::context::Context;
+
 use crate::cmd::output::Output;
-use crate::context::Context;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

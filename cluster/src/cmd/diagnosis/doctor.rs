@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
-use crate::admin::diagnosis::facts::Facts;
-use crate::admin::diagnosis::findings::Report;
-use crate::backup::log_archive::inspect;
+use rowlock_cluster_admin::diagnosis::facts::Facts;
+use rowlock_cluster_admin::diagnosis::findings::Report;
+use rowlock_cluster_backup::log_archive::inspect;
+use rowlock_cluster_base::context::Context;
+
 use crate::cmd::output::Output;
-use crate::context::Context;
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

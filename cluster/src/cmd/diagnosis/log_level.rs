@@ -1,12 +1,12 @@
 //! `rowctl log-level`: shows and changes what running nodes log.
 
 use jiff::SignedDuration;
+use rowlock_cluster_admin::log_level::{self, Change, Node};
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{or_dash, row, table};
 use rowlock_proto::log::{Filter, SECONDS_MAX};
 
-use crate::admin::log_level::{self, Change, Node};
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::table::{or_dash, row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {

@@ -4,11 +4,12 @@ use std::io::IsTerminal as _;
 use std::ops::ControlFlow;
 use std::time::Duration;
 
-use crate::admin::diagnosis::load::Load;
-use crate::admin::diagnosis::monitor;
+use rowlock_cluster_admin::diagnosis::load::Load;
+use rowlock_cluster_admin::diagnosis::monitor;
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{or_dash, row, table};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::table::{or_dash, row, table};
 
 /// Moves the cursor home and clears the screen. The terminal needs no restoring after Ctrl-C.
 const CLEAR: &str = "\x1b[H\x1b[2J";

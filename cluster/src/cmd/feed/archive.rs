@@ -2,10 +2,11 @@
 
 use std::path::{Path, PathBuf};
 
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::table::{row, table};
+use rowlock_cluster_feeds::archive::{Archive, Checked, Followed, check, keep};
+
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::feeds::archive::{Archive, Checked, Followed, check, keep};
-use crate::table::{row, table};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {

@@ -3,11 +3,11 @@
 use std::path::PathBuf;
 use std::time::Duration;
 
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_feeds::analytics::{self, ExportSettings, Exported};
 use rowlock_location::Location;
 
 use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::feeds::analytics::{self, ExportSettings, Exported};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {

@@ -4,16 +4,17 @@ use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use crate::cmd::output::Output;
-use crate::context::Context;
-use crate::error::usage;
-use crate::feeds::publish::kafka::{Kafka, Mechanism, Topics};
-use crate::feeds::publish::{
+use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::usage;
+use rowlock_cluster_base::socket::Server;
+use rowlock_cluster_base::table::{row, table};
+use rowlock_cluster_feeds::publish::kafka::{Kafka, Mechanism, Topics};
+use rowlock_cluster_feeds::publish::{
     self, Access, Broker, DeadLetters, Failover, Login, Nats, PublishSettings, Published, Tls,
     republish, service,
 };
-use crate::socket::Server;
-use crate::table::{row, table};
+
+use crate::cmd::output::Output;
 
 /// Broker that events are sent to.
 #[derive(Clone, Debug, clap::Args)]

@@ -9,7 +9,7 @@ use clap::{Command, CommandFactory as _};
 use super::Cli;
 
 /// The top-level commands, in the order of the help.
-const HEADINGS: &[(&str, &[&str])] = &[
+pub const HEADINGS: &[(&str, &[&str])] = &[
     ("Set-up", &["playground", "cluster", "context", "cert", "keys", "token", "completion"]),
     ("Diagnosis", &["status", "doctor", "top", "verify", "log-level", "debug"]),
     ("Maintenance", &["node", "shard", "upgrade", "clock"]),
@@ -17,9 +17,9 @@ const HEADINGS: &[(&str, &[&str])] = &[
     ("Data", &["venue", "event", "order", "booking", "audit", "feed"]),
     ("Load test", &["workload", "crowd", "sizing"]),
 ];
-const GLOBAL: &str = "Global options";
+pub const GLOBAL: &str = "Global options";
 /// Paragraphs that each begin with a command's name in brackets.
-const EXAMPLES: &str = include_str!("examples.txt");
+pub const EXAMPLES: &str = include_str!("examples.txt");
 
 /// Returns the command line, for parsing, completion, the manual pages and the reference.
 pub fn command() -> Command {
@@ -52,12 +52,12 @@ fn command_list(rowctl: &Command) -> String {
 }
 
 /// Returns the name of each command that has examples, and their lines.
-fn blocks() -> impl Iterator<Item = (&'static str, &'static str)> {
+pub fn blocks() -> impl Iterator<Item = (&'static str, &'static str)> {
     EXAMPLES.split("\n\n").filter_map(|block| block.trim().strip_prefix('[')?.split_once("]\n"))
 }
 
 /// Returns a command's own examples, or else the first of each of its subcommands.
-fn examples(path: &str) -> Vec<&'static str> {
+pub fn examples(path: &str) -> Vec<&'static str> {
     if let Some((_, own)) = blocks().find(|(name, _)| *name == path) {
         return own.lines().collect();
     }
@@ -76,6 +76,3 @@ fn with_examples(command: Command, path: &str) -> Command {
         with_examples(below, path.trim_start())
     })
 }
-
-#[cfg(test)]
-mod tests;

@@ -226,7 +226,7 @@ async fn start_new(dir: &Path, http: u16) -> (Terminal, Vec<Process>, Process) {
         start_node(&flags, &dir.join(name))
     });
     let nodes = nodes.collect();
-    let old = rowlock_cluster::context::Directory::new(&dir.join("old"));
+    let old = rowlock_cluster_base::context::Directory::new(&dir.join("old"));
     let flags = format!(
         "--listen 127.0.0.1:{http} --cluster-endpoints {} --payment sandbox --rate-limit=false --mail-dir mail {}",
         addresses.join(","),

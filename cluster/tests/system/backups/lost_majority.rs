@@ -8,7 +8,7 @@ use std::time::SystemTime;
 use rowlock_client::key;
 use rowlock_client::tls::{Files, Tls};
 use rowlock_client::types::UserId;
-use rowlock_cluster::backup::Manifest;
+use rowlock_cluster_backup::Manifest;
 use rowlock_testing::{Process, eventually};
 use serde_json::Value;
 

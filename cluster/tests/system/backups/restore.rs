@@ -2,8 +2,8 @@
 
 use std::path::Path;
 
-use rowlock_cluster::admin;
-use rowlock_cluster::backup::Manifest;
+use rowlock_cluster_admin as admin;
+use rowlock_cluster_backup::Manifest;
 use rowlock_proto::v1;
 use rowlock_testing::{Output, Process, Signal};
 use tonic::Code;

@@ -109,7 +109,7 @@ async fn buy(shop: &Shop, event: &str, seat: &str) -> (Value, String) {
 
 /// Opens the link of a guest's email as a browser does, and returns the page.
 async fn open_link(server: &str, token: &str) -> String {
-    let browser = rowlock_cluster::socket::http().redirect(reqwest::redirect::Policy::none());
+    let browser = rowlock_cluster_base::socket::http().redirect(reqwest::redirect::Policy::none());
     let browser = browser.build().unwrap();
     let reply = browser.get(format!("{server}/orders/{token}")).send().await.unwrap();
     let cookies = reply.headers().get_all("set-cookie").iter();

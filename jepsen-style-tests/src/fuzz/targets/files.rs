@@ -7,7 +7,7 @@ use api_documents::tickets::{self, Payload, Signer};
 use ed25519_dalek::SigningKey;
 use rowlock_client::plan::companion::Companion;
 use rowlock_client::plan::{Plan, PlanErrors, csv, pretix};
-use rowlock_cluster::feeds::archive::valid_prefix;
+use rowlock_cluster_feeds::archive::valid_prefix;
 use rowlock_proto::seat_map::{Area, SeatMap};
 use rowlock_proto::{EventId, TicketId};
 

@@ -10,7 +10,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use rowlock_client::{Client, key};
-use rowlock_cluster::admin::integrity::{DAMAGED, DIFFER};
+use rowlock_cluster_admin::integrity::{DAMAGED, DIFFER};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, ShardId, UserId, v1};
 use tokio::process::Command;

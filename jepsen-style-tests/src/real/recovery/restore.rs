@@ -7,7 +7,7 @@ use anyhow::{Context as _, ensure};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rowlock_client::Client;
-use rowlock_cluster::backup::time;
+use rowlock_cluster_backup::time;
 use serde_json::Value;
 
 use super::markers::Markers;

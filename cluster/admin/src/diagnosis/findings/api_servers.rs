@@ -2,22 +2,22 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_base::version::BUILD;
 use rowlock_registry::Kind;
 use rowlock_registry::presence::is_running;
 use serde::Serialize;
 
 use super::{Checks, Finding, Severity};
-use crate::admin::diagnosis::facts::{Facts, quoted};
-use crate::admin::diagnosis::printable;
-use crate::admin::upgrade::earlier_api_servers;
-use crate::table::{or_dash, row, table};
-use crate::version::BUILD;
+use crate::diagnosis::facts::{Facts, quoted};
+use crate::diagnosis::printable;
+use crate::upgrade::earlier_api_servers;
 
 const KEYS_MANUAL: &str = "operate/security.md#missing-keys";
 
 /// Servers before release 0.2.0 tell neither their version nor their keys.
 #[derive(Debug, Serialize)]
-pub(super) struct ApiServer {
+pub struct ApiServer {
     name: String,
     version: Option<String>,
     running: bool,

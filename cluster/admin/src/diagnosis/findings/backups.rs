@@ -9,8 +9,8 @@ use jiff::Timestamp;
 use serde::Serialize;
 
 use super::{Checks, Finding, Severity, span};
-use crate::admin::diagnosis::facts::quoted;
-use crate::admin::diagnosis::printable;
+use crate::diagnosis::facts::quoted;
+use crate::diagnosis::printable;
 
 // These are the thresholds of the alerts on the same subjects.
 const BACKUP_AGE_S_MAX: f64 = 2.0 * 86_400.0;

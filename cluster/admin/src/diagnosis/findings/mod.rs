@@ -2,7 +2,7 @@
 //!
 //! The checks run in the order of cause and effect. A finding marks the nodes and shards that it explains, and later
 //! checks skip those: a dead node is one finding, not one for each replica, clock and move that it affects.
-//! [`nodes`] and [`shards`] have the faults that stop or endanger sales, [`placement`] and [`upkeep`] what
+//! `nodes` and `shards` have the faults that stop or endanger sales, `placement` and `upkeep` what
 //! lies ahead.
 
 mod api_servers;
@@ -12,8 +12,6 @@ mod nodes;
 mod placement;
 mod shards;
 mod stores;
-#[cfg(test)]
-pub(super) mod tests;
 mod upkeep;
 
 use std::collections::BTreeSet;
@@ -22,22 +20,22 @@ use serde::Serialize;
 
 use super::facts::Facts;
 use super::printable;
-use crate::admin::status::Status;
+use crate::status::Status;
 
 /// The result of `rowctl doctor`.
 #[derive(Debug, Serialize)]
-pub(crate) struct Report {
+pub struct Report {
     /// True if no finding is a fault.
-    pub(crate) healthy: bool,
+    pub healthy: bool,
     /// Faults before advice, and causes before their effects.
-    findings: Vec<Finding>,
-    api_servers: Vec<api_servers::ApiServer>,
+    pub findings: Vec<Finding>,
+    pub api_servers: Vec<api_servers::ApiServer>,
     backups: Vec<backups::Loss>,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
 #[serde(rename_all = "lowercase")]
-enum Severity {
+pub enum Severity {
     /// Sales are stopped, slowed or endangered.
     #[default]
     Fault,
@@ -45,24 +43,24 @@ enum Severity {
 }
 
 #[derive(Debug, Default, Serialize)]
-struct Finding {
+pub struct Finding {
     /// A stable name, for programs.
-    kind: String,
-    severity: Severity,
-    nodes: BTreeSet<u64>,
+    pub kind: String,
+    pub severity: Severity,
+    pub nodes: BTreeSet<u64>,
     shards: BTreeSet<u32>,
     what: String,
     why: String,
-    steps: Vec<Step>,
+    pub steps: Vec<Step>,
     /// Page and section, such as `docs/operate/disasters.md#a-full-disk`.
-    manual: String,
+    pub manual: String,
 }
 
 #[derive(Debug, Serialize)]
-struct Step {
+pub struct Step {
     #[serde(rename = "do")]
     action: String,
-    run: String,
+    pub run: String,
 }
 
 impl Finding {
@@ -138,7 +136,7 @@ impl Checks<'_> {
 }
 
 impl Report {
-    pub(crate) fn of(facts: &Facts) -> Self {
+    pub fn of(facts: &Facts) -> Self {
         let mut checks = Checks {
             facts,
             status: facts.status(),
@@ -186,7 +184,7 @@ impl Report {
         }
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let mut text = String::new();
         for Finding { kind, severity, what, why, steps, manual, .. } in &self.findings {
             let severity = match severity {

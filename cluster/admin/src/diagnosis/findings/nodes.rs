@@ -5,9 +5,9 @@ use std::collections::{BTreeMap, BTreeSet};
 use rowlock_proto::v1;
 
 use super::{Checks, Finding, Severity, span};
-use crate::admin::diagnosis::facts::{Round, Silence};
-use crate::admin::integrity::{FORKED, IN_DOUBT};
-use crate::admin::majority::named;
+use crate::diagnosis::facts::{Round, Silence};
+use crate::integrity::{FORKED, IN_DOUBT};
+use crate::majority::named;
 
 const UNREACHABLE: &str = "operate/monitoring.md#a-node-does-not-answer";
 const CLOCKS: &str = "operate/cluster.md#wrong-clocks";

@@ -6,7 +6,7 @@ use rowlock_proto::placement::{is_leaving, majority_zone, plan};
 use rowlock_proto::v1;
 
 use super::{Checks, Finding, Severity};
-use crate::admin::majority::{has_begun, named};
+use crate::majority::{has_begun, named};
 
 const ZONES: &str = "operate/cluster.md#zones";
 

@@ -7,11 +7,11 @@ use rowlock_proto::backup::REVISIONS_SKIPPED;
 use rowlock_proto::v1;
 
 use super::{Checks, Finding, Severity, span};
-use crate::admin::diagnosis::facts::{Round, quoted};
-use crate::admin::diagnosis::load::Load;
-use crate::admin::majority::{self, named};
-use crate::admin::members::Standing;
-use crate::admin::status::{self, Shard};
+use crate::diagnosis::facts::{Round, quoted};
+use crate::diagnosis::load::Load;
+use crate::majority::{self, named};
+use crate::members::Standing;
+use crate::status::{self, Shard};
 
 const SLOW: &str = "operate/monitoring.md#something-is-slow";
 const MOVES: &str = "operate/cluster.md#adding-and-removing-nodes";

@@ -5,8 +5,8 @@ use std::collections::BTreeSet;
 use rowlock_proto::v1;
 
 use super::{Checks, Finding, Severity};
-use crate::admin::diagnosis::facts::quoted;
-use crate::admin::integrity::{FORKED, IN_DOUBT};
+use crate::diagnosis::facts::quoted;
+use crate::integrity::{FORKED, IN_DOUBT};
 
 impl Checks<'_> {
     /// Returns the command that backs up a closed store. Running nodes supply the shards that it lacks.

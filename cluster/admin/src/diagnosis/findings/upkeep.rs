@@ -7,9 +7,9 @@ use rowlock_proto::version::ClusterVersion;
 
 use super::api_servers::unannounced;
 use super::{Checks, Finding, Severity, span};
-use crate::admin::diagnosis::metrics::Series;
-use crate::admin::majority::named;
-use crate::admin::upgrade::{Stage, Survey, earlier_api_servers};
+use crate::diagnosis::metrics::Series;
+use crate::majority::named;
+use crate::upgrade::{Stage, Survey, earlier_api_servers};
 
 const DAY_S: f64 = 86_400.0;
 // These are the thresholds of the alerts on the same subjects.

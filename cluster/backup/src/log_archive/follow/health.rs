@@ -9,7 +9,7 @@ use tokio::sync::{Mutex, Notify};
 use tokio::time::sleep;
 
 use super::Archiver;
-use crate::backup::log_archive::inspect::{Fault, Inspection, Names};
+use crate::log_archive::inspect::{Fault, Inspection, Names};
 
 const DIRECTORY_PAUSE: Duration = Duration::from_secs(2);
 /// Requests to a bucket cost money.

@@ -11,10 +11,10 @@ use rowlock_client::types::{
     ErrorCode, Event, EventId, EventState, OrganisationId, ShardId, UserId, Venue,
 };
 use rowlock_client::{CLUSTER, Error};
+use rowlock_cluster_base::reporter::Reporter;
 
 use super::{CALLS_IN_FLIGHT, Finding, PAGE, Reconciler, optional};
-use crate::backup::time;
-use crate::reporter::Reporter;
+use crate::time;
 
 // Stored keys of the API servers' attributes.
 const RUN: &str = "run";

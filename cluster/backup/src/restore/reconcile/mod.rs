@@ -36,12 +36,12 @@ use rowlock_client::attributes::{AttributePatch, Holder};
 use rowlock_client::key::request_key;
 use rowlock_client::types::{ErrorCode, Slot};
 use rowlock_client::{Answered, CLUSTER, Client, Error};
+use rowlock_cluster_admin::upgrade::{self, Survey};
+use rowlock_cluster_base::reporter::Reporter;
 use serde::Serialize;
 
-use crate::admin::upgrade::{self, Survey};
-use crate::backup::source::ShardEnd;
-use crate::backup::time;
-use crate::reporter::Reporter;
+use crate::source::ShardEnd;
+use crate::time;
 
 /// Allows for the difference between the clocks of two shards.
 const CLOCK_MARGIN_MS: u64 = 1_000;
@@ -130,8 +130,10 @@ async fn repair(
     if ends.len() == 1 {
         return Ok(());
     }
-    let reconciler =
-        Reconciler { client: crate::admin::client(endpoints.to_vec(), CALL_TIMEOUT).await?, ends };
+    let reconciler = Reconciler {
+        client: rowlock_cluster_admin::client(endpoints.to_vec(), CALL_TIMEOUT).await?,
+        ends,
+    };
     let events = reconciler.client.events().await.context("list the events")?;
     found.extend(raise_versions(endpoints, reporter).await?);
     found.extend(Box::pin(reconciler.directory(&events, reporter)).await?);

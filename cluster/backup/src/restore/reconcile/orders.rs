@@ -6,10 +6,10 @@ use rowlock_client::attributes::Holder;
 use rowlock_client::buyers::Order;
 use rowlock_client::moves::MoveState;
 use rowlock_client::types::{BookingId, BookingState, Event, OrganisationId, UserId};
+use rowlock_cluster_base::reporter::Reporter;
 
 use super::{CALLS_IN_FLIGHT, CLOCK_MARGIN_MS, Finding, PAGE, Reconciler, optional};
-use crate::backup::time;
-use crate::reporter::Reporter;
+use crate::time;
 
 // Stored keys of the API servers' attributes.
 const CUSTOMER: &str = "shop.customer";

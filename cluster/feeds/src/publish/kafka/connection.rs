@@ -21,6 +21,7 @@ use kafka_protocol::records::{
     Compression, NO_PARTITION_LEADER_EPOCH, NO_PRODUCER_EPOCH, NO_PRODUCER_ID, NO_SEQUENCE, Record,
     RecordBatchEncoder, RecordEncodeOptions, TimestampType,
 };
+use rowlock_cluster_base::socket::{Duplex, Server, Socket};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufStream};
 use tokio::time::timeout;
 
@@ -28,7 +29,6 @@ use super::super::failover::CONNECT_TIME_MAX;
 use super::super::{Access, Login};
 use super::scram::{Mechanism, Scram};
 use super::{Batch, Message};
-use crate::socket::{Duplex, Server, Socket};
 
 /// Protocol versions that Kafka supports from 2.1 to 4, as do other brokers.
 const PRODUCE: i16 = 7;

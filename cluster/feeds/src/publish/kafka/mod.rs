@@ -5,7 +5,7 @@
 //! each partition has one batch in flight, and the next one only follows when all in-sync replicas have it.
 
 mod connection;
-mod scram;
+pub mod scram;
 
 use std::collections::{BTreeMap, VecDeque};
 use std::fmt;
@@ -14,13 +14,13 @@ use std::time::Duration;
 use anyhow::{Context as _, anyhow, bail};
 use kafka_protocol::ResponseError;
 use kafka_protocol::messages::MetadataResponse;
+use rowlock_cluster_base::socket::Server;
 use tokio::time::sleep;
 
 use self::connection::Connection;
 pub use self::scram::Mechanism;
 use super::event::MEDIA_TYPE;
 use super::{Access, DeadLetter, Event, Protocol};
-use crate::socket::Server;
 
 /// Default port of Kafka.
 pub const PORT: u16 = 9092;
@@ -281,7 +281,7 @@ fn batches(
 }
 
 /// Returns the hash of a key as Kafka's Java client computes it: murmur2 without the sign.
-fn hash(key: &[u8]) -> u32 {
+pub fn hash(key: &[u8]) -> u32 {
     const M: u32 = 0x5bd1_e995;
     let len = u32::try_from(key.len()).unwrap_or(u32::MAX);
     let mut hash = 0x9747_b28c ^ len;
@@ -296,24 +296,4 @@ fn hash(key: &[u8]) -> u32 {
     }
     hash = (hash ^ (hash >> 13)).wrapping_mul(M);
     (hash ^ (hash >> 15)) & 0x7fff_ffff
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The values of Kafka's own tests.
-    #[test]
-    fn partitioning_matches_the_java_client() {
-        for (key, expected) in [
-            ("21", -973_932_308),
-            ("foobar", -790_332_482),
-            ("a-little-bit-long-string", -985_981_536),
-            ("a-little-bit-longer-string", -1_486_304_829),
-            ("lkjh234lh9fiuh90y23oiuhsafujhadof229phr9h19h89h8", -58_897_971),
-            ("abc", 479_470_107),
-        ] {
-            assert_eq!(hash(key.as_bytes()), i32::cast_unsigned(expected) & 0x7fff_ffff, "{key}");
-        }
-    }
 }

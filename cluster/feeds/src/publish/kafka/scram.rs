@@ -27,7 +27,7 @@ impl Mechanism {
         }
     }
 
-    pub(super) fn hash(self) -> Option<Hash> {
+    pub fn hash(self) -> Option<Hash> {
         match self {
             Self::Plain => None,
             Self::ScramSha256 => Some(Hash {
@@ -49,7 +49,7 @@ impl Mechanism {
 }
 
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Hash {
+pub struct Hash {
     of: fn(&[u8]) -> Vec<u8>,
     keyed: fn(&[u8], &[u8]) -> Option<Vec<u8>>,
 }
@@ -80,7 +80,7 @@ const ROUNDS: std::ops::RangeInclusive<u32> = 4_096..=1_000_000;
 
 /// One login.
 #[derive(Debug)]
-pub(super) struct Scram {
+pub struct Scram {
     hash: Hash,
     password: String,
     nonce: String,
@@ -91,19 +91,19 @@ pub(super) struct Scram {
 }
 
 impl Scram {
-    pub(super) fn new(hash: Hash, name: &str, password: &str, nonce: &str) -> Self {
+    pub fn new(hash: Hash, name: &str, password: &str, nonce: &str) -> Self {
         let name = name.replace('=', "=3D").replace(',', "=2C");
         let first = format!("n={name},r={nonce}");
         let (password, nonce) = (password.to_owned(), nonce.to_owned());
         Self { hash, password, nonce, first, expected: String::new() }
     }
 
-    pub(super) fn first(&self) -> String {
+    pub fn first(&self) -> String {
         format!("n,,{}", self.first)
     }
 
     /// Answers the server's challenge.
-    pub(super) fn proof(&mut self, challenge: &str) -> anyhow::Result<String> {
+    pub fn proof(&mut self, challenge: &str) -> anyhow::Result<String> {
         let part = |name| challenge.split(',').find_map(|part| part.strip_prefix(name));
         let (nonce, salt, rounds) = (part("r="), part("s="), part("i="));
         let nonce = nonce
@@ -127,7 +127,7 @@ impl Scram {
     }
 
     /// Refuses a server that does not know the password too.
-    pub(super) fn check(&self, response: &str) -> anyhow::Result<()> {
+    pub fn check(&self, response: &str) -> anyhow::Result<()> {
         if let Some(error) = response.strip_prefix("e=") {
             bail!("SCRAM authentication failed: {error}");
         }
@@ -135,23 +135,5 @@ impl Scram {
             true => Ok(()),
             false => bail!("the server's SCRAM signature is invalid"),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The example of RFC 7677.
-    #[test]
-    fn scram_matches_the_rfc_example() {
-        let hash = Mechanism::ScramSha256.hash().unwrap();
-        let mut scram = Scram::new(hash, "user", "pencil", "rOprNGfwEbeRWgbNEkqO");
-        assert_eq!(scram.first(), "n,,n=user,r=rOprNGfwEbeRWgbNEkqO");
-        let nonce = "r=rOprNGfwEbeRWgbNEkqO%hvYDpWUa2RaTCAfuxFIlj)hNlF$k0";
-        let proof = scram.proof(&format!("{nonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096")).unwrap();
-        assert_eq!(proof, format!("c=biws,{nonce},p=dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ="));
-        scram.check("v=6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=").unwrap();
-        assert!(scram.check("v=AAAA").is_err());
     }
 }

@@ -8,7 +8,7 @@ use reqwest::header::{ACCEPT_ENCODING, COOKIE, LOCATION, RETRY_AFTER, SET_COOKIE
 use reqwest::{Method, RequestBuilder, Response, StatusCode};
 
 /// Times that a request is repeated for an overloaded server, and the longest wait before each.
-const REPEATS_MAX: usize = 10;
+pub const REPEATS_MAX: usize = 10;
 const PAUSE_S_MAX: u64 = 5;
 
 /// Names and values, as a form sends them.
@@ -96,7 +96,7 @@ impl Browser {
 }
 
 /// Sends a request, and again whenever an overloaded server asks for that. The wait counts as its latency.
-pub(super) async fn answer_to(request: RequestBuilder) -> anyhow::Result<Response> {
+pub async fn answer_to(request: RequestBuilder) -> anyhow::Result<Response> {
     for _ in 0..REPEATS_MAX {
         let response = request.try_clone().context("copy the request")?.send().await?;
         let pause_s =
@@ -124,56 +124,9 @@ pub(super) fn attribute(html: &str, name: &str) -> Option<String> {
 }
 
 /// Returns the fields that the form with this action sends by itself: hidden ones, and those that are checked.
-pub(super) fn preset_fields(html: &str, action: &str) -> Option<Fields> {
+pub fn preset_fields(html: &str, action: &str) -> Option<Fields> {
     let (form, _) = html.split_once(&format!(" action=\"{action}\""))?.1.split_once("</form>")?;
     let inputs = form.split("<input").skip(1).filter_map(|rest| Some(rest.split_once('>')?.0));
     let preset = inputs.filter(|it| it.contains(" type=\"hidden\"") || it.ends_with(" checked"));
     preset.map(|input| attribute(input, "name").zip(attribute(input, "value"))).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use std::io::{BufRead as _, BufReader, Write as _};
-    use std::net::TcpListener;
-
-    use super::*;
-
-    /// Returns the status that a request ends with, if the server gives these answers in turn.
-    async fn status_after(answers: Vec<&'static str>) -> u16 {
-        let listener = TcpListener::bind("127.0.0.1:0").unwrap();
-        let address = listener.local_addr().unwrap();
-        std::thread::spawn(move || {
-            for answer in answers {
-                let (mut stream, _) = listener.accept().unwrap();
-                BufReader::new(&stream).lines().find(|line| line.as_ref().unwrap().is_empty());
-                write!(
-                    stream,
-                    "HTTP/1.1 {answer}\r\nConnection: close\r\nContent-Length: 0\r\n\r\n"
-                )
-                .unwrap();
-            }
-        });
-        let http = crate::socket::http().build().unwrap();
-        answer_to(http.get(format!("http://{address}/"))).await.unwrap().status().as_u16()
-    }
-
-    #[tokio::test]
-    async fn request_is_repeated_while_an_overloaded_server_asks_for_it() {
-        const OVERLOADED: &str = "503 Busy\r\nRetry-After: 0";
-        assert_eq!(status_after(vec![OVERLOADED, OVERLOADED, "200 OK"]).await, 200);
-        assert_eq!(status_after(vec!["503 Broken", "200 OK"]).await, 503);
-        let for_ever = [vec![OVERLOADED; REPEATS_MAX + 1], vec!["200 OK"]].concat();
-        assert_eq!(status_after(for_ever).await, 503);
-    }
-
-    #[test]
-    fn preset_fields_are_the_hidden_and_checked_ones_of_one_form() {
-        let html = r#"<form action="/a"><input type="hidden" name="other" value="1"></form>
-            <form action="/pay"><input type="hidden" name="token" value="a&amp;lt;&quot;"><input name="email">
-            <input type="radio" name="method" value="visa" checked><input type="radio" name="method" value="x"></form>"#;
-        let expected = [("token", "a&lt;\""), ("method", "visa")];
-        let expected = expected.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        assert_eq!(preset_fields(html, "/pay").unwrap(), expected);
-        assert_eq!(preset_fields(html, "/hold"), None);
-    }
 }

@@ -5,7 +5,7 @@ use std::ops::Add;
 use anyhow::Context as _;
 use serde::Serialize;
 
-use crate::load::workload::cpu::{Meter, used_by};
+use crate::workload::cpu::{Meter, used_by};
 
 /// Sums over all servers, or their share for one purchase.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Serialize)]
@@ -96,18 +96,7 @@ impl Servers {
 }
 
 /// Adds up a metric over all its labels.
-fn sum_of(metrics: &str, name: &str) -> f64 {
+pub fn sum_of(metrics: &str, name: &str) -> f64 {
     let series = metrics.lines().filter_map(|line| line.strip_prefix(name)?.strip_prefix('{'));
     series.filter_map(|rest| rest.rsplit_once(' ')?.1.parse::<f64>().ok()).sum()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn metric_is_summed_over_its_labels_without_those_of_longer_names() {
-        let text = "# TYPE a counter\na{shard=\"0\"} 3\na{shard=\"1\"} 4\na_b{shard=\"0\"} 100\n";
-        assert_eq!(sum_of(text, "a").to_string(), "7");
-    }
 }

@@ -5,9 +5,9 @@
 //!
 //! Invariant: it uses only pages, routes and metrics that the previous release has too.
 
-mod browser;
+pub mod browser;
 mod buyer;
-mod cost;
+pub mod cost;
 mod inbox;
 mod refunds;
 
@@ -18,6 +18,11 @@ use clap::ValueEnum as _;
 use futures_util::{StreamExt as _, stream};
 use rowlock_client::types::EventId;
 use rowlock_client::{Client, key};
+use rowlock_cluster_admin::token::{self, Role};
+use rowlock_cluster_base::context::{Context, state};
+use rowlock_cluster_base::error::{Usage, usage};
+use rowlock_cluster_base::signals::Signals;
+use rowlock_cluster_import::hall::LOAD_SEATS_MAX;
 use serde::Serialize;
 use tokio::time::Instant;
 
@@ -28,11 +33,6 @@ pub use self::cost::Cost;
 use self::cost::Servers;
 use self::inbox::Inbox;
 use super::{Kind, audit, measure, setup};
-use crate::admin::token::{self, Role};
-use crate::context::{Context, state};
-use crate::error::{Usage, usage};
-use crate::import::hall::LOAD_SEATS_MAX;
-use crate::signals::Signals;
 
 const PURCHASES_DEFAULT: u32 = 400;
 const PURCHASES_MAX: u32 = 100_000;
@@ -97,7 +97,7 @@ pub struct StepCost {
 }
 
 /// Runs the workload, and returns whether every purchase was completed and kept.
-pub(crate) async fn run(
+pub async fn run(
     args: &measure::Args,
     context: &Context,
     show: impl FnOnce(&Summary) -> anyhow::Result<()>,
@@ -123,7 +123,7 @@ pub(crate) async fn run(
     let client = context.connect().await?.with_call_timeout(REQUEST_TIME_MAX);
     super::builds::warn_of_development_builds(context).await?;
 
-    let http = crate::socket::http().redirect(reqwest::redirect::Policy::none());
+    let http = rowlock_cluster_base::socket::http().redirect(reqwest::redirect::Policy::none());
     let http = http.timeout(REQUEST_TIME_MAX).build()?;
     let inbox = match own.smtp_port {
         Some(port) => {
@@ -196,7 +196,8 @@ pub(crate) async fn run(
 async fn metrics_addresses(nodes: &[state::NodeProcess]) -> anyhow::Result<Vec<String>> {
     let mut addresses = Vec::new();
     for node in nodes {
-        let map = crate::admin::client(vec![node.grpc.clone()], REQUEST_TIME_MAX).await?.map();
+        let map =
+            rowlock_cluster_admin::client(vec![node.grpc.clone()], REQUEST_TIME_MAX).await?.map();
         let own = map.nodes.into_iter().map(|it| it.metrics_addr).find(|it| !it.is_empty());
         addresses.push(own.with_context(|| format!("node {} serves no metrics", node.id))?);
     }

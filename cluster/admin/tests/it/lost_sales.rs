@@ -1,0 +1,19 @@
+//! Tests of `src/lost_sales.rs`.
+
+use rowlock_client::restores::LostSale;
+use rowlock_client::restores::LostSaleState::{self, Open, Refunded, Refunding, Resolved};
+use rowlock_client::types::BookingId;
+use rowlock_cluster_admin::lost_sales::{find, is_due, total};
+
+#[test]
+fn refund_excludes_other_decisions_and_a_repeat_changes_nothing() {
+    let open = LostSale::open("pi_1", BookingId(7), 500, "JPY", 0);
+    let due =
+        |from| [Refunding, Resolved, Open].map(|to| is_due(&open.changed(from, "", 1), to).ok());
+    assert_eq!(due(Open), [Some(true), Some(true), Some(false)]);
+    assert_eq!(due(Resolved), [None, Some(false), Some(true)]);
+    assert_eq!([due(Refunding), due(Refunded)], [[Some(false), None, None]; 2]);
+    assert_eq!(due(LostSaleState::Booked), [None; 3]);
+    assert_eq!(total(&[&open, &open]), "1000 JPY");
+    assert!(find(&[open.clone(), open], &BookingId(7).to_string()).is_err());
+}

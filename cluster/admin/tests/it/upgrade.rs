@@ -1,0 +1,49 @@
+//! Tests of `src/upgrade.rs`.
+
+use rowlock_cluster_admin::upgrade::{Stage, Survey};
+use rowlock_proto::v1;
+
+/// Supported version, required version, and the versions of shards 0 and 1. All are 0 on a node of `ea85dc10`.
+type Reported = Option<(u32, u32, [u32; 2])>;
+
+fn survey(nodes: [Reported; 2]) -> Survey {
+    let shard = |shard| v1::ShardEntry { shard, ..v1::ShardEntry::default() };
+    let node = |node| v1::NodeEntry { node, ..v1::NodeEntry::default() };
+    let (nodes_of_map, shards) = ([1, 2].map(node).to_vec(), [0, 1].map(shard).to_vec());
+    let map = v1::ClusterMap { nodes: nodes_of_map, shards, ..v1::ClusterMap::default() };
+    let replica = |(shard, cluster_version)| v1::ReplicaStatus {
+        shard,
+        cluster_version,
+        ..v1::ReplicaStatus::default()
+    };
+    let status = |(max, required, shards): (u32, u32, [u32; 2])| v1::StatusReply {
+        cluster_version_max: max,
+        cluster_version_required: required,
+        replicas: (0..).zip(shards).map(replica).collect(),
+        ..v1::StatusReply::default()
+    };
+    Survey::of(&map, &(1..).zip(nodes.map(|node| node.map(status))).collect())
+}
+
+#[test]
+fn stage_and_obstacles_follow_from_the_nodes_reports() {
+    let (old, new) = (Some((0, 0, [0, 0])), Some((4, 1, [1, 1])));
+    let (previous, upgraded) = (Some((3, 3, [3, 3])), Some((4, 3, [3, 3])));
+    for (nodes, stage, can_go_back, obstacle) in [
+        ([old, old], Stage::Upgrading, true, "node 1 runs a program that supports only"),
+        ([new, old], Stage::Upgrading, true, "node 2 runs a program that supports only"),
+        ([new, None], Stage::Upgrading, false, "node 2 does not answer"),
+        ([None, None], Stage::Unknown, false, "node 1 does not answer"),
+        ([new, new], Stage::Ready, true, ""),
+        ([new, Some((4, 4, [1, 1]))], Stage::Finalizing, false, ""),
+        ([old, Some((4, 4, [4, 1]))], Stage::Finalizing, false, "node 1 runs a program"),
+        ([new, Some((4, 4, [4, 4]))], Stage::Finalized, false, ""),
+        ([upgraded, previous], Stage::Upgrading, true, "node 2 runs a program"),
+        ([upgraded, upgraded], Stage::Ready, true, ""),
+    ] {
+        let survey = survey(nodes);
+        assert_eq!((survey.stage, survey.can_go_back), (stage, can_go_back), "{nodes:?}");
+        let first = survey.obstacles.first().map_or("", String::as_str);
+        assert!(first.starts_with(obstacle) && first.is_empty() == obstacle.is_empty(), "{first}");
+    }
+}

@@ -1,0 +1,37 @@
+//! Tests of `src/keys.rs`.
+
+use std::path::Path;
+
+use rowlock_cluster_backup::keys::{Identities, RecipientArgs, Recipients, generate};
+
+#[test]
+fn only_a_recipient_decrypts() {
+    let dir = tempfile::tempdir().unwrap();
+    let files = ["a", "b", "c"].map(|name| dir.path().join(name));
+    let made = files.each_ref().map(|file| generate(file).unwrap());
+    assert!(generate(&files[0]).unwrap_err().to_string().contains("never overwritten"));
+    let read = |recipient| Recipients::read(&RecipientArgs { recipient });
+    let recipients = read(vec![made[0].0.display().to_string(), made[1].1.clone()]).unwrap();
+
+    // Longer than one chunk of age.
+    let plain = b"a buyer's name ".repeat(5_000);
+    let mut encoder = recipients.encoder().unwrap();
+    let mut stored: Vec<u8> =
+        plain.chunks(7_000).flat_map(|piece| encoder.push(piece).unwrap()).collect();
+    stored.extend(encoder.finish().unwrap());
+    assert!(!stored.windows(5).any(|it| it == b"buyer"));
+
+    let decrypted = |file: Option<&Path>, stored: &[u8]| {
+        let mut plain = Vec::new();
+        let done = Identities::read(file).unwrap().decrypt("f.age", stored, &mut plain);
+        done.map(|()| plain).map_err(|error| error.to_string())
+    };
+    assert_eq!(decrypted(Some(&files[0]), &stored).unwrap(), plain);
+    assert_eq!(decrypted(Some(&files[1]), &stored).unwrap(), plain);
+    assert!(decrypted(Some(&files[2]), &stored).unwrap_err().starts_with("wrong key"));
+    assert!(decrypted(None, &stored).unwrap_err().contains("--identity"));
+    assert!(decrypted(Some(&files[0]), &stored[..stored.len() - 1]).is_err());
+
+    let secret = read(vec![files[0].display().to_string()]).unwrap_err().to_string();
+    assert!(secret.contains("not the secret one"), "{secret}");
+}

@@ -1,0 +1,4 @@
+//! Tests of `src/log_archive`.
+
+mod inspect;
+mod pending;

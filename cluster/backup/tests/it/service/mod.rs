@@ -1,0 +1,4 @@
+//! Tests of `src/service`.
+
+mod schedule;
+mod tasks;

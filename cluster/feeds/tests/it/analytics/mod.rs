@@ -1,0 +1,5 @@
+//! Tests of `src/analytics`.
+
+mod journal;
+mod steps;
+mod table;

@@ -1,0 +1,4 @@
+//! Tests of `src/crowd`.
+
+mod check;
+mod order;

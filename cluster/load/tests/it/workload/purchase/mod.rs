@@ -1,0 +1,4 @@
+//! Tests of `src/workload/purchase`.
+
+mod browser;
+mod cost;

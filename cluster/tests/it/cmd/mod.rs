@@ -1,0 +1,7 @@
+//! Tests of `src/cmd`.
+
+mod clock;
+#[path = "../../../admin/tests/it/fixture.rs"]
+mod fixture;
+mod help;
+mod node;

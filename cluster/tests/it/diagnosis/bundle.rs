@@ -1,0 +1,36 @@
+//! Tests of `admin/src/diagnosis/bundle.rs`.
+
+use rowlock_cluster_admin::diagnosis::bundle::{Bundle, redact};
+use rowlock_cluster_admin::diagnosis::facts::{Facts, Silence, Target};
+use rowlock_cluster_admin::diagnosis::metrics::Metrics;
+use rowlock_proto::v1;
+use rowlock_tls::Expiry;
+
+use crate::diagnosis::findings::{both, healthy};
+
+#[test]
+fn free_text_of_a_sick_cluster_stays_out() {
+    let mut facts = healthy();
+    let expired = Expiry { own_unix_s: 1, ca_unix_s: u64::MAX };
+    facts.target = Target {
+        playground: Some("/home/zelda".to_owned()),
+        flags: " --data /home/zelda".to_owned(),
+        certificate: Some(("operator zelda".to_owned(), expired)),
+    };
+    both(&mut facts, 1, |node| {
+        node.status.replicas[0].fault = "group is halted at entry 7: zelda".to_owned();
+        node.status.replicas[1].fault = "raft failed at zelda".to_owned();
+        node.status.alarms =
+            vec![v1::Alarm { kind: "new".into(), detail: "zelda".into(), shard: None }];
+        node.metrics = Metrics::parse("rowlock_log_archive_broken{location=\"s3://zelda\"} 1");
+    });
+    let text = |facts: &Facts| {
+        let bundle = Bundle::of(facts, vec![(1, Err(Silence::Old))]).unwrap();
+        assert_eq!(bundle.missing, ["log and settings of node 1: its version lacks this call"]);
+        bundle.files.into_values().collect::<String>()
+    };
+    assert!(text(&facts).matches("zelda").count() > 5);
+    redact(&mut facts);
+    let text = text(&facts);
+    assert!(!text.contains("zelda") && text.contains("halted at entry 7"), "{text}");
+}
