@@ -115,12 +115,12 @@
 //! - A node that can't trust its disk stops; it never answers.
 
 pub mod backup;
-mod base;
+pub mod base;
 pub mod group;
-mod grpc;
-mod health;
-mod membership;
-mod monitoring;
+pub mod grpc;
+pub mod health;
+pub mod membership;
+pub mod monitoring;
 pub mod net;
 pub mod run;
 

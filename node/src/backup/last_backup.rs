@@ -7,13 +7,13 @@ use std::path::Path;
 const FILE: &str = "last-backup";
 
 /// Returns the time in milliseconds since 1970; 0 if there was no backup.
-pub(crate) fn read(data: &Path) -> u64 {
+pub fn read(data: &Path) -> u64 {
     let text = std::fs::read_to_string(data.join(FILE));
     text.ok().and_then(|text| text.trim().parse().ok()).unwrap_or(0)
 }
 
 /// Records a backup. One that is older than the last changes nothing.
-pub(crate) fn write(data: &Path, began_ms: u64) -> std::io::Result<()> {
+pub fn write(data: &Path, began_ms: u64) -> std::io::Result<()> {
     if began_ms == 0 {
         return Err(ErrorKind::InvalidInput.into());
     }
@@ -23,20 +23,4 @@ pub(crate) fn write(data: &Path, began_ms: u64) -> std::io::Result<()> {
     let temporary = data.join(FILE).with_extension("new");
     std::fs::write(&temporary, format!("{began_ms}\n"))?;
     std::fs::rename(temporary, data.join(FILE))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn older_backup_does_not_replace_a_newer_one() {
-        let dir = tempfile::tempdir().unwrap();
-        assert_eq!(read(dir.path()), 0);
-        for (written, known) in [(7, 7), (5, 7), (9, 9)] {
-            write(dir.path(), written).unwrap();
-            assert_eq!(read(dir.path()), known);
-        }
-        assert!(write(dir.path(), 0).is_err());
-    }
 }

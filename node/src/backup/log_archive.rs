@@ -18,29 +18,29 @@ pub(crate) const ARCHIVES_MAX: usize = 16;
 
 /// The last report of one archive.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
-pub(crate) struct Report {
+pub struct Report {
     /// Last archived index of each shard, by number.
-    pub(crate) archived: Vec<u64>,
-    pub(crate) covered_unix_ms: u64,
-    pub(crate) is_broken: bool,
+    pub archived: Vec<u64>,
+    pub covered_unix_ms: u64,
+    pub is_broken: bool,
     #[serde(default)]
-    pub(crate) restorable_unix_ms: Option<u64>,
+    pub restorable_unix_ms: Option<u64>,
     /// The archiver's tasks by name, each with true if it is failing.
     #[serde(default)]
-    pub(crate) tasks: BTreeMap<String, bool>,
+    pub tasks: BTreeMap<String, bool>,
 }
 
 /// Reports by location.
 pub(crate) type Reports = BTreeMap<String, Report>;
 
 /// Returns the stored reports. A file that a power cut has damaged counts as empty: archivers report again.
-pub(crate) fn read(data: &Path) -> Reports {
+pub fn read(data: &Path) -> Reports {
     let text = std::fs::read(data.join(FILE)).unwrap_or_default();
     serde_json::from_slice(&text).unwrap_or_default()
 }
 
 #[derive(Debug)]
-pub(crate) struct Archives {
+pub struct Archives {
     data: PathBuf,
     pins: Arc<Pins>,
     pub(crate) pinned_bytes_max: u64,
@@ -49,14 +49,14 @@ pub(crate) struct Archives {
 
 impl Archives {
     /// Pins the logs as they were before the restart. Call this before any group runs.
-    pub(crate) fn open(data: &Path, pins: Arc<Pins>, pinned_bytes_max: u64) -> Self {
+    pub fn open(data: &Path, pins: Arc<Pins>, pinned_bytes_max: u64) -> Self {
         let reports = read(data);
         pins.set(needed(&reports, pinned_bytes_max));
         Self { data: data.to_owned(), pins, pinned_bytes_max, reports: Mutex::new(reports) }
     }
 
     /// Changes the reports. The pins follow even if the file can't be written, as on a full disk.
-    pub(crate) fn change<T>(&self, change: impl FnOnce(&mut Reports) -> T) -> std::io::Result<T> {
+    pub fn change<T>(&self, change: impl FnOnce(&mut Reports) -> T) -> std::io::Result<T> {
         let mut reports = self.reports.lock().unwrap_or_else(PoisonError::into_inner);
         let result = change(&mut reports);
         self.pins.set(needed(&reports, self.pinned_bytes_max));
@@ -91,30 +91,11 @@ pub(crate) fn has_only_housekeeping(batch: &Batch) -> bool {
     })
 }
 
-fn needed(reports: &Reports, bytes_max: u64) -> Needed {
+pub fn needed(reports: &Reports, bytes_max: u64) -> Needed {
     let mut archived = BTreeMap::new();
     for (shard, &index) in reports.values().flat_map(|report| (0..).zip(&report.archived)) {
         let least = archived.entry(ShardId(shard)).or_insert(index);
         *least = index.min(*least);
     }
     Needed { archived, bytes_max }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn slowest_archive_pins_each_shard_after_a_restart() {
-        let dir = tempfile::tempdir().unwrap();
-        let archives = Archives::open(dir.path(), Arc::default(), 7);
-        for (location, archived) in [("a", vec![5, 9]), ("b", vec![8, 2])] {
-            let report = Report { archived, ..Report::default() };
-            archives.change(|reports| reports.insert(location.to_owned(), report)).unwrap();
-        }
-        let pinned = || needed(&read(dir.path()), 7).archived.into_values().collect::<Vec<_>>();
-        assert_eq!(pinned(), [5, 2]);
-        archives.change(|reports| reports.remove("b")).unwrap();
-        assert_eq!(pinned(), [5, 9]);
-    }
 }

@@ -6,8 +6,8 @@
 pub mod audit;
 #[cfg(feature = "program")]
 pub mod divide;
-pub(crate) mod last_backup;
-pub(crate) mod log_archive;
+pub mod last_backup;
+pub mod log_archive;
 pub mod replay;
-pub(crate) mod restored_from;
+pub mod restored_from;
 pub mod survivor;

@@ -14,7 +14,7 @@ use crate::base::meta::write_synced;
 
 const FILE: &str = "restored-from";
 
-pub(crate) fn read(data: &Path) -> io::Result<Option<BackupOrigin>> {
+pub fn read(data: &Path) -> io::Result<Option<BackupOrigin>> {
     match std::fs::read(data.join(FILE)) {
         Ok(bytes) => Ok(Some(BackupOrigin::decode(&bytes[..]).map_err(io::Error::other)?)),
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(None),
@@ -23,7 +23,7 @@ pub(crate) fn read(data: &Path) -> io::Result<Option<BackupOrigin>> {
 }
 
 /// Records `backup` unless another one is recorded, and returns the one that is.
-pub(crate) fn claim(data: &Path, backup: BackupOrigin) -> io::Result<BackupOrigin> {
+pub fn claim(data: &Path, backup: BackupOrigin) -> io::Result<BackupOrigin> {
     static ONE_AT_A_TIME: Mutex<()> = Mutex::new(());
     let _alone = ONE_AT_A_TIME.lock().unwrap_or_else(PoisonError::into_inner);
     if let Some(recorded) = read(data)? {
@@ -31,23 +31,4 @@ pub(crate) fn claim(data: &Path, backup: BackupOrigin) -> io::Result<BackupOrigi
     }
     write_synced(data, &data.join(FILE), &backup.encode_to_vec())?;
     Ok(backup)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn concurrent_claims_all_get_the_first_backup() {
-        let dir = tempfile::tempdir().unwrap();
-        let data = dir.path();
-        assert_eq!(read(data).unwrap(), None);
-        let origin = |id| BackupOrigin { id: vec![id; 32].into(), ..BackupOrigin::default() };
-        let claimed = std::thread::scope(|scope| {
-            let threads = [1, 2, 3, 4].map(|id| scope.spawn(move || claim(data, origin(id))));
-            threads.map(|thread| thread.join().unwrap().unwrap())
-        });
-        let recorded = read(data).unwrap().unwrap();
-        assert!(claimed.iter().all(|it| *it == recorded), "{claimed:?}");
-    }
 }

@@ -201,6 +201,3 @@ impl TryFrom<Args> for Config {
         })
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -17,7 +17,7 @@ const LENGTH_DELIMITED: u64 = 2;
 
 /// Appends a change to `out` as an item of `WatchBatch.changes`. Returns the length of the change's own message, which
 /// ends `out`, and which audit chains hash.
-pub(crate) fn change_bytes(change: &Change, out: &mut Vec<u8>) -> usize {
+pub fn change_bytes(change: &Change, out: &mut Vec<u8>) -> usize {
     let Change { revision, index, time_ms, principal, command, key, kind } = change;
     Writer(out).delimited(1, |out| {
         out.number(1, *revision);
@@ -171,6 +171,3 @@ impl Writer<'_> {
         length
     }
 }
-
-#[cfg(test)]
-pub(crate) mod tests;

@@ -17,7 +17,7 @@ use rowlock_proto::version::ClusterVersion;
 macro_rules! labels {
     ($($name:ident { $($label:ident: $type:ty),+ })*) => {$(
         #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
-        pub(crate) struct $name { $(pub(crate) $label: $type),+ }
+        pub struct $name { $(pub $label: $type),+ }
     )*};
 }
 
@@ -28,7 +28,7 @@ macro_rules! metrics {
     ($($(#[doc = $help:literal])+ $name:ident: $type:ty $(= $new:expr)?,)*) => {
         /// Every metric of the process.
         #[derive(Debug)]
-        pub(crate) struct Metrics {
+        pub struct Metrics {
             pub(crate) registry: Registry,
             $(pub(crate) $name: $type,)*
         }
@@ -187,7 +187,8 @@ metrics! {
 }
 
 impl Metrics {
-    pub(crate) fn new() -> Self {
+    #[expect(clippy::new_without_default, reason = "a process has one registry")]
+    pub fn new() -> Self {
         let metrics = Self::registered();
         let Build { version, commit, .. } = super::BUILD;
         metrics.build_info.get_or_create(&BuildLabels { version, commit }).set(1);

@@ -4,15 +4,15 @@
 //! changes, the log and the metrics. Must not: open a connection, or know a Raft group.
 
 pub mod args;
-pub(crate) mod change_bytes;
+pub mod change_bytes;
 pub mod clock;
 pub mod config;
 pub mod log;
-pub(crate) mod meta;
-pub(crate) mod metrics;
-pub(crate) mod open_files;
-pub(crate) mod panics;
-pub(crate) mod version;
+pub mod meta;
+pub mod metrics;
+pub mod open_files;
+pub mod panics;
+pub mod version;
 
 /// The version and commit of this program.
 pub const BUILD: rowlock_proto::build::Build = rowlock_proto::this_build!();

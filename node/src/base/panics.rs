@@ -14,11 +14,11 @@ const PAUSE: Duration = Duration::from_secs(1);
 
 /// Panic counters by task. Clones share them.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Panics(pub(crate) Family<TaskLabel, Counter>);
+pub struct Panics(pub Family<TaskLabel, Counter>);
 
 impl Panics {
     /// Runs `work` to its end. Returns true if it panicked: then the caller has to start it again.
-    pub(crate) async fn catch(&self, task: &'static str, work: impl Future<Output = ()>) -> bool {
+    pub async fn catch(&self, task: &'static str, work: impl Future<Output = ()>) -> bool {
         // Created at 0 before any panic: otherwise the first one would not show as an increase.
         let panics = self.0.get_or_create_owned(&TaskLabel { task });
         if AssertUnwindSafe(work).catch_unwind().await.is_ok() {
@@ -29,20 +29,5 @@ impl Panics {
         tracing::error!(task, "a background task panicked; restarting it");
         tokio::time::sleep(PAUSE).await;
         true
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn panicking_task_is_restarted_and_counted() {
-        let (panics, mut turns) = (Panics::default(), 0);
-        while panics.catch("test", async { assert!(turns >= 2, "not yet") }).await {
-            turns += 1;
-        }
-        assert_eq!(turns, 2);
-        assert_eq!(panics.0.get_or_create(&TaskLabel { task: "test" }).get(), 2);
     }
 }

@@ -13,7 +13,7 @@ use rowlock_proto::{NodeId, v1};
 use tokio::sync::watch;
 
 /// Durable storage of the version that a node requires.
-pub(crate) trait VersionStore: fmt::Debug + Send + Sync {
+pub trait VersionStore: fmt::Debug + Send + Sync {
     fn load(&self) -> io::Result<ClusterVersion>;
     /// Returns once the version is durable.
     fn save(&self, version: ClusterVersion) -> io::Result<()>;

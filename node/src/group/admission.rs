@@ -12,7 +12,7 @@ use crate::group::Retry;
 use crate::group::seal::Seal;
 
 /// Decides which writes this node accepts.
-pub(crate) trait Admission: std::fmt::Debug + Send + Sync {
+pub trait Admission: std::fmt::Debug + Send + Sync {
     fn seal(&self) -> &Arc<Seal>;
 
     /// Returns true if a peer reports that its leaders are drained.

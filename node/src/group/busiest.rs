@@ -17,13 +17,13 @@ use tokio::time::Instant;
 use super::Group;
 use super::queue::Share;
 
-const KEYS_MAX: usize = 1_024;
+pub const KEYS_MAX: usize = 1_024;
 /// Rates cover the current window and the one before it.
-const WINDOW: Duration = Duration::from_secs(2);
+pub const WINDOW: Duration = Duration::from_secs(2);
 
 /// Command counts of one group.
 #[derive(Debug)]
-pub(crate) struct Busiest(Mutex<Windows>);
+pub struct Busiest(Mutex<Windows>);
 
 #[derive(Debug)]
 struct Windows {
@@ -58,7 +58,7 @@ impl Hasher for WordHasher {
 }
 
 impl Busiest {
-    pub(crate) fn new(now: Instant) -> Self {
+    pub fn new(now: Instant) -> Self {
         Self(Mutex::new(Windows {
             began: now,
             current: Counts::default(),
@@ -67,7 +67,7 @@ impl Busiest {
     }
 
     /// Counts the commands of one entry.
-    pub(super) fn record(&self, subjects: impl Iterator<Item = Option<Subject>>, now: Instant) {
+    pub fn record(&self, subjects: impl Iterator<Item = Option<Subject>>, now: Instant) {
         let mut windows = self.at(now);
         let mut shares = subjects.map(Share::from).filter(|it| *it != Share::Other).peekable();
         while let Some(share) = shares.next() {
@@ -80,7 +80,7 @@ impl Busiest {
     }
 
     /// Returns commands a second. `event_of` finds the event of a share.
-    fn rates(
+    pub fn rates(
         &self,
         now: Instant,
         event_of: impl Fn(Share) -> Option<EventId>,
@@ -154,43 +154,5 @@ impl Group {
             named.collect()
         };
         self.state.read(busiest).unwrap_or_default()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn record(busiest: &Busiest, events: impl IntoIterator<Item = u128>, now: Instant) {
-        busiest.record(events.into_iter().map(|it| Some(Subject::Event(EventId(it)))), now);
-    }
-
-    fn rates(busiest: &Busiest, now: Instant) -> Vec<(u128, f64)> {
-        let event_of = |share| if let Share::Event(event) = share { Some(event) } else { None };
-        busiest.rates(now, event_of).into_iter().map(|(event, rate)| (event.0, rate)).collect()
-    }
-
-    #[test]
-    fn rates_cover_two_windows_and_then_expire() {
-        let start = Instant::now();
-        let busiest = Busiest::new(start);
-        record(&busiest, [1, 1, 2, 1], start);
-        record(&busiest, [1, 1, 1], start + WINDOW);
-        assert_eq!(rates(&busiest, start + WINDOW), [(1, 3.0), (2, 0.5)]);
-        assert_eq!(rates(&busiest, start + 2 * WINDOW), [(1, 1.5)]);
-        assert_eq!(rates(&busiest, start + 3 * WINDOW), []);
-    }
-
-    #[test]
-    fn busy_event_is_found_among_more_events_than_fit() {
-        let now = Instant::now();
-        let busiest = Busiest::new(now);
-        // Event 0 has every hundredth command, and all other events have one.
-        let events = (1..=100_000).map(|it| if it % 100 == 0 { 0 } else { it });
-        record(&busiest, events, now);
-        let rates = rates(&busiest, now);
-        assert!(rates.len() <= KEYS_MAX);
-        let (event, commands) = (rates[0].0, rates[0].1 * WINDOW.as_secs_f64());
-        assert!(event == 0 && (900.0..=1_000.0).contains(&commands), "{event}: {commands}");
     }
 }

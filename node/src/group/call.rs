@@ -12,24 +12,24 @@ use super::Found;
 
 /// A request to a group. It gets exactly one answer.
 #[derive(Debug)]
-pub(crate) struct Call<T> {
-    pub(crate) id: u64,
+pub struct Call<T> {
+    pub id: u64,
     /// Size of the message that the call came in.
-    pub(crate) bytes: usize,
-    pub(crate) body: T,
+    pub bytes: usize,
+    pub body: T,
     /// Arrival time.
-    pub(crate) since: Instant,
+    pub since: Instant,
     /// The caller waits until this time.
-    pub(crate) deadline: Instant,
+    pub deadline: Instant,
     /// True if the call has waited for its event or its rows to be read from disk.
-    pub(crate) is_loaded: bool,
-    pub(crate) answer_to: AnswerTo,
-    pub(crate) trace: Option<Box<Trace>>,
+    pub is_loaded: bool,
+    pub answer_to: AnswerTo,
+    pub trace: Option<Box<Trace>>,
 }
 
 /// Ids of a traced request.
 #[derive(Debug)]
-pub(crate) struct Trace {
+pub struct Trace {
     pub(crate) parent: String,
     pub(crate) request: String,
 }
@@ -43,34 +43,34 @@ impl<T> Call<T> {
 
 /// Outcome of a call.
 #[derive(Debug)]
-pub(crate) struct Answer {
-    pub(crate) id: u64,
-    pub(crate) at: Option<Position>,
-    pub(crate) body: Body,
+pub struct Answer {
+    pub id: u64,
+    pub at: Option<Position>,
+    pub body: Body,
 }
 
 /// Position of an answer in a shard's history.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Position {
-    pub(crate) shard: ShardId,
-    pub(crate) term: u64,
-    pub(crate) index: u64,
+pub struct Position {
+    pub shard: ShardId,
+    pub term: u64,
+    pub index: u64,
     /// Position of the command in its log entry.
-    pub(crate) offset: u32,
-    pub(crate) revision: u64,
-    pub(crate) log_time_ms: u64,
+    pub offset: u32,
+    pub revision: u64,
+    pub log_time_ms: u64,
     /// Log index of the original answer if this is a replayed one; otherwise 0.
-    pub(crate) first_index: u64,
+    pub first_index: u64,
     /// For traced commands only: the time spent in the queue, and the time from proposal to apply.
-    pub(crate) queued_us: u64,
-    pub(crate) applied_us: u64,
+    pub queued_us: u64,
+    pub applied_us: u64,
     /// Staleness of the replica that answered a query: see `staleness.rs`.
-    pub(crate) age_ms: Option<u32>,
+    pub age_ms: Option<u32>,
 }
 
 /// Content of an answer. A write gets a reply, a refusal or a retry; a query gets its result in place of a reply.
 #[derive(Debug)]
-pub(crate) enum Body {
+pub enum Body {
     Reply(Reply),
     /// Boxed, so that the answers to commands stay small.
     Found(Found),
@@ -80,7 +80,7 @@ pub(crate) enum Body {
 
 /// Reason to try again. The call had no effect, except possibly with `UnknownOutcome`.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Retry {
+pub enum Retry {
     NotLeader {
         leader: NodeId,
     },
@@ -102,11 +102,9 @@ pub(crate) enum Retry {
 
 /// The caller that waits for an answer.
 #[derive(Debug)]
-pub(crate) enum AnswerTo {
+pub enum AnswerTo {
     Connection(Connection),
     One(oneshot::Sender<Answer>),
-    #[cfg(test)]
-    Nobody,
 }
 
 impl AnswerTo {
@@ -115,15 +113,13 @@ impl AnswerTo {
         match self {
             Self::Connection(connection) => connection.send(answer),
             Self::One(sender) => drop(sender.send(answer)),
-            #[cfg(test)]
-            Self::Nobody => {}
         }
     }
 }
 
 /// Sender of answers to a client's stream, shared by all its calls.
 #[derive(Clone, Debug)]
-pub(crate) struct Connection(Arc<AnswerSender>);
+pub struct Connection(Arc<AnswerSender>);
 
 /// Each call has a clone of the connection, which this keeps at one pointer and one counter.
 #[derive(Debug)]

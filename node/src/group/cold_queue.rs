@@ -35,7 +35,7 @@ const SLOW: Width = Width { calls: 64, batches: 1 };
 const QUICK: Width = Width { calls: 16, batches: 8 };
 
 /// The body of a call, which says what it needs in memory.
-pub(super) trait Needs: Send + 'static {
+pub trait Needs: Send + 'static {
     /// Returns the event that the call concerns.
     fn subject(&self) -> Option<Subject>;
     /// Returns the rows that the call needs, and that are not in memory.
@@ -61,25 +61,26 @@ fn is_slow(body: &impl Needs, state: &State) -> bool {
 
 /// Sending side of the queues.
 #[derive(Debug)]
-pub(super) struct ColdQueue<T> {
-    state: StateHandle,
+pub struct ColdQueue<T> {
+    pub state: StateHandle,
     slow: Sender<T>,
     quick: Sender<T>,
-    retries: Retries,
+    pub retries: Retries,
 }
 
 /// Loads the data of queued calls.
-pub(super) struct ColdLoader<T> {
+#[derive(Debug)]
+pub struct ColdLoader<T> {
     slow: Receiver<T>,
     quick: Receiver<T>,
     /// For calls whose event turns out to be archived.
     to_slow: Sender<T>,
-    state: StateHandle,
-    retries: Retries,
+    pub state: StateHandle,
+    pub retries: Retries,
 }
 
 /// Creates the queues, for `capacity` calls each. No single event can fill one: see `queue.rs`.
-pub(super) fn cold_queue<T: Needs>(
+pub fn cold_queue<T: Needs>(
     state: &StateHandle,
     capacity: usize,
     retries: &Retries,
@@ -107,7 +108,7 @@ impl<T> Clone for ColdQueue<T> {
 
 impl<T: Needs> ColdQueue<T> {
     /// Moves calls whose data is on disk from `calls` to a queue, unless they have been through one before.
-    pub(super) fn divert(&self, calls: &mut Vec<Call<T>>) {
+    pub fn divert(&self, calls: &mut Vec<Call<T>>) {
         let cold = self.state.read(|state| {
             let is_cold = |subject: Subject| state.cold_event_for_subject(subject).is_some();
             let waits = |call: &mut Call<T>| {
@@ -127,7 +128,7 @@ impl<T: Needs> ColdQueue<T> {
     }
 
     /// Queues a call that may keep the disk busy for long.
-    pub(super) fn put(&self, call: Call<T>) {
+    pub fn put(&self, call: Call<T>) {
         put(&self.slow, &self.retries, call);
     }
 
@@ -146,7 +147,7 @@ fn put<T>(queue: &Sender<T>, retries: &Retries, call: Call<T>) {
 
 impl<T: Needs> ColdLoader<T> {
     /// Runs until `shutdown`. Passes each call to `resume` once its data is loaded, on a thread that may block.
-    pub(super) async fn run(
+    pub async fn run(
         self,
         shutdown: CancellationToken,
         resume: impl Fn(Call<T>) + Clone + Send + 'static,
@@ -228,64 +229,5 @@ fn load<T: Needs>(
             call.is_loaded = true;
             resume(call);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeMap;
-    use std::sync::{Arc, Barrier};
-    use std::time::Duration;
-
-    use rowlock_core::rows::Wanted;
-    use rowlock_proto::{NodeId, ReplicaId, ShardId, UserId};
-    use rowlock_raft_store::engine::memory::MemEngine;
-    use rowlock_raft_store::store::{Identity, Store, Tuning};
-
-    use super::*;
-    use crate::base::metrics::Metrics;
-    use crate::group::{AnswerTo, Query};
-
-    fn call(id: u64) -> Call<Query> {
-        let (since, body) = (Instant::now(), Query::User(UserId(id.into())));
-        let (deadline, answer_to) = (since + Duration::from_secs(600), AnswerTo::Nobody);
-        Call { id, bytes: 0, body, since, deadline, is_loaded: false, answer_to, trace: None }
-    }
-
-    #[tokio::test]
-    async fn user_is_loaded_while_a_slow_call_and_another_user_hang() {
-        let (shard, replica) = (ShardId(0), ReplicaId(1));
-        let replicas = BTreeMap::from([(shard, replica)]);
-        let identity = Identity { cluster: [1; 16], node: NodeId(1), replicas };
-        let store =
-            Store::open_on(Arc::new(MemEngine::new()), identity, Tuning::default()).unwrap();
-        let state = store.group(shard, replica).unwrap().state;
-        let (queue, loader) = cold_queue(
-            &state,
-            8,
-            &crate::group::metrics::GroupMetrics::new(&Metrics::new(), 0).retries,
-        );
-        let (resumed, mut is_resumed) = tokio::sync::mpsc::unbounded_channel();
-        // No call's thread is free before all three calls have been loaded.
-        let all = Arc::new(Barrier::new(3));
-        let shutdown = CancellationToken::new();
-        let loading = tokio::spawn(loader.run(shutdown.clone(), move |call: Call<Query>| {
-            resumed.send(call.id).unwrap();
-            all.wait();
-        }));
-        queue.put(call(1));
-        assert_eq!(is_resumed.recv().await, Some(1));
-        for id in [2, 3] {
-            let mut calls = vec![call(id)];
-            queue.divert(&mut calls);
-            assert_eq!((calls.len(), is_resumed.recv().await), (0, Some(id)));
-            let missing = state.read(|state| state.missing(Wanted::User(UserId(id.into()))));
-            assert_eq!(missing.unwrap(), None);
-        }
-        let mut calls = vec![call(3)];
-        queue.divert(&mut calls);
-        assert_eq!(calls.len(), 1, "a user in memory needs no queue");
-        shutdown.cancel();
-        loading.await.unwrap();
     }
 }

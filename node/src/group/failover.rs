@@ -21,7 +21,7 @@ use super::members;
 use crate::net::Transports;
 
 /// Time between the turns of two followers. An election takes less, unless the disk or the network is slow.
-const TURN: Duration = Duration::from_millis(30);
+pub const TURN: Duration = Duration::from_millis(30);
 /// Turns of each follower. After them, Raft's own timer is about to start an election anyway.
 const TURNS_MAX: u32 = 6;
 
@@ -129,7 +129,7 @@ impl Failover {
 
 /// Returns the time until the first turn of `replica`, and between two of its turns. The order differs by shard, so
 /// that the shards of one leader get different successors.
-fn turns(
+pub fn turns(
     followers: &[ReplicaId],
     replica: ReplicaId,
     shard: ShardId,
@@ -137,19 +137,4 @@ fn turns(
     let count = u32::try_from(followers.len()).ok()?;
     let (position, _) = (0..count).zip(followers).find(|(_, follower)| **follower == replica)?;
     Some((TURN * ((position + shard.0 % count) % count), TURN * count))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn followers_take_turns_in_an_order_that_differs_by_shard() {
-        let followers = [ReplicaId(2), ReplicaId(5)];
-        let of = |replica, shard| turns(&followers, ReplicaId(replica), ShardId(shard));
-        let (first, second) = (Some((Duration::ZERO, 2 * TURN)), Some((TURN, 2 * TURN)));
-        assert_eq!([of(2, 0), of(5, 0)], [first, second]);
-        assert_eq!([of(2, 1), of(5, 1)], [second, first]);
-        assert_eq!(of(9, 0), None, "a learner has no turn");
-    }
 }

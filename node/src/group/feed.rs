@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 use super::Group;
 
 /// Maximum number of changes in one message.
-const CHANGES_PER_BATCH_MAX: usize = feed::SLICE_CHANGES_MAX;
+pub const CHANGES_PER_BATCH_MAX: usize = feed::SLICE_CHANGES_MAX;
 /// A watcher that lags by more changes may have to read from disk.
 const IN_MEMORY_CHANGES: u64 = 8192;
 /// Minimum interval between messages. During a sale, one message per log entry and watcher would cost the node more
@@ -34,11 +34,11 @@ const STALLED_WAIT: Duration = Duration::from_secs(1);
 
 /// Changes that a watcher gets in one message.
 #[derive(Debug)]
-pub(crate) struct Batch {
+pub struct Batch {
     /// The encoded field `WatchBatch.changes`, in parts.
-    pub(crate) changes: Vec<Bytes>,
-    pub(crate) revision: u64,
-    pub(crate) log_time_ms: u64,
+    pub changes: Vec<Bytes>,
+    pub revision: u64,
+    pub log_time_ms: u64,
 }
 
 /// Position of one watcher in a group's feed.
@@ -58,7 +58,7 @@ pub(crate) struct Feed {
 }
 
 /// Returns true if a watcher that caught up `idle` ago is due for the next message.
-fn is_due(idle: Duration, watchers: u32, waiting_changes: u64) -> bool {
+pub fn is_due(idle: Duration, watchers: u32, waiting_changes: u64) -> bool {
     let is_full = waiting_changes >= CHANGES_PER_BATCH_MAX as u64;
     let pace = if is_full { PACE } else { (PACE_PER_WATCHER * watchers).clamp(PACE, PACE_MAX) };
     idle >= pace
@@ -176,19 +176,5 @@ impl Feed {
         }
         self.ready = changes.into();
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn message_interval_grows_with_watchers_unless_messages_are_full() {
-        let pace_ms = |watchers, waiting| {
-            (0..).find(|&ms| is_due(Duration::from_millis(ms), watchers, waiting)).unwrap()
-        };
-        assert_eq!([1, 2, 5, 10, 500].map(|it| pace_ms(it, 1)), [50, 50, 100, 200, 200]);
-        assert_eq!([1, 500].map(|it| pace_ms(it, CHANGES_PER_BATCH_MAX as u64)), [50, 50]);
     }
 }

@@ -18,9 +18,9 @@ const CALLERS_PERCENT: usize = 75;
 /// An entry does not wait for fewer commands than this.
 const COMMANDS_MIN: usize = 4;
 /// An entry of this many commands does not wait for more.
-const COMMANDS_ENOUGH: usize = 128;
+pub const COMMANDS_ENOUGH: usize = 128;
 /// Longest wait after the first command. Timers have steps of a millisecond, so a wait may take one more.
-const WAIT_MAX: Duration = Duration::from_millis(1);
+pub const WAIT_MAX: Duration = Duration::from_millis(1);
 /// Waiting pays if commands come this many times as fast as while an entry is in flight.
 const RATE_RATIO_MIN: f64 = 1.4;
 /// While waiting does not pay, one of this many entries waits all the same, to notice a change.
@@ -44,12 +44,12 @@ impl Rate {
 
 /// An entry whose callers were answered.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Round {
-    pub(super) began: Instant,
-    pub(super) ended: Instant,
-    pub(super) answered: usize,
+pub struct Round {
+    pub began: Instant,
+    pub ended: Instant,
+    pub answered: usize,
     /// Commands that came while it was in flight.
-    pub(super) queued: usize,
+    pub queued: usize,
 }
 
 impl Round {
@@ -61,15 +61,15 @@ impl Round {
 
 /// A wait for more commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(super) struct Wait {
+pub struct Wait {
     /// Number of commands that ends the wait, with those that are there.
-    pub(super) commands: usize,
-    pub(super) until: Instant,
+    pub commands: usize,
+    pub until: Instant,
 }
 
 /// Measurements of one proposer.
 #[derive(Debug, Default)]
-pub(super) struct Gather {
+pub struct Gather {
     last: Option<Round>,
     rounds: u64,
     in_flight: Rate,
@@ -77,14 +77,14 @@ pub(super) struct Gather {
 }
 
 impl Gather {
-    pub(super) fn record_round(&mut self, round: Round) {
+    pub fn record_round(&mut self, round: Round) {
         self.in_flight.add(round.queued, round.ended.duration_since(round.began));
         self.rounds += 1;
         self.last = Some(round);
     }
 
     /// Returns the wait before an entry for which `commands` are there. `None`: it is proposed at once.
-    pub(super) fn wait(&self, commands: usize, now: Instant) -> Option<Wait> {
+    pub fn wait(&self, commands: usize, now: Instant) -> Option<Wait> {
         let last = self.last?;
         let enough = ((last.answered + last.queued) * CALLERS_PERCENT / 100).min(COMMANDS_ENOUGH);
         let waits = enough >= COMMANDS_MIN
@@ -95,7 +95,7 @@ impl Gather {
     }
 
     /// Records that a wait has ended, with `commands` in all.
-    pub(super) fn record_wait(&mut self, commands: usize, now: Instant) {
+    pub fn record_wait(&mut self, commands: usize, now: Instant) {
         let Some(last) = self.last else { return };
         // Capped, so that one stall of the machine does not outweigh all other samples.
         let period = now.duration_since(last.ended).min(last.horizon());
@@ -107,63 +107,5 @@ impl Gather {
         // Multiplied out, since there may be no samples yet.
         waiting.commands * in_flight.seconds
             >= RATE_RATIO_MIN * in_flight.commands * waiting.seconds
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const ENTRY: Duration = Duration::from_millis(1);
-
-    fn after(answered: usize, queued: usize, ended: Instant) -> Gather {
-        let mut gather = Gather::default();
-        gather.record_round(Round { began: ended - ENTRY, ended, answered, queued });
-        gather
-    }
-
-    /// Runs 160 entries of 20 commands, during each of which 10 come. While the proposer waits, one comes each `gap`.
-    /// Returns the number of entries that waited.
-    fn waits(gather: &mut Gather, now: &mut Instant, gap: Duration) -> usize {
-        let mut waits = 0;
-        for _ in 0..160 {
-            let began = *now;
-            *now += ENTRY;
-            gather.record_round(Round { began, ended: *now, answered: 20, queued: 10 });
-            if let Some(Wait { commands, .. }) = gather.wait(10, *now) {
-                *now += gap * u32::try_from(commands - 10).unwrap();
-                gather.record_wait(commands, *now);
-                waits += 1;
-            }
-        }
-        waits
-    }
-
-    #[test]
-    fn entry_waits_for_most_callers_unless_they_are_few_or_enough_or_gone() {
-        let now = Instant::now() + ENTRY;
-        let wanted = |answered, queued, commands, idle: Duration| {
-            after(answered, queued, now).wait(commands, now + idle).map(|wait| wait.commands)
-        };
-        let wait = after(20, 4, now).wait(4, now);
-        assert_eq!(wait, Some(Wait { commands: 18, until: now + WAIT_MAX }));
-        assert_eq!(wanted(32, 32, 32, Duration::ZERO), Some(48), "two half crowds become one");
-        assert_eq!(wanted(1000, 0, 1, Duration::ZERO), Some(COMMANDS_ENOUGH));
-        assert_eq!(wanted(20, 4, 18, Duration::ZERO), None);
-        assert_eq!(wanted(1, 0, 1, Duration::ZERO), None, "a single caller");
-        assert_eq!(wanted(2, 2, 2, Duration::ZERO), None, "a few callers");
-        assert_eq!(wanted(64, 0, 1, 10 * ENTRY), None, "the crowd has left");
-        assert_eq!(Gather::default().wait(1, now), None);
-    }
-
-    #[test]
-    fn entries_wait_only_while_answers_cause_commands() {
-        let (mut gather, mut now) = (Gather::default(), Instant::now());
-        let (steady, echo) = (ENTRY / 10, ENTRY / 40);
-        assert_eq!(waits(&mut gather, &mut now, steady), 1 + 10, "the first, and the probes");
-        waits(&mut gather, &mut now, echo);
-        assert_eq!(waits(&mut gather, &mut now, echo), 160);
-        waits(&mut gather, &mut now, steady);
-        assert_eq!(waits(&mut gather, &mut now, steady), 10);
     }
 }

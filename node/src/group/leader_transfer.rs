@@ -62,11 +62,11 @@ pub(crate) async fn transfer(
 
 /// Another voter that responds, and its last log index.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-struct Candidate {
-    node: NodeId,
-    replica: ReplicaId,
-    last: Option<u64>,
-    is_drained: bool,
+pub struct Candidate {
+    pub node: NodeId,
+    pub replica: ReplicaId,
+    pub last: Option<u64>,
+    pub is_drained: bool,
 }
 
 fn candidates(group: &Group) -> Vec<Candidate> {
@@ -92,7 +92,7 @@ fn candidates(group: &Group) -> Vec<Candidate> {
 
 /// Returns the candidate that leads the fewest shards, of those that are almost as up to date as the best. A drained
 /// node is the last choice.
-fn successor(
+pub fn successor(
     candidates: &[Candidate],
     leads: &BTreeMap<NodeId, usize>,
 ) -> Option<(NodeId, ReplicaId)> {
@@ -103,45 +103,4 @@ fn successor(
         .filter(|candidate| candidate.last >= enough)
         .min_by_key(|it| (it.is_drained, leads.get(&it.node).copied().unwrap_or(0)))
         .map(|candidate| (candidate.node, candidate.replica))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn check(last: [Option<u64>; 2], leads: [usize; 2], expected: u64) {
-        let [second, third] = [(2, last[0]), (3, last[1])].map(|(node, last)| Candidate {
-            node: NodeId(node),
-            replica: ReplicaId(node),
-            last,
-            is_drained: false,
-        });
-        let leads = BTreeMap::from([(NodeId(2), leads[0]), (NodeId(3), leads[1])]);
-        let (node, _) = successor(&[second, third], &leads).unwrap();
-        assert_eq!(node, NodeId(expected), "{last:?} {leads:?}");
-    }
-
-    #[test]
-    fn drained_node_succeeds_only_if_no_other_can() {
-        let candidates = [(2, true), (3, false)].map(|(node, is_drained)| Candidate {
-            node: NodeId(node),
-            replica: ReplicaId(node),
-            last: Some(9),
-            is_drained,
-        });
-        let leads = BTreeMap::from([(NodeId(3), 5)]);
-        assert_eq!(successor(&candidates, &leads).unwrap().0, NodeId(3));
-        assert_eq!(successor(&candidates[..1], &leads).unwrap().0, NodeId(2));
-    }
-
-    #[test]
-    fn successor_is_the_caught_up_node_with_fewest_leaderships() {
-        check([Some(500), Some(500)], [5, 4], 3);
-        check([Some(500), Some(500)], [4, 5], 2);
-        check([Some(450), Some(500)], [4, 5], 2);
-        check([Some(300), Some(500)], [4, 5], 3);
-        check([None, Some(500)], [0, 5], 3);
-        check([None, None], [1, 0], 3);
-        assert_eq!(successor(&[], &BTreeMap::new()), None);
-    }
 }

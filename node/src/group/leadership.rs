@@ -15,12 +15,12 @@ use super::{NO_LEADER_RETRY_MS, Retry};
 use crate::net::Transports;
 
 /// Node ids start at 1.
-const UNKNOWN: u64 = 0;
+pub const UNKNOWN: u64 = 0;
 /// The last leader has lost its majority, or is gone, and there is no other.
-const DOWN: u64 = u64::MAX;
+pub const DOWN: u64 = u64::MAX;
 /// A leader that is silent for this long counts as down. Heartbeats are twenty times as frequent, and followers with a
 /// majority elect a new leader sooner.
-const SILENCE_MAX: Duration = Duration::from_secs(2);
+pub const SILENCE_MAX: Duration = Duration::from_secs(2);
 const POLL_INTERVAL: Duration = Duration::from_millis(500);
 
 /// The node that leads a group, as far as this replica knows.
@@ -112,8 +112,8 @@ pub(super) async fn follow(
     leadership.leader.store(UNKNOWN, Ordering::Relaxed);
 }
 
-/// Returns the value for [`Leadership`], given how long the leader has been silent.
-fn leader_state(leader: Option<NodeId>, silent: Duration) -> u64 {
+/// Returns the value for `Leadership`, given how long the leader has been silent.
+pub fn leader_state(leader: Option<NodeId>, silent: Duration) -> u64 {
     match leader {
         None => UNKNOWN,
         Some(_) if silent > SILENCE_MAX => DOWN,
@@ -134,18 +134,4 @@ fn time_since_contact(raft: &Raft, others: &Transports, leader: NodeId) -> Optio
         return Some(Duration::ZERO);
     }
     metrics.last_quorum_acked.as_ref().map(|acked| acked.elapsed())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn long_silent_leader_counts_as_down() {
-        let moment = Duration::from_millis(1);
-        let leader = Some(NodeId(3));
-        assert_eq!(leader_state(leader, SILENCE_MAX), 3);
-        assert_eq!(leader_state(leader, SILENCE_MAX + moment), DOWN);
-        assert_eq!(leader_state(None, SILENCE_MAX + moment), UNKNOWN, "an election is under way");
-    }
 }

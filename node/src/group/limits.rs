@@ -1,7 +1,7 @@
 //! Limits on a group's queues and batches. Only tests lower them, so that a light load reaches them.
 
 /// Maximum number of commands in one entry.
-pub(super) const BATCH_COMMANDS_MAX: usize = 2048;
+pub const BATCH_COMMANDS_MAX: usize = 2048;
 
 /// The limits of one group. Each is at least 1.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -12,10 +12,10 @@ use crate::group::{Busiest, Retry};
 
 /// Metrics of one group. Handles, not look-ups: the hot path touches atomics alone.
 #[derive(Clone, Debug)]
-pub(crate) struct GroupMetrics {
+pub struct GroupMetrics {
     pub(crate) done: Counter,
     pub(crate) refused: Counter,
-    pub(crate) retries: Retries,
+    pub retries: Retries,
     pub(crate) queries: Counter,
     pub(crate) query_retries: Retries,
     pub(crate) batch_commands: Histogram,
@@ -31,7 +31,7 @@ pub(crate) struct GroupMetrics {
 
 /// Calls of one kind that were answered by a retry.
 #[derive(Clone, Debug)]
-pub(crate) struct Retries {
+pub struct Retries {
     not_leader: Counter,
     overloaded: Counter,
     unavailable: Counter,
@@ -40,7 +40,7 @@ pub(crate) struct Retries {
 }
 
 impl GroupMetrics {
-    pub(crate) fn new(all: &Metrics, shard: u32) -> Self {
+    pub fn new(all: &Metrics, shard: u32) -> Self {
         let commands =
             |outcome| all.commands.get_or_create(&OutcomeLabel { shard, outcome }).clone();
         let queries =

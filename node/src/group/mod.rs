@@ -19,27 +19,27 @@
 //! - A command that was handed to Raft and got no answer is *unknown*, never *unavailable*.
 
 mod admission;
-mod busiest;
-mod call;
-mod cold_queue;
+pub mod busiest;
+pub mod call;
+pub mod cold_queue;
 mod collector;
 mod condition;
 mod consumers;
-mod failover;
-mod feed;
+pub mod failover;
+pub mod feed;
 mod followers;
-mod gather;
-pub(crate) mod leader_transfer;
-mod leadership;
-mod limits;
+pub mod gather;
+pub mod leader_transfer;
+pub mod leadership;
+pub mod limits;
 mod members;
-pub(crate) mod metrics;
+pub mod metrics;
 pub mod proposer;
 mod query;
-mod queue;
+pub mod queue;
 mod reads;
-pub(crate) mod seal;
-mod staleness;
+pub mod seal;
+pub mod staleness;
 mod sweeper;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -62,32 +62,32 @@ use tokio::task::JoinSet;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-pub(crate) use admission::Admission;
-pub(crate) use busiest::Busiest;
-pub(crate) use call::{
-    Answer, AnswerTo, Answers, Body, Call, Connection, Position, Retry, Trace, connection,
-};
-pub(crate) use collector::Collector;
-pub(crate) use condition::Condition;
-pub(crate) use consumers::ConsumerLag;
-pub(crate) use feed::{Batch as FeedBatch, Feed};
-pub(crate) use followers::Follower;
-pub use limits::Limits;
-pub(crate) use query::{Found, Query};
-pub(crate) use staleness::Consistency;
-pub(crate) use sweeper::Sweeper;
-
 use crate::base::clock::Clock;
 use crate::group::metrics::GroupMetrics;
 use crate::net::Transports;
 use crate::net::handshake::Memberships;
+pub use admission::Admission;
+pub(crate) use busiest::Busiest;
+pub use call::{Answer, AnswerTo, Body, Call, Position, Retry};
+pub(crate) use call::{Answers, Connection, Trace, connection};
 use cold_queue::cold_queue;
+pub(crate) use collector::Collector;
+pub(crate) use condition::Condition;
+pub(crate) use consumers::ConsumerLag;
 use failover::Failover;
+pub use feed::Batch as FeedBatch;
+pub(crate) use feed::Feed;
+pub(crate) use followers::Follower;
 use leadership::Leadership;
+pub use limits::Limits;
+pub(crate) use query::Found;
+pub use query::Query;
+pub(crate) use staleness::Consistency;
 use staleness::Staleness;
+pub(crate) use sweeper::Sweeper;
 
 /// Pause before a client tries again at a full queue.
-const OVERLOADED_RETRY_MS: u32 = 20;
+pub const OVERLOADED_RETRY_MS: u32 = 20;
 /// Pause before a client tries again if no leader is known: a failover may be over within 100 ms.
 pub(crate) const NO_LEADER_RETRY_MS: u32 = 25;
 
@@ -107,7 +107,7 @@ pub(crate) struct Parts {
 
 /// A shard's replica on this node.
 #[derive(Debug)]
-pub(crate) struct Group {
+pub struct Group {
     shard: ShardId,
     replica: ReplicaId,
     raft: Raft,
@@ -235,11 +235,11 @@ impl Group {
         self.shard
     }
 
-    pub(crate) fn replica(&self) -> ReplicaId {
+    pub fn replica(&self) -> ReplicaId {
         self.replica
     }
 
-    pub(crate) fn raft(&self) -> &Raft {
+    pub fn raft(&self) -> &Raft {
         &self.raft
     }
 
@@ -430,7 +430,7 @@ impl Group {
 
 /// The groups of this node, by shard. Replicas come and go.
 #[derive(Debug, Default)]
-pub(crate) struct Groups(RwLock<BTreeMap<ShardId, Arc<Group>>>);
+pub struct Groups(RwLock<BTreeMap<ShardId, Arc<Group>>>);
 
 impl Groups {
     pub(crate) fn insert(&self, group: Arc<Group>) {
@@ -442,7 +442,7 @@ impl Groups {
         self.0.write().unwrap_or_else(PoisonError::into_inner).remove(&shard)
     }
 
-    pub(crate) fn get(&self, shard: ShardId) -> Option<Arc<Group>> {
+    pub fn get(&self, shard: ShardId) -> Option<Arc<Group>> {
         self.read().get(&shard).cloned()
     }
 

@@ -30,7 +30,7 @@ use crate::group::seal::Seal;
 
 /// Size limit of one entry, measured by the messages that its commands came in. A single command may exceed it. An
 /// entry that is too large for a message to a follower would never be replicated, nor anything after it.
-const BATCH_BYTES_MAX: usize = 4 << 20;
+pub const BATCH_BYTES_MAX: usize = 4 << 20;
 /// Times that the proposer yields before a batch closes, so that clients that are ready can add to it.
 const YIELDS: u32 = 2;
 /// A leader that was just elected, or lost touch with its followers for a moment, refuses writes. The proposer tries
@@ -59,10 +59,10 @@ pub(super) struct Proposer {
 }
 
 /// Calls stay in one vector from the queue until they are answered, since they are too large to move often.
-type Calls = Vec<Call<Command>>;
+pub type Calls = Vec<Call<Command>>;
 
 /// Waits for more commands in `queue`, if `gather` expects them soon.
-async fn wait_for_more(gather: &mut Gather, queue: &mut Receiver<Command>) {
+pub async fn wait_for_more(gather: &mut Gather, queue: &mut Receiver<Command>) {
     if let Some(Wait { commands, until }) = gather.wait(queue.len(), Instant::now()) {
         tokio::time::timeout_at(until, queue.wait_for(commands)).await.ok();
         gather.record_wait(queue.len(), Instant::now());
@@ -70,7 +70,7 @@ async fn wait_for_more(gather: &mut Gather, queue: &mut Receiver<Command>) {
 }
 
 /// Returns the event that a command concerns.
-pub(super) fn subject_of(command: &Command) -> Option<Subject> {
+pub fn subject_of(command: &Command) -> Option<Subject> {
     command.kind.subject()
 }
 
@@ -353,7 +353,7 @@ fn answer(call: Call<Command>, at: Option<Position>, body: Body) {
 }
 
 /// Returns how many of the first calls fit one entry together. The first always fits.
-fn count_fitting(calls: &[Call<Command>]) -> usize {
+pub fn count_fitting(calls: &[Call<Command>]) -> usize {
     let mut bytes = 0;
     let fits = |call: &&Call<Command>| {
         bytes += call.bytes;
@@ -372,62 +372,4 @@ enum Proposed {
     NotYet,
     /// The entry may be in the log, and may still be committed.
     Unknown,
-}
-
-#[cfg(test)]
-mod tests {
-    use rowlock_proto::RequestKey;
-    use rowlock_types::{CommandKind, SYSTEM};
-
-    use super::*;
-    use crate::group::AnswerTo;
-    use crate::group::limits::BATCH_COMMANDS_MAX;
-    use crate::group::queue::{Sender, queue};
-
-    fn call(bytes: usize) -> Call<Command> {
-        let (since, kind) = (Instant::now(), CommandKind::Checksum { nonce: 0 });
-        let body = Command { principal: SYSTEM, by: None, key: RequestKey(0), kind };
-        let answer_to = AnswerTo::Nobody;
-        let is_loaded = false;
-        Call { id: 0, bytes, body, since, deadline: since, is_loaded, answer_to, trace: None }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn batch_waits_briefly_for_the_previous_callers() {
-        // Each case: callers of the last entry, calls that arrive at once, expected calls, expected wait.
-        for (answered, soon, gathered, ms) in [(20, 14, 15, 0), (20, 4, 5, 1), (3, 2, 1, 0)] {
-            let (sender, mut receiver) = queue(BATCH_COMMANDS_MAX, subject_of);
-            let ask = |to: &Sender<Command>, count: usize| {
-                (0..count).for_each(|_| to.put(call(0)).expect("there is room"));
-            };
-            let (mut gather, now) = (Gather::default(), Instant::now());
-            gather.record_round(Round { began: now, ended: now, answered, queued: 0 });
-            ask(&sender, 1);
-            tokio::spawn(async move { ask(&sender, soon) });
-            wait_for_more(&mut gather, &mut receiver).await;
-            assert_eq!(
-                (receiver.len(), now.elapsed().as_millis()),
-                (gathered, ms),
-                "of {answered}"
-            );
-            tokio::task::yield_now().await;
-        }
-    }
-
-    #[test]
-    fn batches_are_split_at_the_size_limit() {
-        let entries = |bytes: &[usize]| {
-            let mut waiting: Calls = bytes.iter().map(|&bytes| call(bytes)).collect();
-            let mut sizes = Vec::new();
-            while !waiting.is_empty() {
-                let count = count_fitting(&waiting);
-                sizes.push(waiting.drain(..count).count());
-            }
-            sizes
-        };
-        assert_eq!(entries(&[100; BATCH_COMMANDS_MAX]), [BATCH_COMMANDS_MAX]);
-        // Large commands, such as the offline scans that many doors upload when their network returns.
-        assert_eq!(entries(&[BATCH_BYTES_MAX / 10; 25]), [10, 10, 5]);
-        assert_eq!(entries(&[100, 2 * BATCH_BYTES_MAX, 100]), [1, 1, 1]);
-    }
 }

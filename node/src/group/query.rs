@@ -75,7 +75,7 @@ macro_rules! queries {
     )*) => {
         /// A query of one shard's state.
         #[derive(Clone, PartialEq, Eq, Debug)]
-        pub(crate) enum Query {
+        pub enum Query {
             $($(#[$doc])* $name $(($($type),*))?,)*
         }
 
@@ -354,7 +354,7 @@ impl Needs for Query {
 }
 
 /// Result of a query. The task that sends it converts it, so that this delays neither the state's lock nor other reads.
-pub(crate) struct Found(Box<dyn FnOnce() -> v1::query_reply::Kind + Send + Sync>);
+pub struct Found(Box<dyn FnOnce() -> v1::query_reply::Kind + Send + Sync>);
 
 impl Found {
     pub(crate) fn encode(self) -> v1::QueryReply {

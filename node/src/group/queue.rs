@@ -27,7 +27,7 @@ const KEPT_CAPACITY: usize = 2048;
 
 /// Key that waiting calls are counted by.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
-pub(super) enum Share {
+pub enum Share {
     Event(EventId),
     /// Slot and number of the event that the bookings belong to.
     Bookings(u16, u32),
@@ -51,15 +51,15 @@ impl From<Option<Subject>> for Share {
 pub(super) type SubjectOf<T> = fn(&T) -> Option<Subject>;
 
 #[derive(Debug)]
-struct State<T> {
+pub struct State<T> {
     calls: VecDeque<Call<T>>,
     capacity: usize,
     subject_of: SubjectOf<T>,
     /// Number of calls in each share, among the first `counted` calls. Entries of 0 are removed.
-    shares: HashMap<Share, usize>,
+    pub shares: HashMap<Share, usize>,
     counted: usize,
     /// The receiver while it waits, and the number of calls that it waits for.
-    receiver: Option<(Waker, usize)>,
+    pub receiver: Option<(Waker, usize)>,
     is_closed: bool,
 }
 
@@ -125,13 +125,13 @@ impl<T> State<T> {
     }
 }
 
-fn lock<T>(state: &Mutex<State<T>>) -> MutexGuard<'_, State<T>> {
+pub fn lock<T>(state: &Mutex<State<T>>) -> MutexGuard<'_, State<T>> {
     state.lock().unwrap_or_else(PoisonError::into_inner)
 }
 
 /// Sending end of a queue.
 #[derive(Debug)]
-pub(super) struct Sender<T>(Arc<Mutex<State<T>>>);
+pub struct Sender<T>(pub Arc<Mutex<State<T>>>);
 
 impl<T> Clone for Sender<T> {
     fn clone(&self) -> Self {
@@ -141,10 +141,10 @@ impl<T> Clone for Sender<T> {
 
 /// Receiving end of a queue. Dropping it closes the queue, and drops the queued calls.
 #[derive(Debug)]
-pub(super) struct Receiver<T>(Arc<Mutex<State<T>>>);
+pub struct Receiver<T>(Arc<Mutex<State<T>>>);
 
 /// Creates a queue for `capacity` calls.
-pub(super) fn queue<T>(capacity: usize, subject_of: SubjectOf<T>) -> (Sender<T>, Receiver<T>) {
+pub fn queue<T>(capacity: usize, subject_of: SubjectOf<T>) -> (Sender<T>, Receiver<T>) {
     let state = Arc::new(Mutex::new(State {
         calls: VecDeque::new(),
         capacity,
@@ -159,7 +159,7 @@ pub(super) fn queue<T>(capacity: usize, subject_of: SubjectOf<T>) -> (Sender<T>,
 
 impl<T> Sender<T> {
     /// Queues a call without waiting. If it is not admitted, answers it with a retry, and returns that retry too.
-    pub(super) fn put(&self, call: Call<T>) -> Result<(), Retry> {
+    pub fn put(&self, call: Call<T>) -> Result<(), Retry> {
         let mut state = lock(&self.0);
         if let Some(retry) = state.refusal(&call) {
             drop(state);
@@ -180,14 +180,15 @@ impl<T> Sender<T> {
     }
 
     /// Returns the number of queued calls.
-    pub(super) fn len(&self) -> usize {
+    #[expect(clippy::len_without_is_empty, reason = "callers need only the number")]
+    pub fn len(&self) -> usize {
         lock(&self.0).calls.len()
     }
 }
 
 impl<T> Receiver<T> {
     /// Waits until `count` calls are queued, or the queue is closed. Cancel-safe.
-    pub(super) async fn wait_for(&mut self, count: usize) {
+    pub async fn wait_for(&mut self, count: usize) {
         poll_fn(|context| {
             let mut state = lock(&self.0);
             if state.calls.len() >= count || state.is_closed {
@@ -208,7 +209,7 @@ impl<T> Receiver<T> {
     }
 
     /// Takes up to `max` calls that are ready.
-    pub(super) fn take_ready(&mut self, into: &mut Vec<Call<T>>, max: usize) {
+    pub fn take_ready(&mut self, into: &mut Vec<Call<T>>, max: usize) {
         let mut state = lock(&self.0);
         // A wait that was given up must not wake the receiver later.
         state.receiver = None;
@@ -216,12 +217,13 @@ impl<T> Receiver<T> {
     }
 
     /// Returns the number of queued calls.
-    pub(super) fn len(&self) -> usize {
+    #[expect(clippy::len_without_is_empty, reason = "callers need only the number")]
+    pub fn len(&self) -> usize {
         lock(&self.0).calls.len()
     }
 
     /// Closes the queue for new calls.
-    pub(super) fn close(&mut self) {
+    pub fn close(&mut self) {
         lock(&self.0).is_closed = true;
     }
 
@@ -234,110 +236,5 @@ impl<T> Drop for Receiver<T> {
     fn drop(&mut self) {
         self.close();
         self.take_ready(&mut Vec::new(), usize::MAX);
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use futures_util::FutureExt as _;
-    use tokio::sync::oneshot;
-    use tokio::time::Instant;
-
-    use super::*;
-    use crate::group::AnswerTo;
-
-    const CAPACITY: usize = 12;
-    const BUSY: Subject = Subject::Event(EventId(1));
-
-    fn call(subject_of: Option<Subject>) -> Call<Option<Subject>> {
-        let since = Instant::now();
-        let answer_to = AnswerTo::Nobody;
-        let is_loaded = false;
-        Call {
-            id: 0,
-            bytes: 0,
-            body: subject_of,
-            since,
-            deadline: since,
-            is_loaded,
-            answer_to,
-            trace: None,
-        }
-    }
-
-    /// Returns the number of calls that get in before the first is refused.
-    fn fill(sender: &Sender<Option<Subject>>, subject_of: Option<Subject>) -> usize {
-        let count = (0..=CAPACITY).take_while(|_| sender.put(call(subject_of)).is_ok()).count();
-        let refused = sender.put(call(subject_of));
-        assert_eq!(refused, Err(Retry::Overloaded { after_ms: OVERLOADED_RETRY_MS }));
-        count
-    }
-
-    #[test]
-    fn one_event_cannot_fill_the_queue() {
-        let (sender, mut receiver) = queue(CAPACITY, |subject: &Option<Subject>| *subject);
-        assert_eq!(fill(&sender, Some(BUSY)), 6, "half of the queue");
-        assert_eq!(fill(&sender, Some(Subject::Event(EventId(2)))), 3, "half of what is left");
-        sender
-            .put(call(Some(Subject::Event(EventId(3)))))
-            .expect("an event without queued calls is admitted");
-        sender.put(call(None)).expect("a call without an event is admitted");
-        assert_eq!(sender.len(), 11);
-
-        // First in, first out; the busy event is admitted again as its calls are taken.
-        let mut taken = Vec::new();
-        receiver.take_ready(&mut taken, 5);
-        assert!(taken.iter().all(|call| call.body == Some(BUSY)));
-        assert_eq!(fill(&sender, Some(BUSY)), 3);
-        receiver.take_ready(&mut taken, CAPACITY);
-        assert_eq!((taken.len(), sender.len()), (14, 0));
-        assert!(lock(&sender.0).shares.is_empty(), "empty shares are removed");
-    }
-
-    #[test]
-    fn full_queue_refuses_an_event_without_queued_calls() {
-        let (sender, _receiver) = queue(CAPACITY, |subject: &Option<Subject>| *subject);
-        let put = |event| sender.put(call(Some(Subject::Event(EventId(event))))).is_ok();
-        assert_eq!((0..100).filter(|&event| put(event)).count(), CAPACITY);
-    }
-
-    #[tokio::test]
-    async fn receiver_is_woken_by_the_last_call_that_it_waits_for() {
-        let (sender, mut receiver) = queue(CAPACITY, |subject: &Option<Subject>| *subject);
-        let waiting = tokio::spawn(async move {
-            receiver.wait_for(3).await;
-            receiver
-        });
-        for _ in 0..3 {
-            tokio::task::yield_now().await;
-            assert!(lock(&sender.0).receiver.is_some());
-            sender.put(call(None)).expect("there is room");
-        }
-        let mut receiver = waiting.await.unwrap();
-        assert_eq!(receiver.wait_for(4).now_or_never(), None);
-        receiver.close();
-        assert_eq!(receiver.wait_for(4).now_or_never(), Some(()));
-    }
-
-    #[test]
-    fn dropped_receiver_leaves_no_caller_waiting() {
-        let (sender, receiver) = queue(CAPACITY, |subject: &Option<Subject>| *subject);
-        let (answer_to, mut answer) = oneshot::channel();
-        let waiting = Call { answer_to: AnswerTo::One(answer_to), ..call(None) };
-        sender.put(waiting).expect("there is room");
-        drop(receiver);
-        assert!(matches!(answer.try_recv(), Err(oneshot::error::TryRecvError::Closed)));
-        assert!(matches!(sender.put(call(None)), Err(Retry::Unavailable { .. })));
-    }
-
-    #[test]
-    fn closed_queue_refuses_new_calls_and_keeps_queued_ones() {
-        let (sender, mut receiver) = queue(CAPACITY, |subject: &Option<Subject>| *subject);
-        sender.put(call(None)).expect("there is room");
-        receiver.close();
-        assert!(matches!(sender.put(call(None)), Err(Retry::Unavailable { .. })));
-        let mut taken = Vec::new();
-        receiver.take_ready(&mut taken, CAPACITY);
-        assert_eq!(taken.len(), 1, "queued calls are still delivered");
     }
 }

@@ -34,24 +34,24 @@ use crate::base::meta::{read_checked, write_checked};
 use crate::group::Query;
 
 pub(crate) const ALARM: &str = "sealed";
-const FILE: &str = "sealed";
+pub const FILE: &str = "sealed";
 
 /// See the module.
 #[derive(Debug, Default)]
-pub(crate) struct Seal {
+pub struct Seal {
     /// The stage of `current`, for readers that must not wait.
-    stage: AtomicI32,
-    current: Mutex<v1::Seal>,
+    pub stage: AtomicI32,
+    pub current: Mutex<v1::Seal>,
     /// Held for reading by each proposer that has an entry in flight.
-    proposing: RwLock<()>,
+    pub proposing: RwLock<()>,
     /// Peers that were sealed when they connected, while this node was not.
-    sealed_peers: std::sync::Mutex<BTreeSet<NodeId>>,
-    has_sealed_peer: AtomicBool,
+    pub sealed_peers: std::sync::Mutex<BTreeSet<NodeId>>,
+    pub has_sealed_peer: AtomicBool,
 }
 
 impl Seal {
     /// Reads the stored seal, if there is one.
-    pub(crate) async fn load(&self, data: &Path) -> io::Result<()> {
+    pub async fn load(&self, data: &Path) -> io::Result<()> {
         let Some(seal) = read_checked::<v1::Seal>(data, FILE)? else { return Ok(()) };
         if seal.stage() == Stage::Open {
             return Err(io::Error::other("the file is damaged"));
@@ -63,11 +63,7 @@ impl Seal {
     }
 
     /// Moves to `wanted` if the diagram allows it, and returns the seal that is in force.
-    pub(crate) async fn change(
-        &self,
-        data: &Path,
-        wanted: Option<v1::Seal>,
-    ) -> io::Result<v1::Seal> {
+    pub async fn change(&self, data: &Path, wanted: Option<v1::Seal>) -> io::Result<v1::Seal> {
         if wanted.as_ref().is_some_and(|wanted| wanted.stage() == Stage::Open) {
             self.change_sealed_peers(BTreeSet::clear);
         }
@@ -97,12 +93,12 @@ impl Seal {
     }
 
     /// Returns the guard that a proposer holds from its check of the commands until their answers.
-    pub(crate) async fn proposing(&self) -> RwLockReadGuard<'_, ()> {
+    pub async fn proposing(&self) -> RwLockReadGuard<'_, ()> {
         self.proposing.read().await
     }
 
     /// Takes on the seal of a peer that connects.
-    pub(crate) fn follow_peer(&self, peer: NodeId) {
+    pub fn follow_peer(&self, peer: NodeId) {
         if self.own_stage() == Stage::Open {
             tracing::warn!(%peer, "a peer is sealed: this node proposes no commands either");
             self.change_sealed_peers(|peers| _ = peers.insert(peer));
@@ -110,7 +106,7 @@ impl Seal {
     }
 
     /// Gives up the seal of a peer that no longer has one.
-    pub(crate) fn forget_peer(&self, peer: NodeId) {
+    pub fn forget_peer(&self, peer: NodeId) {
         self.change_sealed_peers(|peers| _ = peers.remove(&peer));
     }
 
@@ -121,11 +117,11 @@ impl Seal {
     }
 
     /// A seal that was taken on from a peer is not passed on, or two nodes could keep each other sealed.
-    pub(crate) fn is_sealed_here(&self) -> bool {
+    pub fn is_sealed_here(&self) -> bool {
         self.own_stage() == Stage::Sealed
     }
 
-    fn stage(&self) -> Stage {
+    pub fn stage(&self) -> Stage {
         match self.own_stage() {
             Stage::Open if self.has_sealed_peer.load(Ordering::SeqCst) => Stage::Sealed,
             own => own,
@@ -136,11 +132,11 @@ impl Seal {
         Stage::try_from(self.stage.load(Ordering::SeqCst)).unwrap_or(Stage::Sealed)
     }
 
-    pub(crate) fn is_set(&self) -> bool {
+    pub fn is_set(&self) -> bool {
         self.stage() != Stage::Open
     }
 
-    pub(crate) fn refuses(&self, command: &Kind) -> bool {
+    pub fn refuses(&self, command: &Kind) -> bool {
         match self.stage() {
             Stage::Open => false,
             Stage::Draining => !is_of_a_consumer(command),
@@ -150,7 +146,7 @@ impl Seal {
 
     /// P6: a sealed cluster's state is outdated once its successor sells, and an API server that read it would cancel
     /// or refund payments by it. Only the queries of `rowctl backup` are answered.
-    pub(crate) fn refuses_query(&self, query: &Query) -> bool {
+    pub fn refuses_query(&self, query: &Query) -> bool {
         self.stage() == Stage::Sealed
             && !matches!(query, Query::Consumers | Query::Organisations { .. } | Query::Stats)
     }
@@ -184,101 +180,4 @@ fn is_of_a_consumer(command: &Kind) -> bool {
                 | Kind::UserList(_)
                 | Kind::Organisation(Organisation::Note(_) | Organisation::ReportWebhook { .. })
         )
-}
-
-#[cfg(test)]
-mod tests {
-    use futures_util::FutureExt as _;
-    use rowlock_types::ConsumerCommand;
-
-    use super::*;
-
-    fn seal(id: u8, stage: Stage) -> Option<v1::Seal> {
-        Some(v1::Seal { id: vec![id].into(), stage: stage.into(), location: String::new() })
-    }
-
-    #[tokio::test]
-    async fn seal_only_advances_outlives_a_restart_and_is_undone_by_its_own_id() {
-        let dir = tempfile::tempdir().unwrap();
-        let consumer = Kind::Consumer(ConsumerCommand::Unregister { name: "a".to_owned() });
-        let commands = [Kind::ExpireDue { max: 1 }, consumer];
-        for (wanted, refused) in [
-            (seal(1, Stage::Draining), [true, false]),
-            (seal(2, Stage::Sealed), [true, false]),
-            (seal(1, Stage::Sealed), [true, true]),
-            (seal(1, Stage::Draining), [true, true]),
-            (seal(2, Stage::Open), [true, true]),
-            (seal(1, Stage::Open), [false, false]),
-            (None, [false, false]),
-        ] {
-            let restarted = Seal::default();
-            restarted.load(dir.path()).await.unwrap();
-            restarted.change(dir.path(), wanted.clone()).await.unwrap();
-            assert_eq!(commands.each_ref().map(|it| restarted.refuses(it)), refused, "{wanted:?}");
-        }
-        std::fs::write(dir.path().join(FILE), "").unwrap();
-        Seal::default().load(dir.path()).await.unwrap_err();
-    }
-
-    #[tokio::test]
-    async fn draining_registers_only_guests_and_sealing_ends_reads() {
-        let (dir, node) = (tempfile::tempdir().unwrap(), Seal::default());
-        let register = |email: &str| {
-            let doc = rowlock_types::User {
-                email: email.to_owned(),
-                password_hash: String::new(),
-                first_name: String::new(),
-                last_name: String::new(),
-                phone: String::new(),
-                created_ms: 0,
-            };
-            Kind::RegisterUser { user: rowlock_proto::UserId(1), doc: Box::new(doc) }
-        };
-        let read = Query::User(rowlock_proto::UserId(1));
-        node.change(dir.path(), seal(1, Stage::Draining)).await.unwrap();
-        assert!(node.refuses(&register("a@example.org")) && !node.refuses(&register("guest 0f")));
-        assert!(!node.refuses_query(&read));
-        node.change(dir.path(), seal(1, Stage::Sealed)).await.unwrap();
-        assert!(node.refuses_query(&read) && !node.refuses_query(&Query::Consumers));
-    }
-
-    #[tokio::test]
-    async fn draining_admits_what_a_ticket_email_waits_for_but_no_new_sale() {
-        let (dir, node) = (tempfile::tempdir().unwrap(), Seal::default());
-        let [booking, lead] = [1, 2].map(rowlock_proto::BookingId);
-        let commands = [
-            Kind::Money(Money::SettlePart { booking, lead, attempt: 1, payment: None }),
-            Kind::Money(Money::RefundPart { booking: lead, part: booking }),
-            Kind::Risk(RiskCommand::Note { booking, reasons: Vec::new(), look: true }),
-            Kind::Money(Money::PrepareOrder { booking: lead, attempt: 1 }),
-        ];
-        node.change(dir.path(), seal(1, Stage::Draining)).await.unwrap();
-        assert_eq!(commands.each_ref().map(|it| node.refuses(it)), [false, false, false, true]);
-    }
-
-    #[tokio::test]
-    async fn node_that_lost_its_seal_sells_nothing_beside_a_sealed_peer_until_that_is_undone() {
-        let dir = tempfile::tempdir().unwrap();
-        let node = Seal::default();
-        let is_refused = || node.refuses(&Kind::ExpireDue { max: 1 });
-
-        node.follow_peer(NodeId(2));
-        assert!(is_refused() && !node.is_sealed_here());
-        node.forget_peer(NodeId(2));
-        assert!(!is_refused());
-
-        node.follow_peer(NodeId(2));
-        node.change(dir.path(), seal(1, Stage::Open)).await.unwrap();
-        assert!(!is_refused());
-    }
-
-    #[tokio::test]
-    async fn seal_is_confirmed_only_after_the_entry_in_flight() {
-        let (dir, node) = (tempfile::tempdir().unwrap(), Seal::default());
-        let in_flight = node.proposing().await;
-        assert!(node.change(dir.path(), seal(1, Stage::Sealed)).now_or_never().is_none());
-        assert!(node.is_set() && node.change(dir.path(), None).now_or_never().is_none());
-        drop(in_flight);
-        assert_eq!(node.change(dir.path(), None).await.unwrap().stage(), Stage::Sealed);
-    }
 }

@@ -13,7 +13,7 @@ use tokio::time::Instant;
 
 /// Consistency that a query requires, which decides which replicas may answer it.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Consistency {
+pub enum Consistency {
     /// Only the leader, with everything that was acknowledged before the query.
     Leader,
     /// Any replica whose staleness is below this bound.
@@ -33,7 +33,7 @@ impl Consistency {
 
     /// Returns true if a replica with staleness `age` may answer. The comparison is strict: even a measured age of 0
     /// may predate the query.
-    pub(super) fn allows(self, age: Option<Duration>) -> bool {
+    pub fn allows(self, age: Option<Duration>) -> bool {
         match self {
             Self::Leader => false,
             Self::Within(max) => age.is_some_and(|age| age < max),
@@ -44,44 +44,17 @@ impl Consistency {
 
 /// The latest time at which the replica is known to have been up to date. `None` before the first read index.
 #[derive(Debug, Default)]
-pub(super) struct Staleness(Mutex<Option<Instant>>);
+pub struct Staleness(Mutex<Option<Instant>>);
 
 impl Staleness {
     /// Notes that everything that was acknowledged before `as_of` is applied here.
-    pub(super) fn renew(&self, as_of: Instant) {
+    pub fn renew(&self, as_of: Instant) {
         let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         *known = (*known).max(Some(as_of));
     }
 
-    pub(super) fn age(&self) -> Option<Duration> {
+    pub fn age(&self) -> Option<Duration> {
         let known = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
         known.map(|as_of| as_of.elapsed())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn staleness_counts_from_the_latest_read_index_request() {
-        let second = Duration::from_secs(1);
-        let staleness = Staleness::default();
-        let is_enough = |consistency: Consistency| consistency.allows(staleness.age());
-        assert!(!is_enough(Consistency::Within(second)) && is_enough(Consistency::Any));
-
-        let asked = Instant::now();
-        staleness.renew(asked);
-        assert!(is_enough(Consistency::Within(second)) && !is_enough(Consistency::Leader));
-        assert!(
-            !is_enough(Consistency::Within(Duration::ZERO)),
-            "it may lack what came a moment ago"
-        );
-
-        tokio::time::advance(second).await;
-        assert!(!is_enough(Consistency::Within(second)));
-        // The response to an older request arrives late.
-        staleness.renew(asked - second);
-        assert_eq!(staleness.age(), Some(second));
     }
 }

@@ -20,7 +20,7 @@ pub(crate) fn decode(wire: v1::Command) -> Result<Command, Refusal> {
 }
 
 /// Decodes the kind of a command, unless clients may not send it.
-fn kind(kind: Option<Kind>) -> Result<CommandKind, Refusal> {
+pub fn kind(kind: Option<Kind>) -> Result<CommandKind, Refusal> {
     // A request step wraps another command, which must not be an internal one either.
     let inner = match &kind {
         Some(Kind::RequestStep(step)) => {
@@ -35,6 +35,3 @@ fn kind(kind: Option<Kind>) -> Result<CommandKind, Refusal> {
 
     field("kind", kind)
 }
-
-#[cfg(test)]
-mod tests;

@@ -29,7 +29,7 @@ const WATCH: &str = "/rowlock.v1.Inventory/Watch";
 
 /// A `WatchBatch`.
 #[derive(Debug)]
-pub(super) struct FeedMessage(FeedBatch);
+pub struct FeedMessage(pub FeedBatch);
 
 impl From<FeedBatch> for FeedMessage {
     fn from(batch: FeedBatch) -> Self {
@@ -46,7 +46,7 @@ impl FeedMessage {
         changes
     }
 
-    pub(super) fn decode(self) -> Result<v1::WatchBatch, Status> {
+    pub fn decode(self) -> Result<v1::WatchBatch, Status> {
         v1::WatchBatch::decode(Bytes::from(self.into_parts().concat()))
             .map_err(|error| Status::internal(error.to_string()))
     }
@@ -136,24 +136,5 @@ impl ServerStreamingService<v1::WatchRequest> for Watch {
 
     fn call(&mut self, request: Request<v1::WatchRequest>) -> Self::Future {
         ready(self.0.follow(request.get_ref()).map(Response::new))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_message_reads_as_the_contract_has_it() {
-        let change = |revision| v1::Change { revision, ..v1::Change::default() };
-        let slice = |revision| {
-            let changes = vec![change(revision)];
-            v1::WatchBatch { changes, ..v1::WatchBatch::default() }.encode_to_vec().into()
-        };
-        let changes = vec![slice(7), slice(8)];
-        let message = FeedMessage(FeedBatch { changes, revision: 9, log_time_ms: 10 });
-        let expected =
-            v1::WatchBatch { changes: vec![change(7), change(8)], revision: 9, log_time_ms: 10 };
-        assert_eq!(message.decode().unwrap(), expected);
     }
 }

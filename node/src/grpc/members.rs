@@ -400,37 +400,12 @@ fn shards_on(map: &Map, node: u64) -> Result<usize, Status> {
 
 /// Delays the cluster's first record until every shard has had a leader, since no shard begins once there is a record.
 /// Changes that bring a node back can't wait: a shard may have no leader without them.
-fn check_all_begun(map: &Map, change: &Change) -> Result<(), Status> {
+pub fn check_all_begun(map: &Map, change: &Change) -> Result<(), Status> {
     if matches!(change, Change::Replace(_) | Change::Repair(_) | Change::SetAddress(_)) {
         return Ok(());
     }
     match map.shards.iter().find(|shard| shard.index.is_none()) {
         Some(shard) => Err(Status::unavailable(format!("shard {} has no leader yet", shard.id))),
         None => Ok(()),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::base::config::ClusterId;
-    use crate::base::meta::Layout;
-
-    #[test]
-    fn node_is_added_only_once_every_shard_has_begun() {
-        let layout =
-            Layout { cluster: ClusterId([0; 16]), shards: 2, replicas: 1, clock_bound_ms: 1 };
-        let nodes = vec![v1::ClusterNode { node: 1, ..Default::default() }];
-        let placements = vec![v1::Placement { nodes: vec![1] }; 2];
-        let record = ClusterRecord { nodes, placements, ..Default::default() };
-        let mut map = Map::of_record(layout, record);
-        let led = |shard| [v1::ShardMembers { shard, index: 1, members: Vec::new() }];
-        let add = Change::Add(v1::AddNode::default());
-
-        map.learn(None, &led(0));
-        assert_eq!(check_all_begun(&map, &add).unwrap_err().code(), Code::Unavailable);
-        assert!(check_all_begun(&map, &Change::Replace(v1::ReplaceNode::default())).is_ok());
-        map.learn(None, &led(1));
-        assert!(check_all_begun(&map, &add).is_ok());
     }
 }

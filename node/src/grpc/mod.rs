@@ -3,23 +3,23 @@
 //! Owns: decoding and checking calls, and encoding answers. Commands, changes and replies derive their conversions in
 //! `rowlock_types`. Must not: decide anything about inventory or Raft. Wire types stop here.
 
-mod answer_bytes;
+pub mod answer_bytes;
 mod backup;
 mod call_size;
 mod cluster;
-mod command;
+pub mod command;
 mod diagnosis;
-mod exchange;
+pub mod exchange;
 mod execute;
-mod feeds;
+pub mod feeds;
 mod inventory;
 mod legacy;
 mod log_archive;
-mod members;
-mod presence;
+pub mod members;
+pub mod presence;
 pub(crate) mod raft;
 mod repair;
-mod reply;
+pub mod reply;
 mod service;
 mod status;
 

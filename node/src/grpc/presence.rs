@@ -11,16 +11,16 @@ use tonic::{Request, Response, Status};
 
 use super::service::serve;
 
-const AGE_MAX: Duration = Duration::from_secs(600);
+pub const AGE_MAX: Duration = Duration::from_secs(600);
 /// Beyond it, the server that has been silent for the longest time is evicted.
-const SERVERS_MAX: usize = 500;
+pub const SERVERS_MAX: usize = 500;
 const ANNOUNCEMENT_BYTES_MAX: usize = 4_096;
 
 type Servers = BTreeMap<String, (Instant, v1::ApiServer)>;
 
 /// Implements the `Presence` service.
 #[derive(Debug, Default)]
-pub(crate) struct Service(Mutex<Servers>);
+pub struct Service(Mutex<Servers>);
 
 impl Service {
     /// Larger requests are not decoded. Up to this size, the caller is told the limit of an announcement.
@@ -30,7 +30,7 @@ impl Service {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    fn add(&self, server: v1::ApiServer, now: Instant) {
+    pub fn add(&self, server: v1::ApiServer, now: Instant) {
         let mut servers = self.lock();
         servers.insert(server.name.clone(), (now, server));
         if servers.len() > SERVERS_MAX {
@@ -39,7 +39,7 @@ impl Service {
         }
     }
 
-    fn list(&self, now: Instant) -> v1::ApiServers {
+    pub fn list(&self, now: Instant) -> v1::ApiServers {
         let mut servers = self.lock();
         servers.retain(|_, (at, _)| now - *at < AGE_MAX);
         let aged = servers.values().map(|(at, server)| v1::ApiServer {
@@ -77,22 +77,5 @@ impl Service {
         _request: Request<v1::ListApiServersRequest>,
     ) -> Result<Response<v1::ApiServers>, Status> {
         Ok(Response::new(self.list(Instant::now())))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn list_is_bounded_in_length_and_age() {
-        let (service, mut now) = (Service::default(), Instant::now());
-        for number in 0..=SERVERS_MAX {
-            now += Duration::from_millis(1);
-            service.add(v1::ApiServer { name: number.to_string(), ..Default::default() }, now);
-        }
-        let servers = service.list(now).servers;
-        assert_eq!((servers.len(), &*servers[0].name, servers[0].age_ms), (SERVERS_MAX, "1", 499));
-        assert!(service.list(now + AGE_MAX).servers.is_empty());
     }
 }

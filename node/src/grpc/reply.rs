@@ -32,7 +32,7 @@ pub(super) const fn count(answer: &Answer, counts: &mut Counts) {
     }
 }
 
-pub(super) fn position(at: Position) -> v1::Position {
+pub fn position(at: Position) -> v1::Position {
     v1::Position {
         shard: at.shard.0,
         term: at.term,

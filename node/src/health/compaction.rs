@@ -62,7 +62,7 @@ impl Compaction {
     }
 }
 
-fn check_room(usage: Usage, store_bytes: u64) -> anyhow::Result<()> {
+pub fn check_room(usage: Usage, store_bytes: u64) -> anyhow::Result<()> {
     let missing = match usage.level {
         Level::Normal => store_bytes.saturating_sub(usage.spare_bytes),
         Level::Low | Level::Exhausted => store_bytes + usage.missing_bytes,
@@ -74,19 +74,4 @@ fn check_room(usage: Usage, store_bytes: u64) -> anyhow::Result<()> {
         missing.div_ceil(1 << 20)
     );
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn compaction_that_could_make_the_disk_low_is_refused() {
-        let refusal = |usage| check_room(usage, 10 << 20).err().map(|it| it.to_string());
-        let spare = |mib: u64| Usage { spare_bytes: mib << 20, ..Usage::default() };
-        assert_eq!(refusal(spare(10)), None);
-        assert!(refusal(spare(7)).unwrap().contains("(10.0 MiB): free 3 MiB more"));
-        let low = Usage { level: Level::Low, missing_bytes: 5 << 20, ..spare(20) };
-        assert!(refusal(low).unwrap().contains("free 15 MiB more"));
-    }
 }

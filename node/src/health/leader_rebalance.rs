@@ -37,19 +37,19 @@ const STABLE: Duration = Duration::from_secs(30);
 
 /// Decides when this node may ask for a shard of which it is the preferred leader.
 #[derive(Debug)]
-struct Claim {
+pub struct Claim {
     led_since: Option<Instant>,
     wait: Duration,
     due: Instant,
 }
 
 impl Claim {
-    const fn new(now: Instant) -> Self {
+    pub const fn new(now: Instant) -> Self {
         Self { led_since: None, wait: Duration::ZERO, due: now }
     }
 
     /// Records the node's state, and returns true if it should ask now.
-    fn is_due(&mut self, now: Instant, leads: bool, has_alarm: bool) -> bool {
+    pub fn is_due(&mut self, now: Instant, leads: bool, has_alarm: bool) -> bool {
         if leads {
             self.led_since.get_or_insert(now);
             return false;
@@ -140,37 +140,4 @@ fn is_ready(group: &Group) -> bool {
     let lag = committed.zip(applied).map(|(committed, applied)| committed.saturating_sub(applied));
     let votes = metrics.membership_config.voter_ids().any(|id| id == group.replica().0);
     votes && !group.condition().is_damaged() && lag.is_some_and(|lag| lag <= MISSING_ENTRIES_MAX)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const SECOND: Duration = Duration::from_secs(1);
-
-    /// Leads, loses the shard, and has an alarm, for the given seconds. Returns the seconds from then until it asks.
-    fn wait_after(claim: &mut Claim, now: &mut Instant, led: u32, alarm: u32) -> u64 {
-        assert!(!claim.is_due(*now, true, false));
-        *now += led * SECOND;
-        assert!(!claim.is_due(*now, false, alarm > 0));
-        *now += alarm * SECOND;
-        assert!(!claim.is_due(*now, false, alarm > 0));
-        let healthy = *now;
-        while !claim.is_due(*now, false, false) {
-            *now += SECOND;
-        }
-        (*now - healthy).as_secs()
-    }
-
-    #[test]
-    fn lost_shard_is_asked_for_again_and_later_each_time_it_is_soon_lost() {
-        let mut now = Instant::now();
-        let mut claim = Claim::new(now);
-        assert!(!claim.is_due(now, false, true));
-        assert!(claim.is_due(now, false, false), "a node that has just started asks at once");
-        let waits = [(100, 0), (5, 20), (5, 20), (29, 0), (30, 1_000)]
-            .map(|(led, alarm)| wait_after(&mut claim, &mut now, led, alarm));
-        assert_eq!(waits, [3, 6, 12, 24, 3]);
-        assert_eq!((0..20).map(|_| wait_after(&mut claim, &mut now, 1, 0)).max(), Some(600));
-    }
 }

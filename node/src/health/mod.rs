@@ -19,13 +19,13 @@
 //! - Time is an argument, so that simulations stay deterministic.
 
 pub(crate) mod audit;
-pub(crate) mod compaction;
+pub mod compaction;
 mod handover;
-pub(crate) mod integrity;
-pub(crate) mod leader_rebalance;
+pub mod integrity;
+pub mod leader_rebalance;
 mod pace;
 pub(crate) mod remote;
-pub(crate) mod superseded;
+pub mod superseded;
 
 use crate::base::meta::Marker;
 use crate::base::metrics::KindLabel;
@@ -58,7 +58,7 @@ use tokio_util::sync::CancellationToken;
 pub(crate) use handover::Handover;
 use pace::Pace;
 
-const PULSE_INTERVAL: Duration = Duration::from_millis(20);
+pub const PULSE_INTERVAL: Duration = Duration::from_millis(20);
 /// Peers report once a second. An older report says nothing.
 const REPORT_AGE_MAX: Duration = Duration::from_secs(3);
 /// Peers may run out of space at the same moment. A report tells only if it arrived this long after our own shortage.
@@ -76,7 +76,7 @@ const STARVED_PERCENT: u32 = 40;
 /// A node is starved, or its disk slow, only if it is this many times as bad as the best peer.
 const STARVED_FACTOR: u32 = 2;
 const SLOW_FACTOR: u32 = 4;
-const HUNG: Duration = Duration::from_secs(2);
+pub const HUNG: Duration = Duration::from_secs(2);
 /// Without a peer to compare with, the limits are higher.
 const STARVED_ALONE_PERCENT: u32 = 60;
 const SLOW_ALONE_FACTOR: u32 = 10;
@@ -225,7 +225,7 @@ enum LogLine {
 
 /// See the module.
 #[derive(Debug)]
-pub(crate) struct Health {
+pub struct Health {
     slow_sync: Duration,
     /// True if this node or a peer is short of space. Otherwise a command need not take the lock.
     any_low: AtomicBool,
@@ -233,12 +233,12 @@ pub(crate) struct Health {
     pub(crate) seal: Arc<Seal>,
     pub(crate) successors: Arc<superseded::Successors>,
     /// Set while an operator wants this node to lead no shards.
-    pub(crate) leader_drain: Marker<()>,
+    pub leader_drain: Marker<()>,
     metrics: Arc<Metrics>,
 }
 
 impl Health {
-    pub(crate) fn new(slow_sync: Duration, metrics: Arc<Metrics>) -> Self {
+    pub fn new(slow_sync: Duration, metrics: Arc<Metrics>) -> Self {
         let (state, seal, successors) = (Mutex::default(), Arc::default(), Arc::default());
         let leader_drain = Marker::new("leaders-drained");
         Self {
@@ -276,7 +276,7 @@ impl Health {
     }
 
     /// Takes a measurement, and updates the alarms. It was due `interval` after the last one.
-    pub(crate) fn pulse(&self, now: Instant, interval: Duration, syncs: Totals, usage: Usage) {
+    pub fn pulse(&self, now: Instant, interval: Duration, syncs: Totals, usage: Usage) {
         let mut state = self.state();
         let stalled = state.pace.pulse(now, interval, syncs);
         state.usage = usage;
@@ -313,7 +313,7 @@ impl Health {
     }
 
     /// Returns this node's report to its peers.
-    pub(crate) fn report(&self) -> v1::NodeHealth {
+    pub fn report(&self) -> v1::NodeHealth {
         let state = self.state();
         let micros = |time: Duration| u64::try_from(time.as_micros()).unwrap_or(u64::MAX);
         v1::NodeHealth {
@@ -327,11 +327,11 @@ impl Health {
     }
 
     /// Records a peer's report.
-    pub(crate) fn hear(&self, now: Instant, node: NodeId, report: v1::NodeHealth) {
+    pub fn hear(&self, now: Instant, node: NodeId, report: v1::NodeHealth) {
         self.state().peers.insert(node, (report, now));
     }
 
-    pub(crate) fn alarms(&self) -> Vec<v1::Alarm> {
+    pub fn alarms(&self) -> Vec<v1::Alarm> {
         let alarm = |(kind, alarm): (&Kind, &Alarm)| v1::Alarm {
             kind: kind.as_str().to_owned(),
             detail: alarm.detail.clone(),
@@ -351,7 +351,7 @@ impl Health {
         self.successors.alarm().filter(|_| !self.seal.is_set())
     }
 
-    pub(crate) fn has_alarm(&self) -> bool {
+    pub fn has_alarm(&self) -> bool {
         !self.state().alarms.is_empty()
     }
 
@@ -364,7 +364,7 @@ impl Health {
     }
 
     /// Returns true if `node` should lead instead of this node.
-    pub(crate) fn is_better(&self, node: NodeId) -> bool {
+    pub fn is_better(&self, node: NodeId) -> bool {
         let state = self.state();
         let Some((peer, heard)) = state.peers.get(&node) else { return false };
         let is_current = state.low_since().is_none_or(|since| *heard >= since + REPORT_DELAY);
@@ -374,7 +374,7 @@ impl Health {
     }
 
     /// Returns true if `node` would hand a shard straight back to this node.
-    pub(crate) fn is_worse(&self, node: NodeId) -> bool {
+    pub fn is_worse(&self, node: NodeId) -> bool {
         let state = self.state();
         let Some((peer, _)) = state.peers.get(&node) else { return false };
         let (own, other) = (state.usage.level, level(peer));
@@ -451,6 +451,3 @@ impl Drop for PulseThread {
         }
     }
 }
-
-#[cfg(test)]
-mod tests;

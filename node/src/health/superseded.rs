@@ -16,7 +16,7 @@ const LOCATIONS_MAX: usize = 16;
 
 /// Successors by location.
 #[derive(Debug, Default)]
-pub(crate) struct Successors(Mutex<BTreeMap<String, String>>);
+pub struct Successors(Mutex<BTreeMap<String, String>>);
 
 impl Successors {
     fn known(&self) -> MutexGuard<'_, BTreeMap<String, String>> {
@@ -24,12 +24,12 @@ impl Successors {
     }
 
     /// Reads the stored reports. A damaged file counts as empty: they are repeated.
-    pub(crate) fn load(&self, data: &Path) {
+    pub fn load(&self, data: &Path) {
         let text = std::fs::read(data.join(FILE)).unwrap_or_default();
         *self.known() = serde_json::from_slice(&text).unwrap_or_default();
     }
 
-    pub(crate) fn report(&self, data: &Path, report: v1::SuccessorReport) -> io::Result<()> {
+    pub fn report(&self, data: &Path, report: v1::SuccessorReport) -> io::Result<()> {
         // A lock of its own orders the writes, so that readers of the alarm never wait for the disk.
         static WRITING: Mutex<()> = Mutex::new(());
         let _alone = WRITING.lock().unwrap_or_else(PoisonError::into_inner);
@@ -48,32 +48,11 @@ impl Successors {
         std::fs::write(data.join(FILE), text)
     }
 
-    pub(super) fn alarm(&self) -> Option<v1::Alarm> {
+    pub fn alarm(&self) -> Option<v1::Alarm> {
         let known = self.known();
         let (location, successor) = known.first_key_value()?;
         let detail =
             format!("cluster {successor} was restored from this cluster's backups in {location}");
         Some(v1::Alarm { kind: ALARM.to_owned(), detail, shard: None })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn alarm_outlives_a_restart_until_its_own_location_withdraws_it() {
-        let dir = tempfile::tempdir().unwrap();
-        let is_raised_after = |location: &str, successor: &str| {
-            let successors = Successors::default();
-            successors.load(dir.path());
-            let report =
-                v1::SuccessorReport { location: location.into(), successor: successor.into() };
-            successors.report(dir.path(), report).unwrap();
-            successors.alarm().is_some()
-        };
-        assert!(is_raised_after("a", "new"));
-        assert!(is_raised_after("b", ""));
-        assert!(!is_raised_after("a", ""));
     }
 }

@@ -54,17 +54,17 @@ impl Default for LogLength {
 
 /// Opens groups: those of a node that starts, and replicas that join later.
 #[derive(Clone, Debug)]
-pub(crate) struct Opener {
-    pub(crate) here: NodeId,
-    pub(crate) store: Arc<Store>,
-    pub(crate) transports: Arc<Transports>,
-    pub(crate) raft_config: Arc<openraft::Config>,
-    pub(crate) limits: Limits,
-    pub(crate) clock: Arc<Clock>,
-    pub(crate) admission: Arc<dyn Admission>,
-    pub(crate) metrics: Arc<Metrics>,
-    pub(crate) groups: Arc<Groups>,
-    pub(crate) shutdown: CancellationToken,
+pub struct Opener {
+    pub here: NodeId,
+    pub store: Arc<Store>,
+    pub transports: Arc<Transports>,
+    pub raft_config: Arc<openraft::Config>,
+    pub limits: Limits,
+    pub clock: Arc<Clock>,
+    pub admission: Arc<dyn Admission>,
+    pub metrics: Arc<Metrics>,
+    pub groups: Arc<Groups>,
+    pub shutdown: CancellationToken,
 }
 
 impl Opener {
@@ -77,7 +77,7 @@ impl Opener {
     }
 
     /// Creates a local replica of the shard, unless there is one.
-    pub(crate) async fn join(&self, shard: ShardId) -> anyhow::Result<Arc<Group>> {
+    pub async fn join(&self, shard: ShardId) -> anyhow::Result<Arc<Group>> {
         if let Some(group) = self.groups.get(shard) {
             return Ok(group);
         }
@@ -225,10 +225,7 @@ pub(crate) fn limits(test: TestLimits) -> (LogLength, Limits) {
     (log, limits)
 }
 
-pub(crate) fn raft_config(
-    log_length: LogLength,
-    limits: Limits,
-) -> anyhow::Result<Arc<openraft::Config>> {
+pub fn raft_config(log_length: LogLength, limits: Limits) -> anyhow::Result<Arc<openraft::Config>> {
     let config = openraft::Config {
         heartbeat_interval: HEARTBEAT_MS,
         heartbeat_min_interval: Some(HEARTBEAT_MS * 3 / 4),

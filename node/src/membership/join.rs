@@ -65,7 +65,7 @@ fn read(path: &Path) -> anyhow::Result<Option<Token>> {
 }
 
 /// Unpacks a token into the data directory, where it is found from then on.
-fn unpack(path: &Path, data: &Path) -> anyhow::Result<Token> {
+pub fn unpack(path: &Path, data: &Path) -> anyhow::Result<Token> {
     let (given, stored) = (read(path)?, read(&data.join(TOKEN))?);
     if let Some(stored) = stored {
         let is_same =
@@ -199,30 +199,5 @@ impl Joiner<'_> {
             );
         }
         Ok((Layout { cluster: self.cluster, shards, replicas, clock_bound_ms }, record))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn token_file_is_not_needed_after_unpacking() {
-        let dir = tempfile::tempdir().unwrap();
-        let (path, data) = (dir.path().join("node-4.token"), dir.path().join("data"));
-        let token = Token {
-            cluster: "00".repeat(16),
-            node: 4,
-            listen: "127.0.0.1:1".into(),
-            join: vec!["h:2".into()],
-            pem: None,
-        };
-        assert!(unpack(&path, &data).unwrap_err().to_string().contains("does not exist"));
-        fs::write(&path, token.to_string()).unwrap();
-        assert_eq!(unpack(&path, &data).unwrap(), token);
-        fs::remove_file(&path).unwrap();
-        assert_eq!(unpack(&path, &data).unwrap(), token, "the file may be deleted");
-        fs::write(&path, Token { node: 5, ..token }.to_string()).unwrap();
-        assert!(unpack(&path, &data).unwrap_err().to_string().contains("belongs to node 4"));
     }
 }

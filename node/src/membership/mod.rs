@@ -6,8 +6,8 @@
 pub mod host;
 pub mod join;
 pub(crate) mod map_sync;
-pub(crate) mod moves;
-pub(crate) mod rebuild;
-pub(crate) mod record;
+pub mod moves;
+pub mod rebuild;
+pub mod record;
 pub(crate) mod record_keeper;
 pub(crate) mod upgrade;

@@ -28,15 +28,15 @@ use crate::group::{Group, Groups};
 use crate::net::access::Access;
 
 /// A Raft thread that has done nothing for this long is stuck.
-const SILENCE_MAX: Duration = Duration::from_secs(60);
-const BEAT_INTERVAL: Duration = Duration::from_secs(1);
+pub const SILENCE_MAX: Duration = Duration::from_secs(60);
+pub const BEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// The parameter of /readyz that also waits for the replicas. Earlier releases ignore it, so one probe fits all images.
 const CAUGHT_UP: &str = "caught-up";
 const CATCH_UP_WAIT_MAX: Duration = Duration::from_millis(800);
 
 /// State that the metrics port reports on.
 #[derive(Clone, Debug)]
-pub(crate) struct NodeState {
+pub struct NodeState {
     pub(crate) here: NodeId,
     pub(crate) map: CurrentMap,
     pub(crate) groups: Arc<Groups>,
@@ -80,26 +80,26 @@ impl NodeState {
 }
 
 /// Set once the node has loaded its data.
-pub(crate) type Loaded = Arc<OnceLock<NodeState>>;
+pub type Loaded = Arc<OnceLock<NodeState>>;
 
 /// Detects that the thread on which it runs is stuck.
 #[derive(Debug)]
-pub(crate) struct Watchdog {
-    began: Instant,
+pub struct Watchdog {
+    pub began: Instant,
     last_ms: AtomicU64,
 }
 
 impl Watchdog {
-    pub(crate) fn new() -> Self {
+    pub fn start() -> Self {
         Self { began: Instant::now(), last_ms: AtomicU64::new(0) }
     }
 
-    fn beat(&self, now: Instant) {
+    pub fn beat(&self, now: Instant) {
         let ms = now.duration_since(self.began).as_millis();
         self.last_ms.store(u64::try_from(ms).unwrap_or(u64::MAX), Ordering::Relaxed);
     }
 
-    fn is_alive(&self, now: Instant) -> bool {
+    pub fn is_alive(&self, now: Instant) -> bool {
         let last = Duration::from_millis(self.last_ms.load(Ordering::Relaxed));
         now.duration_since(self.began).saturating_sub(last) <= SILENCE_MAX
     }
@@ -126,7 +126,7 @@ pub(crate) async fn serve(
     axum::serve(listener, router).with_graceful_shutdown(shutdown.cancelled_owned()).await
 }
 
-async fn healthy(State(loaded): State<Loaded>) -> (StatusCode, &'static str) {
+pub async fn healthy(State(loaded): State<Loaded>) -> (StatusCode, &'static str) {
     match loaded.get() {
         Some(port) if !port.watchdog.is_alive(Instant::now()) => {
             (StatusCode::SERVICE_UNAVAILABLE, "the Raft thread is not responding\n")
@@ -141,7 +141,7 @@ fn loading() -> Response {
 
 /// Ready: every group here knows its leader, and the clock is checked. A node that joined later has no groups after the
 /// loss of its disk. If it passed for ready, a rolling restart would go on to stop a second replica of its shards.
-async fn ready(State(loaded): State<Loaded>, RawQuery(query): RawQuery) -> Response {
+pub async fn ready(State(loaded): State<Loaded>, RawQuery(query): RawQuery) -> Response {
     let Some(port) = loaded.get() else { return loading() };
     if let Some(reason) = &port.suspended {
         return (StatusCode::SERVICE_UNAVAILABLE, format!("{reason}\n")).into_response();
@@ -180,32 +180,9 @@ async fn ready(State(loaded): State<Loaded>, RawQuery(query): RawQuery) -> Respo
     }
 }
 
-async fn metrics(State(loaded): State<Loaded>) -> Response {
+pub async fn metrics(State(loaded): State<Loaded>) -> Response {
     let Some(port) = loaded.get() else { return loading() };
     let text = port.metrics_text(&Arc::clone(&port.rendering).lock_owned().await);
     let kind = "application/openmetrics-text; version=1.0.0; charset=utf-8";
     ([(header::CONTENT_TYPE, kind)], text).into_response()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn loading_node_is_alive_but_not_ready() {
-        assert_eq!(healthy(State(Loaded::default())).await.0, StatusCode::OK);
-        let not_yet = StatusCode::SERVICE_UNAVAILABLE;
-        assert_eq!(ready(State(Loaded::default()), RawQuery(None)).await.status(), not_yet);
-        assert_eq!(metrics(State(Loaded::default())).await.status(), not_yet);
-    }
-
-    #[test]
-    fn watchdog_detects_a_stalled_thread() {
-        let watchdog = Watchdog::new();
-        let later = watchdog.began + SILENCE_MAX;
-        assert!(watchdog.is_alive(later));
-        assert!(!watchdog.is_alive(later + BEAT_INTERVAL));
-        watchdog.beat(later);
-        assert!(watchdog.is_alive(later + BEAT_INTERVAL));
-    }
 }

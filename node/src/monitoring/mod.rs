@@ -3,5 +3,5 @@
 //! Owns: the metrics port, and the sampling of gauges from the layers below. Must not: change anything but metrics.
 
 mod gauges;
-pub(crate) mod http;
+pub mod http;
 mod lost_sales;

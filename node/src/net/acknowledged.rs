@@ -13,14 +13,14 @@ use super::transport::Appended;
 
 /// The last entry that a follower has acknowledged to this leader.
 #[derive(Clone, Copy, Debug)]
-pub(crate) struct Acknowledged {
+pub struct Acknowledged {
     index: u64,
     /// The follower's mark when that stream began. Earlier releases have none.
     mark: Option<v1::StoreMark>,
 }
 
 /// Returns an observer of one append stream's results, which keeps `latest` up to date.
-pub(crate) fn observer(
+pub fn observer(
     latest: &mut Option<Acknowledged>,
     follower: NodeId,
     evidence: Option<Arc<dyn Evidence>>,

@@ -21,35 +21,35 @@ use super::transport::{Appended, Requests, Route};
 use super::wire;
 
 /// With at least this many bytes in flight, no further request is sent until one is answered.
-const IN_FLIGHT_BYTES_MAX: usize = 8 << 20;
+pub const IN_FLIGHT_BYTES_MAX: usize = 8 << 20;
 /// The stream fails if the follower lags by more entries. The leader can't purge entries that a stream still needs, so
 /// a slow follower would fill the leader's disk. After the failure the log is purged, and the follower gets a snapshot.
-const MISSING_ENTRIES_MAX: u64 = 100_000;
+pub const MISSING_ENTRIES_MAX: u64 = 100_000;
 
 /// Returns the number of committed entries that the follower does not have before this request.
-fn missing(request: &AppendEntriesRequest<TypeConfig>) -> u64 {
+pub fn missing(request: &AppendEntriesRequest<TypeConfig>) -> u64 {
     let next = |id: &Option<LogId>| id.as_ref().map_or(0, |id| id.index + 1);
     next(&request.leader_commit).saturating_sub(next(&request.prev_log_id))
 }
 
 /// Requests that were sent and not answered yet. Each has one answer, and they come in order.
 #[derive(Debug, Default)]
-struct InFlight {
+pub struct InFlight {
     sizes: VecDeque<usize>,
     bytes: usize,
 }
 
 impl InFlight {
-    const fn is_full(&self) -> bool {
+    pub const fn is_full(&self) -> bool {
         self.bytes >= IN_FLIGHT_BYTES_MAX
     }
 
-    fn sent(&mut self, bytes: usize) {
+    pub fn sent(&mut self, bytes: usize) {
         self.sizes.push_back(bytes);
         self.bytes += bytes;
     }
 
-    fn answered(&mut self) {
+    pub fn answered(&mut self) {
         self.bytes -= self.sizes.pop_front().unwrap_or_default();
     }
 }
@@ -171,42 +171,5 @@ impl Drop for Appends {
         if self.requests.is_some() && self.send(Kind::End, bytes::Bytes::new()).is_err() {
             self.peer.abort_connection(&self.exchange);
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use openraft::Vote;
-    use rowlock_raft_store::types::LeaderId;
-
-    use super::*;
-
-    #[test]
-    fn lag_limit_is_exceeded_only_by_a_follower_far_behind() {
-        let at = |index| LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index };
-        let request = |before: Option<u64>, commit| AppendEntriesRequest {
-            vote: Vote::new(1, 1),
-            prev_log_id: before.map(at),
-            entries: Vec::new(),
-            leader_commit: Some(at(commit)),
-        };
-        assert_eq!(missing(&request(Some(7), 7)), 0);
-        assert_eq!(missing(&request(Some(8), 7)), 0);
-        assert!(missing(&request(None, 30_000)) <= MISSING_ENTRIES_MAX, "the log that is kept");
-        assert!(missing(&request(Some(7), 100_008)) > MISSING_ENTRIES_MAX);
-    }
-
-    #[test]
-    fn answers_free_the_send_window() {
-        let mut in_flight = InFlight::default();
-        in_flight.sent(IN_FLIGHT_BYTES_MAX - 1);
-        assert!(!in_flight.is_full());
-        // While the window is not full, a request of any size may be sent.
-        in_flight.sent(IN_FLIGHT_BYTES_MAX);
-        assert!(in_flight.is_full());
-        in_flight.answered();
-        assert!(in_flight.is_full());
-        in_flight.answered();
-        assert!(!in_flight.is_full());
     }
 }

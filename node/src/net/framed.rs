@@ -33,12 +33,12 @@ const PING: [u8; LENGTH_BYTES] = [0; LENGTH_BYTES];
 /// Least room for one read.
 const READ_BYTES: usize = 32 << 10;
 /// A buffer that has grown beyond this is freed after use.
-const KEPT_BYTES_MAX: usize = 1 << 20;
-const TICK: Duration = Duration::from_millis(250);
+pub const KEPT_BYTES_MAX: usize = 1 << 20;
+pub const TICK: Duration = Duration::from_millis(250);
 
 /// The side of a connection.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) enum Side {
+pub enum Side {
     /// Pings after each silent tick.
     Client,
     /// Answers pings, and pings after each tick in which a part of a message arrived.
@@ -57,12 +57,13 @@ impl Side {
 }
 
 /// One connection.
-pub(crate) struct Framed<Io> {
+#[derive(Debug)]
+pub struct Framed<Io> {
     io: Io,
     side: Side,
-    incoming: BytesMut,
+    pub incoming: BytesMut,
     /// Bytes to send. It is empty once all are flushed.
-    outgoing: Vec<u8>,
+    pub outgoing: Vec<u8>,
     written: usize,
     owes_ping: bool,
     tick: Pin<Box<Sleep>>,
@@ -75,7 +76,7 @@ fn too_large(length: usize) -> io::Error {
 }
 
 impl<Io: AsyncRead + AsyncWrite + Unpin> Framed<Io> {
-    pub(crate) fn new(io: Io, side: Side) -> Self {
+    pub fn new(io: Io, side: Side) -> Self {
         Self {
             io,
             side,
@@ -89,7 +90,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Framed<Io> {
     }
 
     /// Adds a message to the bytes that [`Self::next`] sends first.
-    pub(crate) fn push(&mut self, message: &FrameBatch) -> io::Result<()> {
+    pub fn push(&mut self, message: &FrameBatch) -> io::Result<()> {
         let length = message.encoded_len();
         let prefix = u32::try_from(length).ok().filter(|_| length <= MESSAGE_BYTES_MAX);
         self.outgoing.extend_from_slice(&prefix.ok_or_else(|| too_large(length))?.to_be_bytes());
@@ -99,7 +100,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Framed<Io> {
 
     /// Returns the next message, and sends those of `source` while it waits. `None`: the connection or `source` has
     /// ended. Nothing is lost if it is cancelled.
-    pub(crate) async fn next(
+    pub async fn next(
         &mut self,
         source: &mut (impl Stream<Item = FrameBatch> + Unpin),
     ) -> io::Result<Option<FrameBatch>> {
@@ -206,113 +207,5 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Framed<Io> {
             Side::Server => silent_ticks == 0 && !self.incoming.is_empty(),
         };
         Poll::Ready(Ok(()))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use futures_util::{FutureExt as _, stream};
-    use rowlock_proto::v1::Frame;
-    use tokio::io::{AsyncWriteExt as _, DuplexStream, duplex};
-
-    use super::*;
-
-    const SOCKET_BYTES: usize = 1000;
-
-    fn pair() -> (Framed<DuplexStream>, Framed<DuplexStream>) {
-        let (client, server) = duplex(SOCKET_BYTES);
-        (Framed::new(client, Side::Client), Framed::new(server, Side::Server))
-    }
-
-    fn message(bytes: usize) -> FrameBatch {
-        let frame = Frame { body: vec![7; bytes].into(), ..Frame::default() };
-        FrameBatch { hello: None, frames: vec![frame] }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn messages_larger_than_the_socket_pass_both_ways_at_once() {
-        let sizes = [1, 2 * KEPT_BYTES_MAX, 0, SOCKET_BYTES, 3];
-        let exchange = async |mut framed: Framed<DuplexStream>| {
-            let mut source = stream::iter(sizes.map(message)).chain(stream::pending());
-            let mut received = Vec::new();
-            while let Ok(next) = tokio::time::timeout(TICK, framed.next(&mut source)).await
-                && let Some(next) = next.unwrap()
-            {
-                received.push(next);
-            }
-            assert!(received == sizes.map(message));
-            assert!(framed.incoming.capacity().max(framed.outgoing.capacity()) <= KEPT_BYTES_MAX);
-            framed
-        };
-        let (client, server) = pair();
-        tokio::join!(exchange(client), exchange(server));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn idle_connection_lasts_while_pings_are_answered() {
-        let (mut client, mut server) = pair();
-        let mut sources = (stream::pending(), stream::pending());
-        tokio::select! {
-            ended = client.next(&mut sources.0) => panic!("{ended:?}"),
-            ended = server.next(&mut sources.1) => panic!("{ended:?}"),
-            () = tokio::time::sleep(100 * TICK) => {}
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn connection_lasts_while_a_message_arrives_slowly() {
-        let (mut client, mut server) = pair();
-        let sent = message(20 * SOCKET_BYTES);
-        let mut source = stream::iter([sent.clone()]).chain(stream::pending());
-        // The server is polled once a tick, and then reads no more than the socket holds.
-        let receive = async {
-            loop {
-                tokio::time::sleep(TICK).await;
-                if let Some(received) = server.next(&mut stream::pending()).now_or_never() {
-                    break received;
-                }
-            }
-        };
-        tokio::select! {
-            ended = client.next(&mut source) => panic!("{ended:?}"),
-            received = receive => assert!(received.unwrap() == Some(sent)),
-        }
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn silent_peer_is_dropped_and_takes_only_one_message() {
-        for (side, after_ms) in [(Side::Client, 1_500), (Side::Server, 10_250)] {
-            let ((io, _silent), began) = (duplex(SOCKET_BYTES), Instant::now());
-            let mut source = stream::iter(vec![message(SOCKET_BYTES); 3]);
-            let error = Framed::new(io, side).next(&mut source).await.unwrap_err();
-            assert_eq!(error.kind(), io::ErrorKind::TimedOut);
-            assert_eq!((began.elapsed().as_millis(), source.count().await), (after_ms, 2));
-        }
-    }
-
-    /// The heartbeats of a leader that receives nothing would otherwise block elections for good.
-    #[tokio::test(start_paused = true)]
-    async fn connection_that_sends_but_never_receives_ends() {
-        let ((incoming, _silent), began) = (duplex(SOCKET_BYTES), Instant::now());
-        let io = tokio::io::join(incoming, tokio::io::sink());
-        let beats = stream::iter(0..100).then(|_| tokio::time::sleep(Duration::from_millis(70)));
-        let mut source = pin!(beats.map(|()| message(1)));
-        let error = Framed::new(io, Side::Client).next(&mut source).await.unwrap_err();
-        assert_eq!(error.kind(), io::ErrorKind::TimedOut);
-        assert_eq!(began.elapsed().as_millis(), 1_500);
-        assert_eq!(100 - source.count().await, 1_500 / 70, "heartbeats were sent until the end");
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn bad_bytes_end_the_connection() {
-        let read = async |bytes: &[u8]| {
-            let (io, mut other) = duplex(SOCKET_BYTES);
-            other.write_all(bytes).await.unwrap();
-            drop(other);
-            Framed::new(io, Side::Server).next(&mut stream::pending()).await
-        };
-        assert!(read(&[4, 0, 0, 1]).await.unwrap_err().to_string().contains("too large"));
-        assert!(read(&[0, 0, 0, 1, 0xff]).await.is_err());
-        assert_eq!(read(&[0, 0, 0, 9, 0x12]).await.unwrap(), None, "half a message");
     }
 }

@@ -6,7 +6,7 @@
 //!
 //! Invariant: a vote, or the acknowledgement of an entry, is counted only if it comes from the disk that the replica
 //! became a member with. Each request names that disk, as the sender's own log has it, and a node ignores requests for
-//! any other disk ([`LocalNode::has_incarnation`]). So the invariant holds across restarts, and however outdated a node's
+//! any other disk (`LocalNode::has_incarnation`). So the invariant holds across restarts, and however outdated a node's
 //! knowledge is:
 //!
 //! - *first start*: nothing is counted before the first entry, which names the disks of all founders (host.rs);
@@ -17,7 +17,7 @@
 //! - *an update from builds without incarnations*: their stores and members have [`Incarnation::LEGACY`]. Their frames
 //!   and handshakes carry that value, and no new store gets it.
 //!
-//! The handshake ([`check_incarnation`]) enforces the same rule earlier, and reports a violation to the operator. Only
+//! The handshake (`check_incarnation`) enforces the same rule earlier, and reports a violation to the operator. Only
 //! the handshake keeps a wiped node from bootstrapping a group again.
 //!
 //! An old copy of a disk has the right incarnation. So the handshake also carries [`Evidence`] of how much each store
@@ -47,7 +47,7 @@ pub(crate) struct LocalNode {
 }
 
 /// Supplies and checks the marks and histories in a handshake.
-pub(crate) trait Evidence: std::fmt::Debug + Send + Sync {
+pub trait Evidence: std::fmt::Debug + Send + Sync {
     /// Returns true if this node takes no part, and so connects to no other.
     fn is_suspended(&self) -> bool;
     fn add_to_handshake(&self, hello: &mut v1::Hello);
@@ -153,7 +153,7 @@ impl LocalNode {
 }
 
 /// The members of this node's groups, against which handshakes are checked.
-pub(crate) trait Memberships: std::fmt::Debug + Send + Sync {
+pub trait Memberships: std::fmt::Debug + Send + Sync {
     /// Returns the store incarnation that each group records for `node`.
     fn incarnations_of(&self, node: NodeId) -> Vec<Incarnation>;
 

@@ -21,19 +21,19 @@
 //! - The bytes of a message are bounded too, and so are those that an append stream has in flight: a follower that is
 //!   far behind can't use up the connection or the memory that the others need.
 
-pub(crate) mod access;
-pub(crate) mod acknowledged;
-mod commits;
-mod exchange;
-pub(crate) mod framed;
-pub(crate) mod handshake;
+pub mod access;
+pub mod acknowledged;
+pub mod commits;
+pub mod exchange;
+pub mod framed;
+pub mod handshake;
 mod network;
-mod peer;
-mod peers;
+pub mod peer;
+pub mod peers;
 pub(crate) mod simulated;
-pub(crate) mod snapshot;
+pub mod snapshot;
 mod transport;
-pub(crate) mod wire;
+pub mod wire;
 
 pub(crate) use handshake::LocalNode;
 pub(crate) use network::Factory;
@@ -46,18 +46,20 @@ pub(crate) use transport::{Transports, read_index};
 use rowlock_proto::v1;
 
 /// Capacity of one connection's frame queue.
-pub(crate) const QUEUE_MAX: usize = 8192;
+pub const QUEUE_MAX: usize = 8192;
 /// Maximum number of frames in one message.
-const FRAMES_PER_BATCH_MAX: usize = 256;
+pub const FRAMES_PER_BATCH_MAX: usize = 256;
 /// A message of at least this size takes no further frame, so that it stays far below the limit.
 const BATCH_BYTES_MAX: usize = 4 << 20;
 /// Maximum size of a request or response of any of our services.
-pub(crate) const MESSAGE_BYTES_MAX: usize = 64 << 20;
+pub const MESSAGE_BYTES_MAX: usize = 64 << 20;
 /// Flow-control window of a stream and of a connection: a whole catch-up batch in flight.
 pub(crate) const WINDOW_BYTES: u32 = 16 << 20;
 
 /// Returns all frames that are ready, in one message of a bounded size. `None` when all senders are gone.
-async fn next_batch(queue: &mut tokio::sync::mpsc::Receiver<v1::Frame>) -> Option<v1::FrameBatch> {
+pub async fn next_batch(
+    queue: &mut tokio::sync::mpsc::Receiver<v1::Frame>,
+) -> Option<v1::FrameBatch> {
     let first = queue.recv().await?;
     let mut bytes = first.body.len();
     let mut frames = vec![first];
@@ -69,29 +71,4 @@ async fn next_batch(queue: &mut tokio::sync::mpsc::Receiver<v1::Frame>) -> Optio
         frames.push(frame);
     }
     Some(v1::FrameBatch { hello: None, frames })
-}
-
-#[cfg(test)]
-mod tests {
-    use prost::Message as _;
-
-    use super::*;
-
-    /// A message that is too large ends the connection of all groups, and the next one would be as large.
-    #[tokio::test]
-    async fn large_backlog_is_split_into_bounded_messages() {
-        let (sender, mut queue) = tokio::sync::mpsc::channel(QUEUE_MAX);
-        let body = bytes::Bytes::from(vec![7; 2 << 20]);
-        for exchange in 0..FRAMES_PER_BATCH_MAX as u64 {
-            let frame = v1::Frame { exchange, body: body.clone(), ..v1::Frame::default() };
-            sender.try_send(frame).unwrap();
-        }
-        drop(sender);
-        let mut arrived = Vec::new();
-        while let Some(batch) = next_batch(&mut queue).await {
-            assert!(batch.encoded_len() < MESSAGE_BYTES_MAX / 8);
-            arrived.extend(batch.frames.into_iter().map(|frame| frame.exchange));
-        }
-        assert!(arrived.into_iter().eq(0..FRAMES_PER_BATCH_MAX as u64));
-    }
 }

@@ -88,7 +88,7 @@ pub(super) enum Error {
 }
 
 /// Returns a channel to a node, which connects on first use.
-pub(crate) fn channel(addr: &str, tls: Option<&Tls>) -> Result<Channel, tonic::transport::Error> {
+pub fn channel(addr: &str, tls: Option<&Tls>) -> Result<Channel, tonic::transport::Error> {
     let endpoint = Endpoint::from_shared(format!("http://{addr}"))?
         .tcp_nodelay(true)
         .connect_timeout(CONNECT_TIMEOUT)
@@ -455,7 +455,8 @@ impl Peer {
 }
 
 /// Why a connection ended.
-enum Ended {
+#[derive(Debug)]
+pub enum Ended {
     /// One of the two nodes refuses the other's identity.
     Refused(v1::RefusedNode),
     /// The node's machine is there, but nothing listens.
@@ -465,7 +466,7 @@ enum Ended {
 
 impl Ended {
     /// Classifies the error of an attempt to connect. A proxy in front of a closed port accepts, and hangs up.
-    fn by(error: &(dyn std::error::Error + 'static)) -> Self {
+    pub fn by(error: &(dyn std::error::Error + 'static)) -> Self {
         use std::io::ErrorKind::{BrokenPipe, ConnectionRefused, ConnectionReset, UnexpectedEof};
         let is_closed = std::iter::successors(Some(error), |error| error.source())
             .filter_map(|cause| cause.downcast_ref::<std::io::Error>())
@@ -553,21 +554,5 @@ impl Link {
             Some(Waiting::Many(sender)) => drop(sender.send(frame)),
             None => {}
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn grpc_call_to_a_closed_port_is_recognised() {
-        // Bound, so that no other test gets the port, but not listening.
-        let socket = tokio::net::TcpSocket::new_v4().unwrap();
-        socket.bind(([127, 0, 0, 1], 0).into()).unwrap();
-        let channel = channel(&socket.local_addr().unwrap().to_string(), None).unwrap();
-        let status = RaftClient::new(channel).frames(stream::pending()).await.unwrap_err();
-        assert!(matches!(Ended::by(&status), Ended::PortClosed), "{status:?}");
-        assert!(matches!(Ended::by(&tonic::Status::unavailable("busy")), Ended::Down(_)));
     }
 }

@@ -26,9 +26,9 @@ const CHUNKS_READY_MAX: usize = 2;
 /// Chunks after which the receiver is known to be alive, and the snapshot to be large. The log is then kept for it.
 const CHUNKS_BEFORE_KEEPING: usize = 4 * CHUNKS_READY_MAX;
 /// A receiver that accepts no chunk for this long is stuck. A dead one is detected earlier by the connection's pings.
-const TAKEN_WAIT_MAX: Duration = Duration::from_secs(60);
+pub const TAKEN_WAIT_MAX: Duration = Duration::from_secs(60);
 /// Installing loads the whole state before it is answered: half a minute a GiB on a slow machine.
-const INSTALL_WAIT_MAX: Duration = Duration::from_secs(60 * 60);
+pub const INSTALL_WAIT_MAX: Duration = Duration::from_secs(60 * 60);
 
 /// Reason why a snapshot was not installed. It is sent again later.
 #[derive(Debug, thiserror::Error)]
@@ -90,7 +90,7 @@ async fn send_once(
 
 /// Waits for the answer while chunks are being accepted, and then for the time that an installation may take. The whole
 /// transfer has no deadline, since an aborted snapshot starts again from the beginning.
-async fn answer<T>(
+pub async fn answer<T>(
     answered: impl Future<Output = T>,
     mut progress: watch::Receiver<()>,
 ) -> Option<T> {
@@ -153,40 +153,5 @@ pub(super) fn head(
         to_incarnation: route.to_incarnation.0,
         meta: meta.into(),
         vote: wire::encode_plain_vote(vote),
-    }
-}
-#[cfg(test)]
-mod tests {
-    use tokio::time::{Instant, sleep};
-
-    use super::*;
-
-    /// Runs `answer` with this many chunks, each taken after `pace`, and an answer that comes `install` after the
-    /// last. Returns whether it got the answer, and after how long.
-    async fn check(chunks: u32, pace: Duration, install: Duration) -> (bool, Duration) {
-        let (taken, progress) = watch::channel(());
-        let began = Instant::now();
-        let answered = async move {
-            for _ in 0..chunks {
-                sleep(pace).await;
-                taken.send_replace(());
-            }
-            drop(taken);
-            sleep(install).await;
-        };
-        let is_there = answer(answered, progress).await.is_some();
-        (is_there, began.elapsed())
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn slow_transfer_succeeds_and_stalled_transfer_times_out() {
-        let (second, minutes) = (Duration::from_secs(1), Duration::from_secs(60 * 20));
-        assert_eq!(check(600, second, minutes).await, (true, second * 600 + minutes));
-        let (hangs, slow) = (TAKEN_WAIT_MAX * 2, Duration::from_secs(50));
-        assert_eq!(check(1, hangs, second).await, (false, TAKEN_WAIT_MAX));
-        assert_eq!(
-            check(10, slow, 2 * INSTALL_WAIT_MAX).await,
-            (false, slow * 10 + INSTALL_WAIT_MAX)
-        );
     }
 }

@@ -31,7 +31,7 @@ pub(super) type Appended = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>
 
 /// Transports to all other nodes. They change when nodes are added, removed or moved.
 #[derive(Debug, Default)]
-pub(crate) struct Transports {
+pub struct Transports {
     all: RwLock<BTreeMap<NodeId, Arc<dyn Transport>>>,
     /// Nodes whose machine refused the last attempt to connect: it is there, but their process is not.
     closed_ports: RwLock<BTreeSet<NodeId>>,

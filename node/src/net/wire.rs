@@ -15,7 +15,7 @@ use rowlock_raft_store::types::{LeaderId, LogId, TypeConfig, Vote};
 
 /// Reason why bytes from another node can't be decoded: it runs something that this version does not understand.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Error {
+pub enum Error {
     #[error("decode a raft message")]
     Message(#[from] prost::DecodeError),
     #[error("a raft message lacks {0}")]
@@ -25,7 +25,7 @@ pub(crate) enum Error {
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]
-struct WireVote {
+pub struct WireVote {
     #[prost(uint64, tag = "1")]
     term: u64,
     #[prost(uint64, tag = "2")]
@@ -34,7 +34,7 @@ struct WireVote {
     committed: bool,
 }
 
-fn wire_vote(vote: &Vote) -> WireVote {
+pub fn wire_vote(vote: &Vote) -> WireVote {
     let LeaderId { term, node_id } = vote.leader_id;
     WireVote { term, replica: node_id, committed: vote.committed }
 }
@@ -49,7 +49,7 @@ fn vote(wire: Option<WireVote>) -> Result<Vote, Error> {
 }
 
 #[derive(Clone, Copy, PartialEq, Message)]
-struct WireLogId {
+pub struct WireLogId {
     #[prost(uint64, tag = "1")]
     term: u64,
     #[prost(uint64, tag = "2")]
@@ -58,7 +58,7 @@ struct WireLogId {
     index: u64,
 }
 
-fn wire_log_id(id: &LogId) -> WireLogId {
+pub fn wire_log_id(id: &LogId) -> WireLogId {
     let LeaderId { term, node_id } = id.leader_id;
     WireLogId { term, replica: node_id, index: id.index }
 }
@@ -69,15 +69,15 @@ fn log_id_of(wire: WireLogId) -> LogId {
 }
 
 #[derive(Clone, PartialEq, Message)]
-struct WireAppend {
+pub struct WireAppend {
     #[prost(message, optional, tag = "1")]
-    vote: Option<WireVote>,
+    pub vote: Option<WireVote>,
     #[prost(message, optional, tag = "2")]
-    prev: Option<WireLogId>,
+    pub prev: Option<WireLogId>,
     #[prost(message, optional, tag = "3")]
-    commit: Option<WireLogId>,
+    pub commit: Option<WireLogId>,
     #[prost(bytes = "bytes", repeated, tag = "4")]
-    entries: Vec<Bytes>,
+    pub entries: Vec<Bytes>,
 }
 
 /// Key of [`WireAppend::entries`]: field 4, with a length.
@@ -86,7 +86,7 @@ const ENTRIES_KEY: u8 = (4 << 3) | 2;
 const ENTRY_HEAD_BYTES: usize = 40;
 
 /// Writes the entries itself: through [`WireAppend`], their commands would be copied twice.
-pub(crate) fn encode_append(request: &AppendEntriesRequest<TypeConfig>) -> Bytes {
+pub fn encode_append(request: &AppendEntriesRequest<TypeConfig>) -> Bytes {
     let wire = WireAppend {
         vote: Some(wire_vote(&request.vote)),
         prev: request.prev_log_id.as_ref().map(wire_log_id),
@@ -130,7 +130,7 @@ struct WireAppended {
     higher_vote: Option<WireVote>,
 }
 
-pub(crate) fn encode_appended(result: &AppendResult<TypeConfig>) -> Bytes {
+pub fn encode_appended(result: &AppendResult<TypeConfig>) -> Bytes {
     let mut wire = WireAppended::default();
     match result {
         Ok(matched) => wire.matched = matched.as_ref().map(wire_log_id),
@@ -141,7 +141,7 @@ pub(crate) fn encode_appended(result: &AppendResult<TypeConfig>) -> Bytes {
     wire.encode_to_vec().into()
 }
 
-pub(crate) fn decode_appended(body: Bytes) -> Result<AppendResult<TypeConfig>, Error> {
+pub fn decode_appended(body: Bytes) -> Result<AppendResult<TypeConfig>, Error> {
     let wire = WireAppended::decode(body)?;
     Ok(match (wire.higher_vote, wire.conflict) {
         (Some(vote), _) => Err(AppendError::HigherVote(vote_of(vote))),
@@ -171,7 +171,7 @@ struct WireVoting {
     transfer_from: Option<WireVote>,
 }
 
-pub(crate) fn encode_vote(request: &VoteRequest<TypeConfig>) -> Bytes {
+pub fn encode_vote(request: &VoteRequest<TypeConfig>) -> Bytes {
     let wire = WireVoting {
         vote: Some(wire_vote(&request.vote)),
         last_log: request.last_log_id.as_ref().map(wire_log_id),
@@ -184,7 +184,7 @@ pub(crate) fn encode_vote(request: &VoteRequest<TypeConfig>) -> Bytes {
 
 /// A node before 0.3.0 does not say which leader handed over to it. Its request counts as authorised by `own_vote`, the
 /// leader that the receiver follows. Otherwise that leader's lease would make the handover fail.
-pub(crate) fn decode_vote(body: Bytes, own_vote: Vote) -> Result<VoteRequest<TypeConfig>, Error> {
+pub fn decode_vote(body: Bytes, own_vote: Vote) -> Result<VoteRequest<TypeConfig>, Error> {
     let wire = WireVoting::decode(body)?;
     let mut request = VoteRequest::new(vote(wire.vote)?, wire.last_log.map(log_id_of));
     request.leadership_transfer_from =
@@ -297,93 +297,4 @@ pub(crate) fn encode_installed(answer: &SnapshotResponse<TypeConfig>) -> Bytes {
 
 pub(crate) fn decode_installed(body: Bytes) -> Result<SnapshotResponse<TypeConfig>, Error> {
     Ok(SnapshotResponse::new(decode_plain_vote(body)?))
-}
-
-#[cfg(test)]
-mod tests {
-    use openraft::EntryPayload as Payload;
-    use openraft::raft::ConflictHint;
-    use rowlock_raft_store::types::{Entry, EntryPayload, Membership};
-
-    use super::*;
-
-    /// Replica 2 asks for a vote in term 4, as release 0.2.0 writes it. Its log ends at [`LAST`].
-    const RELEASED_REQUEST: &[u8] = &[0x0a, 4, 8, 4, 16, 2, 0x12, 6, 8, 3, 16, 1, 24, 9];
-    /// Release 0.2.0 appends this flag to a vote request after a leadership transfer.
-    const RELEASED_TRANSFER_FLAG: &[u8] = &[0x18, 1];
-    const LAST: LogId = LogId { leader_id: LeaderId { term: 3, node_id: 1 }, index: 9 };
-
-    fn vote_request(leadership_transfer_from: Option<Vote>) -> VoteRequest<TypeConfig> {
-        VoteRequest { vote: Vote::new(4, 2), last_log_id: Some(LAST), leadership_transfer_from }
-    }
-
-    #[test]
-    fn plain_vote_request_has_the_released_bytes_and_overrides_no_lease() {
-        assert_eq!(encode_vote(&vote_request(None)), RELEASED_REQUEST);
-
-        let decoded = decode_vote(RELEASED_REQUEST.into(), Vote::new_committed(3, 1));
-        assert_eq!(decoded.unwrap(), vote_request(None));
-    }
-
-    #[test]
-    fn handover_to_a_released_node_overrides_the_lease_of_the_receivers_leader() {
-        let leader = Vote::new_committed(3, 1);
-        let body = [RELEASED_REQUEST, RELEASED_TRANSFER_FLAG].concat();
-
-        assert_eq!(decode_vote(body.into(), leader).unwrap(), vote_request(Some(leader)));
-    }
-
-    #[test]
-    fn handover_keeps_the_released_flag_and_names_its_own_leader() {
-        let request = vote_request(Some(Vote::new_committed(3, 1)));
-        let body = encode_vote(&request);
-
-        let field_that_released_nodes_skip: &[u8] = &[0x32, 6, 8, 3, 16, 1, 24, 1];
-        assert_eq!(
-            body,
-            [RELEASED_REQUEST, RELEASED_TRANSFER_FLAG, field_that_released_nodes_skip].concat()
-        );
-
-        let later_leader = Vote::new_committed(3, 3);
-        assert_eq!(decode_vote(body, later_leader).unwrap(), request);
-    }
-
-    #[test]
-    fn answers_to_appends_have_the_released_bytes() {
-        let conflict = |hint| Err(AppendError::Conflict { log_id: LAST, hint });
-        let cases: [(AppendResult<TypeConfig>, &[u8]); 4] = [
-            (Ok(None), &[]),
-            (Ok(Some(LAST)), &[0x0a, 6, 8, 3, 16, 1, 24, 9]),
-            (conflict(None), &[0x12, 6, 8, 3, 16, 1, 24, 9]),
-            (Err(AppendError::HigherVote(Vote::new(4, 2))), &[0x1a, 4, 8, 4, 16, 2]),
-        ];
-        for (answer, bytes) in cases {
-            assert_eq!(encode_appended(&answer), bytes);
-            assert_eq!(decode_appended(bytes.into()).unwrap(), answer);
-        }
-
-        let hinted = conflict(Some(ConflictHint::new(vec![LAST])));
-        assert_eq!(encode_appended(&hinted), encode_appended(&conflict(None)));
-    }
-
-    #[test]
-    fn append_has_the_bytes_that_prost_would_write() {
-        let at = |index| LogId { leader_id: LeaderId { term: 3, node_id: 2 }, index };
-        let commands = Payload::Normal(EntryPayload::new(9, vec![7; 20_000].into()));
-        let payloads = [Payload::Blank, commands, Payload::Membership(Membership::default())];
-        let entries = (5..).zip(payloads).map(|(no, payload)| Entry { log_id: at(no), payload });
-        let request = AppendEntriesRequest::<TypeConfig> {
-            vote: Vote::new(3, 2),
-            prev_log_id: Some(at(4)),
-            leader_commit: Some(at(3)),
-            entries: entries.collect(),
-        };
-        let expected = WireAppend {
-            vote: Some(wire_vote(&request.vote)),
-            prev: Some(wire_log_id(&at(4))),
-            commit: Some(wire_log_id(&at(3))),
-            entries: request.entries.iter().map(raft_bytes::encode_entry).collect(),
-        };
-        assert_eq!(encode_append(&request), expected.encode_to_vec());
-    }
 }

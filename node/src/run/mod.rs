@@ -483,7 +483,7 @@ impl Core {
             stopped.clone().run_until_cancelled_owned(rebalancer.run()).map(drop)
         });
 
-        let watchdog = Arc::new(http::Watchdog::new());
+        let watchdog = Arc::new(http::Watchdog::start());
         let running = Arc::clone(&watchdog);
         let stopped = shutdown.clone();
         loops.tasks.spawn(async move {

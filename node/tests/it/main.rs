@@ -14,6 +14,7 @@ mod members;
 mod organisations;
 mod staging;
 mod transport;
+mod unit;
 mod user_lists;
 mod versions;
 mod watch;

@@ -14,23 +14,25 @@
 //!   to sell.
 //! - A majority's time that is far ahead of the elapsed time is refused (`jump.rs`) until an operator confirms it.
 
-mod checker;
+pub mod checker;
 mod jump;
 mod offset;
-pub(crate) mod saved;
+pub mod saved;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Arc, Mutex};
 use std::time::{Duration, Instant, SystemTime, UNIX_EPOCH};
 
-pub(crate) use checker::{Checker, PeerTime, TimeSource};
-pub use jump::JUMP_MAX;
-use jump::jump;
 use nix::time::{ClockId, clock_gettime};
-pub use offset::{OffsetEstimate, Sample, estimate_offset};
 use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_proto::NodeId;
+
+pub use checker::TimeSource;
+pub(crate) use checker::{Checker, PeerTime};
+pub use jump::JUMP_MAX;
+use jump::jump;
+pub use offset::{OffsetEstimate, Sample, estimate_offset};
 
 /// Age of the last check at which a leader stops proposing. Crystals drift by some 50 us a second, so the error that
 /// builds up in this time is far below the bound.
@@ -80,7 +82,7 @@ pub struct Clock {
 }
 
 /// The nodes that have the replicas of a shard.
-pub(crate) type Replicas = BTreeSet<NodeId>;
+pub type Replicas = BTreeSet<NodeId>;
 
 #[derive(Clone, Debug, Default)]
 struct ClockState {
@@ -122,7 +124,7 @@ pub struct Disagreement {
     pub clocks_us: u64,
 }
 
-fn micros(duration: Duration) -> u64 {
+pub fn micros(duration: Duration) -> u64 {
     u64::try_from(duration.as_micros()).unwrap_or(u64::MAX)
 }
 
@@ -285,6 +287,3 @@ impl Clock {
         self.state.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -19,15 +19,15 @@ const INTERVAL: Duration = Duration::from_secs(10);
 /// Polling interval until there is a time to save.
 const FIRST_INTERVAL: Duration = Duration::from_millis(200);
 /// Longest interval that is measured by the uptime. Beyond it, drift makes the estimate useless.
-const ELAPSED_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
+pub const ELAPSED_MAX: Duration = Duration::from_secs(30 * 24 * 60 * 60);
 
 /// A known time, with the machine's uptime at that moment.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-pub(crate) struct SavedTime {
+pub struct SavedTime {
     /// Id of the machine's last boot.
-    boot: String,
-    since_boot_us: u64,
-    unix_us: u64,
+    pub boot: String,
+    pub since_boot_us: u64,
+    pub unix_us: u64,
 }
 
 impl SavedTime {
@@ -40,7 +40,7 @@ impl SavedTime {
 
     /// Returns the time at `now`, by the uptime that has passed. `None` if the machine was restarted since, or if it
     /// was too long ago.
-    fn at(&self, now: &Self) -> Option<u64> {
+    pub fn at(&self, now: &Self) -> Option<u64> {
         let elapsed_us = now.since_boot_us.checked_sub(self.since_boot_us)?;
         let is_valid = self.boot == now.boot && elapsed_us <= micros(ELAPSED_MAX);
         is_valid.then(|| self.unix_us.saturating_add(elapsed_us))
@@ -48,12 +48,12 @@ impl SavedTime {
 }
 
 /// Returns the current time, if the node knew it before it was restarted.
-pub(crate) fn read(dir: &Path) -> Option<u64> {
+pub fn read(dir: &Path) -> Option<u64> {
     let saved: SavedTime = serde_json::from_slice(&std::fs::read(dir.join(FILE)).ok()?).ok()?;
     saved.at(&SavedTime::now(0)?)
 }
 
-fn write(dir: &Path, unix_us: u64) -> std::io::Result<()> {
+pub fn write(dir: &Path, unix_us: u64) -> std::io::Result<()> {
     let Some(saved) = SavedTime::now(unix_us) else { return Ok(()) };
     let temporary = dir.join(FILE).with_extension("new");
     std::fs::write(&temporary, serde_json::to_vec(&saved)?)?;
@@ -85,33 +85,5 @@ pub(crate) async fn save_periodically(
             () = tokio::time::sleep(if known.is_some() { INTERVAL } else { FIRST_INTERVAL }) => {}
             () = shutdown.cancelled() => return,
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn saved_time_survives_a_process_restart() {
-        let dir = tempfile::tempdir().unwrap();
-        assert_eq!(read(dir.path()), None);
-        write(dir.path(), 5_000_000).unwrap();
-        let known = read(dir.path()).unwrap();
-        assert!((5_000_000..5_000_000 + 600_000_000).contains(&known), "{known}");
-    }
-
-    #[test]
-    fn saved_time_is_invalid_after_a_reboot() {
-        let saved = |boot: &str, since_boot_us, unix_us| SavedTime {
-            boot: boot.to_owned(),
-            since_boot_us,
-            unix_us,
-        };
-        let before = saved("a", 1_000, 70_000);
-        assert_eq!(before.at(&saved("a", 3_000, 0)), Some(72_000));
-        assert_eq!(before.at(&saved("b", 3_000, 0)), None);
-        assert_eq!(before.at(&saved("a", 500, 0)), None);
-        assert_eq!(before.at(&saved("a", 2_000 + micros(ELAPSED_MAX), 0)), None);
     }
 }

@@ -19,16 +19,16 @@ use super::map::Layout;
 use crate::base::config::Config;
 use crate::base::version::VersionStore;
 
-const FILE: &str = "node.json";
+pub const FILE: &str = "node.json";
 
 /// Settings that may never change for a data directory. Addresses may: nodes move.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
-struct Identity {
-    format: u32,
-    cluster: String,
-    node: u64,
+pub struct Identity {
+    pub format: u32,
+    pub cluster: String,
+    pub node: u64,
     nodes: Vec<u64>,
-    shards: u32,
+    pub shards: u32,
     replicas: u32,
     /// Commands depend on this, so it must be the same on all replicas, and must never change.
     clock_bound_ms: u64,
@@ -55,7 +55,7 @@ struct Format {
 
 /// The identity file of a data directory that was claimed.
 #[derive(Debug)]
-pub(crate) struct IdentityFile(pub(crate) PathBuf);
+pub struct IdentityFile(pub PathBuf);
 
 impl IdentityFile {
     fn read(&self) -> std::io::Result<Identity> {
@@ -76,7 +76,7 @@ impl VersionStore for IdentityFile {
 
 /// Reason why a node may not use a data directory.
 #[derive(Debug, thiserror::Error)]
-pub(crate) enum Error {
+pub enum Error {
     #[error(
         "{path} belongs to another node or layout: {what} was {was} and is {is} now. Start the node with its \
          earlier flags; only if its cluster has no data yet, empty the data directories of all nodes instead"
@@ -95,7 +95,7 @@ pub(crate) enum Error {
 }
 
 /// Also returns `None` if the file is unreadable: [`claim`] reports that error.
-fn read(data: &Path) -> Option<Identity> {
+pub fn read(data: &Path) -> Option<Identity> {
     serde_json::from_slice(&fs::read(data.join(FILE)).ok()?).ok()
 }
 
@@ -113,7 +113,7 @@ pub(crate) fn stored_layout(data: &Path) -> Option<(NodeId, Layout)> {
 
 /// Claims the data directory for this node, and creates it on the first start. With `changed`, the cluster was
 /// reconfigured, so the list of nodes is not compared.
-pub(crate) fn claim(config: &Config, changed: bool) -> Result<(), Error> {
+pub fn claim(config: &Config, changed: bool) -> Result<(), Error> {
     let dir = &config.data;
     let path = dir.join(FILE);
     let io = |source| Error::Io { path: path.clone(), source };
@@ -180,74 +180,4 @@ pub(crate) fn write_synced(dir: &Path, path: &Path, bytes: &[u8]) -> std::io::Re
     file.sync_all()?;
     fs::rename(&temporary, path)?;
     File::open(dir)?.sync_all()
-}
-
-#[cfg(test)]
-mod tests {
-
-    use super::*;
-    use crate::base::config::{ClusterId, Peers};
-
-    fn config(data: &Path) -> Config {
-        Config { data: data.to_owned(), ..Config::example(1, 4, 1) }
-    }
-
-    #[test]
-    fn node_may_restart_with_another_address() {
-        let dir = tempfile::tempdir().unwrap();
-        let mut config = config(dir.path());
-        claim(&config, false).unwrap();
-        config.peers = Peers([(NodeId(1), "h:2".to_owned())].into());
-        claim(&config, false).unwrap();
-    }
-
-    #[test]
-    fn another_node_cluster_or_layout_is_refused() {
-        let dir = tempfile::tempdir().unwrap();
-        claim(&config(dir.path()), false).unwrap();
-        let refused = |change: fn(&mut Config)| {
-            let mut config = config(dir.path());
-            change(&mut config);
-            claim(&config, false).unwrap_err().to_string()
-        };
-        assert!(refused(|c| c.node = NodeId(2)).contains("node was 1 and is 2 now"));
-        assert!(refused(|c| c.cluster = ClusterId([8; 16])).contains("cluster"));
-        assert!(refused(|c| c.shards = 5).contains("shards was 4"));
-        let more = |c: &mut Config| drop(c.peers.0.insert(NodeId(2), "h:2".to_owned()));
-        assert!(refused(more).contains("nodes was [1]"));
-        let mut config = config(dir.path());
-        more(&mut config);
-        claim(&config, true).unwrap();
-    }
-
-    #[test]
-    fn required_version_is_the_format_and_a_later_one_is_refused_by_name() {
-        let dir = tempfile::tempdir().unwrap();
-        let (config, file) = (config(dir.path()), IdentityFile(dir.path().to_owned()));
-        claim(&config, false).unwrap();
-        assert_eq!(read(dir.path()).unwrap().format, 1, "earlier programs still start");
-        file.save(ClusterVersion::V2).unwrap();
-        claim(&config, false).unwrap();
-        assert_eq!(
-            (read(dir.path()).unwrap().format, file.load().unwrap()),
-            (2, ClusterVersion::V2)
-        );
-        fs::write(dir.path().join(FILE), r#"{"format": 99}"#).unwrap();
-        let error = format!("{:#}", anyhow::Error::from(claim(&config, false).unwrap_err()));
-        assert!(error.contains("the data is of cluster version 99"), "{error}");
-    }
-
-    #[test]
-    fn a_new_disk_can_be_claimed() {
-        let dir = tempfile::tempdir().unwrap();
-        fs::create_dir(dir.path().join("lost+found")).unwrap();
-        claim(&config(dir.path()), false).unwrap();
-    }
-
-    #[test]
-    fn data_without_an_identity_is_refused() {
-        let dir = tempfile::tempdir().unwrap();
-        fs::create_dir(dir.path().join("db")).unwrap();
-        assert!(matches!(claim(&config(dir.path()), false), Err(Error::Orphaned { .. })));
-    }
 }

@@ -14,18 +14,18 @@ use crate::base::config::{ClusterId, Config};
 
 /// One placement of a shard's group on a node.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Replica {
-    pub(crate) id: ReplicaId,
-    pub(crate) node: NodeId,
+pub struct Replica {
+    pub id: ReplicaId,
+    pub node: NodeId,
 }
 
 /// A shard and its replicas, as far as they are known here.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(crate) struct Shard {
-    pub(crate) id: ShardId,
+pub struct Shard {
+    pub id: ShardId,
     /// Index of the log entry that lists the replicas. `None` for the founding members.
-    pub(crate) index: Option<u64>,
-    pub(crate) replicas: Vec<Replica>,
+    pub index: Option<u64>,
+    pub replicas: Vec<Replica>,
 }
 
 impl Shard {
@@ -36,11 +36,11 @@ impl Shard {
 
 /// Settings that must be equal on all nodes of a cluster.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-pub(crate) struct Layout {
-    pub(crate) cluster: ClusterId,
-    pub(crate) shards: u32,
-    pub(crate) replicas: u32,
-    pub(crate) clock_bound_ms: u64,
+pub struct Layout {
+    pub cluster: ClusterId,
+    pub shards: u32,
+    pub replicas: u32,
+    pub clock_bound_ms: u64,
 }
 
 impl Layout {
@@ -56,27 +56,27 @@ impl Layout {
 
 /// Nodes, shards and placements.
 #[derive(Clone, PartialEq, Debug)]
-pub(crate) struct Map {
-    pub(crate) layout: Layout,
+pub struct Map {
+    pub layout: Layout,
     /// Nodes of the cluster, and where replicas should be.
-    pub(crate) record: ClusterRecord,
+    pub record: ClusterRecord,
     /// Actual replicas, indexed by shard number.
-    pub(crate) shards: Vec<Shard>,
+    pub shards: Vec<Shard>,
     /// True if the others refuse this node because it was removed. The map is then outdated.
-    pub(crate) is_shut_out: bool,
+    pub is_shut_out: bool,
     /// Health of the stores of the other nodes that answered the last poll. `None`: the node's program does not say.
-    pub(crate) stores: BTreeMap<NodeId, Option<StoreHealth>>,
+    pub stores: BTreeMap<NodeId, Option<StoreHealth>>,
     /// Zones of this node and of those that answered the last poll. Empty: the node has none.
-    pub(crate) zones: BTreeMap<NodeId, String>,
+    pub zones: BTreeMap<NodeId, String>,
     /// Nodes that those nodes reach in turn.
-    pub(crate) reached: BTreeSet<u64>,
+    pub reached: BTreeSet<u64>,
 }
 
 impl Map {
     /// Returns the initial map, which every node computes from the same settings. Replica `i` of shard `s` is on the
     /// node at position `(s + i) mod N`, which spreads leaders and load. Zones are not known yet: the first record
     /// corrects the placement for them.
-    pub(crate) fn at_bootstrap(config: &Config) -> Self {
+    pub fn at_bootstrap(config: &Config) -> Self {
         Self::with_spares(config, 0, None)
     }
 
@@ -127,7 +127,7 @@ impl Map {
     }
 
     /// Returns the map of a reconfigured cluster. The actual replicas are unknown until their leaders report them.
-    pub(crate) fn of_record(layout: Layout, record: ClusterRecord) -> Self {
+    pub fn of_record(layout: Layout, record: ClusterRecord) -> Self {
         let shard = |shard| Shard { id: ShardId(shard), index: None, replicas: Vec::new() };
         Self {
             layout,
@@ -141,7 +141,7 @@ impl Map {
     }
 
     /// Updates the map with a newer record, and with newer members of shards, as their leaders see them.
-    pub(crate) fn learn(&mut self, record: Option<ClusterRecord>, led: &[ShardMembers]) {
+    pub fn learn(&mut self, record: Option<ClusterRecord>, led: &[ShardMembers]) {
         if let Some(record) = record.filter(|record| record.epoch > self.record.epoch) {
             self.record = record;
         }
@@ -159,7 +159,7 @@ impl Map {
         }
     }
 
-    pub(crate) fn shard_of(&self, slot: Slot) -> ShardId {
+    pub fn shard_of(&self, slot: Slot) -> ShardId {
         // At most 4096 shards: the remainder fits.
         ShardId(u32::from(slot.number()) % self.layout.shards)
     }
@@ -220,84 +220,16 @@ impl Map {
     }
 
     /// Returns the node that should lead the shard, and bootstraps its group.
-    pub(crate) fn preferred_leader(&self, shard: ShardId) -> Option<NodeId> {
+    pub fn preferred_leader(&self, shard: ShardId) -> Option<NodeId> {
         self.wanted(shard).first().copied().map(NodeId)
     }
 
     /// Returns the shard's known replicas or, if none are known, its desired placement.
-    pub(crate) fn known_replicas(&self, shard: &Shard) -> Vec<Replica> {
+    pub fn known_replicas(&self, shard: &Shard) -> Vec<Replica> {
         if !shard.replicas.is_empty() {
             return shard.replicas.clone();
         }
         let wanted = self.wanted(shard.id).iter();
         wanted.map(|&node| Replica { id: ReplicaId(0), node: NodeId(node) }).collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn map(nodes: u64, shards: u32, replicas: u32) -> Map {
-        Map::at_bootstrap(&Config::example(nodes, shards, replicas))
-    }
-
-    #[test]
-    fn replicas_have_distinct_nodes_and_unique_ids() {
-        let map = map(5, 16, 3);
-        let mut ids = BTreeSet::new();
-        for shard in &map.shards {
-            let nodes: BTreeSet<_> = shard.replicas.iter().map(|replica| replica.node).collect();
-            assert_eq!(nodes.len(), 3);
-            for replica in &shard.replicas {
-                assert!(ids.insert(replica.id));
-            }
-        }
-    }
-
-    #[test]
-    fn first_leaders_spread_over_the_nodes() {
-        let map = map(3, 16, 3);
-        for node in 1..=3 {
-            let first = map
-                .shards
-                .iter()
-                .filter(|s| map.preferred_leader(s.id) == Some(NodeId(node)))
-                .count();
-            assert!((5..=6).contains(&first), "{first}");
-        }
-    }
-
-    #[test]
-    fn every_slot_has_a_shard() {
-        let map = map(3, 7, 3);
-        let slots = (0..4096).filter_map(Slot::new);
-        let used: BTreeSet<_> = slots.map(|slot| map.shard_of(slot)).collect();
-        assert_eq!(used.len(), 7);
-        assert!(used.iter().all(|shard| map.shards.iter().any(|entry| entry.id == *shard)));
-    }
-
-    #[test]
-    fn map_ignores_older_records_and_memberships() {
-        let mut map = map(3, 2, 3);
-        let reported = |index, node| {
-            let members =
-                vec![ShardMember { replica: 7, node, votes: true, ..ShardMember::default() }];
-            ShardMembers { shard: 1, index, members }
-        };
-        map.learn(
-            None,
-            &[reported(5, 9), reported(4, 8), ShardMembers { shard: 7, ..reported(9, 7) }],
-        );
-        let replicas_of_shard_1 = |map: &Map| map.known_replicas(&map.shards[1]);
-        assert_eq!(replicas_of_shard_1(&map), [Replica { id: ReplicaId(7), node: NodeId(9) }]);
-        let record = ClusterRecord { epoch: 2, ..map.record.clone() };
-        map.learn(Some(record.clone()), &[]);
-        map.learn(Some(ClusterRecord { epoch: 1, ..ClusterRecord::default() }), &[]);
-        assert_eq!(map.record, record);
-        let fresh = Map::of_record(map.layout, record);
-        let nodes: Vec<u64> =
-            replicas_of_shard_1(&fresh).iter().map(|replica| replica.node.0).collect();
-        assert_eq!(nodes, [2, 3, 1], "the desired placement, until a leader reports the members");
     }
 }

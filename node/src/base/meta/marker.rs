@@ -14,7 +14,7 @@ use super::{read_checked, write_checked};
 
 /// See the module. Readers never wait for the disk.
 #[derive(Debug)]
-pub(crate) struct Marker<T> {
+pub struct Marker<T> {
     file: &'static str,
     value: Mutex<Option<T>>,
     writing: Mutex<()>,
@@ -38,7 +38,7 @@ impl<T: Message + Default + Clone> Marker<T> {
     }
 
     /// Writes or deletes the file, and waits for the disk.
-    pub(crate) fn set(&self, data: &Path, value: Option<T>) -> io::Result<()> {
+    pub fn set(&self, data: &Path, value: Option<T>) -> io::Result<()> {
         let _alone = self.writing.lock().unwrap_or_else(PoisonError::into_inner);
         let path = data.join(self.file);
         if let Some(value) = &value {

@@ -15,9 +15,9 @@
 //! - Replica ids are never used twice: a new placement of a group on a node takes a new id.
 //! - A data directory belongs to one node of one cluster for ever.
 
-mod checked_file;
-mod identity;
-mod map;
+pub mod checked_file;
+pub mod identity;
+pub mod map;
 mod marker;
 mod record_file;
 
@@ -26,8 +26,10 @@ use std::sync::Arc;
 use tokio::sync::watch;
 
 pub(crate) use checked_file::{read_checked, write_checked};
-pub(crate) use identity::{IdentityFile, claim, stored_layout, stored_shards, write_synced};
-pub(crate) use map::{Layout, Map, Replica, Shard};
+pub use identity::claim;
+pub(crate) use identity::{IdentityFile, stored_layout, stored_shards, write_synced};
+pub use map::{Layout, Map};
+pub(crate) use map::{Replica, Shard};
 pub(crate) use marker::Marker;
 pub(crate) use record_file::{load_record, record_age, save_record};
 

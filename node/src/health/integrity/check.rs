@@ -17,7 +17,7 @@ use crate::base::metrics::gauge_value;
 /// The pause after a check is at least this many times its duration, so a large store is read a tenth of the time.
 const PAUSE_FACTOR: u32 = 9;
 /// A node that applies more changes than this in `LOAD_SAMPLE` is busy. A check would slow its sale by a fifth.
-const BUSY_CHANGES: u64 = 1_000;
+pub const BUSY_CHANGES: u64 = 1_000;
 const LOAD_SAMPLE: Duration = Duration::from_secs(1);
 /// A busy node postpones a check by at most this many intervals.
 const POSTPONED_INTERVALS_MAX: u32 = 10;
@@ -34,7 +34,7 @@ pub(super) enum Speed {
 
 /// State that the checks of a node share.
 #[derive(Debug)]
-pub(super) struct Checks {
+pub struct Checks {
     bytes_per_second: u64,
     /// The time at which all that was read so far is paid for.
     paid_until: Mutex<Instant>,
@@ -45,7 +45,7 @@ pub(super) struct Checks {
 }
 
 impl Checks {
-    pub(super) fn new(pace: CheckPace) -> Self {
+    pub fn new(pace: CheckPace) -> Self {
         Self {
             bytes_per_second: pace.check_mib_per_second << 20,
             paid_until: Mutex::new(Instant::now()),
@@ -55,7 +55,7 @@ impl Checks {
     }
 
     /// Accounts for bytes that were read, and returns when their reader may go on.
-    fn pay(&self, now: Instant, bytes: usize) -> Instant {
+    pub fn pay(&self, now: Instant, bytes: usize) -> Instant {
         let cost_ns = (bytes as u64).saturating_mul(1_000_000_000) / self.bytes_per_second;
         let mut paid_until = self.paid_until.lock().unwrap_or_else(PoisonError::into_inner);
         *paid_until = now.max(*paid_until) + Duration::from_nanos(cost_ns);
@@ -64,7 +64,7 @@ impl Checks {
 }
 
 /// Waits for `pause`, and then for at most `more_max` while the count of `changes` shows that the node is busy.
-async fn pause_until_quiet(pause: Duration, more_max: Duration, changes: impl Fn() -> u64) {
+pub async fn pause_until_quiet(pause: Duration, more_max: Duration, changes: impl Fn() -> u64) {
     let Some(before_sample) = pause.checked_sub(LOAD_SAMPLE) else { return };
     let deadline = tokio::time::Instant::now() + pause + more_max;
     tokio::time::sleep(before_sample).await;
@@ -179,33 +179,5 @@ impl Integrity {
             (!stop.is_cancelled()).then_some(read)
         });
         reading.await?.context("the node is stopping")
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn check_waits_for_the_end_of_a_rush_but_not_for_ever() {
-        let (pause, more_max) = (Duration::from_secs(60), Duration::from_secs(600));
-        // Each case: changes a second, the second at which they end, and that of the check.
-        for (rate, until_s, expected_s) in
-            [(BUSY_CHANGES, 999, 60), (5_000, 30, 60), (5_000, 200, 201), (5_000, 999, 660)]
-        {
-            let began = tokio::time::Instant::now();
-            let changes = || began.elapsed().as_secs().min(until_s) * rate;
-            pause_until_quiet(pause, more_max, changes).await;
-            assert_eq!(began.elapsed().as_secs(), expected_s, "{rate} until {until_s}");
-        }
-    }
-
-    #[test]
-    fn readers_share_one_rate_and_save_up_nothing() {
-        let checks = Checks::new(CheckPace { check_mib_per_second: 2, ..CheckPace::default() });
-        let (now, second) = (Instant::now(), Duration::from_secs(1));
-        assert_eq!(checks.pay(now, 2 << 20), now + second);
-        assert_eq!(checks.pay(now, 4 << 20), now + second * 3);
-        assert_eq!(checks.pay(now + second * 60, 2 << 20), now + second * 61);
     }
 }

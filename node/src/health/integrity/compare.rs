@@ -144,7 +144,7 @@ impl Integrity {
 }
 
 /// Returns the result for each replica that can be compared: those at the index that most of them answered for.
-fn judge(shard: ShardId, mut digests: Digests, voters: usize) -> Vec<(NodeId, v1::Comparison)> {
+pub fn judge(shard: ShardId, mut digests: Digests, voters: usize) -> Vec<(NodeId, v1::Comparison)> {
     let at = |index| digests.iter().filter(|(_, it)| it.index == index).count();
     let Some(index) = digests.iter().map(|(_, it)| it.index).max_by_key(|&index| at(index)) else {
         return Vec::new();
@@ -178,41 +178,4 @@ fn judge(shard: ShardId, mut digests: Digests, voters: usize) -> Vec<(NodeId, v1
         results.push((*node, v1::Comparison { from: None, replica, outcome, detail }));
     }
     results
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use Outcome::{Agrees, Outvoted, Undecided};
-
-    /// Judges the answers of nodes 1, 2, …, each an index and a digest.
-    fn check(voters: usize, answers: &[(u64, u8)], expected: &[(u64, Outcome)]) {
-        let digests = (1..).zip(answers).map(|(node, &(index, digest))| {
-            (NodeId(node), v1::CutDigest { replica: node, index, digest: vec![digest].into() })
-        });
-        let results = judge(ShardId(0), digests.collect(), voters);
-        let found: Vec<_> = results.iter().map(|(node, it)| (node.0, it.outcome())).collect();
-        assert_eq!(found, expected, "{answers:?}");
-    }
-
-    #[test]
-    fn majority_names_the_odd_replica() {
-        check(3, &[(9, 1), (9, 1), (9, 1)], &[(1, Agrees), (2, Agrees), (3, Agrees)]);
-        check(3, &[(9, 2), (9, 1), (9, 1)], &[(1, Outvoted), (2, Agrees), (3, Agrees)]);
-    }
-
-    #[test]
-    fn without_a_majority_no_replica_is_called_damaged() {
-        check(3, &[(9, 1), (9, 2), (9, 3)], &[(1, Undecided), (2, Undecided), (3, Undecided)]);
-        check(3, &[(9, 1), (9, 2)], &[(1, Undecided), (2, Undecided)]);
-        check(5, &[(9, 1), (9, 1), (9, 2)], &[(1, Undecided), (2, Undecided), (3, Undecided)]);
-    }
-
-    #[test]
-    fn lagging_and_missing_replicas_raise_nothing() {
-        check(3, &[(9, 1), (7, 2), (9, 1)], &[(1, Agrees), (3, Agrees)]);
-        check(3, &[(9, 1), (8, 2), (7, 3)], &[]);
-        check(5, &[(9, 1), (9, 1)], &[]);
-        check(3, &[], &[]);
-    }
 }

@@ -23,31 +23,31 @@ use super::suspension::{self, Suspension};
 use super::{Findings, Integrity, repair};
 use crate::base::meta;
 
-pub(super) const STORE: &str = "store";
+pub const STORE: &str = "store";
 const MARK: &str = "store.mark";
 const IDENTITY: &str = "node.json";
 const PREFIX: &str = "store.kept-";
 const LABEL: &str = "kept.json";
-const KEPT_MS: u64 = 7 * 24 * 3_600_000;
+pub const KEPT_MS: u64 = 7 * 24 * 3_600_000;
 const INTERVAL: Duration = Duration::from_secs(2);
 /// Free space that a second store needs beside its own size, unless that is more than an eighth of the disk.
 const MARGIN_BYTES: u64 = 2 << 30;
 
 /// Says how long a store is kept. One without a label is never deleted.
 #[derive(Clone, Copy, Debug, Serialize, Deserialize)]
-struct Label {
-    since_ms: u64,
-    may_have_own_sales: bool,
+pub struct Label {
+    pub since_ms: u64,
+    pub may_have_own_sales: bool,
     /// An operator ordered the repair, although the new store does not fit beside this one.
-    lacks_room: bool,
+    pub lacks_room: bool,
 }
 
 impl Label {
-    fn load(dir: &Path) -> Option<Self> {
+    pub fn load(dir: &Path) -> Option<Self> {
         serde_json::from_slice(&fs::read(dir.join(LABEL)).ok()?).ok()
     }
 
-    fn save(self, dir: &Path) -> io::Result<()> {
+    pub fn save(self, dir: &Path) -> io::Result<()> {
         meta::write_synced(dir, &dir.join(LABEL), &serde_json::to_vec_pretty(&self)?)
     }
 
@@ -58,11 +58,11 @@ impl Label {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Circumstances {
-    time_ms: u64,
-    is_new_store_verified: bool,
-    is_disk_low: bool,
-    has_peer_accepted_loss: bool,
+pub struct Circumstances {
+    pub time_ms: u64,
+    pub is_new_store_verified: bool,
+    pub is_disk_low: bool,
+    pub has_peer_accepted_loss: bool,
 }
 
 fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
@@ -73,7 +73,7 @@ fn unless_missing<T>(result: io::Result<T>) -> io::Result<Option<T>> {
 }
 
 /// Returns the kept stores with their numbers, oldest first.
-fn list(data: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
+pub fn list(data: &Path) -> io::Result<Vec<(u64, PathBuf)>> {
     let mut kept = Vec::new();
     for entry in fs::read_dir(data)? {
         let name = entry?.file_name();
@@ -112,7 +112,7 @@ pub(super) fn has_room_for_another(data: &Path) -> io::Result<bool> {
 }
 
 /// Moves a store that is closed, and that no shard needs, out of the way of a new one.
-pub(crate) fn set_aside(data: &Path, now_ms: u64) -> io::Result<()> {
+pub fn set_aside(data: &Path, now_ms: u64) -> io::Result<()> {
     let has_forked = Suspension::load(data)?.is_some_and(|suspension| suspension.fork.is_some());
     let has_differed = !Findings::load(data).replicas.is_empty();
     let lacks_room = !has_room_for_another(data)?;
@@ -169,7 +169,7 @@ pub(crate) fn copy_store(data: &Path, copy: &Path) -> io::Result<()> {
 }
 
 /// Deletes the stores that have expired, and returns those that never will.
-fn sweep(data: &Path, now: Option<Circumstances>) -> io::Result<Vec<PathBuf>> {
+pub fn sweep(data: &Path, now: Option<Circumstances>) -> io::Result<Vec<PathBuf>> {
     let mut permanent = Vec::new();
     for (_, dir) in list(data)? {
         let Some(label) = Label::load(&dir).filter(|label| !label.may_have_own_sales) else {
@@ -237,68 +237,5 @@ impl Integrity {
         kept.iter()
             .map(|dir| std::path::absolute(dir).as_ref().unwrap_or(dir).display().to_string())
             .collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use rowlock_proto::{NodeId, ShardId};
-    use rowlock_raft_store::engine::doubt::Doubt;
-
-    use super::*;
-
-    const A_WEEK_LATER: Circumstances = Circumstances {
-        time_ms: KEPT_MS,
-        is_new_store_verified: true,
-        is_disk_low: false,
-        has_peer_accepted_loss: false,
-    };
-
-    /// Sets a store aside that has one file with this content, on a disk with room.
-    fn replace_store(data: &Path, content: &str) {
-        fs::create_dir(data.join(STORE)).unwrap();
-        fs::write(data.join("store/file"), content).unwrap();
-        set_aside(data, 0).unwrap();
-
-        let (_, dir) = list(data).unwrap().pop().unwrap();
-        Label { lacks_room: false, ..Label::load(&dir).unwrap() }.save(&dir).unwrap();
-    }
-
-    fn left_after(data: &Path, now: Circumstances) -> Vec<String> {
-        sweep(data, Some(now)).unwrap();
-        let content =
-            |(_, dir): (u64, PathBuf)| fs::read_to_string(dir.join("store/file")).unwrap();
-        list(data).unwrap().into_iter().map(content).collect()
-    }
-
-    #[test]
-    fn p3_kept_store_outlives_its_successors_verification_and_a_fork_is_never_deleted() {
-        let dir = tempfile::tempdir().unwrap();
-        let data = dir.path();
-        let fork = Doubt::Forked { shard: ShardId(0), index: 7, other: NodeId(2) };
-        Suspension::of(&fork, None).save(data).unwrap();
-        replace_store(data, "forked");
-        replace_store(data, "in doubt");
-
-        let unverified =
-            Circumstances { is_new_store_verified: false, is_disk_low: true, ..A_WEEK_LATER };
-        assert_eq!(left_after(data, unverified), ["forked", "in doubt"]);
-        assert_eq!(
-            left_after(data, Circumstances { time_ms: 1, ..A_WEEK_LATER }),
-            ["forked", "in doubt"]
-        );
-        assert_eq!(left_after(data, A_WEEK_LATER), ["forked"]);
-    }
-
-    #[test]
-    fn p3_store_that_was_replaced_from_a_peer_with_an_accepted_loss_is_never_deleted() {
-        let dir = tempfile::tempdir().unwrap();
-        replace_store(dir.path(), "old");
-
-        assert_eq!(
-            left_after(dir.path(), Circumstances { has_peer_accepted_loss: true, ..A_WEEK_LATER }),
-            ["old"]
-        );
-        assert_eq!(left_after(dir.path(), A_WEEK_LATER), ["old"]);
     }
 }

@@ -18,15 +18,15 @@
 //! - A damaged replica keeps its vote and its log until a committed entry removes it (P3).
 //! - A store that may lack acknowledged writes has no vote, unless an operator accepts the loss (P3).
 
-mod check;
-mod compare;
-pub(crate) mod kept_stores;
+pub mod check;
+pub mod compare;
+pub mod kept_stores;
 mod quarantine;
-pub(crate) mod repair;
-mod starts;
+pub mod repair;
+pub mod starts;
 mod suspended;
-mod suspension;
-mod witness;
+pub mod suspension;
+pub mod witness;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;

@@ -2,7 +2,7 @@
 //!
 //! 1. The cluster record lists the store's incarnation as discarded, if [`check_peers`] allows that.
 //! 2. Each leader removes the replica in that store (`moves/step.rs`).
-//! 3. Once no shard has a member on the node ([`ask`]), the node sets the store aside (`kept_stores.rs`), and
+//! 3. Once no shard has a member on the node (`ask`), the node sets the store aside (`kept_stores.rs`), and
 //!    starts again.
 //! 4. Each leader finds a wanted node without a replica, and adds one as in any move.
 //!
@@ -13,7 +13,7 @@
 //!   replica keeps voting.
 //! - Two repairs at once: the second sees the first in the record, and does not count that node as healthy.
 //! - `rowctl`, a leader or the node dies at any step: the record and the logs say which step is next.
-//! - A store with the only record of a sale: a fork needs a decision of its own ([`check_fork`]), and is never deleted.
+//! - A store with the only record of a sale: a fork needs a decision of its own (`check_fork`), and is never deleted.
 //! - A store that can't be opened, and so has no known incarnation: step 3 does not need it.
 //! - A leader with an outdated record adds a replica in the old store: it is removed like the others.
 
@@ -51,7 +51,7 @@ pub(super) fn command(node: NodeId) -> String {
 
 /// Refuses a repair of `node` unless each of its shards has a healthy majority without it. `map` must have the health
 /// of every node that answers.
-pub(crate) fn check_peers(
+pub fn check_peers(
     map: &Map,
     node: NodeId,
     is_connected: impl Fn(NodeId) -> bool,
@@ -119,7 +119,7 @@ pub(crate) fn check_fork(map: &Map, node: NodeId) -> Result<(), String> {
 }
 
 /// Refuses a repair that `node` orders by itself, unless nothing else is amiss among the nodes that answer.
-pub(crate) fn check_automatic(map: &Map, node: NodeId) -> Result<(), String> {
+pub fn check_automatic(map: &Map, node: NodeId) -> Result<(), String> {
     for (peer, _) in map.others(node) {
         let health = map.stores.get(&peer).map(|health| health.clone().unwrap_or_default());
         if let Some(health) = &health {
@@ -160,7 +160,7 @@ pub(crate) fn check_version(map: &Map, in_force: ClusterVersion) -> Result<(), S
 
 /// Answer to the question whether a node may replace its store.
 #[derive(Clone, PartialEq, Debug)]
-pub(super) enum Release {
+pub enum Release {
     /// No repair is under way.
     Needed,
     /// The leaders have not removed all its replicas yet, or some have not answered.
@@ -196,7 +196,7 @@ pub(super) fn stores_with_members(node: NodeId, replies: &[v1::LookReply]) -> BT
     members.filter(|member| member.node == node.0).map(|member| member.incarnation).collect()
 }
 
-pub(super) fn release(here: NodeId, replies: &[v1::LookReply]) -> Release {
+pub fn release(here: NodeId, replies: &[v1::LookReply]) -> Release {
     let record = replies.iter().filter_map(|it| it.record.as_ref()).max_by_key(|it| it.epoch);
     let Some(record) = record.filter(|record| record.epoch > 0) else { return Release::Needed };
     let Some(own) = record.nodes.iter().find(|it| it.node == here.0) else {
@@ -271,124 +271,5 @@ pub(crate) fn delete_discarded(data: &Path) -> io::Result<()> {
     match fs::remove_dir_all(data.join(DISCARDED)) {
         Err(error) if error.kind() == ErrorKind::NotFound => Ok(()),
         deleted => deleted,
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::base::config::ClusterId;
-    use crate::base::meta::Layout;
-
-    const HERE: NodeId = NodeId(3);
-
-    /// Two shards on all nodes. The store of node `n` has the incarnation `10 n`.
-    fn record(nodes: u64, discarded: &[u64]) -> v1::ClusterRecord {
-        let node = |node| v1::ClusterNode {
-            node,
-            discarded_stores: discarded.iter().copied().filter(|it| it / 10 == node).collect(),
-            ..v1::ClusterNode::default()
-        };
-        let placements = vec![v1::Placement { nodes: (1..=nodes).collect() }; 2];
-        v1::ClusterRecord {
-            epoch: 1,
-            nodes: (1..=nodes).map(node).collect(),
-            last_node: nodes,
-            placements,
-        }
-    }
-
-    fn check(nodes: u64, discarded: &[u64], change: impl FnOnce(&mut Map)) -> Result<(), String> {
-        let layout =
-            Layout { cluster: ClusterId([0; 16]), shards: 2, replicas: 3, clock_bound_ms: 1 };
-        let mut map = Map::of_record(layout, record(nodes, discarded));
-        let health =
-            |node| v1::StoreHealth { incarnation: node * 10, ..v1::StoreHealth::default() };
-        map.stores = (1..=nodes).map(|node| (NodeId(node), Some(health(node)))).collect();
-        change(&mut map);
-        check_peers(&map, NodeId(1), |_| true)
-    }
-
-    fn second(map: &mut Map) -> &mut v1::StoreHealth {
-        map.stores.get_mut(&NodeId(2)).unwrap().as_mut().unwrap()
-    }
-
-    #[test]
-    fn p3_repair_needs_a_healthy_majority_without_the_node() {
-        check(3, &[], |_| {}).unwrap();
-        check(3, &[], |map| drop(map.stores.remove(&NodeId(1)))).unwrap();
-        check(5, &[], |map| second(map).damaged_shards.push(1)).unwrap();
-        let refused = |result: Result<(), String>, why: &str| {
-            let error = result.unwrap_err();
-            assert!(error.contains(why), "{error}");
-        };
-        refused(check(3, &[], |map| drop(map.stores.remove(&NodeId(2)))), "2 does not answer");
-        refused(check(3, &[], |map| second(map).damaged_shards.push(1)), "2 is damaged too");
-        refused(
-            check(3, &[], |map| second(map).doubtful_shards.push(0)),
-            "2 is halted, or differs",
-        );
-        refused(check(3, &[20], |_| {}), "2 is being repaired");
-        refused(check(3, &[], |map| drop(map.stores.insert(NodeId(2), None))), "earlier version");
-        refused(check(2, &[], |_| {}), "1 healthy replicas of 2");
-        refused(check(1, &[], |_| {}), "0 healthy replicas of 1");
-    }
-
-    #[test]
-    fn automatic_repair_waits_for_other_repairs_releases_and_forks() {
-        let obstacle = |discarded: &[u64], change: fn(&mut Map)| {
-            let mut found = Ok(());
-            check(5, discarded, |map| {
-                for health in map.stores.values_mut().flatten() {
-                    crate::base::BUILD.version.clone_into(&mut health.release);
-                }
-                change(map);
-                found = check_automatic(map, NodeId(1));
-            })
-            .expect("an operator may order it");
-            found.err().unwrap_or_default()
-        };
-        let fork = |map: &mut Map| {
-            second(map).suspension =
-                Some(v1::Suspension { fork: Some(v1::Fork::default()), ..Default::default() });
-        };
-
-        assert_eq!(obstacle(&[], |_| {}), "");
-        assert_eq!(obstacle(&[20], |_| {}), "node 2 is being repaired");
-        assert_eq!(
-            obstacle(&[21], |_| {}),
-            "node 2 is being repaired",
-            "its new store has no replicas yet"
-        );
-        assert_eq!(obstacle(&[], |map| second(map).release.clear()), "node 2 runs another release");
-        assert_eq!(obstacle(&[], fork), "the history of node 2 has forked");
-    }
-
-    /// `shards` has the stores of each shard that has a leader.
-    fn released(discarded: &[u64], shards: &[&[u64]]) -> Release {
-        let member = |&incarnation: &u64| v1::ShardMember {
-            node: incarnation / 10,
-            incarnation,
-            ..v1::ShardMember::default()
-        };
-        let led = (0..).zip(shards).map(|(shard, stores)| v1::ShardMembers {
-            shard,
-            index: 1,
-            members: stores.iter().map(member).collect(),
-        });
-        let (record, led) = (Some(record(3, discarded)), led.collect());
-        release(HERE, &[v1::LookReply { record, led, ..v1::LookReply::default() }])
-    }
-
-    #[test]
-    fn p3_store_is_deleted_only_when_every_leader_reports_no_member_in_it() {
-        let (with, without): (&[u64], &[u64]) = (&[10, 20, 30], &[10, 20]);
-        assert_eq!(released(&[30], &[without, without]), Release::Released(record(3, &[30])));
-        assert_eq!(released(&[30], &[without, with]), Release::Pending);
-        assert_eq!(released(&[30], &[without]), Release::Pending);
-        assert_eq!(released(&[], &[with, with]), Release::Needed);
-        assert_eq!(released(&[], &[without]), Release::Needed);
-        assert_eq!(released(&[31], &[with, with]), Release::Needed, "that was an earlier repair");
-        assert_eq!(release(HERE, &[]), Release::Needed);
     }
 }

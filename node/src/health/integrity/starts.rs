@@ -17,15 +17,15 @@ use rowlock_raft_store::store::{Store, random_id};
 const STARTS_MAX: usize = 1_024;
 
 #[derive(Clone, PartialEq, Message)]
-pub(crate) struct Starts {
+pub struct Starts {
     /// The mark at the beginning of each start, oldest first.
     #[prost(message, repeated, tag = "1")]
-    marks: Vec<StoreMark>,
+    pub marks: Vec<StoreMark>,
 }
 
 impl Starts {
     /// Records a new start durably. Call this before anything else writes to the store.
-    pub(crate) fn record(store: &Store, accepted_loss_ms: Option<u64>) -> anyhow::Result<Self> {
+    pub fn record(store: &Store, accepted_loss_ms: Option<u64>) -> anyhow::Result<Self> {
         let stored = store.read_row(NodeRow::Starts)?.unwrap_or_default();
         let mut starts = Self::decode(&stored[..]).context("read the list of starts")?;
 
@@ -54,7 +54,7 @@ impl Starts {
     }
 
     /// Returns true if the store, which is now at `sequence`, has all that a peer has seen of it.
-    pub(super) fn include(&self, remembered: &StoreMark, sequence: u64) -> bool {
+    pub fn include(&self, remembered: &StoreMark, sequence: u64) -> bool {
         let now = self.mark_at(sequence);
         let is_superseded = remembered.incarnation != now.incarnation
             || remembered.accepted_loss_ms < now.accepted_loss_ms;
@@ -68,33 +68,5 @@ impl Starts {
         self.marks.iter().zip(ends).any(|(start, end)| {
             start.start_id == remembered.start_id && end.sequence >= remembered.sequence
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn mark(start: u64, start_id: u64, sequence: u64) -> StoreMark {
-        StoreMark { incarnation: 9, accepted_loss_ms: 5, start, start_id, sequence }
-    }
-
-    #[test]
-    fn p3_store_must_know_the_remembered_start_and_have_got_as_far() {
-        let starts = Starts { marks: vec![mark(2, 20, 100), mark(3, 30, 200)] };
-
-        for (remembered, is_complete, case) in [
-            (mark(2, 20, 200), true, "all of an earlier start"),
-            (mark(3, 30, 900), true, "all of this start"),
-            (mark(2, 20, 201), false, "copied while it ran, and caught up by writing"),
-            (mark(3, 30, 901), false, "a running machine was reset to a snapshot"),
-            (mark(3, 31, 200), false, "copied before a start, and started as often"),
-            (mark(4, 40, 200), false, "copied several starts ago"),
-            (mark(1, 10, 50), true, "the start is too old to be listed"),
-            (StoreMark { incarnation: 8, ..mark(4, 40, 999) }, true, "repaired since"),
-            (StoreMark { accepted_loss_ms: 4, ..mark(4, 40, 999) }, true, "accepted since"),
-        ] {
-            assert_eq!(starts.include(&remembered, 900), is_complete, "{case}");
-        }
     }
 }

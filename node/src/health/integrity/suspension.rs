@@ -23,7 +23,7 @@ pub(super) const IN_DOUBT: &str = "store-in-doubt";
 pub(super) const FORKED: &str = "history-forked";
 
 #[derive(Clone, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]
-pub(crate) struct Suspension {
+pub struct Suspension {
     pub(crate) reason: String,
     /// The store that this is about. `None`: it could not be opened.
     pub(crate) incarnation: Option<u64>,
@@ -53,7 +53,7 @@ impl From<Fork> for v1::Fork {
 }
 
 impl Suspension {
-    pub(crate) fn of(doubt: &Doubt, store: Option<Incarnation>) -> Self {
+    pub fn of(doubt: &Doubt, store: Option<Incarnation>) -> Self {
         let fork = match *doubt {
             Doubt::Forked { shard, index, .. } => {
                 Some(Fork { shard: shard.0, index, is_discarded: false })
@@ -89,7 +89,7 @@ impl Suspension {
         }
     }
 
-    pub(crate) fn save(&self, data: &Path) -> io::Result<()> {
+    pub fn save(&self, data: &Path) -> io::Result<()> {
         // The loss of the whole directory is one of the reasons.
         fs::create_dir_all(data)?;
         meta::write_synced(data, &data.join(FILE), &serde_json::to_vec_pretty(self)?)

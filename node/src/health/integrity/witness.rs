@@ -32,8 +32,8 @@ const INTERVAL: Duration = Duration::from_secs(1);
 
 /// See the module.
 #[derive(Debug)]
-pub(crate) struct Witness {
-    store: Arc<Store>,
+pub struct Witness {
+    pub store: Arc<Store>,
     starts: Starts,
     seal: Arc<Seal>,
     /// The reason, if this node is suspended.
@@ -62,7 +62,7 @@ fn refusal(here: u64, reason: &dyn std::fmt::Display) -> String {
 }
 
 impl Witness {
-    pub(crate) fn new(
+    pub fn new(
         store: Arc<Store>,
         starts: Starts,
         seal: Arc<Seal>,
@@ -76,18 +76,18 @@ impl Witness {
         self.peers.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) fn own_mark(&self) -> v1::StoreMark {
+    pub fn own_mark(&self) -> v1::StoreMark {
         self.starts.mark_at(self.store.synced_sequence())
     }
 
-    pub(crate) fn add_marks(&self, hello: &mut v1::Hello) {
+    pub fn add_marks(&self, hello: &mut v1::Hello) {
         hello.mark = Some(self.own_mark());
         hello.remembered = self.remembered(NodeId(hello.to_node));
         hello.sealed = self.seal.is_sealed_here();
     }
 
     /// Stops the store if a peer's message shows that it is incomplete, or that its history was overwritten.
-    pub(crate) fn check(&self, hello: &v1::Hello) -> Result<(), String> {
+    pub fn check(&self, hello: &v1::Hello) -> Result<(), String> {
         if let Some(reason) = &self.suspended {
             return Err(refusal(hello.to_node, reason));
         }
@@ -224,46 +224,6 @@ impl Integrity {
         // Only a handshake can tell a repaired store from a wiped one.
         if let Some(mark) = reply.mark.filter(|mark| mark.incarnation == known.incarnation) {
             witness.remember(peer, mark);
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use openraft::raft::AppendError;
-    use rowlock_raft_store::engine::memory::MemEngine;
-    use rowlock_raft_store::store::{Identity, Tuning};
-
-    use super::*;
-    use crate::net::acknowledged::observer;
-
-    fn witness(node: u64) -> Arc<Witness> {
-        let identity = Identity { cluster: [0; 16], node: NodeId(node), replicas: BTreeMap::new() };
-        let store =
-            Store::open_on(Arc::new(MemEngine::new()), identity, Tuning::default()).unwrap();
-        let starts = Starts::record(&store, None).unwrap();
-        Arc::new(Witness::new(Arc::new(store), starts, Arc::default(), None))
-    }
-
-    #[test]
-    fn p3_follower_that_rejects_an_entry_which_it_acknowledged_is_put_in_doubt() {
-        let [leader, follower] = [1, 2].map(witness);
-        leader.remember(NodeId(2), follower.own_mark());
-        let at = |index| LogId { leader_id: LeaderId { term: 1, node_id: 1 }, index };
-        let conflict = |index| Err(AppendError::Conflict { log_id: at(index), hint: None });
-
-        let mut acknowledged = None;
-        for (answer, is_sound) in
-            [(Ok(Some(at(7))), true), (conflict(8), true), (conflict(7), false)]
-        {
-            observer(&mut acknowledged, NodeId(2), Some(Arc::<Witness>::clone(&leader)))(&Ok(
-                answer,
-            ));
-
-            let mut hello = v1::Hello { from_node: 1, to_node: 2, ..v1::Hello::default() };
-            leader.add_marks(&mut hello);
-            assert_eq!(follower.check(&hello).is_ok(), is_sound);
-            assert_eq!(follower.store.sync().is_ok(), is_sound);
         }
     }
 }

@@ -21,7 +21,7 @@
 //! - A replica is also kept while a leader with an outdated record could still promote it: it would be
 //!   a voter without data.
 
-mod step;
+pub mod step;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -87,19 +87,19 @@ pub(crate) fn committed_members(group: &Group) -> Option<v1::ShardMembers> {
 
 /// Creates, rebuilds and deletes replicas on this node, one at a time.
 #[derive(Debug)]
-pub(crate) struct Replicas {
+pub struct Replicas {
     opener: Opener,
     busy: tokio::sync::Mutex<()>,
 }
 
 impl Replicas {
-    pub(crate) fn new(opener: Opener) -> Self {
+    pub fn new(opener: Opener) -> Self {
         Self { opener, busy: tokio::sync::Mutex::new(()) }
     }
 
     /// Creates a replica of a shard whose membership at `index` is `members`. If the local replica was removed from the
     /// group, deletes it first.
-    pub(crate) async fn open(
+    pub async fn open(
         &self,
         shard: ShardId,
         members: &[u64],
@@ -125,7 +125,7 @@ impl Replicas {
 
     /// Deletes the replicas that are neither members nor wanted here. Does nothing if the record has changed since
     /// `epoch`.
-    async fn delete_unwanted(&self, map: &CurrentMap, epoch: u64) {
+    pub async fn delete_unwanted(&self, map: &CurrentMap, epoch: u64) {
         let _guard = self.busy.lock().await;
 
         // Read the map under the lock: a newer record may want a replica that was just opened and has no log yet.
@@ -419,7 +419,7 @@ pub(crate) async fn advance(
 
 /// Returns the conditions of a change: the members are still those of the entry `at`, and the `committed` entry is the
 /// current leader's. So a step is never carried out in another term than the one in which it was planned.
-fn preconditions(at: Option<LogId>, committed: LogId) -> [Precondition<TypeConfig>; 2] {
+pub fn preconditions(at: Option<LogId>, committed: LogId) -> [Precondition<TypeConfig>; 2] {
     [
         Precondition::LastMembershipLogId { last_membership_log_id: at },
         Precondition::CommittedLeaderId { committed_leader_id: committed.leader_id },
@@ -470,89 +470,4 @@ fn step_input(group: &Group, hosts: &impl ReplicaHosts) -> Option<StepInput> {
     };
 
     Some(StepInput { view, at: *members.log_id(), committed: metrics.local_committed? })
-}
-
-#[cfg(test)]
-mod tests {
-    use rowlock_proto::v1::{ClusterRecord, Placement, ShardMembers};
-    use tokio::sync::watch;
-
-    use super::*;
-    use crate::base::config::ClusterId;
-    use crate::base::meta::Layout;
-    use crate::base::metrics::Metrics;
-    use crate::health::Health;
-    use crate::membership::host::{Limits, LogLength, raft_config};
-
-    const HERE: NodeId = NodeId(4);
-    const SHARD: ShardId = ShardId(0);
-
-    fn opener(dir: &std::path::Path) -> Opener {
-        let identity = store::Identity { cluster: [0; 16], node: HERE, replicas: BTreeMap::new() };
-        let tuning = store::Tuning::default();
-        let config = store::Config { dir: dir.to_owned(), identity, tuning };
-        Opener {
-            here: HERE,
-            store: Arc::new(store::Store::open(config).unwrap()),
-            transports: Arc::default(),
-            raft_config: raft_config(LogLength::default(), Limits::default()).unwrap(),
-            limits: Limits::default(),
-            clock: Arc::default(),
-            admission: Arc::new(Health::new(Duration::from_secs(1), Arc::new(Metrics::new()))),
-            metrics: Arc::new(Metrics::new()),
-            groups: Arc::default(),
-            shutdown: CancellationToken::new(),
-        }
-    }
-
-    /// Returns a map whose record places the shard on `node`. The shard's only member is replica 1.
-    fn map(epoch: u64, node: NodeId) -> Arc<Map> {
-        let cluster = ClusterId([0; 16]);
-        let layout = Layout { cluster, shards: 1, replicas: 1, clock_bound_ms: 250 };
-        let placements = vec![Placement { nodes: vec![node.0] }];
-        let record = ClusterRecord { epoch, placements, ..ClusterRecord::default() };
-        let mut map = Map::of_record(layout, record);
-        let member = v1::ShardMember { replica: 1, node: 1, votes: true, ..Default::default() };
-        map.learn(None, &[ShardMembers { shard: SHARD.0, index: 5, members: vec![member] }]);
-        Arc::new(map)
-    }
-
-    #[tokio::test]
-    async fn p10_cleanup_with_an_outdated_record_deletes_nothing() {
-        let dir = tempfile::tempdir().unwrap();
-        let opener = opener(dir.path());
-        let groups = Arc::clone(&opener.groups);
-        let replicas = Replicas::new(opener);
-        replicas.open(SHARD, &[1], 5).await.unwrap();
-        let (map_sender, current) = watch::channel(map(2, HERE));
-        replicas.delete_unwanted(&current, 1).await;
-        assert!(groups.get(SHARD).is_some(), "it is wanted by now");
-        map_sender.send_replace(map(3, NodeId(1)));
-        replicas.delete_unwanted(&current, 2).await;
-        assert!(groups.get(SHARD).is_some(), "others may not know yet that it is not wanted");
-        replicas.delete_unwanted(&current, 3).await;
-        assert!(groups.get(SHARD).is_none());
-    }
-
-    #[tokio::test]
-    async fn p10_change_of_members_before_the_leaders_first_commit_is_refused() {
-        let dir = tempfile::tempdir().unwrap();
-        let opener = opener(dir.path());
-        let group = opener.join(SHARD).await.unwrap();
-        let (raft, incarnation) = (group.raft(), opener.store.incarnation());
-        let here = ReplicaLocation { node: HERE.0, incarnation, addr: String::new() };
-        raft.initialize(BTreeMap::from([(group.replica().0, here)])).await.unwrap();
-        let wait = raft.wait(Some(Duration::from_secs(60)));
-        let metrics = wait.applied_index_at_least(Some(1), "the first commit").await.unwrap();
-        // The entry with the first members precedes the election.
-        let at = *metrics.membership_config.log_id();
-        let change = async |committed: Option<LogId>| {
-            let leave_joint = ChangeMembers::AddVoterIds(BTreeSet::new());
-            let conditions = preconditions(at, committed.unwrap());
-            raft.change_membership_if(leave_joint, false, conditions).await.map(drop)
-        };
-        let refused = change(at).await.unwrap_err().to_string();
-        assert!(refused.contains("committed leader id mismatch"), "{refused}");
-        change(metrics.local_committed).await.unwrap();
-    }
 }

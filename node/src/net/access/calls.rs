@@ -1,6 +1,6 @@
 //! The node's calls: which roles may make them, and which are logged in the audit log.
 //!
-//! To add a call, add a line: [`unaudited`] if it needs no audit record, or else [`audited`] with the type of its
+//! To add a call, add a line: `unaudited` if it needs no audit record, or else `audited` with the type of its
 //! request (for a stream, of the first message).
 
 use std::fmt::Debug;
@@ -12,7 +12,7 @@ use rowlock_tls::Role::{self, Api, Node, Operator, ReadOnly};
 /// It has a name, since the frames also arrive without gRPC.
 pub(super) const RAFT_FRAMES: Call = unaudited("Raft/Frames", &[Node]);
 
-pub(super) const CALLS: &[Call] = &[
+pub const CALLS: &[Call] = &[
     RAFT_FRAMES,
     unaudited("Raft/Snapshot", &[Node]),
     // Operators' commands are counted by kind instead, in command_audit.rs.
@@ -72,12 +72,13 @@ pub(super) const CALLS: &[Call] = &[
 
 const PACKAGE: &str = "/rowlock.v1.";
 
-pub(super) struct Call {
+#[derive(Debug)]
+pub struct Call {
     /// Service and method.
-    pub(super) name: &'static str,
-    pub(super) roles: &'static [Role],
+    pub name: &'static str,
+    pub roles: &'static [Role],
     /// Formats a request for the audit log. `None` if the call changes nothing.
-    pub(super) describe: Option<fn(&[u8]) -> String>,
+    pub describe: Option<fn(&[u8]) -> String>,
 }
 
 const fn unaudited(name: &'static str, roles: &'static [Role]) -> Call {
@@ -93,60 +94,7 @@ fn describe<M: Message + Default + Debug>(bytes: &[u8]) -> String {
 }
 
 /// Looks a call up by the path of its HTTP request.
-pub(super) fn find(path: &str) -> Option<&'static Call> {
+pub fn find(path: &str) -> Option<&'static Call> {
     let name = path.strip_prefix(PACKAGE)?;
     CALLS.iter().find(|call| call.name == name)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    /// Returns the calls of every service in the .proto files.
-    fn defined() -> BTreeSet<String> {
-        let mut found = BTreeSet::new();
-        for file in std::fs::read_dir("../proto/proto/rowlock/v1").unwrap() {
-            let text = std::fs::read_to_string(file.unwrap().path()).unwrap();
-            let mut service = String::new();
-            for line in text.lines().map(str::trim) {
-                if let Some(rest) = line.strip_prefix("service ") {
-                    service = rest.trim_end_matches(['{', ' ']).to_owned();
-                } else if let Some((name, _)) =
-                    line.strip_prefix("rpc ").and_then(|it| it.split_once('('))
-                {
-                    found.insert(format!("{service}/{}", name.trim()));
-                }
-            }
-        }
-        found
-    }
-
-    #[test]
-    fn every_rpc_is_listed_once_with_its_roles() {
-        let listed: BTreeSet<String> = CALLS.iter().map(|call| call.name.to_owned()).collect();
-        assert_eq!(listed, defined(), "node/src/net/access/calls.rs has a line for each call");
-        assert_eq!(listed.len(), CALLS.len(), "a call is listed twice");
-        assert!(CALLS.iter().all(|call| !call.roles.is_empty()));
-    }
-
-    #[test]
-    fn read_only_role_cannot_write_or_read_accounts() {
-        let calls_of = |role| {
-            let calls = CALLS.iter().filter(move |call| call.roles.contains(&role));
-            calls.map(|call| call.name).collect::<Vec<_>>()
-        };
-        for call in CALLS.iter().filter(|call| call.roles.contains(&ReadOnly)) {
-            assert!(call.describe.is_none(), "{}", call.name);
-        }
-        assert!(!calls_of(ReadOnly).iter().any(|name| name.starts_with("Inventory/E")));
-        assert!(
-            calls_of(Api)
-                .iter()
-                .all(|name| name.starts_with("Inventory/") || *name == "Presence/Announce")
-        );
-        assert!(find("/rowlock.v1.Cluster/Stop").is_some());
-        assert!(find("/rowlock.v2.Cluster/Stop").is_none());
-    }
 }

@@ -63,10 +63,10 @@ async fn handshake(
 
 /// Refusals that were logged recently, to suppress repeats.
 #[derive(Debug, Default)]
-pub(super) struct LoggedRefusals(Mutex<HashMap<(IpAddr, Refused), Instant>>);
+pub struct LoggedRefusals(Mutex<HashMap<(IpAddr, Refused), Instant>>);
 
 impl LoggedRefusals {
-    pub(super) fn is_new(&self, from: IpAddr, refused: &Refused, now: Instant) -> bool {
+    pub fn is_new(&self, from: IpAddr, refused: &Refused, now: Instant) -> bool {
         let mut logged = self.0.lock().unwrap_or_else(PoisonError::into_inner);
         if logged.len() >= LOGGED_MAX {
             logged.retain(|_, last| now.duration_since(*last) < LOG_INTERVAL);
@@ -77,22 +77,5 @@ impl LoggedRefusals {
             logged.insert(key, now);
         }
         is_new
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn repeated_refusal_is_logged_once_a_minute() {
-        let (logged, began) = (LoggedRefusals::default(), Instant::now());
-        let refused = |why: &str| Refused { who: Some("api/shop".into()), why: why.into() };
-        let at = |seconds| began + Duration::from_secs(seconds);
-        let from = IpAddr::from([10, 0, 0, 1]);
-        assert!(logged.is_new(from, &refused("expired"), began));
-        assert!(!logged.is_new(from, &refused("expired"), at(59)));
-        assert!(logged.is_new(from, &refused("revoked"), at(59)));
-        assert!(logged.is_new(from, &refused("expired"), at(60)));
     }
 }

@@ -1,7 +1,7 @@
 //! Access control: authenticates connections, and authorises calls by role.
 //!
 //! Owns: the handshake of each new connection ([`incoming`]), the table of calls by role ([`calls`]), and the audit
-//! log of operators ([`authorize`], [`command_audit`]). Must not: know what a call does.
+//! log of operators (`authorize`, `command_audit`). Must not: know what a call does.
 //!
 //! ```text
 //!  TCP ──> incoming.rs ──> authorize.rs ──> the services of grpc/
@@ -15,10 +15,10 @@
 //! - Changes by operators and by other nodes are logged whatever the log level: who, what, when, and the outcome.
 
 mod authorize;
-mod calls;
+pub mod calls;
 mod command_audit;
-mod incoming;
-mod removed;
+pub mod incoming;
+pub mod removed;
 
 use std::sync::Arc;
 

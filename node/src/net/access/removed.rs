@@ -18,7 +18,7 @@ use crate::base::meta::CurrentMap;
 const REMOVED: &str = "rowlock-removed-node";
 
 /// Returns the removed node that a certificate belongs to, if any.
-pub(super) fn node_of(identity: &Identity, record: &ClusterRecord) -> Option<NodeId> {
+pub fn node_of(identity: &Identity, record: &ClusterRecord) -> Option<NodeId> {
     if identity.role() != Role::Node || record.epoch == 0 {
         return None;
     }
@@ -26,7 +26,7 @@ pub(super) fn node_of(identity: &Identity, record: &ClusterRecord) -> Option<Nod
     record.nodes.iter().all(|known| known.node != node).then_some(NodeId(node))
 }
 
-pub(super) fn refusal(node: NodeId) -> Status {
+pub fn refusal(node: NodeId) -> Status {
     let mut status = Status::permission_denied(format!(
         "node {node} was removed from the cluster, and its certificate is not accepted any more"
     ));
@@ -35,7 +35,7 @@ pub(super) fn refusal(node: NodeId) -> Status {
 }
 
 /// Returns true if another node refused a call because `node` was removed.
-pub(crate) fn is_removal_of(status: &Status, node: NodeId) -> bool {
+pub fn is_removal_of(status: &Status, node: NodeId) -> bool {
     let named = status.metadata().get(REMOVED).and_then(|id| id.to_str().ok()?.parse().ok());
     named == Some(node.0)
 }
@@ -52,29 +52,5 @@ pub(crate) async fn disconnect_removed(tls: Tls, mut map: CurrentMap) {
         if map.changed().await.is_err() {
             return;
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use rowlock_proto::v1::ClusterNode;
-
-    use super::*;
-
-    #[test]
-    fn only_certificates_of_former_nodes_are_void() {
-        let nodes = [1, 3].map(|node| ClusterNode { node, ..ClusterNode::default() }).to_vec();
-        let record = ClusterRecord { epoch: 2, nodes, last_node: 4, placements: Vec::new() };
-        let is_void = |role, name| {
-            node_of(&Identity::new(&"0".repeat(32), role, name).unwrap(), &record).is_some()
-        };
-        let names = ["1", "2", "3", "4", "5", "north"];
-        assert_eq!(
-            names.map(|it| is_void(Role::Node, it)),
-            [false, true, false, true, false, false]
-        );
-        assert!(!is_void(Role::Api, "2"));
-        assert!(is_removal_of(&refusal(NodeId(2)), NodeId(2)));
-        assert!(!is_removal_of(&refusal(NodeId(2)), NodeId(5)));
     }
 }

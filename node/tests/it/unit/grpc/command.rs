@@ -1,11 +1,14 @@
+//! Tests of `src/grpc/command.rs`.
+
 use std::path::Path;
 
 use prost::Message as _;
 use rowlock_core::codec::encode_batch;
-use rowlock_proto::RequestKey;
+use rowlock_node::grpc::command::kind;
+use rowlock_proto::{RequestKey, UserId, v1};
+use rowlock_types::Command;
 
-use super::*;
-use crate::base::change_bytes::tests::goldens_file::{self, LINES, hex, unhex};
+use crate::unit::base::change_bytes::goldens_file::{self, LINES, hex, unhex};
 
 /// Returns the command as the log would store it, or the code of its refusal.
 fn outcome(sample: &[u8]) -> String {

@@ -1,4 +1,12 @@
-use super::*;
+//! Tests of `src/base/clock/mod.rs`.
+
+mod checker;
+mod saved;
+
+use std::collections::BTreeSet;
+use std::time::{Duration, Instant};
+
+use rowlock_node::base::clock::{CHECK_AGE_MAX, Clock, OffsetEstimate, Sample, estimate_offset};
 
 const BOUND: Duration = Duration::from_millis(250);
 

@@ -1,6 +1,21 @@
-use rowlock_proto::{BookingId, EventId};
+//! Tests of `src/health/mod.rs`.
 
-use super::*;
+mod compaction;
+mod integrity;
+mod leader_rebalance;
+mod superseded;
+
+use std::sync::Arc;
+use std::time::Duration;
+
+use rowlock_node::base::metrics::Metrics;
+use rowlock_node::group::{Admission, Retry};
+use rowlock_node::health::{HUNG, Health, PULSE_INTERVAL};
+use rowlock_proto::{BookingId, EventId, NodeId, v1};
+use rowlock_raft_store::log_writer::Totals;
+use rowlock_raft_store::reserve::{Level, Usage};
+use rowlock_types::CommandKind;
+use tokio::time::Instant;
 
 const MS: Duration = Duration::from_millis(1);
 const PEER: NodeId = NodeId(2);

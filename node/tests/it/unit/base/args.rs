@@ -1,7 +1,10 @@
-use clap::Parser as _;
+//! Tests of `src/base/args.rs`.
 
-use super::*;
-use crate::base::meta::claim;
+use clap::Parser as _;
+use rowlock_node::base::args::Args;
+use rowlock_node::base::config::{ClusterId, Config, Error, Peers};
+use rowlock_node::base::meta::claim;
+use rowlock_proto::NodeId;
 
 fn parse(extra: &[&str]) -> Result<Config, Error> {
     let base = ["rowlock-node", "--listen", "127.0.0.1:1"];

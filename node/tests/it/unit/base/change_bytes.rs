@@ -1,22 +1,25 @@
+//! Tests of `src/base/change_bytes.rs`.
+
 use std::path::Path;
 
 use proptest::collection::vec;
 use proptest::prelude::*;
 use proptest::sample::select;
 use prost::Message as _;
-use rowlock_proto::{BookingId, EventId, RequestKey, UserId};
+use rowlock_node::base::change_bytes::change_bytes;
+use rowlock_proto::wire::IntoWire as _;
+use rowlock_proto::{BookingId, BookingState, EventId, RequestKey, UserId, v1};
 use rowlock_raft_store::audit::ChangeBytes;
-use rowlock_types::CommandCode;
+use rowlock_types::{Change, ChangeKind, CommandCode, SeatsReturned};
 
 use self::goldens_file::{LINES, hex, unhex};
-use super::*;
 
 // The same samples pin the stored bytes of changes.
-#[path = "../../../../raft-store/core/tests/it/goldens/every_change.rs"]
+#[path = "../../../../../raft-store/core/tests/it/goldens/every_change.rs"]
 mod every_change;
-#[path = "../../../../raft-store/core/tests/it/goldens/file.rs"]
+#[path = "../../../../../raft-store/core/tests/it/goldens/file.rs"]
 pub(crate) mod goldens_file;
-#[path = "../../../../raft-store/core/tests/it/goldens/samples.rs"]
+#[path = "../../../../../raft-store/core/tests/it/goldens/samples.rs"]
 mod samples;
 
 fn bytes_of(kind: ChangeKind) -> String {

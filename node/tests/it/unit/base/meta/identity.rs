@@ -1,0 +1,70 @@
+//! Tests of `src/base/meta/identity.rs`.
+
+use std::fs;
+use std::path::Path;
+
+use rowlock_node::base::config::{ClusterId, Config, Peers};
+use rowlock_node::base::meta::identity::{Error, FILE, IdentityFile, claim, read};
+use rowlock_node::base::version::VersionStore;
+use rowlock_proto::NodeId;
+use rowlock_proto::version::ClusterVersion;
+
+fn config(data: &Path) -> Config {
+    Config { data: data.to_owned(), ..super::example_config(1, 4, 1) }
+}
+
+#[test]
+fn node_may_restart_with_another_address() {
+    let dir = tempfile::tempdir().unwrap();
+    let mut config = config(dir.path());
+    claim(&config, false).unwrap();
+    config.peers = Peers([(NodeId(1), "h:2".to_owned())].into());
+    claim(&config, false).unwrap();
+}
+
+#[test]
+fn another_node_cluster_or_layout_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    claim(&config(dir.path()), false).unwrap();
+    let refused = |change: fn(&mut Config)| {
+        let mut config = config(dir.path());
+        change(&mut config);
+        claim(&config, false).unwrap_err().to_string()
+    };
+    assert!(refused(|c| c.node = NodeId(2)).contains("node was 1 and is 2 now"));
+    assert!(refused(|c| c.cluster = ClusterId([8; 16])).contains("cluster"));
+    assert!(refused(|c| c.shards = 5).contains("shards was 4"));
+    let more = |c: &mut Config| drop(c.peers.0.insert(NodeId(2), "h:2".to_owned()));
+    assert!(refused(more).contains("nodes was [1]"));
+    let mut config = config(dir.path());
+    more(&mut config);
+    claim(&config, true).unwrap();
+}
+
+#[test]
+fn required_version_is_the_format_and_a_later_one_is_refused_by_name() {
+    let dir = tempfile::tempdir().unwrap();
+    let (config, file) = (config(dir.path()), IdentityFile(dir.path().to_owned()));
+    claim(&config, false).unwrap();
+    assert_eq!(read(dir.path()).unwrap().format, 1, "earlier programs still start");
+    file.save(ClusterVersion::V2).unwrap();
+    claim(&config, false).unwrap();
+    assert_eq!((read(dir.path()).unwrap().format, file.load().unwrap()), (2, ClusterVersion::V2));
+    fs::write(dir.path().join(FILE), r#"{"format": 99}"#).unwrap();
+    let error = format!("{:#}", anyhow::Error::from(claim(&config, false).unwrap_err()));
+    assert!(error.contains("the data is of cluster version 99"), "{error}");
+}
+
+#[test]
+fn a_new_disk_can_be_claimed() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::create_dir(dir.path().join("lost+found")).unwrap();
+    claim(&config(dir.path()), false).unwrap();
+}
+
+#[test]
+fn data_without_an_identity_is_refused() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::create_dir(dir.path().join("db")).unwrap();
+    assert!(matches!(claim(&config(dir.path()), false), Err(Error::Orphaned { .. })));
+}

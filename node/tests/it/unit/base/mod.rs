@@ -1,0 +1,9 @@
+//! Tests of `src/base`.
+
+mod args;
+pub(crate) mod change_bytes;
+mod clock;
+mod log;
+mod meta;
+mod open_files;
+mod panics;

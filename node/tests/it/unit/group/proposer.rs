@@ -1,0 +1,55 @@
+//! Tests of `src/group/proposer.rs`.
+
+use rowlock_node::group::Call;
+use rowlock_node::group::gather::{Gather, Round};
+use rowlock_node::group::limits::BATCH_COMMANDS_MAX;
+use rowlock_node::group::proposer::{
+    BATCH_BYTES_MAX, Calls, count_fitting, subject_of, wait_for_more,
+};
+use rowlock_node::group::queue::{Sender, queue};
+use rowlock_proto::RequestKey;
+use rowlock_types::{Command, CommandKind, SYSTEM};
+use tokio::time::Instant;
+
+fn call(bytes: usize) -> Call<Command> {
+    let (since, kind) = (Instant::now(), CommandKind::Checksum { nonce: 0 });
+    let body = Command { principal: SYSTEM, by: None, key: RequestKey(0), kind };
+    let answer_to = super::nobody();
+    let is_loaded = false;
+    Call { id: 0, bytes, body, since, deadline: since, is_loaded, answer_to, trace: None }
+}
+
+#[tokio::test(start_paused = true)]
+async fn batch_waits_briefly_for_the_previous_callers() {
+    // Each case: callers of the last entry, calls that arrive at once, expected calls, expected wait.
+    for (answered, soon, gathered, ms) in [(20, 14, 15, 0), (20, 4, 5, 1), (3, 2, 1, 0)] {
+        let (sender, mut receiver) = queue(BATCH_COMMANDS_MAX, subject_of);
+        let ask = |to: &Sender<Command>, count: usize| {
+            (0..count).for_each(|_| to.put(call(0)).expect("there is room"));
+        };
+        let (mut gather, now) = (Gather::default(), Instant::now());
+        gather.record_round(Round { began: now, ended: now, answered, queued: 0 });
+        ask(&sender, 1);
+        tokio::spawn(async move { ask(&sender, soon) });
+        wait_for_more(&mut gather, &mut receiver).await;
+        assert_eq!((receiver.len(), now.elapsed().as_millis()), (gathered, ms), "of {answered}");
+        tokio::task::yield_now().await;
+    }
+}
+
+#[test]
+fn batches_are_split_at_the_size_limit() {
+    let entries = |bytes: &[usize]| {
+        let mut waiting: Calls = bytes.iter().map(|&bytes| call(bytes)).collect();
+        let mut sizes = Vec::new();
+        while !waiting.is_empty() {
+            let count = count_fitting(&waiting);
+            sizes.push(waiting.drain(..count).count());
+        }
+        sizes
+    };
+    assert_eq!(entries(&[100; BATCH_COMMANDS_MAX]), [BATCH_COMMANDS_MAX]);
+    // Large commands, such as the offline scans that many doors upload when their network returns.
+    assert_eq!(entries(&[BATCH_BYTES_MAX / 10; 25]), [10, 10, 5]);
+    assert_eq!(entries(&[100, 2 * BATCH_BYTES_MAX, 100]), [1, 1, 1]);
+}

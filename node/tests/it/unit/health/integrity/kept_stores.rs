@@ -1,0 +1,65 @@
+//! Tests of `src/health/integrity/kept_stores.rs`.
+
+use std::fs;
+use std::path::{Path, PathBuf};
+
+use rowlock_node::health::integrity::kept_stores::{
+    Circumstances, KEPT_MS, Label, STORE, list, set_aside, sweep,
+};
+use rowlock_node::health::integrity::suspension::Suspension;
+use rowlock_proto::{NodeId, ShardId};
+use rowlock_raft_store::engine::doubt::Doubt;
+
+const A_WEEK_LATER: Circumstances = Circumstances {
+    time_ms: KEPT_MS,
+    is_new_store_verified: true,
+    is_disk_low: false,
+    has_peer_accepted_loss: false,
+};
+
+/// Sets a store aside that has one file with this content, on a disk with room.
+fn replace_store(data: &Path, content: &str) {
+    fs::create_dir(data.join(STORE)).unwrap();
+    fs::write(data.join("store/file"), content).unwrap();
+    set_aside(data, 0).unwrap();
+
+    let (_, dir) = list(data).unwrap().pop().unwrap();
+    Label { lacks_room: false, ..Label::load(&dir).unwrap() }.save(&dir).unwrap();
+}
+
+fn left_after(data: &Path, now: Circumstances) -> Vec<String> {
+    sweep(data, Some(now)).unwrap();
+    let content = |(_, dir): (u64, PathBuf)| fs::read_to_string(dir.join("store/file")).unwrap();
+    list(data).unwrap().into_iter().map(content).collect()
+}
+
+#[test]
+fn p3_kept_store_outlives_its_successors_verification_and_a_fork_is_never_deleted() {
+    let dir = tempfile::tempdir().unwrap();
+    let data = dir.path();
+    let fork = Doubt::Forked { shard: ShardId(0), index: 7, other: NodeId(2) };
+    Suspension::of(&fork, None).save(data).unwrap();
+    replace_store(data, "forked");
+    replace_store(data, "in doubt");
+
+    let unverified =
+        Circumstances { is_new_store_verified: false, is_disk_low: true, ..A_WEEK_LATER };
+    assert_eq!(left_after(data, unverified), ["forked", "in doubt"]);
+    assert_eq!(
+        left_after(data, Circumstances { time_ms: 1, ..A_WEEK_LATER }),
+        ["forked", "in doubt"]
+    );
+    assert_eq!(left_after(data, A_WEEK_LATER), ["forked"]);
+}
+
+#[test]
+fn p3_store_that_was_replaced_from_a_peer_with_an_accepted_loss_is_never_deleted() {
+    let dir = tempfile::tempdir().unwrap();
+    replace_store(dir.path(), "old");
+
+    assert_eq!(
+        left_after(dir.path(), Circumstances { has_peer_accepted_loss: true, ..A_WEEK_LATER }),
+        ["old"]
+    );
+    assert_eq!(left_after(dir.path(), A_WEEK_LATER), ["old"]);
+}

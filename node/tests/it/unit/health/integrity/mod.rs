@@ -1,0 +1,8 @@
+//! Tests of `src/health/integrity`.
+
+mod check;
+mod compare;
+mod kept_stores;
+mod repair;
+mod starts;
+mod witness;

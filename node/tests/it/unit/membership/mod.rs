@@ -1,0 +1,6 @@
+//! Tests of `src/membership`.
+
+mod join;
+mod moves;
+mod rebuild;
+mod record;

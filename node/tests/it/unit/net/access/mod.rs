@@ -1,0 +1,5 @@
+//! Tests of `src/net/access`.
+
+mod calls;
+mod incoming;
+mod removed;
