@@ -25,7 +25,7 @@ const REMEMBERED_MAX: usize = 65_536;
 #[derive(Clone, Debug)]
 pub struct Request {
     /// The same for all repeats of the request, or random if it has no key.
-    digest: [u8; 32],
+    pub digest: [u8; 32],
     /// True if the caller sent a key, so that the request can be repeated.
     pub repeatable: bool,
     arrival: Arc<Arrival>,
@@ -184,7 +184,7 @@ impl Request {
 
     /// Returns the salt for a password that this request sets. It depends on the user, since programs may send the
     /// same key for all their users.
-    pub(crate) fn salt(&self, user: &[u8]) -> [u8; 16] {
+    pub fn salt(&self, user: &[u8]) -> [u8; 16] {
         let digest = Sha256::digest(user).into();
         self.with_body(&digest).bytes(2)
     }
@@ -213,7 +213,7 @@ pub(crate) fn is_replay() -> bool {
     Attempt::current().is_some_and(|attempt| attempt.is_replay())
 }
 
-fn digest(parts: &[&str]) -> [u8; 32] {
+pub fn digest(parts: &[&str]) -> [u8; 32] {
     let mut hash = Sha256::new();
     hash.update(b"rowlock request:");
     for part in parts {
@@ -285,61 +285,5 @@ impl RecentRequests {
         // Outside `serve` the task-local is not set, and the body simply stays remembered.
         ADDED.try_with(|added| added.borrow_mut().push(request.digest)).ok();
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn keyed(subject: &str, scope: &str) -> Request {
-        Request::from_router(subject, scope.to_owned(), Some("k".to_owned()))
-    }
-
-    #[test]
-    fn derived_requests_have_the_released_digests() {
-        let request = keyed("a", "POST /x");
-        assert_eq!(request.key(), RequestKey(0x6584_45f4_fed8_2bf5_d074_7aa5_aa29_3b50));
-        assert_eq!(request.for_subject("b").digest, digest(&["b", "POST /x", "k"]));
-        assert_eq!(request.for_part(7).digest, digest(&["a", "POST /x/7", "k"]));
-        assert_eq!(request.for_choice("card").digest, digest(&["a", "POST /x", "k-card"]));
-    }
-
-    #[test]
-    fn step_keys_differ_between_steps_clones_and_repeats() {
-        let request = keyed("a", "r");
-        let keys = [
-            request.key(),
-            request.step_key(),
-            request.with_body(&[0; 32]).step_key(),
-            keyed("a", "r").step_key(),
-        ];
-        assert_eq!(std::collections::BTreeSet::from(keys).len(), keys.len());
-    }
-
-    #[test]
-    fn a_key_is_scoped_to_subject_and_route() {
-        let name = |subject, route| keyed(subject, route).key();
-        assert_eq!(name("a", "POST /x"), name("a", "POST /x"));
-        assert_ne!(name("a", "POST /x"), name("b", "POST /x"));
-        assert_ne!(name("a", "POST /x"), name("a", "POST /y"));
-        let none = || Request::from_router("a", "r".to_owned(), None);
-        assert_ne!(none().key(), none().key());
-    }
-
-    #[test]
-    fn salt_differs_between_users_with_the_same_key() {
-        let request = keyed("", "POST /auth/register");
-        assert_eq!(request.salt(b"ann@example.org"), request.salt(b"ann@example.org"));
-        assert_ne!(request.salt(b"ann@example.org"), request.salt(b"bea@example.org"));
-    }
-
-    #[test]
-    fn reused_key_with_another_body_is_refused() {
-        let recent = RecentRequests::default();
-        let request = keyed("a", "r");
-        assert!(recent.check(&request, [1; 32]).is_ok());
-        assert!(recent.check(&request, [1; 32]).is_ok());
-        assert!(recent.check(&request, [2; 32]).is_err());
     }
 }

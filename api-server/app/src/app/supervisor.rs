@@ -10,8 +10,8 @@ use tokio::time::Instant;
 use crate::app::App;
 
 /// The first pause after a panic; each further one is twice as long.
-const PAUSE_MIN: Duration = Duration::from_millis(200);
-const PAUSE_MAX: Duration = Duration::from_secs(60);
+pub const PAUSE_MIN: Duration = Duration::from_millis(200);
+pub const PAUSE_MAX: Duration = Duration::from_secs(60);
 
 /// Runs `work` until it returns, and restarts it whenever it panics. `work` gets true if it is a restart: unfinished
 /// work of the last run may be lost.
@@ -56,23 +56,7 @@ async fn restart_on_panic(
 
 /// Returns the backoff before a restart. `last` is the previous backoff, and `worked` is how long the task ran; a long
 /// run resets the backoff.
-fn next_pause(last: Duration, worked: Duration) -> Duration {
+pub fn next_pause(last: Duration, worked: Duration) -> Duration {
     let last = if worked < PAUSE_MAX { last } else { Duration::ZERO };
     (last * 2).clamp(PAUSE_MIN, PAUSE_MAX)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn backoff_grows_to_a_limit_and_resets_after_a_long_run() {
-        let mut pauses = vec![next_pause(Duration::ZERO, Duration::ZERO)];
-        for _ in 0..10 {
-            pauses.push(next_pause(pauses[pauses.len() - 1], Duration::from_secs(1)));
-        }
-        assert_eq!(pauses[..3], [PAUSE_MIN, PAUSE_MIN * 2, PAUSE_MIN * 4]);
-        assert_eq!(pauses[10], PAUSE_MAX);
-        assert_eq!(next_pause(PAUSE_MAX, PAUSE_MAX), PAUSE_MIN);
-    }
 }

@@ -23,7 +23,7 @@ use crate::limits::rate_limit::{self, Policy};
 const MINUTE_MS: u64 = 60_000;
 /// Lifetime of a code.
 const CODE_TTL_MINUTES: u64 = 15;
-const CODE_CHARS: usize = 8;
+pub const CODE_CHARS: usize = 8;
 /// The characters of a code. Omits I, L, O and U, which are easily misread.
 const ALPHABET: &[u8; 32] = b"0123456789ABCDEFGHJKMNPQRSTVWXYZ";
 
@@ -35,7 +35,7 @@ fn derive_code(app: &App, user: UserId, number: &str, minute: u64) -> String {
 }
 
 /// Normalises a typed code: case, separators and look-alike characters.
-fn normalise_code(code: &str) -> String {
+pub fn normalise_code(code: &str) -> String {
     let characters = code.chars().filter(char::is_ascii_alphanumeric).take(CODE_CHARS + 1);
     let characters = characters.map(|character| match character.to_ascii_uppercase() {
         'O' => '0',
@@ -129,16 +129,4 @@ pub async fn update_user(
         }
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn typed_code_is_normalised() {
-        assert_eq!(normalise_code(" k7qm-2xpt "), "K7QM2XPT");
-        assert_eq!(normalise_code("oil1 0000"), "01110000");
-        assert_eq!(normalise_code(&"9".repeat(1 << 16)).len(), CODE_CHARS + 1);
-    }
 }

@@ -1,5 +1,6 @@
 //! Secrets that users carry: refresh tokens, API keys, and the tokens in links of emails. The cluster stores only
 //! their hashes.
+#![expect(missing_debug_implementations, reason = "secrets must stay out of logs")]
 
 use base64::Engine;
 use base64::engine::general_purpose::URL_SAFE_NO_PAD;
@@ -20,34 +21,34 @@ pub(crate) fn hash(secret: &[u8; 32]) -> SecretHash {
 
 /// A refresh token. Its text is `rwr1.` followed by the base64url of the user, the session and the secret.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct RefreshToken {
-    pub(crate) user: UserId,
-    pub(crate) session: u128,
-    pub(crate) secret: [u8; 32],
+pub struct RefreshToken {
+    pub user: UserId,
+    pub session: u128,
+    pub secret: [u8; 32],
 }
 
 /// The token in an emailed link. Its text is `rwl1.` followed by the base64url of the user and the secret.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct EmailToken {
-    pub(crate) user: UserId,
-    pub(crate) secret: [u8; 32],
+pub struct EmailToken {
+    pub user: UserId,
+    pub secret: [u8; 32],
 }
 
 /// A user's API key. Its text is `rwk1.` followed by the base64url of the user, the key's number and the secret.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct ApiKeyToken {
-    pub(crate) user: UserId,
-    pub(crate) key: u128,
-    pub(crate) secret: [u8; 32],
+pub struct ApiKeyToken {
+    pub user: UserId,
+    pub key: u128,
+    pub secret: [u8; 32],
 }
 
 /// An organisation's API key. Its text is `rwo1.` followed by the base64url of the organisation, the key's number and
 /// the secret.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct OrganisationKeyToken {
-    pub(crate) organisation: OrganisationId,
-    pub(crate) key: u128,
-    pub(crate) secret: [u8; 32],
+pub struct OrganisationKeyToken {
+    pub organisation: OrganisationId,
+    pub key: u128,
+    pub secret: [u8; 32],
 }
 
 /// Returns true if a bearer token is an API key, of a user or an organisation.
@@ -57,9 +58,9 @@ pub fn is_api_key(text: &str) -> bool {
 
 /// The token of a guest booking. Its text is `rwb1.` followed by the base64url of the booking and the secret.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct OrderToken {
-    pub(crate) booking: BookingId,
-    pub(crate) secret: [u8; 32],
+pub struct OrderToken {
+    pub booking: BookingId,
+    pub secret: [u8; 32],
 }
 
 /// True if a bearer token is the token of a guest booking.
@@ -70,10 +71,10 @@ pub fn is_order_token(text: &str) -> bool {
 /// The token of an invitation. Its text is `rwi1.` followed by the base64url of the organisation, the invitation's
 /// number and the secret.
 #[derive(Clone, PartialEq, Eq)]
-pub(crate) struct InvitationToken {
-    pub(crate) organisation: OrganisationId,
-    pub(crate) invitation: u128,
-    pub(crate) secret: [u8; 32],
+pub struct InvitationToken {
+    pub organisation: OrganisationId,
+    pub invitation: u128,
+    pub secret: [u8; 32],
 }
 
 fn decode<const N: usize>(text: &str, prefix: &str) -> Option<[u8; N]> {
@@ -97,47 +98,47 @@ fn encode_numbered(prefix: &str, (owner, number, secret): Numbered) -> String {
 }
 
 impl RefreshToken {
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (user, session, secret) = decode_numbered(text, REFRESH_PREFIX)?;
         Some(Self { user: UserId::from_bytes(user), session, secret })
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         encode_numbered(REFRESH_PREFIX, (self.user.to_bytes(), self.session, self.secret))
     }
 }
 
 impl ApiKeyToken {
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (user, key, secret) = decode_numbered(text, API_KEY_PREFIX)?;
         Some(Self { user: UserId::from_bytes(user), key, secret })
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         encode_numbered(API_KEY_PREFIX, (self.user.to_bytes(), self.key, self.secret))
     }
 }
 
 impl OrganisationKeyToken {
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (organisation, key, secret) = decode_numbered(text, ORGANISATION_KEY_PREFIX)?;
         Some(Self { organisation: OrganisationId::from_bytes(organisation), key, secret })
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let numbered = (self.organisation.to_bytes(), self.key, self.secret);
         encode_numbered(ORGANISATION_KEY_PREFIX, numbered)
     }
 }
 
 impl InvitationToken {
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (organisation, invitation, secret) = decode_numbered(text, INVITATION_PREFIX)?;
         let organisation = OrganisationId::from_bytes(organisation);
         Some(Self { organisation, invitation, secret })
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         let numbered = (self.organisation.to_bytes(), self.invitation, self.secret);
         encode_numbered(INVITATION_PREFIX, numbered)
     }
@@ -155,58 +156,23 @@ fn encode_unnumbered(prefix: &str, owner: [u8; 16], secret: &[u8; 32]) -> String
 }
 
 impl EmailToken {
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (user, secret) = decode_unnumbered(text, EMAIL_PREFIX)?;
         Some(Self { user: UserId::from_bytes(user), secret })
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         encode_unnumbered(EMAIL_PREFIX, self.user.to_bytes(), &self.secret)
     }
 }
 
 impl OrderToken {
-    pub(crate) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         let (booking, secret) = decode_unnumbered(text, ORDER_PREFIX)?;
         Some(Self { booking: BookingId::from_bytes(booking), secret })
     }
 
-    pub(crate) fn text(&self) -> String {
+    pub fn text(&self) -> String {
         encode_unnumbered(ORDER_PREFIX, self.booking.to_bytes(), &self.secret)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn tokens_round_trip_and_reject_other_formats() {
-        let token = RefreshToken { user: UserId(5), session: 7, secret: [9; 32] };
-        let text = token.text();
-        assert!(RefreshToken::parse(&text).is_some_and(|read| read == token));
-        let email = EmailToken { user: UserId(5), secret: [9; 32] };
-        assert!(EmailToken::parse(&email.text()).is_some_and(|read| read == email));
-        assert!(EmailToken::parse(&text).is_none());
-        let order = OrderToken { booking: BookingId(5), secret: [9; 32] };
-        assert!(OrderToken::parse(&order.text()).is_some_and(|read| read == order));
-        assert!(OrderToken::parse(&email.text()).is_none() && is_order_token(&order.text()));
-        let key = ApiKeyToken { user: UserId(5), key: 7, secret: [9; 32] };
-        assert!(ApiKeyToken::parse(&key.text()).is_some_and(|read| read == key));
-        assert!(ApiKeyToken::parse(&text).is_none());
-        let invitation =
-            InvitationToken { organisation: OrganisationId(5), invitation: 7, secret: [9; 32] };
-        let read = InvitationToken::parse(&invitation.text());
-        assert!(read.is_some_and(|read| read == invitation));
-        assert!(InvitationToken::parse(&key.text()).is_none());
-        let organisation = OrganisationId(5);
-        let theirs = OrganisationKeyToken { organisation, key: 7, secret: [9; 32] };
-        let read = OrganisationKeyToken::parse(&theirs.text());
-        assert!(read.is_some_and(|read| read == theirs));
-        assert!(is_api_key(&theirs.text()) && is_api_key(&key.text()) && !is_api_key(&text));
-        for wrong in ["", "rwr1.", "rwr1.AAAA", &text[..text.len() - 1], &format!("{text}A")] {
-            assert!(RefreshToken::parse(wrong).is_none(), "{wrong}");
-        }
-        assert!(RefreshToken::parse(&format!("rwr1.{}", "A".repeat(1 << 20))).is_none());
     }
 }

@@ -4,7 +4,7 @@ use std::fmt;
 
 /// A colour in sRGB.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct Colour([u8; 3]);
+pub struct Colour(pub [u8; 3]);
 
 impl Colour {
     pub const DEFAULT: Self = Self([0x1b, 0x5e, 0x48]);
@@ -73,25 +73,5 @@ impl Colour {
 impl fmt::Display for Colour {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         write!(f, "#{}", hex::encode(self.0))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_hexadecimal_colours_parse() {
-        assert_eq!(Colour::parse("#1B5E48"), Some(Colour::DEFAULT));
-        assert_eq!(Colour::parse("#f0a").unwrap().to_string(), "#ff00aa");
-        for wrong in ["", "#", "red", "1b5e48", "#1b5e4", "#1b5e4880", "#é1", "#000;}"] {
-            assert_eq!(Colour::parse(wrong), None, "{wrong}");
-        }
-    }
-
-    #[test]
-    fn lightest_readable_grey_on_white_is_767676() {
-        let on_white = |grey| Colour([grey; 3]).contrast(Colour::WHITE);
-        assert!(on_white(0x76) >= Colour::CONTRAST_MIN && on_white(0x77) < Colour::CONTRAST_MIN);
     }
 }

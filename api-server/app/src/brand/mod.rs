@@ -3,10 +3,10 @@
 //! The brand is in the organisation's attributes. Reading it never fails: a page or an email without its logo is better
 //! than none.
 
-mod colour;
+pub mod colour;
 pub mod email_body;
 pub mod language;
-mod names;
+pub mod names;
 pub mod seller;
 mod settings;
 

@@ -182,7 +182,7 @@ pub(super) fn check_slug(text: &str) -> Result<String, Problem> {
 }
 
 /// Returns a host name as browsers send it. Returns `None` for an IP address, and for a name without a dot.
-fn normal_host(text: &str) -> Option<String> {
+pub fn normal_host(text: &str) -> Option<String> {
     let text = Some(text.strip_suffix('.').unwrap_or(text)).filter(|it| it.len() <= HOST_BYTES_MAX);
     let host = idna::domain_to_ascii(text?).ok()?;
     // Browsers read a name that ends in a number as an IP address.
@@ -217,21 +217,4 @@ pub(super) fn with_host(public_url: &str, host: &str) -> String {
     };
     let port = url.port_u16().map(|port| format!(":{port}")).unwrap_or_default();
     format!("{}://{host}{port}", url.scheme_str().unwrap_or("https"))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_host_name_has_one_spelling() {
-        assert_eq!(normal_host("Tickets.Example.ORG.").unwrap(), "tickets.example.org");
-        assert_eq!(normal_host("bühne.example").unwrap(), "xn--bhne-0ra.example");
-        let wrong = ["", "localhost", "127.0.0.1", "0x7f.0x1", "[::1]", "a..example", "-a.example"];
-        let urls =
-            ["https://a.example", "a.example/", "a.example:80", "*.a.example", "a b.example"];
-        for text in wrong.into_iter().chain(urls) {
-            assert_eq!(normal_host(text), None, "{text}");
-        }
-    }
 }

@@ -34,11 +34,11 @@ pub enum Encoding {
 pub struct Snapshot {
     pub event: EventId,
     pub status: EventStatus,
-    pub(super) map: SeatMapHash,
+    pub map: SeatMapHash,
     /// One character for each seat, in the order of the map.
-    states: Vec<u8>,
+    pub states: Vec<u8>,
     /// Free places of each area.
-    areas: Vec<u32>,
+    pub areas: Vec<u32>,
 }
 
 const fn state_code(state: SeatState) -> u8 {
@@ -58,18 +58,6 @@ impl Snapshot {
             status: EventStatus::of(&seats.event, places_left(&seats.event, now_ms), now_ms),
             states: seats.states.iter().copied().map(state_code).collect(),
             areas: seats.event.areas.iter().map(AreaCounts::available).collect(),
-        }
-    }
-
-    #[cfg(test)]
-    pub fn from_states(states: &str) -> Self {
-        let states = states.as_bytes().to_vec();
-        Self {
-            event: EventId(7),
-            map: SeatMapHash([0; 32]),
-            status: EventStatus::OnSale,
-            states,
-            areas: Vec::new(),
         }
     }
 
@@ -127,42 +115,5 @@ impl Snapshot {
         });
         let id = |area| AreaId::new(self.event, area).to_string();
         changed.map(|(area, free)| json!({"id": id(area), "available": free})).collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn snapshot(states: &str, areas: &[u32], status: EventStatus) -> Snapshot {
-        let (states, areas) = (states.as_bytes().to_vec(), areas.to_vec());
-        Snapshot { event: EventId(7), map: SeatMapHash([0; 32]), status, states, areas }
-    }
-
-    #[test]
-    fn run_length_encoding_counts_only_letters_that_repeat() {
-        for (letters, runs) in [("", ""), ("ARSB", "ARSB"), ("AAAAAAAAAAAARSS", "A12RS2")] {
-            let state = Snapshot::from_states(letters).full_state(1, Encoding::RunLength);
-            assert_eq!(state["seats"], runs);
-        }
-    }
-
-    #[test]
-    fn diff_contains_only_changes() {
-        let before = snapshot("AARS", &[5, 9], EventStatus::OnSale);
-        assert_eq!(before.diff_since(&before, 4), None);
-        let after = snapshot("ARRA", &[5, 8], EventStatus::SoldOut);
-        let diff = after.diff_since(&before, 4).unwrap();
-        assert_eq!((diff.revision, diff.kind), (4, "change"));
-        let value: Value = serde_json::from_str(&diff.text).unwrap();
-        assert_eq!(value["seats"], json!([[1, "R"], [3, "A"]]));
-        assert_eq!(
-            value["areas"],
-            json!([{"id": AreaId::new(EventId(7), 1).to_string(), "available": 8}])
-        );
-        assert_eq!(value["status"], "SOLD_OUT");
-        let full = after.full_state(4, Encoding::Letters);
-        assert_eq!((&full["seats"], &full["revision"]), (&json!("ARRA"), &json!(4)));
-        assert_eq!(full["areas"].as_array().unwrap().len(), 2);
     }
 }

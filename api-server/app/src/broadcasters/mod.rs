@@ -2,7 +2,7 @@
 
 pub mod message;
 pub mod seats;
-pub(crate) mod waiting_room;
+pub mod waiting_room;
 
 use std::collections::HashMap;
 use std::sync::{Arc, Mutex, PoisonError};
@@ -122,7 +122,7 @@ impl Broadcasters {
     }
 
     /// Handles a change from the feed.
-    pub(crate) fn observe(&self, kind: &ChangeKind) {
+    pub fn observe(&self, kind: &ChangeKind) {
         match kind {
             ChangeKind::EventChanged { event, .. }
             | ChangeKind::SeatsHeld { event, .. }
@@ -177,33 +177,4 @@ impl Broadcasters {
 
 pub(crate) fn too_many_viewers() -> Problem {
     Problem::new(ErrorCode::Overloaded, "this server has too many open live streams; retry later")
-}
-
-#[cfg(test)]
-mod tests {
-    use futures_util::FutureExt as _;
-
-    use super::*;
-
-    /// Seats that are allocated to a channel are blocked for all others.
-    #[test]
-    fn channel_allocation_marks_the_seat_broadcaster_dirty() {
-        let (broadcasters, event) = (Broadcasters::default(), EventId(7));
-        let ((), broadcaster) =
-            broadcasters.seats.subscribe(event, || SeatBroadcaster::new(event), |_| ()).unwrap();
-        let broadcaster = broadcaster.unwrap();
-        let presale = || "presale".to_owned();
-        let cases = [
-            (TermsChange::ChannelPut(presale()), true),
-            (TermsChange::SeatsKept { channel: presale(), seats: vec![1] }, true),
-            (TermsChange::SeatsFreed(vec![1]), true),
-            (TermsChange::ChannelReleased(presale()), true),
-            (TermsChange::CodesRevoked(1), false),
-        ];
-        for (change, is_dirty) in cases {
-            let what = format!("{change:?}");
-            broadcasters.observe(&ChangeKind::Terms { event, change });
-            assert_eq!(broadcaster.dirty.notified().now_or_never().is_some(), is_dirty, "{what}");
-        }
-    }
 }

@@ -19,31 +19,31 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use tokio::time::Instant;
 
 /// Shortest time between two reads of the waiting room.
-pub(crate) const READ_INTERVAL_MIN: Duration = Duration::from_millis(500);
+pub const READ_INTERVAL_MIN: Duration = Duration::from_millis(500);
 /// Pause after the cluster did not answer.
 pub(crate) const RETRY_PAUSE: Duration = Duration::from_secs(1);
 /// Bounds of the time for which a position is cached. It must be read again eventually, because the shared read
 /// doesn't show users ahead who have left. Positions near the front expire sooner.
-const POSITION_TTL_MIN: Duration = Duration::from_secs(5);
-const POSITION_TTL_MAX: Duration = Duration::from_secs(5 * 60);
+pub const POSITION_TTL_MIN: Duration = Duration::from_secs(5);
+pub const POSITION_TTL_MAX: Duration = Duration::from_secs(5 * 60);
 /// Cache time of the position for users who are not waiting. It is long, since the feed reports every change to their
 /// entries.
 const POSITION_TTL_IDLE: Duration = Duration::from_secs(10 * 60);
 /// Limit of position reads per millisecond after a draw, when every user has to read their new position.
 const DRAWN_READS_PER_MS: u64 = 4;
 /// Longest time between two messages that only report progress.
-const UPDATE_INTERVAL_MAX: Duration = Duration::from_secs(30);
+pub const UPDATE_INTERVAL_MAX: Duration = Duration::from_secs(30);
 
 /// The result of one read of the waiting room, shared by all waiting users.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-struct Snapshot {
-    revision: u64,
-    phase: QueuePhase,
+pub struct Snapshot {
+    pub revision: u64,
+    pub phase: QueuePhase,
     /// Number of users ever admitted.
-    admitted: u64,
-    paused: bool,
+    pub admitted: u64,
+    pub paused: bool,
     /// Number of entries ever made.
-    entries: u32,
+    pub entries: u32,
 }
 
 impl Snapshot {
@@ -53,7 +53,7 @@ impl Snapshot {
     }
 
     /// True if the phase or the pause state has changed since `before`, so that all users need an update at once.
-    fn is_urgent_after(&self, before: &Self) -> bool {
+    pub fn is_urgent_after(&self, before: &Self) -> bool {
         (self.phase, self.paused) != (before.phase, before.paused)
     }
 }
@@ -155,18 +155,18 @@ impl WaitingRoomBroadcaster {
 
 /// A user's position as it was last read.
 #[derive(Clone, Debug)]
-struct CachedPosition {
-    place: QueuePlace,
-    revision: u64,
+pub struct CachedPosition {
+    pub place: QueuePlace,
+    pub revision: u64,
     /// Number of users ever admitted, from the first snapshot that is at least as new as the position.
-    admitted: Option<u64>,
+    pub admitted: Option<u64>,
     /// True if the draw took place after this read, and a new read of the position is scheduled.
-    drawn: bool,
+    pub drawn: bool,
 }
 
 impl CachedPosition {
     /// Returns the position, extrapolated from a later snapshot.
-    fn extrapolate(&mut self, latest: Option<Snapshot>) -> QueuePlace {
+    pub fn extrapolate(&mut self, latest: Option<Snapshot>) -> QueuePlace {
         let mut place = self.place.clone();
         let Some(latest) = latest.filter(|latest| latest.revision >= self.revision) else {
             return place;
@@ -188,7 +188,7 @@ impl CachedPosition {
     }
 
     /// Returns the time between two updates to the user.
-    fn update_interval(&self) -> Duration {
+    pub fn update_interval(&self) -> Duration {
         match (self.place.standing, self.admitted) {
             (QueueStanding::Waiting, Some(_)) => {
                 let wait = self.place.wait_ms.map_or(Duration::MAX, Duration::from_millis);
@@ -201,7 +201,7 @@ impl CachedPosition {
     }
 
     /// Returns how long the position is accurate enough.
-    fn ttl(&self) -> Duration {
+    pub fn ttl(&self) -> Duration {
         match self.place.standing {
             QueueStanding::Waiting => {
                 let wait = self.place.wait_ms.map_or(Duration::MAX, Duration::from_millis);
@@ -318,77 +318,5 @@ impl Waiter {
                 self.reload_at = Instant::now() + RETRY_PAUSE;
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn cached_position(position: u32, revision: u64) -> CachedPosition {
-        let place = QueuePlace {
-            event: EventId(7),
-            user: UserId(1),
-            entry: 3,
-            standing: QueueStanding::Waiting,
-            position,
-            ahead: position - 1,
-            wait_ms: Some(u64::from(position) * 60),
-            admitted_until_ms: 0,
-        };
-        CachedPosition { place, revision, admitted: None, drawn: false }
-    }
-
-    const fn snapshot(revision: u64, admitted: u64) -> Option<Snapshot> {
-        let phase = QueuePhase::Admitting;
-        Some(Snapshot { revision, phase, admitted, paused: false, entries: 9_000 })
-    }
-
-    #[test]
-    fn position_drops_by_the_number_of_admitted_users() {
-        let mut last_read = cached_position(5_000, 40);
-        let mut at = |latest| last_read.extrapolate(latest).position;
-        assert_eq!(at(None), 5_000);
-        // A read that is older than the position says nothing of later changes.
-        assert_eq!(at(snapshot(39, 900)), 5_000);
-        assert_eq!(at(snapshot(41, 1_000)), 5_000);
-        assert_eq!(at(snapshot(50, 1_400)), 4_600);
-        assert_eq!(at(snapshot(60, 90_000)), 1);
-        let place = last_read.extrapolate(snapshot(70, 3_500));
-        assert_eq!((place.ahead, place.wait_ms), (2_499, Some(150_000)));
-        let paused = snapshot(80, 3_500).map(|latest| Snapshot { paused: true, ..latest });
-        assert_eq!(last_read.extrapolate(paused).wait_ms, None);
-    }
-
-    #[test]
-    fn position_near_the_front_is_reloaded_more_often() {
-        assert_eq!(cached_position(1, 1).ttl(), POSITION_TTL_MIN);
-        assert_eq!(cached_position(1_000, 1).ttl(), Duration::from_secs(15));
-        assert_eq!(cached_position(100_000, 1).ttl(), POSITION_TTL_MAX);
-    }
-
-    #[test]
-    fn position_near_the_front_is_updated_more_often() {
-        let step = |position| {
-            let mut last_read = cached_position(position, 1);
-            assert_eq!(
-                last_read.update_interval(),
-                READ_INTERVAL_MIN,
-                "there is no snapshot to count from"
-            );
-            last_read.extrapolate(snapshot(1, 0));
-            last_read.update_interval()
-        };
-        assert_eq!(step(100), READ_INTERVAL_MIN);
-        assert_eq!(step(10_000), Duration::from_secs(10));
-        assert_eq!(step(100_000), UPDATE_INTERVAL_MAX);
-    }
-
-    #[test]
-    fn only_phase_or_pause_changes_wake_all_waiters() {
-        let [before, after] = [snapshot(1, 100), snapshot(2, 300)].map(Option::unwrap);
-        assert!(!after.is_urgent_after(&before));
-        assert!(Snapshot { paused: true, ..after }.is_urgent_after(&before));
-        assert!(Snapshot { phase: QueuePhase::Closed, ..after }.is_urgent_after(&before));
     }
 }

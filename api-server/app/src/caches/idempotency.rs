@@ -24,13 +24,13 @@ use tokio::sync::Notify;
 use crate::request::Request;
 
 /// Limit of cached keys; the oldest are evicted.
-const KEYS_MAX: usize = 65_536;
+pub const KEYS_MAX: usize = 65_536;
 /// Timeout for a feed to catch up with the state.
 const FEED_TIME_MAX: Duration = Duration::from_secs(3);
 /// Name of the command whose `VenuePut` changes never create a venue.
 const SET_ATTRIBUTES: &str = "set-attributes";
 /// Name of the command that creates an event. It distinguishes the creation from later `EventChanged` changes.
-const CREATE_EVENT: &str = "create-event";
+pub const CREATE_EVENT: &str = "create-event";
 /// The first 32 bits of the key of a venue's edit. The feed tells an edit from a creation by nothing else.
 const EDIT_KEY: u128 = 0xed17_ed17;
 
@@ -51,9 +51,9 @@ pub struct IdempotencyCache {
 }
 
 #[derive(Debug, Default)]
-struct Applied {
-    keys: HashSet<RequestKey>,
-    order: VecDeque<(RequestKey, Option<u128>)>,
+pub struct Applied {
+    pub keys: HashSet<RequestKey>,
+    pub order: VecDeque<(RequestKey, Option<u128>)>,
     /// Ids of the venues, events and tickets whose creation or transfer has its key in `keys`.
     subjects: HashSet<u128>,
     /// The revision up to which the feed of each shard was read.
@@ -61,11 +61,11 @@ struct Applied {
 }
 
 impl IdempotencyCache {
-    fn lock_applied(&self) -> MutexGuard<'_, Applied> {
+    pub fn lock_applied(&self) -> MutexGuard<'_, Applied> {
         self.applied.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(crate) fn observe(&self, change: &Change) {
+    pub fn observe(&self, change: &Change) {
         let Some(key) = change.key else { return };
         if let ChangeKind::TicketTransferred { to, .. } = change.kind {
             self.insert(transfer_key(key, to), None);
@@ -103,7 +103,7 @@ impl IdempotencyCache {
     }
 
     /// Records that the shard's feed was read up to `revision`.
-    pub(crate) fn advance_to(&self, shard: ShardId, revision: u64) {
+    pub fn advance_to(&self, shard: ShardId, revision: u64) {
         self.lock_applied().revisions.insert(shard.0, revision);
         self.advanced.notify_waiters();
     }
@@ -161,64 +161,5 @@ impl IdempotencyCache {
         }
         let now = now.await?;
         if self.was_applied(request.key(), now.at).await? { Ok(now) } else { Err(refused.into()) }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::Arc;
-
-    use rowlock_client::types::{BookingId, EventId, EventState};
-
-    use super::*;
-
-    fn change(key: u128, command: &str, kind: ChangeKind) -> Change {
-        let (command, key) = (command.to_owned(), Some(RequestKey(key)));
-        let (revision, index, time_ms) = (1, 1, 1);
-        Change { revision, index, time_ms, principal: None, command, key, encoded: None, kind }
-    }
-
-    #[tokio::test]
-    async fn lookup_waits_until_the_feed_catches_up() {
-        let cache = Arc::new(IdempotencyCache::default());
-        let at = Position { shard: 2, revision: 7, ..Position::default() };
-        let ask = |key| {
-            let cache = Arc::clone(&cache);
-            tokio::spawn(async move { cache.was_applied(RequestKey(key), at).await.ok() })
-        };
-        let (done, other) = (ask(1), ask(2));
-        tokio::task::yield_now().await;
-        cache.advance_to(ShardId(3), 9);
-        cache.advance_to(ShardId(2), 6);
-        let extended = ChangeKind::HoldExtended { booking: BookingId(1), expires_ms: 1 };
-        cache.observe(&change(1, "extend-hold", extended));
-        tokio::task::yield_now().await;
-        assert!(!other.is_finished());
-        cache.advance_to(ShardId(2), 7);
-        assert_eq!((done.await.unwrap(), other.await.unwrap()), (Some(true), Some(false)));
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn lookup_fails_if_the_feed_stalls() {
-        assert!(
-            IdempotencyCache::default()
-                .was_applied(RequestKey(1), Position::default())
-                .await
-                .is_err()
-        );
-    }
-
-    #[test]
-    fn event_updates_are_ignored_and_oldest_keys_are_evicted() {
-        let cache = IdempotencyCache::default();
-        let changed = || ChangeKind::EventChanged { event: EventId(1), state: EventState::Draft };
-        cache.observe(&change(1, "update-event", changed()));
-        assert!(cache.lock_applied().keys.is_empty());
-        for key in 0..=KEYS_MAX as u128 {
-            cache.observe(&change(key, CREATE_EVENT, changed()));
-        }
-        let applied = cache.lock_applied();
-        assert_eq!((applied.keys.len(), applied.order.len()), (KEYS_MAX, KEYS_MAX));
-        assert!(!applied.keys.contains(&RequestKey(0)));
     }
 }

@@ -20,7 +20,7 @@ struct Known {
 }
 
 #[derive(Debug)]
-pub(crate) struct KeyQuotaCache(Mutex<Generations<Holder, Known>>);
+pub struct KeyQuotaCache(Mutex<Generations<Holder, Known>>);
 
 impl Default for KeyQuotaCache {
     fn default() -> Self {
@@ -34,7 +34,7 @@ impl KeyQuotaCache {
     }
 
     /// Returns the result of `read`, or else the last one.
-    pub(crate) async fn read_or_last(
+    pub async fn read_or_last(
         &self,
         holder: Holder,
         read: impl Future<Output = Option<Arc<Attributes>>>,
@@ -47,22 +47,5 @@ impl KeyQuotaCache {
             }
         }
         Arc::clone(&self.lock().entry(holder).quotas)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use rowlock_client::attributes::AttributePatch;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn failed_read_keeps_the_last_quotas_and_pauses_reading() {
-        let (cache, holder) = (KeyQuotaCache::default(), Holder::name("test", "ann"));
-        let mut quotas = Attributes::default();
-        quotas.apply(&AttributePatch::default().set("key", "5/1m"), 100).unwrap();
-        assert!(cache.read_or_last(holder, async { Some(Arc::new(quotas)) }).await.has("key"));
-        assert!(cache.read_or_last(holder, async { None }).await.has("key"));
-        assert!(cache.read_or_last(holder, async { Some(Arc::default()) }).await.has("key"));
     }
 }

@@ -26,20 +26,20 @@ pub struct EventSummary {
     pub name: String,
     pub date_ms: u64,
     pub time_zone: String,
-    pub(crate) currency: String,
-    pub(crate) created_ms: u64,
-    pub(crate) run: Option<String>,
+    pub currency: String,
+    pub created_ms: u64,
+    pub run: Option<String>,
     /// The start of each hour in which money or tickets moved, in order; `None` until a report has read the bookings.
-    pub(crate) active_hours_ms: Option<Arc<[u64]>>,
+    pub active_hours_ms: Option<Arc<[u64]>>,
     /// The shard's revision before any of this was read.
-    pub(crate) revision: u64,
+    pub revision: u64,
 }
 
 /// The slot of an event and its number there, which the ids of its bookings contain.
 type EventNo = (u16, u32);
 
 #[derive(Debug, Default)]
-pub(crate) struct ShardIndex {
+pub struct ShardIndex {
     /// The revision up to which the feed was seen.
     followed: watch::Sender<u64>,
     /// Changes up to this revision may have been missed.
@@ -48,7 +48,7 @@ pub(crate) struct ShardIndex {
     is_used: bool,
     /// The revision from which on all events are in `numbers` or `unread`, unless a gap ends later.
     listed: Option<u64>,
-    numbers: BTreeMap<EventId, EventNo>,
+    pub numbers: BTreeMap<EventId, EventNo>,
     unread: BTreeSet<EventId>,
     by_owner: BTreeMap<Option<OrganisationId>, BTreeSet<EventId>>,
     /// Each has the revision of its last change.
@@ -57,7 +57,7 @@ pub(crate) struct ShardIndex {
 
 impl ShardIndex {
     /// Notes that the feed starts, or starts again, after `revision`.
-    pub(crate) fn follow_from(&mut self, revision: u64) {
+    pub fn follow_from(&mut self, revision: u64) {
         self.note_gap(revision);
         self.followed.send_replace(revision);
     }
@@ -92,11 +92,11 @@ impl ShardIndex {
         }
     }
 
-    pub(crate) fn is_listed(&self) -> bool {
+    pub fn is_listed(&self) -> bool {
         self.listed.is_some_and(|revision| revision >= self.gap_end)
     }
 
-    pub(crate) fn mark_listed(&mut self, revision: u64) {
+    pub fn mark_listed(&mut self, revision: u64) {
         self.listed = self.listed.max(Some(revision));
     }
 
@@ -123,7 +123,7 @@ impl ShardIndex {
     }
 
     /// Returns an event's summary. If there is none, it watches the event from now on, so that one can be stored.
-    pub(crate) fn summary(&mut self, id: EventId) -> Option<EventSummary> {
+    pub fn summary(&mut self, id: EventId) -> Option<EventSummary> {
         if self.summaries.len() > SUMMARIES_MAX {
             self.summaries.pop_last();
         }
@@ -132,7 +132,7 @@ impl ShardIndex {
         entry.1.clone().filter(|it| it.id == id)
     }
 
-    pub(crate) fn store(&mut self, summary: EventSummary) {
+    pub fn store(&mut self, summary: EventSummary) {
         let entry = self.numbers.get(&summary.id).and_then(|it| self.summaries.get_mut(it));
         if let Some(entry) = entry.filter(|it| it.0 <= summary.revision) {
             entry.1 = Some(summary);
@@ -141,15 +141,15 @@ impl ShardIndex {
 }
 
 #[derive(Debug, Default)]
-pub(crate) struct ReportIndex(Mutex<BTreeMap<u32, ShardIndex>>);
+pub struct ReportIndex(Mutex<BTreeMap<u32, ShardIndex>>);
 
 impl ReportIndex {
-    pub(crate) fn with<T>(&self, shard: ShardId, work: impl FnOnce(&mut ShardIndex) -> T) -> T {
+    pub fn with<T>(&self, shard: ShardId, work: impl FnOnce(&mut ShardIndex) -> T) -> T {
         work(self.0.lock().unwrap_or_else(PoisonError::into_inner).entry(shard.0).or_default())
     }
 
     /// Afterwards, the index has nothing that is out of date at `revision`.
-    pub(crate) async fn catch_up(&self, shard: ShardId, revision: u64) {
+    pub async fn catch_up(&self, shard: ShardId, revision: u64) {
         let mut followed = self.with(shard, |it| {
             it.is_used = true;
             it.followed.subscribe()
@@ -160,45 +160,5 @@ impl ReportIndex {
         if is_late {
             self.with(shard, |it| it.note_gap(revision));
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const EVENT: EventId = EventId(7);
-
-    /// Tries to store a summary that was read at `revision`, and returns true if the index has one then.
-    fn stores(index: &mut ShardIndex, revision: u64) -> bool {
-        index.store(EventSummary {
-            id: EVENT,
-            name: String::new(),
-            date_ms: 0,
-            time_zone: String::new(),
-            currency: String::new(),
-            created_ms: 0,
-            run: None,
-            active_hours_ms: None,
-            revision,
-        });
-        index.summary(EVENT).is_some()
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn lagging_feed_leaves_nothing_that_is_older_than_the_report() {
-        let index = ReportIndex::default();
-        index.with(ShardId(0), |it| {
-            it.follow_from(5);
-            it.numbers.extend([(EVENT, (0, 1)), (EventId(8), (0, 1))]);
-            it.mark_listed(5);
-            assert!(it.summary(EVENT).is_none() && stores(it, 5) && it.is_listed());
-            assert!(it.summary(EventId(8)).is_none(), "a restore has lost this event");
-        });
-        index.catch_up(ShardId(0), 9).await;
-        index.with(ShardId(0), |it| {
-            assert!(it.summary(EVENT).is_none() && !it.is_listed());
-            assert!(!stores(it, 8) && stores(it, 9));
-        });
     }
 }

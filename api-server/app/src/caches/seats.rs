@@ -21,9 +21,9 @@ use crate::availability::Availability;
 use crate::layout::Layout;
 
 /// Limit of large answers that are still being sent, in KiB.
-const IN_FLIGHT_KIB_MAX: u32 = 512 << 10;
+pub const IN_FLIGHT_KIB_MAX: u32 = 512 << 10;
 /// Size from which an answer counts towards `IN_FLIGHT_KIB_MAX`.
-const LARGE_BYTES: usize = 256 << 10;
+pub const LARGE_BYTES: usize = 256 << 10;
 
 /// The seats of an event at one moment.
 #[derive(Debug)]
@@ -52,7 +52,7 @@ type Found = Result<Arc<SeatSnapshot>, Error>;
 
 /// Reads of one event, which concurrent requests share.
 #[derive(Debug, Default)]
-struct SharedRead {
+pub struct SharedRead {
     begun: AtomicU64,
     /// Number and result of the latest read. Locked while the next one runs.
     latest: tokio::sync::Mutex<Option<(u64, Found)>>,
@@ -61,7 +61,7 @@ struct SharedRead {
 #[derive(Debug)]
 pub struct SeatCache {
     /// Events that are being requested now.
-    reads: Mutex<HashMap<EventId, Arc<SharedRead>>>,
+    pub reads: Mutex<HashMap<EventId, Arc<SharedRead>>>,
     budget: Arc<Semaphore>,
 }
 
@@ -101,7 +101,7 @@ impl SeatCache {
     }
 
     /// Like [`get`](Self::get), but reads the seats with the given function.
-    pub(crate) async fn get_with<F>(
+    pub async fn get_with<F>(
         &self,
         event: EventId,
         read: impl FnOnce() -> F,
@@ -151,6 +151,3 @@ impl AsRef<[u8]> for Reserved {
         &self.answer
     }
 }
-
-#[cfg(test)]
-mod tests;

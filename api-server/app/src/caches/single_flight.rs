@@ -19,7 +19,7 @@ const WAIT_MAX: Duration = Duration::from_millis(250);
 
 /// The reads in progress. A read's token is cancelled when it ends.
 #[derive(Debug)]
-pub(super) struct SingleFlight<K = EventId>(Mutex<HashMap<K, CancellationToken>>);
+pub struct SingleFlight<K = EventId>(Mutex<HashMap<K, CancellationToken>>);
 
 impl<K> Default for SingleFlight<K> {
     fn default() -> Self {
@@ -29,7 +29,7 @@ impl<K> Default for SingleFlight<K> {
 
 /// Marks a read as in progress until it is dropped.
 #[derive(Debug)]
-pub(super) struct Flight<'a, K: Copy + Debug + Eq + Hash> {
+pub struct Flight<'a, K: Copy + Debug + Eq + Hash> {
     all: &'a SingleFlight<K>,
     key: K,
 }
@@ -37,7 +37,7 @@ pub(super) struct Flight<'a, K: Copy + Debug + Eq + Hash> {
 impl<K: Copy + Debug + Eq + Hash> SingleFlight<K> {
     /// Returns a `Flight` at once if no read of `key` is in progress, and otherwise waits for that read. Either way,
     /// the caller must then look into its cache again.
-    pub(super) async fn lead_or_wait(&self, key: K) -> Option<Flight<'_, K>> {
+    pub async fn lead_or_wait(&self, key: K) -> Option<Flight<'_, K>> {
         let running = {
             let mut reads = self.lock();
             let Some(running) = reads.get(&key) else {
@@ -52,7 +52,7 @@ impl<K: Copy + Debug + Eq + Hash> SingleFlight<K> {
         None
     }
 
-    fn lock(&self) -> MutexGuard<'_, HashMap<K, CancellationToken>> {
+    pub fn lock(&self) -> MutexGuard<'_, HashMap<K, CancellationToken>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 }
@@ -63,33 +63,5 @@ impl<K: Copy + Debug + Eq + Hash> Drop for Flight<'_, K> {
         if let Some(ended) = ended {
             ended.cancel();
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::pin::pin;
-
-    use futures_util::FutureExt as _;
-
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn second_reader_waits_until_the_first_ends() {
-        let flights = SingleFlight::default();
-        let first = flights.lead_or_wait(EventId(1)).await.unwrap();
-        assert!(flights.lead_or_wait(EventId(2)).await.is_some());
-        let mut second = pin!(flights.lead_or_wait(EventId(1)));
-        assert!(second.as_mut().now_or_never().is_none());
-        drop(first);
-        assert!(matches!(second.now_or_never(), Some(None)));
-        assert!(flights.lock().is_empty());
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn second_reader_goes_on_if_the_first_hangs() {
-        let flights = SingleFlight::default();
-        let _first = flights.lead_or_wait(EventId(1)).await.unwrap();
-        assert!(flights.lead_or_wait(EventId(1)).await.is_none());
     }
 }

@@ -172,7 +172,7 @@ async fn read_name(app: &App, id: UserId) -> Result<(UserId, String), Error> {
 
 /// Returns the full name, or else the local part of the email address. The list is copied to many
 /// phones, so it omits complete addresses.
-fn display_name(names: [&str; 2], email: &str) -> String {
+pub fn display_name(names: [&str; 2], email: &str) -> String {
     let names = names.into_iter().map(str::trim).filter(|name| !name.is_empty());
     let names: Vec<&str> = names.collect();
     if !names.is_empty() {
@@ -180,18 +180,4 @@ fn display_name(names: [&str; 2], email: &str) -> String {
     }
     let local_part = email.rsplit_once('@');
     local_part.map(|(local_part, _)| format!("{local_part}@…")).unwrap_or_default()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn display_name_falls_back_to_local_part_of_email() {
-        let anna = "anna@example.org";
-        assert_eq!(display_name(["Anna", " Ek "], anna), "Anna Ek");
-        assert_eq!(display_name(["", "Ek"], anna), "Ek");
-        assert_eq!(display_name([" ", ""], anna), "anna@…");
-        assert_eq!(display_name(["", ""], ""), "");
-    }
 }

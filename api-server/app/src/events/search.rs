@@ -28,7 +28,7 @@ pub async fn event_of_hit(app: &App, id: EventId) -> Option<Arc<Event>> {
 /// Runs `job` on a blocking thread once a permit is free. The job holds the permit until it ends,
 /// even if the client disconnects: otherwise clients that hang up and retry would occupy all
 /// threads.
-async fn run_with_permit<T: Send + 'static>(
+pub async fn run_with_permit<T: Send + 'static>(
     permits: &Arc<Semaphore>,
     job: impl FnOnce() -> T + Send + 'static,
 ) -> Result<T, Problem> {
@@ -40,6 +40,3 @@ async fn run_with_permit<T: Send + 'static>(
     };
     tokio::task::spawn_blocking(work).await.map_err(|_| Problem::internal())
 }
-
-#[cfg(test)]
-mod tests;

@@ -1,5 +1,5 @@
 //! The caller of a request, the scopes of API keys, and password hashes.
 
 pub mod caller;
-pub(crate) mod passwords;
+pub mod passwords;
 pub mod scopes;

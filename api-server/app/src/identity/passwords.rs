@@ -10,18 +10,18 @@ use rowlock_proto::ErrorCode;
 use tokio::sync::Semaphore;
 
 /// Limit of concurrent hashes: each takes 19 MiB and tens of milliseconds of a core.
-const CONCURRENCY_MAX: usize = 2;
+pub const CONCURRENCY_MAX: usize = 2;
 /// Limit of waiting callers; further ones get 503.
 const WAITING_MAX: usize = 64;
 const CHARS_MIN: usize = 8;
 pub(crate) const BYTES_MAX: usize = 256;
 
 #[derive(Debug)]
-pub(crate) struct Passwords {
-    running: Arc<Semaphore>,
+pub struct Passwords {
+    pub running: Arc<Semaphore>,
     waiting: Arc<Semaphore>,
     /// Hash to check if there is no such account, so that the response time doesn't reveal that the account is missing.
-    decoy: tokio::sync::OnceCell<String>,
+    pub decoy: tokio::sync::OnceCell<String>,
 }
 
 impl Default for Passwords {
@@ -45,11 +45,7 @@ impl Passwords {
         .ok_or_else(Problem::internal)
     }
 
-    pub(crate) async fn verify(
-        &self,
-        password: String,
-        hash: Option<String>,
-    ) -> Result<bool, Problem> {
+    pub async fn verify(&self, password: String, hash: Option<String>) -> Result<bool, Problem> {
         // An account without a password has an empty hash, which would be refused sooner than any other.
         let hash = hash.filter(|hash| !hash.is_empty());
         let known = hash.is_some();
@@ -70,7 +66,7 @@ impl Passwords {
         Ok(right && known)
     }
 
-    async fn run_blocking<T: Send + 'static>(
+    pub async fn run_blocking<T: Send + 'static>(
         &self,
         job: impl FnOnce() -> T + Send + 'static,
     ) -> Result<T, Problem> {
@@ -101,45 +97,4 @@ pub(crate) fn check(password: &str) -> Result<(), Problem> {
         return Err(Problem::field("password", format!("must be at most {BYTES_MAX} bytes long")));
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use std::sync::mpsc;
-
-    use tokio::sync::oneshot;
-
-    use super::*;
-
-    #[tokio::test]
-    async fn account_without_a_password_is_checked_against_the_decoy_and_refused() {
-        let passwords = Passwords::default();
-        assert!(!passwords.verify("decoy".to_owned(), Some(String::new())).await.unwrap());
-        assert!(passwords.decoy.initialized());
-    }
-
-    /// Without this, a client that keeps asking and disconnecting could run as many hashes at once as there are
-    /// threads.
-    #[tokio::test]
-    async fn cancelled_caller_keeps_its_permit_until_the_hash_ends() {
-        let passwords = Passwords::default();
-        let mut running = Vec::new();
-        for _ in 0..CONCURRENCY_MAX {
-            let (begin, begun) = oneshot::channel();
-            let (end, ended) = mpsc::channel::<()>();
-            let job = move || {
-                begin.send(()).unwrap();
-                assert!(ended.recv().is_err());
-            };
-            tokio::select! {
-                _ = passwords.run_blocking(job) => panic!("it ended by itself"),
-                begun = begun => begun.unwrap(),
-            }
-            running.push(end);
-        }
-        assert_eq!(passwords.running.available_permits(), 0);
-        drop(running);
-        let all = u32::try_from(CONCURRENCY_MAX).unwrap();
-        drop(passwords.running.acquire_many(all).await.unwrap());
-    }
 }

@@ -5,7 +5,7 @@
 
 mod committer;
 mod feed;
-mod pending;
+pub mod pending;
 
 use futures_util::FutureExt as _;
 use rowlock_client::types::ShardId;

@@ -6,7 +6,7 @@ use std::hash::Hash;
 /// A map in two generations. An entry that is used moves to the young generation. When the young generation is full, it
 /// replaces the old one. So an entry is evicted only after many others were used.
 #[derive(Debug)]
-pub(crate) struct Generations<K, V> {
+pub struct Generations<K, V> {
     young: HashMap<K, V>,
     old: HashMap<K, V>,
     generation_max: usize,
@@ -29,8 +29,7 @@ impl<K: Eq + Hash, V: Default> Generations<K, V> {
         self.young.entry(key).or_insert_with(|| known.unwrap_or_default())
     }
 
-    #[cfg(test)]
-    pub(crate) fn len(&self) -> usize {
+    pub fn key_count(&self) -> usize {
         self.young.len() + self.old.len()
     }
 }

@@ -21,7 +21,7 @@ const WINDOW: Duration = Duration::from_millis(200);
 
 /// The overload flag. While it is set, new requests are refused.
 #[derive(Debug, Default)]
-pub struct Overload(AtomicBool);
+pub struct Overload(pub AtomicBool);
 
 impl Overload {
     pub fn should_shed(&self) -> bool {
@@ -45,45 +45,17 @@ impl Overload {
 }
 
 /// Detects a standing queue of tasks, by tracking since when the timer has been continuously late.
-#[derive(Default)]
-struct Queue {
+#[derive(Debug, Default)]
+pub struct Queue {
     late_since: Option<Instant>,
 }
 
 impl Queue {
-    fn is_standing(&mut self, now: Instant, delay: Duration) -> bool {
+    pub fn is_standing(&mut self, now: Instant, delay: Duration) -> bool {
         if delay <= DELAY_MAX {
             self.late_since = None;
             return false;
         }
         now - *self.late_since.get_or_insert(now) >= WINDOW
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn standing_queue_is_an_overload_but_a_burst_is_not() {
-        let (mut queue, began) = (Queue::default(), Instant::now());
-        let mut at = |ms, delay_ms| {
-            queue.is_standing(began + Duration::from_millis(ms), Duration::from_millis(delay_ms))
-        };
-        assert!(!at(0, 5_000), "the machine was suspended");
-        assert!(!at(10, 0));
-        assert!(!at(100, 40), "late for the first time");
-        assert!(!at(250, 40));
-        assert!(at(300, 40), "late for a whole window");
-        assert!(!at(310, 30), "back in time");
-        assert!(!at(350, 40), "counted anew");
-    }
-
-    #[test]
-    fn overload_flag_makes_the_server_shed() {
-        let overload = Overload::default();
-        assert!(!overload.should_shed());
-        overload.0.store(true, Ordering::Relaxed);
-        assert!(overload.should_shed());
     }
 }

@@ -33,19 +33,19 @@ use crate::tokens::Tokens;
 
 const ALGORITHM: &str = "SHA-256";
 const NUMBER_MAX: u32 = 100_000;
-const VALID_MS: u64 = 10 * 60 * 1_000;
+pub const VALID_MS: u64 = 10 * 60 * 1_000;
 /// Waiting time for people whose browsers can't compute a proof.
 pub const WAIT_S: u64 = 60;
 const MINUTE_MS: u64 = 60_000;
 
 /// A challenge for a browser to solve.
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
-pub(crate) struct Challenge {
-    algorithm: &'static str,
-    challenge: String,
-    maxnumber: u32,
-    salt: String,
-    signature: String,
+pub struct Challenge {
+    pub algorithm: &'static str,
+    pub challenge: String,
+    pub maxnumber: u32,
+    pub salt: String,
+    pub signature: String,
 }
 
 /// A solved challenge, as a client sends it back.
@@ -58,7 +58,7 @@ struct Solution {
     signature: String,
 }
 
-fn hash(salt: &str, number: u32) -> String {
+pub fn hash(salt: &str, number: u32) -> String {
     hex::encode(Sha256::digest(format!("{salt}{number}")))
 }
 
@@ -67,7 +67,7 @@ fn sign(tokens: &Tokens, (user, event): (UserId, EventId), what: &str) -> String
     hex::encode(tokens.derive_secret("proof of work", &parts))
 }
 
-fn new_challenge(tokens: &Tokens, subject: (UserId, EventId), now_ms: u64) -> Challenge {
+pub fn new_challenge(tokens: &Tokens, subject: (UserId, EventId), now_ms: u64) -> Challenge {
     let expires_s = (now_ms + VALID_MS) / 1_000;
     let salt = format!("{}?expires={expires_s}&", hex::encode(rand::random::<[u8; 12]>()));
     let challenge = hash(&salt, rand::random_range(0..=NUMBER_MAX));
@@ -84,7 +84,7 @@ pub fn wait_token(tokens: &Tokens, subject: (UserId, EventId), now_ms: u64) -> S
     format!("{now_ms:x}.{signature}")
 }
 
-fn is_valid_wait_token(
+pub fn is_valid_wait_token(
     tokens: &Tokens,
     subject: (UserId, EventId),
     proof: &str,
@@ -96,7 +96,7 @@ fn is_valid_wait_token(
     good.contains(&now_ms) && sign(tokens, subject, &format!("from {from_ms}")) == signature
 }
 
-fn is_valid_solution(
+pub fn is_valid_solution(
     tokens: &Tokens,
     subject: (UserId, EventId),
     proof: &str,
@@ -154,56 +154,5 @@ impl ProofOfWork {
         let what = "proof of work is required; solve `challenge`, and send the answer as `proof`";
         let challenge = json!(new_challenge(tokens, subject, now_ms));
         Err(Problem::new(ErrorCode::ProofNeeded, what).with("challenge", challenge))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use ed25519_dalek::SigningKey;
-
-    use super::*;
-
-    const SUBJECT: (UserId, EventId) = (UserId(1), EventId(2));
-
-    fn solve(it: &Challenge) -> String {
-        let number = (0..=it.maxnumber).find(|number| hash(&it.salt, *number) == it.challenge);
-        let solution = json!({
-            "algorithm": it.algorithm, "challenge": it.challenge, "number": number, "salt": it.salt,
-            "signature": it.signature,
-        });
-        STANDARD.encode(solution.to_string())
-    }
-
-    #[test]
-    fn solution_is_valid_only_for_its_user_until_it_expires() {
-        let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
-        let now_ms = 1_800_000_000_000;
-        let proof = solve(&new_challenge(&tokens, SUBJECT, now_ms));
-        assert!(is_valid_solution(&tokens, SUBJECT, &proof, now_ms));
-        assert!(!is_valid_solution(&tokens, (UserId(3), EventId(2)), &proof, now_ms));
-        assert!(!is_valid_solution(&tokens, SUBJECT, &proof, now_ms + VALID_MS + 1_000));
-        assert!(
-            !is_valid_solution(&tokens, SUBJECT, "e30=", now_ms)
-                && !is_valid_solution(&tokens, SUBJECT, "", now_ms)
-        );
-    }
-
-    #[test]
-    fn wait_token_is_valid_only_after_the_wait() {
-        let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
-        let proof = wait_token(&tokens, SUBJECT, 5_000);
-        let good = |now_ms| is_valid_wait_token(&tokens, SUBJECT, &proof, now_ms);
-        assert!(!good(5_000 + WAIT_S * 1_000 - 1));
-        assert!(good(5_000 + WAIT_S * 1_000) && !good(5_001 + VALID_MS));
-        assert!(!is_valid_wait_token(&tokens, (UserId(3), EventId(2)), &proof, 100_000));
-    }
-
-    #[test]
-    fn proof_is_required_only_above_the_threshold() {
-        let tokens = Tokens::with_older(&SigningKey::from_bytes(&[1; 32]), &[]);
-        assert!((0..9).all(|_| ProofOfWork::new(None).check(&tokens, SUBJECT, None).is_ok()));
-        let proof_of_work = ProofOfWork::new(Some(0));
-        let problem = proof_of_work.check(&tokens, SUBJECT, None).unwrap_err();
-        assert_eq!(problem.code(), ErrorCode::ProofNeeded);
     }
 }

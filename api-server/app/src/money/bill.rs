@@ -225,6 +225,3 @@ fn fee_amount(fee: &Fee, booking: &Booking, layout: &Layout, is_waived: bool) ->
         }
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -382,15 +382,3 @@ pub async fn report(call: &Call<Unchecked>, id: &str, by: GroupBy) -> Result<Rep
         }
     }
 }
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn net_revenue_can_be_negative() {
-        let sums = Sums { refunded: 100, charged_back: 50, ..Sums::default() };
-        assert_eq!(signed(sums.net(), "EUR"), "-1.50");
-        assert_eq!(signed(150, "JPY"), "150");
-    }
-}

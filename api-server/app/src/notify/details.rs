@@ -12,7 +12,7 @@ use crate::app::App;
 use crate::auth::orders;
 
 #[derive(Debug, Default)]
-pub(super) struct Details {
+pub struct Details {
     /// The name and address of whoever sent the ticket.
     pub(super) sender: Option<String>,
     pub(super) moved_to: Option<OtherOrder>,

@@ -24,12 +24,12 @@
 
 pub mod announcements;
 mod combined;
-mod details;
-mod notice;
+pub mod details;
+pub mod notice;
 mod renamed_seats;
-mod templates;
-mod ticket_change;
-mod trigger;
+pub mod templates;
+pub mod ticket_change;
+pub mod trigger;
 
 use std::collections::BTreeSet;
 use std::fmt::Display;

@@ -35,7 +35,7 @@ struct StoredBooking(u128);
 struct StoredEvent(u128);
 
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-pub(super) enum Queued {
+pub enum Queued {
     Order(Notice),
     /// A new date, for all bookings after the number `after`.
     NewDate {
@@ -47,7 +47,7 @@ pub(super) enum Queued {
 }
 
 impl Queued {
-    pub(super) fn json(mut self) -> String {
+    pub fn json(mut self) -> String {
         // It may replace an earlier notice, whose date the recipient then never hears of.
         if let Self::NewDate { reschedule, .. }
         | Self::Order(Notice { trigger: Trigger::Rescheduled(reschedule), .. }) = &mut self
@@ -59,7 +59,7 @@ impl Queued {
 }
 
 #[derive(Clone, Copy, Debug, Deserialize, Serialize)]
-pub(super) struct Notice {
+pub struct Notice {
     #[serde(with = "StoredBooking")]
     pub(super) booking: BookingId,
     pub(super) trigger: Trigger,
@@ -256,32 +256,4 @@ pub(super) async fn read_order(
 /// Returns an order's attributes, if they were read with it.
 pub(super) fn attributes_of(order: &StoredOrder) -> Option<&Attributes> {
     order.related.as_ref().map(|it| &it.attributes)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn stored_notices_of_every_kind_are_read_and_written_unchanged() {
-        let date = r#"{"revision":1,"at_ms":2,"from_ms":0,"to_ms":4}"#;
-        let triggers = r#""Sold" "Offered" "TooLate" {"Resent":{"nonce":1}} {"Received":{"place":1,"version":2}}
-            {"Refunded":{"refund":1,"amount":2}} {"PaidBack":{"refund":1}} {"Rescheduled":DATE}
-            {"Disputed":{"revision":1}} {"Reinstated":{"revision":1,"at_ms":2}}
-            {"Changed":{"Exchanged":{"index":1}}} {"Changed":{"ExchangedForHolder":{"index":1,"holder":2}}}
-            {"Changed":{"Renewed":{"holder":1,"version":2,"request":3}}}
-            {"Changed":{"Renamed":{"revision":1,"holder":2}}}
-            {"Changed":{"PassedOn":{"place":1,"version":2,"by":3}}}
-            {"Changed":{"Voided":{"place":1}}} {"Changed":{"Refunded":{"place":1}}}"#;
-        let order =
-            r#"{"Order":{"booking":1,"trigger":TRIGGER,"by":2,"recipient":3,"is_admitted":true}}"#;
-        let event = r#"{"NewDate":{"event":1,"reschedule":DATE,"after":2}}"#.to_owned();
-        for json in
-            triggers.split_whitespace().map(|it| order.replace("TRIGGER", it)).chain([event])
-        {
-            let json = json.replace("DATE", date);
-            let written = serde_json::from_str::<Queued>(&json).expect(&json).json();
-            assert_eq!(written, json);
-        }
-    }
 }

@@ -42,24 +42,25 @@ const PDF_BYTES_MAX: usize = 2 << 20;
 const PDF: &str = "application/pdf";
 
 /// Content of a notification, and its recipient.
-pub(super) struct Notification<'a> {
-    pub(super) trigger: Trigger,
-    pub(super) booking: &'a Booking,
-    pub(super) ledger: &'a Ledger,
-    pub(super) event: &'a Event,
-    pub(super) details: Details,
+#[expect(missing_debug_implementations, reason = "its tokens must stay out of logs")]
+pub struct Notification<'a> {
+    pub trigger: Trigger,
+    pub booking: &'a Booking,
+    pub ledger: &'a Ledger,
+    pub event: &'a Event,
+    pub details: Details,
     /// True if only the organiser can take tickets of the order back.
-    pub(super) is_of_desk: bool,
-    pub(super) recipient: UserId,
+    pub is_of_desk: bool,
+    pub recipient: UserId,
     /// False for a friend who was sent a ticket, and can open no page that needs a password.
-    pub(super) can_sign_in: bool,
-    pub(super) base_url: &'a str,
+    pub can_sign_in: bool,
+    pub base_url: &'a str,
     /// The token of the secret link, for a buyer who may have no account.
-    pub(super) order_token: Option<String>,
+    pub order_token: Option<String>,
     /// The token of the link that shows this notification's tickets without a password.
-    pub(super) tickets_token: String,
+    pub tickets_token: String,
     /// Payments and refunds with a receipt or a credit note.
-    pub(super) receipts: Vec<Subject>,
+    pub receipts: Vec<Subject>,
 }
 
 impl<'a> Notification<'a> {
@@ -140,7 +141,7 @@ impl<'a> Notification<'a> {
     }
 
     /// Returns the link to more information. No two SMS messages to one number have the same link.
-    fn link(&self) -> String {
+    pub fn link(&self) -> String {
         let base = self.base_url;
         let ticket = self.places().min_by_key(Ticket::is_void).map(|it| it.id());
         let page = match ticket {
@@ -236,13 +237,7 @@ impl<'a> Notification<'a> {
         }
     }
 
-    pub(super) fn email(
-        &self,
-        to: String,
-        printer: &Printer,
-        bill: &Bill,
-        signer: &Signer,
-    ) -> Email {
+    pub fn email(&self, to: String, printer: &Printer, bill: &Bill, signer: &Signer) -> Email {
         let booking = self.booking;
         let Words { heading, subject, intro } = self.words();
         let delivered = self.tickets();
@@ -473,7 +468,7 @@ impl<'a> Notification<'a> {
     }
 
     /// Writes the SMS. Only urgent triggers have one.
-    pub(super) fn sms(&self, to: String, by_type: &DaysByType) -> Option<Sms> {
+    pub fn sms(&self, to: String, by_type: &DaysByType) -> Option<Sms> {
         let name: String = self.event.spec.name.chars().take(NAME_CHARS_MAX).collect();
         let zone = &self.event.spec.time_zone;
         let date = by_type.of(self.places()).display(self.event);
@@ -528,7 +523,7 @@ fn codes_note(count: usize, has_pdf: bool) -> String {
 }
 
 /// Writes the email to a user who was skipped on a waitlist because they reached the purchase limit.
-pub(super) fn passed_over(skipped: PassedOver, event: &Event, to: String, brand: &Brand) -> Email {
+pub fn passed_over(skipped: PassedOver, event: &Event, to: String, brand: &Brand) -> Email {
     let spec = &event.spec;
     let heading = t!("You have left the waitlist");
     let intro = t!(
@@ -546,6 +541,3 @@ pub(super) fn passed_over(skipped: PassedOver, event: &Event, to: String, brand:
     let email = Email { dedup_key, to, subject, ..Email::default() };
     email_body::write(email, &blocks, ("", brand, None))
 }
-
-#[cfg(test)]
-mod tests;

@@ -19,7 +19,7 @@ pub(super) struct StoredUser(u128);
 
 /// A change to the tickets of a sold booking. The queue of emails stores its names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
-pub(super) enum TicketChange {
+pub enum TicketChange {
     /// Places were exchanged, with the command at log index `index`.
     Exchanged {
         index: u64,

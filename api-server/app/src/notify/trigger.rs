@@ -22,7 +22,7 @@ use crate::seasons::holds::is_open_renewal;
 
 /// Reason for a notification. The queue of emails stores its names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
-pub(super) enum Trigger {
+pub enum Trigger {
     /// The booking was sold, so the user has tickets.
     Sold,
     /// The tickets are sent again, at somebody's request. `nonce` keeps mail programs from dropping it as a duplicate.
@@ -49,23 +49,23 @@ pub(super) enum Trigger {
 
 /// Move of an event to another date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
-pub(super) struct Reschedule {
+pub struct Reschedule {
     /// Revision of the change. It distinguishes two reschedules between the same dates.
-    pub(super) revision: u64,
+    pub revision: u64,
     /// Time of the change. Later buyers saw the new date, and are not notified.
-    pub(super) at_ms: u64,
+    pub at_ms: u64,
     /// 0 if the recipient may not know the earlier date.
-    pub(super) from_ms: u64,
-    pub(super) to_ms: u64,
+    pub from_ms: u64,
+    pub to_ms: u64,
 }
 
 /// The triggers in a batch of changes, without duplicates.
 #[derive(Debug, Default)]
-pub(super) struct Batch {
+pub struct Batch {
     /// Each with the user who caused it.
-    pub(super) bookings: BTreeMap<(BookingId, Trigger), UserId>,
+    pub bookings: BTreeMap<(BookingId, Trigger), UserId>,
     /// Rescheduled events, whose ticket holders are all notified. Only the last date counts.
-    pub(super) reschedules: BTreeMap<EventId, Reschedule>,
+    pub reschedules: BTreeMap<EventId, Reschedule>,
     /// Events with a new plan, and the revision of the last change.
     pub(super) plans: BTreeMap<EventId, u64>,
     /// Waitlist entries that were passed over.
@@ -74,10 +74,10 @@ pub(super) struct Batch {
 
 /// A waitlist entry that was skipped, since its user has reached the purchase limit.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) struct PassedOver {
-    pub(super) event: EventId,
-    pub(super) entry: u32,
-    pub(super) user: UserId,
+pub struct PassedOver {
+    pub event: EventId,
+    pub entry: u32,
+    pub user: UserId,
 }
 
 impl PassedOver {
@@ -88,7 +88,7 @@ impl PassedOver {
 }
 
 impl Batch {
-    pub(super) fn of(changes: &[Change]) -> Self {
+    pub fn of(changes: &[Change]) -> Self {
         let mut batch = Self::default();
         for change in changes {
             for (booking, it) in
@@ -124,7 +124,7 @@ impl Batch {
         batch
     }
 
-    pub(super) fn is_empty(&self) -> bool {
+    pub fn is_empty(&self) -> bool {
         self.bookings.is_empty()
             && self.reschedules.is_empty()
             && self.plans.is_empty()
@@ -312,62 +312,4 @@ impl Trigger {
 pub(super) fn is_set_against(refund: &Refund<'_>, ledger: &Ledger) -> bool {
     refund.is_carried(ledger)
         || (refund.kind(ledger) == RefundKind::Move && refund.credited_order().is_some())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn change(revision: u64, command: &str, kind: ChangeKind) -> Change {
-        Change {
-            revision,
-            index: revision,
-            time_ms: 7,
-            principal: None,
-            command: command.to_owned(),
-            key: None,
-            encoded: None,
-            kind,
-        }
-    }
-
-    #[test]
-    fn duplicate_changes_notify_once_and_an_exchange_is_no_sale() {
-        let (booking, event) = (BookingId(5), EventId(9));
-        let sold = |user| ChangeKind::SeatsSold {
-            event,
-            booking,
-            user,
-            seats: vec![1],
-            amount: 1,
-            intent: String::new(),
-        };
-        let areas = vec![(0, 1)];
-        let state = BookingState::Confirmed;
-        let standing = ChangeKind::PlacesChanged { event, booking, areas, state };
-        let batch = Batch::of(&[
-            change(1, "confirm-payment", standing),
-            change(2, "confirm-payment", sold(UserId(3))),
-            change(3, exchange::COMMAND, sold(UserId(4))),
-        ]);
-        let triggers: Vec<_> = batch.bookings.into_keys().collect();
-        let exchanged = Trigger::Changed(TicketChange::Exchanged { index: 3 });
-        assert_eq!(triggers, [(booking, Trigger::Sold), (booking, exchanged)]);
-        assert!(batch.reschedules.is_empty());
-    }
-
-    #[test]
-    fn event_rescheduled_twice_notifies_of_the_last_date() {
-        let event = EventId(9);
-        let moved = |revision, from_ms, to_ms| {
-            let moved = TermsChange::DateMoved { from_ms, to_ms };
-            change(revision, "update-event", ChangeKind::Terms { event, change: moved })
-        };
-        let state = EventState::Published;
-        let other = change(3, "update-event", ChangeKind::EventChanged { event, state });
-        let batch = Batch::of(&[moved(1, 10_000, 20_000), moved(2, 20_000, 30_000), other.clone()]);
-        let last = Reschedule { revision: 2, at_ms: 7, from_ms: 20_000, to_ms: 30_000 };
-        assert_eq!(batch.reschedules.into_iter().collect::<Vec<_>>(), [(event, last)]);
-        assert!(Batch::of(&[other]).is_empty());
-    }
 }

@@ -13,7 +13,7 @@ const HOLDS_MAX: usize = 1 << 19;
 
 /// The holds among 64 consecutive bookings of an event.
 #[derive(Debug)]
-struct Group {
+pub struct Group {
     event: EventId,
     /// One bit for each booking; set if it is held.
     held: u64,
@@ -39,13 +39,13 @@ const fn locate(booking: BookingId) -> (u64, u64) {
 }
 
 #[derive(Debug, Default)]
-pub(super) struct Holds {
-    groups: HashMap<u64, Group>,
-    len: usize,
+pub struct Holds {
+    pub groups: HashMap<u64, Group>,
+    pub len: usize,
 }
 
 impl Holds {
-    pub(super) fn insert(&mut self, booking: BookingId, user: UserId, event: EventId) {
+    pub fn insert(&mut self, booking: BookingId, user: UserId, event: EventId) {
         if self.len >= HOLDS_MAX {
             self.groups.clear();
             self.len = 0;
@@ -67,7 +67,7 @@ impl Holds {
         }
     }
 
-    pub(super) fn remove(&mut self, booking: BookingId) -> Option<(UserId, EventId)> {
+    pub fn remove(&mut self, booking: BookingId) -> Option<(UserId, EventId)> {
         let (key, bit) = locate(booking);
         let group = self.groups.get_mut(&key).filter(|group| group.held & bit != 0)?;
         let index = group.index(bit);
@@ -81,45 +81,5 @@ impl Holds {
             group.users.shrink_to_fit();
         }
         Some(hold)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn booking(event_no: u128, number: u128) -> BookingId {
-        BookingId((event_no << 96) | (number << 68) | 5)
-    }
-
-    #[test]
-    fn holds_are_found_in_any_order() {
-        let (mut holds, mut model) = (Holds::default(), HashMap::new());
-        for step in 0..5_000_u128 {
-            let (event, user) = (EventId(step % 3), UserId(step));
-            let booking = booking(event.0, step * 37 % 200);
-            if step % 7 < 4 {
-                holds.insert(booking, user, event);
-                model.insert(booking, (user, event));
-            } else {
-                assert_eq!(holds.remove(booking), model.remove(&booking));
-            }
-            assert_eq!(holds.len, model.len());
-        }
-        for number in 0..600 {
-            let booking = booking(number % 3, number / 3);
-            assert_eq!(holds.remove(booking), model.remove(&booking));
-        }
-        assert!(holds.groups.is_empty());
-    }
-
-    #[test]
-    fn a_new_event_replaces_a_lost_one_with_its_number() {
-        let mut holds = Holds::default();
-        holds.insert(booking(1, 2), UserId(1), EventId(1));
-        holds.insert(booking(1, 1), UserId(2), EventId(2));
-        assert_eq!(holds.remove(booking(1, 2)), None);
-        assert_eq!(holds.remove(booking(1, 1)), Some((UserId(2), EventId(2))));
-        assert_eq!(holds.len, 0);
     }
 }

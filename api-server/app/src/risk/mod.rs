@@ -1,10 +1,10 @@
 //! The signals and rules by which orders get risk points, and a cache of the organisers' limits. `risk_checks` applies
 //! them to holds and payments.
 
-mod holds;
+pub mod holds;
 pub mod rules;
-pub(crate) mod throwaway;
-mod watch;
+pub mod throwaway;
+pub mod watch;
 
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};

@@ -16,27 +16,27 @@ use rowlock_client::risk::Reason;
 
 /// Inputs of the risk rules for one order.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Signals {
+pub struct Signals {
     /// Holds for this event that the buyer did not pay for, within the hour.
-    pub(crate) unpaid: u32,
+    pub unpaid: u32,
     /// Number of holds from the buyer's IP address, by any user, that ended unpaid within the hour. `address_paid`
     /// counts the paid ones.
-    pub(crate) address_unpaid: u32,
-    pub(crate) address_paid: u32,
+    pub address_unpaid: u32,
+    pub address_paid: u32,
     /// Time from the hold to the payment.
-    pub(crate) paid_after_ms: Option<u64>,
-    pub(crate) throwaway_email: bool,
+    pub paid_after_ms: Option<u64>,
+    pub throwaway_email: bool,
     /// Accounts that paid with the same card within the hour.
-    pub(crate) same_card: u32,
+    pub same_card: u32,
     /// The payment provider's risk score, 0 to 100.
-    pub(crate) provider: Option<u32>,
+    pub provider: Option<u32>,
 }
 
 pub struct Rule {
     pub name: &'static str,
     /// Explanation of the rule, shown to organisers.
     pub description: &'static str,
-    points: fn(&Signals) -> u32,
+    pub points: fn(&Signals) -> u32,
 }
 
 impl std::fmt::Debug for Rule {
@@ -107,37 +107,10 @@ pub const RULES: &[Rule] = &[
 ];
 
 /// Returns the reasons against an order: the rules that apply, with their points.
-pub(crate) fn reasons(signals: &Signals) -> Vec<Reason> {
+pub fn reasons(signals: &Signals) -> Vec<Reason> {
     let reason = |rule: &Rule| {
         let points = (rule.points)(signals);
         (points > 0).then(|| Reason { rule: rule.name.to_owned(), points })
     };
     RULES.iter().filter_map(reason).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn score(signals: Signals) -> u32 {
-        reasons(&signals).iter().map(|reason| reason.points).sum()
-    }
-
-    #[test]
-    fn normal_buyers_score_zero_and_a_shared_address_alone_is_not_refused() {
-        let family = Signals { unpaid: 4, address_unpaid: 6, ..Signals::default() };
-        assert_eq!(score(family), 0);
-        let network = Signals { address_unpaid: 4_000, address_paid: 1_000, ..Signals::default() };
-        assert_eq!(score(network), 0);
-        let dormitory = Signals { address_unpaid: 9_000, address_paid: 40, ..Signals::default() };
-        assert_eq!(score(dormitory), 70, "not enough to refuse alone");
-    }
-
-    #[test]
-    fn weak_signals_alone_do_not_refuse_an_order() {
-        let quick =
-            Signals { paid_after_ms: Some(800), throwaway_email: true, ..Signals::default() };
-        assert_eq!(score(quick), 40);
-        assert_eq!(score(Signals { unpaid: 20, ..Signals::default() }), 100);
-    }
 }

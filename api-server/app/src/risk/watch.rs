@@ -16,7 +16,7 @@ use tokio::time::Instant;
 use super::holds::Holds;
 use super::rules::Signals;
 
-const HOUR: Duration = Duration::from_secs(60 * 60);
+pub const HOUR: Duration = Duration::from_secs(60 * 60);
 /// Limit of entries of each kind; when it is reached, the hour's record is reset early.
 const ENTRIES_MAX: usize = 1 << 19;
 
@@ -53,7 +53,7 @@ impl Hour {
 }
 
 #[derive(Debug)]
-pub(crate) struct Tracker {
+pub struct Tracker {
     hour: Mutex<Hour>,
     /// Locked before `hour`.
     holds: Mutex<Holds>,
@@ -75,7 +75,7 @@ impl Tracker {
     }
 
     /// Records the address from which a user wants to hold places.
-    pub(crate) fn record_address(&self, user: UserId, address: u128) {
+    pub fn record_address(&self, user: UserId, address: u128) {
         let mut hour = self.current_hour();
         let at = hour.key.hash_one(address);
         hour.address_by_user.insert(user, at);
@@ -91,7 +91,7 @@ impl Tracker {
     }
 
     /// Handles changes from the feed of a shard.
-    pub(crate) fn observe(&self, changes: &[Change]) {
+    pub fn observe(&self, changes: &[Change]) {
         let holds = &mut *self.holds.lock().unwrap_or_else(PoisonError::into_inner);
         for change in changes {
             match &change.kind {
@@ -140,64 +140,12 @@ impl Tracker {
     }
 
     /// Returns the risk signals of this user at this event.
-    pub(crate) fn signals(&self, user: UserId, event: EventId) -> Signals {
+    pub fn signals(&self, user: UserId, event: EventId) -> Signals {
         let hour = self.current_hour();
         let there =
             hour.address_by_user.get(&user).and_then(|at| hour.holds_by_address.get(at)).copied();
         let (address_unpaid, address_paid) = there.unwrap_or_default();
         let unpaid = hour.unpaid.get(&(user, event)).copied().unwrap_or(0);
         Signals { unpaid, address_unpaid, address_paid, ..Signals::default() }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use rowlock_client::types::SeatsReturned;
-
-    use super::*;
-
-    const EVENT: EventId = EventId(7);
-
-    fn change(kind: ChangeKind) -> Change {
-        Change {
-            revision: 1,
-            index: 1,
-            time_ms: 1,
-            principal: None,
-            command: String::new(),
-            key: None,
-            encoded: None,
-            kind,
-        }
-    }
-
-    fn hold_and_end(tracker: &Tracker, number: u128, user: UserId, ends: BookingState) {
-        let (booking, seats) = (BookingId(number), vec![1, 2]);
-        let held = ChangeKind::SeatsHeld {
-            event: EVENT,
-            booking,
-            user,
-            seats: seats.clone(),
-            expires_ms: 1,
-        };
-        let back = SeatsReturned { event: EVENT, booking, seats, state: ends };
-        tracker.observe(&[change(held), change(ChangeKind::SeatsReturned(back))]);
-    }
-
-    #[tokio::test(start_paused = true)]
-    async fn unpaid_holds_count_for_an_hour() {
-        let (tracker, bot, other) = (Tracker::default(), UserId(1), UserId(2));
-        tracker.record_address(bot, 99);
-        tracker.record_address(other, 99);
-        for number in 0..6 {
-            hold_and_end(&tracker, number, bot, BookingState::Released);
-        }
-        hold_and_end(&tracker, 10, other, BookingState::Refunded);
-        let seen = tracker.signals(bot, EVENT);
-        assert_eq!((seen.unpaid, seen.address_unpaid, seen.address_paid), (6, 6, 1));
-        assert_eq!(tracker.signals(bot, EventId(8)).unpaid, 0);
-        assert_eq!(tracker.signals(other, EVENT).unpaid, 0);
-        tokio::time::advance(HOUR).await;
-        assert_eq!(tracker.signals(bot, EVENT), Signals::default());
     }
 }

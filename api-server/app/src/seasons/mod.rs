@@ -201,7 +201,7 @@ impl Season {
 }
 
 /// Divides a price evenly, in steps that a provider can refund. The first dates get what is left over.
-const fn share(price: u64, step: u64, at: u64, dates: u64) -> u64 {
+pub const fn share(price: u64, step: u64, at: u64, dates: u64) -> u64 {
     let steps = price / step;
     (steps / dates + (at < steps % dates) as u64) * step
 }
@@ -245,18 +245,4 @@ pub async fn list(
     }
     seasons.sort_by_key(|it| std::cmp::Reverse(it.dates[0].spec.date_ms));
     Ok(seasons)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn shares_add_up_to_the_price_in_whole_steps() {
-        for (price, step, expected) in
-            [(10_000, 1, [3_334, 3_333, 3_333]), (500, 100, [200, 200, 100]), (0, 1, [0; 3])]
-        {
-            assert_eq!([0, 1, 2].map(|at| share(price, step, at, 3)), expected);
-        }
-    }
 }

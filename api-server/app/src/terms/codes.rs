@@ -160,6 +160,3 @@ impl ExistingCodes {
         Ok(trim_code(typed).to_owned())
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -8,7 +8,7 @@ pub mod cipher;
 pub mod code_flow;
 pub mod oidc;
 mod passes;
-mod verified;
+pub mod verified;
 
 use api_base::{signing_keys, time};
 use ed25519_dalek::SigningKey;
@@ -24,24 +24,24 @@ use sha2::{Digest, Sha256};
 
 use self::verified::Verified;
 
-pub(crate) const ISSUER: &str = "rowlock";
-const ACCESS: Purpose = Purpose { typ: "at+jwt", audience: "rowlock-api", checks_expiry: true };
+pub const ISSUER: &str = "rowlock";
+pub const ACCESS: Purpose = Purpose { typ: "at+jwt", audience: "rowlock-api", checks_expiry: true };
 /// Limit of a token's length. Longer tokens are rejected without being parsed.
 pub(crate) const TOKEN_CHARS_MAX: usize = 4_096;
 pub(crate) const SUBJECT_CHARS_MAX: usize = 255;
 pub const ACCESS_SECONDS: u64 = 60 * 60;
 /// The PKCS #8 v1 header that precedes an Ed25519 seed.
-pub(crate) const PKCS8_HEAD: [u8; 16] = [
+pub const PKCS8_HEAD: [u8; 16] = [
     0x30, 0x2e, 0x02, 0x01, 0x00, 0x30, 0x05, 0x06, 0x03, 0x2b, 0x65, 0x70, 0x04, 0x22, 0x04, 0x20,
 ];
 
 /// Purpose of a token. A token is valid only for the purpose that it was signed for.
 #[derive(Clone, Copy, Debug)]
 pub struct Purpose {
-    pub(crate) typ: &'static str,
-    pub(crate) audience: &'static str,
+    pub typ: &'static str,
+    pub audience: &'static str,
     /// True if this server checks the token's expiry by its own clock.
-    pub(crate) checks_expiry: bool,
+    pub checks_expiry: bool,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, Deserialize)]
@@ -74,29 +74,29 @@ impl Role {
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
-struct Claims {
-    sub: String,
-    role: Role,
+pub struct Claims {
+    pub sub: String,
+    pub role: Role,
     /// Session of the token. Tokens that were issued manually have none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
-    sid: Option<String>,
-    iss: String,
-    aud: String,
-    iat: u64,
-    exp: u64,
+    pub sid: Option<String>,
+    pub iss: String,
+    pub aud: String,
+    pub iat: u64,
+    pub exp: u64,
 }
 
 /// The content of a valid access token.
 #[derive(Clone, Debug)]
 pub struct AccessToken {
     pub subject: String,
-    pub(crate) user: UserId,
+    pub user: UserId,
     pub role: Role,
     /// Tokens that were issued manually have no session.
     pub session: Option<u128>,
     /// This time and the next are in seconds since 1970.
-    pub(crate) issued_s: u64,
-    expires_s: u64,
+    pub issued_s: u64,
+    pub expires_s: u64,
 }
 
 /// Reason why a token is rejected.
@@ -125,13 +125,13 @@ struct Verifier {
 /// Issues and checks tokens.
 pub struct Tokens {
     encoding: EncodingKey,
-    kid: String,
+    pub kid: String,
     verifiers: Vec<Verifier>,
     secret: [u8; 32],
     /// Secrets derived from the older keys.
     older: Vec<[u8; 32]>,
     /// Verified access tokens. Nearly every request has one, so they are kept decoded.
-    accesses: Verified<AccessToken>,
+    pub accesses: Verified<AccessToken>,
     /// The expiry of each verified token of another purpose.
     verified: Verified<u64>,
 }
@@ -198,8 +198,8 @@ impl Tokens {
             verifiers: std::iter::once(key).chain(older).map(verifier).collect(),
             secret: root_secret_of(key),
             older: older.iter().map(root_secret_of).collect(),
-            accesses: Verified::new(),
-            verified: Verified::new(),
+            accesses: Verified::default(),
+            verified: Verified::default(),
         }
     }
 
@@ -209,12 +209,7 @@ impl Tokens {
     }
 
     /// Returns a token for `subject` in a session, valid for an hour.
-    pub(crate) fn session_access_token(
-        &self,
-        subject: &str,
-        role: Role,
-        session: Option<u128>,
-    ) -> String {
+    pub fn session_access_token(&self, subject: &str, role: Role, session: Option<u128>) -> String {
         let iat = time::now_ms() / 1_000;
         let claims = Claims {
             sub: subject.to_owned(),
@@ -269,7 +264,7 @@ impl Tokens {
     }
 
     /// Checks a token's signature, purpose and expiry, and returns its claims.
-    fn decode<C: DeserializeOwned>(&self, purpose: Purpose, token: &str) -> Result<C, Invalid> {
+    pub fn decode<C: DeserializeOwned>(&self, purpose: Purpose, token: &str) -> Result<C, Invalid> {
         let header = jsonwebtoken::decode_header(token).map_err(|_| Invalid::Forged)?;
         let typed = header.typ.as_deref().is_some_and(|typ| typ.eq_ignore_ascii_case(purpose.typ));
         let kid = header.kid.as_deref().unwrap_or("");
@@ -322,134 +317,12 @@ impl Tokens {
 
     /// Returns true if `secret` was derived from `parts`, with any of the keys: links must stay valid after a key
     /// rotation.
-    pub(crate) fn is_derived_secret(
-        &self,
-        secret: &[u8; 32],
-        purpose: &str,
-        parts: &[&[u8]],
-    ) -> bool {
+    pub fn is_derived_secret(&self, secret: &[u8; 32], purpose: &str, parts: &[&[u8]]) -> bool {
         let all = std::iter::once(&self.secret).chain(&self.older);
         // Compares hashes, so that the time taken reveals nothing.
         let shown = Sha256::digest(secret);
         all.fold(false, |found, of| {
             found | (Sha256::digest(derive_from_root(of, purpose, parts)) == shown)
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use base64::Engine;
-    use base64::engine::general_purpose::URL_SAFE_NO_PAD;
-
-    use super::*;
-
-    fn key(seed: u8) -> SigningKey {
-        SigningKey::from_bytes(&[seed; 32])
-    }
-
-    fn tokens(seed: u8) -> Tokens {
-        Tokens::new(&key(seed))
-    }
-
-    #[test]
-    fn own_tokens_pass_and_others_do_not() {
-        let ours = tokens(1);
-        let claims = ours.verify(&ours.access_token("alice", Role::Organiser)).unwrap();
-        assert_eq!((claims.subject.as_str(), claims.role), ("alice", Role::Organiser));
-        assert_eq!(claims.session, None);
-        let signed_in = ours.session_access_token("alice", Role::Customer, Some(7));
-        assert_eq!(ours.verify(&signed_in).unwrap().session, Some(7));
-        let foreign = tokens(2).access_token("alice", Role::Admin);
-        assert_eq!(ours.verify(&foreign).unwrap_err(), Invalid::Forged);
-        assert_eq!(ours.verify("a.b.c").unwrap_err(), Invalid::Forged);
-        assert_eq!(ours.verify("").unwrap_err(), Invalid::Forged);
-    }
-
-    #[test]
-    fn tokens_of_an_older_key_stay_valid_during_rotation() {
-        let (old, both) = (tokens(1), Tokens::with_older(&key(2), &[key(1)]));
-        let before = old.access_token("alice", Role::Customer);
-        assert!(both.verify(&before).is_ok());
-        let after = both.access_token("alice", Role::Customer);
-        assert!(both.verify(&after).is_ok());
-        assert!(tokens(2).verify(&after).is_ok(), "the first key signs");
-        assert!(tokens(2).verify(&before).is_err(), "the old key was removed");
-        let jwks = both.jwks();
-        let published = jwks["keys"].as_array().unwrap();
-        let kids: Vec<_> = published.iter().map(|key| key["kid"].as_str().unwrap()).collect();
-        assert_eq!(kids, [signing_keys::id_hex(&key(2)), signing_keys::id_hex(&key(1))]);
-        let x = URL_SAFE_NO_PAD.decode(published[1]["x"].as_str().unwrap()).unwrap();
-        assert_eq!(x, key(1).verifying_key().to_bytes());
-        for private in ["\"d\"", &hex::encode([1; 32]), &URL_SAFE_NO_PAD.encode([1; 32])] {
-            assert!(!jwks.to_string().contains(private), "{jwks}");
-        }
-    }
-
-    #[test]
-    fn foreign_key_with_our_kid_is_rejected() {
-        let ours = tokens(1);
-        let mut theirs = tokens(2);
-        theirs.kid = signing_keys::id_hex(&key(1));
-        assert_eq!(
-            ours.verify(&theirs.access_token("a", Role::Admin)).unwrap_err(),
-            Invalid::Forged
-        );
-    }
-
-    #[test]
-    fn expired_and_tampered_tokens_fail() {
-        let ours = tokens(1);
-        let old = Claims {
-            sub: "alice".to_owned(),
-            role: Role::Customer,
-            sid: None,
-            iss: ISSUER.to_owned(),
-            aud: ACCESS.audience.to_owned(),
-            iat: 1,
-            exp: 2,
-        };
-        assert_eq!(ours.verify(&ours.sign(ACCESS, &old)).unwrap_err(), Invalid::Expired);
-        let good = ours.access_token("alice", Role::Customer);
-        assert!(ours.verify(&good).is_ok());
-        let mut parts: Vec<_> = good.split('.').map(str::to_owned).collect();
-        parts[1] = ours.access_token("bob", Role::Admin).split('.').nth(1).unwrap().to_owned();
-        assert_eq!(ours.verify(&parts.join(".")).unwrap_err(), Invalid::Forged);
-        let none = format!("eyJhbGciOiJub25lIn0.{}.", parts[1]);
-        assert_eq!(ours.verify(&none).unwrap_err(), Invalid::Forged);
-    }
-
-    /// The second time, the token is only looked up by its digest.
-    #[test]
-    fn cached_token_is_still_checked_for_purpose_and_expiry() {
-        let ours = tokens(1);
-        let token = ours.access_token("alice", Role::Customer);
-        for _ in 0..2 {
-            assert_eq!(ours.verify(&token).unwrap().subject, "alice");
-        }
-        let other = Purpose { typ: "pass+jwt", audience: "rowlock-pass", checks_expiry: true };
-        assert_eq!(ours.read::<Claims>(other, &token).unwrap_err(), Invalid::Forged);
-        assert_eq!(tokens(2).verify(&token).unwrap_err(), Invalid::Forged);
-        let expired = AccessToken { expires_s: 1, ..ours.verify(&token).unwrap() };
-        ours.accesses.add(verified::digest(ACCESS.typ, &token), expired);
-        assert_eq!(ours.verify(&token).unwrap_err(), Invalid::Expired);
-    }
-
-    #[test]
-    fn derived_secret_depends_on_key_purpose_and_parts() {
-        let ours = tokens(1);
-        let one = ours.derive_secret("a", &[b"bc", b"d"]);
-        assert_eq!(one, ours.derive_secret("a", &[b"bc", b"d"]));
-        for other in [
-            ours.derive_secret("a", &[b"b", b"cd"]),
-            ours.derive_secret("b", &[b"bc", b"d"]),
-            tokens(2).derive_secret("a", &[b"bc", b"d"]),
-        ] {
-            assert_ne!(one, other);
-        }
-        let next = Tokens::with_older(&key(2), &[key(1)]);
-        assert!(next.is_derived_secret(&one, "a", &[b"bc", b"d"]));
-        assert!(!next.is_derived_secret(&one, "a", &[b"bc", b"e"]));
-        assert!(!tokens(2).is_derived_secret(&one, "a", &[b"bc", b"d"]));
     }
 }

@@ -83,7 +83,7 @@ const POLL: Duration = Duration::from_secs(3);
 
 /// The result of working on an entry.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Outcome {
+pub enum Outcome {
     /// The email was accepted or rejected, or no longer applies.
     Done,
     /// A part of its work is done, and the next is due.
@@ -105,7 +105,7 @@ impl Outcome {
     }
 
     /// Returns the time of the next attempt; `None` if there is to be none.
-    fn next_ms(self, queued_ms: u64, now_ms: u64) -> Option<u64> {
+    pub fn next_ms(self, queued_ms: u64, now_ms: u64) -> Option<u64> {
         let age_ms = now_ms.saturating_sub(queued_ms);
         let pause_ms = match self {
             Self::Continued => 0,
@@ -357,19 +357,5 @@ impl EmailQueue {
             self.give_up("it has waited too long");
         }
         self.store.remove(&entry).await;
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_an_outage_is_retried_for_ever_and_a_budget_at_midnight() {
-        assert!(Outcome::Deferred.next_ms(1, 5 * DAY_MS).is_some());
-        assert_eq!(Outcome::Deferred.next_ms(0, 5 * DAY_MS), None);
-        assert_eq!(Outcome::Outage.next_ms(0, 99 * DAY_MS), Some(99 * DAY_MS + 25_000));
-        assert_eq!(Outcome::OverBudget.next_ms(0, DAY_MS - 7), Some(DAY_MS + 1_000));
-        assert_eq!(Outcome::OverBudget.next_ms(0, 30 * DAY_MS), None);
     }
 }

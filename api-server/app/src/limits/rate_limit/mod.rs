@@ -9,10 +9,10 @@
 //!   counts, store    counters that all servers share. They decide instead, while a store is configured and up
 //! ```
 
-mod buckets;
-mod counts;
-mod policy;
-mod store;
+pub mod buckets;
+pub mod counts;
+pub mod policy;
+pub mod store;
 
 use super::address::Origin;
 use crate::identity::caller::Caller;

@@ -9,7 +9,7 @@ const UNITS: [(char, u32); 4] = [('d', 24 * 60 * 60), ('h', 60 * 60), ('m', 60),
 /// A number of requests per time window. All of them may come in one burst. As text it is `100/1m`.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Quota {
-    pub(super) requests: u32,
+    pub requests: u32,
     pub(super) window_s: u32,
 }
 
@@ -17,7 +17,7 @@ impl Quota {
     pub const REQUESTS_MAX: u32 = 1_000_000;
     pub const WINDOW_S_MAX: u32 = 24 * 60 * 60;
 
-    pub(super) const fn new(requests: u32, window_s: u32) -> Self {
+    pub const fn new(requests: u32, window_s: u32) -> Self {
         assert!(requests > 0 && window_s > 0, "a quota must not be zero");
         Self { requests, window_s }
     }
@@ -109,7 +109,7 @@ pub enum Policy {
 
 impl Policy {
     /// The policies whose quota is a setting, in the order of their declaration.
-    const SETTINGS: [Self; 20] = [
+    pub const SETTINGS: [Self; 20] = [
         Self::User,
         Self::Door,
         Self::Address,
@@ -132,7 +132,7 @@ impl Policy {
         Self::ProviderWebhook,
     ];
 
-    pub(super) const fn name(self) -> &'static str {
+    pub const fn name(self) -> &'static str {
         match self {
             Self::User => "user",
             Self::Door => "door",
@@ -159,7 +159,7 @@ impl Policy {
         }
     }
 
-    const fn default_quota(self) -> Quota {
+    pub const fn default_quota(self) -> Quota {
         match self {
             // This quota is taken from the reference design.
             Self::User | Self::Anonymous | Self::ApiKey => Quota::new(100, 60),
@@ -253,7 +253,7 @@ impl Quotas {
         quotas
     }
 
-    pub(super) fn of(&self, policy: Policy) -> Quota {
+    pub fn of(&self, policy: Policy) -> Quota {
         self.0.get(policy as usize).copied().unwrap_or_else(|| policy.default_quota())
     }
 }
@@ -262,54 +262,5 @@ impl fmt::Display for Quotas {
     fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
         let settings = Policy::SETTINGS.map(|it| format!("{}={}", it.name(), self.of(it)));
         formatter.write_str(&settings.join(", "))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_setting_changes_only_its_own_quota() {
-        for policy in Policy::SETTINGS {
-            let quotas = Quotas::new(&[format!("{}=7/90s", policy.name()).parse().unwrap()]);
-            for other in Policy::SETTINGS {
-                let expected =
-                    if other == policy { Quota::new(7, 90) } else { other.default_quota() };
-                assert_eq!(quotas.of(other), expected);
-            }
-        }
-        assert_eq!(Policy::ApiKey as usize, Policy::SETTINGS.len(), "a policy has no setting");
-    }
-
-    #[test]
-    fn invalid_settings_are_refused() {
-        let quotas = [
-            "",
-            "100",
-            "0/1m",
-            "-1/1m",
-            "1000001/1m",
-            "1/0s",
-            "1/60",
-            "1/2d",
-            "1/99999999d",
-            "1/1é",
-        ];
-        for quota in quotas {
-            assert!(format!("user={quota}").parse::<QuotaSetting>().is_err(), "{quota}");
-        }
-        for setting in ["user", "users=1/1m", "api-key=1/1m"] {
-            assert!(setting.parse::<QuotaSetting>().is_err(), "{setting}");
-        }
-    }
-
-    #[test]
-    fn manual_lists_every_quota_with_its_default() {
-        let manual = std::fs::read_to_string("../../docs/operate/api-servers.md").unwrap();
-        for policy in Policy::SETTINGS {
-            let row = format!("| `{}` | `{}` |", policy.name(), policy.default_quota());
-            assert!(manual.contains(&row), "{row}");
-        }
     }
 }

@@ -128,7 +128,7 @@ impl StoreConfig {
     }
 
     /// Returns the text of an error. A store that does not know a command repeats its arguments, also those of `AUTH`.
-    fn redact(&self, error: &impl ToString) -> String {
+    pub fn redact(&self, error: &impl ToString) -> String {
         match self.client.get_connection_info().redis_settings().password() {
             Some(password) if !password.is_empty() => {
                 error.to_string().replace(password, "(secret)")
@@ -192,7 +192,7 @@ impl Store {
     ) -> Self {
         let state = State {
             is_up: false,
-            counts: Counts::new(),
+            counts: Counts::default(),
             asks: BTreeMap::new(),
             scripts: Vec::new(),
         };
@@ -470,32 +470,4 @@ fn parse_announcement(text: &str, store_ms: u64) -> Option<(Key, Stored)> {
     let used = words.next()?.parse().ok()?;
     let life_ms = words.next()?.parse::<u64>().ok()?.checked_sub(store_ms)?;
     Some((key, Stored { used, life_ms }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn parse(url: &str) -> Result<StoreConfig, InvalidUrl> {
-        StoreConfig::new(&Secret::new(url), None)
-    }
-
-    #[test]
-    fn only_urls_of_a_store_are_accepted() {
-        for url in ["redis://localhost", "rediss://ann:p%23w@localhost:6380/2", "redis://[::1]:1"] {
-            assert!(parse(url).is_ok(), "{url}");
-        }
-        let wrong =
-            ["", "localhost:6379", "http://localhost", "redis://", "redis://localhost/first"];
-        for url in wrong.into_iter().chain(["redis://ann:12#34@localhost", "unix:///socket"]) {
-            assert!(parse(url).is_err(), "{url}");
-        }
-    }
-
-    #[test]
-    fn password_is_not_printed() {
-        let config = parse("redis://ann:hunter2@localhost").unwrap();
-        let shown = format!("{config:?} {}", config.redact(&"unknown command AUTH hunter2"));
-        assert!(shown.contains("localhost") && !shown.contains("hunter2"), "{shown}");
-    }
 }

@@ -108,15 +108,15 @@ fn searches_holder() -> Holder {
 
 /// Progress of the comparison, as it is stored in the name of the lease's holder.
 #[derive(Clone, Debug, PartialEq, Eq, Default)]
-struct Progress {
-    compared: u32,
-    recorded: u32,
-    unresolved: u32,
-    next: Cursor,
+pub struct Progress {
+    pub compared: u32,
+    pub recorded: u32,
+    pub unresolved: u32,
+    pub next: Cursor,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-enum Cursor {
+pub enum Cursor {
     /// A page of the provider's activity.
     Provider(String),
     /// For a provider that lists no refunds: the bookings after `seq` of the event `after`, or with `seq` 0 those of
@@ -144,7 +144,7 @@ impl fmt::Display for Progress {
 }
 
 impl Progress {
-    fn of_holder(holder: &str) -> Option<Self> {
+    pub fn of_holder(holder: &str) -> Option<Self> {
         let (counts, next) = holder.split_once(' ')?.1.split_once(' ')?;
         let mut counts = counts.split('/').map(|count| count.parse::<u32>().ok());
         let next = match next.split_once(':')? {
@@ -550,23 +550,5 @@ pub async fn check_booking(app: &App, found: &Answered<Booking>) {
         checked.unwrap_or_else(|late| Err(provider::Error::no_response(late.to_string()).into()))
     {
         tracing::warn!(booking = %booking.id, %error, "checking a booking for lost refunds failed");
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn progress_fits_the_name_of_a_holder_and_is_read_back() {
-        let bookings = |after| Cursor::Bookings { shard: 4_095, after, seq: u32::MAX };
-        let provider = Cursor::Provider(format!("stripe:c:{}", "x".repeat(55)));
-        for next in [Cursor::default(), provider, bookings(None), bookings(Some(EventId(7)))] {
-            let progress = Progress { compared: u32::MAX, recorded: u32::MAX, unresolved: 3, next };
-            let holder = format!("api-0123abcd {progress}");
-            assert!(holder.len() <= 128, "{holder}");
-            assert_eq!(Progress::of_holder(&holder), Some(progress));
-        }
-        assert_eq!(Progress::of_holder("somebody"), None);
     }
 }

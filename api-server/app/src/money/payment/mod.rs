@@ -17,6 +17,6 @@ pub mod pay;
 pub mod provider_webhooks;
 pub mod quota;
 pub mod reconcile;
-mod refund_note;
+pub mod refund_note;
 pub mod refunds;
 pub(crate) mod shares;

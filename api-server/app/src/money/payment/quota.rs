@@ -31,7 +31,7 @@ impl Recent {
 }
 
 #[derive(Debug)]
-pub(super) struct Quota {
+pub struct Quota {
     per_second: u32,
     payments: Recent,
     /// The time up to which the quota is spent.
@@ -45,17 +45,17 @@ impl Default for Quota {
 }
 
 impl Quota {
-    pub(super) fn new(per_second: u16) -> Self {
+    pub fn new(per_second: u16) -> Self {
         let per_second = per_second.max(1).into();
         Self { per_second, payments: Recent::default(), spent_until: None }
     }
 
-    pub(super) fn note_payment(&mut self, now: Instant) {
+    pub fn note_payment(&mut self, now: Instant) {
         self.payments.add(now);
     }
 
     /// Takes a turn for one refund, or returns the time to wait before asking again. Unused quota is kept for a second.
-    pub(super) fn take(&mut self, now: Instant, servers: u32) -> Result<(), Duration> {
+    pub fn take(&mut self, now: Instant, servers: u32) -> Result<(), Duration> {
         let floor = self.per_second.div_ceil(FLOOR_DIVISOR);
         let left = self.per_second.saturating_sub(self.payments.count(now)).max(floor);
         let interval = SECOND * servers.max(1) / left;
@@ -67,39 +67,5 @@ impl Quota {
         }
         self.spent_until = Some(spent_until);
         Ok(())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Returns the refunds a second of servers with a backlog, beside this many payments a second.
-    fn refunds_per_second(servers: u32, payments: u32) -> u32 {
-        let start = Instant::now();
-        let mut quotas: Vec<_> = (0..servers).map(|_| Quota::new(25)).collect();
-        let mut counted = 0;
-        for ms in 0..30_000_u32 {
-            let now = start + Duration::from_millis(ms.into());
-            if payments > 0 && ms % (1_000 / payments) == 0 {
-                quotas.iter_mut().for_each(|it| it.note_payment(now));
-            }
-            for quota in &mut quotas {
-                if quota.take(now, servers).is_ok() {
-                    counted += u32::from(ms >= 10_000);
-                }
-            }
-        }
-        (counted + 10) / 20
-    }
-
-    #[test]
-    fn refunds_take_what_payments_leave_and_at_least_a_fifth() {
-        assert_eq!([0, 10, 100].map(|payments| refunds_per_second(1, payments)), [25, 15, 5]);
-    }
-
-    #[test]
-    fn servers_share_one_quota_even_if_no_refund_succeeds() {
-        assert_eq!([4, 50].map(|servers| refunds_per_second(servers, 0)), [25, 25]);
     }
 }

@@ -37,9 +37,9 @@ use super::{ownership, shares};
 use crate::app::App;
 use crate::app::supervisor::supervise;
 
-const ROUND_INTERVAL: Duration = Duration::from_secs(2);
+pub const ROUND_INTERVAL: Duration = Duration::from_secs(2);
 /// Age at which an open payment counts as abandoned.
-const STALE_AFTER: Duration = Duration::from_secs(30);
+pub const STALE_AFTER: Duration = Duration::from_secs(30);
 /// Pause after a check that could not end a payment.
 const RETRY_AFTER: Duration = Duration::from_secs(10);
 /// Pause between checks of a foreign payment. The feed usually reports its end sooner.
@@ -50,7 +50,7 @@ const PENDING_REFUND_RETRY_AFTER: Duration = Duration::from_secs(3_600);
 /// payment.
 const AUTHENTICATE_TIME_MAX: Duration = Duration::from_secs(3_600);
 /// Limit of bookings that are settled in one round; `EVENTS_MAX` limits the events that are scanned.
-const SETTLED_MAX: usize = 250;
+pub const SETTLED_MAX: usize = 250;
 const EVENTS_MAX: usize = 20;
 /// Time after which a round begins no further check, so that open payments need not wait for a slow backlog.
 const ROUND_TIME_MAX: Duration = Duration::from_secs(10);
@@ -65,9 +65,9 @@ const PAGE_EVENTS: u32 = 200;
 pub struct Reconciler(Arc<Mutex<Backlog>>);
 
 #[derive(Debug, Default)]
-struct Backlog {
+pub struct Backlog {
     /// Open payments, and the time of the next check of each.
-    payments: BTreeMap<BookingId, Instant>,
+    pub payments: BTreeMap<BookingId, Instant>,
     /// Payments that wait for their customer to authenticate, each with its deadline.
     authenticating: BTreeMap<BookingId, Instant>,
     /// Bookings that owe a refund.
@@ -93,7 +93,7 @@ impl Reconciler {
         Self(Arc::new(Mutex::new(Backlog { quota: Quota::new(per_second), ..Backlog::default() })))
     }
 
-    fn lock_backlog(&self) -> MutexGuard<'_, Backlog> {
+    pub fn lock_backlog(&self) -> MutexGuard<'_, Backlog> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
@@ -169,7 +169,7 @@ impl Reconciler {
         }
     }
 
-    fn schedule_check(&self, booking: BookingId, after: Duration) {
+    pub fn schedule_check(&self, booking: BookingId, after: Duration) {
         self.lock_backlog().payments.insert(booking, Instant::now() + after);
     }
 
@@ -218,14 +218,18 @@ impl Reconciler {
         *due = at.min(*due);
     }
 
-    fn mark_owing(&self, booking: BookingId) {
+    pub fn mark_owing(&self, booking: BookingId) {
         self.schedule_check_within(booking, ROUND_INTERVAL);
         self.lock_backlog().owing.insert(booking);
     }
 
     /// Returns the bookings whose check is due and that are not `busy`. Open payments come first, since they hold
     /// seats. The longest overdue is first, so that bookings that can never be settled don't starve the others.
-    fn due_bookings(&self, now: Instant, is_busy: impl Fn(BookingId) -> bool) -> Vec<BookingId> {
+    pub fn due_bookings(
+        &self,
+        now: Instant,
+        is_busy: impl Fn(BookingId) -> bool,
+    ) -> Vec<BookingId> {
         let open = self.lock_backlog();
         let due = open.payments.iter().filter(|(booking, at)| **at <= now && !is_busy(**booking));
         let mut due =
@@ -246,7 +250,7 @@ impl Reconciler {
 
     /// Removes a booking's check if it is still due. While it waited for its turn, a new payment may have begun, which
     /// must not be ended as abandoned.
-    fn take_if_due(&self, booking: BookingId, now: Instant) -> bool {
+    pub fn take_if_due(&self, booking: BookingId, now: Instant) -> bool {
         let mut open = self.lock_backlog();
         open.payments.get(&booking).is_some_and(|at| *at <= now)
             && open.payments.remove(&booking).is_some()
@@ -610,45 +614,4 @@ pub(super) async fn resume_step(
 #[doc(hidden)]
 pub async fn run_round_ahead(reconciler: &Reconciler, app: &App, ahead: Duration) {
     reconciler.round(app, Instant::now() + ahead).await;
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn longest_waiting_booking_is_checked_first() {
-        let (reconciler, start) = (Reconciler::default(), Instant::now());
-        let late = start + ROUND_INTERVAL;
-        let last = BookingId(u128::MAX);
-        reconciler.lock_backlog().payments.insert(last, start);
-        for id in (0..).take(2 * SETTLED_MAX) {
-            reconciler.lock_backlog().payments.insert(BookingId(id), late);
-        }
-        let due = reconciler.due_bookings(late, |_| false);
-        assert_eq!((due.len(), due.first()), (SETTLED_MAX, Some(&last)));
-        assert_eq!(reconciler.due_bookings(start, |_| false), [last]);
-    }
-
-    #[test]
-    fn check_that_was_put_off_during_a_round_is_not_taken() {
-        let (reconciler, booking) = (Reconciler::default(), BookingId(1));
-        reconciler.schedule_check(booking, Duration::ZERO);
-        let now = Instant::now();
-        assert_eq!(reconciler.due_bookings(now, |_| false), [booking]);
-        reconciler.schedule_check(booking, STALE_AFTER);
-        assert!(!reconciler.take_if_due(booking, now));
-        assert!(reconciler.take_if_due(booking, Instant::now() + STALE_AFTER));
-    }
-
-    #[test]
-    fn open_payment_is_checked_before_a_backlog_of_older_refunds() {
-        let reconciler = Reconciler::default();
-        (0..1_000).for_each(|id| reconciler.mark_owing(BookingId(id)));
-        let (open, busy) = (BookingId(5_000), BookingId(5_001));
-        reconciler.schedule_check(busy, STALE_AFTER);
-        reconciler.schedule_check(open, STALE_AFTER);
-        let due = reconciler.due_bookings(Instant::now() + STALE_AFTER, |it| it == busy);
-        assert_eq!((due.len(), due[0], due.contains(&busy)), (SETTLED_MAX, open, false));
-    }
 }

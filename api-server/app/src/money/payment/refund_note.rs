@@ -7,7 +7,7 @@ use rowlock_client::types::{Booking, BookingState};
 
 /// The places that a booking no longer has after a refund. As text: `all`, or `0,2/4` for two of four places.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(super) enum Note {
+pub enum Note {
     All,
     Some {
         gone: Vec<u32>,
@@ -24,7 +24,7 @@ impl Note {
         Self::Some { gone: booking.extras.gone.clone(), ever: places_ever(booking) }
     }
 
-    pub(super) fn parse(text: &str) -> Option<Self> {
+    pub fn parse(text: &str) -> Option<Self> {
         if text == "all" {
             return Some(Self::All);
         }
@@ -57,22 +57,6 @@ impl fmt::Display for Note {
                 let gone: Vec<String> = gone.iter().map(u32::to_string).collect();
                 write!(f, "{}/{ever}", gone.join(","))
             }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn note_is_read_as_it_was_written_and_other_text_is_none() {
-        let some = |gone: &[u32]| Note::Some { gone: gone.to_vec(), ever: 4 };
-        for (note, text) in [(Note::All, "all"), (some(&[0, 2]), "0,2/4"), (some(&[]), "/4")] {
-            assert_eq!((note.to_string().as_str(), Note::parse(text)), (text, Some(note)));
-        }
-        for text in ["", "0,2", "a/4", "0/", "-1/4"] {
-            assert_eq!(Note::parse(text), None, "{text}");
         }
     }
 }

@@ -39,7 +39,7 @@ pub struct Period {
 
 impl Period {
     /// Returns the day of a time, if it lies in the period.
-    fn day_of(&self, at_ms: u64) -> Option<String> {
+    pub fn day_of(&self, at_ms: u64) -> Option<String> {
         let day = time::day(at_ms, &self.time_zone);
         let is_inside = self.from.as_ref().is_none_or(|from| *from <= day)
             && self.to.as_ref().is_none_or(|to| day <= *to);
@@ -213,21 +213,4 @@ pub async fn report(
         tables.taxes.retain(|_, line| *line != Line::default());
     }
     Ok(report)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn period_has_whole_days_of_its_time_zone() {
-        let day = || Some("2027-03-28".to_owned());
-        let period = Period { from: day(), to: day(), time_zone: "Europe/Vienna".to_owned() };
-        let day_of = |text| period.day_of(time::parse(text).unwrap());
-        // The clocks change that day.
-        assert_eq!(day_of("2027-03-27T22:59:59Z"), None);
-        assert_eq!(day_of("2027-03-27T23:00:00Z"), day());
-        assert_eq!(day_of("2027-03-28T21:59:59Z"), day());
-        assert_eq!(day_of("2027-03-28T22:00:00Z"), None);
-    }
 }

@@ -24,10 +24,10 @@ pub(super) const CONSUMER: &str = "webhooks";
 /// Largest number of changes that are handled together. They may be delivered again if a server dies.
 const STEP_MAX: usize = 256;
 /// Timeout of one batch. Endpoints that have not accepted all of its messages by then are marked as lagging.
-const STEP_TIME_MAX: Duration = Duration::from_secs(3);
+pub const STEP_TIME_MAX: Duration = Duration::from_secs(3);
 /// An endpoint that needs this long per message counts as slow. The dispatcher then treats it as lagging for
-/// [`SLOW_FOR`].
-const SLOW_TIME: Duration = Duration::from_secs(1);
+/// `SLOW_FOR`.
+pub const SLOW_TIME: Duration = Duration::from_secs(1);
 const SLOW_FOR: Duration = Duration::from_secs(10 * 60);
 /// Largest number of endpoints that are called concurrently.
 const CONCURRENCY_MAX: usize = 64;
@@ -37,7 +37,7 @@ type EndpointId = (OrganisationId, u128);
 type DeliveryTask = BoxFuture<'static, Result<Option<EndpointId>, Error>>;
 
 /// Judges by the mean of the calls that were made one after another, because a backlog takes long at a fast endpoint too.
-fn was_slow(elapsed: Duration, deliveries: usize) -> bool {
+pub fn was_slow(elapsed: Duration, deliveries: usize) -> bool {
     elapsed / u32::try_from(deliveries.max(1)).unwrap_or(u32::MAX) >= SLOW_TIME
 }
 
@@ -153,18 +153,5 @@ impl Handle for Dispatcher {
             Some(oldest) => Ok(oldest),
             None => Ok(self.app.inventory.events_of(shard, None, 1).await?.at.revision),
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn merged_backlog_does_not_make_a_fast_endpoint_slow() {
-        const { assert!(Dispatcher::MERGES_BACKLOG) };
-        assert!(!was_slow(STEP_TIME_MAX, 60));
-        assert!(was_slow(SLOW_TIME, 1));
-        assert!(was_slow(STEP_TIME_MAX, 0));
     }
 }

@@ -20,10 +20,10 @@
 
 pub mod concurrency;
 mod delivery;
-mod dispatcher;
+pub mod dispatcher;
 pub mod endpoints;
 mod reader;
-mod retries;
+pub mod retries;
 mod shop_messages;
 
 use std::time::Duration;

@@ -2,7 +2,7 @@
 //! own exponential backoff.
 //!
 //! All state is in the organisations' records and in the feeds. One server at a time runs the retries, and another
-//! takes over where it stopped. In each shard, the consumer [`CONSUMER`] retains the feed for lagging endpoints, for
+//! takes over where it stopped. In each shard, the consumer `CONSUMER` retains the feed for lagging endpoints, for
 //! up to five days. Its position never passes the dispatcher's, because a message that the dispatcher has not sent yet
 //! may still need a retry.
 
@@ -29,14 +29,14 @@ use crate::delivery::webhook_sender::message::Message;
 
 /// Name of the consumer, in every shard.
 pub(super) const CONSUMER: &str = "webhook-retries";
-/// The process with the lease of [`CONSUMER`] in this shard sends the retries.
+/// The process with the lease of `CONSUMER` in this shard sends the retries.
 const LEASE_SHARD: ShardId = ShardId(0);
 /// Lease timeout, which is longer than a round.
 const LEASE: Duration = Duration::from_secs(60);
 /// Bounds of the pause between two rounds. Within them, the next round starts when an endpoint is due. The lower bound
 /// limits the load, since each round reads all organisations.
-const ROUND_PAUSE_MIN: Duration = Duration::from_secs(5);
-const ROUND_PAUSE_MAX: Duration = Duration::from_secs(30);
+pub const ROUND_PAUSE_MIN: Duration = Duration::from_secs(5);
+pub const ROUND_PAUSE_MAX: Duration = Duration::from_secs(30);
 /// Time after which a round calls no further endpoint.
 const ROUND_TIME_MAX: Duration = Duration::from_secs(20);
 /// Largest number of endpoints that are called concurrently.
@@ -46,19 +46,19 @@ const PAGE_ORGANISATIONS: u32 = 200;
 
 /// The first pause; each further one is four times as long. Standard Webhooks recommends retrying for several days.
 const PAUSE_MS_MIN: u64 = 5_000;
-const PAUSE_MS_MAX: u64 = 60 * 60 * 1_000;
+pub const PAUSE_MS_MAX: u64 = 60 * 60 * 1_000;
 /// After this many failed tries, over some hours, one message is skipped if the endpoint accepts the next.
 const TRIES_MAX: u32 = 8;
 /// Time for which the feed is retained for an endpoint that accepts nothing.
-const RETENTION_MS_MAX: u64 = 5 * 24 * 60 * 60 * 1_000;
+pub const RETENTION_MS_MAX: u64 = 5 * 24 * 60 * 60 * 1_000;
 
 /// Returns the backoff after `tries` failures.
-fn backoff_ms(tries: u32) -> u64 {
+pub fn backoff_ms(tries: u32) -> u64 {
     PAUSE_MS_MIN.saturating_mul(4_u64.saturating_pow(tries)).min(PAUSE_MS_MAX)
 }
 
 /// Adds up to 25 % of jitter to a pause, so that endpoints that failed together are not retried together.
-fn add_jitter(pause_ms: u64, seed: u64) -> u64 {
+pub fn add_jitter(pause_ms: u64, seed: u64) -> u64 {
     let random = seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) >> 32;
     pause_ms + random % (pause_ms / 4 + 1)
 }
@@ -66,12 +66,12 @@ fn add_jitter(pause_ms: u64, seed: u64) -> u64 {
 /// An endpoint that has yet to accept some messages from a shard's feed. `Late` is the client crate's type for its
 /// lag.
 #[derive(Clone, Debug)]
-struct Lagging {
-    target: Target,
-    shard: ShardId,
-    lag: Late,
+pub struct Lagging {
+    pub target: Target,
+    pub shard: ShardId,
+    pub lag: Late,
     /// The endpoint has asked not to be called before this time.
-    paused_until_ms: u64,
+    pub paused_until_ms: u64,
 }
 
 impl Lagging {
@@ -87,14 +87,14 @@ impl Lagging {
 /// All lagging endpoints, and the time at which they were read.
 #[derive(Debug, Default)]
 pub struct Backlog {
-    endpoints: Vec<Lagging>,
-    now_ms: u64,
+    pub endpoints: Vec<Lagging>,
+    pub now_ms: u64,
 }
 
 impl Backlog {
     /// Returns the revision up to which a shard's feed may be deleted: the lowest position of a lagging endpoint
     /// within the retention time, and at most the dispatcher's position `dispatched`.
-    fn releasable_revision(&self, shard: ShardId, dispatched: u64) -> u64 {
+    pub fn releasable_revision(&self, shard: ShardId, dispatched: u64) -> u64 {
         let is_retained = |it: &&Lagging| {
             it.shard == shard && self.now_ms.saturating_sub(it.lag.since_ms) < RETENTION_MS_MAX
         };
@@ -102,7 +102,7 @@ impl Backlog {
     }
 
     /// Returns the time until the next check.
-    fn next_pause(&self) -> Duration {
+    pub fn next_pause(&self) -> Duration {
         let waits = self.endpoints.iter().map(|it| it.due_ms().saturating_sub(self.now_ms));
         waits
             .min()
@@ -356,66 +356,5 @@ impl Worker {
                 tracing::debug!(shard = shard.0, %error, "releasing a lease failed");
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use rowlock_client::types::OrganisationId;
-    use rowlock_client::webhooks::Endpoint;
-
-    use super::*;
-
-    const NOW_MS: u64 = 10 * RETENTION_MS_MAX;
-
-    /// An endpoint of shard 3 that was last tried `ago_ms` ago, and `tries` times in all.
-    fn lagging(after: u64, ago_ms: u64, tries: u32) -> Lagging {
-        let (url, kinds) = ("https://example.org/hook".to_owned(), Vec::new());
-        let endpoint = Endpoint { edition: 1, url, kinds, enabled: true, secrets: vec![(1, 0)] };
-        let target = Target { organisation: OrganisationId(7), webhook: 8, endpoint };
-        let at_ms = NOW_MS - ago_ms;
-        let lag = Late { after, until: after + 1, since_ms: at_ms, tried_ms: at_ms, tries };
-        Lagging { target, shard: ShardId(3), lag, paused_until_ms: 0 }
-    }
-
-    #[test]
-    fn feed_is_retained_for_lagging_endpoints_and_the_dispatcher() {
-        let endpoints =
-            vec![lagging(60, 0, 0), lagging(50, 0, 0), lagging(40, RETENTION_MS_MAX, 9)];
-        let backlog = Backlog { endpoints, now_ms: NOW_MS };
-        assert_eq!(backlog.releasable_revision(ShardId(3), 100), 50);
-        assert_eq!(
-            backlog.releasable_revision(ShardId(3), 30),
-            30,
-            "undispatched changes may still be missed"
-        );
-        assert_eq!(backlog.releasable_revision(ShardId(4), 100), 100);
-    }
-
-    #[test]
-    fn pause_lasts_until_the_next_endpoint_is_due() {
-        let rest = |endpoints| Backlog { endpoints, now_ms: NOW_MS }.next_pause();
-        let hourly = || lagging(60, 1_000, 7);
-        assert_eq!(rest(vec![]), ROUND_PAUSE_MAX);
-        assert_eq!(rest(vec![hourly()]), ROUND_PAUSE_MAX);
-        let soon = rest(vec![hourly(), lagging(60, 8_000, 1)]).as_secs();
-        assert!((12..=17).contains(&soon), "{soon}");
-        let asked = Lagging { paused_until_ms: NOW_MS + 25_000, ..lagging(60, 20_000, 1) };
-        assert_eq!(rest(vec![asked]), Duration::from_secs(25));
-        assert_eq!(rest(vec![hourly(), lagging(60, 26_000, 1)]), ROUND_PAUSE_MIN);
-    }
-
-    #[test]
-    fn pauses_grow_from_seconds_to_an_hour() {
-        let pauses: Vec<u64> = (0..8).map(|tries| backoff_ms(tries) / 1_000).collect();
-        assert_eq!(pauses, [5, 20, 80, 320, 1_280, 3_600, 3_600, 3_600]);
-        assert_eq!(backoff_ms(u32::MAX), PAUSE_MS_MAX);
-        let some: BTreeSet<u64> = (0..100).map(|seed| add_jitter(20_000, seed)).collect();
-        assert!(
-            some.len() > 50 && some.iter().all(|it| (20_000..=25_000).contains(it)),
-            "{some:?}"
-        );
     }
 }

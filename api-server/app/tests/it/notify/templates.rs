@@ -2,15 +2,23 @@
 
 use std::sync::{Arc, LazyLock};
 
+use api_base::email::Email;
+use api_base::ticket_days::DaysByType;
+use api_documents::tickets::Signer;
 use ed25519_dalek::SigningKey;
+use rowlock_api_server_app::brand::Brand;
+use rowlock_api_server_app::layout::Layout;
+use rowlock_api_server_app::money::bill::Bill;
+use rowlock_api_server_app::notify::details::Details;
+use rowlock_api_server_app::notify::templates::{Notification, passed_over};
+use rowlock_api_server_app::notify::trigger::{PassedOver, Reschedule, Trigger};
+use rowlock_api_server_app::tickets::printed::Printer;
+use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{
-    BookingExtras, BookingId, EventId, EventLife, EventSpec, Refund, SeatCounts, SeatMapHash,
-    Ticket, VenueId,
+    Booking, BookingExtras, BookingId, BookingState, Event, EventId, EventLife, EventSpec,
+    EventState, Refund, SeatCounts, SeatMapHash, Ticket, UserId, VenueId,
 };
 use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
-
-use super::*;
-use crate::layout::Layout;
 
 const ANN: UserId = UserId(1);
 const BOB: UserId = UserId(2);

@@ -1,8 +1,11 @@
-use std::sync::atomic::AtomicUsize;
+//! Tests of `src/caches/seats.rs`.
 
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use rowlock_api_server_app::caches::seats::{IN_FLIGHT_KIB_MAX, LARGE_BYTES, SeatCache};
+use rowlock_client::types::{EventId, Seats};
+use rowlock_client::{Answered, Error};
 use tokio::sync::oneshot;
-
-use super::*;
 
 const EVENT: EventId = EventId(7);
 

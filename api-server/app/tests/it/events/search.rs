@@ -1,8 +1,9 @@
+//! Tests of `src/events/search.rs`.
+
 use std::sync::{Arc, mpsc};
 
+use rowlock_api_server_app::events::search::run_with_permit;
 use tokio::sync::{Semaphore, oneshot};
-
-use super::run_with_permit;
 
 #[tokio::test]
 async fn search_keeps_its_permit_after_client_disconnects() {

@@ -1,6 +1,7 @@
-use rowlock_proto::ErrorCode;
+//! Tests of `src/terms/codes.rs`.
 
-use super::{ExistingCodes, find_match, normalise};
+use rowlock_api_server_app::terms::codes::{ExistingCodes, find_match, normalise};
+use rowlock_proto::ErrorCode;
 
 #[test]
 fn codes_match_regardless_of_case_and_surrounding_whitespace() {

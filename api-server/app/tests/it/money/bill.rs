@@ -1,7 +1,12 @@
-use rowlock_client::types::{AreaLine, BookingExtras, BookingId, BookingState, UserId};
-use rowlock_proto::seat_map::{Area, Category, Row, Seat, SeatMap, Section, Shape};
+//! Tests of `src/money/bill.rs`.
 
-use super::*;
+use rowlock_api_server_app::layout::Layout;
+use rowlock_api_server_app::money::bill::lines;
+use rowlock_client::terms::{Fee, Sum};
+use rowlock_client::types::{
+    AreaLine, Booking, BookingExtras, BookingId, BookingState, EventId, UserId,
+};
+use rowlock_proto::seat_map::{Area, Category, Row, Seat, SeatMap, Section, Shape};
 
 /// Returns a layout with two seats of the category "Stalls", and a standing area of the category "Floor".
 fn layout() -> Layout {

@@ -1,0 +1,3 @@
+//! Tests of `src/app`.
+
+mod supervisor;

@@ -1,0 +1,6 @@
+//! Tests of `src/auth`.
+
+mod orders;
+mod person;
+mod phones;
+mod secrets;

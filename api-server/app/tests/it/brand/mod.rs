@@ -1,0 +1,4 @@
+//! Tests of `src/brand`.
+
+mod colour;
+mod names;

@@ -1,0 +1,8 @@
+//! Tests of `src/caches`.
+
+mod idempotency;
+mod key_quotas;
+mod report_index;
+mod seat_maps;
+mod seats;
+mod single_flight;

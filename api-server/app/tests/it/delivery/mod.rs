@@ -1,0 +1,4 @@
+//! Tests of `src/delivery`.
+
+mod email_queue;
+mod webhook_sender;

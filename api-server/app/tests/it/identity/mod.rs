@@ -1,0 +1,4 @@
+//! Tests of `src/identity`.
+
+mod passwords;
+mod scopes;

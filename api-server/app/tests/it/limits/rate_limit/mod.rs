@@ -1,0 +1,6 @@
+//! Tests of `src/limits/rate_limit`.
+
+mod buckets;
+mod counts;
+mod policy;
+mod store;

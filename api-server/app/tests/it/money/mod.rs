@@ -1,0 +1,7 @@
+//! Tests of `src/money`.
+
+mod bill;
+mod csv;
+mod payment;
+mod sales;
+mod treasury;

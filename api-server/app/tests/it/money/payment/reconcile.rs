@@ -1,0 +1,45 @@
+//! Tests of `src/money/payment/reconcile.rs`.
+
+use std::time::Duration;
+
+use rowlock_api_server_app::money::payment::reconcile::{
+    ROUND_INTERVAL, Reconciler, SETTLED_MAX, STALE_AFTER,
+};
+use rowlock_client::types::BookingId;
+use tokio::time::Instant;
+
+#[test]
+fn longest_waiting_booking_is_checked_first() {
+    let (reconciler, start) = (Reconciler::default(), Instant::now());
+    let late = start + ROUND_INTERVAL;
+    let last = BookingId(u128::MAX);
+    reconciler.lock_backlog().payments.insert(last, start);
+    for id in (0..).take(2 * SETTLED_MAX) {
+        reconciler.lock_backlog().payments.insert(BookingId(id), late);
+    }
+    let due = reconciler.due_bookings(late, |_| false);
+    assert_eq!((due.len(), due.first()), (SETTLED_MAX, Some(&last)));
+    assert_eq!(reconciler.due_bookings(start, |_| false), [last]);
+}
+
+#[test]
+fn check_that_was_put_off_during_a_round_is_not_taken() {
+    let (reconciler, booking) = (Reconciler::default(), BookingId(1));
+    reconciler.schedule_check(booking, Duration::ZERO);
+    let now = Instant::now();
+    assert_eq!(reconciler.due_bookings(now, |_| false), [booking]);
+    reconciler.schedule_check(booking, STALE_AFTER);
+    assert!(!reconciler.take_if_due(booking, now));
+    assert!(reconciler.take_if_due(booking, Instant::now() + STALE_AFTER));
+}
+
+#[test]
+fn open_payment_is_checked_before_a_backlog_of_older_refunds() {
+    let reconciler = Reconciler::default();
+    (0..1_000).for_each(|id| reconciler.mark_owing(BookingId(id)));
+    let (open, busy) = (BookingId(5_000), BookingId(5_001));
+    reconciler.schedule_check(busy, STALE_AFTER);
+    reconciler.schedule_check(open, STALE_AFTER);
+    let due = reconciler.due_bookings(Instant::now() + STALE_AFTER, |it| it == busy);
+    assert_eq!((due.len(), due[0], due.contains(&busy)), (SETTLED_MAX, open, false));
+}

@@ -1,0 +1,5 @@
+//! Tests of `src/notify`.
+
+mod notice;
+mod templates;
+mod trigger;

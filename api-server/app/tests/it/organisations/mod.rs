@@ -1,0 +1,3 @@
+//! Tests of `src/organisations`.
+
+mod webhooks;

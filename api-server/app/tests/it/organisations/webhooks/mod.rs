@@ -1,0 +1,4 @@
+//! Tests of `src/organisations/webhooks`.
+
+mod dispatcher;
+mod retries;

@@ -1,0 +1,6 @@
+//! Tests of `src/risk`.
+
+mod holds;
+mod rules;
+mod throwaway;
+mod watch;

@@ -1,0 +1,3 @@
+//! Tests of `src/terms`.
+
+mod codes;
