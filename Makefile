@@ -49,7 +49,7 @@ test:
 
 lint:
 	.ci/tools/install build lint
-	cargo fmt --all --check && rustfmt --edition 2024 --check $$(find jepsen-style-tests/src/workload -name '*.rs')
+	cargo fmt --all --check && rustfmt --edition 2024 --check $$(find jepsen-style-tests/workload/src -name '*.rs')
 	cargo clippy --workspace --locked --lib --bins --examples --tests -- -Dwarnings
 	cargo clippy --workspace --locked --test system -- -Dwarnings
 	cargo clippy $(COMPARISON) --all-targets --locked -- -Dwarnings
@@ -115,7 +115,7 @@ package:
 # Repairs what the checks complain of, where a tool can.
 fix:
 	.ci/tools/install build lint
-	cargo fmt --all && rustfmt --edition 2024 $$(find jepsen-style-tests/src/workload -name '*.rs')
+	cargo fmt --all && rustfmt --edition 2024 $$(find jepsen-style-tests/workload/src -name '*.rs')
 	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
 	cargo clippy --workspace --test system --fix --allow-dirty --allow-staged
 	./.ci/lint-scripts --fix

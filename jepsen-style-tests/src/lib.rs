@@ -22,16 +22,26 @@
 //! - A fault that can't be caused here is named in `not_run`, never skipped in silence.
 //! - Failures of coverage and failures of safety are reported separately.
 
+#[path = "../checker/src/lib.rs"]
 pub mod checker;
 pub mod cli;
+#[path = "../fuzz/src/lib.rs"]
 pub mod fuzz;
+#[path = "../base/src/history/mod.rs"]
 pub mod history;
+#[path = "../model/src/lib.rs"]
 pub mod model;
+#[path = "../base/src/named.rs"]
 mod named;
+#[path = "../real/src/lib.rs"]
 pub mod real;
+#[path = "../report/src/lib.rs"]
 pub mod report;
+#[path = "../sim/src/lib.rs"]
 pub mod sim;
+#[path = "../base/src/sync.rs"]
 mod sync;
+#[path = "../workload/src/lib.rs"]
 pub mod workload;
 
 /// The version and commit of this program.

@@ -97,7 +97,7 @@ impl Coverage {
     /// Checks the counts of a full sweep.
     pub fn check(&self) -> Vec<Violation> {
         let advice =
-            "extend a workload, or give the reason in jepsen-style-tests/src/sim/not_covered.txt";
+            "extend a workload, or give the reason in jepsen-style-tests/sim/src/not_covered.txt";
         let what = |(name, outcome)| format!("{name} was never {outcome} during a fault: {advice}");
         self.missing().into_iter().map(|zero| Violation::new("coverage", what(zero))).collect()
     }
