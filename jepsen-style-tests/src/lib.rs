@@ -1,7 +1,7 @@
 //! Fault injection against real clusters, and checkers for what they did.
 //!
 //! Owns: starting nodes as processes behind our own proxies, faults by a seeded schedule, a workload that records its
-//! answers, and the checkers of that record; [`sim`], whole clusters in one thread under virtual time; and [`model`],
+//! answers, and the checkers of that record; `sim`, whole clusters in one thread under virtual time; and `model`,
 //! small systems that are explored exhaustively. Must not: reach into a process other than by its flags, signals,
 //! network, disk and system calls; and no checker may share code with the inventory.
 //!
@@ -13,8 +13,9 @@
 //!     '--> history file --> checkers --> verdict
 //! ```
 //!
-//! Layers, from the bottom up: [`history`] (file formats); [`checker`]; [`report`] and [`workload`]; then [`sim`],
-//! [`real`], [`fuzz`] and [`model`], which don't know one another; and [`cli`].
+//! This crate is the command line, [`cli`]. The work is done by the crates in the folders beside `src`. From the bottom
+//! up, they are `base` (file formats); `checker`; `report` and `workload`; then `sim`, `real`, `fuzz` and `model`, which
+//! don't know one another.
 //!
 //! Invariants:
 //! - A seed decides the schedule and the requests of clients. The timing of real processes still varies; in a
@@ -22,27 +23,7 @@
 //! - A fault that can't be caused here is named in `not_run`, never skipped in silence.
 //! - Failures of coverage and failures of safety are reported separately.
 
-#[path = "../checker/src/lib.rs"]
-pub mod checker;
 pub mod cli;
-#[path = "../fuzz/src/lib.rs"]
-pub mod fuzz;
-#[path = "../base/src/history/mod.rs"]
-pub mod history;
-#[path = "../model/src/lib.rs"]
-pub mod model;
-#[path = "../base/src/named.rs"]
-mod named;
-#[path = "../real/src/lib.rs"]
-pub mod real;
-#[path = "../report/src/lib.rs"]
-pub mod report;
-#[path = "../sim/src/lib.rs"]
-pub mod sim;
-#[path = "../base/src/sync.rs"]
-mod sync;
-#[path = "../workload/src/lib.rs"]
-pub mod workload;
 
 /// The version and commit of this program.
 pub const BUILD: rowlock_proto::build::Build = rowlock_proto::this_build!();

@@ -2,6 +2,7 @@
 
 /// Declares an enum with `ALL`, `as_str`, `Display`, `FromStr` and its serialised form, from one list of names. A last
 /// variant `..Other` holds a name from another list, which `ALL` and `FromStr` don't know. `..Other(T)` also holds a `T`.
+#[macro_export]
 macro_rules! named_enum {
     ($(#[$doc:meta])* pub enum $name:ident { $($(#[$about:meta])* $variant:ident = $text:literal,)+ $(..$other:ident $(($more:ty))?)* }) => {
         $(#[$doc])*
@@ -46,4 +47,4 @@ macro_rules! named_enum {
     };
 }
 
-pub(crate) use named_enum;
+pub use named_enum;

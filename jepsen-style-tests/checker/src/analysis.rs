@@ -6,20 +6,20 @@ use std::collections::BTreeMap;
 use std::fmt::Debug;
 use std::path::Path;
 
+use rowlock_jepsen_base::history::faults::FaultLog;
+use rowlock_jepsen_base::history::workloads::{WEB_CARTS, WEB_CROWD, Workload};
+use rowlock_jepsen_base::history::{self, Asked, Entry, Operation, Outcome};
 use serde::de::DeserializeOwned;
 
-use crate::checker::cases::Cases;
-use crate::checker::coverage::{self, Counts};
-use crate::checker::deadline::{self, Timed, Way};
-use crate::checker::feed::{self, Evidence};
-use crate::checker::record::{self, Line};
-use crate::checker::{
-    self, Violation, accounts, blind, conservation, crowd, money, office, queue, recovery, restore,
+use crate::cases::Cases;
+use crate::coverage::{self, Counts};
+use crate::deadline::{self, Timed, Way};
+use crate::feed::{self, Evidence};
+use crate::record::{self, Line};
+use crate::{
+    Violation, accounts, blind, conservation, crowd, money, office, queue, recovery, restore,
     tickets, user_list, waitlist, witness,
 };
-use crate::history::faults::FaultLog;
-use crate::history::workloads::{WEB_CARTS, WEB_CROWD, Workload};
-use crate::history::{self, Asked, Entry, Operation, Outcome};
 
 /// Result of checking a history.
 #[derive(Debug, Default)]
@@ -45,10 +45,10 @@ pub fn analyze(path: &Path, ends: &BTreeMap<u32, u64>) -> Result<Analysis, histo
     }
     let shown = history::lines::<feed::Line>(&feed::path_of(path))?;
     let evidence = shown.as_deref().map(Evidence::of).unwrap_or_default();
-    checker::forget_times(&mut found.operations, &faults);
+    crate::forget_times(&mut found.operations, &faults);
     let Analysis { operations, violations, cases, .. } = &mut found;
-    violations.extend(checker::check_without_search(operations, &faults, &evidence, cases));
-    cases.count("blind", "events", checker::by_key(operations).len());
+    violations.extend(crate::check_without_search(operations, &faults, &evidence, cases));
+    cases.count("blind", "events", crate::by_key(operations).len());
     violations.extend(blind::check(operations));
     if let Some(lines) = history::lines(&record::path_of(path, restore::RECORD))? {
         let feed = shown.as_deref().unwrap_or_default();
@@ -123,8 +123,8 @@ impl Analysis {
         let operations = history::operations(&entries)?;
         let done = self.count(&operations);
         self.violations.extend(coverage::unheard("carts over HTTP", operations.len(), done));
-        self.violations.extend(checker::check_answers(&operations, faults, &mut self.cases));
-        self.cases.count("blind", "events", checker::by_key(&operations).len());
+        self.violations.extend(crate::check_answers(&operations, faults, &mut self.cases));
+        self.cases.count("blind", "events", crate::by_key(&operations).len());
         self.violations.extend(witness::places(&operations));
         self.violations.extend(blind::check(&operations));
         Ok(())
@@ -147,7 +147,7 @@ impl Analysis {
     }
 
     /// Counts a request. Returns true if it was done.
-    pub(crate) fn hear(&mut self, asked: Asked) -> bool {
+    pub fn hear(&mut self, asked: Asked) -> bool {
         self.counts.count(asked.outcome);
         self.asked.push(asked);
         asked.outcome == Outcome::Done
@@ -193,6 +193,3 @@ impl Analysis {
         Ok(())
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -5,10 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use rowlock_jepsen_base::history::{Observed, Operation, Outcome};
+
 use super::event_model::EventModel;
 use super::search::{SearchOrder, Verdict, search};
 use super::{Violation, by_key, describe};
-use crate::history::{Observed, Operation, Outcome};
 
 const CHECK: &str = "blind";
 /// States visited for one event before the search gives up.

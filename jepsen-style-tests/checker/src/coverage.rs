@@ -5,9 +5,10 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
+use rowlock_jepsen_base::history::faults::{Fault, FaultLog, Kind};
+use rowlock_jepsen_base::history::{Asked, Outcome};
+
 use super::Violation;
-use crate::history::faults::{Fault, FaultLog, Kind};
-use crate::history::{Asked, Outcome};
 
 pub const CHECK: &str = "coverage";
 /// A fault's effects, such as a restart or an election, outlast it. Operations within this time still meet it.
@@ -122,16 +123,4 @@ pub fn of_counts(total: usize, done: usize, unknown: usize) -> Option<Violation>
         return None;
     };
     Some(Violation::new(CHECK, what))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_run_of_few_answers_is_refused() {
-        let log = FaultLog { recorded: true, ..FaultLog::default() };
-        let wrong = |done, unknown| check(Counts { total: 100, done, unknown }, &log).len();
-        assert_eq!((wrong(30, 5), wrong(29, 5), wrong(30, 6)), (0, 1, 1));
-    }
 }

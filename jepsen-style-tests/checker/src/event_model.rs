@@ -22,9 +22,12 @@ use std::collections::BTreeMap;
 use std::collections::btree_map::Entry;
 use std::time::Duration;
 
+use rowlock_jepsen_base::history::{
+    BookingState, Function, Observed, Operation, Outcome, Position, SeatState,
+};
+
 use super::refusals::{BOOKING_EXPIRED, BOOKING_STATE_CONFLICT, IN_PAYMENT, SEAT_TAKEN};
 use super::search::{Model, SearchOrder, Span, scatter};
-use crate::history::{BookingState, Function, Observed, Operation, Outcome, Position, SeatState};
 
 const NANOS_PER_MILLI: u64 = 1_000_000;
 

@@ -7,10 +7,13 @@
 
 use std::collections::BTreeMap;
 
+use rowlock_jepsen_base::history::faults::FaultLog;
+use rowlock_jepsen_base::history::{
+    BookingState, Function, Observed, Operation, Outcome, SeatState,
+};
+
 use super::refusals::{BOOKING_EXPIRED, SEAT_TAKEN};
 use super::{Violation, describe};
-use crate::history::faults::FaultLog;
-use crate::history::{BookingState, Function, Observed, Operation, Outcome, SeatState};
 
 const CHECK: &str = "expiry";
 /// A check of its own: on an overloaded machine any cluster is late, but none is early.

@@ -5,8 +5,11 @@
 
 use std::collections::BTreeMap;
 
+use rowlock_jepsen_base::history::{
+    BookingState, Function, Observed, Operation, Outcome, SeatState,
+};
+
 use super::{Violation, by_key, describe};
-use crate::history::{BookingState, Function, Observed, Operation, Outcome, SeatState};
 
 const CHECK: &str = "final";
 

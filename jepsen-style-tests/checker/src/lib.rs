@@ -51,11 +51,11 @@ pub mod witness;
 
 use std::collections::BTreeMap;
 
+use rowlock_jepsen_base::history::faults::FaultLog;
+use rowlock_jepsen_base::history::{Function, Operation, Outcome};
+
 use cases::Cases;
 use feed::Evidence;
-
-use crate::history::faults::FaultLog;
-use crate::history::{Function, Operation, Outcome};
 
 /// Names of checks, and the property that each checks.
 pub const CHECKS: &[(&str, &str)] = &[
@@ -123,24 +123,24 @@ pub struct Violation {
 }
 
 impl Violation {
-    pub(crate) fn new(check: &'static str, what: String) -> Self {
+    pub fn new(check: &'static str, what: String) -> Self {
         let (state, fitting, stuck) = Default::default();
         Self { check, what, undecided: false, at_ns: None, state, fitting, stuck }
     }
 
     /// Returns the finding for an error that ended a run before it could be checked.
-    pub(crate) fn aborted(error: &anyhow::Error) -> Self {
+    pub fn aborted(error: &anyhow::Error) -> Self {
         Self {
             undecided: true,
             ..Self::new("the run could not be completed", format!("{error:#}"))
         }
     }
 
-    pub(crate) fn at(self, time_ns: u64) -> Self {
+    pub fn at(self, time_ns: u64) -> Self {
         Self { at_ns: Some(time_ns), ..self }
     }
 
-    pub(crate) fn with_state(
+    pub fn with_state(
         self,
         state: impl IntoIterator<Item = (impl ToString, impl ToString)>,
     ) -> Self {
@@ -149,7 +149,7 @@ impl Violation {
     }
 
     /// Adds one part of the model's state.
-    pub(crate) fn with(mut self, name: &str, value: &impl std::fmt::Debug) -> Self {
+    pub fn with(mut self, name: &str, value: &impl std::fmt::Debug) -> Self {
         self.state.push((name.to_owned(), format!("{value:?}")));
         self
     }
@@ -162,10 +162,11 @@ impl std::fmt::Display for Violation {
 }
 
 /// Named parts of a model's state.
-pub(crate) type Fields<'a> = Vec<(&'static str, &'a dyn std::fmt::Debug)>;
+pub type Fields<'a> = Vec<(&'static str, &'a dyn std::fmt::Debug)>;
 
 /// The findings of a check that replays a model step by step.
-pub(crate) struct Findings {
+#[derive(Debug)]
+pub struct Findings {
     check: &'static str,
     subject: String,
     pub found: Vec<Violation>,
@@ -173,16 +174,16 @@ pub(crate) struct Findings {
 }
 
 impl Findings {
-    pub(crate) fn new(check: &'static str, subject: String) -> Self {
+    pub fn new(check: &'static str, subject: String) -> Self {
         Self { check, subject, found: Vec::new(), explained: 0 }
     }
 
-    pub(crate) fn tell(&mut self) -> impl FnMut(String) {
+    pub fn tell(&mut self) -> impl FnMut(String) {
         |what| self.found.push(Violation::new(self.check, format!("{}: {what}", self.subject)))
     }
 
     /// Ends a step: gives its findings their time, and the state of the model after it.
-    pub(crate) fn explain<'a>(&mut self, at_ns: Option<u64>, state: impl Fn() -> Fields<'a>) {
+    pub fn explain<'a>(&mut self, at_ns: Option<u64>, state: impl Fn() -> Fields<'a>) {
         for violation in &mut self.found[self.explained..] {
             violation.at_ns = at_ns;
             violation.state = state()
@@ -248,7 +249,7 @@ fn check_answers(operations: &[Operation], faults: &FaultLog, cases: &mut Cases)
 }
 
 /// Operations by event, each in the order of invocation.
-pub(crate) fn by_key(operations: &[Operation]) -> BTreeMap<&str, Vec<&Operation>> {
+pub fn by_key(operations: &[Operation]) -> BTreeMap<&str, Vec<&Operation>> {
     let mut keys: BTreeMap<&str, Vec<&Operation>> = BTreeMap::new();
     for operation in operations {
         keys.entry(&operation.key).or_default().push(operation);

@@ -5,11 +5,11 @@
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 
+use rowlock_jepsen_base::history::{Outcome, Position};
 use serde::{Deserialize, Serialize};
 
 use super::deadline::Way;
 use super::refusals::UNPAID;
-use crate::history::{Outcome, Position};
 
 /// Outcome of a call, as far as its caller knows.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]

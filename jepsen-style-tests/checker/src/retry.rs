@@ -2,8 +2,9 @@
 
 use std::collections::BTreeMap;
 
+use rowlock_jepsen_base::history::{Function, Operation, Outcome};
+
 use super::{Violation, by_key, describe};
-use crate::history::{Function, Operation, Outcome};
 
 const CHECK: &str = "retry";
 

@@ -17,7 +17,7 @@
 
 use std::collections::HashSet;
 
-use crate::history::Place;
+use rowlock_jepsen_base::history::Place;
 
 /// Orders of the answered operations to try.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

@@ -4,7 +4,7 @@ use std::ops::AddAssign;
 
 use serde::Serialize;
 
-use crate::checker::Violation;
+use crate::Violation;
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize)]
 pub struct Counts {
@@ -37,21 +37,5 @@ impl Counts {
         let Self { loads, evictions } = self;
         let what = format!("the tiny user cache had {loads} loads and {evictions} evictions");
         (loads == 0 || evictions == 0).then(|| Violation::new("coverage", what))
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn counts_of_all_shards_are_added_up() {
-        let text = "rowlock_user_cache{shard=\"0\",what=\"loads\"} 2\n\
-                    rowlock_user_cache{shard=\"1\",what=\"loads\"} 3\n\
-                    rowlock_user_cache{shard=\"1\",what=\"blocking_loads\"} 1\n\
-                    rowlock_event_cache{shard=\"1\",what=\"evictions\"} 7\n";
-        let counts = Counts::of_metrics(text, "rowlock_user_cache");
-        assert_eq!(counts, Counts { loads: 5, evictions: 0 });
-        assert!(counts.idle().is_some());
     }
 }

@@ -14,6 +14,7 @@ use std::borrow::Cow;
 use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Debug;
 
+use rowlock_jepsen_base::history::{Function, Operation, Outcome, Position};
 use rowlock_proto::backup::restores;
 
 use super::cases::{Cases, WITNESS_REFUSALS};
@@ -22,7 +23,6 @@ use super::record::{Call, Line};
 use super::refusals::{IN_PAYMENT, SEAT_TAKEN};
 use super::search::SearchOrder;
 use super::{Violation, blind, by_key, crowd, describe};
-use crate::history::{Function, Operation, Outcome, Position};
 
 const CHECK: &str = "witness";
 /// Findings of one kind that are reported in full.
@@ -157,7 +157,7 @@ pub fn calls<A: Debug, T: Debug, C>(lines: &[Line<A, T, C>]) -> Vec<Violation> {
 }
 
 /// Some answers of these workloads have no position. If none had one, any answer would pass.
-fn unplaced(answers: impl Iterator<Item = bool>) -> Vec<Violation> {
+pub fn unplaced(answers: impl Iterator<Item = bool>) -> Vec<Violation> {
     let answers: Vec<bool> = answers.collect();
     if answers.len() < PLACED_AMONG || answers.contains(&true) {
         return Vec::new();
@@ -335,43 +335,4 @@ fn resolved<'a>(operations: &[&'a Operation], feed: &Evidence) -> Vec<Cow<'a, Op
         })
     };
     operations.iter().filter_map(resolve).collect()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use crate::checker::deadline::Way;
-    use crate::checker::record::End;
-
-    #[test]
-    fn http_repeat_may_have_the_position_of_its_unanswered_first_copy() {
-        let line = |ask, start_ns: u64, at: Option<(u64, u64)>, way| {
-            let at = at.map(|(term, index)| Position {
-                shard: 0,
-                term,
-                index,
-                revision: index,
-                log_time_ms: 0,
-            });
-            let call = Call::new("evt", ask, at.map_or(End::Unknown, |_| End::Done(())));
-            Line::<_, _, ()>::Call(Call { start_ns, end_ns: start_ns + 1, at, way, ..call })
-        };
-        let fails = |first, term, way| {
-            let other = line("bob", 10, Some((1, 8)), way);
-            !calls(&[line(first, 0, None, way), other, line("ann", 20, Some((term, 7)), way)])
-                .is_empty()
-        };
-        assert!(!fails("ann", 1, Way::Http));
-        assert!(fails("eve", 1, Way::Http), "no copy came before");
-        assert!(fails("ann", 0, Way::Http), "a read is never stored");
-        assert!(fails("ann", 1, Way::Cluster), "a node gives a repeat a new position");
-    }
-
-    #[test]
-    fn answers_of_which_none_has_a_position_are_found() {
-        let found = |placed: &[bool]| unplaced(placed.iter().copied()).len();
-        assert_eq!(found(&[false; 100]), 1);
-        assert_eq!(found(&[&[false; 100][..], &[true]].concat()), 0);
-        assert_eq!(found(&[false; 99]), 0, "too few to say");
-    }
 }

@@ -155,7 +155,7 @@ mod tests {
 
     #[test]
     fn no_golden_file_is_left_out() {
-        let files = std::fs::read_dir("../raft-store/core/tests/goldens")
+        let files = std::fs::read_dir("../../raft-store/core/tests/goldens")
             .unwrap()
             .map(|entry| entry.unwrap().file_name());
         let used = GOLDENS.len() + [EVERY_COMMAND, EVERY_CHANGE].len();

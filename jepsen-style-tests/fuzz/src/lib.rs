@@ -19,12 +19,12 @@ use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
 use indicatif::{ProgressBar, ProgressStyle};
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_report::{Output, findings, folder};
 use serde::Serialize;
+
 use targets::Target;
 use worker::{Finding, Inputs, Outcome};
-
-use crate::checker::Violation;
-use crate::report::{Output, findings, folder};
 
 /// Timeout of one input. Inputs take microseconds, and the slowest, a history, some milliseconds; the rest is for busy
 /// machines.
@@ -54,7 +54,7 @@ pub struct Args {
     data: Option<PathBuf>,
     /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
-    pub(crate) output: Output,
+    pub output: Output,
 }
 
 fn find(name: &str) -> Option<Target> {

@@ -17,11 +17,11 @@ use nix::sys::resource::{Resource, setrlimit};
 use nix::sys::signal::Signal;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
+use rowlock_jepsen_base::sync::lock;
 use serde::{Deserialize, Serialize};
 
 use super::mutate::mutate;
 use super::targets::{Checked, Target};
-use crate::sync::lock;
 
 /// Memory limit of the process: an input of a few bytes that needs more is a finding.
 const MEMORY_MAX: u64 = 2 << 30;

@@ -21,12 +21,13 @@ mod shard;
 
 use std::time::{Duration, Instant};
 
+use rowlock_jepsen_checker::Violation;
+
 use self::combined::Combined;
 use self::date_change::DateChange;
 use self::explore::{Explored, Model, explore};
 use self::moving::Moving;
 use self::payment::{Payment, Word};
-use crate::checker::Violation;
 
 /// Limit of a search, which takes about a kilobyte a state.
 const STATES_MAX: usize = 4_000_000;
@@ -148,7 +149,7 @@ impl Report {
     }
 
     /// Returns the failure, if any, with the steps that lead to it.
-    pub(crate) fn violation(&self) -> Option<Violation> {
+    pub fn violation(&self) -> Option<Violation> {
         let found = |what| Violation::new(self.model.name, what);
         let Some(broken) = &self.explored.broken else {
             return self

@@ -9,12 +9,11 @@ use std::sync::{Arc, Mutex, MutexGuard};
 
 use rowlock_core::codec::encode_batch;
 use rowlock_core::{Config, RecordKey, State};
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::{BookingId, EventId, RequestKey, SeatMapHash, UserId};
 use rowlock_types::{Answer, BookingView, Command, CommandKind, EventSpec, Reply, SYSTEM};
 use sha2::{Digest as _, Sha256};
-
-use crate::sync::lock;
-use crate::workload::stage;
 
 const EVENT: EventId = EventId(1);
 const INDEX: u64 = 1;

@@ -151,7 +151,7 @@ pub struct Led {
 }
 
 impl Places {
-    fn learn(&mut self, said: v1::LookReply) {
+    pub fn learn(&mut self, said: v1::LookReply) {
         if let Some(record) = said.record
             && (self.record.nodes.is_empty() || record.epoch > self.record.epoch)
         {
@@ -169,7 +169,7 @@ impl Places {
     }
 
     /// Fails if a replica is not where the record of `epoch`, or a newer one, wants it.
-    fn check(&self, epoch: u64) -> Result<(), Error> {
+    pub fn check(&self, epoch: u64) -> Result<(), Error> {
         if self.record.epoch < epoch {
             return Err(Error(format!("no node knows the record of epoch {epoch}")));
         }
@@ -369,36 +369,5 @@ async fn compare_shard(
         if Instant::now() >= deadline {
             return Err(failed.unwrap_or_else(|| format!("applied indexes differ: {indexes:?}")));
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn placement_is_settled_once_record_and_leaders_agree() {
-        let placements = vec![v1::Placement { nodes: vec![3, 1] }];
-        let record = |epoch| v1::ClusterRecord {
-            epoch,
-            nodes: vec![v1::ClusterNode::default()],
-            placements: placements.clone(),
-            ..v1::ClusterRecord::default()
-        };
-        let member =
-            |node, votes| v1::ShardMember { replica: node, node, votes, ..Default::default() };
-        let said = |epoch, index, members| v1::LookReply {
-            record: Some(record(epoch)),
-            led: vec![v1::ShardMembers { shard: 0, index, members }],
-            ..v1::LookReply::default()
-        };
-        let mut places = Places::default();
-        places.learn(said(1, 5, vec![member(1, true), member(2, true), member(3, false)]));
-        assert!(places.check(1).unwrap_err().to_string().contains("{1, 2}"));
-        places.learn(said(2, 9, vec![member(1, true), member(3, true)]));
-        places.learn(said(1, 7, vec![member(1, true), member(2, true)]));
-        assert_eq!(places.record.epoch, 2, "an older record changes nothing");
-        places.check(2).unwrap();
-        assert!(places.check(3).is_err(), "it may say otherwise");
     }
 }

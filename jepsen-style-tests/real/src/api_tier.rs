@@ -14,15 +14,15 @@ use api_testing::stripe_double::{API_KEY, Psp, WEBHOOK_SECRET};
 use ed25519_dalek::SigningKey;
 use nix::sys::signal::Signal;
 use rand::RngExt as _;
+use rowlock_jepsen_base::history::faults::{Fault, Kind};
+use rowlock_jepsen_workload::driver::WorkloadEnv;
+use rowlock_jepsen_workload::retry::PAUSE;
+use rowlock_jepsen_workload::web::Web;
+use rowlock_jepsen_workload::web::mail_server::MailServer;
 use tokio::sync::Mutex;
 
-use crate::history::faults::{Fault, Kind};
-use crate::real::process::Process;
-use crate::real::supervisor;
-use crate::workload::driver::WorkloadEnv;
-use crate::workload::retry::PAUSE;
-use crate::workload::web::Web;
-use crate::workload::web::mail_server::MailServer;
+use crate::process::Process;
+use crate::supervisor;
 
 pub const SERVERS: u64 = 2;
 /// Seed of the key that signs tokens and tickets: nobody else trusts it.

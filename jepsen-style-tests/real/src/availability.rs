@@ -21,23 +21,23 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::Client;
+use rowlock_jepsen_base::history::Outcome;
+use rowlock_jepsen_base::history::setup::Setup;
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::deadline::CALL_TIMEOUT;
+use rowlock_jepsen_checker::{Violation, setup};
+use rowlock_jepsen_report::findings::{self, Timeline};
+use rowlock_jepsen_workload::stage::{self, Bounds, Stage};
 use rowlock_proto::{RequestKey, UserId};
 use serde::Serialize;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::checker::deadline::CALL_TIMEOUT;
-use crate::checker::{Violation, setup};
-use crate::history::Outcome;
-use crate::history::setup::Setup;
-use crate::real::nemesis::disks::Tampering;
-use crate::real::proxy::{End, Gate};
-use crate::real::supervisor::{self, Cluster, Layout};
-use crate::real::tools::{Tool, Tools};
-use crate::real::{admin, nemesis};
-use crate::report::findings::{self, Timeline};
-use crate::sync::lock;
-use crate::workload::stage::{self, Bounds, Stage};
+use crate::nemesis::disks::Tampering;
+use crate::proxy::{End, Gate};
+use crate::supervisor::{self, Cluster, Layout};
+use crate::tools::{Tool, Tools};
+use crate::{admin, nemesis};
 
 const NODES: u64 = 3;
 /// Faults of the last node, as a follower.
@@ -116,12 +116,12 @@ pub struct Report {
 }
 
 #[derive(Clone, Copy, Debug)]
-struct Sample {
-    shard: u32,
-    due: Instant,
-    start: Instant,
-    end: Instant,
-    ok: bool,
+pub struct Sample {
+    pub shard: u32,
+    pub due: Instant,
+    pub start: Instant,
+    pub end: Instant,
+    pub ok: bool,
 }
 
 /// Calls that have ended.
@@ -147,7 +147,7 @@ fn milliseconds(duration: Duration) -> f64 {
     (duration.as_secs_f64() * 1e5).round() / 100.0
 }
 
-fn latencies(mut waits: Vec<Duration>, failed: usize) -> Latencies {
+pub fn latencies(mut waits: Vec<Duration>, failed: usize) -> Latencies {
     waits.sort_unstable();
     let at = |thousandths: usize| {
         let rank = (waits.len() * thousandths).div_ceil(1_000).saturating_sub(1);
@@ -329,7 +329,7 @@ impl Bench {
     }
 }
 
-fn of(samples: &[Sample]) -> Latencies {
+pub fn of(samples: &[Sample]) -> Latencies {
     let waits = samples.iter().map(|sample| sample.end - sample.due).collect();
     latencies(waits, samples.iter().filter(|sample| !sample.ok).count())
 }
@@ -419,29 +419,4 @@ async fn run(options: &Options, timeline: &Timeline) -> Result<(Report, Vec<Viol
     let report =
         Report { ok, healthy, follower, kills, next_write, calls_past_deadline: late, not_run };
     Ok((report, found))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn quantiles_use_only_existing_samples() {
-        let waits = (1..=200).map(Duration::from_millis).collect();
-        let found = latencies(waits, 3);
-        assert_eq!((found.p50_ms, found.p99_ms, found.longest_ms), (100.0, 198.0, 200.0));
-        assert_eq!((found.holds, found.failed), (200, 3));
-        assert_eq!(latencies(Vec::new(), 0).p99_ms, 0.0);
-    }
-
-    #[test]
-    fn unanswered_call_counts_as_waiting() {
-        let due = Instant::now();
-        let sample = |ok, ms| {
-            let end = due + Duration::from_millis(ms);
-            Sample { shard: 0, due, start: due, end, ok }
-        };
-        let found = of(&[sample(true, 3), sample(false, 2_500)]);
-        assert_eq!((found.holds, found.failed, found.p99_ms), (2, 1, 2_500.0));
-    }
 }

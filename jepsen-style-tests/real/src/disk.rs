@@ -11,7 +11,7 @@
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use crate::real::namespaces::command;
+use crate::namespaces::command;
 
 /// Sparse: what is not written takes no space.
 const IMAGE_BYTES: u64 = 2 << 30;
@@ -79,7 +79,7 @@ impl Disk {
     }
 
     /// Refuses a folder: its faults would hit the machine's own file system.
-    fn check_image(&self) -> Result<(), Error> {
+    pub fn check_image(&self) -> Result<(), Error> {
         let own = || Error::Tool(format!("{} is not a disk image", self.folder.display()));
         self.image.as_ref().map(drop).ok_or_else(own)
     }
@@ -166,21 +166,4 @@ impl Drop for Disk {
 
 fn text(path: &Path) -> String {
     path.to_string_lossy().into_owned()
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_folder_loses_no_power_and_is_not_filled_up() {
-        let dir = tempfile::tempdir().unwrap();
-        let folder = dir.path().join("node-1");
-        fs::create_dir(&folder).unwrap();
-        let disk = Disk::folder(folder.clone());
-        // Only the check is tested: this is the machine's own disk.
-        assert!(disk.check_image().is_err());
-        disk.destroy().unwrap();
-        assert!(!folder.exists());
-    }
 }

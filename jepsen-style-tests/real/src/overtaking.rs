@@ -15,7 +15,7 @@ use std::time::{Duration, Instant};
 
 use nfq::{Queue, Verdict};
 
-use crate::real::namespaces::command;
+use crate::namespaces::command;
 
 /// Any number is free, since the run has a network of its own.
 const NUMBER: u16 = 7;

@@ -15,11 +15,11 @@ use std::io;
 use std::net::{Ipv4Addr, TcpListener, TcpStream};
 use std::time::Duration;
 
-use crate::real::namespaces::{command, reported};
+use crate::namespaces::{command, reported};
 
 /// Any name is free, since the run has a network of its own.
 const TABLE: &str = "inet rowlock";
-const BEGIN: &str = "add table inet rowlock; \
+pub const BEGIN: &str = "add table inet rowlock; \
     add chain inet rowlock lost { type filter hook input priority 0 ; }; ";
 /// Precedes the number of dropped packets in each rule.
 const COUNTER: &str = "counter packets ";
@@ -60,7 +60,7 @@ fn rule(side: &str, ports: &BTreeSet<u16>, share: Share) -> String {
 }
 
 /// Returns all rules in one text: the kernel applies them at once, or none.
-fn rules(packets: &[Packets], share: Share) -> String {
+pub fn rules(packets: &[Packets], share: Share) -> String {
     let (mut to, mut from) = (BTreeSet::new(), BTreeSet::new());
     for packet in packets {
         match packet {
@@ -72,7 +72,7 @@ fn rules(packets: &[Packets], share: Share) -> String {
 }
 
 /// Returns the number of packets that all rules dropped, as listed by `nft`.
-fn taken(listed: &str) -> u64 {
+pub fn taken(listed: &str) -> u64 {
     let counts = listed.split(COUNTER).skip(1).filter_map(|rest| rest.split(' ').next());
     counts.filter_map(|count| count.parse::<u64>().ok()).sum()
 }
@@ -120,27 +120,5 @@ impl Drop for Loss {
         {
             tracing::warn!(error, "failed to remove the rules that drop packets");
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn each_port_is_named_once_and_on_its_side() {
-        let packets = [Packets::To(7), Packets::From(9), Packets::To(7), Packets::To(8)];
-        let rules = rules(&packets, Share::All);
-        assert!(rules.starts_with(BEGIN));
-        assert!(rules.contains("lost tcp dport { 7, 8 } counter drop; "), "{rules}");
-        assert!(rules.contains("lost tcp sport { 9 } counter drop; "), "{rules}");
-    }
-
-    #[test]
-    fn packets_of_all_rules_are_counted() {
-        let listed = "tcp dport { 7, 8 } counter packets 12 bytes 60 drop\n\
-            tcp sport 9 numgen random mod 10 < 3 counter packets 30 bytes 0 drop\n";
-        assert_eq!(taken(listed), 42);
-        assert_eq!(taken(""), 0);
     }
 }

@@ -14,31 +14,31 @@ use std::time::Duration;
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rowlock_client::Client;
+use rowlock_jepsen_base::history::faults::{FaultLog, Kind};
+use rowlock_jepsen_base::history::recorder::{Clock, Recorder};
+use rowlock_jepsen_base::history::setup::Setup;
+use rowlock_jepsen_base::history::workloads::Workload;
+use rowlock_jepsen_base::history::{self, Operation};
+use rowlock_jepsen_checker::analysis::Analysis;
+use rowlock_jepsen_checker::{Violation, coverage, final_state, setup};
+use rowlock_jepsen_report::{NotRun, Outcome, RunSetup, calls, page};
+use rowlock_jepsen_workload::cart::{CallerProfile, Carts, Worker};
+use rowlock_jepsen_workload::driver::WorkloadEnv;
+use rowlock_jepsen_workload::stage::{Bounds, HOLDS_END, Stages};
+use rowlock_jepsen_workload::standalone::analyze;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use crate::checker::analysis::Analysis;
-use crate::checker::{Violation, coverage, final_state, setup};
-use crate::history::faults::{FaultLog, Kind};
-use crate::history::recorder::{Clock, Recorder};
-use crate::history::setup::Setup;
-use crate::history::workloads::Workload;
-use crate::history::{self, Operation};
-use crate::real::admin;
-use crate::real::api_tier::{self, ApiOptions};
-use crate::real::nemesis::runbooks::{self, Site, lost_majority};
-use crate::real::nemesis::upgrade::{self, Programs, Upgrade};
-use crate::real::nemesis::{self, Played, schedule};
-use crate::real::recovery::backup::{self, Backups};
-use crate::real::recovery::turn::Turn;
-use crate::real::side_workloads::SideWorkloads;
-use crate::real::supervisor::{self, Cluster, Layout};
-use crate::real::tools::{self, Tool, Tools};
-use crate::report::{NotRun, Outcome, RunSetup, calls, page};
-use crate::workload::cart::{CallerProfile, Carts, Worker};
-use crate::workload::driver::WorkloadEnv;
-use crate::workload::stage::{Bounds, HOLDS_END, Stages};
-use crate::workload::standalone::analyze;
+use crate::admin;
+use crate::api_tier::{self, ApiOptions};
+use crate::nemesis::runbooks::{self, Site, lost_majority};
+use crate::nemesis::upgrade::{self, Programs, Upgrade};
+use crate::nemesis::{self, Played, schedule};
+use crate::recovery::backup::{self, Backups};
+use crate::recovery::turn::Turn;
+use crate::side_workloads::SideWorkloads;
+use crate::supervisor::{self, Cluster, Layout};
+use crate::tools::{self, Tool, Tools};
 
 /// Separates the random numbers for events from all others.
 const STAGE_SEED: u64 = 0x7374_6167_6500_0000;
@@ -117,21 +117,21 @@ pub struct Options {
 }
 
 /// Kinds of fault that a run can cause, and those that it can't.
-#[derive(Default)]
-struct Kinds {
+#[derive(Debug, Default)]
+pub struct Kinds {
     scheduled: Vec<Kind>,
     /// API servers are killed and paused all the time, beside the other faults.
-    of_apis: Vec<Kind>,
+    pub of_apis: Vec<Kind>,
     /// Backups and restores run beside them too.
     of_backups: Vec<Kind>,
     /// The programs from which the cluster is upgraded.
-    upgrade: Option<Programs>,
+    pub upgrade: Option<Programs>,
     loses_majority: bool,
-    not_run: BTreeMap<Kind, NotRun>,
+    pub not_run: BTreeMap<Kind, NotRun>,
 }
 
 impl Kinds {
-    fn of(options: &Options) -> Self {
+    pub fn of(options: &Options) -> Self {
         let mut kinds = Self::default();
         for &kind in &options.kinds {
             if let Err(why) = kinds.add(kind, options) {
@@ -307,19 +307,20 @@ async fn drive(
 }
 
 /// A run after the end of its processes.
-struct Ended {
-    history: PathBuf,
+#[derive(Debug)]
+pub struct Ended {
+    pub history: PathBuf,
     /// Faults that could not be caused.
-    missed: Vec<String>,
+    pub missed: Vec<String>,
     /// Last revisions of the shards.
-    ends: BTreeMap<u32, u64>,
-    nodes: Vec<setup::Node>,
-    log: FaultLog,
-    not_run: BTreeMap<Kind, NotRun>,
+    pub ends: BTreeMap<u32, u64>,
+    pub nodes: Vec<setup::Node>,
+    pub log: FaultLog,
+    pub not_run: BTreeMap<Kind, NotRun>,
 }
 
 /// Checks a run, and makes its page.
-fn conclude(options: &Options, ended: Ended, findings: Vec<String>) -> Result<Outcome, Error> {
+pub fn conclude(options: &Options, ended: Ended, findings: Vec<String>) -> Result<Outcome, Error> {
     let Ended { history, missed, ends, nodes, log, not_run } = ended;
     let Analysis { operations, mut violations, mut answered, counts, mut cases, asked } =
         analyze(&history, &ends)?;
@@ -480,72 +481,4 @@ async fn end(
     findings.extend(admin::compare(&direct, cluster.shards(), COMPARE_MAX).await);
     findings.extend(cluster.crashed());
     findings
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn options(seconds: u64) -> Options {
-        Options {
-            binary: PathBuf::new(),
-            dir: PathBuf::new(),
-            seed: 1,
-            length: Duration::from_secs(seconds),
-            nodes: 3,
-            shards: 1,
-            replicas: 3,
-            workers: 1,
-            rate: 1,
-            feed_changes: None,
-            setup: Setup::default(),
-            kinds: vec![Kind::KillApi, Kind::PauseApi],
-            old_programs: None,
-            workloads: vec![Workload::Money],
-            tools: Tools::none(),
-            replay: String::new(),
-        }
-    }
-
-    #[test]
-    fn a_fault_that_can_not_be_caused_says_nothing_of_the_cluster() {
-        let dir = tempfile::tempdir().unwrap();
-        let history = dir.path().join("history.jsonl");
-        std::fs::write(&history, "").unwrap();
-        let ended = Ended {
-            history,
-            missed: vec!["no strace".to_owned()],
-            ends: BTreeMap::new(),
-            nodes: Vec::new(),
-            log: FaultLog::default(),
-            not_run: BTreeMap::new(),
-        };
-        let options = Options { dir: dir.path().to_owned(), ..options(8) };
-        let found = conclude(&options, ended, vec!["a node fell".to_owned()]).unwrap().violations;
-        let check_of = |what: &str| found.iter().find(|it| it.what == what).unwrap().check;
-        assert_eq!((check_of("a node fell"), check_of("no strace")), ("cluster", "coverage"));
-    }
-
-    #[test]
-    fn rolling_upgrade_without_old_programs_or_time_is_listed_as_not_run() {
-        let of = |seconds, old_programs| {
-            Kinds::of(&Options {
-                kinds: vec![Kind::RollingUpgrade],
-                old_programs,
-                ..options(seconds)
-            })
-        };
-        let old = Some(Programs { node: PathBuf::new(), api: PathBuf::new() });
-        assert_eq!(of(60, None).not_run[&Kind::RollingUpgrade].as_str(), NO_OLD_PROGRAMS);
-        assert_eq!(of(59, old.clone()).not_run[&Kind::RollingUpgrade], NotRun::NoTime);
-        assert!(of(60, old).upgrade.is_some());
-    }
-
-    #[test]
-    fn api_servers_are_killed_and_paused_only_where_there_is_time() {
-        let short = Kinds::of(&options(19));
-        assert_eq!(short.of_apis, []);
-        assert_eq!(short.not_run[&Kind::KillApi], NotRun::NoTime);
-        assert_eq!(Kinds::of(&options(20)).of_apis, [Kind::KillApi, Kind::PauseApi]);
-    }
 }

@@ -8,18 +8,18 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rowlock_client::Client;
+use rowlock_jepsen_base::history::faults::Fault;
+use rowlock_jepsen_base::history::workloads::Workload;
+use rowlock_jepsen_workload::driver::{Failed, RunningWorkload, WorkloadEnv};
+use rowlock_jepsen_workload::watch::{BACK_MAX, Followers};
+use rowlock_jepsen_workload::{
+    accounts, conservation, crowd, http, money, office, queue, seat_register, standalone, tickets,
+    user_list, waitlist,
+};
 use tokio::task::{JoinError, JoinSet};
 use tokio::time::Instant;
 
 use super::api_tier::{ApiOptions, ApiTier};
-use crate::history::faults::Fault;
-use crate::history::workloads::Workload;
-use crate::workload::driver::{Failed, RunningWorkload, WorkloadEnv};
-use crate::workload::watch::{BACK_MAX, Followers};
-use crate::workload::{
-    accounts, conservation, crowd, http, money, office, queue, seat_register, standalone, tickets,
-    user_list, waitlist,
-};
 
 /// See the module.
 #[derive(Debug)]

@@ -22,17 +22,17 @@ use std::{fs, io};
 
 use nix::sys::signal::Signal;
 use rowlock_client::{Client, Config};
+use rowlock_jepsen_base::history::setup::Setup;
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::deadline::CALL_TIMEOUT;
+use rowlock_jepsen_checker::setup;
 
-use crate::checker::deadline::CALL_TIMEOUT;
-use crate::checker::setup;
-use crate::history::setup::Setup;
-use crate::real::admin::{self, Address};
-use crate::real::credentials::Credentials;
-use crate::real::disk::{self, Disk};
-use crate::real::process::Process;
-use crate::real::proxy::{End, Network};
-use crate::real::tools::{Tool, Tools};
-use crate::sync::lock;
+use crate::admin::{self, Address};
+use crate::credentials::Credentials;
+use crate::disk::{self, Disk};
+use crate::process::Process;
+use crate::proxy::{End, Network};
+use crate::tools::{Tool, Tools};
 
 /// Below the range of ports that the system gives to outgoing connections: a port in that range could be taken while
 /// its node is down, even by a connection to itself.

@@ -10,10 +10,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use crate::history::faults::Kind;
-use crate::real::disk::Disk;
-use crate::real::overtaking::Overtaking;
-use crate::real::packets::Loss;
+use rowlock_jepsen_base::history::faults::Kind;
+
+use crate::disk::Disk;
+use crate::overtaking::Overtaking;
+use crate::packets::Loss;
 
 /// Paths at which distributions install libfaketime, which shows processes another time.
 const FAKETIME: &[&str] = &[
@@ -213,17 +214,4 @@ fn clocks(library: &Path) -> Result<(), String> {
         return Ok(());
     }
     Err(format!("libfaketime: {}", String::from_utf8_lossy(&reported.stderr).trim()))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn missing_tool_is_reported_with_its_reason() {
-        let tools = Tools::none();
-        assert_eq!(tools.why_not(Kind::PowerCut), Some("not asked for"));
-        assert_eq!(tools.why_not(Kind::KillLeader), None);
-        assert_eq!(tools.faketime(), None);
-    }
 }

@@ -2,13 +2,12 @@
 
 use std::path::Path;
 
+use rowlock_jepsen_base::history::workloads::{WEB_CROWD, Workload};
+use rowlock_jepsen_base::history::{self, Asked, Operation, Outcome};
+use rowlock_jepsen_checker::record::{Line, path_of};
+use rowlock_jepsen_checker::{Violation, crowd};
 use serde::{Deserialize as _, Serialize};
 use serde_json::Value;
-
-use crate::checker::record::{Line, path_of};
-use crate::checker::{Violation, crowd};
-use crate::history::workloads::{WEB_CROWD, Workload};
-use crate::history::{self, Asked, Operation, Outcome};
 
 /// Most calls that are listed for one finding.
 const LISTED_MAX: usize = 400;

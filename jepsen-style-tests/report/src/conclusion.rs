@@ -1,8 +1,7 @@
 //! Tells a broken promise from a run that proved too little.
 
+use rowlock_jepsen_checker::{Violation, coverage, setup};
 use serde::Serialize;
-
-use crate::checker::{Violation, coverage, setup};
 
 /// Classifies a finding or a verdict. A verdict takes the most severe conclusion of its findings.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug, Serialize)]

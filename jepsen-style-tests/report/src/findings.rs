@@ -4,15 +4,16 @@ use std::path::Path;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
+use rowlock_jepsen_base::history::recorder::Clock;
+use rowlock_jepsen_base::history::{Asked, Outcome};
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::Violation;
+
 use super::{folder, page};
-use crate::checker::Violation;
-use crate::history::recorder::Clock;
-use crate::history::{Asked, Outcome};
-use crate::sync::lock;
 
 /// The operations and faults of a command, kept in memory for its report. Clones share them.
 #[derive(Clone, Debug)]
-pub(crate) struct Timeline {
+pub struct Timeline {
     clock: Clock,
     asked: Arc<Mutex<Vec<Asked>>>,
     faults: Arc<Mutex<Vec<page::Period>>>,
@@ -25,30 +26,30 @@ impl Default for Timeline {
 }
 
 impl Timeline {
-    pub(crate) fn now_ns(&self) -> u64 {
+    pub fn now_ns(&self) -> u64 {
         self.clock.now_ns()
     }
 
     /// Adds an operation that ends now.
-    pub(crate) fn operation(&self, start_ns: u64, outcome: Outcome) {
+    pub fn operation(&self, start_ns: u64, outcome: Outcome) {
         let asked = Asked { start_ns, end_ns: self.now_ns(), outcome };
         lock(&self.asked).push(asked);
     }
 
     /// Adds a fault that ends now.
-    pub(crate) fn fault(&self, kind: &'static str, target: String, start_ns: u64) {
+    pub fn fault(&self, kind: &'static str, target: String, start_ns: u64) {
         let (start, end) = (Duration::from_nanos(start_ns), self.clock.elapsed());
         lock(&self.faults).push(page::Period::new(kind, target, start, end));
     }
 
     /// Returns the finding for an error that ends the command now.
-    pub(crate) fn aborted(&self, error: &anyhow::Error) -> Violation {
+    pub fn aborted(&self, error: &anyhow::Error) -> Violation {
         Violation::aborted(error).at(self.now_ns())
     }
 }
 
 /// Writes `report.html` into the command's folder if there are findings, and logs its path.
-pub(crate) fn write(
+pub fn write(
     command: &str,
     data: Option<&Path>,
     options: &str,

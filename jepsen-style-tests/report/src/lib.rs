@@ -4,34 +4,33 @@
 
 pub mod calls;
 mod conclusion;
-pub(crate) mod findings;
+pub mod findings;
 pub mod page;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rowlock_jepsen_base::history;
+use rowlock_jepsen_base::history::faults::{FaultLog, Kind};
+use rowlock_jepsen_base::history::setup::Setup;
+use rowlock_jepsen_base::history::workloads::Workload;
+use rowlock_jepsen_checker::cases::{Cases, Count};
+use rowlock_jepsen_checker::setup::Evidence;
+use rowlock_jepsen_checker::{Violation, coverage, user_cache};
 use serde::Serialize;
-
-use crate::checker::cases::{Cases, Count};
-use crate::checker::setup::Evidence;
-use crate::checker::{Violation, coverage, user_cache};
-use crate::history;
-use crate::history::faults::{FaultLog, Kind};
-use crate::history::setup::Setup;
-use crate::history::workloads::Workload;
 
 pub use conclusion::Conclusion;
 
 /// Format of a verdict.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, clap::ValueEnum)]
-pub(crate) enum Output {
+pub enum Output {
     Json,
     Table,
 }
 
 /// Returns the folder for a command's files: the given one, or one below the system's temporary folder.
-pub(crate) fn folder(given: Option<&Path>, command: &str) -> PathBuf {
+pub fn folder(given: Option<&Path>, command: &str) -> PathBuf {
     let name = format!("rowlock-{command}-{}", std::process::id());
     given.map_or_else(|| std::env::temp_dir().join(name), Path::to_owned)
 }

@@ -8,15 +8,15 @@ use std::collections::BTreeMap;
 use std::path::Path;
 use std::time::Duration;
 
+use rowlock_jepsen_base::history::faults::{Fault, FaultLog, Kind};
+use rowlock_jepsen_base::history::workloads::Workload;
+use rowlock_jepsen_base::history::{Asked, Function, Operation, Outcome, Value};
+use rowlock_jepsen_checker::cases::{Cases, Count};
+use rowlock_jepsen_checker::{CHECKS, Violation};
 use serde::Serialize;
 
 use super::calls::{self, Call};
 use super::{Conclusion, NotRun};
-use crate::checker::cases::{Cases, Count};
-use crate::checker::{CHECKS, Violation};
-use crate::history::faults::{Fault, FaultLog, Kind};
-use crate::history::workloads::Workload;
-use crate::history::{Asked, Function, Operation, Outcome, Value};
 
 const TEMPLATE: &str = include_str!("page.html");
 const DATA: &str = "/*DATA*/";

@@ -6,10 +6,11 @@ use std::collections::BTreeSet;
 use std::str::FromStr;
 use std::time::Duration;
 
+use rowlock_jepsen_workload::standalone;
+
 use super::parts::Part;
 use super::plan::{Clocks, Kind, Plan, SHOPPERS};
 use super::variant::{HOUR, Variant};
-use crate::workload::standalone;
 
 /// A workload of a simulation.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
@@ -133,49 +134,5 @@ impl Choice {
         .filter(|(_, value)| !value.is_empty())
         .map(|(flag, value)| flag.to_owned() + &value)
         .collect()
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn empty_choice_keeps_every_plan_without_a_variant() {
-        for seed in 0..200 {
-            let is_kept = Choice::default().plan(seed, false) == Plan::of(seed);
-            assert_eq!(is_kept, Variant::of(seed).is_empty());
-            assert_eq!(
-                Choice::default().plan(seed, true),
-                Plan::of(seed).with_tiny_user_cache(seed)
-            );
-        }
-    }
-
-    #[test]
-    fn choice_holds_for_every_seed_and_fault() {
-        let kinds = Kind::ALL.iter().filter(|kind| Variant::needed_by(**kind).is_none());
-        for (seed, &kind) in (0..200).zip(kinds.cycle()) {
-            let length = Duration::from_secs(5 + seed);
-            let workloads = [Load::Part(Part::Accounts)].into();
-            let choice = Choice {
-                workloads,
-                only: [kind].into(),
-                length: Some(length),
-                ..Choice::default()
-            };
-            let plan = choice.plan(seed, seed % 3 == 1);
-            assert_eq!((plan.length, plan.parts), (length, vec![Part::Accounts]));
-            assert_eq!(plan.shoppers > 0, kind.breaks_payments());
-            assert!(plan.steps.iter().all(|step| step.kind == kind && step.at < length));
-            assert!(plan.steps.last().unwrap().at + Duration::from_secs(10) >= length / 2);
-        }
-    }
-
-    #[test]
-    fn every_workload_has_a_name_of_its_own() {
-        for load in Load::all() {
-            assert_eq!(load.as_str().parse(), Ok(load));
-        }
     }
 }

@@ -10,6 +10,8 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
 use rowlock_core::codec::decode_batch;
+use rowlock_jepsen_base::named::named_enum;
+use rowlock_jepsen_checker::Violation;
 use rowlock_node::simulated::{Reply, Request};
 use rowlock_proto::v1::answer::Body;
 use rowlock_proto::{ErrorCode, NodeId, RequestKey, ShardId, v1};
@@ -18,8 +20,6 @@ use rowlock_raft_store::{checksum, raft_bytes};
 use rowlock_types::{CommandCode, CommandKind, field};
 
 use super::quorum::VERSION;
-use crate::checker::Violation;
-use crate::named::named_enum;
 
 /// A sweep of this many whole plans must reach everything that is not excused.
 pub const FULL_SWEEP_SEEDS: u64 = 1_000;
@@ -27,9 +27,9 @@ pub const FULL_SWEEP_SEEDS: u64 = 1_000;
 pub const NOT_COVERED: &str = include_str!("not_covered.txt");
 
 pub const DONE: &str = "done";
-pub(super) const REFUSED: &str = "refused";
+pub const REFUSED: &str = "refused";
 /// A command was applied again under its key, whatever the answer.
-pub(super) const REPEATED: &str = "repeated";
+pub const REPEATED: &str = "repeated";
 const REACHED: &str = "reached";
 
 named_enum! {
@@ -117,11 +117,11 @@ pub fn listed(list: &str) -> impl Iterator<Item = (&str, &str)> {
 
 /// Identifies a client's command. Its copies and retries are equal.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord, Debug)]
-pub(super) struct CommandId {
-    code: CommandCode,
-    slot: u32,
-    principal: Bytes,
-    key: Bytes,
+pub struct CommandId {
+    pub code: CommandCode,
+    pub slot: u32,
+    pub principal: Bytes,
+    pub key: Bytes,
 }
 
 impl CommandId {
@@ -136,7 +136,7 @@ impl CommandId {
 
 /// Collects the coverage of one run.
 #[derive(Debug, Default)]
-pub(super) struct Meter {
+pub struct Meter {
     pub is_fault_active: bool,
     pub coverage: Coverage,
     /// Includes the commands between faults, whose repeats may meet one.
@@ -157,7 +157,7 @@ impl Meter {
     }
 
     /// Counts a node's reply to any request.
-    pub(super) fn reply(&mut self, command: Option<CommandId>, reply: &Reply) {
+    pub fn reply(&mut self, command: Option<CommandId>, reply: &Reply) {
         if let Reply::Installed(_) = reply {
             self.reach(Probe::SnapshotInstalled, 1);
         }
@@ -214,41 +214,6 @@ impl Meter {
         ] {
             let before = self.counters.insert((id, start, shard, probe), now).unwrap_or(0);
             self.reach(probe, now.saturating_sub(before));
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn answers_count_only_from_the_log_and_during_a_fault() {
-        let (done, refused) =
-            (Body::Reply(v1::Reply::default()), Body::Refusal(v1::Refusal::default()));
-        let mut meter = Meter::default();
-        for (is_fault_active, key, index, body, expected) in [
-            (false, "a", 1, &done, [0, 0, 0]),
-            (true, "a", 2, &done, [0, 0, 1]),
-            (true, "b", 0, &refused, [0, 0, 1]),
-            (true, "b", 3, &refused, [0, 1, 1]),
-            (true, "b", 4, &refused, [0, 1, 2]),
-            (true, "c", 5, &done, [1, 1, 2]),
-        ] {
-            let id = CommandId {
-                code: CommandCode(1),
-                slot: 0,
-                principal: Bytes::new(),
-                key: key.into(),
-            };
-            let at = Some(v1::Position { index, ..v1::Position::default() });
-            let answer = v1::Answer { id: 0, at, body: Some(body.clone()) };
-            meter.is_fault_active = is_fault_active;
-            meter.reply(Some(id), &Reply::Answer(Box::new(answer)));
-            assert_eq!(
-                [DONE, REFUSED, REPEATED].map(|it| meter.coverage.0["hold-seats"][it]),
-                expected
-            );
         }
     }
 }

@@ -13,15 +13,15 @@ use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::{CLUSTER, Client, Error, key};
+use rowlock_jepsen_base::history::recorder::Clock;
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_checker::analysis::Analysis;
+use rowlock_jepsen_workload::stage::{self, PRICE};
 use rowlock_proto::{EventId, NodeId, ShardId, UserId};
 
 use super::parts::script::{ask, cash};
 use super::plan::Kind;
 use super::world::{Shape, World};
-use crate::checker::Violation;
-use crate::checker::analysis::Analysis;
-use crate::history::recorder::Clock;
-use crate::workload::stage::{self, PRICE};
 
 const CHECK: &str = "majority";
 /// Seats that each shard must sell. Every client gets a turn.

@@ -14,12 +14,12 @@ use futures_util::future::{join, join_all};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::{Client, Error};
+use rowlock_jepsen_workload::retry::insist;
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::{EventId, RequestKey, ShardId, UserId};
 use tokio::time::Instant;
 
 use super::world::World;
-use crate::workload::retry::insist;
-use crate::workload::stage;
 
 /// Longest time from the end of all faults until each shard has one leader and serves.
 pub const SETTLE_MAX: Duration = Duration::from_secs(10);
@@ -27,11 +27,11 @@ const PAUSE: Duration = Duration::from_millis(50);
 
 /// An event in each shard, each with one seat.
 #[derive(Debug)]
-pub(super) struct Probe(pub(super) Vec<(ShardId, EventId)>);
+pub struct Probe(pub(super) Vec<(ShardId, EventId)>);
 
 impl Probe {
     /// Opens the events, before anything is broken.
-    pub(super) async fn open(client: &Client, seed: u64) -> Result<Self, Error> {
+    pub async fn open(client: &Client, seed: u64) -> Result<Self, Error> {
         let mut random = StdRng::seed_from_u64(seed ^ 0x6c69_7665_0000);
         let mut events = Vec::new();
         for shard in (0..client.shard_count()).map(ShardId) {
@@ -43,7 +43,7 @@ impl Probe {
 
     /// Waits until the cluster has recovered, and reports what did not recover in time. Faults ended at `calm`;
     /// `replacing` ends once no machine has to be replaced any more, and returns true if any had to be.
-    pub(super) async fn settle(
+    pub async fn settle(
         &self,
         world: &World,
         client: &Client,
@@ -135,31 +135,4 @@ fn one_leader_each(world: &World) -> Option<String> {
         }
     }
     None
-}
-
-#[cfg(test)]
-mod tests {
-    use std::future::ready;
-
-    use rowlock_proto::NodeId;
-
-    use super::*;
-    use crate::sim::{calm, in_virtual_time};
-
-    #[test]
-    fn a_shard_that_takes_no_hold_is_found() {
-        let (found, panics) = in_virtual_time(1, async {
-            let (world, client) = calm(1).await.unwrap();
-            let probe = Probe::open(&client, 1).await.unwrap();
-            probe.settle(&world, &client, Instant::now(), ready(false)).await;
-            assert_eq!(world.findings(), Vec::<String>::new());
-            // One replica of three is left.
-            world.cut_power(NodeId(2));
-            world.cut_power(NodeId(3));
-            probe.settle(&world, &client, Instant::now(), ready(false)).await;
-            world.findings()
-        });
-        assert_eq!(panics, Vec::<String>::new());
-        assert!(found.iter().any(|what| what.contains("does not serve")), "{found:?}");
-    }
 }

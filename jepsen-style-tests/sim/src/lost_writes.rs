@@ -17,6 +17,7 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rowlock_client::Client;
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::{EventId, NodeId, ShardId};
 use rowlock_raft_store::engine::Engine as _;
 use rowlock_raft_store::engine::memory::Surviving;
@@ -24,7 +25,6 @@ use tokio::time::{sleep, timeout};
 
 use super::lasting::sell;
 use super::world::World;
-use crate::workload::stage;
 
 /// Longest time for each sale, an election included.
 pub(super) const SALE_MAX: Duration = Duration::from_secs(5);

@@ -13,6 +13,12 @@ use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::types::Booking;
 use rowlock_client::{Client, key};
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::money::{self, Ask, Response};
+use rowlock_jepsen_checker::record::{Call, End, Line};
+use rowlock_jepsen_workload::money::bookings;
+use rowlock_jepsen_workload::record::end_of;
+use rowlock_jepsen_workload::stage::SEATS;
 use rowlock_proto::{ErrorCode, EventId, RequestKey, UserId};
 use rowlock_raft_store::runtime::Machine;
 use tokio::sync::oneshot;
@@ -20,12 +26,6 @@ use tokio::time::Instant;
 
 use super::provider::{DECLINED, FlakyProvider};
 use super::world::World;
-use crate::checker::money::{self, Ask, Response};
-use crate::checker::record::{Call, End, Line};
-use crate::sync::lock;
-use crate::workload::money::bookings;
-use crate::workload::record::end_of;
-use crate::workload::stage::SEATS;
 
 /// Timeout for an answer to a payment.
 const PATIENCE: Duration = Duration::from_secs(12);

@@ -236,7 +236,10 @@ impl Nemesis<'_> {
             }
             Kind::PartitionRing => {
                 let nodes = self.voters().filter(|voters| voters.len() > 2)?;
-                world.network_faults().cut.extend(crate::history::faults::ring_cuts(&nodes));
+                world
+                    .network_faults()
+                    .cut
+                    .extend(rowlock_jepsen_base::history::faults::ring_cuts(&nodes));
                 Undo::NetworkFaults
             }
             Kind::PacketLoss => {

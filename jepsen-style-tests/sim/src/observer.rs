@@ -17,6 +17,9 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use rowlock_core::State;
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::analysis::Analysis;
+use rowlock_jepsen_checker::feed::Line;
 use rowlock_node::simulated::{Node, ReplicaStatus};
 use rowlock_proto::{EventId, NodeId, ShardId};
 use rowlock_raft_store::engine::Engine as _;
@@ -31,9 +34,6 @@ use sha2::{Digest as _, Sha256};
 use super::ledger::{self, ReplicaFeeds, Rules};
 use super::quorum::{Quorums, VERSION};
 use super::world::World;
-use crate::checker::analysis::Analysis;
-use crate::checker::feed::Line;
-use crate::sync::lock;
 
 const INTERVAL: Duration = Duration::from_millis(250);
 /// Intervals from one check to the next, while little happens.
@@ -134,7 +134,7 @@ impl Observer {
         }
         replica.start = start;
         replica.status = Some(now.clone());
-        self.quorums.standing(world, id, start, now);
+        self.quorums.check_election(world, id, start, now);
     }
 
     /// Checks that each applied entry is the same on every replica, and is on the disks of a majority.
@@ -159,7 +159,7 @@ impl Observer {
             let first_seen = self.committed.get(&(now.shard, index)).copied();
             if first_seen.is_none() {
                 self.committed.insert((now.shard, index), sum);
-                self.quorums.applied(world, id, now, (index, &row));
+                self.quorums.check_commit(world, id, now, (index, &row));
                 world.meter().applied(&row);
             }
             if first_seen.is_some_and(|first_seen| first_seen != sum) {

@@ -11,9 +11,8 @@ use std::time::Duration;
 use api_payments::provider::{Answer, Error, Intent, IntentState, NewIntent, NewRefund, Provider};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
-
-use crate::checker::money::Account;
-use crate::sync::lock;
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::money::Account;
 
 /// Name of the payment method whose charges are refused.
 pub const DECLINED: &str = "declined";

@@ -32,8 +32,14 @@ pub(super) struct Quorums {
 }
 
 impl Quorums {
-    /// Takes in the standing of a replica, on a node that was started `start` times.
-    pub(super) fn standing(&mut self, world: &World, id: NodeId, start: u64, now: &ReplicaStatus) {
+    /// Checks that a leader was elected by a majority since its node started. The node was started `start` times.
+    pub(super) fn check_election(
+        &mut self,
+        world: &World,
+        id: NodeId,
+        start: u64,
+        now: &ReplicaStatus,
+    ) {
         self.homes.insert(now.replica, id);
         if !now.leads {
             return;
@@ -52,7 +58,7 @@ impl Quorums {
     }
 
     /// Checks an entry, `row` on disk, that was just seen applied for the first time.
-    pub(super) fn applied(
+    pub(super) fn check_commit(
         &self,
         world: &World,
         id: NodeId,
@@ -88,7 +94,7 @@ impl Quorums {
 }
 
 /// Returns true if the replicas that count are a majority of the committed voters, or of the newest ones in the log.
-fn is_majority(now: &ReplicaStatus, counts: impl Fn(ReplicaId) -> bool) -> bool {
+pub fn is_majority(now: &ReplicaStatus, counts: impl Fn(ReplicaId) -> bool) -> bool {
     let decides = |voters: &Vec<ReplicaId>| {
         voters.iter().filter(|&&voter| counts(voter)).count() * 2 > voters.len()
     };
@@ -113,37 +119,5 @@ fn has_entry(disk: &MemEngine, shard: ShardId, index: u64, row: &[u8]) -> bool {
         let upto = purged.as_deref().and_then(|sealed| checksum::verify(VERSION, sealed).ok());
         let upto = upto.and_then(|upto| raft_bytes::decode_log_id(upto).ok());
         upto.is_some_and(|upto| upto.index >= index)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// Replicas 1 to 4 are the committed voters, and `voters` the newest in the log.
-    fn decide(holders: &[u64], voters: &[u64]) -> bool {
-        let leader = ReplicaStatus {
-            shard: ShardId(0),
-            replica: ReplicaId(1),
-            term: 2,
-            leads: true,
-            voters: voters.iter().copied().map(ReplicaId).collect(),
-            quorums: vec![(1..=4).map(ReplicaId).collect()],
-            last: None,
-            committed: None,
-            applied: None,
-            snapshot: None,
-            purged: None,
-        };
-        is_majority(&leader, |replica| holders.contains(&replica.0))
-    }
-
-    #[test]
-    fn two_of_four_voters_decide_only_while_another_one_is_removed() {
-        assert!(decide(&[1, 2], &[1, 2, 3]));
-
-        assert!(!decide(&[1, 2], &[1, 2, 3, 4]));
-        assert!(!decide(&[1, 4], &[1, 2, 3]));
-        assert!(!decide(&[1], &[1, 2, 3]));
     }
 }

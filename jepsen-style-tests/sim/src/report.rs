@@ -2,10 +2,11 @@
 
 use std::path::Path;
 
+use rowlock_jepsen_base::history;
+use rowlock_jepsen_report::calls::Call;
+use rowlock_jepsen_report::page::{self, About, Period};
+
 use super::{Outcome, Plan};
-use crate::history;
-use crate::report::calls::Call;
-use crate::report::page::{self, About, Period};
 
 pub(super) fn write(
     path: &Path,

@@ -10,6 +10,8 @@ use std::time::Duration;
 
 use rand::RngExt as _;
 use rowlock_client::transport::Transport as _;
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_checker::analysis::Analysis;
 use rowlock_proto::{EventId, NodeId, ShardId, v1};
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -17,8 +19,6 @@ use tokio::time::Instant;
 use super::nanos;
 use super::network::ClientNet;
 use super::world::World;
-use crate::checker::Violation;
-use crate::checker::analysis::Analysis;
 
 const CHECK: &str = "staleness";
 const INTERVAL: Duration = Duration::from_millis(150);
@@ -28,26 +28,26 @@ const BOUNDS_MS: [Option<u32>; 5] = [Some(0), Some(100), Some(400), Some(1_500),
 
 /// A revision that was committed at or before `at`.
 #[derive(Clone, Copy, Debug)]
-struct Commit {
-    shard: u32,
-    revision: u64,
-    at: Instant,
+pub struct Commit {
+    pub shard: u32,
+    pub revision: u64,
+    pub at: Instant,
 }
 
 /// An answered read.
 #[derive(Clone, Copy, Debug)]
-struct Read {
-    node: NodeId,
-    shard: u32,
-    revision: u64,
-    sent: Instant,
-    bound_ms: Option<u32>,
-    age_ms: Option<u32>,
+pub struct Read {
+    pub node: NodeId,
+    pub shard: u32,
+    pub revision: u64,
+    pub sent: Instant,
+    pub bound_ms: Option<u32>,
+    pub age_ms: Option<u32>,
 }
 
 impl Read {
     /// Returns a violation if the answer is older than its bound or its age. `commits` are in order of time.
-    fn check(&self, commits: &[Commit], start: Instant) -> Option<Violation> {
+    pub fn check(&self, commits: &[Commit], start: Instant) -> Option<Violation> {
         let Self { node, shard, revision, sent, bound_ms, age_ms } = *self;
         let claimed_ms = bound_ms.into_iter().chain(age_ms).min()?;
         let missed = commits.iter().find(|it| it.shard == shard && it.revision > revision)?;
@@ -107,24 +107,4 @@ async fn read(net: ClientNet, event: EventId, bound_ms: Option<u32>) -> Option<R
     // An answer that asks for a retry has no position.
     let at = net.call(&addr, call, deadline).await.ok()?.at?;
     Some(Read { node, shard: at.shard, revision: at.revision, sent, bound_ms, age_ms: at.age_ms })
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn p9_read_older_than_its_bound_or_its_reported_age_is_found() {
-        let at = Instant::now();
-        let commits = [Commit { shard: 1, revision: 9, at }, Commit { shard: 0, revision: 5, at }];
-        let sent = at + Duration::from_millis(500);
-        let fails = |revision, bound_ms, age_ms| {
-            let read = Read { node: NodeId(1), shard: 0, revision, sent, bound_ms, age_ms };
-            read.check(&commits, at).inspect(|it| assert_eq!(it.at_ns, Some(500_000_000))).is_some()
-        };
-        assert!(!fails(5, Some(0), Some(0)));
-        assert!(!fails(4, Some(900), Some(500)) && !fails(4, None, None));
-        assert!(fails(4, Some(900), Some(499)) && fails(4, None, Some(499)));
-        assert!(fails(4, Some(499), Some(600)) && fails(4, Some(499), None));
-    }
 }

@@ -8,18 +8,18 @@ use std::sync::{Mutex, PoisonError};
 
 use anyhow::Context as _;
 use indicatif::{ProgressBar, ProgressStyle};
+use rowlock_jepsen_base::history;
+use rowlock_jepsen_base::history::faults::FaultLog;
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::cases::Cases;
+use rowlock_jepsen_checker::{Violation, coverage, feed, record, user_cache};
+use rowlock_jepsen_report::{Conclusion, Length, Seeds, Source, Verdict};
 
 use super::choice::Choice;
 use super::coverage::{Coverage, FULL_SWEEP_SEEDS};
 use super::parts::Part;
 use super::variant::Variant;
 use super::{Outcome, Plan, report, simulate};
-use crate::checker::cases::Cases;
-use crate::checker::{Violation, coverage, feed, record, user_cache};
-use crate::history;
-use crate::history::faults::FaultLog;
-use crate::report::{Conclusion, Length, Seeds, Source, Verdict};
-use crate::sync::lock;
 
 /// Most runs for shrinking a failure.
 const SHRINK_RUNS_MAX: u32 = 60;
@@ -92,7 +92,7 @@ impl Sweep {
         Ok(())
     }
 
-    fn keeps(&self, found: &[Violation]) -> bool {
+    pub fn keeps(&self, found: &[Violation]) -> bool {
         self.keeps_all || self.seeds == 1 || !found.is_empty()
     }
 
@@ -130,21 +130,21 @@ pub struct Swept {
     pub charges: u64,
 }
 
-#[derive(Default)]
-struct Sum {
-    operations: usize,
-    done: usize,
-    unknown: usize,
-    cases: Cases,
-    coverage: Coverage,
-    reports: BTreeMap<u64, PathBuf>,
-    charges: u64,
-    user_cache: user_cache::Counts,
-    seconds: f64,
-    faults: BTreeMap<&'static str, u64>,
-    variants: BTreeMap<&'static str, u64>,
-    failed: Vec<(u64, Vec<Violation>, Option<Vec<usize>>)>,
-    traces: BTreeMap<u64, String>,
+#[derive(Debug, Default)]
+pub struct Sum {
+    pub operations: usize,
+    pub done: usize,
+    pub unknown: usize,
+    pub cases: Cases,
+    pub coverage: Coverage,
+    pub reports: BTreeMap<u64, PathBuf>,
+    pub charges: u64,
+    pub user_cache: user_cache::Counts,
+    pub seconds: f64,
+    pub faults: BTreeMap<&'static str, u64>,
+    pub variants: BTreeMap<&'static str, u64>,
+    pub failed: Vec<(u64, Vec<Violation>, Option<Vec<usize>>)>,
+    pub traces: BTreeMap<u64, String>,
 }
 
 /// Runs all seeds and checks them together.
@@ -261,7 +261,7 @@ fn one(
 }
 
 /// Writes all that it takes to check a seed again: its history, the times of its faults, and the change feeds.
-fn keep(dir: &Path, seed: u64, outcome: &Outcome) {
+pub fn keep(dir: &Path, seed: u64, outcome: &Outcome) {
     let path = dir.join(format!("seed-{seed}.jsonl"));
     let write = || -> anyhow::Result<()> {
         history::write(&path, &outcome.entries)?;
@@ -306,7 +306,7 @@ fn shrink(seed: u64, plan: &Plan) -> Vec<usize> {
     kept
 }
 
-fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
+pub fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
     let mut verdict = Verdict::new(sweep.dir.clone());
     verdict.length = Length::Virtual { virtual_hours: sum.seconds / 3_600.0 };
     verdict.operations = sum.operations;
@@ -355,127 +355,4 @@ fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
         verdict.fail(&sweep.source(), &sweep.replay(), &what);
     }
     verdict
-}
-
-#[cfg(test)]
-mod tests {
-
-    use super::*;
-    use crate::checker::analysis::analyze;
-    use crate::history::{Entry, Function, Kind, Value};
-
-    fn sweep_of(seeds: u64) -> Sweep {
-        Sweep::new(7, seeds, PathBuf::new())
-    }
-
-    #[test]
-    fn checker_that_gives_up_fails_the_sweep_with_a_report() {
-        let mut sum = Sum::default();
-        sum.cases.count("office", "records", 20);
-        sum.cases.tolerate("office", 4);
-        let (mut verdict, dir) = (verdict(&sweep_of(20), &sum), tempfile::tempdir().unwrap());
-        verdict.report_rest(dir.path());
-        assert!(!verdict.ok);
-        let page = std::fs::read_to_string(verdict.failures[0].report.as_ref().unwrap()).unwrap();
-        assert!(page.contains("office left 4 of 20 records undecided"));
-    }
-
-    #[test]
-    fn a_seed_that_is_alone_leaves_its_history() {
-        let found = [Violation::new("blind", "no order".to_owned())];
-        assert!(sweep_of(1).keeps(&[]));
-        assert!(!sweep_of(2).keeps(&[]) && sweep_of(2).keeps(&found));
-        assert!(Sweep { keeps_all: true, ..sweep_of(2) }.keeps(&[]));
-    }
-
-    #[test]
-    fn saved_history_can_be_checked_again() {
-        let dir = tempfile::tempdir().unwrap();
-        let line = |kind, time_ns| Entry {
-            process: 1,
-            kind,
-            f: Function::Read,
-            key: "evt".to_owned(),
-            value: Value::default(),
-            time_ns,
-            at: None,
-        };
-        let log = FaultLog { recorded: true, unrest: vec![(1, 2)], ..FaultLog::default() };
-        let entries = vec![line(Kind::Invoke, 1), line(Kind::Info, 2)];
-        let outcome = Outcome { entries, log: log.clone(), ..Outcome::default() };
-        keep(dir.path(), 7, &outcome);
-        let path = dir.path().join("seed-7.jsonl");
-        assert_eq!(FaultLog::read(&FaultLog::path_of(&path)).unwrap(), log);
-        let checked = analyze(&path, &BTreeMap::new()).unwrap();
-        assert_eq!((checked.operations.len(), checked.violations), (1, Vec::new()));
-    }
-
-    #[test]
-    fn zero_without_a_reason_fails_only_a_full_sweep() {
-        let fails = |sweep: &Sweep, zero: &str| {
-            verdict(sweep, &Sum::default()).failures.iter().any(|it| it.what.contains(zero))
-        };
-        let (full, zero) = (sweep_of(FULL_SWEEP_SEEDS), "hold-seats was never refused");
-        assert!(fails(&full, zero) && fails(&full, "cold-event-loaded was never reached"));
-        assert!(
-            !fails(&full, "checksum was never refused")
-                && !fails(&full, "expire-due was never refused")
-        );
-        assert!(!fails(&sweep_of(FULL_SWEEP_SEEDS - 1), zero));
-        assert!(!fails(&Sweep { steps: Some(Vec::new()), ..full }, zero));
-    }
-
-    #[test]
-    fn checker_without_a_case_fails_only_a_full_sweep() {
-        let mut sum = Sum::default();
-        sum.cases.count("age", "items", 1);
-        sum.cases.count("desk", "scripts", 0);
-        let idle = |seeds| {
-            let failures = verdict(&sweep_of(seeds), &sum).failures.into_iter();
-            failures
-                .map(|it| it.what)
-                .filter(|it| it.ends_with("decided no case"))
-                .collect::<Vec<_>>()
-        };
-        let expected =
-            ["desk", "majority", "staleness"].map(|it| format!("coverage: {it} decided no case"));
-        assert_eq!(idle(FULL_SWEEP_SEEDS), expected);
-        assert_eq!(idle(FULL_SWEEP_SEEDS - 1), Vec::<String>::new());
-    }
-
-    #[test]
-    fn step_that_the_plan_lacks_is_refused() {
-        let dir = tempfile::tempdir().unwrap();
-        let replay = Sweep { steps: Some(vec![0, 999]), ..Sweep::new(7, 1, dir.path().to_owned()) };
-        let error = sweep(&replay).unwrap_err().to_string();
-        assert_eq!(error, "seed 7 has no fault 999: --plan lists its faults");
-    }
-
-    #[test]
-    fn chosen_fault_that_never_happened_fails_the_sweep() {
-        let choice = Choice { only: [crate::sim::Kind::Kill].into(), ..Choice::default() };
-        let sweep = Sweep { choice, ..sweep_of(2) };
-        let mut sum = Sum { operations: 100, done: 100, ..Sum::default() };
-        assert!(verdict(&sweep, &sum).failures[0].what.contains("kill never happened"));
-        sum.faults.insert("kill", 1);
-        assert!(verdict(&sweep, &sum).ok);
-    }
-
-    #[test]
-    fn one_seed_need_not_decide_much() {
-        let sum = Sum { operations: 100, done: 1, ..Sum::default() };
-        assert_eq!(verdict(&sweep_of(1), &sum).failures, []);
-        let failures = verdict(&sweep_of(2), &sum).failures;
-        assert_eq!(failures[0].of, Source::Run("seeds 7 to 8".to_owned()));
-        assert_eq!(failures[0].replay, "rowlock-jepsen sim --seed 7 --seeds 2");
-    }
-
-    #[test]
-    fn a_bug_that_needs_no_fault_is_shown_without_one() {
-        let found = vec![Violation::new("blind", "no order".to_owned())];
-        let failed = vec![(9, found, Some(Vec::new()))];
-        let failures = verdict(&sweep_of(20), &Sum { failed, ..Sum::default() }).failures;
-        assert_eq!(failures[0].of, Source::Seed(9));
-        assert_eq!(failures[0].replay, "rowlock-jepsen sim --seed 9 --seeds 1 --steps");
-    }
 }

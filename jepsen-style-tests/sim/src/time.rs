@@ -3,9 +3,8 @@
 use std::sync::{Mutex, MutexGuard};
 use std::time::{Duration, Instant};
 
+use rowlock_jepsen_base::sync::lock;
 use rowlock_node::clock::Time;
-
-use crate::sync::lock;
 
 /// True time at the beginning of every simulation: the first second of 2030.
 pub const EPOCH_US: u64 = 1_893_456_000_000_000;

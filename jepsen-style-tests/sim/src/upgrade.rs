@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use rowlock_client::{CLUSTER, Client, Error};
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, EventId, RequestKey, ShardId};
 use tokio::task::JoinSet;
@@ -19,7 +20,6 @@ use tokio::time::Instant;
 
 use super::liveness::SETTLE_MAX;
 use super::world::World;
-use crate::workload::stage;
 
 const COMMAND_PAUSE: Duration = Duration::from_millis(150);
 const FINALIZE_PAUSE: Duration = Duration::from_millis(100);

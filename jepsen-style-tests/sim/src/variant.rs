@@ -8,13 +8,13 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::seq::{IndexedRandom as _, SliceRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
+use rowlock_jepsen_base::named::named_enum;
+use rowlock_jepsen_workload::standalone;
 use rowlock_node::host::Limits;
 
 use super::lost_writes;
 use super::parts::Part;
 use super::plan::{Clocks, GAP_MS, Kind, LASTS_MS, LEAD, Plan, Step, TINY_CACHE_BYTES};
-use crate::named::named_enum;
-use crate::workload::standalone;
 
 named_enum! {
     /// A change to a seed's plan. Several are applied in this order.
@@ -65,7 +65,7 @@ impl Variant {
     }
 
     /// Returns the variant without which a fault can't happen.
-    pub(super) fn needed_by(kind: Kind) -> Option<Self> {
+    pub fn needed_by(kind: Kind) -> Option<Self> {
         match kind {
             Kind::ZoneOutage => Some(Self::Zones),
             Kind::SkipDays => Some(Self::SkipDays),

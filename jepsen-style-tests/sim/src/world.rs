@@ -11,6 +11,8 @@ use std::time::Duration;
 
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::{Violation, user_cache};
 use rowlock_node::config::{ClusterId, Config, Peers};
 use rowlock_node::host::{Limits, LogLength};
 use rowlock_node::simulated::{Node, ReplicaStatus, RequiredVersion, World as Given};
@@ -28,9 +30,6 @@ use super::lasting::Lasting;
 use super::network::{NetworkFaults, NodeNet};
 use super::plan::{Plan, Sabotage, Versions};
 use super::time::SkewedTime;
-use crate::checker::Violation;
-use crate::checker::user_cache;
-use crate::sync::lock;
 
 /// Longest time for a node to open.
 const OPEN_MAX: Duration = Duration::from_secs(20);

@@ -4,14 +4,14 @@ use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
-use crate::checker::analysis::Analysis;
-use crate::checker::{Violation, feed, final_state, record, recovery, restore};
-use crate::history;
-use crate::history::faults::FaultLog;
-use crate::history::workloads::{WEB_CARTS, WEB_CROWD, Workload};
-use crate::report::{Length, Source, Verdict, calls, page};
-use crate::sim::age;
-use crate::workload::{http, standalone};
+use rowlock_jepsen_base::history;
+use rowlock_jepsen_base::history::faults::FaultLog;
+use rowlock_jepsen_base::history::workloads::{WEB_CARTS, WEB_CROWD, Workload};
+use rowlock_jepsen_checker::analysis::Analysis;
+use rowlock_jepsen_checker::{Violation, feed, final_state, record, recovery, restore};
+use rowlock_jepsen_report::{Length, Source, Verdict, calls, page};
+use rowlock_jepsen_sim::age;
+use rowlock_jepsen_workload::{http, standalone};
 
 pub(super) fn run(files: &[PathBuf], reports: &Path) -> Verdict {
     let dir = files.first().and_then(|file| file.parent()).map(Path::to_owned).unwrap_or_default();
@@ -135,8 +135,8 @@ mod tests {
 
     #[test]
     fn check_judges_a_saved_age_record() {
-        use crate::checker::record::{Call, End, path_of};
-        use crate::sim::age::check::{Lifetime, Line, Sight};
+        use rowlock_jepsen_checker::record::{Call, End, path_of};
+        use rowlock_jepsen_sim::age::check::{Lifetime, Line, Sight};
 
         let dir = tempfile::tempdir().unwrap();
         let files = [dir.path().join("seed-7.jsonl")];

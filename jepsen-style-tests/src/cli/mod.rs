@@ -15,27 +15,28 @@ use std::time::Duration;
 use anyhow::Context as _;
 use clap::builder::{PossibleValuesParser, TypedValueParser as _};
 use clap::{Parser, Subcommand};
+use rowlock_jepsen_base::history;
+use rowlock_jepsen_base::history::faults::Kind;
+use rowlock_jepsen_base::history::setup::Setup;
+use rowlock_jepsen_base::history::workloads::{self, Workload};
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_fuzz as fuzz;
+use rowlock_jepsen_model as model;
+use rowlock_jepsen_real::nemesis::schedule;
+use rowlock_jepsen_real::nemesis::upgrade::Programs;
+use rowlock_jepsen_real::run::{self, Options};
+use rowlock_jepsen_real::tools::{Tool, Tools};
+use rowlock_jepsen_real::{availability, namespaces, power, supervisor};
+use rowlock_jepsen_report::{Outcome, Output, Source, Verdict, findings, folder};
+use rowlock_jepsen_workload::{http, standalone};
 use rowlock_proto::log;
 use serde::Serialize;
 use tracing_subscriber::EnvFilter;
 
-use crate::checker::Violation;
-use crate::history::faults::Kind;
-use crate::history::setup::Setup;
-use crate::history::workloads::{self, Workload};
-use crate::real::nemesis::schedule;
-use crate::real::nemesis::upgrade::Programs;
-use crate::real::run::{self, Options};
-use crate::real::tools::{Tool, Tools};
-use crate::real::{availability, namespaces, power, supervisor};
-use crate::report::{Outcome, Output, Source, Verdict, findings, folder};
-use crate::workload::{http, standalone};
-use crate::{fuzz, history, model};
-
 /// Longest duration of one run. Longer times are split into several runs, each with a cluster of its own.
 const RUN_MAX: Duration = Duration::from_secs(360);
 /// Default log filter of sweeps. Logs of simulated nodes about their faults are useful for one seed at most.
-const SWEEP_LOG: &str = "off,rowlock_jepsen::cli=info,rowlock_jepsen::sim::sweep=info";
+const SWEEP_LOG: &str = "off,rowlock_jepsen::cli=info,rowlock_jepsen_sim::sweep=info";
 const MINUTES_DEFAULT: u64 = 20;
 const CLIENTS_DEFAULT: u16 = 32;
 const RATE_DEFAULT: u32 = 1_000;
@@ -244,6 +245,9 @@ fn runs(args: &RunArgs, total: Duration, can_upgrade: bool) -> Vec<(Duration, Ve
 pub fn main() -> ExitCode {
     let args = Args::parse();
     let wanted = log::filter(|name| std::env::var(name).ok());
+    // Filters written for 0.2.0 call the crate `rowlock_jepsen_sim` a module, `rowlock_jepsen::sim`.
+    let wanted = wanted
+        .map(|text| format!("{text},{}", text.replace("rowlock_jepsen::", "rowlock_jepsen_")));
     let filter = wanted.and_then(|wanted| EnvFilter::try_new(wanted).ok());
     let filter = filter.unwrap_or_else(|| {
         let quiet = matches!(args.command, Command::Sim(_) | Command::Soak(_));
@@ -705,7 +709,7 @@ mod tests {
     #[test]
     fn default_log_of_a_sweep_shows_the_sweep_and_hides_the_nodes() {
         let filter: tracing_subscriber::filter::Targets = SWEEP_LOG.parse().unwrap();
-        let sweep = std::any::type_name::<crate::sim::Sweep>();
+        let sweep = std::any::type_name::<rowlock_jepsen_sim::Sweep>();
         assert!(filter.would_enable(sweep, &tracing::Level::INFO));
         assert!(!filter.would_enable("rowlock_node::group", &tracing::Level::ERROR));
     }

@@ -4,10 +4,10 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 use std::time::Duration;
 
-use crate::report::{Length, Output, Verdict, folder};
-use crate::sim::choice::{Choice, Load};
-use crate::sim::variant::Variant;
-use crate::sim::{self, Kind, Sweep, Swept};
+use rowlock_jepsen_report::{Length, Output, Verdict, folder};
+use rowlock_jepsen_sim::choice::{Choice, Load};
+use rowlock_jepsen_sim::variant::Variant;
+use rowlock_jepsen_sim::{self as sim, Kind, Sweep, Swept};
 
 #[derive(Debug, clap::Args)]
 pub(super) struct Args {

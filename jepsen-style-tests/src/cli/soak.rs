@@ -11,14 +11,14 @@ use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::time::{Duration, Instant};
 
 use anyhow::Context as _;
+use rowlock_jepsen_base::history;
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_report::{Output, Verdict, folder};
+use rowlock_jepsen_sim::sweep::sweep_while;
+use rowlock_jepsen_sim::{Outcome, Sweep};
 use rowlock_proto::shard::mix64;
 
 use super::sim::{PlanArgs, verdict_of};
-use crate::checker::Violation;
-use crate::history;
-use crate::report::{Output, Verdict, folder};
-use crate::sim::sweep::sweep_while;
-use crate::sim::{Outcome, Sweep};
 
 const CHECK: &str = "determinism";
 /// The first seed is repeated, and then one in this many.
@@ -145,7 +145,7 @@ fn compare(first: &Outcome, trace: &str, path: &Path) -> anyhow::Result<Option<V
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::history::{Entry, Function, Kind, Value};
+    use rowlock_jepsen_base::history::{Entry, Function, Kind, Value};
 
     #[test]
     fn one_seed_in_fifty_is_repeated_whatever_its_remainder() {

@@ -1,8 +1,8 @@
 //! Histories that no correct cluster produces, each refused by the checks that should see it.
 
-use rowlock_jepsen::checker::feed::{Evidence, Line};
-use rowlock_jepsen::checker::{Violation, blind, witness};
-use rowlock_jepsen::history::{BookingState, Function, Observed, Outcome, Value};
+use rowlock_jepsen_base::history::{BookingState, Function, Observed, Outcome, Value};
+use rowlock_jepsen_checker::feed::{Evidence, Line};
+use rowlock_jepsen_checker::{Violation, blind, witness};
 use rowlock_proto::RequestKey;
 
 use crate::script::{Script, move_to};

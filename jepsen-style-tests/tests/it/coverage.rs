@@ -2,11 +2,11 @@
 
 use std::collections::BTreeSet;
 
-use rowlock_jepsen::sim::choice::Choice;
-use rowlock_jepsen::sim::coverage::{Coverage, DONE, NOT_COVERED, listed};
-use rowlock_jepsen::sim::parts::Part;
-use rowlock_jepsen::sim::{Kind, Plan, Versions, simulate};
-use rowlock_jepsen::workload::standalone;
+use rowlock_jepsen_sim::choice::Choice;
+use rowlock_jepsen_sim::coverage::{Coverage, DONE, NOT_COVERED, listed};
+use rowlock_jepsen_sim::parts::Part;
+use rowlock_jepsen_sim::{Kind, Plan, Versions, simulate};
+use rowlock_jepsen_workload::standalone;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::CommandCode;
 
@@ -46,7 +46,7 @@ fn every_command_is_done_during_a_fault_or_listed_with_a_reason() {
             return;
         }
     }
-    panic!("add these to a workload, or to src/sim/not_covered.txt: {missing:?}");
+    panic!("add these to a workload, or to sim/src/not_covered.txt: {missing:?}");
 }
 
 #[test]

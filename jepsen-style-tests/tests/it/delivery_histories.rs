@@ -1,10 +1,10 @@
 //! The checker of emails and webhooks accepts a right record, and rejects each doctored copy of it.
 
-use rowlock_jepsen::checker::cases::Cases;
-use rowlock_jepsen::checker::delivery::owed::{Op, TwoSeatOrder};
-use rowlock_jepsen::checker::delivery::{Call, Email, Entry, Webhook, check};
-use rowlock_jepsen::checker::record::End;
-use rowlock_jepsen::history::faults::{Fault, FaultLog, Kind};
+use rowlock_jepsen_base::history::faults::{Fault, FaultLog, Kind};
+use rowlock_jepsen_checker::cases::Cases;
+use rowlock_jepsen_checker::delivery::owed::{Op, TwoSeatOrder};
+use rowlock_jepsen_checker::delivery::{Call, Email, Entry, Webhook, check};
+use rowlock_jepsen_checker::record::End;
 
 const SECRET: &str = "whsec_AAAA";
 const PUBLISHED: &str = r#"{"type":"event.published"}"#;

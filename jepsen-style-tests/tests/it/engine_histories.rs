@@ -1,11 +1,11 @@
 //! The checker of the engine's routes accepts a right record, and rejects each doctored copy of it.
 
-use rowlock_jepsen::checker::cases::Cases;
-use rowlock_jepsen::checker::engine::{
+use rowlock_jepsen_base::history::faults::FaultLog;
+use rowlock_jepsen_checker::cases::Cases;
+use rowlock_jepsen_checker::engine::{
     Ask, Call, HELD, PART, PRICE, Response, SOLD, Settled, Shown, Step, check,
 };
-use rowlock_jepsen::checker::record::End;
-use rowlock_jepsen::history::faults::FaultLog;
+use rowlock_jepsen_checker::record::End;
 
 struct Record {
     calls: Vec<Call>,

@@ -1,7 +1,7 @@
 //! Histories that a correct cluster produces, and that must not be refused.
 
-use rowlock_jepsen::history::faults::{Fault, Kind};
-use rowlock_jepsen::history::{BookingState, Function};
+use rowlock_jepsen_base::history::faults::{Fault, Kind};
+use rowlock_jepsen_base::history::{BookingState, Function};
 
 use crate::script::{Script, calm, move_to};
 

@@ -2,13 +2,13 @@
 
 use std::collections::BTreeMap;
 
-use rowlock_jepsen::checker::deadline::Way;
-use rowlock_jepsen::checker::office::{
+use rowlock_jepsen_base::history::{BookingState, Position, SeatState};
+use rowlock_jepsen_checker::deadline::Way;
+use rowlock_jepsen_checker::office::{
     Ask, Booking, Change, Claim, Counts, Held, Last, Lifecycle, Line, Money, Request, Response,
     What, check,
 };
-use rowlock_jepsen::checker::record::{self, Call, End, Seen};
-use rowlock_jepsen::history::{BookingState, Position, SeatState};
+use rowlock_jepsen_checker::record::{self, Call, End, Seen};
 
 const HALL: &str = "evt";
 

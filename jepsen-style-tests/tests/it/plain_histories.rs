@@ -1,7 +1,7 @@
 //! Histories from other sources: seats, owners, states and request ids, without the ids of bookings.
 
-use rowlock_jepsen::checker;
-use rowlock_jepsen::history;
+use rowlock_jepsen_base::history;
+use rowlock_jepsen_checker as checker;
 
 use crate::script::calm;
 

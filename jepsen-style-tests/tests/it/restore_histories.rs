@@ -1,11 +1,11 @@
 //! The checker of restores accepts each prefix within its bounds, and rejects doctored ones.
 
-use rowlock_jepsen::checker::cases::Cases;
-use rowlock_jepsen::checker::feed::{self, Evidence};
-use rowlock_jepsen::checker::restore::{self, Answer, Bounds, CLOCK_ERROR_NS, Line, Sample};
-use rowlock_jepsen::history::BookingState::{self, Confirmed, Expired, Held, Released};
-use rowlock_jepsen::history::Function::{Confirm, Hold, Release};
-use rowlock_jepsen::history::{Observed, Operation, Outcome, Position, Value};
+use rowlock_jepsen_base::history::BookingState::{self, Confirmed, Expired, Held, Released};
+use rowlock_jepsen_base::history::Function::{Confirm, Hold, Release};
+use rowlock_jepsen_base::history::{Observed, Operation, Outcome, Position, Value};
+use rowlock_jepsen_checker::cases::Cases;
+use rowlock_jepsen_checker::feed::{self, Evidence};
+use rowlock_jepsen_checker::restore::{self, Answer, Bounds, CLOCK_ERROR_NS, Line, Sample};
 use rowlock_proto::RequestKey;
 
 fn booking(number: u32, state: BookingState) -> Value {

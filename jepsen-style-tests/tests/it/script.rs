@@ -1,10 +1,10 @@
 //! Builder of short histories for tests.
 
-use rowlock_jepsen::checker::{self, Violation};
-use rowlock_jepsen::history::faults::FaultLog;
-use rowlock_jepsen::history::{
+use rowlock_jepsen_base::history::faults::FaultLog;
+use rowlock_jepsen_base::history::{
     BookingState, Function, Observed, Operation, Outcome, Position, SeatState, Value,
 };
+use rowlock_jepsen_checker::{self as checker, Violation};
 
 pub(crate) const TTL_MS: u64 = 6_000;
 /// Log time of the first answer; each later one is a millisecond later. It is past the end of every hold here, so that

@@ -3,9 +3,9 @@
 use std::collections::BTreeSet;
 use std::net::SocketAddr;
 
-use rowlock_jepsen::checker::setup::{Node, check};
-use rowlock_jepsen::history::setup::{EVENT_CACHE_KIB, Setup};
-use rowlock_jepsen::real::proxy::{End, Gate, Network};
+use rowlock_jepsen_base::history::setup::{EVENT_CACHE_KIB, Setup};
+use rowlock_jepsen_checker::setup::{Node, check};
+use rowlock_jepsen_real::proxy::{End, Gate, Network};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 

@@ -1,7 +1,7 @@
 //! A few simulated clusters. The system tests sweep more seeds.
 
-use rowlock_jepsen::history::Kind;
-use rowlock_jepsen::sim::{Kind as Fault, Plan, simulate};
+use rowlock_jepsen_base::history::Kind;
+use rowlock_jepsen_sim::{Kind as Fault, Plan, simulate};
 
 #[test]
 fn a_seed_gives_the_same_run_twice() {

@@ -5,13 +5,13 @@ use std::process::Command;
 use std::time::Duration;
 
 use rowlock_core::fault_injection::{self, Bug, RuleBug};
-use rowlock_jepsen::checker::CHECKS;
-use rowlock_jepsen::report::calls::Call;
-use rowlock_jepsen::sim::choice::Choice;
-use rowlock_jepsen::sim::parts::Part;
-use rowlock_jepsen::sim::sweep::{sweep, sweep_while};
-use rowlock_jepsen::sim::{Kind, Plan, Sweep, simulate};
-use rowlock_jepsen::workload::standalone;
+use rowlock_jepsen_checker::CHECKS;
+use rowlock_jepsen_report::calls::Call;
+use rowlock_jepsen_sim::choice::Choice;
+use rowlock_jepsen_sim::parts::Part;
+use rowlock_jepsen_sim::sweep::{sweep, sweep_while};
+use rowlock_jepsen_sim::{Kind, Plan, Sweep, simulate};
+use rowlock_jepsen_workload::standalone;
 use serde_json::{Value, json};
 use tempfile::TempDir;
 
@@ -52,7 +52,7 @@ fn workloads_beside_the_feed_share_no_request_keys() {
 #[test]
 fn manual_shows_the_example_workload_as_it_is() {
     let page = include_str!("../../../docs/test/add-a-checker.md");
-    assert!(page.contains(include_str!("../../src/workload/standalone/claims.rs")));
+    assert!(page.contains(include_str!("../../workload/src/standalone/claims.rs")));
 }
 
 #[test]

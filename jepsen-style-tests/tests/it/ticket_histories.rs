@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use rowlock_jepsen::checker::Violation;
-use rowlock_jepsen::checker::record::{Call, End};
-use rowlock_jepsen::checker::tickets::model::{Action, Request, Response};
-use rowlock_jepsen::checker::tickets::{self, Line, SEARCH_MAX};
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_checker::record::{Call, End};
+use rowlock_jepsen_checker::tickets::model::{Action, Request, Response};
+use rowlock_jepsen_checker::tickets::{self, Line, SEARCH_MAX};
 
 /// A key, a request and its outcome.
 type Step = (u64, Action, End<Response>);
@@ -183,7 +183,7 @@ fn long_history_without_transfers_scans_and_refunds_fails() {
 
 #[test]
 fn model_uses_no_other_code_of_the_repository() {
-    let source = include_str!("../../src/checker/tickets/model.rs");
+    let source = include_str!("../../checker/src/tickets/model.rs");
     for path in ["crate::", "super::", "rowlock_", "api_"] {
         assert!(!source.contains(path), "the model names {path}");
     }

@@ -4,14 +4,14 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use rowlock_core::fault_injection::{self, Bug, RuleBug};
-use rowlock_jepsen::checker::record::{Call, End};
-use rowlock_jepsen::history::recorder::Clock;
-use rowlock_jepsen::sim::age::check::{Lifetime, Line, Sight, check};
-use rowlock_jepsen::sim::choice::{Choice, Load};
-use rowlock_jepsen::sim::coverage::FULL_SWEEP_SEEDS;
-use rowlock_jepsen::sim::parts::upkeep;
-use rowlock_jepsen::sim::variant::Variant;
-use rowlock_jepsen::sim::{Kind, Outcome, calm, in_virtual_time, lasting, simulate};
+use rowlock_jepsen_base::history::recorder::Clock;
+use rowlock_jepsen_checker::record::{Call, End};
+use rowlock_jepsen_sim::age::check::{Lifetime, Line, Sight, check};
+use rowlock_jepsen_sim::choice::{Choice, Load};
+use rowlock_jepsen_sim::coverage::FULL_SWEEP_SEEDS;
+use rowlock_jepsen_sim::parts::upkeep;
+use rowlock_jepsen_sim::variant::Variant;
+use rowlock_jepsen_sim::{Kind, Outcome, calm, in_virtual_time, lasting, simulate};
 use rowlock_proto::NodeId;
 
 /// Simulates one shard for a few seconds.

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use rowlock_jepsen::checker::{Violation, coverage};
-use rowlock_jepsen::history::faults::{Fault, FaultLog, Kind};
-use rowlock_jepsen::history::{Asked, Outcome};
-use rowlock_jepsen::report::{Conclusion, Source, Verdict};
+use rowlock_jepsen_base::history::faults::{Fault, FaultLog, Kind};
+use rowlock_jepsen_base::history::{Asked, Outcome};
+use rowlock_jepsen_checker::{Violation, coverage};
+use rowlock_jepsen_report::{Conclusion, Source, Verdict};
 
 const SECOND_NS: u64 = 1_000_000_000;
 const RUN: Source = Source::Seed(1);

@@ -8,8 +8,8 @@ use std::fs::{self, File};
 use std::time::Duration;
 
 use rowlock_core::fault_injection::{self, Bug, RuleBug};
-use rowlock_jepsen::sim::parts::Part;
-use rowlock_jepsen::sim::{Kind, Plan, Sabotage, simulate};
+use rowlock_jepsen_sim::parts::Part;
+use rowlock_jepsen_sim::{Kind, Plan, Sabotage, simulate};
 use rowlock_raft_store::engine::memory::SilentFault;
 use rowlock_raft_store::keys::Space;
 

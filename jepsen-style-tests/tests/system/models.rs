@@ -1,12 +1,12 @@
 //! The models keep their promises, and injected bugs are found.
 
 use rowlock_core::fault_injection::{self, Bug};
-use rowlock_jepsen::model::combined::{self, Combined};
-use rowlock_jepsen::model::date_change::{self, DateChange};
-use rowlock_jepsen::model::explore::{Explored, explore};
-use rowlock_jepsen::model::moving::{self, Moving};
-use rowlock_jepsen::model::payment::{self, Payment, Word};
-use rowlock_jepsen::model::{MODELS, Named, Search, by_stateright};
+use rowlock_jepsen_model::combined::{self, Combined};
+use rowlock_jepsen_model::date_change::{self, DateChange};
+use rowlock_jepsen_model::explore::{Explored, explore};
+use rowlock_jepsen_model::moving::{self, Moving};
+use rowlock_jepsen_model::payment::{self, Payment, Word};
+use rowlock_jepsen_model::{MODELS, Named, Search, by_stateright};
 
 use crate::machine;
 

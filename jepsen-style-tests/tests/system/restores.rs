@@ -2,22 +2,22 @@
 
 use std::time::Duration;
 
-use rowlock_jepsen::checker::analysis::{Analysis, analyze};
-use rowlock_jepsen::checker::restore::CHECK;
-use rowlock_jepsen::history::faults::Kind;
-use rowlock_jepsen::history::recorder::{Clock, Recorder};
-use rowlock_jepsen::history::setup::Setup;
-use rowlock_jepsen::real::admin;
-use rowlock_jepsen::real::recovery::backup::Backups;
-use rowlock_jepsen::real::recovery::tool::INJECTED_BUG;
-use rowlock_jepsen::real::recovery::turn::Turn;
-use rowlock_jepsen::real::supervisor::{Cluster, Layout, sibling};
-use rowlock_jepsen::real::tools::Tools;
-use rowlock_jepsen::workload::cart::Carts;
-use rowlock_jepsen::workload::driver::WorkloadEnv;
-use rowlock_jepsen::workload::seat_register;
-use rowlock_jepsen::workload::stage::Stages;
-use rowlock_jepsen::workload::watch::Followers;
+use rowlock_jepsen_base::history::faults::Kind;
+use rowlock_jepsen_base::history::recorder::{Clock, Recorder};
+use rowlock_jepsen_base::history::setup::Setup;
+use rowlock_jepsen_checker::analysis::{Analysis, analyze};
+use rowlock_jepsen_checker::restore::CHECK;
+use rowlock_jepsen_real::admin;
+use rowlock_jepsen_real::recovery::backup::Backups;
+use rowlock_jepsen_real::recovery::tool::INJECTED_BUG;
+use rowlock_jepsen_real::recovery::turn::Turn;
+use rowlock_jepsen_real::supervisor::{Cluster, Layout, sibling};
+use rowlock_jepsen_real::tools::Tools;
+use rowlock_jepsen_workload::cart::Carts;
+use rowlock_jepsen_workload::driver::WorkloadEnv;
+use rowlock_jepsen_workload::seat_register;
+use rowlock_jepsen_workload::stage::Stages;
+use rowlock_jepsen_workload::watch::Followers;
 
 const SEED: u64 = 1;
 const WAIT_MAX: Duration = Duration::from_secs(120);

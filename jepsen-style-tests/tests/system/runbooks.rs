@@ -3,15 +3,15 @@
 use std::path::Path;
 use std::time::Duration;
 
-use rowlock_jepsen::checker::analysis::analyze;
-use rowlock_jepsen::history::faults::Kind;
-use rowlock_jepsen::history::recorder::Clock;
-use rowlock_jepsen::history::setup::Setup;
-use rowlock_jepsen::real::nemesis;
-use rowlock_jepsen::real::nemesis::runbooks::{Site, lost_majority};
-use rowlock_jepsen::real::nemesis::schedule::Step;
-use rowlock_jepsen::real::supervisor::{Cluster, Layout, sibling};
-use rowlock_jepsen::real::tools::Tools;
+use rowlock_jepsen_base::history::faults::Kind;
+use rowlock_jepsen_base::history::recorder::Clock;
+use rowlock_jepsen_base::history::setup::Setup;
+use rowlock_jepsen_checker::analysis::analyze;
+use rowlock_jepsen_real::nemesis;
+use rowlock_jepsen_real::nemesis::runbooks::{Site, lost_majority};
+use rowlock_jepsen_real::nemesis::schedule::Step;
+use rowlock_jepsen_real::supervisor::{Cluster, Layout, sibling};
+use rowlock_jepsen_real::tools::Tools;
 
 async fn start(dir: &Path, history: &Path, clock: Clock) -> (Cluster, Site) {
     let layout = Layout {

@@ -1,7 +1,7 @@
 //! Simulated clusters keep their promises over many seeds.
 
-use rowlock_jepsen::sim::parts::Part;
-use rowlock_jepsen::sim::{Plan, Sweep, simulate, sweep};
+use rowlock_jepsen_sim::parts::Part;
+use rowlock_jepsen_sim::{Plan, Sweep, simulate, sweep};
 
 use crate::machine;
 

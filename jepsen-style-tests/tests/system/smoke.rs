@@ -3,13 +3,13 @@
 use std::collections::BTreeMap;
 use std::time::Duration;
 
-use rowlock_jepsen::checker::Violation;
-use rowlock_jepsen::history::faults::Kind;
-use rowlock_jepsen::history::setup::{EVENT_CACHE_KIB, Setup, ZONES};
-use rowlock_jepsen::history::workloads::Workload;
-use rowlock_jepsen::real::run::{Options, run};
-use rowlock_jepsen::real::supervisor::sibling;
-use rowlock_jepsen::real::tools::Tools;
+use rowlock_jepsen_base::history::faults::Kind;
+use rowlock_jepsen_base::history::setup::{EVENT_CACHE_KIB, Setup, ZONES};
+use rowlock_jepsen_base::history::workloads::Workload;
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_real::run::{Options, run};
+use rowlock_jepsen_real::supervisor::sibling;
+use rowlock_jepsen_real::tools::Tools;
 
 use crate::machine;
 

@@ -21,14 +21,14 @@ use rowlock_client::accounts::{ApiKey, LinkPurpose, PasswordProof, Rotation};
 use rowlock_client::attributes::{AttributePatch, Holder};
 use rowlock_client::types::{BookingId, User, UserEntry, UserPatch};
 use rowlock_client::{Answered, Client, Error, key};
+use rowlock_jepsen_base::history::workloads::Workload;
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::accounts::{Account, Answer, Ask, CHANGED, Profile, REGISTERED, RESET};
 use rowlock_proto::{OrganisationId, RequestKey, UserId};
 use tokio::time::Instant;
 
 use super::driver::{self, Driver, Failed, RunningWorkload, WorkloadEnv};
 use super::retry::PAUSE;
-use crate::checker::accounts::{Account, Answer, Ask, CHANGED, Profile, REGISTERED, RESET};
-use crate::history::workloads::Workload;
-use crate::sync::lock;
 
 const CALLERS: u8 = 4;
 /// Addresses that one caller looks after at a time.

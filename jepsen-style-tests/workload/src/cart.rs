@@ -18,12 +18,14 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::types::{Booking, Confirmed, SeatState as ClientSeat, Seats};
 use rowlock_client::{Answered, Client, Error};
+use rowlock_jepsen_base::history::recorder::Recorder;
+use rowlock_jepsen_base::history::{
+    BookingState, Function, Kind, Observed, Position, SeatState, Value,
+};
 use rowlock_proto::{BookingId, ErrorCode, RequestKey, UserId};
 use tokio::time::Instant;
 
 use super::stage::{HOLD_TTL_MS, Stage, Stages};
-use crate::history::recorder::Recorder;
-use crate::history::{BookingState, Function, Kind, Observed, Position, SeatState, Value};
 
 /// Holds that one worker keeps at a time.
 const HOLDS_MAX: usize = 6;
@@ -128,7 +130,8 @@ enum Again {
 }
 
 /// One worker: asks one thing at a time.
-pub(crate) struct Worker {
+#[expect(missing_debug_implementations, reason = "its record shows what it did")]
+pub struct Worker {
     shared: Arc<Carts>,
     profile: CallerProfile,
     /// One per node, which connects to that node first.
@@ -164,7 +167,7 @@ impl<T> CallResult<T> {
 
 impl Worker {
     /// `clients` must not be empty.
-    pub(crate) fn new(
+    pub fn new(
         shared: &Arc<Carts>,
         profile: CallerProfile,
         clients: Vec<Client>,
@@ -178,7 +181,7 @@ impl Worker {
     }
 
     /// Works until `until`, and pauses for `pace` on average after each operation.
-    pub(crate) async fn run(mut self, pace: Duration, until: Instant) {
+    pub async fn run(mut self, pace: Duration, until: Instant) {
         while Instant::now() < until {
             self.sent = 0;
             Box::pin(self.step()).await;
@@ -492,7 +495,7 @@ pub(crate) fn booking_state(state: rowlock_client::types::BookingState) -> Booki
     }
 }
 
-pub(crate) fn booking_value(booking: &Booking, value: &mut Value) {
+pub fn booking_value(booking: &Booking, value: &mut Value) {
     value.seats.clone_from(&booking.seats);
     value.owner = Some(booking.user.to_string());
     value.booking = Some(booking.id.to_string());

@@ -10,6 +10,7 @@ use rand::seq::IndexedRandom as _;
 use rowlock_client::terms::{Channel, Limits, Promotion};
 use rowlock_client::types::{Booking as Held, BookingState, EventPatch};
 use rowlock_client::{Answered, Client, Error};
+use rowlock_jepsen_checker::conservation::{Ask, Booking, Counts, Response, Terms};
 use rowlock_proto::{EventId, RequestKey, UserId};
 use tokio::time::Instant;
 
@@ -20,7 +21,6 @@ use super::pay::{buy, refund};
 use super::retry::{PAUSE, insist};
 use super::shop::{Shop, Wanted};
 use super::stage::{self, HOLD_TTL_MS, MAKE_MAX, PRICE};
-use crate::checker::conservation::{Ask, Booking, Counts, Response, Terms};
 
 const NAME: &str = "conservation";
 const USERS: usize = 6;

@@ -15,6 +15,10 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rowlock_client::types::{Booking, BookingState, Cart, Confirmed};
 use rowlock_client::{Answered, Client, Error};
+use rowlock_jepsen_base::history::Outcome;
+use rowlock_jepsen_checker::crowd::{Function, Line};
+use rowlock_jepsen_checker::record::End;
+use rowlock_jepsen_checker::refusals::REFUND_DUE;
 use rowlock_proto::seat_map::{Area, Category, Row, Seat, SeatMap, Section, Shape};
 use rowlock_proto::{EventId, RequestKey, UserId};
 use tokio::time::Instant;
@@ -24,10 +28,6 @@ use super::pay::pay;
 use super::record::{end_of, place_of};
 use super::retry::insist;
 use super::stage::{self, HOLD_TTL_MS};
-use crate::checker::crowd::{Function, Line};
-use crate::checker::record::End;
-use crate::checker::refusals::REFUND_DUE;
-use crate::history::Outcome;
 
 const NAME: &str = "crowd";
 /// Callers at once.
@@ -54,7 +54,7 @@ pub(super) fn map() -> SeatMap {
 }
 
 /// Returns a map of rows of adjacent seats, and of an area if `capacity` is not 0.
-pub(crate) fn hall(rows: i32, seats_per_row: i32, capacity: u32) -> SeatMap {
+pub fn hall(rows: i32, seats_per_row: i32, capacity: u32) -> SeatMap {
     let seat = |row: i32, number: i32| Seat {
         label: (number + 1).to_string(),
         x_mm: number * 500,

@@ -21,6 +21,9 @@ use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::types::{Change, ShardId};
 use rowlock_client::{Answered, Client, Error, WatchError};
+use rowlock_jepsen_base::history::recorder::{Clock, Recorder};
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::record::{Line, Seen, path_of};
 use rowlock_proto::backup::restores;
 use rowlock_proto::{EventId, RequestKey};
 use serde::Serialize;
@@ -32,9 +35,6 @@ use super::record::Record;
 use super::shop::Shop;
 use super::stage;
 use super::web::Web;
-use crate::checker::record::{Line, Seen, path_of};
-use crate::history::recorder::{Clock, Recorder};
-use crate::sync::lock;
 
 /// Revision that stands for an end that is not known yet.
 const OPEN_END: u64 = u64::MAX;
@@ -69,7 +69,12 @@ pub struct WorkloadEnv {
 }
 
 impl WorkloadEnv {
-    pub fn record<T: Serialize + Clone>(&self, name: &str) -> std::io::Result<Recorder<T>> {
+    pub fn record(&self, name: &str) -> std::io::Result<Record> {
+        self.recorder(name).map(Record::new)
+    }
+
+    /// Like [`Self::record`], for lines that all have one type.
+    pub fn recorder<T: Serialize + Clone>(&self, name: &str) -> std::io::Result<Recorder<T>> {
         match &self.history {
             Some(history) => Recorder::create(&path_of(history, name), self.clock),
             None => Ok(Recorder::in_memory(self.clock)),
@@ -97,7 +102,8 @@ impl WorkloadEnv {
 }
 
 /// What the callers of one workload share. Each workload has its own type `S`, and adds its methods for it.
-pub(crate) struct Shared<S> {
+#[derive(Debug)]
+pub struct Shared<S> {
     pub env: WorkloadEnv,
     pub record: Arc<Record>,
     pub events: Events,
@@ -116,8 +122,8 @@ impl<S> Shared<S> {
 }
 
 /// Pause between a caller's steps.
-#[derive(Clone)]
-pub(crate) enum Pace {
+#[derive(Debug, Clone)]
+pub enum Pace {
     /// A random number of milliseconds, before or after each step.
     Before(Range<u64>),
     After(Range<u64>),
@@ -126,7 +132,8 @@ pub(crate) enum Pace {
 }
 
 /// One caller, who takes one step at a time. `L` is the state that it does not share.
-pub(crate) struct Caller<S, L = ()> {
+#[derive(Debug)]
+pub struct Caller<S, L = ()> {
     pub shared: Arc<Shared<S>>,
     pub local: L,
     /// Opens events and makes payments, also for callers over HTTP.
@@ -136,26 +143,26 @@ pub(crate) struct Caller<S, L = ()> {
 }
 
 impl<S, L> Caller<S, L> {
-    pub(crate) fn is_over(&self) -> bool {
+    pub fn is_over(&self) -> bool {
         Instant::now() >= self.shared.env.end()
     }
 
-    pub(crate) fn key(&mut self) -> RequestKey {
+    pub fn key(&mut self) -> RequestKey {
         RequestKey(self.random.random())
     }
 
     /// Returns a new name, for a user or an idempotency key.
-    pub(crate) fn name(&mut self) -> String {
+    pub fn name(&mut self) -> String {
         format!("{:032x}", self.random.random::<u128>())
     }
 
     /// Pauses for a random time of `ms`.
-    pub(crate) async fn rest(&mut self, ms: Range<u64>) {
+    pub async fn rest(&mut self, ms: Range<u64>) {
         tokio::time::sleep(Duration::from_millis(self.random.random_range(ms))).await;
     }
 
     /// Like [`Record::call`], for a request to the caller's shop.
-    pub(crate) async fn call<A: Serialize, T: Serialize, V>(
+    pub async fn call<A: Serialize, T: Serialize, V>(
         &self,
         event: EventId,
         ask: A,
@@ -166,11 +173,7 @@ impl<S, L> Caller<S, L> {
     }
 
     /// Takes steps until the time is over. Faults make many steps fail; the checkers judge the record.
-    pub(crate) async fn run<R: Debug>(
-        mut self,
-        pace: Pace,
-        step: impl Fn(&mut Self) -> BoxFuture<'_, R>,
-    ) {
+    pub async fn run<R: Debug>(mut self, pace: Pace, step: impl Fn(&mut Self) -> BoxFuture<'_, R>) {
         while !self.is_over() {
             if let Pace::Before(ms) = &pace {
                 self.rest(ms.clone()).await;
@@ -189,7 +192,8 @@ impl<S, L> Caller<S, L> {
 }
 
 /// A workload that is being started.
-pub(crate) struct Driver<S> {
+#[expect(missing_debug_implementations, reason = "its record shows what it did")]
+pub struct Driver<S> {
     pub shared: Arc<Shared<S>>,
     pub random: StdRng,
     pub callers: JoinSet<()>,
@@ -197,7 +201,7 @@ pub(crate) struct Driver<S> {
 }
 
 impl<S: Send + Sync + 'static> Driver<S> {
-    pub(crate) fn new(env: &WorkloadEnv, record: Record, salt: u64, state: S) -> Self {
+    pub fn new(env: &WorkloadEnv, record: Record, salt: u64, state: S) -> Self {
         let shared = Arc::new(Shared {
             env: env.clone(),
             record: Arc::new(record),
@@ -225,7 +229,7 @@ impl<S: Send + Sync + 'static> Driver<S> {
     }
 
     /// Makes a caller. Its number decides its node, and whether it uses HTTP.
-    pub(crate) fn caller<L>(&mut self, number: usize, local: L) -> Caller<S, L> {
+    pub fn caller<L>(&mut self, number: usize, local: L) -> Caller<S, L> {
         let client = self.shared.env.client(number).clone();
         let shop = Shop::of(number, &client, self.shared.env.web.as_ref());
         let random = StdRng::seed_from_u64(self.random.random());
@@ -233,7 +237,7 @@ impl<S: Send + Sync + 'static> Driver<S> {
     }
 
     /// Starts `count` callers, who repeat `step`.
-    pub(crate) fn spawn<R: Debug + Send + 'static>(
+    pub fn spawn<R: Debug + Send + 'static>(
         &mut self,
         count: usize,
         pace: &Pace,
@@ -246,7 +250,7 @@ impl<S: Send + Sync + 'static> Driver<S> {
     }
 
     /// Returns the running workload. `read` reads its final state after all callers have finished, by a deadline.
-    pub(crate) fn ending_with<F: Future<Output = Result<(), Failed>> + Send + 'static>(
+    pub fn ending_with<F: Future<Output = Result<(), Failed>> + Send + 'static>(
         self,
         read: impl FnOnce(Arc<Shared<S>>, Client, Instant) -> F + Send + 'static,
     ) -> RunningWorkload {

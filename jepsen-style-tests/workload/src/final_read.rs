@@ -1,13 +1,13 @@
 //! The reads that end a run: every event's seats, and every booking it ever had.
 
 use rowlock_client::{Client, Error};
+use rowlock_jepsen_base::history::{Function, Kind, Value};
 use tokio::time::Instant;
 
 use super::cart::{Carts, booking_value, position, seats_value};
 use super::driver::Failed;
 use super::retry::insist;
 use super::stage::Stage;
-use crate::history::{Function, Kind, Value};
 
 const PAGE: u32 = 500;
 

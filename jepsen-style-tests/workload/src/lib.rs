@@ -17,7 +17,7 @@ pub mod queue;
 pub mod record;
 pub mod retry;
 pub mod seat_register;
-mod shop;
+pub mod shop;
 pub mod stage;
 pub mod standalone;
 pub mod tickets;

@@ -21,6 +21,10 @@ use api_testing::stripe_double::{Fault, Psp, WEBHOOK_SECRET, signature};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rowlock_client::{Client, Error};
+use rowlock_jepsen_base::history;
+use rowlock_jepsen_checker::deadline::Way;
+use rowlock_jepsen_checker::money::{Account, Ask, Booking, Response, unbalanced};
+use rowlock_jepsen_checker::record::{Call, End};
 use rowlock_proto::EventId;
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -32,10 +36,6 @@ use super::driver::{self, Driver, Events, Failed, Pace, RunningWorkload, Workloa
 use super::retry::{PAUSE, insist};
 use super::web::{self, CARD, Held, Web, words};
 use super::{stage, web_cart};
-use crate::checker::deadline::Way;
-use crate::checker::money::{Account, Ask, Booking, Response, unbalanced};
-use crate::checker::record::{Call, End};
-use crate::history;
 
 const NAME: &str = "money";
 const SHOPPERS: usize = 8;
@@ -166,7 +166,7 @@ pub(super) fn accounts(psp: &Psp) -> BTreeMap<String, Account> {
 }
 
 /// Reads all bookings of the events, as the checker takes them.
-pub(crate) async fn bookings(client: &Client, events: &[EventId]) -> Result<Vec<Booking>, Error> {
+pub async fn bookings(client: &Client, events: &[EventId]) -> Result<Vec<Booking>, Error> {
     let mut found = Vec::new();
     for &event in events {
         for booking in client.all_bookings(event).await? {

@@ -18,7 +18,6 @@ use std::fmt::Display;
 use std::sync::Mutex;
 use std::time::Duration;
 
-use clerk::Managed;
 use futures_util::TryFutureExt as _;
 use futures_util::future::join_all;
 use rand::RngExt as _;
@@ -27,6 +26,7 @@ use rowlock_client::returns::RefundPolicy;
 use rowlock_client::terms::{Channel, Sum};
 use rowlock_client::types::{Booking, BookingState, Exchanged};
 use rowlock_client::{Answered, Client, Error, Principal};
+use rowlock_jepsen_checker::office::{Ask, Claim, Held, Request, Response};
 use rowlock_proto::{EventId, RequestKey, UserId};
 use tokio::time::Instant;
 
@@ -34,7 +34,7 @@ use super::crowd::hall;
 use super::driver::{self, Driver, Failed, Pace, RunningWorkload, WorkloadEnv};
 use super::retry::{PAUSE, insist};
 use super::stage::{self, MAKE_MAX, PRICE};
-use crate::checker::office::{Ask, Claim, Held, Request, Response};
+use clerk::Managed;
 
 const NAME: &str = "office";
 /// Concurrent callers, not counting clerks.

@@ -15,6 +15,7 @@ use rowlock_client::queue::{
 };
 use rowlock_client::types::{Booking, Change as Fed, ChangeKind, ErrorCode};
 use rowlock_client::{Client, Error};
+use rowlock_jepsen_checker::queue::{Ask, Change, Place, Rules, Standing};
 use rowlock_proto::{EventId, RequestKey, UserId};
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
@@ -24,7 +25,6 @@ use super::pay::buy;
 use super::retry::{PAUSE, insist};
 use super::shop::Wanted;
 use super::stage::{self, MAKE_MAX};
-use crate::checker::queue::{Ask, Change, Place, Rules, Standing};
 
 const NAME: &str = "queue";
 const CALLERS: usize = 16;

@@ -3,26 +3,48 @@
 use std::fmt::Display;
 
 use rowlock_client::{Answered, Error};
+use rowlock_jepsen_base::history::Position;
+use rowlock_jepsen_base::history::recorder::{Clock, Recorder};
+use rowlock_jepsen_checker::deadline::Way;
+use rowlock_jepsen_checker::record::{Call, End, Line};
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 
-use crate::checker::deadline::Way;
-use crate::checker::record::{Call, End, Line};
-use crate::history::Position;
-use crate::history::recorder::Recorder;
-
 /// Lines of any type, which many callers write.
-pub type Record = Recorder<serde_json::Value>;
+#[derive(Debug)]
+pub struct Record(Recorder<serde_json::Value>);
 
 impl Record {
+    pub(crate) fn new(recorder: Recorder<serde_json::Value>) -> Self {
+        Self(recorder)
+    }
+
+    pub fn in_memory(clock: Clock) -> Self {
+        Self(Recorder::in_memory(clock))
+    }
+
+    pub fn clock(&self) -> Clock {
+        self.0.clock()
+    }
+
+    /// Flushes the record. Returns an error if any line was not written.
+    pub fn close(&self) -> std::io::Result<()> {
+        self.0.close()
+    }
+
     pub fn write(&self, line: &impl Serialize) {
         let line = serde_json::to_value(line).expect("the maps of a record have string keys");
-        self.append(|_| line);
+        self.0.append(|_| line);
     }
 
     /// Returns the lines that were kept in memory.
+    pub fn entries(&self) -> Vec<serde_json::Value> {
+        self.0.entries()
+    }
+
+    /// Like [`Self::entries`], but decodes the lines.
     pub fn lines<T: DeserializeOwned>(&self) -> std::io::Result<Vec<T>> {
-        Ok(self.entries().into_iter().map(serde_json::from_value).collect::<Result<_, _>>()?)
+        Ok(self.0.entries().into_iter().map(serde_json::from_value).collect::<Result<_, _>>()?)
     }
 
     /// Records a call that has just ended.

@@ -10,12 +10,12 @@
 use std::time::Duration;
 
 use rand::RngExt as _;
+use rowlock_jepsen_base::history::workloads::Workload;
 
 use super::cart::{CallerProfile, Carts, Worker};
 use super::driver::{Driver, Failed, RunningWorkload, WorkloadEnv};
 use super::record::Record;
 use super::stage::{Bounds, HOLDS_END, Stages, UNKNOWNS_MAX};
-use crate::history::workloads::Workload;
 
 const CALLERS: u32 = 10;
 /// Pause of one caller between calls, on average.
@@ -29,7 +29,7 @@ const PROFILE: CallerProfile = CallerProfile { seats_max: 1, sent_max: 1, left_a
 pub async fn start(env: &WorkloadEnv) -> Result<RunningWorkload, Failed> {
     let mut driver = Driver::new(env, Record::in_memory(env.clock), 0x7265_6769_7374_6572, ());
     let stages = Stages::prepare(env.client(0), BOUNDS, &mut driver.random).await?;
-    let carts = Carts::new(env.record(Workload::SeatRegister.as_str())?, stages);
+    let carts = Carts::new(env.recorder(Workload::SeatRegister.as_str())?, stages);
     for _ in 0..CALLERS {
         let worker = Worker::new(&carts, PROFILE, env.clients.clone(), driver.random.random());
         driver.callers.spawn(worker.run(PACE, env.end()));

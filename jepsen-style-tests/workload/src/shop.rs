@@ -18,13 +18,13 @@ use rowlock_client::types::{Best, Booking, BookingState, Cart};
 use rowlock_client::user_lists::UserList;
 use rowlock_client::waitlist::{Waiter, Wish};
 use rowlock_client::{Answered, Client, Error, Position, Refusal, key};
+use rowlock_jepsen_base::history;
+use rowlock_jepsen_checker::deadline::Way;
+use rowlock_jepsen_checker::record::End;
 use rowlock_proto::{BookingId, ErrorCode, EventId, RequestKey, UserId};
 use serde_json::{Value, json};
 
 use super::web::{Answer, Ask, Web, words};
-use crate::checker::deadline::Way;
-use crate::checker::record::End;
-use crate::history;
 
 /// One caller in this many uses HTTP.
 const HTTP_EVERY: usize = 4;
@@ -92,7 +92,7 @@ fn look<T: Send + 'static>(
 }
 
 /// Converts an answer to the client's types.
-fn heard(answer: Answer) -> Result<Answered<Value>, Error> {
+pub fn heard(answer: Answer) -> Result<Answered<Value>, Error> {
     let at = answer.at.map(position);
     match answer.end {
         End::Done(value) => at.map(|at| Answered { value, at }).ok_or(Error::Unknown),
@@ -337,34 +337,5 @@ impl Shop {
                 ask(web, user, key, request, words::booking)
             }
         }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    const AT: history::Position =
-        history::Position { shard: 1, term: 2, index: 3, revision: 4, log_time_ms: 5 };
-
-    fn response(end: End<Value>, at: Option<history::Position>) -> Result<Answered<Value>, Error> {
-        heard(Answer { end, problem: Value::Null, at })
-    }
-
-    #[test]
-    fn http_answers_convert_to_client_types() {
-        let done = response(End::Done(json!(7)), Some(AT)).unwrap();
-        assert_eq!((done.value, history::Position::from(done.at)), (json!(7), AT));
-        let refused = response(End::Refused("seat-taken".to_owned()), Some(AT)).unwrap_err();
-        assert_eq!(refused.code(), Some(ErrorCode::SeatTaken));
-        let nothing = response(End::Undecided, None);
-        assert!(matches!(nothing, Err(Error::Unavailable { .. })), "{nothing:?}");
-        assert_eq!(response(End::Unknown, None), Err(Error::Unknown));
-    }
-
-    #[test]
-    fn ambiguous_http_answer_is_unknown() {
-        assert_eq!(response(End::Done(json!(7)), None), Err(Error::Unknown), "it says not where");
-        assert_eq!(response(End::Refused("no code".to_owned()), Some(AT)), Err(Error::Unknown));
     }
 }

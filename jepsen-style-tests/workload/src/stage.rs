@@ -15,12 +15,12 @@ use rand::rngs::StdRng;
 use rowlock_client::terms::{Fee, Promotion, Sum};
 use rowlock_client::types::{Best, Cart, EventSpec};
 use rowlock_client::{Client, Error};
+use rowlock_jepsen_base::sync::lock;
 use rowlock_proto::seat_map::{Category, Row, Seat, SeatMap, Section, Shape};
 use rowlock_proto::{EventId, RequestKey, ShardId, UserId, VenueId};
 use tokio::time::Instant;
 
 use super::retry::insist;
-use crate::sync::lock;
 
 /// Most operations on one seat: with more, a search may not decide. The final reads don't count, since nothing changes
 /// then.
@@ -92,7 +92,7 @@ impl Had {
 }
 
 impl Stage {
-    fn new(event: EventId, bounds: Bounds) -> Self {
+    pub fn new(event: EventId, bounds: Bounds) -> Self {
         let of_seats = (0..bounds.seats).map(|_| 0).collect();
         Self {
             event,
@@ -132,7 +132,7 @@ impl Stage {
         had.unknowns += u32::from(is_unknown);
     }
 
-    fn open(&self) -> bool {
+    pub fn open(&self) -> bool {
         let had = self.had();
         had.operations < self.bounds.operations
             && had.unknowns < self.bounds.unknowns
@@ -349,41 +349,4 @@ pub fn fees(amount: u64) -> Vec<Fee> {
 /// Returns a cart of the best available seats.
 pub fn best(quantity: u32) -> Cart {
     Cart { best: Some(Best { quantity, ..Best::default() }), ..Cart::default() }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn stage() -> Stage {
-        let bounds = Bounds { operations: 10_000, unknowns: UNKNOWNS_MAX, open: 1, seats: 2 };
-        Stage::new(EventId(1), bounds)
-    }
-
-    #[test]
-    fn calls_under_way_count_as_if_their_outcomes_were_unknown() {
-        let stage = stage();
-        assert!((0..UNKNOWNS_MAX).all(|_| stage.begin(&[0])));
-        assert!(!stage.begin(&[1]) && !stage.open());
-        stage.end(true);
-        assert!(!stage.begin(&[1]) && !stage.open());
-        stage.end(false);
-        assert!(stage.open() && stage.begin(&[1]));
-    }
-
-    #[test]
-    fn a_seat_has_no_more_operations_than_a_search_can_bear() {
-        let stage = stage();
-        let ask = |seats: &[u32]| {
-            let begun = stage.begin(seats);
-            if begun {
-                stage.end(false);
-            }
-            begun
-        };
-        assert!(ask(&[]), "of both seats");
-        assert!((1..OPERATIONS_PER_SEAT_MAX).all(|_| ask(&[0])));
-        assert!(!ask(&[0]) && !ask(&[0, 1]) && !ask(&[]));
-        assert!(ask(&[1]) && !stage.open(), "what is new goes to another event");
-    }
 }

@@ -21,6 +21,13 @@ use rand::seq::{IndexedRandom as _, IteratorRandom as _};
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::types::User;
 use rowlock_client::{Client, Error, key};
+use rowlock_jepsen_base::history::workloads::Workload;
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::deadline::Way;
+use rowlock_jepsen_checker::money::unbalanced;
+use rowlock_jepsen_checker::record::{Call, End};
+use rowlock_jepsen_checker::tickets::Line;
+use rowlock_jepsen_checker::tickets::model::{Action, Request, Response, SEATS};
 use rowlock_proto::{EventId, UserId};
 use serde_json::{Value, json};
 use tokio::task::JoinSet;
@@ -30,13 +37,6 @@ use super::driver::{self, Driver, Events, Failed, RunningWorkload, WorkloadEnv};
 use super::retry::{PAUSE, insist};
 use super::web::{Ask, CARD, Web, words};
 use super::{money, stage};
-use crate::checker::deadline::Way;
-use crate::checker::money::unbalanced;
-use crate::checker::record::{Call, End};
-use crate::checker::tickets::Line;
-use crate::checker::tickets::model::{Action, Request, Response, SEATS};
-use crate::history::workloads::Workload;
-use crate::sync::lock;
 
 const CALLERS: usize = 6;
 /// Events in use at a time. Each has callers of its own, since the search grows steeply with their number.

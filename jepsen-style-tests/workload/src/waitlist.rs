@@ -14,6 +14,7 @@ use rand::rngs::StdRng;
 use rowlock_client::types::{Booking, Change as Fed, ChangeKind, SeatsReturned};
 use rowlock_client::waitlist::{WaitStanding, Waiter, WaitlistChange, WaitlistRules};
 use rowlock_client::{Client, Error};
+use rowlock_jepsen_checker::waitlist::{Ask, Change, Entry, Standing};
 use rowlock_proto::{BookingId, EventId, RequestKey, UserId};
 use tokio::time::Instant;
 
@@ -22,7 +23,6 @@ use super::pay::buy;
 use super::retry::insist;
 use super::shop::Wanted;
 use super::stage::{self, MAKE_MAX};
-use crate::checker::waitlist::{Ask, Change, Entry, Standing};
 
 const NAME: &str = "waitlist";
 const CALLERS: usize = 14;

@@ -13,6 +13,7 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rowlock_client::types::{BookingState, ChangeKind, ShardId};
 use rowlock_client::{Client, WatchError};
+use rowlock_jepsen_checker::feed::Line;
 use rowlock_raft_store::watch;
 use sha2::{Digest as _, Sha256};
 use tokio::task::JoinSet;
@@ -20,7 +21,6 @@ use tokio::time::Instant;
 
 use super::driver::WorkloadEnv;
 use super::record::Record;
-use crate::checker::feed::Line;
 
 /// Most changes that a returning follower goes back.
 pub const BACK_MAX: u64 = 300;

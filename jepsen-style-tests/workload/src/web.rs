@@ -4,7 +4,7 @@
 
 pub mod mail_server;
 pub(crate) mod organiser;
-pub(crate) mod words;
+pub mod words;
 
 use std::net::SocketAddr;
 use std::sync::atomic::{AtomicUsize, Ordering};
@@ -15,12 +15,11 @@ use api_base::position::position;
 use bytes::Bytes;
 use http_body_util::Full;
 use hyper::{Method, Request, Response, StatusCode};
+use rowlock_jepsen_base::history::Position;
+use rowlock_jepsen_checker::deadline::ANSWER_MAX;
+use rowlock_jepsen_checker::record::End;
 use rowlock_proto::{ErrorCode, EventId};
 use serde_json::{Value, json};
-
-use crate::checker::deadline::ANSWER_MAX;
-use crate::checker::record::End;
-use crate::history::Position;
 
 const BASE: &str = "/api/v1";
 /// A card that the provider accepts.
@@ -108,7 +107,7 @@ impl Answer {
         Self { end, problem: Value::Null, at: None }
     }
 
-    fn of(status: StatusCode, response: Value, at: Option<Position>) -> Self {
+    pub fn of(status: StatusCode, response: Value, at: Option<Position>) -> Self {
         if status.is_success() {
             return Self { end: End::Done(response), problem: Value::Null, at };
         }
@@ -201,27 +200,5 @@ impl Web {
             .body(Full::new(Bytes::from(body.to_owned())));
         let Ok(request) = request else { return false };
         self.http.send(request, ANSWER_MAX).await.is_ok_and(|(status, _)| status.is_success())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-
-    use super::*;
-
-    #[test]
-    fn what_a_server_says_of_a_request_is_taken_at_its_word() {
-        let end = |status: u16, code: &str| {
-            let status = StatusCode::from_u16(status).unwrap();
-            Answer::of(status, json!({"code": code}), None).end
-        };
-        assert_eq!(end(503, "unavailable"), End::Undecided);
-        assert_eq!(end(503, "overloaded"), End::Undecided);
-        assert_eq!(end(429, "rate-limited"), End::Undecided);
-        assert_eq!(end(503, "unknown-outcome"), End::Unknown);
-        assert_eq!(end(503, "payment-provider-down"), End::Unknown);
-        assert_eq!(end(500, "internal"), End::Unknown);
-        assert_eq!(end(409, "seat-taken"), End::Refused("seat-taken".to_owned()));
-        assert!(end(201, "").done().is_some());
     }
 }

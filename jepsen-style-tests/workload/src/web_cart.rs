@@ -12,6 +12,12 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 use rowlock_client::subject;
 use rowlock_client::types::SeatId;
+use rowlock_jepsen_base::history::workloads::WEB_CARTS;
+use rowlock_jepsen_base::history::{
+    BookingState, Function, Kind, Observed, Position, SeatState, Value,
+};
+use rowlock_jepsen_checker::record::End;
+use rowlock_jepsen_checker::refusals::{BOOKING_EXPIRED, BOOKING_STATE_CONFLICT, SEAT_TAKEN};
 use rowlock_proto::EventId;
 use serde_json::Value as Json;
 
@@ -20,10 +26,6 @@ use super::driver::{self, Driver, Failed, Pace, RunningWorkload, WorkloadEnv};
 use super::record::Record;
 use super::stage::{Bounds, HOLD_TTL_MS, SEATS, Stage, Stages};
 use super::web::{Answer, Ask, CARD, Held, Web, words};
-use crate::checker::record::End;
-use crate::checker::refusals::{BOOKING_EXPIRED, BOOKING_STATE_CONFLICT, SEAT_TAKEN};
-use crate::history::workloads::WEB_CARTS;
-use crate::history::{BookingState, Function, Kind, Observed, Position, SeatState, Value};
 
 const CALLERS: usize = 6;
 const SEATS_MAX: u32 = 3;
@@ -57,7 +59,7 @@ pub(super) async fn start(
     let record = Record::in_memory(env.clock);
     let mut driver = Driver::new(env, record, 0x7765_6263_6172_7400, Arc::clone(web));
     let stages = Stages::prepare(env.client(0), BOUNDS, &mut driver.random).await?;
-    let carts = Carts::new(env.record(WEB_CARTS)?, stages);
+    let carts = Carts::new(env.recorder(WEB_CARTS)?, stages);
     for number in 0..CALLERS {
         let process = carts.new_process();
         let session = Session { carts: Arc::clone(&carts), process, holds: Vec::new() };

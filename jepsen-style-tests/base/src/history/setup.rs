@@ -12,7 +12,7 @@ use serde::Serialize;
 pub const ZONES: u64 = 3;
 /// Limit on the memory for idle events.
 pub const EVENT_CACHE_KIB: &str = "event_cache_kib";
-/// The limits of [`rowlock_node::config::TestLimits`], with values that a run's load reaches.
+/// The limits of the node's `TestLimits`, with values that a run's load reaches.
 const LIMITS: [(&str, [u16; 2]); 5] = [
     (EVENT_CACHE_KIB, [0, 16]),
     ("snapshot_entries", [200, 2_000]),

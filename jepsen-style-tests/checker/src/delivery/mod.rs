@@ -13,6 +13,7 @@ pub mod owed;
 use std::collections::BTreeMap;
 
 use api_testing::webhook_double;
+use rowlock_jepsen_base::history::faults::FaultLog;
 use serde::{Deserialize, Serialize};
 use serde_json::Value;
 
@@ -21,7 +22,6 @@ use super::Violation;
 use super::cases::Cases;
 use super::expiry::SETTLE_NS;
 use super::record::{self, End};
-use crate::history::faults::FaultLog;
 
 const EMAILS: &str = "emails";
 pub const BACKGROUND_EMAILS: &str = "background-emails";

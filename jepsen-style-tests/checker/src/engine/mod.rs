@@ -9,12 +9,12 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_jepsen_base::history::faults::FaultLog;
 use serde::{Deserialize, Serialize};
 
 use super::Violation;
 use super::cases::Cases;
 use super::record::{self, End};
-use crate::history::faults::FaultLog;
 
 const CHECK: &str = "engine";
 /// The price of a seat, and the amount of a partial refund, in minor units.

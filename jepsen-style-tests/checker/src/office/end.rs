@@ -5,11 +5,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_jepsen_base::history::{BookingState, SeatState};
 use serde::{Deserialize, Serialize};
 
 use super::Lifecycle;
 use super::hall::Hall;
-use crate::history::{BookingState, SeatState};
 
 /// Seats, or places of an area.
 #[derive(Clone, Copy, PartialEq, Eq, Debug, Default, Serialize, Deserialize)]

@@ -7,8 +7,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use super::{Ask, Change, Claim, Event, Held, Last, Lifecycle, Response, Sent, What, end};
-use crate::checker::record::Call;
-use crate::checker::{Fields, Findings};
+use crate::record::Call;
+use crate::{Fields, Findings};
 
 /// See the module. Names are borrowed from the record.
 pub(super) struct Hall<'a> {

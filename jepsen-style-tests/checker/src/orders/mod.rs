@@ -5,13 +5,13 @@
 //!
 //! Invariant: a loss is undecided only if a fault can explain it.
 
+use rowlock_jepsen_base::history::faults::FaultLog;
 use serde::{Deserialize, Serialize};
 
 use super::Violation;
 use super::cases::Cases;
 use super::expiry::SETTLE_NS;
 use super::record::{Call, End};
-use crate::history::faults::FaultLog;
 
 const CHECK: &str = "orders";
 /// A payment that took this long may have given up on the cluster or the provider, even without a fault.

@@ -10,12 +10,12 @@
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
+use rowlock_jepsen_base::history::{Operation, Outcome};
 use rowlock_proto::backup::restores;
 use serde::{Deserialize, Serialize};
 
 use super::cases::Cases;
 use super::{Violation, describe, record};
-use crate::history::{Operation, Outcome};
 
 const CHECK: &str = "recovery";
 const REPORTED_MAX: usize = 5;

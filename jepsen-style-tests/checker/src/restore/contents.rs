@@ -4,10 +4,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_jepsen_base::history::{BookingState, Function, Observed, Operation, Outcome};
+
 use super::{Line, Sample};
-use crate::checker::describe;
-use crate::checker::feed::Evidence;
-use crate::history::{BookingState, Function, Observed, Operation, Outcome};
+use crate::describe;
+use crate::feed::Evidence;
 
 /// Compares events of all workloads with what the old cluster showed of them.
 pub(super) fn of_samples(line: &Line) -> Option<String> {

@@ -14,12 +14,12 @@ mod contents;
 
 use std::collections::BTreeMap;
 
+use rowlock_jepsen_base::history::{Function, Operation, Outcome, Value};
 use serde::{Deserialize, Serialize};
 
 use super::Violation;
 use super::cases::Cases;
 use super::feed::{self, Evidence};
-use crate::history::{Function, Operation, Outcome, Value};
 
 pub const CHECK: &str = "restore";
 /// Name of the record.

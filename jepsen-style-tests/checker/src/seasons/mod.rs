@@ -2,12 +2,12 @@
 
 use std::collections::BTreeSet;
 
+use rowlock_jepsen_base::history::faults::FaultLog;
 use serde::{Deserialize, Serialize};
 
 use super::Violation;
 use super::cases::Cases;
 use super::record::{Call, End};
-use crate::history::faults::FaultLog;
 
 const CHECK: &str = "seasons";
 
@@ -88,45 +88,4 @@ pub fn check(
         found.extend(faults.into_iter().map(|it| Violation::new(CHECK, it).at(call.end_ns)));
     }
     found
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn divided_lost_unbalanced_stuck_and_doubled_orders_are_each_found() {
-        let date = |event: &str| Date {
-            event: event.to_owned(),
-            seats: vec![1],
-            was_sold: true,
-            is_paying: false,
-            share: 40,
-        };
-        let whole = || ObservedOrder {
-            size: 2,
-            balance: 80,
-            dates: vec![date("a"), date("b")],
-            ..ObservedOrder::default()
-        };
-        assert_eq!(faults_of(&[whole()]), [""; 0]);
-        for (orders, words) in [
-            (vec![ObservedOrder { size: 3, ..whole() }], "2 of the 3"),
-            (
-                vec![ObservedOrder { size: 2, is_acknowledged: true, ..ObservedOrder::default() }],
-                "0 of the 2",
-            ),
-            (vec![ObservedOrder { balance: 120, ..whole() }], "add up to 80"),
-            (
-                vec![ObservedOrder {
-                    dates: vec![Date { is_paying: true, ..Date::default() }],
-                    ..ObservedOrder::default()
-                }],
-                "never ends",
-            ),
-            (vec![whole(), whole()], "sold twice"),
-        ] {
-            assert!(faults_of(&orders)[0].contains(words), "{words}");
-        }
-    }
 }

@@ -6,11 +6,11 @@
 use std::collections::BTreeSet;
 use std::fmt;
 
+use rowlock_jepsen_base::history::setup::{EVENT_CACHE_KIB, Setup};
 use serde::Serialize;
 
-use crate::checker::Violation;
-use crate::checker::user_cache::Counts;
-use crate::history::setup::{EVENT_CACHE_KIB, Setup};
+use crate::Violation;
+use crate::user_cache::Counts;
 
 pub const CHECK: &str = "setup";
 

@@ -8,14 +8,15 @@ use ed25519_dalek::SigningKey;
 use rowlock_client::plan::companion::Companion;
 use rowlock_client::plan::{Plan, PlanErrors, csv, pretix};
 use rowlock_cluster_feeds::archive::valid_prefix;
+use rowlock_jepsen_base::history;
+use rowlock_jepsen_base::history::faults::FaultLog;
+use rowlock_jepsen_checker as checker;
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::seat_map::{Area, SeatMap};
 use rowlock_proto::{EventId, TicketId};
 
 use super::{Checked, must};
-use crate::fuzz::corpus;
-use crate::history::faults::FaultLog;
-use crate::workload::stage;
-use crate::{checker, history};
+use crate::corpus;
 
 /// Most operations of one history: the search of a damaged one may take long.
 const OPERATIONS_MAX: usize = 40;

@@ -7,6 +7,8 @@ use std::sync::{Arc, Mutex, OnceLock};
 
 use bytes::Bytes;
 use rowlock_core::{RecordKey, State, codec};
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::seat_map::SeatMap;
 use rowlock_proto::{NodeId, ReplicaId, ShardId};
 use rowlock_raft_store::engine::memory::MemEngine;
@@ -19,9 +21,7 @@ use rowlock_raft_store::{checksum, raft_bytes};
 use rowlock_types::CommandKind;
 
 use super::{Checked, must};
-use crate::fuzz::corpus::{self, Rows};
-use crate::sync::lock;
-use crate::workload::stage;
+use crate::corpus::{self, Rows};
 
 const ID: LogId = LogId { leader_id: LeaderId { term: 3, node_id: 1_002 }, index: 700 };
 /// A membership of two voters as `raft_bytes` writes it, after the log id that set it.

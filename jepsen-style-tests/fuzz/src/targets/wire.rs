@@ -8,7 +8,7 @@ use rowlock_node::fuzz;
 
 use super::store::world;
 use super::{Checked, must};
-use crate::fuzz::corpus;
+use crate::corpus;
 
 /// Numbers of the fields of `Command.kind` in `inventory.proto`.
 const COMMANDS: &[u32] = &[

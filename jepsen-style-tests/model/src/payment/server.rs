@@ -10,7 +10,7 @@ use rowlock_proto::BookingState;
 use rowlock_types::{Answer, CommandKind, MoneyCommand, Reply};
 
 use super::{Hour, Payment, State};
-use crate::model::bank::{Money, Word};
+use crate::bank::{Money, Word};
 
 /// A bug in the servers' behaviour, injected by a test.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]

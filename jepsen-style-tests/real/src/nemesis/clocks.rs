@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use super::{Aim, Error, Targets};
-use crate::real::supervisor::Cluster;
+use crate::supervisor::Cluster;
 
 const JUMP_MAX_MS: u64 = 120_000;
 /// Smallest and greatest error of a clock's speed, in thousandths.

@@ -10,15 +10,15 @@ use std::os::unix::fs::FileExt as _;
 use std::path::{Path, PathBuf};
 use std::time::Duration;
 
+use rowlock_jepsen_base::history::faults::Kind;
 use rowlock_raft_store::engine::rocks::RocksEngine;
 use tokio::time::Instant;
 
 use super::refusal::{Refusal, await_refusal};
 use super::runbooks::{Site, repair};
 use super::{Aim, Error, Targets};
-use crate::history::faults::Kind;
-use crate::real::admin;
-use crate::real::supervisor::Cluster;
+use crate::admin;
+use crate::supervisor::Cluster;
 
 /// Longest time for a damaged node to refuse.
 const REFUSE_MAX: Duration = Duration::from_secs(8);
@@ -36,7 +36,8 @@ const MANIFEST_BYTES_MIN: u64 = 256;
 const BLOCK_BYTES: u64 = 4 << 10;
 
 /// The place of one damage.
-struct Damage {
+#[derive(Debug)]
+pub struct Damage {
     node: u64,
     path: PathBuf,
     at: u64,
@@ -59,7 +60,7 @@ fn is_target(name: &str, kind: Kind) -> bool {
 }
 
 /// Returns the files that this kind of fault damages and that are long enough, the newest last.
-fn targets(dir: &Path, kind: Kind) -> std::io::Result<Vec<PathBuf>> {
+pub fn targets(dir: &Path, kind: Kind) -> std::io::Result<Vec<PathBuf>> {
     let mut found = Vec::new();
     // Earlier repairs keep old stores beside this one, which no node reads.
     for entry in fs::read_dir(dir.join("store"))? {
@@ -99,7 +100,7 @@ async fn ready(cluster: &mut Cluster, node: u64, kind: Kind) -> Result<(), Error
 
 /// Opens and closes the database of a stopped node, which moves its log into tables and leaves only live ones. A kill
 /// during a flush or a compaction leaves tables that the manifest does not name, and RocksDB deletes those unread.
-async fn keep_live_tables(dir: &Path) -> Result<(), Error> {
+pub async fn keep_live_tables(dir: &Path) -> Result<(), Error> {
     let store = dir.join("store");
     let opened = tokio::task::spawn_blocking(move || RocksEngine::open(&store).map(drop)).await;
     let opened = opened.map_err(|error| Error::Tool(error.to_string()))?;
@@ -116,7 +117,7 @@ fn overwrite(file: &File, at: u64, with: impl FnOnce(&mut [u8]), length: u64) ->
     Ok(file.write_all_at(&part, at)?)
 }
 
-fn hurt(dir: &Path, node: u64, kind: Kind, pick: u64) -> Result<Damage, Error> {
+pub fn hurt(dir: &Path, node: u64, kind: Kind, pick: u64) -> Result<Damage, Error> {
     let files = targets(dir, kind)?;
     let chosen = match kind {
         // Older files may never be read again.
@@ -210,48 +211,4 @@ async fn meet(cluster: &mut Cluster, aim: &Aim, kind: Kind, nodes: &[u64]) -> Re
         }
     }
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[tokio::test]
-    async fn a_table_that_the_manifest_does_not_name_is_no_target() {
-        let dir = tempfile::tempdir().unwrap();
-        let store = dir.path().join("store");
-        drop(RocksEngine::open(&store).unwrap());
-        let orphan = store.join("000099.sst");
-        fs::write(&orphan, vec![0x5a; 4 << 10]).unwrap();
-        assert_eq!(targets(dir.path(), Kind::TruncateSst).unwrap(), [orphan]);
-        keep_live_tables(dir.path()).await.unwrap();
-        assert!(targets(dir.path(), Kind::TruncateSst).unwrap().is_empty());
-    }
-
-    #[test]
-    fn sound_bytes_follow_the_damage() {
-        let files = [
-            (Kind::BitFlipWal, "000012.log"),
-            (Kind::TruncateWal, "000012.log"),
-            (Kind::BitFlipSst, "000013.sst"),
-            (Kind::BitFlipManifest, "MANIFEST-000005"),
-            (Kind::TruncateSst, "000013.sst"),
-        ];
-        for (kind, name) in files {
-            let dir = tempfile::tempdir().unwrap();
-            fs::create_dir(dir.path().join("store")).unwrap();
-            let path = dir.path().join("store").join(name);
-            let sound = vec![0x5a; 256 << 10];
-            for pick in [0, 1, 0x1234_5678_9abc_def0, u64::MAX] {
-                fs::write(&path, &sound).unwrap();
-                hurt(dir.path(), 1, kind, pick).unwrap();
-                let damaged = fs::read(&path).unwrap();
-                assert_ne!(damaged, sound, "{kind} {pick}");
-                if kind != Kind::TruncateSst {
-                    let behind = sound.len() * 3 / 4;
-                    assert_eq!(damaged[behind..], sound[behind..], "{kind} {pick}");
-                }
-            }
-        }
-    }
 }

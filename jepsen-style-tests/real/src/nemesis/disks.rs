@@ -11,8 +11,8 @@ use tokio::process::{Child, Command};
 
 use super::runbooks::{Site, repair};
 use super::{Aim, Error, Targets};
-use crate::real::admin;
-use crate::real::supervisor::Cluster;
+use crate::admin;
+use crate::supervisor::Cluster;
 
 /// Longest time for a node to stop after a failed sync.
 const STOP_MAX: Duration = Duration::from_secs(10);

@@ -4,7 +4,7 @@ use std::fs::{self, File};
 use std::io;
 use std::path::{Path, PathBuf};
 
-use crate::history::faults::Kind;
+use rowlock_jepsen_base::history::faults::Kind;
 
 const STORE: &str = "store";
 /// Up to a gigabyte without content, which a node makes anew.

@@ -9,8 +9,8 @@ use rowlock_proto::v1;
 use rowlock_proto::v1::change_request::Change;
 
 use super::{Aim, Error, Targets};
-use crate::real::admin::{self, Places};
-use crate::real::supervisor::Cluster;
+use crate::admin::{self, Places};
+use crate::supervisor::Cluster;
 
 /// Longest time for a change to be accepted: a node that was just killed counts as alive for a moment.
 const CHANGE_MAX: Duration = Duration::from_secs(20);

@@ -9,7 +9,7 @@
 //! - A node may end by itself only where the fault says that it has to, or may.
 
 mod clocks;
-mod damage;
+pub mod damage;
 pub(crate) mod disks;
 mod legacy;
 mod loss;
@@ -23,14 +23,14 @@ pub mod upgrade;
 
 use std::time::Duration;
 
+use rowlock_jepsen_base::history::faults::{Fault, Kind};
+use rowlock_jepsen_base::history::recorder::Clock;
+
+use crate::supervisor::{self, Cluster};
+use crate::{admin, disk};
 use loss::Loss;
 use runbooks::{Site, lost_writes, lost_zone, take_over};
 use schedule::Step;
-
-use crate::history::faults::{Fault, Kind};
-use crate::history::recorder::Clock;
-use crate::real::supervisor::{self, Cluster};
-use crate::real::{admin, disk};
 
 /// Reason why a fault could not be caused, or sign that the cluster reacted wrongly.
 #[derive(Debug, thiserror::Error)]
@@ -54,12 +54,13 @@ pub enum Error {
 type Targets = Result<Vec<u64>, Error>;
 
 /// Target of a fault.
-struct Aim {
-    ids: Vec<u64>,
+#[derive(Debug)]
+pub struct Aim {
+    pub ids: Vec<u64>,
     /// Of each shard.
-    replicas: u32,
-    pick: u64,
-    lasts: Duration,
+    pub replicas: u32,
+    pub pick: u64,
+    pub lasts: Duration,
 }
 
 impl Aim {
@@ -74,7 +75,7 @@ impl Aim {
     }
 
     /// Returns as many nodes as can be gone while each shard has a majority of its replicas, but at least one.
-    fn minority(&self) -> Vec<u64> {
+    pub fn minority(&self) -> Vec<u64> {
         self.some((u64::from(self.replicas).saturating_sub(1) / 2).max(1))
     }
 
@@ -238,22 +239,4 @@ async fn leader(cluster: &Cluster, otherwise: u64) -> u64 {
     let leaders = admin::leaders(&cluster.direct_addresses()).await;
     let most = leaders.into_iter().rev().max_by_key(|(_, led)| led.len());
     most.filter(|(_, led)| !led.is_empty()).map_or(otherwise, |(node, _)| node)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn a_minority_is_as_large_as_it_may_be() {
-        let minority = |nodes: u64, replicas: u32| {
-            let aim = Aim { ids: (1..=nodes).collect(), replicas, pick: 2, lasts: Duration::ZERO };
-            aim.minority()
-        };
-        assert_eq!(minority(1, 1), [1]);
-        assert_eq!(minority(3, 3), [3]);
-        // Two neighbouring nodes may have two of a shard's three replicas.
-        assert_eq!(minority(5, 3), [3]);
-        assert_eq!(minority(5, 5), [3, 4]);
-    }
 }

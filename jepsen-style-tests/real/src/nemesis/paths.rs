@@ -3,10 +3,10 @@
 use std::time::Duration;
 
 use super::{Aim, Error, Targets};
-use crate::real::overtaking::Overtaking;
-use crate::real::packets::{Loss, Packets, Share};
-use crate::real::proxy::{End, Gate};
-use crate::real::supervisor::Cluster;
+use crate::overtaking::Overtaking;
+use crate::packets::{Loss, Packets, Share};
+use crate::proxy::{End, Gate};
+use crate::supervisor::Cluster;
 
 /// Delay of a slow path, each way and each chunk.
 const SLOW: Duration = Duration::from_millis(60);
@@ -117,7 +117,7 @@ pub(super) async fn bridge(cluster: &Cluster, aim: &Aim) -> Targets {
 pub(super) async fn ring(cluster: &Cluster, aim: &Aim) -> Targets {
     let ring = aim.some(aim.ids.len() as u64);
     let how = if ring.len() == 3 { Cut::one_way(aim) } else { Cut::Lost };
-    let ways = crate::history::faults::ring_cuts(&ring);
+    let ways = rowlock_jepsen_base::history::faults::ring_cuts(&ring);
     cut(cluster, aim, &ways, how).await?;
     Ok(ring)
 }

@@ -3,8 +3,8 @@
 use std::time::Duration;
 
 use super::{Aim, Error, Targets};
-use crate::real::admin;
-use crate::real::supervisor::Cluster;
+use crate::admin;
+use crate::supervisor::Cluster;
 
 /// Longest time until every shard has a leader that all replicas name, after a node was restarted gracefully.
 const SETTLE_MAX: Duration = Duration::from_secs(20);

@@ -6,8 +6,8 @@ use std::time::Duration;
 use tokio::time::Instant;
 
 use super::Error;
-use crate::real::admin;
-use crate::real::supervisor::Cluster;
+use crate::admin;
+use crate::supervisor::Cluster;
 
 const IN_DOUBT: &str = "store-in-doubt";
 const POLL: Duration = Duration::from_millis(50);

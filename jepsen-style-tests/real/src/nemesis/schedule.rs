@@ -5,21 +5,20 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
-
-use crate::history::faults::Kind;
+use rowlock_jepsen_base::history::faults::Kind;
 
 /// Shortest time from one fault to the next.
-const PERIOD: Duration = Duration::from_millis(4_500);
+pub const PERIOD: Duration = Duration::from_millis(4_500);
 /// Duration of a fault.
 const LASTS_MS: std::ops::Range<u64> = 1_200..3_500;
 /// Pause after every kind has come once, so that the promises about a healthy cluster are tested, too.
-const CALM: Duration = Duration::from_secs(14);
+pub const CALM: Duration = Duration::from_secs(14);
 /// The first faults wait until clients are at work.
-const LEAD: Duration = Duration::from_secs(2);
+pub const LEAD: Duration = Duration::from_secs(2);
 
 /// Faults that come last, once, and as far as the run is long enough. The nodes that they bring lack the proxies, disks
 /// or clocks that other faults need. A take-over is the first, so that the rest hits its new cluster.
-const LAST: [Kind; 7] = [
+pub const LAST: [Kind; 7] = [
     Kind::TakeOver,
     Kind::Repair,
     Kind::LostZone,
@@ -50,8 +49,8 @@ impl Step {
 }
 
 /// Time that a kind takes beyond [`PERIOD`].
-const fn beyond(kind: Kind) -> Duration {
-    crate::real::tools::needs(kind).extra_time
+pub const fn beyond(kind: Kind) -> Duration {
+    crate::tools::needs(kind).extra_time
 }
 
 /// The faults of a run of `length`, and the kinds that it has no time for. Every kind comes once
@@ -103,75 +102,4 @@ pub fn schedule(seed: u64, length: Duration, kinds: &[Kind]) -> (Vec<Step>, Vec<
 pub fn make_up(overdue: Vec<Kind>) -> Vec<Kind> {
     let (last, others): (Vec<_>, Vec<_>) = overdue.into_iter().partition(|it| LAST.contains(it));
     if last.is_empty() { others } else { last }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    /// The later kinds have no schedule.
-    const KINDS: &[Kind] = Kind::ALL.split_at(Kind::LostMajority as usize).0;
-    const LONG: Duration = Duration::from_secs(360);
-
-    #[test]
-    fn a_seed_gives_one_schedule() {
-        let first = schedule(7, LONG, KINDS);
-        assert_eq!(first, schedule(7, LONG, KINDS));
-        assert_ne!(first.0, schedule(8, LONG, KINDS).0);
-    }
-
-    #[test]
-    fn faults_never_overlap_and_end_within_the_run() {
-        for seed in 0..50 {
-            let (steps, left) = schedule(seed, LONG, KINDS);
-            assert_eq!(left, []);
-            for pair in steps.windows(2) {
-                assert!(pair[0].at + pair[0].lasts < pair[1].at);
-            }
-            let last = steps.last().unwrap();
-            assert!(last.at + last.lasts < LONG);
-        }
-    }
-
-    #[test]
-    fn each_kind_comes_once_before_any_comes_twice_and_then_there_is_calm() {
-        let (steps, _) = schedule(3, 2 * LONG, KINDS);
-        let (rounds, end) = steps.split_at(steps.len() - LAST.len());
-        assert!(end.iter().map(|step| step.kind).eq(LAST));
-        let kinds = KINDS.len() - LAST.len();
-        let mut first: Vec<Kind> = rounds[..kinds].iter().map(|step| step.kind).collect();
-        first.sort_unstable();
-        assert!(KINDS.iter().filter(|kind| !LAST.contains(*kind)).eq(&first));
-        let last = &rounds[kinds - 1];
-        let gap = rounds[kinds].at - last.at;
-        assert_eq!(gap, PERIOD + beyond(last.kind) + CALM);
-    }
-
-    #[test]
-    fn faults_that_do_not_fit_are_named() {
-        let (steps, left) = schedule(1, Duration::from_secs(12), KINDS);
-        assert!(!steps.is_empty());
-        assert_eq!(steps.len() + left.len(), KINDS.len());
-    }
-
-    #[test]
-    fn nodes_come_and_go_as_often_as_there_is_time_if_nothing_else_is_to_happen() {
-        let (steps, left) = schedule(1, Duration::from_secs(270), &LAST);
-        assert_eq!(left, []);
-        assert!(steps.iter().map(|step| step.kind).eq(LAST.into_iter().chain(LAST)));
-    }
-
-    #[test]
-    fn overdue_last_fault_begins_its_further_run() {
-        let (steps, _) = schedule(1, LONG, &make_up(vec![Kind::Pause, Kind::LostDisk]));
-        assert_eq!((steps[0].kind, steps[0].at), (Kind::LostDisk, LEAD));
-        assert_eq!(make_up(vec![Kind::Pause]), [Kind::Pause]);
-    }
-
-    #[test]
-    fn two_minutes_have_room_for_the_runbooks() {
-        let (steps, _) = schedule(1, Duration::from_secs(120), KINDS);
-        let last = steps.iter().filter(|step| step.is_last()).map(|step| step.kind);
-        assert!(last.eq([Kind::TakeOver, Kind::Repair, Kind::LostZone]));
-    }
 }

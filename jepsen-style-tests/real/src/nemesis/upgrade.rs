@@ -11,19 +11,19 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use rowlock_client::{Client, key};
 use rowlock_cluster_admin::integrity::{DAMAGED, DIFFER};
+use rowlock_jepsen_base::history::faults::{Fault, Kind};
+use rowlock_jepsen_base::history::recorder::Clock;
+use rowlock_jepsen_workload::retry::insist;
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, ShardId, UserId, v1};
 use tokio::process::Command;
 use tokio::time::Instant;
 
 use super::{Error, Played};
-use crate::history::faults::{Fault, Kind};
-use crate::history::recorder::Clock;
-use crate::real::admin;
-use crate::real::api_tier::ApiTier;
-use crate::real::supervisor::{self, Cluster};
-use crate::workload::retry::insist;
-use crate::workload::stage;
+use crate::admin;
+use crate::api_tier::ApiTier;
+use crate::supervisor::{self, Cluster};
 
 /// Shortest run in which callers see every step.
 pub const LENGTH_MIN: Duration = Duration::from_secs(60);
@@ -49,13 +49,13 @@ impl Programs {
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Build {
+pub enum Build {
     Old,
     New,
 }
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
-enum Step {
+pub enum Step {
     Node(u64, Build),
     Api(usize, Build),
     /// `rowctl upgrade finalize` must refuse, since a node runs the old program.
@@ -67,7 +67,7 @@ enum Step {
     OldProgramRefuses(u64),
 }
 
-fn steps(nodes: &[u64]) -> Vec<Step> {
+pub fn steps(nodes: &[u64]) -> Vec<Step> {
     let roll = |build| nodes.iter().map(move |&node| Step::Node(node, build));
     let mut steps: Vec<Step> = roll(Build::New).collect();
     steps.insert(nodes.len() - 1, Step::FinalizeTooEarly);
@@ -271,31 +271,5 @@ impl Upgrade<'_> {
         let (_, pending) = insist(deadline, || client.event_with_cancellation(event)).await?.value;
         insist(deadline, || client.revoke_cancellation(event, owner, second)).await?;
         Ok(pending.is_some())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeMap;
-
-    use super::*;
-
-    #[test]
-    fn nodes_go_forward_back_and_forward_and_only_then_is_the_upgrade_finalised() {
-        for count in [1, 3, 5] {
-            let nodes: Vec<u64> = (1..=count).collect();
-            let mut builds: BTreeMap<u64, Vec<Build>> = BTreeMap::new();
-            for step in steps(&nodes) {
-                match step {
-                    Step::Node(node, build) => builds.entry(node).or_default().push(build),
-                    Step::FinalizeTooEarly => assert_eq!(builds.len() + 1, nodes.len()),
-                    Step::Finalize => {
-                        let all = [Build::New, Build::Old, Build::New];
-                        assert!(nodes.iter().all(|node| builds[node] == all), "{builds:?}");
-                    }
-                    _ => {}
-                }
-            }
-        }
     }
 }

@@ -14,7 +14,7 @@ use super::durability::DurabilityChecker;
 use super::report::Report;
 use super::run::{Outcome, Run, Start};
 use super::{Bench, Mode, bar, mark_of};
-use crate::real::disk::Disk;
+use crate::disk::Disk;
 
 /// Power cuts of one store. Then a fresh one begins, so that the first minutes of a store are tested too.
 const CUTS_PER_STORE: u64 = 40;
@@ -40,7 +40,7 @@ pub(super) fn run(
             bench,
             mode,
             disk: Disk::image(dir.clone())?,
-            checker: DurabilityChecker::new(),
+            checker: DurabilityChecker::default(),
             runs: 0,
             undecided: 0,
             report: &mut *report,

@@ -17,7 +17,7 @@ use super::story::{self, Model};
 /// One line of a replica's process.
 #[derive(Clone, PartialEq, Eq, Debug, Serialize, Deserialize)]
 #[serde(tag = "said", rename_all = "kebab-case")]
-pub(super) enum ReplicaReport {
+pub enum ReplicaReport {
     /// Log of a shard as it was found: its vote, entries from `first` up to, not including, `next`, and the index from
     /// which each term begins.
     Found { shard: u32, vote: u64, first: u64, next: u64, terms: Vec<(u64, u64)> },
@@ -47,7 +47,7 @@ struct Acknowledged {
 
 /// Promises of the replicas of one store.
 #[derive(Clone, Debug)]
-pub(super) struct DurabilityChecker {
+pub struct DurabilityChecker {
     shards: Vec<Acknowledged>,
 }
 
@@ -79,8 +79,8 @@ impl Acknowledged {
     }
 }
 
-impl DurabilityChecker {
-    pub(super) fn new() -> Self {
+impl Default for DurabilityChecker {
+    fn default() -> Self {
         let acknowledged = |shard| Acknowledged {
             vote: 0,
             next: 0,
@@ -89,9 +89,11 @@ impl DurabilityChecker {
         };
         Self { shards: (0..story::SHARDS).map(acknowledged).collect() }
     }
+}
 
+impl DurabilityChecker {
     /// Returns the number of durable entries of each shard.
-    pub(super) fn kept(&self) -> Vec<u64> {
+    pub fn kept(&self) -> Vec<u64> {
         self.shards.iter().map(|acknowledged| acknowledged.next).collect()
     }
 
@@ -106,7 +108,7 @@ impl DurabilityChecker {
     }
 
     /// Takes in a line. Returns what is wrong with it, if anything is.
-    pub(super) fn record(&mut self, report: &ReplicaReport) -> Option<String> {
+    pub fn record(&mut self, report: &ReplicaReport) -> Option<String> {
         let wrong = match report {
             ReplicaReport::Ready | ReplicaReport::Refused { .. } => return None,
             ReplicaReport::Wrong { what } => return Some(what.clone()),
@@ -159,39 +161,6 @@ impl Acknowledged {
             ReplicaReport::Ready | ReplicaReport::Refused { .. } | ReplicaReport::Wrong { .. } => {
                 None
             }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn kept(from: u64, next: u64, term: u64) -> ReplicaReport {
-        ReplicaReport::Kept { shard: 1, from, next, term }
-    }
-
-    fn found(vote: u64, next: u64, terms: &[(u64, u64)]) -> ReplicaReport {
-        ReplicaReport::Found { shard: 1, vote, first: 0, next, terms: terms.to_vec() }
-    }
-
-    #[test]
-    fn acknowledged_entries_must_survive() {
-        let mut checker = DurabilityChecker::new();
-        for report in [ReplicaReport::Voted { shard: 1, term: 3 }, kept(0, 5, 3), kept(5, 6, 4)] {
-            assert_eq!(checker.record(&report), None);
-        }
-        assert_eq!(checker.kept(), [0, 6, 0]);
-        // The store may have more than was acknowledged.
-        assert_eq!(checker.record(&found(3, 7, &[(0, 3), (5, 4)])), None);
-        for (report, word) in [
-            (found(2, 6, &[(0, 3), (5, 4)]), "voted"),
-            (found(3, 5, &[(0, 3)]), "acknowledged"),
-            (found(3, 6, &[(0, 3)]), "entry 5"),
-            (ReplicaReport::State { shard: 1, next: 6, digest: String::new() }, "does not match"),
-        ] {
-            let wrong = checker.record(&report).unwrap();
-            assert!(wrong.contains(word), "{wrong}");
         }
     }
 }

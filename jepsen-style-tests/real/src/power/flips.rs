@@ -16,9 +16,9 @@ use super::{Bench, Mode, bar, mark_of};
 /// Acknowledgements before the store is killed: enough to fill some logs.
 const LINES: u64 = 600;
 /// Header of a record of the log: checksum, length, kind. See `raft-store/src/engine/wal.rs`.
-const HEAD_BYTES: usize = 7;
-const LENGTH_AT: usize = 4;
-const BLOCK_BYTES: usize = 32 << 10;
+pub const HEAD_BYTES: usize = 7;
+pub const LENGTH_AT: usize = 4;
+pub const BLOCK_BYTES: usize = 32 << 10;
 
 /// A log, and the offsets of its records' headers.
 struct Log {
@@ -27,7 +27,7 @@ struct Log {
     heads: Vec<usize>,
 }
 
-fn heads(log: &[u8]) -> Vec<usize> {
+pub fn heads(log: &[u8]) -> Vec<usize> {
     let mut heads = Vec::new();
     let mut at = 0;
     while let Some(head) = log.get(at..at + HEAD_BYTES) {
@@ -93,7 +93,7 @@ fn copy(from: &Path, to: &Path) -> anyhow::Result<()> {
 
 /// Writes a store and kills it at work. Returns the checker that knows what the store had promised.
 fn specimen(bench: &Bench<'_>, mode: Mode, dir: &Path) -> anyhow::Result<DurabilityChecker> {
-    let mut checker = DurabilityChecker::new();
+    let mut checker = DurabilityChecker::default();
     let start = Start { dir, mode, run: 1, drop_rest: false, look: false };
     let run = Run::start(bench, &checker, &start)?;
     run.opened(&mut checker);
@@ -144,22 +144,4 @@ pub(super) fn run(
     }
     bar.finish_and_clear();
     Ok(())
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn heads_are_found_over_the_ends_of_blocks() {
-        let record = |length: u16| {
-            let mut record = vec![0; HEAD_BYTES + usize::from(length)];
-            record[LENGTH_AT..LENGTH_AT + 2].copy_from_slice(&length.to_le_bytes());
-            record
-        };
-        // Three bytes are left at the end of the first block.
-        let filling = u16::try_from(BLOCK_BYTES - 3 - 2 * HEAD_BYTES - 5).unwrap();
-        let log = [record(5), record(filling), vec![0; 3], record(9)].concat();
-        assert_eq!(heads(&log), [0, 12, BLOCK_BYTES]);
-    }
 }

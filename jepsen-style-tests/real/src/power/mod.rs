@@ -15,25 +15,24 @@
 //! - Every cut and every flip has one `Outcome`.
 
 mod cuts;
-mod durability;
-mod flips;
+pub mod durability;
+pub mod flips;
 pub mod replica;
-mod report;
-mod run;
-mod story;
+pub mod report;
+pub mod run;
+pub mod story;
 
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
 use clap::ValueEnum;
 use indicatif::{ProgressBar, ProgressStyle};
+use rowlock_jepsen_report::findings::{self, Timeline};
+use rowlock_jepsen_report::{Output, folder};
 use rowlock_raft_store::engine::rocks::Recovery;
 
-use crate::real::namespaces;
-use crate::real::tools::{self, Tool};
-use crate::report::findings::{self, Timeline};
-use crate::report::{Output, folder};
-
+use crate::namespaces;
+use crate::tools::{self, Tool};
 pub use report::{Counts, Report, Row};
 
 /// Recovery mode of a store whose write-ahead log is torn or damaged.
@@ -91,7 +90,7 @@ pub struct Args {
     data: Option<PathBuf>,
     /// Output format.
     #[arg(long, value_enum, default_value_t = Output::Table)]
-    pub(crate) output: Output,
+    pub output: Output,
 }
 
 /// Common setup of cuts and flips.

@@ -3,12 +3,12 @@
 use std::collections::BTreeMap;
 use std::path::PathBuf;
 
+use rowlock_jepsen_checker::Violation;
 use serde::Serialize;
 
 use super::Mode;
 use super::durability::DurabilityChecker;
 use super::run::Outcome;
-use crate::checker::Violation;
 
 /// Most findings of one mode that are reported.
 const REPORTED_MAX: usize = 5;
@@ -59,11 +59,11 @@ pub struct Report {
     pub data: PathBuf,
     /// The findings that decide the verdict.
     #[serde(skip)]
-    pub(super) violations: Vec<Violation>,
+    pub violations: Vec<Violation>,
 }
 
 impl Report {
-    pub(super) fn new(seed: u64, data: PathBuf) -> Self {
+    pub fn new(seed: u64, data: PathBuf) -> Self {
         let (modes, not_run, violations) = Default::default();
         Self { ok: true, seed, acknowledged: 0, modes, not_run, data, violations }
     }
@@ -84,19 +84,19 @@ impl Report {
     }
 
     /// Adds the cuts whose outcome one opening has shown. After a mere crash, the store must open.
-    pub(super) fn cut(&mut self, mode: Mode, outcome: &Outcome, count: u64, label: &str) {
+    pub fn cut(&mut self, mode: Mode, outcome: &Outcome, count: u64, label: &str) {
         let is_fine = matches!(outcome, Outcome::Whole);
         self.add(mode, outcome, label, is_fine).cuts.add(outcome, count);
     }
 
     /// Adds a flipped bit. The store may refuse such damage.
-    pub(super) fn flip(&mut self, mode: Mode, outcome: &Outcome, label: &str) {
+    pub fn flip(&mut self, mode: Mode, outcome: &Outcome, label: &str) {
         let is_fine = matches!(outcome, Outcome::Whole | Outcome::Refused(_));
         self.add(mode, outcome, label, is_fine).flips.add(outcome, 1);
     }
 
     /// Gives the finding of the last cut or flip, if it had one, its time and the checker's state.
-    pub(super) fn explain(&mut self, at_ns: u64, checker: &DurabilityChecker) {
+    pub fn explain(&mut self, at_ns: u64, checker: &DurabilityChecker) {
         if let Some(last) = self.violations.last_mut().filter(|it| it.at_ns.is_none()) {
             (last.at_ns, last.state) = (Some(at_ns), checker.state());
         }
@@ -129,36 +129,5 @@ impl Report {
             text.push_str(&format!("data: {}\n", self.data.display()));
         }
         text
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_the_production_recovery_mode_decides_the_verdict() {
-        let mut report = Report::new(1, PathBuf::new());
-        let lost = Outcome::Lost("kept 3 entries, and has 2".to_owned());
-        report.flip(Mode::PointInTime, &lost, "bit 3 of byte 6");
-        report.flip(Mode::Shipped, &Outcome::Refused("damaged".to_owned()), "bit 3 of byte 6");
-        report.cut(Mode::Shipped, &Outcome::Whole, 2, "cut 2");
-        assert!(report.ok);
-        assert_eq!(report.modes["shipped"].cuts, Counts { whole: 2, ..Counts::default() });
-        assert!(report.table().contains("point-in-time: bit 3 of byte 6: kept 3 entries"));
-        report.cut(Mode::Shipped, &Outcome::Refused("damaged".to_owned()), 1, "cut 3");
-        assert!(!report.ok, "a crash alone must leave a store that opens");
-        assert_eq!(report.violations.len(), 1);
-    }
-
-    #[test]
-    fn finding_keeps_the_time_and_state_of_its_own_opening() {
-        let mut report = Report::new(1, PathBuf::new());
-        for (at_ns, outcome) in [(1, Outcome::Whole), (2, Outcome::Hung), (3, Outcome::Whole)] {
-            report.cut(Mode::Shipped, &outcome, 1, "cut");
-            report.explain(at_ns, &DurabilityChecker::new());
-        }
-        assert_eq!(report.violations[0].at_ns, Some(2));
-        assert_eq!(report.violations[0].state[0].0, "shard 0");
     }
 }

@@ -10,10 +10,10 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use nix::sys::signal::{Signal, kill};
 use nix::unistd::Pid;
+use rowlock_jepsen_base::history;
 
 use super::durability::{DurabilityChecker, ReplicaReport};
 use super::{Bench, Mode};
-use crate::history;
 
 /// An opening that takes longer counts as endless: a normal one takes a few hundredths of a second if the machine is
 /// not busy.
@@ -21,7 +21,7 @@ const OPEN_MAX: Duration = Duration::from_secs(60);
 
 /// Outcome of an opening.
 #[derive(Clone, PartialEq, Eq, Debug)]
-pub(super) enum Outcome {
+pub enum Outcome {
     Whole,
     Refused(String),
     Lost(String),

@@ -3,14 +3,13 @@
 //! Must not: read anything of a store. The state at an index is computed from the entries alone.
 
 use rowlock_core::{Config, State};
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::shard::{ShardId, mix64};
 use rowlock_proto::{EventId, ReplicaId, RequestKey, SeatMapHash, UserId};
 use rowlock_raft_store::manual_driver;
 use rowlock_raft_store::types::{Entry, LeaderId, LogId};
 use rowlock_types::{Batch, Command, CommandKind, SYSTEM};
 use sha2::{Digest as _, Sha256};
-
-use crate::workload::stage;
 
 /// Groups that share the store, its log writer and its write-ahead log.
 pub(super) const SHARDS: u32 = 3;
@@ -66,7 +65,7 @@ fn large(index: u64) -> Command {
     system(CommandKind::PutSeatMapPart { map, part: 0, parts: 2, data: data.collect() })
 }
 
-fn batch(shard: ShardId, index: u64) -> Batch {
+pub fn batch(shard: ShardId, index: u64) -> Batch {
     let commands = match index {
         0 => opening(shard),
         _ if index.is_multiple_of(9) => vec![system(CommandKind::ExpireDue { max: 100 })],
@@ -84,7 +83,7 @@ pub(super) fn entry(shard: ShardId, index: u64, term: u64) -> Entry {
 
 /// Expected state of a replica.
 #[derive(Clone, Debug)]
-pub(super) struct Model {
+pub struct Model {
     shard: ShardId,
     state: State,
     next: u64,
@@ -107,26 +106,5 @@ impl Model {
             self.next += 1;
         }
         hex::encode(self.state.events_digest())
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn entries_hold_seats_and_some_are_refused() {
-        let mut state = State::new(Config::default());
-        let (mut done, mut refused) = (0, 0);
-        for index in 0..100 {
-            let batch = batch(ShardId(0), index);
-            for command in &batch.commands {
-                match state.apply(batch.stamp_ms, index, command).answer {
-                    Ok(_) => done += 1,
-                    Err(_) => refused += 1,
-                }
-            }
-        }
-        assert!(done > 50 && refused > 50, "{done} done, {refused} refused");
     }
 }

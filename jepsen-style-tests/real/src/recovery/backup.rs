@@ -22,6 +22,11 @@ use futures_util::future::try_join_all;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
+use rowlock_jepsen_base::history::faults::{Fault, Kind};
+use rowlock_jepsen_base::history::recorder::Recorder;
+use rowlock_jepsen_checker::restore::{Bounds, CLOCK_ERROR_NS, Line, RECORD};
+use rowlock_jepsen_workload::cart::Carts;
+use rowlock_jepsen_workload::driver::WorkloadEnv;
 use rowlock_proto::EventId;
 use tokio::time::{Instant, sleep, sleep_until};
 
@@ -30,13 +35,8 @@ use super::markers::Markers;
 use super::restore::{Restored, Source};
 use super::tool::{Rowctl, Running};
 use super::turn::Turn;
-use crate::checker::restore::{Bounds, CLOCK_ERROR_NS, Line, RECORD};
-use crate::history::faults::{Fault, Kind};
-use crate::history::recorder::Recorder;
-use crate::real::nemesis::Played;
-use crate::real::supervisor::{Cluster, Layout};
-use crate::workload::cart::Carts;
-use crate::workload::driver::WorkloadEnv;
+use crate::nemesis::Played;
+use crate::supervisor::{Cluster, Layout};
 
 const SALT: u64 = 0x6261_636b_7570_0000;
 /// Time within which a command that needs the cluster must succeed.
@@ -90,7 +90,7 @@ impl Backups {
         }
         Ok(Self {
             markers: Markers::open_all(env.client(0), &mut random).await?,
-            record: env.record(RECORD)?,
+            record: env.recorder(RECORD)?,
             layout: cluster.layout().clone(),
             location: dir.join("location").display().to_string(),
             archiver: None,

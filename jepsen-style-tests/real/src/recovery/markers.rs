@@ -11,17 +11,16 @@ use rand::seq::SliceRandom as _;
 use rowlock_client::attributes::{AttributePatch, Holder};
 use rowlock_client::types::Booking;
 use rowlock_client::{Client, Error};
+use rowlock_jepsen_base::history::Value;
+use rowlock_jepsen_base::history::recorder::Clock;
+use rowlock_jepsen_checker::restore::{Answer, Line, Sample};
+use rowlock_jepsen_workload::cart::booking_value;
+use rowlock_jepsen_workload::retry::insist;
+use rowlock_jepsen_workload::{pay, stage};
 use rowlock_proto::backup::REVISIONS_SKIPPED;
 use rowlock_proto::{ErrorCode, EventId, RequestKey, ShardId, UserId};
 use sha2::{Digest as _, Sha256};
 use tokio::time::Instant;
-
-use crate::checker::restore::{Answer, Line, Sample};
-use crate::history::Value;
-use crate::history::recorder::Clock;
-use crate::workload::cart::booking_value;
-use crate::workload::retry::insist;
-use crate::workload::{pay, stage};
 
 const ANSWER_MAX: Duration = Duration::from_secs(120);
 const HOLD_TTL_MS: u64 = 600_000;

@@ -6,6 +6,6 @@
 pub mod backup;
 mod location;
 mod markers;
-pub(crate) mod restore;
+pub mod restore;
 pub mod tool;
 pub mod turn;

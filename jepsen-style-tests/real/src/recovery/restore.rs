@@ -8,14 +8,14 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rowlock_client::Client;
 use rowlock_cluster_backup::time;
+use rowlock_jepsen_base::history::faults::Kind;
+use rowlock_jepsen_checker::restore::Bounds;
 use serde_json::Value;
 
 use super::markers::Markers;
 use super::tool::Rowctl;
-use crate::checker::restore::Bounds;
-use crate::history::faults::Kind;
-use crate::real::admin;
-use crate::real::supervisor::{Cluster, Layout};
+use crate::admin;
+use crate::supervisor::{Cluster, Layout};
 
 const SETTLE_MAX: Duration = Duration::from_secs(120);
 /// The refusal of a restore whose killed predecessor had done everything.
@@ -113,7 +113,7 @@ impl Restored {
 
 /// Each shard is restored to its own end, so a move between two may keep only one half. That is for API servers and
 /// operators to repair. `verify` compares shares only if it has found nothing else.
-fn has_only_divided_moves(report: &Value) -> bool {
+pub fn has_only_divided_moves(report: &Value) -> bool {
     report["unmatched_shares"].as_u64().is_some_and(|count| count > 0)
 }
 
@@ -130,18 +130,4 @@ async fn kill(cluster: &mut Cluster, nodes: &[u64]) -> anyhow::Result<()> {
 async fn restart(cluster: &mut Cluster, nodes: &[u64]) -> anyhow::Result<()> {
     kill(cluster, nodes).await?;
     Ok(nodes.iter().try_for_each(|&node| cluster.restart(node))?)
-}
-
-#[cfg(test)]
-mod tests {
-    use serde_json::json;
-
-    use super::*;
-
-    #[test]
-    fn failed_verification_is_excused_only_by_unmatched_shares() {
-        assert!(has_only_divided_moves(&json!({"ok": false, "unmatched_shares": 1})));
-        assert!(!has_only_divided_moves(&json!({"ok": false, "unmatched_shares": 0})));
-        assert!(!has_only_divided_moves(&Value::Null));
-    }
 }

@@ -19,13 +19,13 @@ use std::time::Duration;
 use nix::sys::signal::Signal;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
+use rowlock_jepsen_base::sync::lock;
 use serde_json::Value;
 use tokio::process::{Child, Command};
 use tokio::time::{Instant, sleep, timeout};
 
-use crate::real::supervisor::{Cluster, sibling};
-use crate::real::tools::Tool;
-use crate::sync::lock;
+use crate::supervisor::{Cluster, sibling};
+use crate::tools::Tool;
 
 /// Names a bug for programs that were built for tests.
 pub const INJECTED_BUG: &str = "ROWLOCK_INJECTED_BUG";

@@ -11,7 +11,7 @@ use tokio::time::Instant;
 #[derive(Debug, Default)]
 pub struct Turn {
     /// The time for which a take-over is scheduled.
-    pub(super) ends_at: Option<Instant>,
+    pub ends_at: Option<Instant>,
     lock: Arc<Mutex<()>>,
     /// Held from the start, so that even the shortest run has one round.
     first: Option<OwnedMutexGuard<()>>,
@@ -24,33 +24,10 @@ impl Turn {
     }
 
     /// Delays the take-over until the guard is dropped. Returns `None` if it may have begun.
-    pub(super) fn take(&mut self) -> Option<OwnedMutexGuard<()>> {
+    pub fn take(&mut self) -> Option<OwnedMutexGuard<()>> {
         self.first.take().or_else(|| {
             let guard = Arc::clone(&self.lock).try_lock_owned().ok()?;
             self.ends_at.is_none_or(|end| Instant::now() < end).then_some(guard)
         })
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use std::time::Duration;
-
-    use super::*;
-
-    #[tokio::test(start_paused = true)]
-    async fn take_over_waits_for_the_first_round_and_for_one_that_has_begun() {
-        let (lock, minute) = (Arc::new(Mutex::new(())), Duration::from_secs(60));
-        let mut turn = Turn::reserve(Arc::clone(&lock), Some(Instant::now())).await;
-        assert!(lock.try_lock().is_err());
-        assert!(turn.take().is_some());
-        assert!(turn.take().is_none());
-
-        turn.ends_at = Some(Instant::now() + minute);
-        let hanging = turn.take();
-        tokio::time::advance(2 * minute).await;
-        assert!(lock.try_lock().is_err());
-        drop(hanging);
-        assert!(lock.try_lock().is_ok());
     }
 }

@@ -4,10 +4,9 @@
 //! - Nothing that has ended comes back.
 //! - At the last look, nothing has outlived its time.
 
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_checker::record::{self, End, by_event};
 use serde::{Deserialize, Serialize};
-
-use crate::checker::Violation;
-use crate::checker::record::{self, End, by_event};
 
 pub const CHECK: &str = "age";
 

@@ -5,15 +5,15 @@
 use rowlock_client::transport::requests::Attempt;
 use rowlock_client::types::{BookingState, EventPatch, EventState, User};
 use rowlock_client::{Client, Error, key};
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{BookingId, ErrorCode, EventId, RequestKey, ShardId, UserId};
 
 use super::check::Lifetime;
-use crate::sim::coverage::Probe;
-use crate::sim::lasting::sell;
-use crate::sim::parts::script::{STAFF, ask};
-use crate::sim::world::World;
-use crate::workload::stage;
+use crate::coverage::Probe;
+use crate::lasting::sell;
+use crate::parts::script::{STAFF, ask};
+use crate::world::World;
 
 const MINUTE_MS: u64 = 60_000;
 const DAY_MS: u64 = 24 * 60 * MINUTE_MS;

@@ -13,10 +13,14 @@ use std::path::Path;
 use std::sync::Arc;
 use std::time::Duration;
 
-use check::{CHECK, Sight};
-use items::Item;
 use rand::RngExt as _;
 use rowlock_client::Error;
+use rowlock_jepsen_base::history::workloads::Workload;
+use rowlock_jepsen_base::history::{self, Asked};
+use rowlock_jepsen_checker::analysis::Analysis;
+use rowlock_jepsen_checker::record::{Call, End, by_event, path_of};
+use rowlock_jepsen_workload::driver::WorkloadEnv;
+use rowlock_jepsen_workload::record::Record;
 use rowlock_proto::ShardId;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
@@ -28,12 +32,8 @@ use super::parts::{Part, Records};
 use super::plan::Plan;
 use super::variant::SKIPPING;
 use super::world::World;
-use crate::checker::analysis::Analysis;
-use crate::checker::record::{Call, End, by_event, path_of};
-use crate::history::workloads::Workload;
-use crate::history::{self, Asked};
-use crate::workload::driver::WorkloadEnv;
-use crate::workload::record::Record;
+use check::{CHECK, Sight};
+use items::Item;
 
 /// Longest time from the last fault until everything that is due has ended. It includes the spare's joining.
 const ENDED_MAX: Duration = Duration::from_secs(60);
@@ -168,7 +168,7 @@ fn check_lines(lines: &[check::Line], found: &mut Analysis) {
 }
 
 /// Checks the record beside the history at `path`, if there is one.
-pub(crate) fn check_saved(path: &Path, found: &mut Analysis) -> std::io::Result<()> {
+pub fn check_saved(path: &Path, found: &mut Analysis) -> std::io::Result<()> {
     let Some(lines) = history::lines::<check::Line>(&path_of(path, CHECK))? else { return Ok(()) };
     check_lines(&lines, found);
     let mut done = 0;

@@ -12,17 +12,16 @@
 //! - `room`: admissions and their rate (P8).
 
 mod deadlines;
-mod replica_feeds;
+pub mod replica_feeds;
 mod room;
 mod waitlist;
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rowlock_proto::BookingState;
-use rowlock_proto::{BookingId, EventId, ShardId, UserId};
+use rowlock_jepsen_checker::{Fields, Findings, Violation};
+use rowlock_proto::{BookingId, BookingState, EventId, ShardId, UserId};
 use rowlock_types::{Change, ChangeKind, SeatsReturned, TermsChange};
 
-use crate::checker::{Fields, Findings, Violation};
 use deadlines::Deadlines;
 pub use replica_feeds::ReplicaFeeds;
 use room::Room;
@@ -283,6 +282,3 @@ impl Event {
         }
     }
 }
-
-#[cfg(test)]
-mod tests;

@@ -5,23 +5,23 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_jepsen_checker::feed::Line;
 use rowlock_proto::{BookingState, NodeId, ShardId};
 use rowlock_raft_store::feed::{self, READ_CHANGES_MAX};
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_types::{Change, ChangeKind};
 
-use crate::checker::feed::Line;
-use crate::sim::world::World;
+use crate::world::World;
 
 /// See the module.
 #[derive(Debug, Default)]
 pub struct ReplicaFeeds {
     /// Changes by shard, from the first revision on, as far as any replica has them without a gap.
-    shards: BTreeMap<ShardId, Vec<Change>>,
+    pub shards: BTreeMap<ShardId, Vec<Change>>,
     /// Start number of a replica's process, and the revision up to which its feed was read since that start.
-    read: BTreeMap<(ShardId, NodeId), (u64, u64)>,
+    pub read: BTreeMap<(ShardId, NodeId), (u64, u64)>,
     /// Shards of which changes were seen behind a gap, with the last of these. The gap may have been filled since.
-    broken: BTreeMap<ShardId, Change>,
+    pub broken: BTreeMap<ShardId, Change>,
 }
 
 impl ReplicaFeeds {
@@ -119,59 +119,5 @@ fn line(shard: ShardId, session: u64, change: &Change, asked: &BTreeSet<String>)
         // Not needed: all replicas were compared already.
         part: String::new(),
         digest: String::new(),
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use rowlock_proto::RequestKey;
-    use rowlock_types::{CommandCode, SYSTEM};
-
-    use super::*;
-    use crate::checker::feed::{self, Evidence};
-
-    fn change(revision: u64) -> Change {
-        Change {
-            revision,
-            index: revision + 10,
-            time_ms: revision,
-            principal: SYSTEM,
-            command: CommandCode::default(),
-            key: RequestKey(revision.into()),
-            kind: ChangeKind::HoldsExpired { holds: Vec::new() },
-        }
-    }
-
-    #[test]
-    fn what_replicas_have_is_shown_as_to_a_follower() {
-        let shard = ShardId(2);
-        let known = (1..=3).map(change).collect();
-        let mut replica_feeds =
-            ReplicaFeeds { shards: BTreeMap::from([(shard, known)]), ..ReplicaFeeds::default() };
-        let shown = |replica_feeds: &ReplicaFeeds| replica_feeds.shown(&BTreeSet::new());
-        let lines = shown(&replica_feeds);
-        assert_eq!(feed::check(&lines, &[], &BTreeMap::from([(2, 3)])), []);
-        let evidence = Evidence::of(&lines);
-        assert!(evidence.knows(2, 3) && !evidence.knows(2, 4));
-        replica_feeds.broken.insert(shard, change(3));
-        assert_eq!(shown(&replica_feeds), lines, "the hole was filled");
-        assert!(replica_feeds.shards().all(|(_, _, is_whole)| is_whole));
-        replica_feeds.broken.insert(shard, change(9));
-        let found = feed::check(&shown(&replica_feeds), &[], &BTreeMap::new());
-        assert!(found.len() == 1 && found[0].undecided, "{found:?}");
-        assert!(!Evidence::of(&shown(&replica_feeds)).knows(2, 9));
-    }
-
-    #[test]
-    fn requests_are_named_that_somebody_asks_about() {
-        let known = (1..=2).map(change).collect();
-        let replica_feeds = ReplicaFeeds {
-            shards: BTreeMap::from([(ShardId(0), known)]),
-            ..ReplicaFeeds::default()
-        };
-        let key = RequestKey(2).to_string();
-        let keys =
-            replica_feeds.shown(&BTreeSet::from([key.clone()])).into_iter().map(|line| line.key);
-        assert_eq!(keys.collect::<Vec<_>>(), [None, Some(key)]);
     }
 }

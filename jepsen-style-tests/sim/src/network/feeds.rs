@@ -12,7 +12,7 @@ use rowlock_client::transport::{Feed, Status};
 use rowlock_proto::{NodeId, ShardId, v1};
 use tokio::sync::mpsc;
 
-use crate::sim::world::World;
+use crate::world::World;
 
 /// Pause before a lost message is sent again.
 const AGAIN: Duration = Duration::from_millis(200);

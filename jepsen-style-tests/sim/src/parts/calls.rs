@@ -3,10 +3,9 @@
 use std::fmt::{Debug, Display};
 use std::io::Write as _;
 
+use rowlock_jepsen_checker::record::{Call, End};
+use rowlock_jepsen_workload::record::Record;
 use serde::Serialize;
-
-use crate::checker::record::{Call, End};
-use crate::workload::record::Record;
 
 /// Enough of an answer for its ids and its state.
 const SHOWN_BYTES: usize = 240;

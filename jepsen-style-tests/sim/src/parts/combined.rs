@@ -5,10 +5,10 @@ use rowlock_client::combined::{CombinedOrder, OrderShare};
 use rowlock_client::seasons::{SeasonDate, SeasonHold};
 use rowlock_client::terms::Channel;
 use rowlock_client::{CLUSTER, Client};
+use rowlock_jepsen_workload::stage::{self, PRICE};
 use rowlock_proto::{BookingState, ErrorCode, UserId};
 
 use super::script::{Runner, STAFF, Stop, any_refusal, ask, cash, expect, refusal, refused};
-use crate::workload::stage::{self, PRICE};
 
 /// Holds a seat at each of three new events, and begins their order.
 async fn begin(it: &Runner, client: &Client) -> Result<CombinedOrder, Stop> {

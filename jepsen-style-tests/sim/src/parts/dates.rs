@@ -11,15 +11,15 @@ use rowlock_client::buyers::Order;
 use rowlock_client::moves::{MovePlan, MoveState};
 use rowlock_client::types::{Booking, BookingState, DirectSale, Named, Tender};
 use rowlock_client::{CLUSTER, Client, Error};
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_workload::crowd::hall;
+use rowlock_jepsen_workload::driver::RunningWorkload;
+use rowlock_jepsen_workload::retry::insist;
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::{EventId, UserId};
 
-use super::people::{People, Visitor};
-use crate::checker::Violation;
-use crate::sim::world::finding;
-use crate::workload::crowd::hall;
-use crate::workload::driver::RunningWorkload;
-use crate::workload::retry::insist;
-use crate::workload::stage;
+use super::people::{People, PeopleExt as _, Visitor, VisitorExt as _};
+use crate::world::finding;
 
 const DATES: usize = 3;
 const CLERK: UserId = UserId(7);

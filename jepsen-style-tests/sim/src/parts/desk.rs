@@ -11,13 +11,13 @@ use rowlock_client::shifts::Till;
 use rowlock_client::terms::{Capacity, Tax, TicketType, TypePrice};
 use rowlock_client::types::{Buyer, Cart, Tender};
 use rowlock_client::{CLUSTER, Client, Principal};
+use rowlock_jepsen_workload::driver::RunningWorkload;
+use rowlock_jepsen_workload::stage::{self, PRICE};
 use rowlock_proto::{ErrorCode, EventId, OrganisationId, UserId};
 
 use super::people::People;
 use super::script::{self, Runner, STAFF, Stop, any_refusal, ask, cash, expect, refusal, refused};
 use super::{Part, combined};
-use crate::workload::driver::RunningWorkload;
-use crate::workload::stage::{self, PRICE};
 
 const TYPES: [&str; 2] = ["day", "pass"];
 /// The seller of events without an organisation.

@@ -13,16 +13,16 @@ use rowlock_client::user_lists::{CONSUMER, Listing, UserLists};
 use rowlock_client::{Client, Error};
 use rowlock_core::State;
 use rowlock_core::rows::Wanted;
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_workload::crowd::hall;
+use rowlock_jepsen_workload::driver::RunningWorkload;
 use rowlock_proto::{EventId, UserId};
 use rowlock_raft_store::runtime::Machine;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
 
-use super::people::{People, Scene, Visitor};
-use crate::checker::Violation;
-use crate::sim::world::{World, finding};
-use crate::workload::crowd::hall;
-use crate::workload::driver::RunningWorkload;
+use super::people::{People, PeopleExt as _, Scene, Visitor, VisitorExt as _};
+use crate::world::{World, finding};
 
 const USERS: usize = 5;
 const EVENTS: u64 = 2;

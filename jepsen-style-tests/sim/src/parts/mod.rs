@@ -10,7 +10,7 @@ mod desk;
 mod lists;
 mod people;
 mod room;
-pub(super) mod script;
+pub mod script;
 mod settings;
 mod shops;
 mod terms;
@@ -21,23 +21,23 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 use std::time::Duration;
 
-use people::People;
 use rowlock_client::Client;
+use rowlock_jepsen_base::history::Operation;
+use rowlock_jepsen_base::named::named_enum;
+use rowlock_jepsen_checker::analysis::Analysis;
+use rowlock_jepsen_checker::deadline::{self, Way};
+use rowlock_jepsen_checker::{Violation, accounts, crowd, feed, office, witness};
+use rowlock_jepsen_workload::driver::{Failed, RunningWorkload, WorkloadEnv};
+use rowlock_jepsen_workload::record::Record;
+use rowlock_jepsen_workload::watch::{BACK_MAX, Followers};
+use rowlock_jepsen_workload::{self as workload, standalone};
 use rowlock_proto::EventId;
 use tokio::time::Instant;
 
 use super::ledger::Rules;
 use super::plan::Clocks;
 use super::world::World;
-use crate::checker::analysis::Analysis;
-use crate::checker::deadline::{self, Way};
-use crate::checker::{Violation, accounts, crowd, feed, office, witness};
-use crate::history::Operation;
-use crate::named::named_enum;
-use crate::workload::driver::{Failed, RunningWorkload, WorkloadEnv};
-use crate::workload::record::Record;
-use crate::workload::watch::{BACK_MAX, Followers};
-use crate::workload::{self, standalone};
+use people::People;
 
 /// Longest time from the end of all callers until followers have received everything.
 const FOLLOWED_MAX: Duration = Duration::from_secs(60);

@@ -7,36 +7,51 @@ use futures_util::future::BoxFuture;
 use rand::RngExt as _;
 use rowlock_client::types::{Booking, BookingState, Confirmed};
 use rowlock_client::{Answered, Error};
+use rowlock_jepsen_workload::driver::{self, Driver, Pace};
+use rowlock_jepsen_workload::record::end_of;
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::seat_map::SeatMap;
 use rowlock_proto::{EventId, UserId};
 
 use super::calls::{OpenCall, shown};
-use crate::sim::world::World;
-use crate::workload::driver::{self, Driver, Pace};
-use crate::workload::record::end_of;
-use crate::workload::stage;
+use crate::world::World;
 
 pub(super) type People = Driver<Arc<World>>;
 pub(super) type Scene = driver::Shared<Arc<World>>;
 /// One user of the event at a time, beside one node.
 pub(super) type Visitor = driver::Caller<Arc<World>, EventId>;
 
-impl People {
+/// The simulation's additions to a workload's driver.
+pub(super) trait PeopleExt {
     /// Opens an event.
-    pub(super) async fn publish(&self, map: &SeatMap, salt: u64) -> Result<EventId, Error> {
+    async fn publish(&self, map: &SeatMap, salt: u64) -> Result<EventId, Error>;
+
+    fn visitor(&mut self, event: EventId, number: usize) -> Visitor;
+
+    /// Starts `count` visitors, who repeat `visit`. It is given the visitor's number.
+    fn invite(
+        &mut self,
+        event: EventId,
+        count: usize,
+        pause_ms: std::ops::Range<u64>,
+        visit: impl Fn(&mut Visitor, usize) -> BoxFuture<'_, ()> + Copy + Send + Sync + 'static,
+    );
+}
+
+impl PeopleExt for People {
+    async fn publish(&self, map: &SeatMap, salt: u64) -> Result<EventId, Error> {
         let env = &self.shared.env;
         stage::publish(env.client(0), map, env.random(salt).random()).await
     }
 
-    pub(super) fn visitor(&mut self, event: EventId, number: usize) -> Visitor {
+    fn visitor(&mut self, event: EventId, number: usize) -> Visitor {
         let mut visitor = self.caller(number, event);
         let salt = if self.shared.state.has_distinct_visitors { (event.0 >> 64) as u64 } else { 0 };
         visitor.random = self.shared.env.random(salt ^ ((number as u64 + 1) << 40));
         visitor
     }
 
-    /// Starts `count` visitors, who repeat `visit`. It is given the visitor's number.
-    pub(super) fn invite(
+    fn invite(
         &mut self,
         event: EventId,
         count: usize,
@@ -51,13 +66,37 @@ impl People {
     }
 }
 
-impl Visitor {
-    pub(super) fn event(&self) -> EventId {
+/// The simulation's additions to a workload's caller.
+pub(super) trait VisitorExt {
+    fn event(&self) -> EventId;
+
+    /// Waits for the answer to a request about a booking or user, and records the call.
+    async fn ask<V: Debug>(
+        &self,
+        request: &'static str,
+        subject: impl Display,
+        answer: impl Future<Output = Result<Answered<V>, Error>>,
+    ) -> Result<V, Error>;
+
+    /// Holds the best seats there are.
+    async fn hold(&mut self, user: UserId, quantity: u32) -> Result<Booking, Error>;
+
+    /// Pays for a hold, without retries. Returns true if it is sold.
+    async fn pay(&mut self, held: &Booking) -> bool;
+
+    /// Keeps a hold for a while; then gives it back, or forgets it.
+    async fn keep(&mut self, held: &Booking);
+
+    /// Reports something impossible that a user saw.
+    fn tell(&self, what: String);
+}
+
+impl VisitorExt for Visitor {
+    fn event(&self) -> EventId {
         self.local
     }
 
-    /// Waits for the answer to a request about a booking or user, and records the call.
-    pub(super) async fn ask<V: Debug>(
+    async fn ask<V: Debug>(
         &self,
         request: &'static str,
         subject: impl Display,
@@ -69,8 +108,7 @@ impl Visitor {
         answer.map(|answered| answered.value)
     }
 
-    /// Holds the best seats there are.
-    pub(super) async fn hold(&mut self, user: UserId, quantity: u32) -> Result<Booking, Error> {
+    async fn hold(&mut self, user: UserId, quantity: u32) -> Result<Booking, Error> {
         let key = self.key();
         self.ask(
             "hold",
@@ -80,8 +118,7 @@ impl Visitor {
         .await
     }
 
-    /// Pays for a hold, without retries. Returns true if it is sold.
-    pub(super) async fn pay(&mut self, held: &Booking) -> bool {
+    async fn pay(&mut self, held: &Booking) -> bool {
         let (id, user, intent) = (held.id, held.user, format!("intent-{}", held.id));
         let (begin, attach, confirm) = (self.key(), self.key(), self.key());
         let begin = self.client.begin_payment(id, held.total, user, begin);
@@ -100,8 +137,7 @@ impl Visitor {
         })
     }
 
-    /// Keeps a hold for a while; then gives it back, or forgets it.
-    pub(super) async fn keep(&mut self, held: &Booking) {
+    async fn keep(&mut self, held: &Booking) {
         self.rest(100..2_500).await;
         if self.random.random_bool(0.8) {
             let key = self.key();
@@ -110,8 +146,7 @@ impl Visitor {
         }
     }
 
-    /// Reports something impossible that a user saw.
-    pub(super) fn tell(&self, what: String) {
+    fn tell(&self, what: String) {
         self.shared.state.find(format!("event {}: {what}", self.event()));
     }
 }

@@ -5,12 +5,12 @@ use std::time::Duration;
 use rand::RngExt as _;
 use rowlock_client::Error;
 use rowlock_client::queue::{Admission, QueueRules, QueueStanding};
+use rowlock_jepsen_workload::crowd::hall;
 use rowlock_proto::{EventId, UserId};
 use sha2::{Digest as _, Sha256};
 
-use super::people::{People, Visitor};
-use crate::sim::ledger::Rules;
-use crate::workload::crowd::hall;
+use super::people::{People, PeopleExt as _, Visitor, VisitorExt as _};
+use crate::ledger::Rules;
 
 const VISITORS: usize = 10;
 /// Times from the opening until entries are taken, until new ones are no longer drawn, and until the draw is made.

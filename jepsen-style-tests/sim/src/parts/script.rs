@@ -14,21 +14,21 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rowlock_client::types::{DirectSale, EventPatch, Tender};
 use rowlock_client::{Answered, Client, Error};
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_checker::cases::Cases;
+use rowlock_jepsen_checker::record::{self, Call, End};
+use rowlock_jepsen_workload::crowd::hall;
+use rowlock_jepsen_workload::driver::RunningWorkload;
+use rowlock_jepsen_workload::record::Record;
+use rowlock_jepsen_workload::retry::insist;
+use rowlock_jepsen_workload::stage::{self, MAKE_MAX};
 use rowlock_proto::{ErrorCode, EventId, RequestKey, UserId};
 use serde::{Deserialize, Serialize};
 use tokio::time::Instant;
 
 use super::Part;
 use super::people::People;
-use crate::checker::Violation;
-use crate::checker::cases::Cases;
-use crate::checker::record::{self, Call, End};
-use crate::sync::lock;
-use crate::workload::crowd::hall;
-use crate::workload::driver::RunningWorkload;
-use crate::workload::record::Record;
-use crate::workload::retry::insist;
-use crate::workload::stage::{self, MAKE_MAX};
 
 pub(crate) const STAFF: UserId = UserId(78);
 /// Longer than a run with all its clock jumps, so that no hold expires.
@@ -38,7 +38,7 @@ const PAUSE_MS: std::ops::Range<u64> = 1_500..12_000;
 
 /// Why a script ended early.
 #[derive(Debug)]
-pub(super) enum Stop {
+pub enum Stop {
     /// The cluster's version lacks a command or a rule that the script needs.
     OldVersion,
     Unanswered,
@@ -47,8 +47,8 @@ pub(super) enum Stop {
 
 /// An answer that a script did not expect.
 #[derive(Debug, Serialize, Deserialize)]
-pub(super) struct Mismatch {
-    what: String,
+pub struct Mismatch {
+    pub what: String,
     found: String,
     expected: String,
 }
@@ -56,14 +56,14 @@ pub(super) struct Mismatch {
 /// The subject of a recorded call.
 #[derive(Debug, Serialize, Deserialize)]
 #[serde(rename_all = "lowercase")]
-pub(super) enum Ask {
+pub enum Ask {
     /// A whole run of a script.
     Script,
     /// A command, by its place in the script's source.
     Command(String),
 }
 
-pub(super) type Line = record::Line<Ask, Option<Mismatch>, ()>;
+pub type Line = record::Line<Ask, Option<Mismatch>, ()>;
 
 impl From<Error> for Stop {
     #[track_caller]
@@ -113,7 +113,7 @@ pub(super) fn start(
     people.ending_with(|_, _, _| async { Ok(()) })
 }
 
-fn end_of(ran: Result<(), Stop>) -> End<Option<Mismatch>> {
+pub fn end_of(ran: Result<(), Stop>) -> End<Option<Mismatch>> {
     match ran {
         Ok(()) => End::Done(None),
         Err(Stop::Wrong(mismatch)) => End::Done(Some(mismatch)),
@@ -123,7 +123,7 @@ fn end_of(ran: Result<(), Stop>) -> End<Option<Mismatch>> {
 }
 
 /// Counts the runs of a part's scripts, except those that the cluster's version ruled out, and returns their findings.
-pub(super) fn check(part: Part, lines: Vec<Line>, cases: &mut Cases) -> Vec<Violation> {
+pub fn check(part: Part, lines: Vec<Line>, cases: &mut Cases) -> Vec<Violation> {
     let mut violations = Vec::new();
     for line in lines {
         let Line::Call(Call { of, ask: Ask::Script, end, end_ns, .. }) = line else { continue };
@@ -147,7 +147,7 @@ pub(super) fn check(part: Part, lines: Vec<Line>, cases: &mut Cases) -> Vec<Viol
 }
 
 #[track_caller]
-pub(super) fn expect<T: PartialEq + Debug>(what: &str, found: T, expected: T) -> Result<(), Stop> {
+pub fn expect<T: PartialEq + Debug>(what: &str, found: T, expected: T) -> Result<(), Stop> {
     if found == expected {
         return Ok(());
     }
@@ -248,36 +248,5 @@ impl Runner {
         let patch = EventPatch { hold_ttl_ms: Some(HOLD_TTL_MS), ..EventPatch::default() };
         self.send(|key| client.update_event(event, patch.clone(), STAFF, key)).await?;
         Ok(event)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    fn checked(runs: Vec<Result<(), Stop>>) -> (Vec<Violation>, (usize, usize)) {
-        let line =
-            |ran| Line::Call(Call { end_ns: 5, ..Call::new("desk-03", Ask::Script, end_of(ran)) });
-        let mut cases = Cases::default();
-        let found = check(Part::Desk, runs.into_iter().map(line).collect(), &mut cases);
-        let found = cases.decided("desk", found);
-        let count = cases.counts()["desk"];
-        (found, (count.checked, count.undecided))
-    }
-
-    #[test]
-    fn script_without_an_answer_is_undecided_and_one_of_a_later_version_is_no_case() {
-        let runs = vec![Ok(()), Err(Error::Unknown.into()), Err(Stop::OldVersion)];
-        assert_eq!(checked(runs), (Vec::new(), (1, 1)));
-    }
-
-    #[test]
-    fn unexpected_answer_is_a_finding_with_its_script_time_and_both_values() {
-        let (found, counts) = checked(vec![expect("seats", 7, 6)]);
-        assert_eq!((found[0].check, found[0].at_ns, counts), ("desk", Some(5), (1, 0)));
-        assert!(found[0].what.starts_with("desk-03: "), "{}", found[0].what);
-        let state = [("expected", "6"), ("found", "7")]
-            .map(|(it, value)| (it.to_owned(), value.to_owned()));
-        assert_eq!(found[0].state, state);
     }
 }

@@ -18,6 +18,9 @@ use rowlock_client::types::{Cart, EventPatch, User, Venue};
 use rowlock_client::waitlist::WaitlistRules;
 use rowlock_client::webhooks::{Endpoint, Progress, Report};
 use rowlock_client::{CLUSTER, Client, key};
+use rowlock_jepsen_workload::crowd::hall;
+use rowlock_jepsen_workload::driver::RunningWorkload;
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::shard::hash64;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, EventId, OrganisationId, RequestKey, ShardId, UserId, VenueId};
@@ -26,9 +29,6 @@ use rowlock_types::email_queue::slot_of;
 use super::Part;
 use super::people::People;
 use super::script::{self, Runner, STAFF, Stop, any_refusal, ask, expect, refusal, refused};
-use crate::workload::crowd::hall;
-use crate::workload::driver::RunningWorkload;
-use crate::workload::stage;
 
 const HOUR_MS: u64 = 60 * 60 * 1_000;
 

@@ -13,18 +13,18 @@ use rand::rngs::StdRng;
 use rowlock_client::engine::{
     BoxError, Customer, Engine, Error, Paid, Payment, Provider, Refund, Status,
 };
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_checker::record::End;
+use rowlock_jepsen_workload::crowd::hall;
+use rowlock_jepsen_workload::driver::{Pace, RunningWorkload};
+use rowlock_jepsen_workload::retry::insist;
+use rowlock_jepsen_workload::stage::PRICE;
 use rowlock_proto::{BookingId, BookingState, EventId};
 
 use super::calls::{OpenCall, shown};
-use super::people::{People, Visitor};
-use crate::checker::Violation;
-use crate::checker::record::End;
-use crate::sim::world::finding;
-use crate::sync::lock;
-use crate::workload::crowd::hall;
-use crate::workload::driver::{Pace, RunningWorkload};
-use crate::workload::retry::insist;
-use crate::workload::stage::PRICE;
+use super::people::{People, PeopleExt as _, Visitor, VisitorExt as _};
+use crate::world::finding;
 
 const VISITORS: usize = 6;
 const SALT: u64 = 0x7368_6f70_0000;

@@ -4,14 +4,14 @@ use rand::RngExt as _;
 use rowlock_client::Error;
 use rowlock_client::terms::Promotion;
 use rowlock_client::types::{Cart, EventPatch};
+use rowlock_jepsen_workload::crowd::hall;
+use rowlock_jepsen_workload::retry::insist;
+use rowlock_jepsen_workload::stage::{self, MAKE_MAX};
 use rowlock_proto::{EventId, UserId};
 use tokio::time::Instant;
 
-use super::people::{People, Visitor};
-use crate::sim::ledger::Rules;
-use crate::workload::crowd::hall;
-use crate::workload::retry::insist;
-use crate::workload::stage::{self, MAKE_MAX};
+use super::people::{People, PeopleExt as _, Visitor, VisitorExt as _};
+use crate::ledger::Rules;
 
 const USERS: usize = 4;
 /// Each user has this many browsers open at once.

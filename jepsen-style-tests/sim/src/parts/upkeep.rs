@@ -9,16 +9,16 @@ use std::time::Duration;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::record::End;
+use rowlock_jepsen_workload::driver::RunningWorkload;
 use rowlock_proto::{NodeId, ShardId};
 use rowlock_types::CommandKind;
 
 use super::calls::OpenCall;
 use super::people::{People, Scene};
-use crate::checker::record::End;
-use crate::sim::coverage::{DONE, REFUSED, REPEATED};
-use crate::sim::world::{World, finding};
-use crate::sync::lock;
-use crate::workload::driver::RunningWorkload;
+use crate::coverage::{DONE, REFUSED, REPEATED};
+use crate::world::{World, finding};
 
 const SHARD: ShardId = ShardId(0);
 const OPERATORS: usize = 2;

@@ -3,14 +3,14 @@
 use rand::RngExt as _;
 use rowlock_client::Error;
 use rowlock_client::waitlist::{WaitStanding, WaitlistRules, Wish};
+use rowlock_jepsen_workload::crowd::hall;
+use rowlock_jepsen_workload::retry::insist;
+use rowlock_jepsen_workload::stage::MAKE_MAX;
 use rowlock_proto::{BookingId, EventId, UserId};
 use tokio::time::Instant;
 
-use super::people::{People, Visitor};
-use crate::sim::ledger::Rules;
-use crate::workload::crowd::hall;
-use crate::workload::retry::insist;
-use crate::workload::stage::MAKE_MAX;
+use super::people::{People, PeopleExt as _, Visitor, VisitorExt as _};
+use crate::ledger::Rules;
 
 const ROWS: i32 = 2;
 const SEATS_PER_ROW: i32 = 4;

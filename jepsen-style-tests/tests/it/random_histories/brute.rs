@@ -3,7 +3,9 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rowlock_jepsen::history::{BookingState, Function, Observed, Operation, Outcome, SeatState};
+use rowlock_jepsen_base::history::{
+    BookingState, Function, Observed, Operation, Outcome, SeatState,
+};
 
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Stage {

@@ -1,6 +1,6 @@
 //! A third opinion: the search of stateright's linearizability tester, on the model of `brute`.
 
-use rowlock_jepsen::history::Operation;
+use rowlock_jepsen_base::history::Operation;
 use stateright::semantics::{ConsistencyTester as _, LinearizabilityTester, SequentialSpec};
 
 use super::brute::{Item, World, slots};

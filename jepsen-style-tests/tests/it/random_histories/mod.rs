@@ -8,8 +8,10 @@ use std::cell::Cell;
 
 use proptest::prelude::*;
 use proptest::test_runner::{RngAlgorithm, TestRng, TestRunner};
-use rowlock_jepsen::checker::{blind, witness};
-use rowlock_jepsen::history::{BookingState, Function, Observed, Operation, Position, SeatState};
+use rowlock_jepsen_base::history::{
+    BookingState, Function, Observed, Operation, Position, SeatState,
+};
+use rowlock_jepsen_checker::{blind, witness};
 
 use crate::script::Script;
 

@@ -2,10 +2,10 @@
 
 use std::collections::BTreeMap;
 
-use rowlock_jepsen::checker::cases::Cases;
-use rowlock_jepsen::checker::feed::{self, Evidence};
-use rowlock_jepsen::checker::recovery::{self, Line};
-use rowlock_jepsen::history::Operation;
+use rowlock_jepsen_base::history::Operation;
+use rowlock_jepsen_checker::cases::Cases;
+use rowlock_jepsen_checker::feed::{self, Evidence};
+use rowlock_jepsen_checker::recovery::{self, Line};
 use rowlock_proto::backup::REVISIONS_SKIPPED;
 
 use crate::script::Script;

@@ -10,14 +10,14 @@ use std::sync::Arc;
 use api_app::tokens::Role;
 use futures_util::future::join_all;
 use rand::RngExt as _;
+use rowlock_jepsen_base::history::workloads::WEB_CROWD;
+use rowlock_jepsen_checker::crowd::{Function, Line};
 use rowlock_proto::EventId;
 use serde_json::{Value, json};
 
 use super::{Crowd, DOORS};
-use crate::checker::crowd::{Function, Line};
-use crate::history::workloads::WEB_CROWD;
-use crate::workload::driver::{self, Driver, Failed, Pace, RunningWorkload, WorkloadEnv};
-use crate::workload::web::{Answer, Ask, CARD, Held, Web, words};
+use crate::driver::{self, Driver, Failed, Pace, RunningWorkload, WorkloadEnv};
+use crate::web::{Answer, Ask, CARD, Held, Web, words};
 
 const CALLERS: usize = 3;
 const PACE: Pace = Pace::After(50..500);

@@ -11,19 +11,19 @@ use std::sync::Arc;
 
 use api_testing::stripe_double::Psp;
 use futures_util::future::BoxFuture;
+use rowlock_jepsen_base::history::faults::FaultLog;
+use rowlock_jepsen_base::history::workloads::Workload;
+use rowlock_jepsen_base::history::{self, Asked};
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_checker::analysis::Analysis;
+use rowlock_jepsen_checker::cases::Cases;
+use rowlock_jepsen_checker::deadline::Way;
+use rowlock_jepsen_checker::record::{Call, Line, path_of};
 use serde::de::DeserializeOwned;
 
 use super::driver::{Events, Failed, RunningWorkload, WorkloadEnv};
 use super::web::Web;
 use super::web::mail_server::MailServer;
-use crate::checker::Violation;
-use crate::checker::analysis::Analysis;
-use crate::checker::cases::Cases;
-use crate::checker::deadline::Way;
-use crate::checker::record::{Call, Line, path_of};
-use crate::history::faults::FaultLog;
-use crate::history::workloads::Workload;
-use crate::history::{self, Asked};
 
 macro_rules! register {
     ($(mod $name:ident;)*) => {

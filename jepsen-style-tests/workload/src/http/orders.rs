@@ -23,18 +23,18 @@ use hyper::{Method, Request};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::Client;
+use rowlock_jepsen_checker::deadline::Way;
+pub(super) use rowlock_jepsen_checker::orders::check;
+use rowlock_jepsen_checker::orders::{Ask, Ended, Response};
+use rowlock_jepsen_checker::record::{Call, End};
 use rowlock_proto::{BookingId, UserId};
 use tokio::runtime::Handle;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout_at};
 
 use super::Services;
-use crate::checker::deadline::Way;
-pub(super) use crate::checker::orders::check;
-use crate::checker::orders::{Ask, Ended, Response};
-use crate::checker::record::{Call, End};
-use crate::workload::driver::{self, Driver, Failed, RunningWorkload, WorkloadEnv};
-use crate::workload::tickets::register;
+use crate::driver::{self, Driver, Failed, RunningWorkload, WorkloadEnv};
+use crate::tickets::register;
 
 pub(super) const ABOUT: &str =
     "orders that are moved, exchanged, refunded and disputed, and compared with a model";

@@ -10,16 +10,16 @@ use futures_util::future::join_all;
 use rand::RngExt as _;
 use rowlock_client::Error;
 use rowlock_client::types::{BookingState, EventId};
+use rowlock_jepsen_checker::deadline::Way;
+use rowlock_jepsen_checker::record::{Call, End};
+pub(super) use rowlock_jepsen_checker::seasons::check;
+use rowlock_jepsen_checker::seasons::{Ask, Date, ObservedOrder, faults_of};
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep};
 
 use super::Services;
-use crate::checker::deadline::Way;
-use crate::checker::record::{Call, End};
-pub(super) use crate::checker::seasons::check;
-use crate::checker::seasons::{Ask, Date, ObservedOrder, faults_of};
-use crate::workload::driver::{Caller, Driver, Failed, RunningWorkload, WorkloadEnv};
-use crate::workload::web::organiser::{Organiser, REPEAT_MAX, Request, list, text};
+use crate::driver::{Caller, Driver, Failed, RunningWorkload, WorkloadEnv};
+use crate::web::organiser::{Organiser, REPEAT_MAX, Request, list, text};
 
 pub(super) const ABOUT: &str =
     "season tickets and single ones that compete for seats, and a cancelled date";

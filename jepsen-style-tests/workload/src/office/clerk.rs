@@ -9,11 +9,11 @@ use rowlock_client::accounts::{ApiKey, PasswordProof};
 use rowlock_client::organisations::{MemberRole, OrganisationOrder};
 use rowlock_client::types::User;
 use rowlock_client::{Answered, Client, Error, key};
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::office::Claim;
 use rowlock_proto::{OrganisationId, UserId};
 
 use super::Caller;
-use crate::checker::office::Claim;
-use crate::sync::lock;
 
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 const GONE: &str = "gone";

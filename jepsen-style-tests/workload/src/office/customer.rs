@@ -7,12 +7,12 @@ use rowlock_client::types::{
     Booking, Cart, ChargebackOrder, Confirmed, DirectSale, ExchangeOrder, Exchanged, Named,
     RefundDecided, Tender,
 };
+use rowlock_jepsen_checker::office::Claim;
 use rowlock_proto::{ErrorCode, EventId, UserId};
 
 use super::{ACCESS, AREA, Caller, PROMOTION, STAFF, plain};
-use crate::checker::office::Claim;
-use crate::workload::pay::pay;
-use crate::workload::stage::best;
+use crate::pay::pay;
+use crate::stage::best;
 
 /// Pause before a customer's next change.
 const THINK_MS: std::ops::Range<u64> = 10..300;

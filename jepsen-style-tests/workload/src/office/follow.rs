@@ -4,10 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::Mutex;
 
 use rowlock_client::types::{Change as Fed, ChangeKind, EventState, SeatsReturned};
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::office::{Change, Lifecycle, What};
 use rowlock_proto::{BookingId, EventId};
-
-use crate::checker::office::{Change, Lifecycle, What};
-use crate::sync::lock;
 
 pub(super) const fn life(state: EventState) -> Lifecycle {
     match state {

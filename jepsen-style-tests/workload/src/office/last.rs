@@ -6,18 +6,18 @@ use std::sync::Arc;
 use rowlock_client::terms::EventTerms;
 use rowlock_client::types::{Booking as Held, BookingState, EventMoney, Seats};
 use rowlock_client::{Answered, Client};
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::office::{Ask, Booking, Counts, Last, Money, Response};
 use rowlock_proto::EventId;
 use tokio::time::Instant;
 
 use super::Shared;
 use super::clerk::Managed;
 use super::follow::life;
-use crate::checker::office::{Ask, Booking, Counts, Last, Money, Response};
-use crate::sync::lock;
-use crate::workload::cart::{booking_state, seat_state};
-use crate::workload::crowd;
-use crate::workload::driver::Failed;
-use crate::workload::retry::{PAUSE, insist};
+use crate::cart::{booking_state, seat_state};
+use crate::crowd;
+use crate::driver::Failed;
+use crate::retry::{PAUSE, insist};
 
 const CODES_PAGE: u32 = 10;
 

@@ -2,10 +2,10 @@
 
 use rand::RngExt as _;
 use rowlock_client::Error;
+use rowlock_jepsen_checker::office::{Claim, Lifecycle};
 use rowlock_proto::EventId;
 
 use super::{ACCESS, AREA, CHANNEL, Caller, PROMOTION, SEATS, SOLD_MAX, STAFF};
-use crate::checker::office::{Claim, Lifecycle};
 
 /// Length of a pause of the sale.
 const PAUSE_MS: std::ops::Range<u64> = 50..400;

@@ -5,11 +5,11 @@ use std::collections::BTreeMap;
 use rand::RngExt as _;
 use rowlock_client::Error;
 use rowlock_client::attributes::{AttributePatch, Holder};
+use rowlock_jepsen_checker::Violation;
+use rowlock_jepsen_checker::record::Call;
 use rowlock_proto::UserId;
 
 use super::Caller;
-use crate::checker::Violation;
-use crate::checker::record::Call;
 
 pub(super) async fn step(caller: &mut Caller) -> Result<(), Error> {
     // Old names are tried again, which reveals a lost claim.

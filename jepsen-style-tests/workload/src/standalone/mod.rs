@@ -11,16 +11,16 @@ use std::io;
 use std::path::Path;
 
 use futures_util::future::BoxFuture;
+use rowlock_jepsen_base::history::workloads::Workload;
+use rowlock_jepsen_base::history::{self, Asked};
+use rowlock_jepsen_checker::analysis::{self, Analysis};
+use rowlock_jepsen_checker::record::{Call, Line, path_of};
+use rowlock_jepsen_checker::{Violation, witness};
 use serde::Deserialize as _;
 use serde::de::DeserializeOwned;
 use serde_json::Value;
 
 use super::driver::{self, Driver, Failed, Pace, RunningWorkload, WorkloadEnv};
-use crate::checker::analysis::{self, Analysis};
-use crate::checker::record::{Call, Line, path_of};
-use crate::checker::{Violation, witness};
-use crate::history::workloads::Workload;
-use crate::history::{self, Asked};
 
 macro_rules! register {
     ($(mod $name:ident;)+) => {

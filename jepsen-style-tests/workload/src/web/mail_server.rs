@@ -11,10 +11,9 @@ use std::time::Duration;
 use api_testing::smtp_double::{self, CLOSE, END, Step};
 use rand::RngExt as _;
 use rand::rngs::StdRng;
+use rowlock_jepsen_base::history::recorder::Clock;
+use rowlock_jepsen_base::sync::lock;
 use tokio::task::JoinSet;
-
-use crate::history::recorder::Clock;
-use crate::sync::lock;
 
 /// Only emails to this domain meet faults.
 pub const UNRELIABLE_DOMAIN: &str = "@delivery.example";

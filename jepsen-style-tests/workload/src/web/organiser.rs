@@ -7,11 +7,11 @@ use std::time::Duration;
 use api_app::tokens::Role;
 use api_testing::bodies::{changed, event_body, venue_body};
 use bytes::Bytes;
+use rowlock_jepsen_checker::record::End;
 use serde_json::{Value, json};
 use tokio::time::Instant;
 
 use super::{BASE, Web};
-use crate::checker::record::End;
 
 /// Seats of the hall, numbered from 1 in one row.
 pub(crate) const SEATS: u32 = 16;

@@ -14,19 +14,19 @@ use std::time::Duration;
 use futures_util::future::try_join_all;
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::recovery::Line;
 use rowlock_proto::EventId;
 use serde::Deserialize;
 use serde_json::Value;
 use tokio::time::sleep;
 
 use super::{Operator, STEP_MAX, Site, buy, found, open, paid, succeeded};
-use crate::checker::recovery::Line;
-use crate::real::admin;
-use crate::real::nemesis::{Error, Targets};
-use crate::real::recovery::restore::DONE_ALREADY;
-use crate::real::recovery::tool::Rowctl;
-use crate::real::supervisor::Cluster;
-use crate::sync::lock;
+use crate::admin;
+use crate::nemesis::{Error, Targets};
+use crate::recovery::restore::DONE_ALREADY;
+use crate::recovery::tool::Rowctl;
+use crate::supervisor::Cluster;
 
 const SALT: u64 = 0x6d61_6a6f_7269_7479;
 const SEATS: u32 = 400;

@@ -15,15 +15,15 @@ use std::time::Duration;
 use rand::RngExt as _;
 use rand::seq::SliceRandom as _;
 use rowlock_client::Client;
+use rowlock_jepsen_workload::stage;
 use rowlock_proto::{BookingId, EventId, ShardId, UserId};
 use tokio::time::sleep;
 
 use super::{Operator, Site, buy, buy_as, found, open, paid, repair};
-use crate::real::nemesis::loss::{Folder, Loss};
-use crate::real::nemesis::refusal::{Refusal, await_refusal};
-use crate::real::nemesis::{Aim, Error, Targets};
-use crate::real::supervisor::Cluster;
-use crate::workload::stage;
+use crate::nemesis::loss::{Folder, Loss};
+use crate::nemesis::refusal::{Refusal, await_refusal};
+use crate::nemesis::{Aim, Error, Targets};
+use crate::supervisor::Cluster;
 
 const SEAT: u32 = 0;
 /// Longest time for the victim to start and meet a peer, even on a busy machine.
@@ -32,7 +32,7 @@ const REFUSE_MAX: Duration = Duration::from_secs(30);
 const STARTS: usize = 2;
 
 /// Plays the schedule on one shard, and has the victim repaired.
-pub(in crate::real::nemesis) async fn lose(
+pub(in crate::nemesis) async fn lose(
     cluster: &mut Cluster,
     site: &Site,
     aim: &Aim,

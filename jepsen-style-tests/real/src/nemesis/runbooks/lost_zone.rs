@@ -6,10 +6,10 @@ use rand::RngExt as _;
 use rand::seq::IndexedRandom as _;
 
 use super::{Operator, STEP_MAX, Site, found, succeeded};
-use crate::real::admin;
-use crate::real::nemesis::{Error, Targets};
-use crate::real::recovery::tool::Rowctl;
-use crate::real::supervisor::Cluster;
+use crate::admin;
+use crate::nemesis::{Error, Targets};
+use crate::recovery::tool::Rowctl;
+use crate::supervisor::Cluster;
 
 /// Returns the nodes of each zone. A node without a zone is its own.
 fn zones(cluster: &Cluster) -> BTreeSet<Vec<u64>> {

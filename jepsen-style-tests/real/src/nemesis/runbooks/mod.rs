@@ -23,20 +23,20 @@ use rand::{RngExt as _, SeedableRng as _};
 use rowlock_client::Client;
 use rowlock_client::tls::Files;
 use rowlock_client::types::BookingState;
+use rowlock_jepsen_base::history::recorder::{Clock, Recorder};
+use rowlock_jepsen_checker::recovery::{self, Line};
+use rowlock_jepsen_workload::retry::{PAUSE, insist};
+use rowlock_jepsen_workload::{pay, stage};
 use rowlock_proto::{BookingId, EventId, RequestKey, ShardId, UserId};
 use serde_json::Value;
 use tokio::sync::Mutex;
 use tokio::time::{Instant, sleep};
 
 use super::Error;
-use crate::checker::recovery::{self, Line};
-use crate::history::recorder::{Clock, Recorder};
-use crate::real::admin;
-use crate::real::api_tier::ApiTier;
-use crate::real::recovery::tool::{Exit, Rowctl, Running};
-use crate::real::supervisor::{Cluster, Layout};
-use crate::workload::retry::{PAUSE, insist};
-use crate::workload::{pay, stage};
+use crate::admin;
+use crate::api_tier::ApiTier;
+use crate::recovery::tool::{Exit, Rowctl, Running};
+use crate::supervisor::{Cluster, Layout};
 
 /// Start of the name of the next cluster's folder, within that of the one before.
 pub const SUCCESSOR: &str = "successor-";

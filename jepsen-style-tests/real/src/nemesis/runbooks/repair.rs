@@ -6,10 +6,10 @@ use rowlock_proto::v1::SetAddress;
 use rowlock_proto::v1::change_request::Change;
 
 use super::{Operator, STEP_MAX, Site, eventually, found, succeeded};
-use crate::real::admin;
-use crate::real::nemesis::Error;
-use crate::real::recovery::tool::Rowctl;
-use crate::real::supervisor::Cluster;
+use crate::admin;
+use crate::nemesis::Error;
+use crate::recovery::tool::Rowctl;
+use crate::supervisor::Cluster;
 
 const STEPS: &[&str] = &["checking the data", "removing the old", "its store aside", "copying"];
 /// A node has this file once it has ordered its own repair, which it does only once a day.

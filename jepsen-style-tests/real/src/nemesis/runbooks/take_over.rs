@@ -7,17 +7,17 @@ use std::fs;
 
 use rand::RngExt as _;
 use rowlock_client::{Client, UnavailableCode};
+use rowlock_jepsen_checker::recovery::Line;
+use rowlock_jepsen_workload::retry::PAUSE;
 use rowlock_proto::{EventId, RequestKey, UserId};
 use serde_json::Value;
 use tokio::time::{Instant, sleep};
 
 use super::{Operator, STEP_MAX, Site, eventually, found, succeeded};
-use crate::checker::recovery::Line;
-use crate::real::admin;
-use crate::real::nemesis::{Error, Targets};
-use crate::real::recovery::tool::Rowctl;
-use crate::real::supervisor::Cluster;
-use crate::workload::retry::PAUSE;
+use crate::admin;
+use crate::nemesis::{Error, Targets};
+use crate::recovery::tool::Rowctl;
+use crate::supervisor::Cluster;
 
 const READY: &str = "The new cluster is ready";
 const STAGING_STEPS: &[&str] = &["dividing", "staged up to", READY];

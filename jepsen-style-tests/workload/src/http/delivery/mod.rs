@@ -17,20 +17,20 @@ use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rowlock_client::Client;
 use rowlock_client::types::ShardId;
+use rowlock_jepsen_base::history::faults::FaultLog;
+use rowlock_jepsen_base::sync::lock;
+use rowlock_jepsen_checker::cases::Cases;
+pub(super) use rowlock_jepsen_checker::delivery::check;
+use rowlock_jepsen_checker::delivery::{BACKGROUND_EMAILS, Call, Email, Entry, Webhook, findings};
+use rowlock_jepsen_checker::record::{End, Line};
 use serde_json::Value;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 
 use super::Services;
-use crate::checker::cases::Cases;
-pub(super) use crate::checker::delivery::check;
-use crate::checker::delivery::{BACKGROUND_EMAILS, Call, Email, Entry, Webhook, findings};
-use crate::checker::record::{End, Line};
-use crate::history::faults::FaultLog;
-use crate::sync::lock;
-use crate::workload::driver::{self, Driver, Failed, Pace, RunningWorkload, WorkloadEnv};
-use crate::workload::web::mail_server::UNRELIABLE_DOMAIN;
-use crate::workload::web::organiser::{REPEAT_MAX, REPEAT_PAUSE, text};
+use crate::driver::{self, Driver, Failed, Pace, RunningWorkload, WorkloadEnv};
+use crate::web::mail_server::UNRELIABLE_DOMAIN;
+use crate::web::organiser::{REPEAT_MAX, REPEAT_PAUSE, text};
 
 pub(super) const ABOUT: &str =
     "sales whose emails and webhooks must reach receivers that fail at times";

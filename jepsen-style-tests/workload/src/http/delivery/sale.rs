@@ -3,17 +3,19 @@
 use std::time::Duration;
 
 use rand::RngExt as _;
+use rowlock_jepsen_checker::deadline::Way;
+use rowlock_jepsen_checker::delivery::owed::{
+    DOOR, EVENT_NAME, MESSAGE, NEW_DATE, Op, TwoSeatOrder,
+};
+use rowlock_jepsen_checker::delivery::{Call, Entry, SHOP_TYPES};
+use rowlock_jepsen_checker::record::End;
 use serde_json::{Value, json};
 
 use super::Receivers;
-use crate::checker::deadline::Way;
-use crate::checker::delivery::owed::{DOOR, EVENT_NAME, MESSAGE, NEW_DATE, Op, TwoSeatOrder};
-use crate::checker::delivery::{Call, Entry, SHOP_TYPES};
-use crate::checker::record::End;
-use crate::workload::driver::Caller;
-use crate::workload::web::CARD;
-use crate::workload::web::mail_server::UNRELIABLE_DOMAIN;
-use crate::workload::web::organiser::{Organiser, Request, list, text};
+use crate::driver::Caller;
+use crate::web::CARD;
+use crate::web::mail_server::UNRELIABLE_DOMAIN;
+use crate::web::organiser::{Organiser, Request, list, text};
 
 /// Each order takes two seats, and a third in an exchange.
 const ORDERS: usize = 4;

@@ -6,8 +6,7 @@ use std::sync::Mutex;
 use rand::RngExt as _;
 use rand::rngs::StdRng;
 use rowlock_client::engine::{BoxError, Payment, Provider, Refund, Status};
-
-use crate::sync::lock;
+use rowlock_jepsen_base::sync::lock;
 
 pub(super) struct Bank {
     random: Mutex<StdRng>,

@@ -18,19 +18,21 @@ use rand::seq::IndexedRandom as _;
 use rowlock_client::Client;
 use rowlock_client::engine::{self, Customer, Engine, Key, Paid, Status};
 use rowlock_client::types::{Booking, BookingState};
+use rowlock_jepsen_checker::deadline::Way;
+pub(super) use rowlock_jepsen_checker::engine::check;
+use rowlock_jepsen_checker::engine::{
+    Ask, Call, HELD, PART, PRICE, Response, SOLD, Settled, Shown, Step,
+};
+use rowlock_jepsen_checker::record::End;
 use rowlock_proto::EventId;
 use serde_json::{Value, json};
 use tokio::time::{Instant, sleep, timeout};
 
 use self::bank::Bank;
 use super::Services;
-use crate::checker::deadline::Way;
-pub(super) use crate::checker::engine::check;
-use crate::checker::engine::{Ask, Call, HELD, PART, PRICE, Response, SOLD, Settled, Shown, Step};
-use crate::checker::record::End;
-use crate::workload::driver::{self, Driver, Failed, Pace, RunningWorkload, WorkloadEnv};
-use crate::workload::retry::insist;
-use crate::workload::web::organiser::{
+use crate::driver::{self, Driver, Failed, Pace, RunningWorkload, WorkloadEnv};
+use crate::retry::insist;
+use crate::web::organiser::{
     Organiser, REPEAT_MAX, REPEAT_PAUSE, ROW, Request, SEATS, SECTION, list, text,
 };
 

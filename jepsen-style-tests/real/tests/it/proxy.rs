@@ -1,8 +1,13 @@
+//! Tests of `src/proxy.rs`.
+
+use std::net::{Ipv4Addr, SocketAddr};
 use std::time::Duration;
 
+use rowlock_jepsen_real::packets::Packets;
+use rowlock_jepsen_real::proxy::{End, Gate, Network};
+use tokio::io::{AsyncReadExt, AsyncWriteExt};
+use tokio::net::{TcpListener, TcpStream};
 use tokio::time::timeout;
-
-use super::*;
 
 const ONE: End = End::Node(1);
 const TWO: End = End::Node(2);

@@ -1,9 +1,17 @@
-use rowlock_proto::RequestKey;
+//! Tests of `src/ledger/mod.rs`.
+
+mod replica_feeds;
+
+use std::collections::BTreeMap;
+
+use rowlock_jepsen_sim::ledger::{Rules, verify};
+use rowlock_proto::{BookingId, BookingState, EventId, RequestKey, ShardId, UserId};
 use rowlock_types::waiting_room::{Admission, QueueRules};
 use rowlock_types::waitlist::Wish;
-use rowlock_types::{CommandCode, QueueChange, SYSTEM, WaitlistChange};
-
-use super::*;
+use rowlock_types::{
+    Change, ChangeKind, CommandCode, QueueChange, SYSTEM, SeatsReturned, TermsChange,
+    WaitlistChange,
+};
 
 const EVENT: EventId = EventId(7);
 /// Later than anything in the tests.

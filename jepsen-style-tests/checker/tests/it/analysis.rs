@@ -1,9 +1,14 @@
-use serde::Serialize;
+//! Tests of `src/analysis.rs`.
 
-use super::*;
-use crate::checker::deadline::Way;
-use crate::checker::record::{Call, End};
-use crate::history::{Function, Kind, Position, Value};
+use std::collections::BTreeMap;
+
+use rowlock_jepsen_base::history::workloads::{WEB_CARTS, WEB_CROWD, Workload};
+use rowlock_jepsen_base::history::{self, Asked, Entry, Function, Kind, Outcome, Position, Value};
+use rowlock_jepsen_checker::analysis::{Analysis, analyze};
+use rowlock_jepsen_checker::deadline::Way;
+use rowlock_jepsen_checker::record::{self, Call, End, Line};
+use rowlock_jepsen_checker::{conservation, coverage, crowd, money, queue, user_list, waitlist};
+use serde::Serialize;
 
 /// An empty history, and records beside it.
 struct Run(tempfile::TempDir);

@@ -1,0 +1,13 @@
+//! Tests of the crate, in the same folders as its source.
+#![cfg(test)]
+
+mod admin;
+mod availability;
+mod disk;
+mod nemesis;
+mod packets;
+mod power;
+mod proxy;
+mod recovery;
+mod run;
+mod tools;

@@ -1,0 +1,6 @@
+//! Tests of `src/power`.
+
+mod durability;
+mod flips;
+mod report;
+mod story;

@@ -1,0 +1,4 @@
+//! Tests of `src/recovery`.
+
+mod restore;
+mod turn;
