@@ -27,7 +27,7 @@ TARGET = $${CARGO_TARGET_DIR:-target}
 # The benchmark's driver is a workspace of its own.
 COMPARISON = --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGET)"
 # Many tests wait for processes and timers, so it takes two for each core to keep the cores busy.
-TEST_THREADS ?= $(shell echo $$((2 * $$(nproc))))
+TEST_THREADS ?= $(shell echo $$((2 * $$(nproc 2>/dev/null || echo 1))))
 # The features that tests ask for. With them, all targets share what one of them has compiled. They name
 # no package: `rowlock-cluster-backup/…` would select that crate's dev-dependency on itself, which a build ignores.
 TEST_FEATURES = --features fault-injection,testing
