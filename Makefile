@@ -44,8 +44,7 @@ build:
 # Needs nothing that `make up` does not need. A library is tested if its language is installed, and always in test-system.
 test:
 	.ci/tools/install build test
-	RUST_TEST_THREADS=$(TEST_THREADS) cargo test --workspace --locked --no-fail-fast
-	scripts/libraries/test
+	RUST_TEST_THREADS=$(TEST_THREADS) .ci/checks/test
 
 lint:
 	.ci/tools/install build lint

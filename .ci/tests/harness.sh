@@ -16,6 +16,9 @@ exits() {
 says() { [[ "$output" == *"$1"* ]] || fail "the output lacks \"$1\":"; }
 omits() { [[ "$output" != *"$1"* ]] || fail "the output has \"$1\":"; }
 
+# stand_in FILE SCRIPT
+stand_in() { printf '#!/usr/bin/env bash\n%s\n' "$2" >"$1" && chmod +x "$1"; }
+
 # Runs `set_up` and each function test_… in an empty folder.
 run_tests() {
     local test code status=0
