@@ -24,8 +24,10 @@ ifneq ($(and $(RUSTFLAGS),$(filter x86_64,$(shell uname -m))),)
 FLAGS = RUSTFLAGS="-C target-cpu=x86-64-v2 $$RUSTFLAGS"
 endif
 TARGET = $${CARGO_TARGET_DIR:-target}
+# With `TIMINGS=1`, the three tiers leave Cargo's reports in target/cargo-timings. That compiles nothing again.
+TIMED = $(if $(TIMINGS),--timings)
 # The benchmark's driver is a workspace of its own.
-COMPARISON = --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGET)"
+COMPARISON = --manifest-path scripts/comparison/Cargo.toml --target-dir "$(TARGET)" $(TIMED)
 # Many tests wait for processes and timers, so it takes two for each core to keep the cores busy.
 TEST_THREADS ?= $(shell echo $$((2 * $$(nproc 2>/dev/null || echo 1))))
 # The features that tests ask for. With them, all targets share what one of them has compiled. They name
@@ -49,16 +51,16 @@ test:
 lint:
 	.ci/tools/install build lint
 	cargo fmt --all --check && rustfmt --edition 2024 --check $$(find jepsen-style-tests/workload/src -name '*.rs')
-	cargo clippy --workspace --locked --lib --bins --examples --tests -- -Dwarnings
-	cargo clippy --workspace --locked --test system -- -Dwarnings
+	cargo clippy --workspace --locked --lib --bins --examples --tests $(TIMED) -- -Dwarnings
+	cargo clippy --workspace --locked --test system $(TIMED) -- -Dwarnings
 	cargo clippy $(COMPARISON) --all-targets --locked -- -Dwarnings
-	$(AS_CLIPPY) RUSTDOCFLAGS=-Dwarnings cargo doc --workspace --no-deps --locked $(TEST_FEATURES)
+	$(AS_CLIPPY) RUSTDOCFLAGS=-Dwarnings cargo doc --workspace --no-deps --locked $(TIMED) $(TEST_FEATURES)
 	.ci/checks/files
 
 # Tests that need other programs or root, or take minutes.
 test-system:
 	.ci/tools/install build system
-	cargo build --workspace --locked --bins --example book
+	cargo build --workspace --locked --bins --example book $(TIMED)
 	cargo test $(COMPARISON) --locked
 	NEXTEST_TEST_THREADS=$(TEST_THREADS) .ci/checks/system
 
