@@ -35,4 +35,7 @@ jobs:
         with:
           persist-credentials: false
       - uses: ./.github/actions/set-up
+        with:
+          cache: ${{ matrix.target }}
       - run: make ${{ matrix.target }}
+      - run: .ci/clean-own-crates

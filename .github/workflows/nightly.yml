@@ -19,6 +19,8 @@ jobs:
         include:
           # check.yml explains the container's rights and options.
           - command: LONG=1 make check
+            # Only this job has one: the programs that ship are built from nothing.
+            cache: check
             rights: --privileged --volume /dev:/dev
           - command: make jepsen JEPSEN="--minutes 20 --data $PWD/target/jepsen"
             rights: --privileged --volume /dev:/dev
@@ -42,7 +44,11 @@ jobs:
           fetch-depth: 0
           persist-credentials: false
       - uses: ./.github/actions/set-up
+        with:
+          cache: ${{ matrix.cache }}
       - run: ${{ matrix.command }}
+      - if: matrix.cache
+        run: .ci/clean-own-crates
       - if: ${{ !cancelled() && matrix.artifact }}
         uses: actions/upload-artifact@v4
         with:
