@@ -3,12 +3,12 @@
 use std::fmt::Write as _;
 use std::path::Path;
 
-use nix::sys::statvfs::statvfs;
 use prometheus_client::metrics::family::Family;
 use prometheus_client::metrics::gauge::Gauge;
 use rowlock_raft_store::engine::Engine;
 use rowlock_raft_store::keys::Space;
 use rowlock_raft_store::log_writer::Totals;
+use rowlock_raft_store::reserve::Volume;
 use rowlock_raft_store::residency::Residency;
 use rowlock_raft_store::{feed, row_cache};
 
@@ -123,12 +123,9 @@ impl Metrics {
             set(&self.open_files, open);
             set(&self.open_files_max, limit);
         }
-        if let Ok(disk) = statvfs(data) {
-            set(&self.disk_bytes, disk.blocks().saturating_mul(disk.fragment_size()));
-            set(
-                &self.disk_free_bytes,
-                disk.blocks_available().saturating_mul(disk.fragment_size()),
-            );
+        if let Ok(disk) = Volume::of(data) {
+            set(&self.disk_bytes, disk.total_bytes);
+            set(&self.disk_free_bytes, disk.free_bytes);
         }
     }
 

@@ -78,11 +78,16 @@ impl Volume {
         let found = statvfs(path)?;
         let privileged_blocks = found.blocks_free().saturating_sub(found.blocks_available());
         Ok(Self {
-            privileged_bytes: privileged_blocks.saturating_mul(found.fragment_size()),
-            free_bytes: found.blocks_available().saturating_mul(found.fragment_size()),
-            total_bytes: found.blocks().saturating_mul(found.fragment_size()),
+            privileged_bytes: blocks_to_bytes(privileged_blocks, found.fragment_size()),
+            free_bytes: blocks_to_bytes(found.blocks_available(), found.fragment_size()),
+            total_bytes: blocks_to_bytes(found.blocks(), found.fragment_size()),
         })
     }
+}
+
+/// The width of both numbers depends on the system: macOS counts blocks in 32 bits.
+fn blocks_to_bytes(blocks: impl Into<u64>, block_bytes: impl Into<u64>) -> u64 {
+    u64::saturating_mul(blocks.into(), block_bytes.into())
 }
 
 /// Returns true if a full disk caused the error. RocksDB reports the system's error only as text.

@@ -42,6 +42,13 @@ pub const CHECK_AGE_MAX: Duration = Duration::from_secs(10);
 /// same moment.
 const SLEPT_MAX: Duration = Duration::from_millis(100);
 
+/// The clock that keeps running while the machine sleeps.
+#[cfg(target_os = "linux")]
+const SINCE_BOOT: ClockId = ClockId::CLOCK_BOOTTIME;
+/// On other systems a node runs only in the test kit, where it need not notice sleep.
+#[cfg(not(target_os = "linux"))]
+const SINCE_BOOT: ClockId = ClockId::CLOCK_MONOTONIC;
+
 /// Clocks that a node reads: a monotonic one, and the wall clock, which can be set.
 pub trait Time: std::fmt::Debug + Send + Sync {
     fn now(&self) -> Instant;
@@ -68,7 +75,7 @@ impl Time for MachineTime {
     fn slept(&self) -> Duration {
         let read = |clock| clock_gettime(clock).map(Duration::from).unwrap_or_default();
         let awake = read(ClockId::CLOCK_MONOTONIC);
-        read(ClockId::CLOCK_BOOTTIME).saturating_sub(awake)
+        read(SINCE_BOOT).saturating_sub(awake)
     }
 }
 

@@ -7,11 +7,11 @@ use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::time::Duration;
 
-use nix::time::{ClockId, clock_gettime};
+use nix::time::clock_gettime;
 use serde::{Deserialize, Serialize};
 use tokio_util::sync::CancellationToken;
 
-use super::{Clock, micros};
+use super::{Clock, SINCE_BOOT, micros};
 
 const FILE: &str = "clock.json";
 const BOOT_ID: &str = "/proc/sys/kernel/random/boot_id";
@@ -33,7 +33,7 @@ pub struct SavedTime {
 impl SavedTime {
     fn now(unix_us: u64) -> Option<Self> {
         let boot = std::fs::read_to_string(BOOT_ID).ok()?.trim().to_owned();
-        let since_boot = Duration::from(clock_gettime(ClockId::CLOCK_BOOTTIME).ok()?);
+        let since_boot = Duration::from(clock_gettime(SINCE_BOOT).ok()?);
         let since_boot_us = u64::try_from(since_boot.as_micros()).ok()?;
         Some(Self { boot, since_boot_us, unix_us })
     }
