@@ -1,6 +1,6 @@
 # Thin: each target is a few commands that also work without make.
 
-.PHONY: up build test lint test-system check tools advisories bench jepsen package fix
+.PHONY: up build test tidy lint test-system check tools advisories bench jepsen package fix
 # The targets share one build folder, and each uses all cores.
 .NOTPARALLEL:
 
@@ -47,6 +47,10 @@ build:
 test:
 	.ci/tools/install build test
 	RUST_TEST_THREADS=$(TEST_THREADS) .ci/checks/test
+
+# The repository's rules alone, without compiling the product. `make test` includes them.
+tidy:
+	cargo test --locked -p rowlock-tidy
 
 lint:
 	.ci/tools/install build lint

@@ -1,6 +1,6 @@
 //! Rules between layers that the compiler can't enforce. Each names what the product code of some folders must not use.
 
-use crate::tidy::{product_code, sources};
+use crate::repository::{product_code, sources};
 
 const APP: &str = "api-server/app/src/";
 const ROUTES: &str = "api-server/routes/src/";
@@ -68,5 +68,9 @@ fn use_cases_take_their_keys_from_the_router() {
 fn rowctl_commands_only_parse_and_print() {
     let banned = ["std::fs", "v1::", "Client", ".connect(", "endpoints()", "loop {", "tokio::"];
     check(&["cluster/src/cmd/"], &banned, &["cmd/mod.rs"]);
-    check(&["cluster/src/"], &["io::stdout", "io::stderr", "io::stdin"], &["/cmd/", "main.rs"]);
+    check(
+        &["cluster/"],
+        &["io::stdout", "io::stderr", "io::stdin"],
+        &["cluster/src/", "cluster/shared/"],
+    );
 }

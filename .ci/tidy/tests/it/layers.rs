@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use crate::tidy::{product_code, sources};
+use crate::repository::{product_code, sources};
 
 /// The modules of each layered crate, lowest first. A module may import only those before the last `<` on its left.
 const LAYERS: &[(&str, &str)] = &[
@@ -14,12 +14,18 @@ const LAYERS: &[(&str, &str)] = &[
     ("raft-store", "engine raft < feed log < state < snapshot < state_machine < manual_driver store types"),
     ("node", "base < net < group < membership health < backup < monitoring < grpc < run"),
     ("client", "model < trace < transport < directory inventory < sales < feed < engine"),
-    (
-        "cluster",
-        "error process reporter signals socket table version < context < admin feeds import < backup < playground
-         init < load < cmd",
-    ),
-    ("jepsen-style-tests", "lib named sync < history < checker < report workload < model fuzz real sim < cli"),
+    ("cluster/base", "error process reporter signals socket table version < context"),
+];
+
+/// Crates that are one layer of a program. Their modules may import one another, as the files of any other layer may.
+const SINGLE_LAYERS: &[&str] = &[
+    "cluster/admin",
+    "cluster/backup",
+    "cluster/init",
+    "jepsen-style-tests/checker",
+    "jepsen-style-tests/fuzz",
+    "jepsen-style-tests/real",
+    "jepsen-style-tests/sim",
 ];
 
 /// Stands for the items of `lib.rs`, so that a re-export there can't hide a cycle.
@@ -130,9 +136,17 @@ fn modules_import_only_lower_layers() {
 fn modules_of_every_crate_form_no_cycle() {
     let crates = crates();
     assert!(crates["api-server/app"]["access"].contains("app"), "no imports were found");
+
+    let mut wrong = Vec::new();
     for (dir, imports) in crates {
-        assert_eq!(in_cycles(imports), Vec::<String>::new(), "{dir}");
+        let modules = in_cycles(imports);
+        match (modules.is_empty(), SINGLE_LAYERS.contains(&dir.as_str())) {
+            (false, false) => wrong.push(format!("{dir} has a cycle among {modules:?}")),
+            (true, true) => wrong.push(format!("{dir} has no cycle: remove it from SINGLE_LAYERS")),
+            (true, false) | (false, true) => {}
+        }
     }
+    assert_eq!(wrong, Vec::<String>::new());
 }
 
 #[test]

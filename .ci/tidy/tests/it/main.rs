@@ -2,6 +2,8 @@
 #![cfg(test)]
 
 mod boundaries;
+mod conventions;
+mod dependencies;
 mod layers;
-mod tidy;
+mod repository;
 mod tiers;

@@ -9,7 +9,7 @@ use std::path::{Path, PathBuf};
 
 use cargo_metadata::Target;
 
-use crate::tidy::{metadata, root, sources};
+use crate::repository::{metadata, root, sources};
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Tier {
@@ -127,7 +127,7 @@ fn crate_has_at_most_one_test_binary_for_each_tier() {
 #[test]
 fn make_targets_run_their_tiers_without_a_filter() {
     for (file, command) in [
-        ("Makefile", "cargo test --workspace --locked --no-fail-fast\n"),
+        (".ci/checks/test", "cargo test --workspace --locked --no-fail-fast\n"),
         ("Makefile", "cargo test $(COMPARISON) --locked\n"),
         (".ci/checks/system", "nextest run --workspace --locked --test system\n"),
     ] {
