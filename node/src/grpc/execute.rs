@@ -2,9 +2,8 @@
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
-use prost::{DecodeError, Message as _};
+use prost::DecodeError;
 use rowlock_proto::v1;
-use rowlock_proto::v1::inventory_server::Inventory as _;
 use tonic::body::Body;
 use tonic::codegen::http;
 use tonic::server::{Grpc, UnaryService};
@@ -16,8 +15,6 @@ use super::inventory::Service;
 use super::reply;
 use crate::group::{self, Answer};
 use crate::net::MESSAGE_BYTES_MAX;
-
-pub(super) const PATH: &str = "/rowlock.v1.Inventory/Execute";
 
 pub(super) async fn serve(service: Service, request: http::Request<Body>) -> http::Response<Body> {
     let mut grpc = Grpc::new(Undecoded(ProstCodec::<v1::Answer, v1::Call>::default()))
@@ -47,6 +44,6 @@ async fn answer(service: Service, request: Request<Bytes>) -> Result<Response<v1
         return Ok(Response::new(reply::answer(refused, &service.map.borrow())));
     }
 
-    let call = v1::Call::decode(message).map_err(unreadable)?;
+    let call = super::decode_message(message).map_err(unreadable)?;
     service.execute(Request::from_parts(metadata, extensions, call)).await
 }

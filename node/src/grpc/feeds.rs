@@ -3,29 +3,20 @@
 //! The generated server of `Inventory` would encode them again, since its messages own their changes. Here a message
 //! holds changes that were encoded before, and is the same on the wire.
 
-use std::convert::Infallible;
 use std::future::{Ready, ready};
-use std::pin::Pin;
-use std::task::{Context, Poll};
 
 use bytes::{BufMut, Bytes};
 use prost::Message as _;
-use rowlock_proto::batch::EXCHANGE;
 use rowlock_proto::v1;
-use rowlock_proto::v1::inventory_server::InventoryServer;
 use tonic::body::Body;
 use tonic::codec::{Codec, EncodeBuf, Encoder};
 use tonic::codegen::http;
-use tonic::server::{Grpc, NamedService, ServerStreamingService};
+use tonic::server::{Grpc, ServerStreamingService};
 use tonic::{Request, Response, Status};
 use tonic_prost::ProstDecoder;
 
 use super::inventory::{BoxStream, Service};
-use super::{exchange, execute};
 use crate::group::FeedBatch;
-use crate::net::MESSAGE_BYTES_MAX;
-
-const WATCH: &str = "/rowlock.v1.Inventory/Watch";
 
 /// A `WatchBatch`.
 #[derive(Debug)]
@@ -81,50 +72,9 @@ impl Encoder for FeedCodec {
     }
 }
 
-/// Implements all of `Inventory`: the feeds itself, calls by [`exchange`] and [`execute`], and the rest by the generated server.
-#[derive(Clone, Debug)]
-pub(crate) struct Feeds {
-    service: Service,
-    others: InventoryServer<Service>,
-}
-
-impl Feeds {
-    pub(crate) fn new(service: Service) -> Self {
-        let others = InventoryServer::new(service.clone())
-            .max_decoding_message_size(MESSAGE_BYTES_MAX)
-            .max_encoding_message_size(MESSAGE_BYTES_MAX);
-        Self { service, others }
-    }
-}
-
-impl NamedService for Feeds {
-    const NAME: &'static str = InventoryServer::<Service>::NAME;
-}
-
-impl tower::Service<http::Request<Body>> for Feeds {
-    type Response = http::Response<Body>;
-    type Error = Infallible;
-    type Future = Pin<Box<dyn Future<Output = Result<Self::Response, Infallible>> + Send>>;
-
-    fn poll_ready(&mut self, _: &mut Context<'_>) -> Poll<Result<(), Infallible>> {
-        Poll::Ready(Ok(()))
-    }
-
-    fn call(&mut self, request: http::Request<Body>) -> Self::Future {
-        if request.uri().path() == EXCHANGE {
-            let service = self.service.clone();
-            return Box::pin(async move { Ok(exchange::serve(service, request).await) });
-        }
-        if request.uri().path() == execute::PATH {
-            let service = self.service.clone();
-            return Box::pin(async move { Ok(execute::serve(service, request).await) });
-        }
-        if request.uri().path() != WATCH {
-            return self.others.call(request);
-        }
-        let watch = Watch(self.service.clone());
-        Box::pin(async move { Ok(Grpc::new(FeedCodec).server_streaming(watch, request).await) })
-    }
+/// Serves one call of `Watch`.
+pub(super) async fn serve(service: Service, request: http::Request<Body>) -> http::Response<Body> {
+    Grpc::new(FeedCodec).server_streaming(Watch(service), request).await
 }
 
 struct Watch(Service);

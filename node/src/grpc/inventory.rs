@@ -12,11 +12,10 @@ use rowlock_types::{Refusal, malformed};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
-use tonic::{Request, Response, Status, Streaming};
+use tonic::{Request, Response, Status};
 
 use super::feeds::FeedMessage;
 use super::legacy::EarlierApiServers;
-use super::service::serve;
 use super::status::no_replica;
 use super::{command, reply};
 use crate::base::meta::{CurrentMap, Map, Replica, Shard};
@@ -62,7 +61,7 @@ impl Service {
         if group.condition().serves_clients() { Ok(group) } else { Err(unavailable) }
     }
 
-    fn map_reply(&self) -> v1::ClusterMap {
+    pub(crate) fn map_reply(&self) -> v1::ClusterMap {
         let map = Arc::clone(&self.map.borrow());
         let entry = |node: &v1::ClusterNode| v1::NodeEntry {
             node: node.node,
@@ -93,9 +92,43 @@ impl Service {
             slots: slots.flat_map(|slot| number(slot).to_le_bytes()).collect::<Vec<_>>().into(),
         }
     }
-}
 
-impl Service {
+    /// Passes on a single call, and waits for its answer.
+    pub(crate) async fn execute(
+        &self,
+        request: Request<v1::Call>,
+    ) -> Result<Response<v1::Answer>, Status> {
+        let audit = CommandAudit::of(&request);
+        let call = request.into_inner();
+        if let Some(audit) = &audit {
+            audit.for_calls().record_call(&call);
+        }
+
+        let (sender, answer) = oneshot::channel();
+        let bytes = call.encoded_len();
+        Intake::new(self, Instant::now()).take(call, bytes, AnswerTo::One(sender));
+
+        // A call is dropped without an answer only after a failure, and its outcome is unknown.
+        let answer = answer.await.map_err(|_| {
+            Status::internal("the call was dropped without an answer; its outcome is unknown")
+        })?;
+        if let Some(audit) = &audit {
+            reply::count(&answer, &mut audit.for_answers());
+        }
+
+        let answer = reply::answer(answer, &self.map.borrow());
+        Ok(Response::new(answer))
+    }
+
+    /// Like [`Self::follow`], but decodes the changes, for callers in this process.
+    pub(crate) fn watch(
+        &self,
+        request: &v1::WatchRequest,
+    ) -> Result<BoxStream<v1::WatchBatch>, Status> {
+        let batches = self.follow(request)?;
+        Ok(Box::pin(batches.map(|batch| batch?.decode())))
+    }
+
     /// Returns the changes of a shard after a revision, and all that follow.
     pub(super) fn follow(
         &self,
@@ -136,7 +169,9 @@ impl<'a> Intake<'a> {
             0 => TIMEOUT_DEFAULT,
             ms => Duration::from_millis(ms.into()).min(TIMEOUT_MAX),
         };
-        let (since, deadline) = (self.now, self.now + timeout);
+        let since = self.now;
+        let deadline = since + timeout;
+
         let slot = u16::try_from(call.slot).ok().and_then(Slot::new);
         let Some(slot) = slot else {
             return refuse(id, answer_to, malformed("the slot number is out of range"));
@@ -147,7 +182,9 @@ impl<'a> Intake<'a> {
                 return answer_to.send(Answer { id, at: None, body: Body::Retry(*retry) });
             }
         };
-        let (trace, is_loaded) = (call.trace.and_then(|wire| trace(*wire)), false);
+
+        let trace = call.trace.and_then(|wire| trace(*wire));
+        let is_loaded = false;
         match call.body {
             Some(v1::call::Body::Command(command)) => match command::decode(command) {
                 Ok(body) => group.propose(Call {
@@ -198,58 +235,3 @@ fn trace(wire: v1::Trace) -> Option<Box<Trace>> {
 }
 
 pub(super) type BoxStream<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
-
-serve! {
-    v1::inventory_server::Inventory
-    where ExchangeStream = BoxStream<v1::AnswerBatch>, WatchStream = BoxStream<v1::WatchBatch>;
-
-    exchange(Streaming<v1::CallBatch>) -> BoxStream<v1::AnswerBatch>;
-    execute(v1::Call) -> v1::Answer;
-    watch(v1::WatchRequest) -> BoxStream<v1::WatchBatch>;
-    get_map(v1::GetMapRequest) -> v1::ClusterMap;
-}
-
-impl Service {
-    /// Clients are served by [`super::exchange`].
-    async fn exchange(
-        &self,
-        _request: Request<Streaming<v1::CallBatch>>,
-    ) -> Result<Response<BoxStream<v1::AnswerBatch>>, Status> {
-        Err(Status::unimplemented("streams of calls are not served by the generated server"))
-    }
-
-    async fn execute(&self, request: Request<v1::Call>) -> Result<Response<v1::Answer>, Status> {
-        let (sender, answer) = oneshot::channel();
-        let (audit, call) = (CommandAudit::of(&request), request.into_inner());
-        if let Some(audit) = &audit {
-            audit.for_calls().record_call(&call);
-        }
-        let bytes = call.encoded_len();
-        Intake::new(self, Instant::now()).take(call, bytes, AnswerTo::One(sender));
-        // A call is dropped without an answer only after a failure, and its outcome is unknown.
-        let answer = answer.await.map_err(|_| {
-            Status::internal("the call was dropped without an answer; its outcome is unknown")
-        })?;
-        if let Some(audit) = &audit {
-            reply::count(&answer, &mut audit.for_answers());
-        }
-        let answer = reply::answer(answer, &self.map.borrow());
-        Ok(Response::new(answer))
-    }
-
-    /// For callers in this process: clients are served by [`super::Feeds`], which sends the same without decoding it.
-    async fn watch(
-        &self,
-        request: Request<v1::WatchRequest>,
-    ) -> Result<Response<BoxStream<v1::WatchBatch>>, Status> {
-        let batches = self.follow(&request.into_inner())?;
-        Ok(Response::new(Box::pin(batches.map(|batch| batch?.decode()))))
-    }
-
-    async fn get_map(
-        &self,
-        _request: Request<v1::GetMapRequest>,
-    ) -> Result<Response<v1::ClusterMap>, Status> {
-        Ok(Response::new(self.map_reply()))
-    }
-}

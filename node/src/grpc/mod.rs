@@ -13,6 +13,7 @@ pub mod exchange;
 mod execute;
 pub mod feeds;
 mod inventory;
+mod inventory_router;
 mod legacy;
 mod log_archive;
 pub mod members;
@@ -27,11 +28,21 @@ pub(crate) use backup::Service as Backup;
 pub(crate) use cluster::Service as Cluster;
 pub(crate) use command::decode as decode_command;
 pub(crate) use diagnosis::Service as Diagnosis;
-pub(crate) use feeds::Feeds;
 pub(crate) use inventory::Service as Inventory;
+pub(crate) use inventory_router::InventoryRouter;
 pub(crate) use legacy::EarlierApiServers;
 pub(crate) use log_archive::Service as LogArchive;
 pub(crate) use members::Service as Members;
 pub(crate) use presence::Service as Presence;
 pub(crate) use raft::Service as Raft;
 pub(crate) use repair::Service as Repair;
+
+/// Decodes a call or a part of one. prost compiles its decoders again for each type of buffer, and `Message::decode`
+/// would wrap the buffer in a further type. This shares them with [`exchange`].
+pub(crate) fn decode_message<M: prost::Message + Default>(
+    bytes: bytes::Bytes,
+) -> Result<M, prost::DecodeError> {
+    let mut message = M::default();
+    message.merge(bytes)?;
+    Ok(message)
+}

@@ -3,8 +3,6 @@
 //! Must not: be used by the node itself, or have decoders of its own.
 
 use bytes::Bytes;
-use prost::Message as _;
-use rowlock_proto::v1;
 use rowlock_raft_store::types::Vote;
 use rowlock_types::Command;
 
@@ -13,12 +11,13 @@ use crate::net::wire;
 
 /// Decodes the command of a client's call, as it would enter the log. `None`: the call is refused.
 pub fn command(bytes: &[u8]) -> Option<Command> {
-    grpc::decode_command(v1::Command::decode(bytes).ok()?).ok()
+    grpc::decode_command(grpc::decode_message(Bytes::copy_from_slice(bytes)).ok()?).ok()
 }
 
 /// Returns true if a client's query is valid.
 pub fn query(bytes: &[u8]) -> bool {
-    v1::Query::decode(bytes).is_ok_and(|query| crate::group::Query::decode(query).is_ok())
+    grpc::decode_message(Bytes::copy_from_slice(bytes))
+        .is_ok_and(|query| crate::group::Query::decode(query).is_ok())
 }
 
 /// Decodes `bytes` as each kind of Raft message. Returns true if at least one kind decodes. An error names a kind that

@@ -511,7 +511,7 @@ impl Core {
         // The map still lists the replicas of a suspended node, so it sends clients to others as a stopping one does.
         let stopping = Arc::new(AtomicBool::new(suspended.is_some()));
         let earlier_api_servers = grpc::EarlierApiServers::default();
-        let inventory = grpc::Feeds::new(grpc::Inventory {
+        let inventory = grpc::InventoryRouter(grpc::Inventory {
             earlier_api_servers: earlier_api_servers.clone(),
             map: current.clone(),
             here: config.node,

@@ -13,7 +13,6 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::stream::BoxStream;
 use openraft::async_runtime::WatchReceiver as _;
-use rowlock_proto::v1::inventory_server::Inventory as _;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{NodeId, ReplicaId, ShardId, v1};
 use rowlock_raft_store::engine::Engine;
@@ -326,13 +325,10 @@ impl Node {
                 Some(Reply::WallTime(self.clock.wall_us(), self.pulse.health.report()))
             }
             Request::Call(call) => {
-                let answer = self.inventory.execute(tonic::Request::new(*call)).await;
+                let answer = Box::pin(self.inventory.execute(tonic::Request::new(*call))).await;
                 Some(Reply::Answer(Box::new(answer.ok()?.into_inner())))
             }
-            Request::Map => {
-                let map = self.inventory.get_map(tonic::Request::new(v1::GetMapRequest {})).await;
-                Some(Reply::Map(map.ok()?.into_inner()))
-            }
+            Request::Map => Some(Reply::Map(self.inventory.map_reply())),
             Request::Hello(_) | Request::Frame { .. } | Request::Snapshot { .. } => {
                 serve_simulated(&self.raft, request).await
             }
@@ -344,7 +340,7 @@ impl Node {
         &self,
         request: v1::WatchRequest,
     ) -> Result<BoxStream<'static, Result<v1::WatchBatch, tonic::Status>>, tonic::Status> {
-        Ok(self.inventory.watch(tonic::Request::new(request)).await?.into_inner())
+        self.inventory.watch(&request)
     }
 
     /// Returns the rounds of the log writer, which the simulation runs.
