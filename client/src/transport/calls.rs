@@ -4,18 +4,20 @@
 //! documented otherwise or made through [`Client::from_replicas`]. If the requested object does not exist, the
 //! refusal's code says so.
 
-use crate::model::error::Error;
-use crate::model::principal::Principal;
-use crate::model::types::{Answered, ShardStats};
-use crate::transport::client::Client;
-use crate::transport::requests::Attempt;
-use crate::transport::wire::{self, UNEXPECTED, Unreadable, case};
+use futures_util::future::BoxFuture;
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, RequestKey, ShardId, Slot, v1};
+
+use crate::model::error::Error;
+use crate::model::principal::Principal;
+use crate::model::types::{Answered, Position, ShardStats};
+use crate::transport::client::Client;
+use crate::transport::requests::Attempt;
+use crate::transport::wire::{self, UNEXPECTED, Unreadable, case};
 
 /// Items of one page when a list is read to its end.
 pub(crate) const PAGE_ITEMS: u32 = 500;
@@ -132,44 +134,59 @@ impl Client {
         kind: Query,
         read: fn(Found) -> Result<T, Unreadable>,
     ) -> Result<Answered<T>, Error> {
-        let age_max_ms =
-            self.age_max().map(|max| u32::try_from(max.as_millis()).unwrap_or(u32::MAX));
-        let stale = stale || age_max_ms.is_some();
-        let mut query = v1::Query { stale, age_max_ms, kind: Some(kind) };
-
-        let ask = |query: &v1::Query| self.call(slot, &v1::call::Body::Query(query.clone()));
-        let (mut answer, mut at) = ask(&query).await?;
-
-        if age_max_ms.is_some_and(|max_ms| max_ms > 0) {
-            if self.freshness().is_behind(slot, at.revision) {
-                // This replica is behind the one that answered before, so ask for the current state. If no node can
-                // give it, the old answer is the best available.
-                let current = v1::Query { age_max_ms: Some(0), ..query.clone() };
-                if let Ok(newer) = ask(&current).await {
-                    ((answer, at), query) = (newer, current);
-                    self.freshness().record_current_read(slot, at.revision);
-                }
-            }
-            self.freshness().record_read(slot, at.revision);
-        }
-
-        // The answer to a query for the current state was confirmed by a round among the replicas: nothing is missing.
-        at.age_ms = at.age_ms.filter(|_| stale && query.age_max_ms != Some(0));
-
-        let value = match answer.body {
-            Some(v1::answer::Body::Result(v1::QueryReply { kind: Some(found) })) => read(found),
-            Some(
-                v1::answer::Body::Result(v1::QueryReply { kind: None })
-                | v1::answer::Body::Reply(_)
-                | v1::answer::Body::Refusal(_)
-                | v1::answer::Body::Retry(_),
-            )
-            | None => Err(UNEXPECTED),
-        };
-        match value {
+        let (found, at) = self.send_query(slot, stale, kind).await?;
+        match read(found) {
             Ok(value) => Ok(Answered { value, at }),
             Err(error) => Err(Error::unavailable(error.to_string())),
         }
+    }
+
+    /// The part of [`Self::query`] that is the same for all results. Its future is boxed, so that it is compiled
+    /// once, and not in each caller's crate for each type of result.
+    fn send_query(
+        &self,
+        slot: Slot,
+        stale: bool,
+        kind: Query,
+    ) -> BoxFuture<'_, Result<(Found, Position), Error>> {
+        Box::pin(async move {
+            let age_max_ms =
+                self.age_max().map(|max| u32::try_from(max.as_millis()).unwrap_or(u32::MAX));
+            let stale = stale || age_max_ms.is_some();
+            let mut query = v1::Query { stale, age_max_ms, kind: Some(kind) };
+
+            let ask = |query: &v1::Query| self.call(slot, &v1::call::Body::Query(query.clone()));
+            let (mut answer, mut at) = ask(&query).await?;
+
+            if age_max_ms.is_some_and(|max_ms| max_ms > 0) {
+                if self.freshness().is_behind(slot, at.revision) {
+                    // This replica is behind the one that answered before, so ask for the current state. If no node can
+                    // give it, the old answer is the best available.
+                    let current = v1::Query { age_max_ms: Some(0), ..query.clone() };
+                    if let Ok(newer) = ask(&current).await {
+                        ((answer, at), query) = (newer, current);
+                        self.freshness().record_current_read(slot, at.revision);
+                    }
+                }
+                self.freshness().record_read(slot, at.revision);
+            }
+
+            // The answer to a query for the current state was confirmed by a round among the replicas: nothing is missing.
+            at.age_ms = at.age_ms.filter(|_| stale && query.age_max_ms != Some(0));
+
+            match answer.body {
+                Some(v1::answer::Body::Result(v1::QueryReply { kind: Some(found) })) => {
+                    Ok((found, at))
+                }
+                Some(
+                    v1::answer::Body::Result(v1::QueryReply { kind: None })
+                    | v1::answer::Body::Reply(_)
+                    | v1::answer::Body::Refusal(_)
+                    | v1::answer::Body::Retry(_),
+                )
+                | None => Err(Error::unavailable(UNEXPECTED.to_string())),
+            }
+        })
     }
 }
 

@@ -124,28 +124,45 @@ impl Group {
         &self,
         subject: Option<Subject>,
         missing: impl Fn(&State) -> Vec<Missing>,
-        mut inspect: impl FnOnce(&State) -> T,
+        inspect: impl FnOnce(&State) -> T,
     ) -> Result<T, Error> {
+        let mut inspect = Some(inspect);
+        let mut found = None;
+        self.load_and_inspect(subject, &missing, &mut |state| {
+            found = inspect.take().map(|inspect| inspect(state));
+        })?;
+        Ok(found.expect("a read that succeeds has inspected the state once"))
+    }
+
+    /// Does the work of [`Self::read_with`]. It is not generic, because each kind of query would compile it again.
+    fn load_and_inspect(
+        &self,
+        subject: Option<Subject>,
+        missing: &dyn Fn(&State) -> Vec<Missing>,
+        inspect: &mut dyn FnMut(&State),
+    ) -> Result<(), Error> {
         let missing = |state: &State| {
             let mut rows = missing(state);
             rows.extend(subject.and_then(|subject| state.missing_for_subject(subject)));
             rows
         };
-        let (mut rounds, mut pause) = (0, None);
+
+        let mut rounds = 0;
+        let mut pause = None;
         loop {
-            let attempt = |state: &State| {
+            let inspect_if_loaded = |state: &State| {
                 // Another reader may just have loaded the number of an archived event.
-                let is_cold = subject.and_then(|it| state.cold_event_for_subject(it)).is_some();
-                if is_cold || !missing(state).is_empty() {
-                    Err(inspect)
-                } else {
-                    Ok(inspect(state))
+                let cold_event = subject.and_then(|subject| state.cold_event_for_subject(subject));
+                let is_loaded = cold_event.is_none() && missing(state).is_empty();
+                if is_loaded {
+                    inspect(state);
                 }
+                is_loaded
             };
-            match self.read_of(subject, attempt)? {
-                Ok(found) => return Ok(found),
-                Err(unused) => inspect = unused,
+            if self.read_of(subject, inspect_if_loaded)? {
+                return Ok(());
             }
+
             rounds += 1;
             if rounds > ROUNDS_MAX {
                 pause.get_or_insert_with(|| EvictionPause::begin(&self.eviction_pauses));
