@@ -57,7 +57,7 @@ pub struct Event {
 
 /// The places of an event. Unlike in [`Event`], the capacity of an area is that of one day.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub struct Plan {
+pub struct SeatingPlan {
     pub seats: Vec<usize>,
     pub seat_info: Vec<SeatInfo>,
     pub areas: Vec<(usize, u32)>,

@@ -71,7 +71,7 @@ pub enum Request {
     Hold { event_no: usize, user: u64, key: u64, cart: Cart },
     Block { event_no: usize, seats: Vec<u32> },
     Unblock { event_no: usize, seats: Vec<u32> },
-    ChangePlan { event_no: usize, from: Box<Plan>, to: Box<Plan>, removed: Vec<u32> },
+    ChangePlan { event_no: usize, from: Box<SeatingPlan>, to: Box<SeatingPlan>, removed: Vec<u32> },
     BlockPlaces { event_no: usize, area: u16, count: u32, reason: String },
     Extend { event_no: usize, number: u32, user: u64, key: u64 },
     ReleasePlaces { event_no: usize, number: u32, user: u64, key: u64, places: Vec<u32> },

@@ -5,19 +5,24 @@ use std::collections::BTreeSet;
 use rowlock_proto::error_code::ErrorCode;
 
 use super::count_of;
-use crate::data::{Booking, Event, Place, Plan, Response, refuse};
+use crate::data::{Booking, Event, Place, Response, SeatingPlan, refuse};
 
 impl Event {
-    pub(crate) fn plan(&self) -> Plan {
+    pub(crate) fn plan(&self) -> SeatingPlan {
         let areas = (0..).zip(&self.areas).map(|(area, it)| (it.0, self.area_size(area)));
-        Plan {
+        SeatingPlan {
             seats: self.seats.clone(),
             seat_info: self.seat_info.clone(),
             areas: areas.collect(),
         }
     }
 
-    pub(crate) fn change_plan(&mut self, from: &Plan, to: &Plan, removed: &[u32]) -> Response {
+    pub(crate) fn change_plan(
+        &mut self,
+        from: &SeatingPlan,
+        to: &SeatingPlan,
+        removed: &[u32],
+    ) -> Response {
         if self.is_closed_for_good() {
             return refuse(ErrorCode::EventStateConflict);
         }

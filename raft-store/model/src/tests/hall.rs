@@ -2,7 +2,7 @@
 
 use rowlock_proto::seat_map::{Area, Category, Row, Seat, SeatMap, Section, Shape, flag};
 
-use super::{Plan, SeatInfo, SeatKind};
+use super::{SeatInfo, SeatKind, SeatingPlan};
 
 /// The hall: two sections, an aisle, a pillar, wheelchair places.
 ///
@@ -36,7 +36,7 @@ pub(super) const FOCUS_MM: (i32, i32) = (1_000, -300);
 pub(super) const LAWN: u32 = 4;
 pub(super) const SEATS: u32 = 15;
 
-pub(super) fn plan() -> Plan {
+pub(super) fn plan() -> SeatingPlan {
     let seat_info = HALL.map(|(section, row, stretch, _, kind, wheelchair, x_mm, y_mm)| SeatInfo {
         section,
         row,
@@ -46,14 +46,18 @@ pub(super) fn plan() -> Plan {
         x_mm,
         y_mm,
     });
-    Plan { seats: HALL.map(|it| it.3).into(), seat_info: seat_info.into(), areas: vec![(1, LAWN)] }
+    SeatingPlan {
+        seats: HALL.map(|it| it.3).into(),
+        seat_info: seat_info.into(),
+        areas: vec![(1, LAWN)],
+    }
 }
 
 pub(super) fn map() -> Vec<u8> {
     map_of(&plan())
 }
 
-pub(super) fn map_of(plan: &Plan) -> Vec<u8> {
+pub(super) fn map_of(plan: &SeatingPlan) -> Vec<u8> {
     let seat = |&(info, category): &(SeatInfo, usize)| Seat {
         label: info.x_mm.to_string(),
         x_mm: info.x_mm,

@@ -80,7 +80,7 @@ fn event_id(event_no: usize) -> EventId {
 
 impl Harness {
     fn new(evicting: Option<EvictingReplica>) -> Self {
-        let Plan { seats, seat_info, areas } = hall::plan();
+        let SeatingPlan { seats, seat_info, areas } = hall::plan();
         let unlimited =
             Event { focus_mm: FOCUS_MM, areas, ..Event::draft(vec![10, 20], seats, seat_info) };
         let strict = Event { limit: 5, opens_ms: 500, date_ms: 2_000_000, ..unlimited.clone() };

@@ -38,8 +38,8 @@ prop_compose! {
 }
 
 impl PlanEdit {
-    fn plan(&self, current: &Plan) -> Plan {
-        let mut plan = Plan { areas: vec![self.lawn], ..hall::plan() };
+    fn plan(&self, current: &SeatingPlan) -> SeatingPlan {
+        let mut plan = SeatingPlan { areas: vec![self.lawn], ..hall::plan() };
         let added = self.added.unwrap_or(current.seats.len() - plan.seats.len());
         let first = plan.seat_info[0];
         for x_mm in (0..).step_by(500).take(added) {
@@ -69,11 +69,16 @@ impl PlanEdit {
     }
 }
 
-fn hash(plan: &Plan) -> SeatMapHash {
+fn hash(plan: &SeatingPlan) -> SeatMapHash {
     SeatMapHash(Sha256::digest(hall::map_of(plan)).into())
 }
 
-pub(super) fn command(event_no: usize, from: &Plan, to: &Plan, removed: Vec<u32>) -> CommandKind {
+pub(super) fn command(
+    event_no: usize,
+    from: &SeatingPlan,
+    to: &SeatingPlan,
+    removed: Vec<u32>,
+) -> CommandKind {
     let change = Box::new(MapChange { from: hash(from), to: hash(to), removed });
     CommandKind::ReplaceMap { event: event_id(event_no), change }
 }
