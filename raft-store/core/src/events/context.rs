@@ -54,13 +54,16 @@ impl Context<'_> {
     /// unblocked the booking's user on the waitlist.
     pub(crate) fn transition(&mut self, seq: u32, to: BookingState) -> (Places, bool) {
         let booking = self.event.booking(seq).expect("the caller has found the booking");
-        let (from, deadline) = (booking.state(), self.deadline_of(booking));
+        let from = booking.state();
+        let deadline = self.deadline_of(booking);
+
         // P6: only a `Held` booking has a deadline, so one in payment keeps its seats.
         if from == BookingState::Held {
             self.remove_deadline(deadline);
         } else if to == BookingState::Held {
             self.add_deadline(deadline);
         }
+
         let (places, unblocked) = self.event.transition(seq, from, to);
         self.touch_seats(&places.seats);
         self.touch_booking(seq);
@@ -135,7 +138,8 @@ impl Context<'_> {
 
     /// Adds the deadlines of the event's holds, once its bookings are loaded.
     pub(crate) fn rebuild_deadlines(&mut self) {
-        let held = self.event.bookings().iter().filter(|it| it.state() == BookingState::Held);
+        let held =
+            self.event.bookings().iter().filter(|booking| booking.state() == BookingState::Held);
         for deadline in held.map(|booking| self.deadline_of(booking)).collect::<Vec<_>>() {
             self.add_deadline(deadline);
         }
@@ -147,9 +151,9 @@ impl Context<'_> {
     }
 
     pub(crate) fn touch_seats(&mut self, seats: &[u32]) {
-        let mut last = None;
+        let mut previous_block = None;
         for block in seats.iter().map(|seat| seat / SEATS_PER_BLOCK) {
-            if last.replace(block) != Some(block) {
+            if previous_block.replace(block) != Some(block) {
                 self.touch_block(Blocks::Seats, block.into());
             }
         }
@@ -157,16 +161,19 @@ impl Context<'_> {
 
     /// Returns the number for a booking that is about to be made.
     pub(crate) fn next_seq(&mut self) -> u32 {
+        // A restore may have lost bookings. Numbers are skipped after it, so that theirs are not issued again.
         let restore = self.outbox.lossless.last_lossy(self.outbox.revision);
         if self.outbox.version >= ClusterVersion::V3
             && self.event.seats.skip_numbers(restore, self.outbox.clock.now_ms)
         {
             self.outbox.touch(RecordKey::Numbering(self.event.no()));
         }
+
         self.event.seats.next_seq()
     }
 
-    /// Returns the block with a booking, its terms, extras and money. These go by index, so they have no gaps.
+    /// Returns the block that stores a booking, its terms, extras and money. Blocks follow the booking's index, not its
+    /// number, so skipped numbers leave no gaps in them.
     pub(crate) fn block_of_booking(&self, seq: u32) -> u32 {
         (self.event.numbering().index_after(seq) - 1) / BOOKINGS_PER_BLOCK
     }
@@ -186,10 +193,10 @@ impl Context<'_> {
     /// Runs `work` as the system. The changes that it makes carry no user or request key, since they don't concern the
     /// user whose command triggered them.
     pub(crate) fn as_system<T>(&mut self, work: impl FnOnce(&mut Self) -> T) -> T {
-        let asked = self.outbox.act_as_system();
-        let done = work(self);
-        self.outbox.restore_request(asked);
-        done
+        let request = self.outbox.act_as_system();
+        let result = work(self);
+        self.outbox.restore_request(request);
+        result
     }
 
     /// Answers with a booking as it is now.

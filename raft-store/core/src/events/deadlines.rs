@@ -14,7 +14,7 @@ use rowlock_proto::ids::EventId;
 /// A run is split when it reaches this length. It bounds the bytes that one insertion or removal moves within a run.
 const RUN_MAX: usize = 128;
 
-/// When a `Held` booking is due.
+/// The time at which a `Held` booking is due.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Deadline {
     pub at_ms: u64,
@@ -40,38 +40,44 @@ pub(crate) struct Deadlines {
 impl Deadlines {
     /// Returns the run in which an entry belongs, and its position. `last` comes after those of `earlier`.
     fn run_for(&mut self, entry: Entry) -> (usize, &mut Vec<Entry>) {
-        let at = self.earlier.partition_point(|run| run.last().is_some_and(|&it| it < entry));
-        (at, self.earlier.get_mut(at).unwrap_or(&mut self.last))
+        let run_index =
+            self.earlier.partition_point(|run| run.last().is_some_and(|&latest| latest < entry));
+        (run_index, self.earlier.get_mut(run_index).unwrap_or(&mut self.last))
     }
 
     /// Returns false if the entry was there already.
     fn insert(&mut self, entry: Entry) -> bool {
-        let (at, run) = if self.last.last().is_none_or(|&latest| latest < entry) {
+        let (run_index, run) = if self.last.last().is_none_or(|&latest| latest < entry) {
             self.last.push(entry);
             (self.earlier.len(), &mut self.last)
         } else {
-            let (at, run) = self.run_for(entry);
-            let Err(place) = run.binary_search(&entry) else { return false };
-            run.insert(place, entry);
-            (at, run)
+            let (run_index, run) = self.run_for(entry);
+            let Err(position) = run.binary_search(&entry) else { return false };
+            run.insert(position, entry);
+            (run_index, run)
         };
+
         if run.len() >= RUN_MAX {
             let front = run.drain(..RUN_MAX / 2).collect();
-            self.earlier.insert(at, front);
+            self.earlier.insert(run_index, front);
         }
+
         self.first_ms = Some(self.first_ms.map_or(entry.0, |first_ms| first_ms.min(entry.0)));
         true
     }
 
     /// Returns false if the entry was not there.
     fn remove(&mut self, entry: Entry) -> bool {
-        let (at, run) = self.run_for(entry);
-        let Ok(place) = run.binary_search(&entry) else { return false };
-        run.remove(place);
-        if run.is_empty() && self.earlier.remove(at).is_none() {
+        let (run_index, run) = self.run_for(entry);
+        let Ok(position) = run.binary_search(&entry) else { return false };
+        run.remove(position);
+
+        // An empty run is dropped. If it was `last`, the run before it takes its place.
+        if run.is_empty() && self.earlier.remove(run_index).is_none() {
             self.last = self.earlier.pop_back().unwrap_or_default();
         }
-        if (at, place) == (0, 0) {
+
+        if (run_index, position) == (0, 0) {
             let run = self.earlier.front().unwrap_or(&self.last);
             self.first_ms = run.first().map(|&(at_ms, _)| at_ms);
         }
@@ -116,13 +122,14 @@ impl DeadlineIndex {
         self.change_first(deadline.event, was, own.first_ms);
     }
 
-    fn change_first(&mut self, event: EventId, was: Option<u64>, now: Option<u64>) {
-        if was == now {
+    fn change_first(&mut self, event: EventId, old_ms: Option<u64>, new_ms: Option<u64>) {
+        if old_ms == new_ms {
             return;
         }
+
         let change = |first: &mut BTreeSet<(u64, EventId)>| {
-            was.map(|was| first.remove(&(was, event)));
-            first.extend(now.map(|now| (now, event)));
+            old_ms.map(|old_ms| first.remove(&(old_ms, event)));
+            first.extend(new_ms.map(|new_ms| (new_ms, event)));
         };
         change(&mut self.first);
         self.first_ms = self.first.first().map(|&(at_ms, _)| at_ms);
@@ -136,6 +143,7 @@ impl DeadlineIndex {
         if on == self.watched.contains(&event) {
             return;
         }
+
         let first = own.first_ms.map(|at_ms| (at_ms, event));
         if on {
             self.watched.insert(event);
@@ -180,6 +188,7 @@ impl DeadlineIndex {
         let mut events = self.first.iter().copied().peekable();
         // Each event that was reached has its next deadline here, with an iterator over its later ones.
         let mut begun: BTreeMap<Deadline, I> = BTreeMap::new();
+
         std::iter::from_fn(move || {
             let next = begun.first_key_value().map(|(next, _)| (next.at_ms, next.event));
             let fresh = events.next_if(|&fresh| next.is_none_or(|next| fresh < next));
@@ -190,6 +199,7 @@ impl DeadlineIndex {
                 }
                 None => begun.pop_first()?,
             };
+
             if let Some(later) = rest.next() {
                 begun.insert(later, rest);
             }

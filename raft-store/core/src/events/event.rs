@@ -79,7 +79,7 @@ pub struct Event {
     /// Descriptive data, which no rule reads. It stays in memory while the event is cold, like `spec`.
     pub attributes: Attributes,
     pub(crate) booking_attributes: BookingAttributes,
-    /// Ended links and codes, by booking number.
+    /// Links and codes that are no longer valid, by booking number.
     pub(crate) access: BTreeMap<u32, BookingAccess>,
     /// Fraud thresholds, and risk notes on orders.
     pub risk: Risk,
@@ -111,7 +111,7 @@ pub struct Event {
     /// Counts of the places allocated to channels. Set only while the event is cold, when `terms` is not in memory.
     pub allocated: Option<Box<KeptPlaces>>,
 
-    /// Whether the event is in memory on this replica, and its size there. Not replicated.
+    /// The event's cache status and size on this replica. Not replicated.
     pub residency: Residency,
     /// Blocks that changed since this replica's last flush. Not replicated.
     pub(crate) marks: Marks,
@@ -254,6 +254,7 @@ impl Event {
     pub(crate) fn add_hold(&mut self, booking: Booking) -> Places {
         self.put_key((booking.user, booking.key), KeyOwner::Booking(booking.seq()));
         self.count_booking(booking.terms, booking.user, true);
+
         let moved = self.seats.hold(booking);
         self.update_counts_after_move(&moved);
         moved.places
@@ -268,21 +269,27 @@ impl Event {
         to: BookingState,
     ) -> (Places, bool) {
         let moved = self.seats.transition(seq, to);
+
         if is_lapsed(from) != is_lapsed(to) {
             self.update_lapsed_count(moved.user, moved.terms, is_lapsed(to));
         }
         if from.owns_seats() != to.owns_seats() {
             self.count_booking(moved.terms, moved.user, to.owns_seats());
         }
+
         let unblocked = self.update_counts_after_move(&moved);
         (moved.places, unblocked)
     }
 
-    /// Makes a desk booking a customer's. It counts towards their limits from now on, even if it exceeds them.
+    /// Assigns a desk booking to a customer. It counts towards their limits from now on, even if it exceeds them.
     pub(crate) fn give_to_customer(&mut self, seq: u32, owner: UserId) {
         let Some(booking) = self.booking(seq) else { return };
-        let (clerk, at_desk, claim) = (booking.user, booking.terms, Claim::of(booking.state()));
-        let (terms, count) = (BookingTerms { desk: false, ..at_desk }, booking.places().count());
+        let clerk = booking.user;
+        let at_desk = booking.terms;
+        let claim = Claim::of(booking.state());
+        let terms = BookingTerms { desk: false, ..at_desk };
+        let count = booking.places().count();
+
         self.seats.set_user(seq, owner, terms);
         if claim != Claim::None {
             self.count_booking(at_desk, clerk, false);
@@ -335,11 +342,11 @@ impl Event {
 
     /// Unblocks a seat. Returns false if it was not blocked.
     pub(crate) fn unblock(&mut self, seat: u32) -> bool {
-        let was = self.seats.unblock(seat);
-        if was {
+        let was_blocked = self.seats.unblock(seat);
+        if was_blocked {
             self.update_free_allocated_counts(&[seat], true);
         }
-        was
+        was_blocked
     }
 
     /// Sets the number of places that are blocked for a reason. The caller has checked that there is room.
@@ -357,7 +364,7 @@ impl Event {
         self.seats.set_days(self.days());
     }
 
-    /// Changes to another map. The caller has checked that all that is taken fits it.
+    /// Changes to another map. The caller has checked that it has room for every place that is taken.
     pub(crate) fn set_map(&mut self, map: SeatMapHash, layout: Arc<Layout>) {
         self.seats.set_layout(Arc::clone(&layout));
         (self.spec.map, self.layout) = (map, layout);
@@ -371,10 +378,13 @@ impl Event {
         if from == to {
             return false;
         }
+
+        // The terms count held and sold places alike, so their usage changes only when places are taken or freed.
         if from == Claim::None || to == Claim::None {
             self.update_free_allocated_counts(&places.seats, to == Claim::None);
             self.count_places(places, terms, to != Claim::None);
         }
+
         let count = places.count();
         let owned = |claim: Claim| if claim == Claim::None { 0 } else { count };
         let held = |claim: Claim| if claim == Claim::Held { count } else { 0 };
@@ -411,18 +421,20 @@ impl Event {
     pub fn remember_refusal(
         &mut self,
         user: UserId,
-        now: u64,
+        now_ms: u64,
         build: impl FnOnce() -> Remembered,
     ) -> (Range<u64>, Option<u64>) {
         self.assert_whole();
+
         let first = self.refusals_from;
         while self.refusals.front().is_some_and(|oldest| {
-            oldest.at_ms.saturating_add(REFUSAL_MEMORY_MS) < now
+            oldest.at_ms.saturating_add(REFUSAL_MEMORY_MS) < now_ms
                 || self.refusals.len() >= REFUSALS_PER_EVENT_MAX
         }) {
             self.forget_oldest_refusal();
         }
         let gone = first..self.refusals_from;
+
         let number = self.refusals_from + self.refusals.len() as u64;
         let refused = self.per_user.get(user).unwrap_or_default().refusals;
         // Beyond the limit, the refusal is not stored, so a retry is evaluated again. That is safe: the retry succeeds
@@ -430,6 +442,7 @@ impl Event {
         if refused >= REFUSALS_PER_USER_MAX {
             return (gone, None);
         }
+
         self.per_user.change(user, |counts| counts.refusals += 1);
         let remembered = build();
         self.put_key((user, remembered.key), KeyOwner::Refusal(number));
@@ -440,6 +453,7 @@ impl Event {
     /// Drops the refusals that are older than `REFUSAL_MEMORY_MS`, and returns their numbers.
     pub fn forget_refusals(&mut self, now_ms: u64) -> Range<u64> {
         self.assert_whole();
+
         let first = self.refusals_from;
         let is_old = |oldest: &Remembered| oldest.at_ms.saturating_add(REFUSAL_MEMORY_MS) < now_ms;
         while self.refusals.front().is_some_and(is_old) {
@@ -464,14 +478,17 @@ impl Event {
         }
         self.update_area_capacities();
         self.rebuild_keys();
+
         self.per_user.clear();
         for remembered in &self.refusals {
             self.per_user.change(remembered.user, |counts| counts.refusals += 1);
         }
         for booking in self.seats.bookings().iter().filter(|booking| !booking.is_collected()) {
+            // A clerk sells to other people, so desk sales don't count towards the clerk's limits.
             if booking.terms.desk {
                 continue;
             }
+
             let claim = Claim::of(booking.state());
             let owned = if claim == Claim::None { 0 } else { booking.places().count() };
             let held = if claim == Claim::Held { owned } else { 0 };
@@ -481,11 +498,13 @@ impl Event {
                 counts.held = counts.held.saturating_add(held);
             });
         }
+
         let mut revenue = Revenue::default();
         for booking in self.seats.bookings().iter() {
             revenue.add(&Revenue::of(booking, self.total_of(booking)));
         }
         self.revenue = revenue;
+
         self.rebuild_terms_usage();
         self.doors.rebuild_counts(self.seats.bookings());
         true

@@ -71,9 +71,12 @@ impl Event {
     /// Returns the booking or the remembered refusal that answered a user's request.
     pub(crate) fn key_owner(&self, request: (UserId, RequestKey)) -> Option<KeyOwner> {
         let hash = hash_of(request);
-        let near = self.by_key.probe(KeyEntry { hash, owner: NonZeroU32::MIN });
-        let mut known = near.filter(|it| it.hash == hash).filter_map(|it| self.request_of(it));
-        known.find(|&(its, _)| its == request).map(|(_, owner)| owner)
+        let bucket = self.by_key.probe(KeyEntry { hash, owner: NonZeroU32::MIN });
+
+        // Different keys can share a hash, so the whole user and key are compared.
+        let mut candidates =
+            bucket.filter(|entry| entry.hash == hash).filter_map(|entry| self.request_of(entry));
+        candidates.find(|&(candidate, _)| candidate == request).map(|(_, owner)| owner)
     }
 
     fn request_of(&self, entry: KeyEntry) -> Option<((UserId, RequestKey), KeyOwner)> {
@@ -81,9 +84,11 @@ impl Event {
             let booking = self.booking(seq)?;
             return Some((booking.hold_request(), KeyOwner::Booking(seq)));
         }
-        let place = entry.owner.get().wrapping_sub(low_bits(self.refusals_from)) % REFUSAL;
-        let refusal = self.refusals.get(place as usize)?;
-        let number = self.refusals_from + u64::from(place);
+
+        // The entry has only the low bits of the refusal's number, so the distance from the oldest one may wrap.
+        let position = entry.owner.get().wrapping_sub(low_bits(self.refusals_from)) % REFUSAL;
+        let refusal = self.refusals.get(position as usize)?;
+        let number = self.refusals_from + u64::from(position);
         Some(((refusal.user, refusal.key), KeyOwner::Refusal(number)))
     }
 
@@ -98,12 +103,14 @@ impl Event {
     /// Builds the index, once the bookings and refusals are loaded.
     pub(super) fn rebuild_keys(&mut self) {
         self.by_key.clear();
+
         // Refusals come first. If a key was refused and later granted, the booking then replaces the refusal.
-        for (place, number) in (0..self.refusals.len()).zip(self.refusals_from..) {
-            if let Some(refusal) = self.refusals.get(place) {
+        for (position, number) in (0..self.refusals.len()).zip(self.refusals_from..) {
+            if let Some(refusal) = self.refusals.get(position) {
                 self.put_key((refusal.user, refusal.key), KeyOwner::Refusal(number));
             }
         }
+
         for index in 0..self.booking_count() {
             let seq = self.numbering().seq_at(index);
             if let Some(booking) = self.booking(seq) {

@@ -41,11 +41,11 @@ const LOST_REASON: &str = "another date of the order was not booked";
 
 /// Returns the booking's record of this attempt.
 fn record_of(booking: &Booking, lead: BookingId, attempt: u32) -> Option<&CombinedOrder> {
-    booking.combined().filter(|it| (it.lead, it.attempt) == (lead, attempt))
+    booking.combined().filter(|order| (order.lead, order.attempt) == (lead, attempt))
 }
 
 fn own_share(order: &CombinedOrder) -> u64 {
-    order.shares.first().map_or(0, |it| it.amount)
+    order.shares.first().map_or(0, |share| share.amount)
 }
 
 /// Returns the part of `sale` that pays `price`.
@@ -64,7 +64,7 @@ pub(super) fn is_consistent(booking: &Booking, total: u64) -> bool {
 }
 
 impl Context<'_> {
-    /// Answers with a hold if the attempt of this key has failed.
+    /// Begins the order's payment attempt on its lead. The retry of a failed attempt is answered with the hold.
     pub(crate) fn begin_order(
         &mut self,
         principal: UserId,
@@ -73,11 +73,12 @@ impl Context<'_> {
         shares: &[OrderShare],
     ) -> Answer {
         let lead = self.event.owned_booking(principal, id)?;
-        let is_repeat = lead.payment.as_ref().is_some_and(|it| it.begun_key == key);
-        if lead
-            .combined()
-            .is_none_or(|it| !it.has_bookings(shares) || !(is_repeat || it.payment.is_some()))
-        {
+        let is_repeat = lead.payment.as_ref().is_some_and(|payment| payment.begun_key == key);
+        let has_begun = lead.combined().is_some_and(|order| {
+            order.has_bookings(shares) && (is_repeat || order.payment.is_some())
+        });
+
+        if !has_begun {
             let order = CombinedOrder::new(id, lead.attempt().saturating_add(1), shares.to_vec());
             self.enter_order(principal, key, id, order)?;
         }
@@ -93,7 +94,7 @@ impl Context<'_> {
     ) -> Answer {
         let id = share.booking;
         if record_of(self.event.owned_booking(principal, id)?, lead, attempt).is_none() {
-            // All joins of one attempt have this key, whoever sends them. Part of the format.
+            // All joins of one attempt have this key, whoever sends them. It is stored, so the formula must not change.
             let key = RequestKey(lead.0 ^ u128::from(attempt));
             let has_joined = self.enter_order(
                 principal,
@@ -103,10 +104,11 @@ impl Context<'_> {
             )?;
             require(has_joined, ErrorCode::PaymentFenced)?;
         }
+
         self.booking_answer(id)
     }
 
-    /// Begins a hold's attempt by the rules of any payment. Returns false if `key` is that of an earlier one.
+    /// Begins an ordinary payment attempt, and links the hold to `order`. Returns false if `key` began an earlier one.
     fn enter_order(
         &mut self,
         principal: UserId,
@@ -117,6 +119,7 @@ impl Context<'_> {
         let hold = self.event.find_booking(id)?;
         self.check_unsold(hold)?;
         seasons::check_order(hold, &order)?;
+
         self.begin_attempt(principal, key, id, own_share(&order))?;
         let has_begun = self.event.find_booking(id)?.state() == BookingState::Paying;
         if has_begun {
@@ -144,6 +147,7 @@ impl Context<'_> {
     ) -> Answer {
         let lead = self.event.owned_booking(principal, id)?;
         require(record_of(lead, id, attempt).is_some(), ErrorCode::PaymentFenced)?;
+
         self.change_order(lead.seq(), |order| order.prepared = true);
         self.booking_answer(id)
     }
@@ -165,28 +169,36 @@ impl Context<'_> {
         if sale.tender != Tender::Free {
             check_seller(principal)?;
         }
-        let Some(order) = record_of(lead, id, attempt).filter(|it| it.prepared) else {
+        let Some(order) = record_of(lead, id, attempt).filter(|order| order.prepared) else {
             return refuse(ErrorCode::PaymentFenced);
         };
+
+        // A paid order accepts only a retry of the same sale.
         if let Some(known) = &order.payment {
             require(known.sale.as_ref() == Some(sale), ErrorCode::BookingStateConflict)?;
             return self.booking_answer(id);
         }
+
+        // An attached intent may still be charged, and the buyer would then pay twice.
         require(
-            lead.payment.as_ref().is_some_and(|it| it.intent.is_empty()),
+            lead.payment.as_ref().is_some_and(|payment| payment.intent.is_empty()),
             ErrorCode::PaymentInProgress,
         )?;
+
         let limit = sale_of(sale, OrderShare::sum(&order.shares)).amount;
         if sale.amount != limit {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::AmountMismatch) });
         }
-        let (own, mut payment) = (sale_of(sale, own_share(order)), OrderPayment::default());
+
+        // The lead books only its own share. It stores the whole sale, by which the parts are settled.
+        let own_sale = sale_of(sale, own_share(order));
+        let mut payment = OrderPayment::default();
         (payment.sale, payment.clerk) = (Some(sale.clone()), clerk);
         self.change_order(lead.seq(), |order| order.payment = Some(payment));
-        self.sell_directly(id, key, &own)
+        self.sell_directly(id, key, &own_sale)
     }
 
-    /// `payment` is `None` if the attempt has failed.
+    /// Applies the lead's decision to a part. `payment` is `None` if the attempt has failed.
     pub(crate) fn settle_part(
         &mut self,
         principal: UserId,
@@ -197,18 +209,28 @@ impl Context<'_> {
     ) -> Answer {
         let part = self.event.owned_booking(principal, id)?;
         check_seller(principal)?;
-        let (seq, own_attempt, known) =
-            (part.seq(), part.attempt(), record_of(part, lead, attempt));
-        let Some(share) = known.filter(|it| it.payment.is_none()).map(own_share) else {
-            require(known.and_then(|it| it.payment.as_ref()) == payment, ErrorCode::PaymentFenced)?;
+
+        let seq = part.seq();
+        let own_attempt = part.attempt();
+        let record = record_of(part, lead, attempt);
+        let Some(share) = record.filter(|order| order.payment.is_none()).map(own_share) else {
+            // The part is settled already, or never joined. The command must agree with that outcome.
+            require(
+                record.and_then(|order| order.payment.as_ref()) == payment,
+                ErrorCode::PaymentFenced,
+            )?;
             return self.booking_answer(id);
         };
+
+        // `fail_payment` refuses a joined part (invariant 5), so the part leaves the order first.
         let Some(payment) = payment else {
             self.leave_order(seq);
             return self.fail_payment(principal, id, own_attempt, CANCELED);
         };
-        let is_free = payment.sale.as_ref().is_some_and(|it| it.tender == Tender::Free);
+
+        let is_free = payment.sale.as_ref().is_some_and(|sale| sale.tender == Tender::Free);
         require(!is_free || share == 0, ErrorCode::AmountMismatch)?;
+
         self.change_order(seq, |order| order.payment = Some(payment.clone()));
         if let Some(sale) = &payment.sale {
             return self.sell_directly(id, key, &sale_of(sale, share));
@@ -217,7 +239,7 @@ impl Context<'_> {
         self.booking_answer(id)
     }
 
-    /// The lead takes the share over, and owes it back.
+    /// Refunds a part that was paid but not booked: adds its share to the lead's payment, and records a refund of it.
     pub(crate) fn refund_part(
         &mut self,
         principal: UserId,
@@ -227,28 +249,41 @@ impl Context<'_> {
     ) -> Answer {
         let lead = self.event.owned_booking(principal, id)?;
         check_seller(principal)?;
-        let Some(order) = lead.combined().filter(|it| it.lead == id && it.payment.is_some()) else {
+        let Some(order) =
+            lead.combined().filter(|order| order.lead == id && order.payment.is_some())
+        else {
             return refuse(ErrorCode::BookingStateConflict);
         };
-        let Some(share) = order.parts().find(|it| it.booking == part) else {
+
+        // The refund removes the share, so a retry ends here.
+        let Some(share) = order.parts().find(|share| share.booking == part) else {
             return self.booking_answer(id);
         };
-        let (seq, total) = (lead.seq(), self.event.total_of(lead));
+
+        let seq = lead.seq();
+        let total = self.event.total_of(lead);
         let price = if lead.is_complimentary() { 0 } else { share.amount };
-        let (before, charged) = (self.revenue_of(seq), lead.charged_by_provider(total));
-        self.change_order(seq, |order| order.shares.retain(|it| it.booking != part));
+        let old_revenue = self.revenue_of(seq);
+        let charged = lead.charged_by_provider(total);
+
+        self.change_order(seq, |order| order.shares.retain(|share| share.booking != part));
         if price == 0 {
             return self.booking_answer(id);
         }
+
         self.change_money(seq, |money| match money.receipts.first_mut().filter(|_| money.direct) {
             Some(sale) => sale.amount = sale.amount.saturating_add(price),
             None => money.charged = Some(charged.saturating_add(price)),
         });
+
         let left = self.event.find_booking(id)?.left_at_provider(total);
-        let (reason, cause) = (LOST_REASON.to_owned(), Cause::new(RefundKind::Amount, &[]));
-        let back = NewRefund { key, reason, price, taxes: Vec::new(), cause, settle_if_zero: true };
-        let (refund, amount) = self.record_refund_owed(seq, left, back);
-        self.update_revenue(seq, &before);
+        let reason = LOST_REASON.to_owned();
+        let cause = Cause::new(RefundKind::Amount, &[]);
+        let new_refund =
+            NewRefund { key, reason, price, taxes: Vec::new(), cause, settle_if_zero: true };
+        let (refund, amount) = self.record_refund_owed(seq, left, new_refund);
+
+        self.update_revenue(seq, &old_revenue);
         self.outbox.note(ChangeKind::PlacesRefunded {
             booking: id,
             refund,

@@ -107,8 +107,9 @@ const ATTEMPTS_MAX: u32 = 8;
 impl Extras {
     /// Remembers the request that began a payment attempt. Called when a newer attempt replaces that one.
     pub fn add_attempt(&mut self, request: Request) {
-        let is_kept = |it: &Request| {
-            it.attempt == 0 || it.attempt.saturating_add(ATTEMPTS_MAX) > request.attempt
+        // Attempt 0 marks the request that extended the hold, which is never dropped.
+        let is_kept = |stored: &Request| {
+            stored.attempt == 0 || stored.attempt.saturating_add(ATTEMPTS_MAX) > request.attempt
         };
         self.requests.retain(is_kept);
         self.requests.push(request);
@@ -168,12 +169,12 @@ impl Places {
 
     /// Returns the places that have a ticket type, followed by the places in areas that have none.
     pub fn with_types(&self) -> Vec<Typed> {
-        let others = self.areas.iter().flat_map(|&(area, count)| {
-            let typed = self.typed.iter().filter(|it| it.0 == Place::Area(area)).count();
+        let untyped = self.areas.iter().flat_map(|&(area, count)| {
+            let typed = self.typed.iter().filter(|(place, _)| *place == Place::Area(area)).count();
             let count = usize::try_from(count).unwrap_or(usize::MAX);
             std::iter::repeat_n((Place::Area(area), 0), count.saturating_sub(typed))
         });
-        self.typed.iter().copied().chain(others).collect()
+        self.typed.iter().copied().chain(untyped).collect()
     }
 
     pub fn count(&self) -> u32 {
@@ -207,7 +208,7 @@ impl Booking {
     /// Builds a booking from its stored record. Its terms, extras and money are loaded later, from separate records.
     pub(crate) fn load(grant: Grant, state: BookingState, payment: Option<Box<Payment>>) -> Self {
         let Grant { id, user, seats, key, fingerprint, index, created_ms, expires_ms } = grant;
-        let (terms, extras, money) = (BookingTerms::default(), None, None);
+
         Self {
             id,
             user,
@@ -219,9 +220,9 @@ impl Booking {
             created_ms,
             expires_ms,
             payment,
-            terms,
-            extras,
-            money,
+            terms: BookingTerms::default(),
+            extras: None,
+            money: None,
         }
     }
 
@@ -305,9 +306,10 @@ impl Booking {
 
     /// Returns the booking's current places with their ticket types, excluding the places in `numbers`.
     pub(crate) fn typed_places_without(&self, numbers: &[u32]) -> Vec<Typed> {
-        let here = self.all_places();
-        let here = here.filter(|(it, ..)| !self.is_gone(*it) && !numbers.contains(it));
-        here.map(|(number, place, _)| (place, self.type_of(number))).collect()
+        let places = self.all_places();
+        let places =
+            places.filter(|(number, ..)| !self.is_gone(*number) && !numbers.contains(number));
+        places.map(|(number, place, _)| (place, self.type_of(number))).collect()
     }
 
     /// Clears the intent of the last payment attempt, because the booking has a new price or was sold another way. If
@@ -350,17 +352,19 @@ impl Booking {
 
     /// Returns the places that the booking still has.
     pub fn places(&self) -> Places {
+        // Places in areas, ticket types and gone places all need extras, so without them only the seats remain.
         if self.extras.is_none() {
             return Places { seats: self.granted_seats().to_vec(), ..Places::default() };
         }
-        let here = self.all_places().filter(|(number, ..)| !self.is_gone(*number));
-        Places::of(here.map(|(number, place, _)| (place, self.type_of(number))))
+
+        let current = self.all_places().filter(|(number, ..)| !self.is_gone(*number));
+        Places::of(current.map(|(number, place, _)| (place, self.type_of(number))))
     }
 
     /// Returns the seats that the booking still has, in the order in which they were granted.
     pub fn current_seats(&self) -> impl Iterator<Item = u32> {
-        let here = self.all_places().filter(|(number, ..)| !self.is_gone(*number));
-        here.filter_map(|(_, place, _)| match place {
+        let current = self.all_places().filter(|(number, ..)| !self.is_gone(*number));
+        current.filter_map(|(_, place, _)| match place {
             Place::Seat(seat) => Some(seat),
             Place::Area(_) => None,
         })
@@ -380,7 +384,8 @@ impl Booking {
 
     /// Returns the number of the payment attempt that the request `key` began, unless it is the latest attempt.
     pub fn earlier_attempt(&self, key: RequestKey) -> Option<u32> {
-        let request = self.requests().iter().find(|it| it.attempt != 0 && it.key == key);
+        let request =
+            self.requests().iter().find(|request| request.attempt != 0 && request.key == key);
         request.map(|request| request.attempt)
     }
 
@@ -388,9 +393,9 @@ impl Booking {
     /// `Some(false)` if a different request used its key, and `None` if its key is new.
     pub fn is_retry_of_stored_request(&self, request: RequestFingerprint) -> Option<bool> {
         let prints = self.extras.as_ref().map_or(&[][..], |extras| &extras.prints);
-        let mut known = prints.iter().filter(|it| it.key == request.key).peekable();
-        known.peek()?;
-        Some(known.any(|it| *it == request))
+        let mut same_key = prints.iter().filter(|stored| stored.key == request.key).peekable();
+        same_key.peek()?;
+        Some(same_key.any(|stored| *stored == request))
     }
 
     pub fn extras_mut(&mut self) -> &mut Extras {

@@ -27,7 +27,7 @@ struct Room {
     free: u32,
 }
 
-/// Whether a search may leave a single free seat.
+/// Allows or forbids a search to leave a single free seat.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Fit {
     /// No single seat may be left over.
@@ -74,8 +74,11 @@ impl Room {
     fn add_run(&mut self, count: u32) {
         // `up_to(n)` is a mask of the lowest `n` bits.
         let up_to = |n: u32| u32::MAX.checked_shr(NEIGHBOURS_MAX - n.min(NEIGHBOURS_MAX));
+
         self.free += count;
         self.any |= up_to(count).unwrap_or(0);
+
+        // A party leaves no single seat if at least two seats remain, or if it fills the run.
         self.clean |= up_to(count.saturating_sub(2)).unwrap_or(0);
         if (1..=NEIGHBOURS_MAX).contains(&count) {
             self.clean |= 1 << (count - 1);
@@ -113,9 +116,12 @@ impl Free {
         if self.stale.has(seat) {
             return;
         }
+
         let Some(index) = layout.stretch_of(seat) else { return };
         let Some(stretch) = layout.stretches.get(index) else { return };
         let Some(tree) = self.zones.get_mut(stretch.zone as usize) else { return };
+
+        // Only the first stale seat of a stretch queues it, so that it is not listed twice.
         if self.stale.runs(stretch.seats()).next().is_none() {
             tree.stale.push(u32::try_from(index).unwrap_or(u32::MAX));
         }
@@ -131,20 +137,24 @@ impl Free {
     ) {
         for &zone in zones {
             let known = self.zones.get_mut(zone).zip(layout.zones.get(zone));
-            let Some((tree, of)) = known else { continue };
+            let Some((tree, zone_layout)) = known else { continue };
+
             if tree.rooms.is_empty() {
-                tree.rooms = vec![Room::default(); of.stretches.len().next_power_of_two() * 2];
-                tree.stale.clone_from(&of.stretches);
+                tree.rooms =
+                    vec![Room::default(); zone_layout.stretches.len().next_power_of_two() * 2];
+                tree.stale.clone_from(&zone_layout.stretches);
             }
+
             for index in tree.stale.drain(..) {
                 let Some(stretch) = layout.stretches.get(index as usize) else { continue };
-                let changed = |stale: &Bits| stale.runs(stretch.seats()).next();
-                while let Some(changed) = changed(&self.stale) {
+                let first_stale_run = |stale: &Bits| stale.runs(stretch.seats()).next();
+                while let Some(changed) = first_stale_run(&self.stale) {
                     for seat in changed {
                         self.open.set(seat, is_free(seat));
                         self.stale.set(seat, false);
                     }
                 }
+
                 let mut room = Room::default();
                 for run in self.open.runs(stretch.seats()) {
                     room.add_run(run.end - run.start);
@@ -168,6 +178,8 @@ impl Free {
     pub(crate) fn best_stretch(&self, zone: usize, neighbours: u32, fit: Fit) -> Option<usize> {
         let tree = &self.zones.get(zone)?.rooms;
         tree.get(1).filter(|root| root.has(neighbours, fit))?;
+
+        // The leaves are sorted best first, so the search goes left whenever that subtree has room.
         let leaves = tree.len() / 2;
         let mut node = 1;
         while node < leaves {
@@ -205,6 +217,7 @@ fn set_leaf(tree: &mut [Room], leaf: usize, room: Room) {
     let mut node = tree.len() / 2 + leaf;
     let Some(slot) = tree.get_mut(node) else { return };
     *slot = room;
+
     while node > 1 {
         node /= 2;
         let children = tree.get(node * 2).copied().zip(tree.get(node * 2 + 1).copied());

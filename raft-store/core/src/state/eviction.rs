@@ -93,6 +93,7 @@ impl State {
             // A clock-driven change can touch a cold event without loading it, so its size is unchanged.
             return;
         }
+
         let bytes = event.body_bytes() + stored::evictable_bytes(event);
         self.resident_bytes = self.resident_bytes - event.residency.bytes + bytes;
         event.residency = Residency { used, bytes, ..event.residency };
@@ -105,15 +106,18 @@ impl State {
         if self.resident_bytes <= bytes_max && self.indexes.archived_here.is_empty() {
             return Vec::new();
         }
+
+        // Archived events are evicted even if there is room for them.
         let dirty = self.outbox.dirty.events();
         let archived = self.indexes.archived_here.iter().filter_map(|id| self.events.get(id));
         let archived = archived.filter(|event| event.can_evict(&dirty)).map(|event| event.id);
         let archived: Vec<EventId> = archived.collect();
-        let mut gone: Vec<Left> = archived.into_iter().filter_map(|id| self.evict(id)).collect();
+        let mut evicted: Vec<Left> = archived.into_iter().filter_map(|id| self.evict(id)).collect();
+
         if self.resident_bytes > bytes_max {
-            gone.extend(self.evict_idle(bytes_max - bytes_max / 10, &dirty, true));
+            evicted.extend(self.evict_idle(bytes_max - bytes_max / 10, &dirty, true));
         }
-        gone
+        evicted
     }
 
     /// Evicts events whose sale is not about to start, until at most 80 % of `bytes_max` is in use. This leaves room to
@@ -128,36 +132,44 @@ impl State {
         let clock_ms = self.outbox.clock.now_ms;
         let idle = self.events.values();
         let idle = idle.filter(|event| event.residency.bytes > 0 && event.can_evict(dirty));
+
         let by_use = idle.map(|event| {
             let order = (event.is_sale_near(clock_ms), event.residency.used, event.no());
             (order, event.id)
         });
         let by_use: BTreeMap<(bool, u64, EventNo), EventId> =
             by_use.filter(|((near, ..), _)| near_too || !near).collect();
-        let mut gone = Vec::new();
+
+        let mut evicted = Vec::new();
         for id in by_use.into_values() {
             if self.resident_bytes <= aim {
                 break;
             }
-            gone.extend(self.evict(id));
+            evicted.extend(self.evict(id));
         }
-        gone
+        evicted
     }
 
     /// Evicts the event's seats and bookings. The caller has checked that they are on disk.
     fn evict(&mut self, id: EventId) -> Option<Left> {
         let event = self.events.get(&id).filter(|event| !event.residency.is_cold())?;
+
+        // Both values come from the terms, which are about to leave memory.
         let allocated = event.allocated_now(self.outbox.clock, event.areas());
         let presale_ms = event.next_presale(self.outbox.clock.now_ms);
+
         let event = self.events.get_mut(&id)?;
         assert!(event.deadlines.first_ms().is_none(), "an event with holds must not be evicted");
-        let left = event.booking_count();
+        let booking_count = event.booking_count();
         self.indexes.booked.remove(&id);
         self.resident_bytes -= event.residency.bytes;
+
         let fields = stored::take_evictable(event);
         let evicted = event.evict(fields);
         event.allocated = allocated.map(Box::new);
-        event.residency = Residency { bytes: 0, left: Some(left), presale_ms, ..event.residency };
+        event.residency =
+            Residency { bytes: 0, left: Some(booking_count), presale_ms, ..event.residency };
+
         if event.retention.is_archived() {
             self.evict_archived(id);
         }
@@ -170,6 +182,7 @@ impl State {
         if let Err(error) = event.rebuild_waiting_room().and_then(|()| event.rebuild_waitlist()) {
             return vec![format!("{}: its waiting room or waitlist is damaged: {error}", event.id)];
         }
+
         let mut found = audit_event(&event);
         let resident = self.events.get(&event.id);
         if resident.is_some_and(|resident| !matches_resident(&event, resident)) {
@@ -202,29 +215,34 @@ impl State {
     /// Installs a cold event that was read from disk. The part in memory may be newer than the records, because of
     /// timed changes.
     pub fn install_cold_event(&mut self, no: EventNo, mut event: Event) -> Result<(), Error> {
-        let is_other = self.events.numbered(no).is_some_and(|resident| resident.id != event.id);
-        if event.no() != no || !self.exists(no) || is_other {
+        let has_other_id = self.events.numbered(no).is_some_and(|resident| resident.id != event.id);
+        if event.no() != no || !self.exists(no) || has_other_id {
             return Err(Error::Orphan);
         }
+
         let mut resident = self.events.remove(event.id);
         if let Some(resident) = &mut resident {
             // The shard's indexes refer to these, so they must outlive the replacement.
-            (event.marks, event.deadlines) =
-                (take(&mut resident.marks), take(&mut resident.deadlines));
+            event.marks = take(&mut resident.marks);
+            event.deadlines = take(&mut resident.deadlines);
         }
+
         // On the event's first load, memory has no totals to compare the records with.
-        let is_first =
-            |it: &Event| it.residency == Residency::default() && it.bookings().is_empty();
-        if let Some(mut resident) = resident.filter(|resident| !is_first(resident)) {
+        let is_first_load = |resident: &Event| {
+            resident.residency == Residency::default() && resident.bookings().is_empty()
+        };
+        if let Some(mut resident) = resident.filter(|resident| !is_first_load(resident)) {
             if !matches_resident(&event, &resident) {
                 return Err(Error::Meaning);
             }
+
             event.state = resident.state;
             event.revision = resident.revision;
             event.lifecycle = take(&mut resident.lifecycle);
             event.retention.due_ms = resident.retention.due_ms;
             self.resident_bytes -= resident.residency.bytes;
         }
+
         self.events.insert(event);
         self.index_event(no)?;
         self.update_memory_estimate(no);
@@ -266,12 +284,14 @@ impl ColdEventReader {
         if let Some((layout, _)) = self.layouts.get(&map) {
             self.state.venues.maps.load(map, Some(StoredMap::Sealed(Arc::clone(layout))));
         }
+
         for (key, bytes) in rows {
             if key.event() != Some(self.no) {
                 return Err(Error::Meaning);
             }
             self.state.load_record(*key, bytes)?;
         }
+
         let event = self.state.event_being_loaded(self.no)?;
         event.rebuild_checked()?;
         let id = event.id;

@@ -40,6 +40,7 @@ impl Context<'_> {
         if !self.is_any_due() || self.due_holds().next().is_none() {
             return Ok(());
         }
+
         let Some(limits) = self.event.terms.as_deref().map(|terms| terms.limits) else {
             return Ok(());
         };
@@ -312,7 +313,10 @@ impl Context<'_> {
         let booking = self.event.owned_booking(principal, id)?;
         self.check_live_hold(booking)?;
         booking.check_no_season()?;
+
+        // A due hold counts as a use of its promotion until it is retired.
         self.retire_for_terms();
+
         let clock_ms = self.outbox.clock.now_ms;
         let booking = self.event.find_booking(id)?;
         let no = match (self.event.terms.as_deref(), code) {
@@ -330,6 +334,7 @@ impl Context<'_> {
                 no
             }
         };
+
         if booking.terms.promotion != no {
             self.put_promotion(id, no, code);
         }
@@ -342,16 +347,23 @@ impl Context<'_> {
         if !booking.terms.desk {
             return Err(invalid("only a hold that was made at the desk can have its fees waived"));
         }
+
         // Version 0 has no fees.
         if booking.terms.no_fees || booking.terms.fees == 0 {
             return self.booking_answer(id);
         }
         self.check_live_hold(booking)?;
+
         let no = booking.terms.promotion;
-        let code = self.event.promotion_of(booking).map(|it| it.code.clone()).unwrap_or_default();
+        let code = self
+            .event
+            .promotion_of(booking)
+            .map(|promotion| promotion.code.clone())
+            .unwrap_or_default();
         if let Some(booking) = self.event.booking_mut(id.locator().seq()) {
             booking.terms.no_fees = true;
         }
+
         // The price changes as with a new promotion: a payment intent is void, and readers of the feed are told.
         self.put_promotion(id, no, &code);
         self.booking_answer(id)
@@ -361,13 +373,18 @@ impl Context<'_> {
     fn put_promotion(&mut self, id: BookingId, no: u16, code: &str) {
         let seq = id.locator().seq();
         let Some(booking) = self.event.booking_mut(seq) else { return };
-        let (before, user) = (booking.terms, booking.user);
+        let before = booking.terms;
+        let user = booking.user;
+
         let mut after = before;
         after.promotion = no;
         booking.terms = after;
+        // The last intent was for the old price, so a late success of it must not buy the booking.
         booking.clear_intent();
+
         self.event.count_booking(before, user, false);
         self.event.count_booking(after, user, true);
+
         self.touch_terms(seq);
         self.touch_booking(seq);
         let code = code.to_owned();
@@ -379,12 +396,12 @@ impl Context<'_> {
     /// group price for one place by holding four and releasing three.
     pub(crate) fn drop_promotion_below_minimum(&mut self, id: BookingId) {
         let event = &*self.event;
-        let is_unfit = event.find_booking(id).is_ok_and(|booking| {
-            event.promotion_of(booking).is_some_and(|it| {
-                event.count_promoted_places(it, booking) < it.effective_places_min()
+        let is_below_minimum = event.find_booking(id).is_ok_and(|booking| {
+            event.promotion_of(booking).is_some_and(|promotion| {
+                event.count_promoted_places(promotion, booking) < promotion.effective_places_min()
             })
         });
-        if is_unfit {
+        if is_below_minimum {
             self.put_promotion(id, 0, "");
         }
     }
@@ -398,12 +415,12 @@ impl Event {
     /// Counts the places of the booking that the promotion applies to.
     fn count_promoted_places(&self, promotion: &Promotion, booking: &Booking) -> u32 {
         let places = booking.all_places().filter(|(number, ..)| !booking.is_gone(*number));
-        let its = places.filter(|(_, place, _)| {
+        let promoted = places.filter(|(_, place, _)| {
             let category = self.category(*place);
             promotion.categories.is_empty()
                 || category.is_some_and(|category| promotion.categories.contains(&category))
         });
-        u32::try_from(its.count()).unwrap_or(u32::MAX)
+        u32::try_from(promoted.count()).unwrap_or(u32::MAX)
     }
 
     /// Refuses a customer's change of a paid booking if it would leave fewer places than the promotion requires.
@@ -435,11 +452,13 @@ impl Event {
     ) -> Result<(), Refusal> {
         let Some(promotion) = terms.promotion(no) else { return Ok(()) };
         let code = &promotion.code;
-        let later = clock_ms < promotion.from_ms;
-        let over = promotion.until_ms != 0 && clock_ms >= promotion.until_ms;
-        if promotion.closed || later || over {
+
+        let is_early = clock_ms < promotion.from_ms;
+        let is_over = promotion.until_ms != 0 && clock_ms >= promotion.until_ms;
+        if promotion.closed || is_early || is_over {
             return Err(about(ErrorCode::PromotionNotNow, code));
         }
+
         if self.count_promoted_places(promotion, booking) < promotion.effective_places_min() {
             let limit = promotion.effective_places_min().into();
             return Err(Refusal { limit, ..about(ErrorCode::PromotionDoesNotFit, code) });

@@ -31,17 +31,18 @@ use crate::seats::booking::{Place, Typed};
 
 /// Returns the tickets for an area. Places there without a ticket type count as type 0.
 fn tickets_in_area(tickets: &Tickets, area: u16, counts: &AreaCounts) -> Tickets {
-    let its = tickets.range((Some(area), 0)..=(Some(area), u8::MAX));
-    let mut its: Tickets = its.map(|(&key, &count)| (key, count)).collect();
-    let typed = its.values().fold(0_u32, |sum, count| sum.saturating_add(*count));
+    let in_area = tickets.range((Some(area), 0)..=(Some(area), u8::MAX));
+    let mut in_area: Tickets = in_area.map(|(&key, &count)| (key, count)).collect();
+
+    let typed = in_area.values().fold(0_u32, |sum, count| sum.saturating_add(*count));
     let all = counts.held.saturating_add(counts.sold);
-    its.insert((Some(area), 0), all.saturating_sub(typed));
-    its
+    in_area.insert((Some(area), 0), all.saturating_sub(typed));
+    in_area
 }
 
 fn used_capacity(capacity: &Capacity<u8>, tickets: &Tickets) -> u32 {
-    let its = tickets.iter().filter(|((_, no), _)| capacity.types.contains(no));
-    its.fold(0, |sum, (_, count)| sum.saturating_add(*count))
+    let counted = tickets.iter().filter(|((_, no), _)| capacity.types.contains(no));
+    counted.fold(0, |sum, (_, count)| sum.saturating_add(*count))
 }
 
 fn remaining_capacity(capacity: &Capacity<u8>, tickets: &Tickets) -> u32 {
@@ -55,27 +56,31 @@ struct Room<'a>(&'a [Capacity<u8>], &'a Tickets);
 impl Room<'_> {
     /// Returns how many tickets of type `no` are left. `None` means that no capacity limits the type.
     fn tickets_left_of_type(self, no: u8) -> Option<u32> {
-        let its = self.0.iter().filter(|it| it.types.contains(&no));
-        its.map(|it| remaining_capacity(it, self.1)).min()
+        let limiting = self.0.iter().filter(|capacity| capacity.types.contains(&no));
+        limiting.map(|capacity| remaining_capacity(capacity, self.1)).min()
     }
 
     /// Returns an upper bound on the total number of tickets left for the types in `on_sale`.
     fn tickets_left(self, on_sale: &[u8]) -> u32 {
         let by_type = on_sale.iter().map(|&no| self.tickets_left_of_type(no).map(u64::from));
         let Some(by_type) = by_type.sum::<Option<u64>>() else { return u32::MAX };
+
         // Each ticket counts towards at least one of these capacities.
         let by_capacity: u64 =
-            self.0.iter().map(|it| u64::from(remaining_capacity(it, self.1))).sum();
+            self.0.iter().map(|capacity| u64::from(remaining_capacity(capacity, self.1))).sum();
         u32::try_from(by_type.min(by_capacity)).unwrap_or(u32::MAX)
     }
 
     fn check_fits(self, wanted: &[u8]) -> Result<(), Refusal> {
-        for it in self.0 {
-            let count = wanted.iter().filter(|no| it.types.contains(no)).count();
-            let left = remaining_capacity(it, self.1);
+        for capacity in self.0 {
+            let count = wanted.iter().filter(|no| capacity.types.contains(no)).count();
+            let left = remaining_capacity(capacity, self.1);
             if u32::try_from(count).unwrap_or(u32::MAX) > left {
                 let limit = left.into();
-                return reject(Refusal { limit, ..about(ErrorCode::CapacityReached, &it.name) });
+                return reject(Refusal {
+                    limit,
+                    ..about(ErrorCode::CapacityReached, &capacity.name)
+                });
             }
         }
         Ok(())
@@ -83,11 +88,11 @@ impl Room<'_> {
 
     /// Refuses if more tickets are held or sold than one of the capacities allows.
     fn check_not_exceeded(self) -> Result<(), Refusal> {
-        match self.0.iter().find(|it| used_capacity(it, self.1) > it.places) {
+        match self.0.iter().find(|capacity| used_capacity(capacity, self.1) > capacity.places) {
             None => Ok(()),
-            Some(it) => {
-                let limit = used_capacity(it, self.1).into();
-                Err(Refusal { limit, ..about(ErrorCode::CapacityInUse, &it.name) })
+            Some(capacity) => {
+                let limit = used_capacity(capacity, self.1).into();
+                Err(Refusal { limit, ..about(ErrorCode::CapacityInUse, &capacity.name) })
             }
         }
     }
@@ -100,15 +105,16 @@ fn daily_capacities_of_area(
     types: usize,
     places: u32,
 ) -> Vec<Capacity<u8>> {
-    let is_on = |no: u8, day: Day| {
-        let its = capacities.iter().filter(|it| it.types.contains(&no));
-        let mut its = its.filter_map(|it| it.day).peekable();
-        its.peek().is_none() || its.any(|other| other == day)
+    let is_valid_on = |no: u8, day: Day| {
+        let limiting = capacities.iter().filter(|capacity| capacity.types.contains(&no));
+        let mut days = limiting.filter_map(|capacity| capacity.day).peekable();
+        days.peek().is_none() || days.any(|other| other == day)
     };
+
     let capacity = |(day, name): (Day, &str)| Capacity {
         name: name.to_owned(),
         places,
-        types: (0..=u8::MAX).take(types + 1).filter(|&no| is_on(no, day)).collect(),
+        types: (0..=u8::MAX).take(types + 1).filter(|&no| is_valid_on(no, day)).collect(),
         day: Some(day),
     };
     named_days(capacities).into_iter().map(capacity).collect()
@@ -150,15 +156,19 @@ impl Event {
         let Some(terms) = self.terms.as_deref().filter(|terms| !terms.capacities.is_empty()) else {
             return Ok(());
         };
-        let all: Vec<u8> = wanted.iter().map(|it| it.1).collect();
-        Room(&terms.capacities, &terms.used.tickets).check_fits(&all)?;
+
+        let types: Vec<u8> = wanted.iter().map(|&(_, no)| no).collect();
+        Room(&terms.capacities, &terms.used.tickets).check_fits(&types)?;
+
+        // A standing area must also have room on each day on which the tickets are valid.
         for area in (0..=u16::MAX).zip(self.areas()) {
-            let its = wanted.iter().filter(|it| it.0 == Place::Area(area.0)).map(|it| it.1);
-            let its: Vec<u8> = its.collect();
-            if !its.is_empty() {
+            let area_types =
+                wanted.iter().filter(|(place, _)| *place == Place::Area(area.0)).map(|&(_, no)| no);
+            let area_types: Vec<u8> = area_types.collect();
+            if !area_types.is_empty() {
                 let (days, tickets) =
                     self.daily_capacities_and_tickets(terms, &terms.used.tickets, area);
-                Room(&days, &tickets).check_fits(&its)?;
+                Room(&days, &tickets).check_fits(&area_types)?;
             }
         }
         Ok(())

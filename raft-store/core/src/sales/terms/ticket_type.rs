@@ -31,25 +31,26 @@ const TYPES_MAX: usize = 200;
 
 /// Returns the places of a cart with the numbers of their ticket types; 0 if none is given.
 pub(crate) fn places_with_types(seats: &[u32], areas: &[AreaLine], types: &[u8]) -> Vec<Typed> {
-    let open = areas.iter().flat_map(|line| {
+    let standing = areas.iter().flat_map(|line| {
         let count = usize::try_from(line.count).unwrap_or(usize::MAX);
         std::iter::repeat_n(Place::Area(line.area), count)
     });
     let types = types.iter().copied().chain(std::iter::repeat(0));
-    seats.iter().map(|&seat| Place::Seat(seat)).chain(open).zip(types).collect()
+    seats.iter().map(|&seat| Place::Seat(seat)).chain(standing).zip(types).collect()
 }
 
 impl Terms {
     /// Returns the number of the ticket type `name`, if it is on sale.
     fn type_no(&self, name: &str) -> Option<u8> {
-        let named = |no: &u8| self.ticket_type(*no).is_some_and(|it| it.name == name);
+        let named =
+            |no: &u8| self.ticket_type(*no).is_some_and(|ticket_type| ticket_type.name == name);
         self.types_on_sale.iter().copied().find(named)
     }
 
     /// Returns true if the ticket type is valid on certain days, and the last one is over at `cutoff_ms`.
     pub(super) fn is_expired(&self, no: u8, cutoff_ms: u64) -> bool {
-        let its = self.capacities.iter().filter(|it| it.types.contains(&no));
-        let last_ms = its.filter_map(|it| Some(it.day?.until_ms)).max();
+        let capacities = self.capacities.iter().filter(|capacity| capacity.types.contains(&no));
+        let last_ms = capacities.filter_map(|capacity| Some(capacity.day?.until_ms)).max();
         last_ms.is_some_and(|until_ms| until_ms <= cutoff_ms)
     }
 
@@ -61,7 +62,7 @@ impl Terms {
     ) -> Result<(), Refusal> {
         let expired = types.find(|&no| self.is_expired(no, cutoff_ms));
         match expired.and_then(|no| self.ticket_type(no)) {
-            Some(it) => Err(about(ErrorCode::TicketTypeExpired, &it.name)),
+            Some(ticket_type) => Err(about(ErrorCode::TicketTypeExpired, &ticket_type.name)),
             None => Ok(()),
         }
     }
@@ -78,7 +79,9 @@ impl Event {
     pub(crate) fn price_for_type(&self, category: u8, no: u8) -> u64 {
         let category = usize::from(category);
         let full = self.spec.prices.get(category).copied().unwrap_or(0);
-        match self.terms.as_deref().and_then(|terms| terms.ticket_type(no)).map(|it| &it.price) {
+        let ticket_type = self.terms.as_deref().and_then(|terms| terms.ticket_type(no));
+
+        match ticket_type.map(|ticket_type| &ticket_type.price) {
             None => full,
             Some(TypePrice::Fixed(prices)) => prices.get(category).copied().unwrap_or(full),
             Some(TypePrice::Share(hundredths)) => {
@@ -95,22 +98,25 @@ impl Event {
         areas: &[AreaLine],
         types: &[u8],
     ) -> (PricedSeats, Vec<AreaLine>) {
+        // Each call of `price` consumes one type, so places are priced in their order: seats first, then areas.
         let mut types = types.iter().copied().chain(std::iter::repeat(0));
         let mut price = |place| {
             let no = types.next().unwrap_or(0);
             self.category(place).map_or(0, |category| self.price_for_type(category, no))
         };
         let seated = PricedSeats::new(seats, seats.iter().map(|&seat| price(Place::Seat(seat))));
+
         let mut lines: Vec<AreaLine> = Vec::new();
         for &AreaLine { area, count, .. } in areas {
             for _ in 0..count {
                 let price = price(Place::Area(area));
-                match lines.last_mut().filter(|it| (it.area, it.price) == (area, price)) {
+                match lines.last_mut().filter(|line| (line.area, line.price) == (area, price)) {
                     Some(line) => line.count += 1,
                     None => lines.push(AreaLine { area, count: 1, price }),
                 }
             }
         }
+
         (seated, lines)
     }
 
@@ -124,19 +130,21 @@ impl Event {
         cutoff_ms: u64,
     ) -> Result<Vec<u8>, Refusal> {
         let terms = self.terms.as_deref();
-        let first = terms.and_then(|terms| terms.default_type(cutoff_ms));
+        let default_type = terms.and_then(|terms| terms.default_type(cutoff_ms));
         let number = |name: &String| {
             let known = terms.and_then(|terms| terms.type_no(name));
-            let known = if name.is_empty() { first } else { known };
+            let known = if name.is_empty() { default_type } else { known };
             known.ok_or_else(|| about(ErrorCode::TicketTypeUnknown, name))
         };
-        let types: Vec<u8> = match first {
+
+        let types: Vec<u8> = match default_type {
             None if names.iter().all(String::is_empty) => return Ok(Vec::new()),
-            Some(first) if names.is_empty() => {
-                vec![first; usize::try_from(count).unwrap_or(usize::MAX)]
+            Some(default_type) if names.is_empty() => {
+                vec![default_type; usize::try_from(count).unwrap_or(usize::MAX)]
             }
             Some(_) | None => names.iter().map(number).collect::<Result<_, _>>()?,
         };
+
         if let Some(terms) = terms {
             terms.check_none_expired(types.iter().copied(), cutoff_ms)?;
         }
@@ -154,8 +162,9 @@ impl Event {
         let count = areas.iter().fold(seats.len(), |sum, line| sum + line.count as usize);
         let count = u32::try_from(count).unwrap_or(u32::MAX);
         let types = self.resolve_type_names(names, count, cutoff_ms)?;
-        let limits = |terms: &Terms| !terms.types.is_empty() || !terms.capacities.is_empty();
-        if self.terms.as_deref().is_some_and(limits) {
+
+        let has_limits = |terms: &Terms| !terms.types.is_empty() || !terms.capacities.is_empty();
+        if self.terms.as_deref().is_some_and(has_limits) {
             let typed = places_with_types(seats, areas, &types);
             self.check_types(&[], &typed)?;
             self.check_capacities(&typed)?;
@@ -168,36 +177,41 @@ impl Event {
         let Some(terms) = self.terms.as_deref() else {
             return Ok(());
         };
-        let refused = |it: &TicketType, limit: u32| {
+
+        let refused = |ticket_type: &TicketType, limit: u32| {
             let limit = limit.into();
-            reject(Refusal { limit, ..about(ErrorCode::TicketTypeLimit, &it.name) })
+            reject(Refusal { limit, ..about(ErrorCode::TicketTypeLimit, &ticket_type.name) })
         };
         let count = |places: &[Typed], pick: &dyn Fn(&Typed) -> bool| {
-            u32::try_from(places.iter().filter(|it| pick(it)).count()).unwrap_or(u32::MAX)
+            u32::try_from(places.iter().filter(|place| pick(place)).count()).unwrap_or(u32::MAX)
         };
         let is_wheelchair = |(place, _): &Typed| match place {
             Place::Seat(seat) => self.layout.wheelchairs.binary_search(seat).is_ok(),
             Place::Area(_) => false,
         };
-        for (no, it) in (1..).zip(&terms.types) {
-            let is_its = |(_, its): &Typed| *its == no;
-            let (had, has) = (count(before, &is_its), count(after, &is_its));
-            if it.per_booking_max != 0 && has > it.per_booking_max.max(had) {
-                return refused(it, it.per_booking_max);
+
+        for (no, ticket_type) in (1..).zip(&terms.types) {
+            let has_type = |(_, type_no): &Typed| *type_no == no;
+            let had = count(before, &has_type);
+            let has = count(after, &has_type);
+            if ticket_type.per_booking_max != 0 && has > ticket_type.per_booking_max.max(had) {
+                return refused(ticket_type, ticket_type.per_booking_max);
             }
+
             // A companion may sit on a wheelchair place, but that place then allows no companion ticket.
-            let others = |places| count(places, &|at| is_wheelchair(at) && !is_its(at));
-            let alone = |count: u32, places| count.saturating_sub(others(places));
-            if it.companion && alone(has, after) > alone(had, before) {
-                return refused(it, others(after));
+            let wheelchairs =
+                |places| count(places, &|place| is_wheelchair(place) && !has_type(place));
+            let unaccompanied = |count: u32, places| count.saturating_sub(wheelchairs(places));
+            if ticket_type.companion && unaccompanied(has, after) > unaccompanied(had, before) {
+                return refused(ticket_type, wheelchairs(after));
             }
         }
         Ok(())
     }
 }
 
-/// Returns the time at which the days of ticket types are judged. Version 1 also sells days that are over, which a time
-/// of 0 achieves.
+/// Returns the time against which ticket types are checked for expiry. It is 0 in cluster version 1, which also sells
+/// days that are over.
 pub(crate) fn days_cutoff_ms(clock_ms: u64, version: ClusterVersion) -> u64 {
     if version >= ClusterVersion::V2 { clock_ms } else { 0 }
 }

@@ -40,15 +40,17 @@ pub(crate) struct ExistingBooking {
 
 impl Event {
     /// Refuses places, asked for by name or by count, that the terms forbid.
-    pub(crate) fn check_terms(&self, asked: &HoldRequest<'_>) -> Result<(), Refusal> {
+    pub(crate) fn check_terms(&self, request: &HoldRequest<'_>) -> Result<(), Refusal> {
         let Some(terms) = self.terms.as_deref() else { return Ok(()) };
-        let channel = asked.under.channel;
-        self.check_allocations(asked.seats, channel)?;
-        self.check_limits(terms, asked)?;
-        self.check_channel(terms, asked)?;
-        self.check_quotas(asked.seats, asked.areas, channel)?;
+        let channel = request.under.channel;
+
+        self.check_allocations(request.seats, channel)?;
+        self.check_limits(terms, request)?;
+        self.check_channel(terms, request)?;
+        self.check_quotas(request.seats, request.areas, channel)?;
+
         if terms.limits.no_single_seats {
-            let seats = orphan_seats(self, asked.seats, channel, &[]);
+            let seats = orphan_seats(self, request.seats, channel, &[]);
             if !seats.is_empty() {
                 return reject(Refusal { seats, ..Refusal::of(ErrorCode::SingleSeatLeft) });
             }
@@ -67,44 +69,52 @@ impl Event {
         Ok(())
     }
 
-    fn check_limits(&self, terms: &Terms, asked: &HoldRequest<'_>) -> Result<(), Refusal> {
+    fn check_limits(&self, terms: &Terms, request: &HoldRequest<'_>) -> Result<(), Refusal> {
         let limits = terms.limits;
-        if asked.stays.is_some_and(|stays| asked.count <= stays.given) {
+
+        // An exchange that adds no places is allowed even if the limits were lowered since.
+        if request.stays.is_some_and(|stays| request.count <= stays.given) {
             return Ok(());
         }
-        let keeps = asked.stays.map_or(0, |stays| stays.places);
-        check_order_size(limits, keeps.saturating_add(asked.count))?;
-        if asked.under.desk || asked.stays.is_some_and(|stays| stays.sold) {
+
+        let keeps = request.stays.map_or(0, |stays| stays.places);
+        check_order_size(limits, keeps.saturating_add(request.count))?;
+
+        // The other limits concern a user's unpaid holds. Desk sales and paid bookings don't count as such.
+        if request.under.desk || request.stays.is_some_and(|stays| stays.sold) {
             return Ok(());
         }
-        let counts = self.per_user.get(asked.user).unwrap_or_default();
-        check_held(limits, counts.held.saturating_add(asked.count))?;
+
+        let counts = self.per_user.get(request.user).unwrap_or_default();
+        check_held(limits, counts.held.saturating_add(request.count))?;
         // An existing hold passed the check for lapsed holds when it was made.
-        if asked.stays.is_none() { check_lapsed(limits, counts.lapsed) } else { Ok(()) }
+        if request.stays.is_none() { check_lapsed(limits, counts.lapsed) } else { Ok(()) }
     }
 
     /// Checks a waitlist offer of `count` places against the same limits as any hold, and returns its terms.
     pub(crate) fn check_offer(&self, user: UserId, count: u32) -> Result<BookingTerms, Refusal> {
         let under = self.terms_for("")?;
         if let Some(terms) = self.terms.as_deref() {
-            let asked = HoldRequest { user, under, seats: &[], areas: &[], count, stays: None };
-            self.check_limits(terms, &asked)?;
+            let request = HoldRequest { user, under, seats: &[], areas: &[], count, stays: None };
+            self.check_limits(terms, &request)?;
         }
         Ok(under)
     }
 
-    fn check_channel(&self, terms: &Terms, asked: &HoldRequest<'_>) -> Result<(), Refusal> {
-        let under = asked.under;
+    fn check_channel(&self, terms: &Terms, request: &HoldRequest<'_>) -> Result<(), Refusal> {
+        let under = request.under;
+
         // An existing booking is already counted among the code's uses.
-        if let Some(code) = terms.code(under.code).filter(|_| asked.stays.is_none()) {
+        if let Some(code) = terms.code(under.code).filter(|_| request.stays.is_none()) {
             let uses = terms.used.codes.get(&under.code).copied().unwrap_or(0);
             if is_over_limit(code.uses_max, uses + 1) {
                 return Err(refusal_with_limit(ErrorCode::AccessCodeUsedUp, code.uses_max.into()));
             }
         }
+
         if let Some(channel) = terms.channel(under.channel) {
             let places = terms.used.places.get(&under.channel).copied().unwrap_or(0);
-            if is_over_limit(channel.places_max, places.saturating_add(asked.count)) {
+            if is_over_limit(channel.places_max, places.saturating_add(request.count)) {
                 return Err(refusal_with_limit(ErrorCode::ChannelFull, channel.places_max.into()));
             }
         }
@@ -121,8 +131,8 @@ impl Event {
         if !self.terms.as_deref().is_some_and(Terms::has_quotas) {
             return Ok(());
         }
-        let (seats, areas) = (seats.to_vec(), areas.to_vec());
-        let places = Places { seats, areas, ..Places::default() };
+
+        let places = Places { seats: seats.to_vec(), areas: areas.to_vec(), ..Places::default() };
         match self.first_exceeded_quota(&places, channel) {
             Some((_, headroom)) => {
                 reject(refusal_with_limit(ErrorCode::QuotaKept, headroom.into()))
@@ -136,7 +146,7 @@ impl Event {
     pub(crate) fn can_retake_places(&self, booking: &Booking, places: &Places) -> bool {
         let Some(terms) = self.terms.as_deref() else { return true };
         let under = booking.terms;
-        let asked = HoldRequest {
+        let request = HoldRequest {
             user: booking.user,
             under,
             seats: &places.seats,
@@ -144,10 +154,11 @@ impl Event {
             count: places.count(),
             stays: None,
         };
+
         let allocated =
             places.seats.iter().any(|&seat| self.is_allocated_to_other(seat, under.channel));
         !allocated
-            && self.check_channel(terms, &asked).is_ok()
+            && self.check_channel(terms, &request).is_ok()
             && self.check_quotas(&places.seats, &places.areas, under.channel).is_ok()
             && self.check_capacities(&places.with_types()).is_ok()
             && self.check_promotion(terms, under.promotion, booking).is_ok()
@@ -162,12 +173,13 @@ impl Event {
     ) -> Result<(), Refusal> {
         let Some(promotion) = terms.promotion(no) else { return Ok(()) };
         let uses = terms.used.promotions.get(&no).copied().unwrap_or(0);
-        let own = terms.used.promotions_of.get(&(no, booking.user)).copied();
-        let own = own.filter(|_| !booking.terms.desk).unwrap_or(0);
+        let user_uses = terms.used.promotions_of.get(&(no, booking.user)).copied();
+        let user_uses = user_uses.filter(|_| !booking.terms.desk).unwrap_or(0);
+
         if is_over_limit(promotion.uses_max, uses + 1) {
             reject(refusal_with_limit(ErrorCode::PromotionUsedUp, promotion.uses_max.into()))?;
         }
-        if is_over_limit(promotion.uses_per_user_max, own + 1) {
+        if is_over_limit(promotion.uses_per_user_max, user_uses + 1) {
             return Err(refusal_with_limit(
                 ErrorCode::PromotionUsedUp,
                 promotion.uses_per_user_max.into(),
