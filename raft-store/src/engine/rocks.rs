@@ -147,8 +147,10 @@ impl fmt::Debug for RocksEngine {
 /// Returns true if a file in `dir` can be written with direct I/O. The test file has no name, so a crash leaves nothing
 /// behind. Any failure, such as a full disk, counts as no: buffered writes work everywhere.
 fn can_write_directly(dir: &Path) -> bool {
+    // Direct I/O needs an aligned buffer. An array of twice the size always contains one.
     let zeros = [0_u8; 2 * PROBE_BYTES];
     let start = zeros.as_ptr().addr().wrapping_neg() % PROBE_BYTES;
+
     let flags = OFlag::O_TMPFILE | OFlag::O_DIRECT;
     let file = OpenOptions::new().write(true).custom_flags(flags.bits()).open(dir);
     file.and_then(|mut file| file.write_all(&zeros[start..start + PROBE_BYTES])).is_ok()
@@ -159,9 +161,11 @@ fn options(dir: &Path, setup: Setup) -> Result<Options, Error> {
     let mut options = Options::default();
     options.create_if_missing(true);
     options.create_missing_column_families(true);
+
     // A write only fills a buffer; the log writer's sync hands it to the kernel and the disk.
     options.set_manual_wal_flush(true);
     options.set_max_total_wal_size(WAL_BYTES_MAX * u64::from(setup.limit_factor()));
+
     // A torn record at the end of the log was never synced, and is dropped. Corruption is an error: point-in-time
     // recovery, the default, would open with a shorter log, and this replica would vote without entries that it
     // acknowledged. `tests/it/storage/rocks.rs` pins this. Tracking log files in the manifest detects the truncation of
@@ -173,11 +177,13 @@ fn options(dir: &Path, setup: Setup) -> Result<Options, Error> {
     });
     options.set_track_and_verify_wals_in_manifest(true);
     options.set_paranoid_checks(true);
+
     options.set_keep_log_file_num(LOG_FILES_KEPT);
     options.set_max_open_files(i32::try_from(open_files_max).unwrap_or(i32::MAX));
     options.set_bytes_per_sync(TABLE_BYTES_PER_SYNC);
     // Most of a buffered flush goes into allocating page cache, for rows that are rarely read again.
     options.set_use_direct_io_for_flush_and_compaction(can_write_directly(dir));
+
     // Only the raised limits leave the memtables room to grow while a flush is slowed down.
     if setup.caller_flushes {
         let rate_max = TABLE_BYTES_PER_S_MIN * RATE_RANGE;
@@ -185,6 +191,7 @@ fn options(dir: &Path, setup: Setup) -> Result<Options, Error> {
         // This is the process's pool for compactions. Flushes keep their priority, since writes may wait for them.
         Env::new()?.lower_thread_pool_cpu_priority();
     }
+
     if keeps_logs {
         options = options.get_options_from_string(KEEP_LOGS)?;
     }
@@ -197,10 +204,12 @@ fn point_read_tables() -> BlockBasedOptions {
     tables.set_block_cache(&Cache::new_lru_cache(BLOCK_CACHE_BYTES));
     tables.set_bloom_filter(FILTER_BITS_PER_KEY, false);
     tables.set_cache_index_and_filter_blocks(true);
-    // In partitions of 4 KiB, so that a miss does not read a table's whole index and filter.
+
+    // A table's index and filter are split into partitions of 4 KiB, so that a cache miss does not read all of them.
     tables.set_index_type(BlockBasedIndexType::TwoLevelIndexSearch);
     tables.set_partition_filters(true);
     tables.set_pin_top_level_index_and_filter(true);
+
     // Every read asks every table of level 0, and their number is bounded.
     tables.set_pin_l0_filter_and_index_blocks_in_cache(true);
     tables
@@ -220,11 +229,13 @@ fn space_options(
             options.set_max_bytes_for_level_base(STATE_BASE_BYTES);
         }
     }
+
     options.set_write_buffer_size(write_buffer_bytes);
     options.set_max_write_buffer_number(WRITE_BUFFERS_MAX);
     options.set_level_zero_file_num_compaction_trigger(LEVEL_0_FILES);
     options.set_level_zero_slowdown_writes_trigger(4 * LEVEL_0_FILES);
     options.set_level_zero_stop_writes_trigger(6 * LEVEL_0_FILES);
+
     match space {
         // Log rows are deleted within minutes, and batches are compact already.
         Space::Log => options.set_compression_type(DBCompressionType::None),
@@ -235,6 +246,7 @@ fn space_options(
             options.set_compression_per_level(&levels);
         }
     }
+
     Ok(options)
 }
 
@@ -282,15 +294,19 @@ impl RocksEngine {
 
     /// Opens the database with other settings than nodes use.
     pub fn open_as(dir: &Path, setup: Setup) -> Result<Self, Error> {
+        // The check comes first, because RocksDB would mistake some corruption for a torn tail and drop synced writes.
         if setup.recovery == Recovery::Checked {
             wal::check(dir)?;
         }
-        let bytes = setup.write_buffer_bytes * usize::from(setup.limit_factor());
-        let (mut spaces, point_reads) = (Vec::new(), point_read_tables());
+
+        let memtable_bytes = setup.write_buffer_bytes * usize::from(setup.limit_factor());
+        let mut spaces = Vec::new();
+        let point_reads = point_read_tables();
         for space in Space::ALL {
-            let options = space_options(space, bytes, &point_reads)?;
+            let options = space_options(space, memtable_bytes, &point_reads)?;
             spaces.push(ColumnFamilyDescriptor::new(space.name(), options));
         }
+
         let options = options(dir, setup)?;
         let db = Arc::new(DB::open_cf_descriptors(&options, dir, spaces)?);
         scrub::check_table_lengths(&db)?;

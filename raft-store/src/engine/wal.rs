@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 
 const BLOCK_BYTES: usize = 32 << 10;
 const HEAD_BYTES: usize = 7;
-/// Bytes that a file system writes at once; where its pages are larger, each ends where one of these does.
+/// Size of a page, which a file system writes at once. Larger pages are multiples of it.
 const PAGE_BYTES: usize = 4 << 10;
 /// Kinds of records. Others are written only with options that this project does not use.
 const KINDS: std::ops::RangeInclusive<u8> = 1..=4;
@@ -103,12 +103,13 @@ fn is_one_bit_off(kind: u8, payload: &[u8], checksum: u32) -> bool {
     if (0..u32::BITS).any(|bit| masked(crc) ^ (1 << bit) == checksum) {
         return true;
     }
+
     // A wrong bit changes the checksum in the same way whatever the other bits are. The bits are tried from the last
     // byte back.
-    let off = crc ^ unmasked(checksum);
+    let difference = crc ^ unmasked(checksum);
     let mut changes = [0, 1, 2, 3, 4, 5, 6, 7].map(|bit| crc_update(0, 1 << bit));
     (0..=payload.len()).any(|_| {
-        let explains = changes.contains(&off);
+        let explains = changes.contains(&difference);
         changes = changes.map(|change| crc_update(change, 0));
         explains
     })
@@ -128,6 +129,7 @@ fn check_block(block: &[u8]) -> Result<Option<usize>, BadRecord> {
     while let Some((head, payload)) = rest.split_first_chunk::<HEAD_BYTES>() {
         let at = block.len() - rest.len();
         let fault = |what| Err(BadRecord { at, what });
+
         if *head == [0; HEAD_BYTES] {
             let is_unwritten = payload.iter().all(|&byte| byte == 0);
             return if is_unwritten {
@@ -136,13 +138,16 @@ fn check_block(block: &[u8]) -> Result<Option<usize>, BadRecord> {
                 fault("found records after a zero-filled gap")
             };
         }
+
         let [a, b, c, d, low, high, kind] = *head;
         if !KINDS.contains(&kind) {
             return fault("a record is of an unknown kind");
         }
+
         let checksum = u32::from_le_bytes([a, b, c, d]);
         let length = usize::from(u16::from_le_bytes([low, high]));
         let Some((payload, next)) = payload.split_at_checked(length) else {
+            // A crash can tear only the last block. If the checksum fits a shorter payload, the length is corrupt.
             let is_torn = is_last && !matches_at_some_length(kind, payload, checksum);
             return if is_torn {
                 Ok(Some(block.len()))
@@ -150,10 +155,12 @@ fn check_block(block: &[u8]) -> Result<Option<usize>, BadRecord> {
                 fault("a record has a wrong length")
             };
         };
+
         let crc = payload.iter().fold(crc_start(kind), |crc, &byte| crc_update(crc, byte));
         if masked(crc) != checksum {
             return fault("a record's checksum does not match");
         }
+
         rest = next;
     }
     Ok(None)
@@ -165,15 +172,17 @@ fn check_block(block: &[u8]) -> Result<Option<usize>, BadRecord> {
 fn unwritten_from(block: &[u8], at: usize) -> Option<usize> {
     let data_end = block.iter().rposition(|&byte| byte != 0)? + 1;
     let from = data_end.next_multiple_of(PAGE_BYTES);
+
     let (head, rest) = block.get(at..)?.split_first_chunk::<HEAD_BYTES>()?;
     let [a, b, c, d, low, high, kind] = *head;
     let checksum = u32::from_le_bytes([a, b, c, d]);
     let length = usize::from(u16::from_le_bytes([low, high]));
-    let reaches = at < from && from < block.len().min(at + HEAD_BYTES + length);
+
+    let reaches_zeros = at < from && from < block.len().min(at + HEAD_BYTES + length);
     let payload = rest.get(..length).unwrap_or(rest);
     let is_damaged =
         || matches_at_some_length(kind, rest, checksum) || is_one_bit_off(kind, payload, checksum);
-    (reaches && !is_damaged()).then_some(from)
+    (reaches_zeros && !is_damaged()).then_some(from)
 }
 
 /// Checks that each record of a log is complete, up to an end that a crash can leave. `path` is for the error. If
@@ -181,13 +190,17 @@ fn unwritten_from(block: &[u8], at: usize) -> Option<usize> {
 pub fn check_log(path: &Path, mut log: impl Read) -> Result<Option<u64>, Error> {
     let read_error = |source| Error::Read { path: path.to_owned(), source };
     let mut block = Vec::with_capacity(BLOCK_BYTES);
-    let (mut from, mut end) = (0, None);
+    let mut from = 0;
+    let mut end = None;
+
     loop {
         block.clear();
         log.by_ref().take(BLOCK_BYTES as u64).read_to_end(&mut block).map_err(read_error)?;
         if block.is_empty() {
+            // A log that ends where its file does needs no truncation.
             return Ok(end.filter(|end| *end < from));
         }
+
         let damaged = |what| Error::Damaged { path: path.to_owned(), from, what };
         if end.is_none() {
             let in_block = check_block(&block).or_else(|BadRecord { at, what }| {
@@ -197,6 +210,7 @@ pub fn check_log(path: &Path, mut log: impl Read) -> Result<Option<u64>, Error> 
         } else if block.iter().any(|&byte| byte != 0) {
             return Err(damaged("found records after a zero-filled gap"));
         }
+
         from += block.len() as u64;
     }
 }
@@ -260,11 +274,13 @@ pub fn check(dir: &Path) -> Result<(), Error> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(read_error(error)),
     };
+
     for entry in entries {
         let path = entry.map_err(read_error)?.path();
-        if path.extension().is_some_and(|end| end == "log") {
+        if path.extension().is_some_and(|extension| extension == "log") {
             let log = File::open(&path);
             let log = log.map_err(|source| Error::Read { path: path.clone(), source })?;
+
             if let Some(valid_bytes) = check_log(&path, log)? {
                 let cut = OpenOptions::new().write(true).open(&path).and_then(|log| {
                     log.set_len(valid_bytes)?;

@@ -29,6 +29,7 @@ impl Tail {
     pub(super) fn push(&mut self, entry: Entry) {
         self.bytes += size_of_entry(&entry);
         self.entries.push_back(entry);
+
         while self.bytes > TAIL_BYTES_MAX && self.entries.len() > 1 {
             self.pop_front();
         }
@@ -69,6 +70,7 @@ impl Tail {
             return false;
         };
         let skip = usize::try_from(skip).unwrap_or(usize::MAX);
+
         let mut bytes = 0;
         for entry in self.entries.iter().skip(skip) {
             if entry.log_id.index >= to || bytes >= bytes_max {

@@ -5,8 +5,8 @@
 //! the acknowledgement is sent. That is also when it least delays the groups that this node leads: a sync has just
 //! ended, so whatever they have queued for the disk needs a whole sync more. Tasks that are ready then still run first.
 //!
-//! Only the time of an apply changes. Reads are judged by the applied index, so none becomes stale. The code handles
-//! these cases:
+//! Only the time of an apply changes. Reads are checked against the applied index, so none becomes stale. The code
+//! handles these cases:
 //! - The disk hangs, so no acknowledgement comes: apply goes on after `WAIT_MAX`.
 //! - The connection ends: its [`Unacknowledged`] is dropped, as after an acknowledgement.
 //! - A reader waits for the entry, or begins to meanwhile: apply goes on at once.
@@ -27,7 +27,7 @@ const WAIT_MAX: Duration = Duration::from_millis(5);
 /// No entry comes before the first, so index 0 defers nothing.
 const NONE: u64 = 0;
 
-/// The reasons for and against deferring one group's apply. The waker orders all accesses.
+/// The state that decides if one group's apply is deferred. The waker orders all accesses.
 #[derive(Debug, Default)]
 pub(crate) struct Deferral {
     /// Last index of the newest append, until it is acknowledged.
@@ -50,6 +50,8 @@ impl Drop for Unacknowledged {
     fn drop(&mut self) {
         let Deferral { unacknowledged, apply, .. } = &*self.deferral;
         let relaxed = Ordering::Relaxed;
+
+        // A newer append may have replaced the index, and must stay unacknowledged.
         if unacknowledged.compare_exchange(self.index, NONE, relaxed, relaxed).is_ok() {
             apply.wake();
         }
@@ -82,14 +84,19 @@ impl Deferral {
             return;
         }
         self.waits.fetch_add(1, Ordering::Relaxed);
+
         let until = Instant::now() + WAIT_MAX;
         let timer = timer.get_or_insert_with(|| Box::pin(tokio::time::sleep_until(until)));
         timer.as_mut().reset(until);
+
         poll_fn(|context| {
+            // The waker is registered before the check, so that no wake-up is lost in between.
             self.apply.register(context.waker());
             if self.defers(first, last) { timer.as_mut().poll(context) } else { Poll::Ready(()) }
         })
         .await;
+
+        // Tasks that are ready run before the apply occupies the thread.
         tokio::task::yield_now().await;
     }
 }

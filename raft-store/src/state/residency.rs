@@ -42,7 +42,7 @@ const DIGEST_BYTES: usize = 1 << 20;
 /// Maximum number of events that one read-ahead loads.
 const READ_AHEAD_MAX: usize = 64;
 
-/// Why a state can't be read now.
+/// The reason why a state can't be read now.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(transparent)]
@@ -126,8 +126,9 @@ fn read_event_rows(
     let prefix = keys::generation(group, generation);
     let mut rows = Vec::new();
     let mut corrupt = false;
-    for of_event in event_prefixes(no) {
-        let range = KeyRange::prefix(&[&prefix[..], &of_event[..]].concat());
+
+    for event_prefix in event_prefixes(no) {
+        let range = KeyRange::prefix(&[&prefix[..], &event_prefix[..]].concat());
         disk.scan(Space::State, &range, &mut |key, bytes| {
             let key = key.strip_prefix(&prefix[..]).and_then(RecordKey::from_bytes);
             match key {
@@ -321,6 +322,7 @@ impl Group {
                 return Ok(inspect(&live.state));
             }
         }
+
         self.load_concurrently(
             |state| subject.and_then(|subject| state.cold_event_for_subject(subject)),
             inspect,
@@ -338,12 +340,14 @@ impl Group {
         if disk_state.installing {
             return Err(Error::Installing);
         }
+
         let cold = {
             let live = self.read();
             cold(&live.state).map(|no| (no, live.generation, live.state.cold_event_reader(no)))
         };
         let corrupt =
             |error| self.disk.raise_damage("load an event from disk", Corruption::State(error));
+
         // If the event turns out not to be needed, it is freed after the lock is released.
         let mut found = None;
         if let Some((no, generation, reader)) = cold {
@@ -351,10 +355,12 @@ impl Group {
             failpoint::pass(Point::EventRead);
             found = Some((no, event));
         }
+
         let mut live = self.write();
         if let Some(halted) = &live.halted {
             return Err(halted.clone().into());
         }
+
         // A command may have loaded it meanwhile.
         match found.take_if(|(no, _)| live.state.is_cold(*no)) {
             Some((no, event)) => {
@@ -363,6 +369,7 @@ impl Group {
             }
             None => live.cache.hits += 1,
         }
+
         Ok(inspect(&live.state))
     }
 
@@ -375,10 +382,12 @@ impl Group {
         if disk_state.installing {
             return Err(Error::Installing);
         }
+
         let mut live = self.write();
         if let Some(halted) = &live.halted {
             return Err(halted.clone().into());
         }
+
         Ok(work(&mut live)?)
     }
 
@@ -387,13 +396,16 @@ impl Group {
     pub(crate) fn audit(&self) -> Result<Vec<String>, Error> {
         let inspect = |state: &State| (state.audited_events(), state.audit_shared());
         let (events, mut found) = self.read_of(None, inspect)?;
+
         for event in events {
             found.extend(self.read_of(None, |state| state.audit_one(event))?);
             failpoint::pass(Point::EventAudited);
         }
+
         for no in self.read_of(None, State::cold_events)? {
             found.extend(self.audit_cold(no)?);
         }
+
         found.extend(self.scan_rows(|rows| match audit_rows(rows) {
             Err(stored_rows::Error::Decode(error)) => {
                 Ok(vec![format!("a row is damaged: {error}")])
@@ -409,6 +421,7 @@ impl Group {
         if disk_state.installing {
             return Err(Error::Installing);
         }
+
         let (generation, reader) = {
             let live = self.read();
             if !live.state.is_cold(no) {
@@ -416,6 +429,7 @@ impl Group {
             }
             (live.generation, live.state.cold_event_reader(no))
         };
+
         let event = read_event(&self.disk, self.id, generation, reader, no)?;
         failpoint::pass(Point::EventRead);
         let live = self.read();
@@ -432,12 +446,15 @@ impl Group {
             if disk_state.installing {
                 return Err(Error::Installing);
             }
+
             let live = self.read();
             if let Some(event) = live.state.resident_event(no) {
                 shares.add(event);
                 continue;
             }
-            let (generation, reader) = (live.generation, live.state.cold_event_reader(no));
+
+            let generation = live.generation;
+            let reader = live.state.cold_event_reader(no);
             drop(live);
             shares.add(&read_event(&self.disk, self.id, generation, reader, no)?);
         }
@@ -448,14 +465,16 @@ impl Group {
     /// evicted for them.
     pub(crate) fn read_ahead(&self) -> Result<(), Fault> {
         let Ok(soon) = self.read_of(None, State::cold_before_sale) else { return Ok(()) };
-        let room = |state: &State| state.resident_bytes() < self.event_cache_bytes / 10 * 9;
-        if !soon.is_empty() && matches!(self.read_of(None, room), Ok(false)) {
+
+        let has_room = |state: &State| state.resident_bytes() < self.event_cache_bytes / 10 * 9;
+        if !soon.is_empty() && matches!(self.read_of(None, has_room), Ok(false)) {
             // Halted or installing: there is nothing to read ahead for.
             drop(self.with_both_locks(|live| Ok(live.make_room())));
         }
+
         for no in soon.into_iter().take(READ_AHEAD_MAX) {
-            let cold = |state: &State| (room(state) && state.is_cold(no)).then_some(no);
-            match self.load_concurrently(cold, room) {
+            let cold = |state: &State| (has_room(state) && state.is_cold(no)).then_some(no);
+            match self.load_concurrently(cold, has_room) {
                 Ok(true) => {}
                 Ok(false) => return Ok(()),
                 Err(Error::Fault(fault)) => return Err(fault),
@@ -481,9 +500,12 @@ impl Group {
             Some(stored) => Applied::decode(&stored)?,
             None => Applied::default(),
         };
+
         let prefix = keys::generation(self.id, applied.generation);
         let mut rest = KeyRange::prefix(&prefix);
-        let (mut hash, mut chains, mut clock_ms) = (Sha256::new(), Sha256::new(), 0);
+        let mut hash = Sha256::new();
+        let mut chains = Sha256::new();
+        let mut clock_ms = 0;
         loop {
             let found = view.rows(Space::State, &rest, DIGEST_BYTES)?;
             for (key, bytes) in &found.rows {
@@ -492,6 +514,7 @@ impl Group {
                 if record == Some(RecordKey::Shard) {
                     clock_ms = ShardRecord::decode(bytes).map_err(Error::Shard)?.clock_ms;
                 }
+
                 let is_chain = matches!(record, Some(RecordKey::Chain(_)));
                 let hash = if is_chain { &mut chains } else { &mut hash };
                 hash.update((key.len() as u64).to_le_bytes());
@@ -499,6 +522,7 @@ impl Group {
                 hash.update((bytes.len() as u64).to_le_bytes());
                 hash.update(bytes);
             }
+
             if pace(found.rows.iter().map(|(key, bytes)| key.len() + bytes.len()).sum()).is_break()
             {
                 return Err(Error::Stopped);
@@ -508,6 +532,7 @@ impl Group {
                 Some(_) | None => break,
             }
         }
+
         Ok(StateDigest {
             digest: hash.finalize().into(),
             chains: chains.finalize().into(),

@@ -66,7 +66,7 @@ pub(crate) struct Counters {
     evictions: u64,
 }
 
-/// Keeps eviction out until it is dropped.
+/// Pauses eviction until it is dropped.
 struct EvictionPause<'a>(&'a AtomicUsize);
 
 impl<'a> EvictionPause<'a> {
@@ -179,9 +179,11 @@ impl Group {
             if rows.is_empty() {
                 return;
             }
+
             let parts = rows.chunks(rows.len().div_ceil(READERS_MAX).max(READER_ROWS_MIN));
             let reads = parts.map(|part| {
-                let (group, part) = (Arc::clone(self), part.to_vec());
+                let group = Arc::clone(self);
+                let part = part.to_vec();
                 // The caller meets the same error when it needs the rows.
                 self.run_blocking(move || drop(group.fetch(generation, &part)))
             });
@@ -202,6 +204,7 @@ impl Group {
             let live = self.read();
             (live.generation, if live.halted.is_none() { missing(&live.state) } else { Vec::new() })
         };
+
         rows.sort_unstable();
         rows.dedup();
         (generation, rows)
@@ -221,6 +224,7 @@ impl Group {
         failpoint::pass(Point::RowsMissed);
         let fetched = self.read_rows(generation, missing);
         failpoint::pass(Point::RowsRead);
+
         let mut live = self.write();
         if let Some(halted) = &live.halted {
             return Err(halted.clone().into());
@@ -230,7 +234,9 @@ impl Group {
         }
         // An installation that failed may have deleted the rows.
         self.disk.check()?;
+
         match fetched {
+            // A snapshot was installed meanwhile, so the rows are out of date.
             _ if live.generation != generation => {}
             Ok(fetched) => live.install(fetched),
             Err(_) => {
@@ -248,9 +254,12 @@ impl Group {
         if self.read().state.cached_rows().bytes <= self.user_cache_bytes {
             return Ok(());
         }
+
+        // This lock waits for a running flush, whose rows are no longer dirty but not yet on disk.
         let disk_state = self.disk_state();
         // After a failed flush, rows that are not dirty may be missing on disk.
         self.disk.check()?;
+
         loop {
             let evicted = {
                 let mut live = self.write();
@@ -258,6 +267,7 @@ impl Group {
                 if disk_state.installing || live.halted.is_some() || is_paused {
                     return Ok(());
                 }
+
                 let evicted = live.state.evict_rows(self.user_cache_bytes);
                 live.rows.evictions += evicted.entries;
                 evicted
@@ -276,6 +286,7 @@ impl Group {
         self.read_of(None, |_| ())?;
         let wanted = self.read().applied;
         self.write_dirty(&mut || ())?;
+
         let mut view = self.disk.view()?;
         let stored = view.get(Space::Meta, &keys::meta(self.id, Meta::Applied))?;
         let applied = stored.as_deref().map(Applied::decode).transpose()?.unwrap_or_default();
@@ -283,13 +294,15 @@ impl Group {
         if applied.log_id < wanted {
             return Err(Error::Installing);
         }
+
         Ok(scan(&mut StoredRows::of_view(view, self.id, applied.generation))?)
     }
 
     pub(crate) fn user_cache(&self) -> Usage {
         let live = self.read();
-        let (size, Counters { loads, blocking_loads, evictions }) =
-            (live.state.cached_rows(), live.rows);
+        let size = live.state.cached_rows();
+        let Counters { loads, blocking_loads, evictions } = live.rows;
+
         Usage {
             bytes: size.bytes,
             bytes_max: self.user_cache_bytes,

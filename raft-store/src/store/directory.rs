@@ -55,7 +55,7 @@ impl Store {
 
         match tuning.marking {
             Marking::Off => incarnation_of(&inspected?, identity),
-            // Accepting a loss never turns into starting with nothing.
+            // An empty store is refused even if the operator has accepted a loss.
             Marking::Accepted => {
                 Ok(Some(incarnation_of(&inspected?, identity)?.ok_or(Doubt::Emptied)?))
             }
