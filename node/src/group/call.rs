@@ -121,7 +121,7 @@ impl AnswerTo {
 #[derive(Clone, Debug)]
 pub struct Connection(Arc<AnswerSender>);
 
-/// Each call has a clone of the connection, which this keeps at one pointer and one counter.
+/// Shared state of a connection. It is behind one `Arc`, so each call's clone costs one pointer and one increment.
 #[derive(Debug)]
 struct AnswerSender {
     sender: mpsc::UnboundedSender<Answer>,

@@ -85,13 +85,20 @@ pub fn cold_queue<T: Needs>(
     capacity: usize,
     retries: &Retries,
 ) -> (ColdQueue<T>, ColdLoader<T>) {
-    let (slow, quick) = (queue(capacity, T::subject), queue(capacity, T::subject));
-    let to_slow = slow.0.clone();
+    let (slow_sender, slow_receiver) = queue(capacity, T::subject);
+    let (quick_sender, quick_receiver) = queue(capacity, T::subject);
+    let to_slow = slow_sender.clone();
+
     (
-        ColdQueue { state: state.clone(), slow: slow.0, quick: quick.0, retries: retries.clone() },
+        ColdQueue {
+            state: state.clone(),
+            slow: slow_sender,
+            quick: quick_sender,
+            retries: retries.clone(),
+        },
         ColdLoader {
-            slow: slow.1,
-            quick: quick.1,
+            slow: slow_receiver,
+            quick: quick_receiver,
             to_slow,
             state: state.clone(),
             retries: retries.clone(),
@@ -101,7 +108,8 @@ pub fn cold_queue<T: Needs>(
 
 impl<T> Clone for ColdQueue<T> {
     fn clone(&self) -> Self {
-        let (state, retries) = (self.state.clone(), self.retries.clone());
+        let state = self.state.clone();
+        let retries = self.retries.clone();
         Self { state, slow: self.slow.clone(), quick: self.quick.clone(), retries }
     }
 }
@@ -121,6 +129,7 @@ impl<T: Needs> ColdQueue<T> {
                 .map(|call| (is_slow(&call.body, state), call))
                 .collect::<Vec<_>>()
         });
+
         // If the group has halted, no call is diverted: each fails in its next step.
         for (is_slow, call) in cold.unwrap_or_default() {
             put(if is_slow { &self.slow } else { &self.quick }, &self.retries, call);
@@ -154,11 +163,15 @@ impl<T: Needs> ColdLoader<T> {
     ) {
         let Self { slow, quick, to_slow, state, retries } = self;
         let loader = |to_slow: Option<Sender<T>>| {
-            let (state, shutdown) = (state.clone(), shutdown.clone());
-            let (retries, resume) = (retries.clone(), resume.clone());
+            let state = state.clone();
+            let shutdown = shutdown.clone();
+            let retries = retries.clone();
+            let resume = resume.clone();
             move |calls| load(&state, &shutdown, &retries, to_slow.as_ref(), calls, &resume)
         };
-        let (load_slow, load_quick) = (loader(None), loader(Some(to_slow)));
+        let load_slow = loader(None);
+        let load_quick = loader(Some(to_slow));
+
         futures_util::future::join(
             serve(slow, SLOW, &state, &shutdown, load_slow),
             serve(quick, QUICK, &state, &shutdown, load_quick),
@@ -175,7 +188,9 @@ async fn serve<T: Needs>(
     shutdown: &CancellationToken,
     load: impl Fn(Vec<Call<T>>) + Clone + Send + 'static,
 ) {
-    let (mut calls, mut running) = (Vec::new(), FuturesUnordered::new());
+    let mut calls = Vec::new();
+    let mut running = FuturesUnordered::new();
+
     loop {
         let count = tokio::select! {
             biased;
@@ -189,7 +204,8 @@ async fn serve<T: Needs>(
         if count == 0 {
             return running.collect().await;
         }
-        // A vector of its own, since `calls` may have the queue's large buffer.
+
+        // The batch gets a vector of its own, since `calls` may have the queue's large buffer.
         let mut batch = Vec::with_capacity(count);
         batch.append(&mut calls);
         let load = load.clone();
@@ -213,8 +229,11 @@ fn load<T: Needs>(
     };
     let is_expired = |call: &Call<T>| shutdown.is_cancelled() || call.deadline <= Instant::now();
     calls.extract_if(.., |call| is_expired(call)).for_each(refuse);
+
     let missing = |state: &State| calls.iter().flat_map(|call| call.body.missing(state)).collect();
     let has_rows = state.read_with(None, missing, |_| ()).is_ok();
+
+    // The rows just loaded may show that an event is archived. Loading it here would delay the quick queue.
     if let Some(to_slow) = to_slow {
         let take_slow =
             |state: &State| Vec::from_iter(calls.extract_if(.., |call| is_slow(&call.body, state)));
@@ -222,6 +241,8 @@ fn load<T: Needs>(
             put(to_slow, retries, call);
         }
     }
+
+    // The empty read loads the call's event. That takes time, so each call's deadline is checked again.
     for mut call in calls {
         if !has_rows || is_expired(&call) || state.read_of(call.body.subject(), |_| ()).is_err() {
             refuse(call);

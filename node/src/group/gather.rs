@@ -53,7 +53,7 @@ pub struct Round {
 }
 
 impl Round {
-    /// Returns the time after its end in which its callers may be expected back.
+    /// Returns how long after the round's end its callers may be expected to send their next commands.
     fn horizon(&self) -> Duration {
         self.ended.duration_since(self.began) + WAIT_MAX
     }
@@ -62,7 +62,7 @@ impl Round {
 /// A wait for more commands.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Wait {
-    /// Number of commands that ends the wait, with those that are there.
+    /// Number of commands that ends the wait, including those already queued.
     pub commands: usize,
     pub until: Instant,
 }
@@ -83,10 +83,11 @@ impl Gather {
         self.last = Some(round);
     }
 
-    /// Returns the wait before an entry for which `commands` are there. `None`: it is proposed at once.
+    /// Returns the wait before the next entry, given the number of queued `commands`. `None`: propose at once.
     pub fn wait(&self, commands: usize, now: Instant) -> Option<Wait> {
         let last = self.last?;
         let enough = ((last.answered + last.queued) * CALLERS_PERCENT / 100).min(COMMANDS_ENOUGH);
+
         let waits = enough >= COMMANDS_MIN
             && commands < enough
             && now.duration_since(last.ended) <= last.horizon()
@@ -97,14 +98,16 @@ impl Gather {
     /// Records that a wait has ended, with `commands` in all.
     pub fn record_wait(&mut self, commands: usize, now: Instant) {
         let Some(last) = self.last else { return };
-        // Capped, so that one stall of the machine does not outweigh all other samples.
+
+        // The period is capped, so that one stall of the machine does not outweigh all other samples.
         let period = now.duration_since(last.ended).min(last.horizon());
         self.waiting.add(commands.saturating_sub(last.queued), period);
     }
 
+    /// Returns true if commands arrive clearly faster during waits than while an entry is in flight.
     fn pays(&self) -> bool {
         let Self { waiting, in_flight, .. } = self;
-        // Multiplied out, since there may be no samples yet.
+        // The rates are cross-multiplied, since a period without samples would be a division by zero.
         waiting.commands * in_flight.seconds
             >= RATE_RATIO_MIN * in_flight.commands * waiting.seconds
     }

@@ -22,6 +22,8 @@ pub(crate) async fn transfer_all(groups: &Groups) {
     for group in groups.iter().filter(|group| group.is_leader()) {
         transfer(&group, &mut leads, |_, _| true).await;
     }
+
+    // A group on a single node has no successor to wait for.
     let all_moved = async {
         while groups.iter().any(|group| group.is_leader() && group.nodes().len() > 1) {
             tokio::time::sleep(POLL_INTERVAL).await;
@@ -52,10 +54,13 @@ pub(crate) async fn transfer(
     let mut candidates = candidates(group);
     candidates.retain(|candidate| is_fit(candidate.node, candidate.replica));
     let (node, to) = successor(&candidates, leads)?;
+
     if let Err(error) = group.raft().trigger().transfer_leader(to.0).await {
         tracing::warn!(shard = %group.shard(), %error, "failed to transfer leadership");
         return None;
     }
+
+    // The transfer counts before it completes, so that the next shards are spread over the other nodes.
     *leads.entry(node).or_default() += 1;
     Some(node)
 }
@@ -75,14 +80,17 @@ fn candidates(group: &Group) -> Vec<Candidate> {
     let (Some(matched), Some(heard)) = (&metrics.replication, &metrics.heartbeat) else {
         return Vec::new();
     };
+
     let others = metrics.membership_config.voter_ids().filter(|&id| id != group.replica().0);
-    let answers = |id: &u64| {
+    let is_responsive = |id: &u64| {
         heard.get(id).and_then(Option::as_ref).is_some_and(|heard| heard.elapsed() <= SILENCE_MAX)
     };
+
     others
-        .filter(answers)
+        .filter(is_responsive)
         .filter_map(|id| {
-            let (replica, node) = (ReplicaId(id), group.node_of(ReplicaId(id))?);
+            let replica = ReplicaId(id);
+            let node = group.node_of(replica)?;
             let last = matched.get(&id).and_then(Option::as_ref).map(|last| last.index);
             let is_drained = group.admission().is_peer_drained(node);
             (!group.is_damaged_on(node)).then_some(Candidate { node, replica, last, is_drained })
@@ -98,9 +106,12 @@ pub fn successor(
 ) -> Option<(NodeId, ReplicaId)> {
     let furthest = candidates.iter().filter_map(|candidate| candidate.last).max();
     let enough = furthest.map(|last| last.saturating_sub(MISSING_ENTRIES_MAX));
+
     candidates
         .iter()
         .filter(|candidate| candidate.last >= enough)
-        .min_by_key(|it| (it.is_drained, leads.get(&it.node).copied().unwrap_or(0)))
+        .min_by_key(|candidate| {
+            (candidate.is_drained, leads.get(&candidate.node).copied().unwrap_or(0))
+        })
         .map(|candidate| (candidate.node, candidate.replica))
 }

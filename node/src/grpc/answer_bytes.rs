@@ -9,15 +9,17 @@ use rowlock_types::{BookingView, Refusal, Reply};
 use crate::base::change_bytes::Writer;
 use crate::group::{Answer, Body, Position};
 
-/// Appends the fields of the `Answer` message to `out`. Returns false if the answer needs its generated message; what
-/// was appended is then incomplete.
+/// Appends the fields of the `Answer` message to `out`. Returns false if the answer needs its generated message; the
+/// appended bytes are then incomplete.
 pub fn answer_bytes(answer: &Answer, out: &mut Vec<u8>) -> bool {
     let Answer { id, at, body } = answer;
     let mut out = Writer(out);
+
     out.number(1, *id);
     if let Some(at) = at {
         out.message(2, |out| write_position(at, out));
     }
+
     let mut is_complete = true;
     match body {
         Body::Reply(Reply::Booking(booking)) => out.message(5, |out| {
@@ -47,6 +49,7 @@ fn write_position(at: &Position, out: &mut Writer<'_>) {
         applied_us,
         age_ms,
     } = *at;
+
     out.number(1, shard.0);
     out.number(2, term);
     out.number(3, index);
@@ -100,6 +103,7 @@ fn write_booking(view: &BookingView, out: &mut Writer<'_>) -> bool {
         access,
         risk,
     } = view;
+
     let is_flat = areas.is_empty()
         && types.is_empty()
         && refunds.is_empty()
@@ -115,6 +119,7 @@ fn write_booking(view: &BookingView, out: &mut Writer<'_>) -> bool {
     if !is_flat {
         return false;
     }
+
     out.id(1, booking.0);
     out.id(2, event.0);
     out.id(3, user.0);

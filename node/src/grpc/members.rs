@@ -33,7 +33,7 @@ use crate::membership::record_keeper::{CHANGE_WAIT_MAX, off_thread, propose};
 use crate::net::access::is_removal_of;
 use crate::net::{LocalNode, Peers};
 
-/// Timeouts of other nodes that are asked.
+/// Timeouts of requests to other nodes.
 const PASS_ON_WAIT_MAX: Duration = Duration::from_secs(10);
 const LOOK_WAIT_MAX: Duration = Duration::from_secs(1);
 /// Attempts at a change: others may change the record at the same time.
@@ -60,14 +60,16 @@ serve! {
 
 impl Service {
     async fn look(&self, request: Request<LookRequest>) -> Result<Response<v1::LookReply>, Status> {
-        let known = request.into_inner().epoch;
+        let known_epoch = request.into_inner().epoch;
         let map = Arc::clone(&self.map.borrow());
-        // A caller that has just made a change sees it.
+
+        // The local replica may be ahead of the map, and a caller that has just made a change should see it.
         let own = own_record(&self.groups).filter(|own| own.epoch > map.record.epoch);
         let record = own.unwrap_or_else(|| map.record.clone());
+
         Ok(Response::new(v1::LookReply {
             node: self.here.node.0,
-            record: (known < Some(record.epoch)).then_some(record),
+            record: (known_epoch < Some(record.epoch)).then_some(record),
             led: self.groups.iter().filter_map(|group| committed_members(&group)).collect(),
             cluster: Bytes::copy_from_slice(&map.layout.cluster.0),
             shards: map.layout.shards,
@@ -91,10 +93,12 @@ impl Service {
         if let Some(from) = &from {
             check_addressee(&self.here, Some(from))?;
         }
+
         let keeper = self.groups.get(RECORD_SHARD);
         let leader = keeper.as_ref().and_then(|group| group.leader());
         match keeper.as_ref().filter(|group| group.is_leader()) {
             Some(group) => self.replace(group, &change).await.map(Response::new),
+            // Another node has passed this change on. Passing it on again could make a loop.
             None if from.is_some() => Err(Status::unavailable(
                 "this node does not lead shard 0, which stores the cluster record",
             )),
@@ -108,7 +112,8 @@ impl Service {
     ) -> Result<Response<v1::OpenReplicaReply>, Status> {
         let v1::OpenReplicaRequest { from, shard, members, index } = request.into_inner();
         check_addressee(&self.here, from.as_ref())?;
-        // The node that asks has an older record than this one, or a newer one: both will soon be the same.
+
+        // The caller's record may be older or newer than this node's. They will soon agree, so it can try again.
         if !self.map.borrow().wanted(ShardId(shard)).contains(&self.here.node.0) {
             return Err(Status::unavailable(
                 "this node's cluster record does not place the shard on it",
@@ -120,12 +125,14 @@ impl Service {
         if self.here.is_suspended() {
             return Err(Status::unavailable("the store is in doubt"));
         }
+
+        // Opening runs in a task of its own, so that it is not cancelled half-way if the caller disconnects.
         let replicas = Arc::clone(&self.replicas);
-        // A task of its own, so that it is not cancelled half-way if the other side disconnects.
         let opened = tokio::spawn(async move {
             let opened = replicas.open(ShardId(shard), &members, index).await;
             opened.map_err(|error| Status::unavailable(format!("{error:#}")))
         });
+
         let (replica, incarnation) =
             opened.await.map_err(|error| Status::internal(error.to_string()))??;
         Ok(Response::new(v1::OpenReplicaReply { replica: replica.0, incarnation: incarnation.0 }))
@@ -142,7 +149,8 @@ impl Service {
         let map = Arc::clone(&self.map.borrow());
         let places = map.shards.first().map(|shard| map.known_replicas(shard)).unwrap_or_default();
         let keepers = leader.into_iter().chain(places.iter().map(|replica| replica.node));
-        let mut last = Status::unavailable(
+
+        let mut last_error = Status::unavailable(
             "no node of shard 0, which stores the cluster record, is reachable",
         );
         let keepers = keepers.filter_map(|node| Some((node, self.peers.members(node)?)));
@@ -150,22 +158,23 @@ impl Service {
             let from = Some(self.peers.hello(id));
             let request = v1::ChangeRequest { change: Some(change.clone()), from };
             match timeout(PASS_ON_WAIT_MAX, node.change(request)).await {
-                Ok(Err(status)) if status.code() == Code::Unavailable => last = status,
+                Ok(Err(status)) if status.code() == Code::Unavailable => last_error = status,
                 // The connection broke, or this node was just removed: the caller should ask another node.
                 Ok(Err(status))
                     if status.source().is_some() || is_removal_of(&status, self.here.node) =>
                 {
-                    last = Status::unavailable(status.message());
+                    last_error = Status::unavailable(status.message());
                 }
                 Ok(answer) => return answer,
                 Err(_) => {
-                    last = Status::unavailable(
+                    last_error = Status::unavailable(
                         "timed out waiting for a node of shard 0, which stores the cluster record",
                     )
                 }
             }
         }
-        Err(last)
+
+        Err(last_error)
     }
 
     fn is_up(&self, node: NodeId) -> bool {
@@ -175,34 +184,42 @@ impl Service {
     /// Polls all nodes, and lets those that answer connect, so that they count towards a majority without `lost`.
     async fn poll_without(&self, map: &Map, lost: NodeId) -> Map {
         let map = poll_peers(map, &self.groups, &self.peers).await;
-        self.peers.await_connections(map.stores.keys().copied().filter(|&it| it != lost)).await;
+        self.peers.await_connections(map.stores.keys().copied().filter(|&node| node != lost)).await;
         map
     }
 
     /// Makes a change on this node, which leads the record's shard.
     async fn replace(&self, group: &Group, change: &Change) -> Result<v1::ChangeReply, Status> {
         for _ in 0..TRIES {
-            let now = self.latest(group, change).await?;
-            let mut next = now.clone();
-            if now.epoch == 0 {
+            let current = self.latest(group, change).await?;
+            let mut next = current.clone();
+
+            // Epoch 0 means that no record is stored yet.
+            if current.epoch == 0 {
                 let map = Arc::clone(&self.map.borrow());
                 let polled = poll_peers(&map, &self.groups, &self.peers).await;
                 check_all_begun(&polled, change)?;
-                // An operator may come before the first record has the zones, and must not take away its placement.
+
+                // Only the first record places a new cluster's replicas by zone. An operator's change that comes before
+                // the record keeper's has to do that too.
                 if group.state().version() >= ClusterVersion::V2 {
-                    off_thread(&mut next, move |it| record::observe(it, &polled.zones)).await?;
+                    off_thread(&mut next, move |next| record::observe(next, &polled.zones)).await?;
                 }
             }
+
             let node = self.decide(change, group.state().version(), &mut next).await?;
-            if next == now {
-                return Ok(v1::ChangeReply { record: Some(now), node });
+            if next == current {
+                return Ok(v1::ChangeReply { record: Some(current), node });
             }
-            if propose(group, now.epoch, &next).await? {
-                next.epoch = now.epoch + 1;
+
+            // If another change came first, the next attempt decides again from the new record.
+            if propose(group, current.epoch, &next).await? {
+                next.epoch = current.epoch + 1;
                 tracing::info!(?change, epoch = next.epoch, "an operator changed the cluster");
                 return Ok(v1::ChangeReply { record: Some(next), node });
             }
         }
+
         Err(Status::aborted("the cluster was changed concurrently: try again"))
     }
 
@@ -215,6 +232,7 @@ impl Service {
                 "shard 0, which stores the cluster record, has no majority",
             ));
         }
+
         let kept = group.state().read(record_of);
         let kept = kept.map_err(|halted| Status::unavailable(halted.to_string()))?;
         match kept {
@@ -225,6 +243,7 @@ impl Service {
                 if !is_rebalance || group.state().version() < ClusterVersion::V2 {
                     self.check_first(change).await?;
                 }
+
                 let record = self.map.borrow().record.clone();
                 Ok(record)
             }
@@ -240,10 +259,12 @@ impl Service {
             | Change::RepairAutomatically(v1::RepairNode { node, .. }) => *node,
             _ => 0,
         };
+
         for (node, members) in self.peers.all_members() {
             if node.0 == lost {
                 continue;
             }
+
             let mut checked = self.check_knows(node, members).await;
             // A node that has already moved answers only at the address that the change gives it.
             if let Change::SetAddress(set) = change
@@ -253,6 +274,7 @@ impl Service {
             {
                 checked = self.check_knows(node, there).await;
             }
+
             let Err(why) = checked else { continue };
             return Err(Status::failed_precondition(format!(
                 "the first change of a cluster needs all its nodes, but node {node} {why} first"
@@ -268,11 +290,12 @@ impl Service {
         mut there: MembersClient<Channel>,
     ) -> Result<(), &'static str> {
         // The address may be another node's by now.
-        let is_it = |said: &v1::LookReply| {
-            said.node == node.0 && said.cluster[..] == self.here.layout.cluster.0
+        let is_expected_node = |reply: &v1::LookReply| {
+            reply.node == node.0 && reply.cluster[..] == self.here.layout.cluster.0
         };
+
         match timeout(LOOK_WAIT_MAX, there.look(LookRequest { epoch: None })).await {
-            Ok(Ok(said)) if is_it(said.get_ref()) => Ok(()),
+            Ok(Ok(reply)) if is_expected_node(reply.get_ref()) => Ok(()),
             Ok(Err(status)) if status.code() == Code::Unimplemented => {
                 Err("runs an earlier version: update it")
             }
@@ -291,20 +314,21 @@ impl Service {
         let decided = match change {
             Change::Add(v1::AddNode { addr }) => {
                 let addr = addr.clone();
-                off_thread(next, move |it| record::add(it, &addr)).await?
+                off_thread(next, move |next| record::add(next, &addr)).await?
             }
             &Change::Drain(v1::DrainNode { node, undo }) => {
-                off_thread(next, move |it| record::drain(it, node, undo)).await?.map(|()| 0)
+                off_thread(next, move |next| record::drain(next, node, undo)).await?.map(|()| 0)
             }
             Change::Remove(v1::RemoveNode { node }) => {
                 let map = Arc::clone(&self.map.borrow());
                 let map = poll_peers(&map, &self.groups, &self.peers).await;
                 repair::check_fork(&map, NodeId(*node)).map_err(Status::failed_precondition)?;
+
                 let shards = shards_on(&map, *node)?;
                 let is_unused = shards == 0 && !self.is_up(NodeId(*node));
                 let node = *node;
                 let removed = match is_unused {
-                    true => off_thread(next, move |it| record::remove_unused(it, node)).await?,
+                    true => off_thread(next, move |next| record::remove_unused(next, node)).await?,
                     false => record::remove(next, node, shards),
                 };
                 removed.map(|()| 0)
@@ -316,14 +340,17 @@ impl Service {
                          drain and remove {node}"
                     )));
                 }
+
                 if next.nodes.iter().any(|known| known.node == *node) {
                     let map = Arc::clone(&self.map.borrow());
                     let map = self.poll_without(&map, NodeId(*node)).await;
                     repair::check_fork(&map, NodeId(*node)).map_err(Status::failed_precondition)?;
                     check_without(&map, NodeId(*node), |node| self.is_up(node))?;
                 }
-                let (node, addr) = (*node, addr.clone());
-                off_thread(next, move |it| record::replace(it, node, &addr)).await?
+
+                let node = *node;
+                let addr = addr.clone();
+                off_thread(next, move |next| record::replace(next, node, &addr)).await?
             }
             Change::Repair(v1::RepairNode { node, stores })
             | Change::RepairAutomatically(v1::RepairNode { node, stores }) => {
@@ -352,6 +379,7 @@ impl Service {
                 record::set_address(next, *node, addr).map(|()| 0)
             }
         };
+
         decided.map_err(|refused: Refused| {
             if matches!(refused, Refused::Changed(_)) {
                 FailureCode::PlacementChanged.attach(Status::aborted(refused.to_string()))
@@ -370,6 +398,7 @@ fn check_without(map: &Map, lost: NodeId, is_up: impl Fn(NodeId) -> bool) -> Res
             map.known_replicas(shard).iter().map(|replica| replica.node).collect();
         let (up, down): (Vec<NodeId>, Vec<NodeId>) =
             nodes.iter().filter(|&&node| node != lost).partition(|&&node| is_up(node));
+
         if nodes.contains(&lost) && up.len() * 2 <= nodes.len() {
             let down = down.iter().map(NodeId::to_string).collect::<Vec<_>>().join(", ");
             let why = if down.is_empty() {
@@ -395,6 +424,7 @@ fn shards_on(map: &Map, node: u64) -> Result<usize, Status> {
             unknown.id
         )));
     }
+
     Ok(map.shards.iter().filter(|shard| shard.replica_on(NodeId(node)).is_some()).count())
 }
 
@@ -404,6 +434,7 @@ pub fn check_all_begun(map: &Map, change: &Change) -> Result<(), Status> {
     if matches!(change, Change::Replace(_) | Change::Repair(_) | Change::SetAddress(_)) {
         return Ok(());
     }
+
     match map.shards.iter().find(|shard| shard.index.is_none()) {
         Some(shard) => Err(Status::unavailable(format!("shard {} has no leader yet", shard.id))),
         None => Ok(()),

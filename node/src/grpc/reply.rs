@@ -14,12 +14,14 @@ use crate::net::access::Counts;
 
 pub(super) fn answer(answer: Answer, map: &Map) -> v1::Answer {
     use v1::answer::Body as Wire;
+
     let body = match answer.body {
         Body::Reply(done) => Wire::Reply(v1::Reply { kind: done.into_wire() }),
         Body::Found(found) => Wire::Result(found.encode()),
         Body::Refusal(refused) => Wire::Refusal(refused.into_wire()),
         Body::Retry(again) => Wire::Retry(retry(again, map)),
     };
+
     v1::Answer { id: answer.id, at: answer.at.map(position), body: Some(body) }
 }
 
@@ -49,17 +51,19 @@ pub fn position(at: Position) -> v1::Position {
 
 fn retry(retry: Retry, map: &Map) -> v1::Retry {
     use v1::retry::Kind;
+
     let (kind, leader, after_ms) = match retry {
         Retry::NotLeader { leader } => (Kind::NotLeader, Some(leader), 0),
         Retry::WrongNode => (Kind::WrongNode, None, 0),
         Retry::Overloaded { after_ms } => (Kind::Overloaded, None, after_ms),
         Retry::Unavailable { after_ms } => (Kind::Unavailable, None, after_ms),
-        // Earlier clients know only `down`, by which they give up soon, sure that nothing was decided.
+        // Earlier clients know only the flag `down`. It tells them that the call had no effect, and to give up soon.
         Retry::Down | Retry::DiskLow | Retry::Sealed => {
             (Kind::Unavailable, None, NO_LEADER_RETRY_MS)
         }
         Retry::UnknownOutcome => (Kind::UnknownOutcome, None, 0),
     };
+
     v1::Retry {
         kind: kind.into(),
         leader_node: leader.map_or(0, |node| node.0),

@@ -43,15 +43,19 @@ pub fn complete_args(args: Args) -> anyhow::Result<Args> {
     let (Some(node), Some(cluster), false) = (args.node, args.cluster, args.join.is_empty()) else {
         return Ok(args);
     };
+
+    // A node that has joined before restarts from its data directory, even if no other node is up.
     let own = meta::stored_layout(&args.data).filter(|(own, _)| own.0 == node);
     let stored = meta::load_record(&args.data).context("read the cluster's record")?;
     if let (Some((_, layout)), Some(record)) = (own, stored) {
         return Ok(with_cluster_settings(args, layout, &record));
     }
+
     let tls = open_tls(&args, cluster)?;
     let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build()?;
     let joiner = Joiner { node, cluster, tls: tls.as_ref() };
     let (layout, record) = runtime.block_on(joiner.fetch_from_any(&args.join))?;
+
     meta::save_record(&args.data, &record).context("save the cluster record")?;
     Ok(with_cluster_settings(args, layout, &record))
 }
@@ -66,7 +70,9 @@ fn read(path: &Path) -> anyhow::Result<Option<Token>> {
 
 /// Unpacks a token into the data directory, where it is found from then on.
 pub fn unpack(path: &Path, data: &Path) -> anyhow::Result<Token> {
-    let (given, stored) = (read(path)?, read(&data.join(TOKEN))?);
+    let given = read(path)?;
+    let stored = read(&data.join(TOKEN))?;
+
     if let Some(stored) = stored {
         let is_same =
             |given: &Token| (given.node, &given.cluster) == (stored.node, &stored.cluster);
@@ -79,12 +85,15 @@ pub fn unpack(path: &Path, data: &Path) -> anyhow::Result<Token> {
         }
         return Ok(stored);
     }
+
     let given = given.with_context(|| format!("{} does not exist", path.display()))?;
     fs::create_dir_all(data).with_context(|| format!("create {}", data.display()))?;
+
     let pem = given.pem.as_ref().map(|Pem { cert, key, ca }| [cert, key, ca]);
     for (name, text) in PEM_FILES.into_iter().zip(pem.into_iter().flatten()) {
         write(&data.join(name), text)?;
     }
+
     let token = Token { pem: None, ..given };
     // Written last: once this file exists, the token is complete.
     write(&data.join(TOKEN), &token.to_string())?;
@@ -113,6 +122,7 @@ fn with_token(args: Args, token: &Token) -> anyhow::Result<Args> {
         Some(listen) => listen,
         None => token.listen.parse().with_context(|| format!("listen at {}", token.listen))?,
     };
+
     Ok(Args {
         node: Some(token.node),
         cluster: Some(token.cluster.parse()?),
@@ -129,6 +139,7 @@ fn with_token(args: Args, token: &Token) -> anyhow::Result<Args> {
 fn open_tls(args: &Args, cluster: ClusterId) -> anyhow::Result<Option<Tls>> {
     let files = args.tls_ca.clone().zip(args.tls_cert.clone()).zip(args.tls_key.clone());
     let Some(((ca, cert), key)) = files else { return Ok(None) };
+
     let tls = Tls::open(Files { ca, cert, key }).context("read the certificates")?;
     tls.check(&cluster.to_string(), Role::Node)?;
     Ok(Some(if args.tls == TlsMode::Optional { tls.optional() } else { tls }))
@@ -137,10 +148,12 @@ fn open_tls(args: &Args, cluster: ClusterId) -> anyhow::Result<Option<Tls>> {
 fn with_cluster_settings(args: Args, layout: Layout, record: &v1::ClusterRecord) -> Args {
     let mut peers: BTreeMap<NodeId, String> =
         record.nodes.iter().map(|node| (NodeId(node.node), node.addr.clone())).collect();
+
     // A removed node may still start: it learns of its removal from the others.
     if let (Some(node), Some(listen)) = (args.node, args.listen) {
         peers.entry(NodeId(node)).or_insert_with(|| listen.to_string());
     }
+
     Args {
         peers: Some(Peers(peers)),
         shards: Some(layout.shards),
@@ -163,17 +176,17 @@ impl Joiner<'_> {
     async fn fetch_from_any(&self, join: &[String]) -> anyhow::Result<(Layout, v1::ClusterRecord)> {
         let began = Instant::now();
         loop {
-            let mut last = None;
+            let mut last_error = None;
             for addr in join {
                 match self.fetch_from(addr).await {
                     Ok(found) => return Ok(found),
-                    Err(error) => last = Some(error.context(format!("join through {addr}"))),
+                    Err(error) => last_error = Some(error.context(format!("join through {addr}"))),
                 }
             }
+
             if began.elapsed() > WAIT_MAX {
-                return Err(
-                    last.unwrap_or_else(|| anyhow::anyhow!("--join requires at least one address"))
-                );
+                return Err(last_error
+                    .unwrap_or_else(|| anyhow::anyhow!("--join requires at least one address")));
             }
             sleep(PAUSE).await;
         }
@@ -186,11 +199,13 @@ impl Joiner<'_> {
             timeout(RESPONSE_TIMEOUT, members.look(v1::LookRequest { epoch: None })).await;
         let response = response.context("the node does not answer")?;
         let reply = response.map_err(|status| anyhow::anyhow!(status.message().to_owned()))?;
+
         let v1::LookReply { cluster, record, shards, replicas, clock_bound_ms, .. } =
             reply.into_inner();
         if cluster[..] != self.cluster.0 {
             bail!("that node belongs to another cluster: check --cluster and --join");
         }
+
         let record = record.context("the node sent no cluster record")?;
         if record.epoch == 0 || !record.nodes.iter().any(|node| node.node == self.node) {
             let node = self.node;
@@ -198,6 +213,7 @@ impl Joiner<'_> {
                 "node {node} is not a member of the cluster: add it with `rowctl node add` first"
             );
         }
+
         Ok((Layout { cluster: self.cluster, shards, replicas, clock_bound_ms }, record))
     }
 }

@@ -41,10 +41,12 @@ pub(crate) fn own_record(groups: &Groups) -> Option<ClusterRecord> {
 
 /// Polls all other nodes, and returns the map updated with their responses.
 pub(crate) async fn poll_peers(before: &Map, groups: &Groups, peers: &Peers) -> Map {
+    // Stores, zones and reachability are collected anew, so that a silent node drops out of them.
     let mut now = before.clone();
     now.stores.clear();
     now.reached.clear();
     now.zones.retain(|&node, _| node == peers.here());
+
     let epoch = Some(now.record.epoch);
     let cluster = &before.layout.cluster.0[..];
     let asked = peers.all_members().into_iter().map(|(id, mut node)| async move {
@@ -52,6 +54,7 @@ pub(crate) async fn poll_peers(before: &Map, groups: &Groups, peers: &Peers) -> 
         let answer = tokio::time::timeout(RESPONSE_TIMEOUT, asked).await.ok()?;
         Some((id, answer.map(tonic::Response::into_inner)))
     });
+
     for (id, answer) in join_all(asked).await.into_iter().flatten() {
         match answer {
             // The address may belong to another cluster by now, whose record must not enter this map.
@@ -65,6 +68,8 @@ pub(crate) async fn poll_peers(before: &Map, groups: &Groups, peers: &Peers) -> 
             Err(status) => now.is_shut_out |= is_removal_of(&status, peers.here()),
         }
     }
+
+    // This node is not among the peers, so it adds its own record and the shards that it leads.
     let led: Vec<v1::ShardMembers> =
         groups.iter().filter_map(|group| committed_members(&group)).collect();
     now.learn(own_record(groups), &led);
@@ -87,6 +92,7 @@ impl MapSync {
             if shutdown.run_until_cancelled(self.round()).await.is_none() {
                 return;
             }
+
             tokio::select! {
                 biased;
                 () = tokio::time::sleep(INTERVAL) => {}
@@ -102,6 +108,7 @@ impl MapSync {
         if now == *before {
             return;
         }
+
         if now.record.epoch > epoch {
             tracing::info!(epoch = now.record.epoch, "the cluster's record has changed");
             // Save first: after a restart the node must still know every node that it has connected to.
@@ -111,12 +118,14 @@ impl MapSync {
             }
             self.peers.update(&now);
         }
+
         let is_removed = |map: &Map| map.is_shut_out || map.addr(self.here).is_none();
         if is_removed(&now) && (now.record.epoch > epoch || now.is_shut_out != before.is_shut_out) {
             tracing::warn!(
                 "this node is not part of the cluster any more: stop it, and delete its data"
             );
         }
+
         self.map.send_replace(Arc::new(now));
     }
 }

@@ -77,8 +77,10 @@ fn add_at(record: &mut ClusterRecord, addr: &str, zone: String) -> Result<u64, R
     if record.last_node >= NODES_MAX {
         return Err(Refused::NoIdsLeft);
     }
+
     record.last_node += 1;
-    let (node, awaited) = (record.last_node, has_zones(record));
+    let node = record.last_node;
+    let awaited = has_zones(record);
     let addr = addr.to_owned();
     record.nodes.push(ClusterNode { node, addr, zone, awaited, ..ClusterNode::default() });
     Ok(record.last_node)
@@ -91,6 +93,7 @@ pub fn add(record: &mut ClusterRecord, addr: &str) -> Result<u64, Refused> {
     if let Some(node) = node_at(record, addr) {
         return Ok(node);
     }
+
     let node = add_at(record, addr, String::new())?;
     if !has_zones(record) {
         rebalance(record);
@@ -118,6 +121,7 @@ pub fn drain(record: &mut ClusterRecord, id: u64, undo: bool) -> Result<(), Refu
     if !undo {
         check_enough_nodes(record, id)?;
     }
+
     node(record, id)?.draining = !undo;
     rebalance(record);
     Ok(())
@@ -125,14 +129,17 @@ pub fn drain(record: &mut ClusterRecord, id: u64, undo: bool) -> Result<(), Refu
 
 /// Removes a node, unless the record still places replicas on it, or it actually still has `shards` replicas.
 pub fn remove(record: &mut ClusterRecord, id: u64, shards: usize) -> Result<(), Refused> {
+    // Ids are never reused, so a node that had one and is missing was removed before. The repeat succeeds.
     if id > 0 && id <= record.last_node && node(record, id).is_err() {
         return Ok(());
     }
-    let wanted = record.placements.iter().filter(|it| it.nodes.contains(&id)).count();
+
+    let wanted = record.placements.iter().filter(|placement| placement.nodes.contains(&id)).count();
     let shards = shards.max(wanted);
     if shards > 0 {
         return Err(Refused::NotDrained { node: id, shards });
     }
+
     node(record, id)?;
     record.nodes.retain(|node| node.node != id);
     Ok(())
@@ -150,6 +157,8 @@ pub fn remove_unused(record: &mut ClusterRecord, id: u64) -> Result<(), Refused>
 /// Replaces a lost node with a new one in all placements. Returns the id of the new node.
 pub fn replace(record: &mut ClusterRecord, lost: u64, addr: &str) -> Result<u64, Refused> {
     check_addr(addr)?;
+
+    // A repeat of the request finds the lost node gone, and returns the node that has the address.
     if node(record, lost).is_err() {
         let is_done = lost > 0 && lost <= record.last_node;
         return node_at(record, addr).filter(|_| is_done).ok_or(Refused::NoNode(lost));
@@ -157,9 +166,11 @@ pub fn replace(record: &mut ClusterRecord, lost: u64, addr: &str) -> Result<u64,
     if let Some(other) = node_at(record, addr).filter(|&other| other != lost) {
         return Err(Refused::AddrTaken(other));
     }
+
     let zone = node(record, lost)?.zone.clone();
     let new_id = add_at(record, addr, zone)?;
     record.nodes.retain(|node| node.node != lost);
+
     for position in record.placements.iter_mut().flat_map(|placement| &mut placement.nodes) {
         if *position == lost {
             *position = new_id;
@@ -187,9 +198,10 @@ pub fn move_replica(
     to: u64,
 ) -> Result<(), Refused> {
     check_target(record, to)?;
-    let placement = usize::try_from(shard).ok().and_then(|it| record.placements.get_mut(it));
+    let placement = usize::try_from(shard).ok().and_then(|index| record.placements.get_mut(index));
     let nodes = &mut placement.ok_or(Refused::NoShard(shard))?.nodes;
-    match (nodes.iter().position(|&it| it == from), nodes.contains(&to)) {
+
+    match (nodes.iter().position(|&node| node == from), nodes.contains(&to)) {
         // The same move was requested before.
         (None, true) => Ok(()),
         (None, false) => Err(Refused::NotThere { shard, node: from }),
@@ -206,6 +218,7 @@ pub(crate) fn set_address(record: &mut ClusterRecord, id: u64, addr: &str) -> Re
     if let Some(other) = node_at(record, addr).filter(|&other| other != id) {
         return Err(Refused::AddrTaken(other));
     }
+
     addr.clone_into(&mut node(record, id)?.addr);
     Ok(())
 }
@@ -213,21 +226,24 @@ pub(crate) fn set_address(record: &mut ClusterRecord, id: u64, addr: &str) -> Re
 /// Gives a shard the placement `after`, unless it has changed since the caller saw it as `before`.
 pub fn place(record: &mut ClusterRecord, change: &PlaceShard) -> Result<(), Refused> {
     let PlaceShard { shard, before, after } = change;
-    let position = usize::try_from(*shard).ok().filter(|&it| it < record.placements.len());
+    let position = usize::try_from(*shard).ok().filter(|&index| index < record.placements.len());
     let position = position.ok_or(Refused::NoShard(*shard))?;
-    let now = &record.placements[position].nodes;
-    if now == after {
+
+    let current = &record.placements[position].nodes;
+    if current == after {
         return Ok(());
     }
-    if now != before {
+    if current != before {
         return Err(Refused::Changed(*shard));
     }
+
     if after.len() != before.len() || after.iter().collect::<BTreeSet<_>>().len() != before.len() {
         return Err(Refused::Replicas { shard: *shard, replicas: before.len() });
     }
     for &to in after.iter().filter(|node| !before.contains(node)) {
         check_target(record, to)?;
     }
+
     record.placements[position].nodes.clone_from(after);
     Ok(())
 }
@@ -249,17 +265,22 @@ pub fn is_outdated(record: &ClusterRecord, zones: &BTreeMap<NodeId, String>) -> 
 }
 
 /// Records the `zones` of the nodes that answer. Replicas move if the cluster is new, or if a node answers that was
-/// awaited or dead. Another zone alone moves nothing: an operator may be halfway through renaming them.
+/// awaited or dead. A changed zone alone moves nothing: an operator may be halfway through renaming them.
 pub fn observe(record: &mut ClusterRecord, zones: &BTreeMap<NodeId, String>) {
-    let (mut down, mut has_arrived) = (BTreeSet::new(), false);
+    let mut down = BTreeSet::new();
+    let mut has_arrived = false;
     for node in &mut record.nodes {
         let Some(zone) = zones.get(&NodeId(node.node)) else {
             down.insert(node.node);
             continue;
         };
+
         has_arrived |= node.awaited || node.dead;
-        (node.zone, node.awaited, node.dead) = (zone.clone(), false, false);
+        node.zone = zone.clone();
+        node.awaited = false;
+        node.dead = false;
     }
+
     let is_new = record.epoch == 0 && down.is_empty() && has_zones(record);
     if is_new || has_arrived {
         record.placements = plan(record, &down);

@@ -46,29 +46,41 @@ impl RecordKeeper {
     pub(crate) async fn run(self) {
         let mut silences = Silences::default();
         let mut obstacles = BTreeMap::<u64, (Obstacle, Instant)>::new();
-        // The map shows a write only after its next poll.
         let mut written_epoch = 0;
+
         loop {
             tokio::time::sleep(INTERVAL).await;
-            let Some(group) = self.groups.get(RECORD_SHARD).filter(|it| it.is_leader()) else {
+            let Some(group) = self.groups.get(RECORD_SHARD).filter(|group| group.is_leader())
+            else {
                 continue;
             };
+
             let map = Arc::clone(&self.map.borrow());
-            let (epoch, version) = (map.record.epoch, group.state().version());
+            let epoch = map.record.epoch;
+            let version = group.state().version();
+
             let look = (group.term(), Instant::now());
             let overdue = self.rebuild_after.map(|after| silences.overdue(&map, look, after));
             let overdue = overdue.unwrap_or_default();
+
+            // A node whose rebuild met an obstacle is skipped for a while, so that other dead nodes get their turn.
             obstacles.retain(|node, _| overdue.contains(node));
             let is_due = |node: &u64| {
                 obstacles.get(node).is_none_or(|(_, at)| at.elapsed() >= OBSTACLE_PAUSE)
             };
             let dead = overdue.iter().copied().find(is_due);
+
+            // The map shows a write only after its next poll. A change based on the older epoch would be refused.
             if epoch < written_epoch {
                 continue;
             }
+
             if version >= ClusterVersion::V2 && has_news(&map) {
-                let (mut next, zones) = (map.record.clone(), map.zones.clone());
-                let observed = off_thread(&mut next, move |it| record::observe(it, &zones)).await;
+                let mut next = map.record.clone();
+                let zones = map.zones.clone();
+                let observed =
+                    off_thread(&mut next, move |next| record::observe(next, &zones)).await;
+
                 if observed.is_ok() && matches!(propose(&group, epoch, &next).await, Ok(true)) {
                     written_epoch = epoch + 1;
                     tracing::info!(
@@ -101,7 +113,7 @@ impl RecordKeeper {
     }
 }
 
-/// Returns true if the record should be written for what the nodes report. The first one waits for all nodes, since it
+/// Returns true if the nodes' reports call for a new record. The first record waits for all nodes, since it
 /// places the replicas of a new cluster.
 fn has_news(map: &Map) -> bool {
     let has_begun = map.shards.iter().all(|shard| shard.index.is_some());
@@ -109,7 +121,7 @@ fn has_news(map: &Map) -> bool {
     may_write && record::is_outdated(&map.record, &map.zones)
 }
 
-/// Changes a record beside the thread that serves, since planning thousands of shards takes seconds.
+/// Changes a record on a blocking thread, since planning thousands of shards takes seconds.
 pub(crate) async fn off_thread<T: Send + 'static>(
     record: &mut ClusterRecord,
     change: impl FnOnce(&mut ClusterRecord) -> T + Send + 'static,
@@ -117,11 +129,12 @@ pub(crate) async fn off_thread<T: Send + 'static>(
     let mut next = record.clone();
     let changed = tokio::task::spawn_blocking(move || (change(&mut next), next)).await;
     let (outcome, next) = changed.map_err(|error| Status::internal(error.to_string()))?;
+
     *record = next;
     Ok(outcome)
 }
 
-/// Replaces the record of this epoch. Returns false if there is another one by now.
+/// Replaces the record of this epoch. Returns false if another change came first.
 pub(crate) async fn propose(
     group: &Group,
     epoch: u64,
@@ -130,6 +143,7 @@ pub(crate) async fn propose(
     let record = next.encode_to_vec();
     let bytes = record.len();
     let kind = CommandKind::SetClusterRecord { epoch, record };
+
     match group.propose_own(kind, bytes, CHANGE_WAIT_MAX).await {
         Ok(Answer { body: Body::Reply(_), .. }) => Ok(true),
         Ok(Answer { body: Body::Refusal(_), .. }) => Ok(false),

@@ -60,6 +60,8 @@ impl<S: Stream<Item = Request> + Unpin> Stream for PiggybackCommits<S> {
                 Poll::Pending => break,
             }
         }
+
+        // Once the stream has ended, no append can follow, so the waiting one leaves without delay.
         if this.requests.is_some() && this.waiting.is_some() {
             ready!(this.timer.as_mut().poll(cx));
         } else if this.requests.is_some() {

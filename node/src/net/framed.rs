@@ -30,7 +30,7 @@ use super::MESSAGE_BYTES_MAX;
 
 const LENGTH_BYTES: usize = 4;
 const PING: [u8; LENGTH_BYTES] = [0; LENGTH_BYTES];
-/// Least room for one read.
+/// Minimum free space in the buffer before a read.
 const READ_BYTES: usize = 32 << 10;
 /// A buffer that has grown beyond this is freed after use.
 pub const KEPT_BYTES_MAX: usize = 1 << 20;
@@ -48,7 +48,7 @@ pub enum Side {
 impl Side {
     const fn silent_ticks_max(self) -> u32 {
         match self {
-            // The first ping has had a second.
+            // This gives the first ping one second to be answered.
             Self::Client => 5,
             // Nothing waits for a dead client: its connection only takes memory.
             Self::Server => 40,
@@ -94,6 +94,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Framed<Io> {
         let length = message.encoded_len();
         let prefix = u32::try_from(length).ok().filter(|_| length <= MESSAGE_BYTES_MAX);
         self.outgoing.extend_from_slice(&prefix.ok_or_else(|| too_large(length))?.to_be_bytes());
+
         self.outgoing.reserve(length);
         message.encode(&mut self.outgoing).map_err(io::Error::other)
     }
@@ -116,9 +117,12 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Framed<Io> {
             if let Some(message) = self.take_message()? {
                 return Poll::Ready(Ok(Some(message)));
             }
+
+            // A full socket leaves the send pending, and reading goes on. Otherwise both sides could block each other.
             if self.poll_send(cx, source)?.is_ready() {
                 return Poll::Ready(Ok(None));
             }
+
             self.incoming.reserve(READ_BYTES);
             let read = pin!(self.io.read_buf(&mut self.incoming)).poll(cx);
             match read {
@@ -142,15 +146,19 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Framed<Io> {
                 return Err(too_large(length));
             }
             let Some(bytes) = rest.get(..length) else { break };
+
             // The bodies are copied: an entry stays in the log's cache, and a slice would keep this whole buffer alive.
             let message = FrameBatch::decode(bytes).map_err(io::Error::other)?;
             self.incoming.advance(LENGTH_BYTES + length);
             if length > KEPT_BYTES_MAX {
                 self.incoming = BytesMut::from(&self.incoming[..]);
             }
+
             if length > 0 {
                 return Ok(Some(message));
             }
+
+            // An empty message is a ping. Only the server answers, or pings would bounce back and forth forever.
             self.owes_ping |= self.side == Side::Server;
         }
         Ok(None)
@@ -166,10 +174,12 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Framed<Io> {
             if !self.outgoing.is_empty() {
                 ready!(self.poll_flush(cx))?;
             }
+
             if std::mem::take(&mut self.owes_ping) {
                 self.outgoing.extend_from_slice(&PING);
                 continue;
             }
+
             match ready!(source.poll_next_unpin(cx)) {
                 Some(message) => self.push(&message)?,
                 None => return Poll::Ready(Ok(())),
@@ -186,6 +196,7 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Framed<Io> {
             }
         }
         ready!(Pin::new(&mut self.io).poll_flush(cx))?;
+
         self.written = 0;
         self.outgoing.clear();
         self.outgoing.shrink_to(KEPT_BYTES_MAX);
@@ -196,12 +207,14 @@ impl<Io: AsyncRead + AsyncWrite + Unpin> Framed<Io> {
     fn poll_tick(&mut self, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         ready!(self.tick.as_mut().poll(cx));
         self.tick.as_mut().reset(Instant::now() + TICK);
+
         let silent_ticks = self.ticks_since_read;
         self.ticks_since_read += 1;
         if silent_ticks >= self.side.silent_ticks_max() {
             let why = "the node does not answer pings";
             return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, why)));
         }
+
         self.owes_ping |= match self.side {
             Side::Client => silent_ticks > 0,
             Side::Server => silent_ticks == 0 && !self.incoming.is_empty(),

@@ -56,7 +56,7 @@ pub trait Evidence: std::fmt::Debug + Send + Sync {
     fn remembered(&self, peer: NodeId) -> Option<v1::StoreMark>;
     /// Records a peer's mark. The peer must have checked the remembered one first, since this replaces it.
     fn remember(&self, peer: NodeId, mark: v1::StoreMark);
-    /// Puts a peer in doubt that lacks entries which it acknowledged when it had the mark `then`.
+    /// Puts a peer's store in doubt, because it has lost entries that it acknowledged when its mark was `then`.
     fn report_lost_entries(&self, peer: NodeId, then: v1::StoreMark);
 }
 
@@ -125,7 +125,9 @@ impl LocalNode {
         if hello.from_node != there.0 {
             return Err(format!("from node {}, not {there}", hello.from_node));
         }
+
         self.versions.check(self.node, hello)?;
+
         let Layout { cluster: _, shards, replicas, clock_bound_ms } = self.layout;
         let differs = |what: &str, theirs: u64, here: u64| {
             Err(format!("node {there} was started with {what} {theirs}, this one with {here}"))
@@ -139,6 +141,7 @@ impl LocalNode {
         if hello.clock_bound_ms != clock_bound_ms {
             return differs("--clock-bound-ms", hello.clock_bound_ms, clock_bound_ms);
         }
+
         Ok(RemoteNode {
             incarnation: Incarnation(hello.incarnation),
             version_max: ClusterVersion::of(hello.cluster_version_max),
@@ -157,7 +160,7 @@ pub trait Memberships: std::fmt::Debug + Send + Sync {
     /// Returns the store incarnation that each group records for `node`.
     fn incarnations_of(&self, node: NodeId) -> Vec<Incarnation>;
 
-    /// Lets this node's leaders send `node` entries again that it has acknowledged.
+    /// Lets this node's leaders resend entries that `node` has already acknowledged.
     fn let_catch_up(&self, node: NodeId) -> BoxFuture<'_, ()>;
 }
 

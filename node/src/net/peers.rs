@@ -61,11 +61,14 @@ impl Peers {
     /// Connects to nodes that are new in the map, and disconnects from those that are not in it any more.
     pub(crate) fn update(&self, map: &Map) {
         let mut others = self.others.write().unwrap_or_else(PoisonError::into_inner);
+
+        // A node whose address has changed is disconnected here, and connected again below.
         let stays = |node: NodeId, other: &PeerEntry| map.addr(node) == Some(other.addr.as_str());
         for (node, other) in others.extract_if(.., |&node, other| !stays(node, other)) {
             self.transports.set(node, None);
             other.stop.cancel();
         }
+
         for (node, addr) in map.others(self.here.node) {
             if others.contains_key(&node) {
                 continue;
@@ -77,15 +80,18 @@ impl Peers {
                 Err(error) => tracing::error!(%node, addr, %error, "a node has an invalid address"),
             }
         }
+
         for (&node, other) in others.iter() {
             other.peer.set_discarded(map.discarded_stores(node));
         }
     }
 
     fn connect(&self, node: NodeId, addr: &str, channel: Channel) -> PeerEntry {
-        let (here, tls) = (self.here.clone(), self.tls.clone());
+        let here = self.here.clone();
+        let tls = self.tls.clone();
         let peer = Peer::new(here, node, addr.to_owned(), tls, channel.clone());
         self.transports.set(node, Some(Arc::clone(&peer) as Arc<dyn Transport>));
+
         let stop = self.shutdown.child_token();
         let run = (Arc::clone(&peer), Arc::clone(&self.groups), stop.clone(), self.panics.clone());
         let transports = Arc::clone(&self.transports);
@@ -96,6 +102,7 @@ impl Peers {
                 || Arc::clone(&peer).run(Arc::clone(&groups), &set_closed, stop.clone());
             while panics.catch("peer", connected()).await {}
         });
+
         PeerEntry { addr: addr.to_owned(), channel, peer, stop }
     }
 
@@ -154,20 +161,22 @@ impl Peers {
             (reply.cluster[..] == self.here.layout.cluster.0).then(|| reply.record.is_some())
         });
         let answers = join_all(asked).await;
+
         let is_known = answers.contains(&Some(true));
         (is_known || !answers.contains(&None)).then_some(is_known)
     }
 
-    /// Waits a moment for the connections to these nodes. One that has just started answers calls before it has them.
+    /// Waits briefly for the connections to these nodes. A node that has just started answers calls before it connects.
     pub(crate) async fn await_connections(&self, nodes: impl Iterator<Item = NodeId>) {
         let peers: Vec<Arc<Peer>> = {
             let others = self.others.read().unwrap_or_else(PoisonError::into_inner);
             nodes.filter_map(|node| Some(Arc::clone(&others.get(&node)?.peer))).collect()
         };
+
         drop(
             tokio::time::timeout(
                 RECONNECT_WAIT_MAX,
-                join_all(peers.iter().map(|it| it.await_handshake())),
+                join_all(peers.iter().map(|peer| peer.await_handshake())),
             )
             .await,
         );

@@ -75,15 +75,19 @@ async fn send_once(
 ) -> Result<SnapshotResponse<TypeConfig>, Error> {
     let head = head(peer.hello(), route, &vote, &snapshot);
     let reader = snapshot.snapshot.into_reader()?;
+
     let (sender, chunks) = mpsc::channel(CHUNKS_READY_MAX);
     let (taken, progress) = watch::channel(());
     let reading = tokio::task::spawn_blocking(move || read(reader, head, &sender, &taken));
+
     let mut client = peer.client();
     let answer = answer(client.snapshot(ReceiverStream::new(chunks)), progress).await;
+
     // The reader ends with the stream. Its error is returned first, since it is the cause.
     if let Ok(read) = reading.await {
         read?;
     }
+
     let ack = answer.ok_or(Error::Timeout)?.map_err(|status| Error::Send(Box::new(status)))?;
     Ok(wire::decode_installed(ack.into_inner().body)?)
 }
@@ -107,10 +111,12 @@ pub async fn answer<T>(
             }
         }
     }
+
     tokio::time::timeout(INSTALL_WAIT_MAX, answered).await.ok()
 }
 
-/// Reads chunk after chunk for as long as the stream takes them. The result keeps the log until it is taken.
+/// Reads chunks for as long as the stream takes them. For a large snapshot, returns a guard that keeps the log entries
+/// after it, which the receiver needs next.
 fn read(
     mut reader: SnapshotReader,
     head: v1::SnapshotHead,
@@ -121,18 +127,22 @@ fn read(
     if chunks.blocking_send(first).is_err() {
         return Ok(None);
     }
-    let (mut sent, mut transfer) = (0, None);
+
+    let mut sent = 0;
+    let mut transfer = None;
     while let Some(data) = reader.next_chunk()? {
         let chunk = v1::SnapshotChunk { data, ..v1::SnapshotChunk::default() };
         if chunks.blocking_send(chunk).is_err() {
             return Ok(None);
         }
         taken.send_replace(());
+
         sent += 1;
         if sent == CHUNKS_BEFORE_KEEPING {
             transfer = Some(reader.begin_transfer());
         }
     }
+
     Ok(transfer)
 }
 
@@ -145,6 +155,7 @@ pub(super) fn head(
 ) -> v1::SnapshotHead {
     let mut meta = Vec::new();
     raft_bytes::put_snapshot_meta(&snapshot.meta, &mut meta);
+
     v1::SnapshotHead {
         hello: Some(hello),
         group: route.group,

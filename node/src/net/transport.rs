@@ -33,7 +33,7 @@ pub(super) type Appended = Result<AppendResult<TypeConfig>, RPCError<TypeConfig>
 #[derive(Debug, Default)]
 pub struct Transports {
     all: RwLock<BTreeMap<NodeId, Arc<dyn Transport>>>,
-    /// Nodes whose machine refused the last attempt to connect: it is there, but their process is not.
+    /// Nodes whose machine refused the last attempt to connect: the machine is up, but the process is down.
     closed_ports: RwLock<BTreeSet<NodeId>>,
     port_closed: Notify,
 }
@@ -46,6 +46,7 @@ impl Transports {
     /// Sets the transport to a node, or removes it.
     pub(crate) fn set(&self, node: NodeId, transport: Option<Arc<dyn Transport>>) {
         self.set_port_closed(node, false);
+
         let mut all = self.all.write().unwrap_or_else(PoisonError::into_inner);
         match transport {
             Some(transport) => all.insert(node, transport),
@@ -90,8 +91,7 @@ impl Route {
         to: u64,
         location: &ReplicaLocation,
     ) -> Self {
-        let (to, to_incarnation) = (ReplicaId(to), location.incarnation);
-        Self { group: shard.0, from, to, to_incarnation }
+        Self { group: shard.0, from, to: ReplicaId(to), to_incarnation: location.incarnation }
     }
 
     pub(super) fn frame(&self, kind: Kind, exchange: u64, body: Bytes) -> v1::Frame {

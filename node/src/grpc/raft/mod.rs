@@ -58,11 +58,14 @@ impl Service {
             hello.ok_or_else(|| Status::failed_precondition("the handshake message is missing"))?;
         let there = NodeId(hello.from_node);
         let remote = self.here.check_hello(there, hello).map_err(Status::failed_precondition)?;
+
         if there == self.here.node || self.map.borrow().addr(there).is_none() {
             return Err(Status::failed_precondition(format!(
                 "node {there} is not of this cluster"
             )));
         }
+
+        // The incarnation reveals a wiped disk. An old copy of a disk has the right one, so the store is checked too.
         let map = Arc::clone(&self.map.borrow());
         check_incarnation(&*self.groups, there, remote.incarnation, map.discarded_stores(there))
             .map_err(|why| FailureCode::NodeWiped.attach(Status::failed_precondition(why)))?;
@@ -78,6 +81,7 @@ impl Service {
         let from = ReplicaId(from);
         let source_node =
             group.node_of(from).or_else(|| self.map.borrow().node_of(group.shard(), from));
+
         // A joining replica does not know the members yet, so it accepts an unknown sender.
         let fits = source_node.is_none_or(|node| node == there);
         (fits && group.replica() == ReplicaId(to)).then_some(group)
@@ -87,13 +91,18 @@ impl Service {
     /// the reason there.
     pub(crate) async fn serve_framed(self, io: rowlock_tls::Connection) {
         let serve = async {
-            let (mut framed, mut nothing) = (Framed::new(io, Side::Server), stream::pending());
+            let mut framed = Framed::new(io, Side::Server);
+
+            // No message is sent until the other node's handshake has been accepted.
+            let mut nothing = stream::pending();
             let first = tokio::time::timeout(HELLO_TIMEOUT, framed.next(&mut nothing)).await;
             let mut batch = first.ok()?.ok()??;
             let there = self.accept_handshake(batch.hello.as_ref()).ok()?;
+
             let hello =
                 v1::FrameBatch { hello: Some(self.here.handshake(there)), frames: Vec::new() };
             framed.push(&hello).ok()?;
+
             let mut connection = Connection::new(self.clone(), there, batch.hello.as_ref());
             while connection.receive(batch.frames).is_ok() {
                 batch = framed.next(&mut connection).await.ok()??;
@@ -125,9 +134,12 @@ impl Service {
             first.map_err(|_| Status::deadline_exceeded("the handshake message is missing"))??;
         let first =
             first.ok_or_else(|| Status::failed_precondition("the handshake message is missing"))?;
+
         let there = self.accept_handshake(first.hello.as_ref())?;
         let mut connection = Connection::new(self.clone(), there, first.hello.as_ref());
         let hello = v1::FrameBatch { hello: Some(self.here.handshake(there)), frames: Vec::new() };
+
+        // The first message may carry frames too. Polling the answers also reads the requests, so one task does both.
         let mut frames = stream::iter([Ok(first)]).chain(frames);
         let answers = stream::poll_fn(move |cx| {
             while let Poll::Ready(next) = frames.poll_next_unpin(cx) {
@@ -138,6 +150,7 @@ impl Service {
             }
             connection.poll_next_unpin(cx)
         });
+
         let answers = answers.take_until(self.shutdown.clone().cancelled_owned());
         Ok(Response::new(Box::pin(stream::iter([hello]).chain(answers).map(Ok))))
     }
@@ -154,7 +167,8 @@ impl Service {
 struct Connection {
     service: Service,
     there: NodeId,
-    /// The other node's mark, until its first frame shows that it has passed the one that was remembered here.
+    /// The mark in the other node's handshake. It replaces the remembered mark only at that node's first frame, which
+    /// shows that the node has checked its store against the remembered one.
     unconfirmed_mark: Option<v1::StoreMark>,
     /// Append streams, until END has passed in both directions.
     exchanges: BTreeMap<u64, AppendStream>,
@@ -196,25 +210,29 @@ impl AppendStream {
             self.phase = Phase::Draining;
             return;
         }
+
         let last = request.entries.last().map(|entry| entry.log_id);
         let append = async move {
+            // The guard defers applying, which would otherwise delay this acknowledgement.
             let _unacknowledged = last.map(|last| group.state().defer_apply(last.index));
             group.raft().append_entries(request).await.ok()
         };
         let mut appended = maybe_done(append.boxed());
+
         // The first poll queues the request at the core, and tokio's budget must not put that off. Only if the core's
         // queue is full can a later request overtake it: that one then conflicts, and the leader sends both again.
         unconstrained(&mut appended).now_or_never();
         self.pending.push_back(appended);
     }
 
-    /// Adds the answers that are ready, in the order of their requests. The first that is no success ends the stream.
+    /// Adds the answers that are ready, in the order of their requests. The first failure ends the stream.
     fn collect(&mut self, cx: &mut Context<'_>, answers: &mut Vec<v1::Frame>) {
         while let Some(oldest) = self.pending.front_mut()
             && oldest.poll_unpin(cx).is_ready()
         {
             let result = Pin::new(oldest).take_output().flatten();
             self.pending.pop_front();
+
             if let Some(result) = &result {
                 answers.push(answer_frame(&self.to, Kind::Append, wire::encode_appended(result)));
             }
@@ -223,6 +241,7 @@ impl AppendStream {
                 self.phase = Phase::Draining;
             }
         }
+
         let is_over = self.is_closed || self.phase == Phase::Draining;
         if is_over && self.pending.is_empty() && self.phase != Phase::Ended {
             answers.push(answer_frame(&self.to, Kind::End, Bytes::new()));
@@ -247,7 +266,8 @@ fn fits(group: &Group, entry: &Entry) -> bool {
 impl Connection {
     fn new(service: Service, there: NodeId, hello: Option<&v1::Hello>) -> Self {
         let unconfirmed_mark = hello.and_then(|hello| hello.mark);
-        let (exchanges, requests) = (BTreeMap::new(), FuturesUnordered::new());
+        let exchanges = BTreeMap::new();
+        let requests = FuturesUnordered::new();
         Self { service, there, unconfirmed_mark, exchanges, requests, answers: Vec::new() }
     }
 
@@ -270,9 +290,12 @@ impl Connection {
             }
             return Ok(());
         }
+
+        // A vote or an acknowledgement counts only if it comes from the disk that the replica became a member with.
         if !self.service.here.has_incarnation(frame.to_incarnation) {
             return Err(ConnectionError::WrongIncarnation);
         }
+
         let found =
             self.service.group(self.there, frame.group, frame.from_replica, frame.to_replica);
         let Some(group) = found else {
@@ -282,10 +305,12 @@ impl Connection {
             );
             return self.reject(&frame);
         };
+
         let is_full = self.exchanges.len() + self.requests.len() >= EXCHANGES_MAX;
         if is_full && !self.exchanges.contains_key(&frame.exchange) {
             return self.reject(&frame);
         }
+
         match kind {
             Kind::Append => self.append(group, frame),
             Kind::Vote | Kind::PreVote | Kind::TransferLeader | Kind::ReadIndex => {
@@ -305,6 +330,7 @@ impl Connection {
             phase: Phase::Open,
             is_closed: false,
         });
+
         let is_forked = |request: &AppendEntriesRequest<TypeConfig>| {
             let entries = request.entries.iter().map(|entry| entry.log_id);
             let named = request.prev_log_id.into_iter().chain(entries).chain(request.leader_commit);
@@ -322,6 +348,8 @@ impl Connection {
                 tracing::error!(node = %self.there, group = frame.group, %error, "failed to decode an append request");
             }
         }
+
+        // The request comes from a forked log, does not fit on the disk, or can't be decoded.
         stream.pending.clear();
         stream.phase = Phase::Ended;
         self.reject(&frame)
@@ -331,6 +359,7 @@ impl Connection {
         if self.answers.len() >= QUEUE_MAX {
             return Err(ConnectionError::Backlog);
         }
+
         self.answers.push(answer_frame(to, Kind::Reject, Bytes::new()));
         Ok(())
     }
@@ -341,16 +370,19 @@ impl Stream for Connection {
 
     fn poll_next(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<v1::FrameBatch>> {
         let Self { exchanges, requests, answers, .. } = self.get_mut();
+
         // All streams share one waker: they are about as many as the groups, and one sync completes them together.
         exchanges.retain(|_, stream| {
             stream.collect(cx, answers);
             !(stream.is_closed && stream.phase == Phase::Ended)
         });
+
         while !requests.is_empty()
             && let Poll::Ready(Some(answer)) = requests.poll_next_unpin(cx)
         {
             answers.extend(answer.ok().flatten());
         }
+
         if answers.is_empty() {
             return Poll::Pending;
         }
@@ -358,7 +390,7 @@ impl Stream for Connection {
     }
 }
 
-/// Why a connection can't go on.
+/// Reason to close a connection.
 #[derive(Debug, thiserror::Error)]
 enum ConnectionError {
     /// The other side sends requests, and does not read their answers.

@@ -19,13 +19,15 @@ pub(crate) async fn serve_simulated(service: &Service, request: Request) -> Opti
         }
         Request::Frame { hello, frame } => {
             let there = service.accept_handshake(Some(&hello)).ok();
-            let found =
-                there.filter(|_| service.here.has_incarnation(frame.to_incarnation)).and_then(
-                    |it| service.group(it, frame.group, frame.from_replica, frame.to_replica),
-                );
+            let found = there
+                .filter(|_| service.here.has_incarnation(frame.to_incarnation))
+                .and_then(|sender| {
+                    service.group(sender, frame.group, frame.from_replica, frame.to_replica)
+                });
             let Some((there, group)) = there.zip(found) else {
                 return Some(Reply::Frame(answer_frame(&frame, Kind::Reject, Bytes::new())));
             };
+
             let kind = frame.kind();
             if kind == Kind::Append {
                 let mut connection = Connection::new(service.clone(), there, None);
@@ -34,6 +36,7 @@ pub(crate) async fn serve_simulated(service: &Service, request: Request) -> Opti
                 // A group that has stopped only ends the stream.
                 return (answer.kind() != Kind::End).then_some(Reply::Frame(answer));
             }
+
             let body = handle_request(&group, kind, frame.body.clone()).await.ok()??;
             Some(Reply::Frame(answer_frame(&frame, kind, body)))
         }
@@ -41,8 +44,10 @@ pub(crate) async fn serve_simulated(service: &Service, request: Request) -> Opti
             let there = service.accept_handshake(head.hello.as_ref()).ok()?;
             let found = service.group(there, head.group, head.from_replica, head.to_replica);
             let group = found.filter(|_| service.here.has_incarnation(head.to_incarnation))?;
+
             let vote = wire::decode_plain_vote(head.vote).ok()?;
             let announced = raft_bytes::decode_snapshot_meta(&head.meta).ok()?;
+
             let mut receiver = group.state().receive_snapshot();
             for chunk in chunks {
                 // Between two chunks, other tasks can run, and the machine can die.
@@ -51,6 +56,7 @@ pub(crate) async fn serve_simulated(service: &Service, request: Request) -> Opti
                     break;
                 }
             }
+
             let ack = snapshot::install(&group, there, receiver, &announced, vote).await.ok()?;
             Some(Reply::Installed(ack.body))
         }

@@ -27,35 +27,44 @@ pub(super) async fn receive(
     let head = first.and_then(|chunk| chunk.head).ok_or_else(|| {
         Status::failed_precondition("the snapshot stream must start with a header")
     })?;
+
     let there = service.accept_handshake(head.hello.as_ref())?;
     let group = service
         .group(there, head.group, head.from_replica, head.to_replica)
         .filter(|_| service.here.has_incarnation(head.to_incarnation))
         .ok_or_else(|| Status::failed_precondition("this node has no such replica"))?;
-    let vote =
-        wire::decode_plain_vote(head.vote).map_err(|e| Status::invalid_argument(e.to_string()))?;
+
+    let vote = wire::decode_plain_vote(head.vote)
+        .map_err(|error| Status::invalid_argument(error.to_string()))?;
     let announced = raft_bytes::decode_snapshot_meta(&head.meta)
         .map_err(|error| Status::invalid_argument(error.to_string()))?;
+
     // A snapshot is a second copy of the shard, which no reserve is large enough for.
     let check_space = || match group.admission().level() {
         Level::Normal => Ok(()),
         Level::Low | Level::Exhausted => Err(Status::resource_exhausted("the disk is almost full")),
     };
     check_space()?;
+
     tracing::info!(shard = head.group, from = %there, "receiving a snapshot");
     let mut receiver = group.state().receive_snapshot();
     while let Some(chunk) = next(&mut chunks).await? {
         check_space()?;
+
+        // Writing a chunk blocks, so the receiver moves to another thread and back.
         let pushed = tokio::task::spawn_blocking(move || {
             let result = receiver.push(&chunk.data);
             (receiver, result)
         });
         let (back, result) = pushed.await.map_err(|error| Status::internal(error.to_string()))?;
         receiver = back;
-        if result.map_err(|error| Status::data_loss(error.to_string()))? {
+
+        let is_last = result.map_err(|error| Status::data_loss(error.to_string()))?;
+        if is_last {
             break;
         }
     }
+
     let ack = install(&group, there, receiver, &announced, vote).await?;
     INSTALLED.fetch_add(1, Ordering::Relaxed);
     tracing::info!(shard = head.group, from = %there, "installed a snapshot");
