@@ -72,11 +72,15 @@ impl Engine {
     /// [`Self::consume`] to hear of every sale. A provider's error only leaves its order open.
     pub async fn recover(&self, provider: &impl Provider) -> Result<Recovered, Error> {
         check_name(provider.name())?;
-        let (mut recovered, mut result) = (Recovered::default(), Ok(()));
+
+        // A shard that can't be read does not stop the others. The first error is returned at the end.
+        let mut recovered = Recovered::default();
+        let mut result = Ok(());
         for shard in (0..self.client.shard_count()).map(ShardId) {
             result =
                 result.and(Box::pin(self.recover_shard(shard, provider, &mut recovered)).await);
         }
+
         result.map(|()| recovered)
     }
 
@@ -89,12 +93,14 @@ impl Engine {
         let mut after = None;
         loop {
             let page = self.read(|| self.client.events_of(shard, after, PAGE_ITEMS)).await?.value;
+
             let asked: Vec<_> = page.items.iter().map(|event| self.may_have_work(event)).collect();
             for (event, has_work) in page.items.iter().zip(join_all(asked).await) {
                 if has_work? {
                     self.recover_event(event, provider, recovered).await?;
                 }
             }
+
             after = page.items.last().map(|event| event.id);
             if !page.more || after.is_none() {
                 return Ok(());
@@ -109,6 +115,7 @@ impl Engine {
         if event.counts.held > 0 || event.areas.iter().any(|area| area.held > 0) {
             return Ok(true);
         }
+
         Ok(self.read(|| self.client.event_money(event.id)).await?.value.owed > 0)
     }
 
@@ -118,11 +125,14 @@ impl Engine {
         provider: &impl Provider,
         recovered: &mut Recovered,
     ) -> Result<(), Error> {
-        let (event, mut after) = (self.event(event.id).await?, None);
+        let event = self.event(event.id).await?;
+        let mut after = None;
+
         loop {
             let mut page = event.orders(after).await?;
             after = page.items.last().map(|order| order.id);
             page.items.retain(|order| order.needs(provider.name()));
+
             let work: Vec<_> =
                 page.items.iter().map(|order| Box::pin(order.finish(provider))).collect();
             let mut finished =
@@ -141,6 +151,7 @@ impl Engine {
                     }
                 }
             }
+
             if !page.more || after.is_none() {
                 return Ok(());
             }
@@ -149,7 +160,8 @@ impl Engine {
 }
 
 impl Order {
-    /// An attempt without a payment names no provider, so it is everybody's to close. A move looks like one, but is not.
+    /// Returns true if recovery for `provider` has work on this order. An attempt without a payment names no provider,
+    /// so any may close it. A pending move to another date looks like such an attempt, but is left alone.
     fn needs(&self, provider: &str) -> bool {
         let is_open = is_in_payment(&self.details) && self.details.pending_move().is_none();
         match self.payment_at(provider) {
@@ -167,21 +179,27 @@ impl Order {
         if !order.needs(provider.name()) {
             return Paid::of(order);
         }
+
+        // A part of a combined order has no payment of its own, and follows its lead.
         if let Some(combined) = order.details.as_open_part() {
             return match Box::pin(order.scope.engine.client.settle_parts(combined)).await {
                 Ok(true) => order.reload().await.map_or(Paid::Open(order), Paid::of),
                 Ok(false) | Err(_) => Paid::Open(order),
             };
         }
-        // The clock of an idle shard stands still.
+
+        // The clock of an idle shard stands still, so the local time counts if it is later.
         let now = time_at(order.at.log_time_ms).max(SystemTime::now());
-        let why = if now.duration_since(order.expires_at).ok().is_none_or(|it| it < P::TIMEOUT) {
-            ResumeReason::Poll
-        } else if now < time_at(order.details.payment_deadline_ms) {
-            ResumeReason::Stale
-        } else {
-            ResumeReason::Overdue
-        };
+        let why =
+            if now.duration_since(order.expires_at).ok().is_none_or(|elapsed| elapsed < P::TIMEOUT)
+            {
+                ResumeReason::Poll
+            } else if now < time_at(order.details.payment_deadline_ms) {
+                ResumeReason::Stale
+            } else {
+                ResumeReason::Overdue
+            };
+
         let attached = match order.payment_at(provider.name()) {
             Some(id) => match ask(provider, order.id, provider.status(id)).await {
                 Some(status) => Some(status.of(id)),
@@ -189,6 +207,8 @@ impl Order {
             },
             None => None,
         };
+
+        // `NO_INTENT` marks an attempt that was closed to payments, but has not been failed yet.
         let step = if order.details.intent == NO_INTENT {
             SagaStep::Close
         } else {

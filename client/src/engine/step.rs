@@ -72,12 +72,14 @@ impl Order {
             | Step::Fail { payment: Some(id), .. }
             | Step::Settle { reference: id, .. } => check_id(id)?,
         }
-        // The cluster recognises a repeat of the other steps by their content.
+
+        // Only a step that opens an attempt needs the caller's key. Repeats of the others are recognised by content.
         let key = if let Step::Begin { key, .. } | Step::BeginOrder { key, .. } = step {
             key
         } else {
             self.key_for(&format!("{provider}:{step:?}"))
         };
+
         self.send(key, Action::Step { id: self.id, provider: provider.to_owned(), step }).await
     }
 }
@@ -93,6 +95,7 @@ async fn begin_order(
 ) -> Raw<Found> {
     let lead = client.begin_order(id, shares, user, key).await?.value;
     let order = lead.as_lead().ok_or_else(|| fenced(KEY_FAILED))?;
+
     if !order.prepared {
         client.join_parts(order).await.map_err(|failed| match failed.error {
             CallError::Refused(refusal) => {
@@ -102,6 +105,7 @@ async fn begin_order(
             CallError::Unknown | CallError::Unavailable { .. } => CallError::Unknown,
         })?;
     }
+
     if lead.amount_due() == 0 && order.payment.is_none() {
         let free = DirectSale {
             tender: Tender::Free,
@@ -109,13 +113,16 @@ async fn begin_order(
             reference: String::new(),
             reason: String::new(),
         };
+        // The sale is a second command, so it needs its own key. Inverting gives the same one in each repeat.
         client.sell_order(id, order.attempt, free, user, RequestKey(!key.0)).await?;
     }
+
     settle_parts(client, order).await?;
     read_back(client, id).await
 }
 
-/// Follows a step that was done. A failure must not look as if that was not.
+/// Settles the parts after a step that took effect. Every error becomes `Unknown`, since any other would tell the
+/// caller that the step had no effect.
 async fn settle_parts(client: &Client, order: &CombinedOrder) -> Raw<()> {
     Box::pin(client.settle_parts(order)).await.map(drop).map_err(|_| CallError::Unknown)
 }
@@ -140,6 +147,8 @@ impl Step {
             &Self::Begin { amount, .. } => {
                 let kind = Kind::BeginPayment(v1::BeginPayment { booking: id.into_wire(), amount });
                 let found: Found = client.write(id.slot(), user, key, kind, booking).await?;
+
+                // The booking is still held only if the key belongs to an attempt that has failed.
                 if found.value.state == BookingState::Held {
                     return Err(fenced(KEY_FAILED));
                 }
@@ -147,15 +156,16 @@ impl Step {
             }
             Self::Settle { refund, reference } => {
                 let order = client.order(id).await?.value;
-                if split_intent(&order.intent).is_none_or(|it| it.0 != provider)
+                if split_intent(&order.intent).is_none_or(|(name, _)| name != provider)
                     || order
                         .extras
                         .money
                         .as_ref()
-                        .is_some_and(|it| it.desk_refunds.contains(refund))
+                        .is_some_and(|money| money.desk_refunds.contains(refund))
                 {
                     return Err(fenced("this provider does not owe the refund"));
                 }
+
                 let settle = v1::SettleRefund {
                     booking: id.into_wire(),
                     refund: *refund,
@@ -175,7 +185,7 @@ impl Step {
                 (*attempt, saga::Step::Record { intent: intent(provider, payment) })
             }
             Self::Fail { attempt, payment, reason } => {
-                // An attempt's intent never changes once it is attached, so this check can't be overtaken.
+                // An attempt's intent never changes once it is attached, so a match stays valid after this read.
                 let order = client.order(id).await?.value;
                 let named = payment.as_ref().map(|payment| intent(provider, payment));
                 if order.attempt != *attempt
@@ -183,6 +193,7 @@ impl Step {
                 {
                     return Err(fenced("the order has another attempt or payment"));
                 }
+
                 if order.intent.is_empty() && is_in_payment(&order) {
                     // P6: otherwise a slow process could attach and charge a payment before the attempt fails.
                     let key = RequestKey(!key.0);
@@ -190,12 +201,16 @@ impl Step {
                         .send_payment_step::<(), ()>((id, *attempt), &saga::Step::Close, user, key)
                         .await?;
                 }
+
+                // The parts are noted now, since the lead no longer lists them once its attempt has failed.
                 failed = order.as_lead().cloned();
-                // A provider's long text must not keep the attempt open.
+
+                // A reason that is too long would be refused, and the attempt would stay open.
                 let reason = reason[..reason.floor_char_boundary(TEXT_BYTES_MAX)].to_owned();
                 (*attempt, saga::Step::Fail { reason })
             }
         };
+
         match client.send_payment_step::<(), ()>((id, attempt), &step, user, key).await? {
             (_, Some(found)) => {
                 if let Some(order) = failed.as_ref().or(found.value.as_lead()) {

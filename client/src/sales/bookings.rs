@@ -138,7 +138,7 @@ impl Client {
 fn begun(reply: Reply) -> Result<PaymentBegun, Unreadable> {
     match reply {
         Reply::PaymentBegun(begun) => decode(begun),
-        // Paid for already.
+        // The booking was paid for already, so no attempt began.
         Reply::Booking(booking) => {
             Ok(PaymentBegun { attempt: booking.attempt, booking: decode(booking)? })
         }

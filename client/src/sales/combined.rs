@@ -38,22 +38,22 @@ pub struct JoinError {
 impl Order {
     /// Returns the order for several dates of which this booking is the lead.
     pub fn as_lead(&self) -> Option<&CombinedOrder> {
-        self.ledger.combined.as_deref().filter(|it| it.lead == self.id)
+        self.ledger.combined.as_deref().filter(|combined| combined.lead == self.id)
     }
 
     /// Returns the order for several dates of which this booking is a part.
     pub fn as_part(&self) -> Option<&CombinedOrder> {
-        self.ledger.combined.as_deref().filter(|it| it.lead != self.id)
+        self.ledger.combined.as_deref().filter(|combined| combined.lead != self.id)
     }
 
     /// Like [`Self::as_part`], while the part waits for its lead.
     pub fn as_open_part(&self) -> Option<&CombinedOrder> {
-        self.as_part().filter(|it| it.payment.is_none())
+        self.as_part().filter(|combined| combined.payment.is_none())
     }
 
     /// Returns the amount to charge for this booking's attempt: for a lead, that of all its bookings.
     pub fn amount_due(&self) -> u64 {
-        self.as_lead().map_or(self.total, |it| OrderShare::sum(&it.shares))
+        self.as_lead().map_or(self.total, |combined| OrderShare::sum(&combined.shares))
     }
 }
 
@@ -114,10 +114,12 @@ impl Client {
             let joins =
                 Vec::from_iter(order.parts().map(|part| Box::pin(self.join_part(order, part))));
             let parts = join_all(joins).await.into_iter().collect::<Result<_, _>>()?;
+
             let prepared = self.prepare_order(lead, attempt, CLUSTER, request_key()).await;
             prepared.map(|_| parts).map_err(|error| JoinError { booking: lead, error })
         };
         let prepared = Box::pin(prepared).await;
+
         if prepared.is_err()
             && let Err(error) = Box::pin(self.abort_order(order)).await
         {
@@ -131,8 +133,9 @@ impl Client {
         let join =
             || self.join_order(booking, order.lead, order.attempt, amount, CLUSTER, request_key());
         let mut joined = join().await;
+
         // The part may not have heard yet that an earlier attempt has failed.
-        if joined.as_ref().is_err_and(|it| it.code() == Some(ErrorCode::PaymentInProgress))
+        if joined.as_ref().is_err_and(|error| error.code() == Some(ErrorCode::PaymentInProgress))
             && let Ok(found) = self.order(booking).await
         {
             if let Some(earlier) = found.value.as_open_part() {
@@ -140,17 +143,20 @@ impl Client {
             }
             joined = join().await;
         }
-        joined.map(|it| it.value).map_err(|error| JoinError { booking, error })
+
+        joined.map(|answered| answered.value).map_err(|error| JoinError { booking, error })
     }
 
     /// Fails a lead's attempt and frees its parts. Refused with `payment-fenced` if an intent is attached.
     pub async fn abort_order(&self, order: &CombinedOrder) -> Result<(), Error> {
         let CombinedOrder { lead, attempt, .. } = *order;
+
         // P6: otherwise another process could attach and charge an intent before the attempt fails.
         let closed = self.attach_intent(lead, attempt, NO_INTENT, CLUSTER, request_key()).await;
         if closed.is_ok() {
             self.fail_payment(lead, attempt, CANCELED, CLUSTER, request_key()).await?;
         }
+
         self.settle_parts(order).await?;
         closed.map(drop)
     }
@@ -164,14 +170,20 @@ impl Client {
             Err(error) if error.code() == Some(ErrorCode::BookingNotFound) => None,
             found => Some(found?.value),
         };
-        let decided =
-            lead.as_ref().and_then(Order::as_lead).filter(|it| it.attempt == order.attempt);
-        if decided.is_some_and(|it| it.payment.is_none()) {
+
+        // If the lead is gone or no longer has this attempt, the parts get no payment, which frees them.
+        let decided = lead
+            .as_ref()
+            .and_then(Order::as_lead)
+            .filter(|combined| combined.attempt == order.attempt);
+        if decided.is_some_and(|combined| combined.payment.is_none()) {
             return Ok(false);
         }
+
         let settlements = Vec::from_iter(order.parts().map(|part| {
-            let payment =
-                decided.filter(|it| it.shares.contains(&part)).and_then(|it| it.payment.clone());
+            let payment = decided
+                .filter(|combined| combined.shares.contains(&part))
+                .and_then(|combined| combined.payment.clone());
             Box::pin(self.follow_lead(order, part.booking, payment))
         }));
         join_all(settlements).await.into_iter().collect::<Result<(), _>>().map(|()| true)
@@ -183,11 +195,13 @@ impl Client {
         part: BookingId,
         payment: Option<OrderPayment>,
     ) -> Result<(), Error> {
-        let (CombinedOrder { lead, attempt, .. }, is_sold) = (order, payment.is_some());
+        let CombinedOrder { lead, attempt, .. } = order;
+        let is_sold = payment.is_some();
         let clerk = payment
             .as_ref()
-            .and_then(|it| it.clerk)
+            .and_then(|payment| payment.clerk)
             .map_or_else(|| CLUSTER.into(), Principal::seller);
+
         match self.settle_part(part, *lead, *attempt, payment, clerk, request_key()).await {
             Err(error)
                 if matches!(
@@ -196,6 +210,7 @@ impl Client {
                 ) => {}
             settled => return settled.map(drop),
         }
+
         if is_sold {
             tracing::error!(%lead, %part, "a restore divided an order; refunding the share of its lost date");
             self.refund_part(*lead, part, CLUSTER, request_key()).await?;

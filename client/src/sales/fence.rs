@@ -49,7 +49,10 @@ impl Client {
             | Step::Refund { .. }
             | Step::End(_) => return Ok((StepResult::NoCluster, None)),
         };
+
         let order: Answered<Order> = self.write(id.slot(), user, key, kind, booking).await?;
+
+        // A charge that is recorded after the seats are gone is not refused: the booking owes a refund instead.
         let is_late =
             matches!(step, Step::Record { .. }) && order.value.state == BookingState::RefundDue;
         Ok((if is_late { StepResult::SeatsGone } else { result }, Some(order)))
@@ -66,8 +69,10 @@ impl Client {
         match self.attach_intent(id, attempt, intent, user, key).await {
             Err(Error::Unknown) => {
                 let found = self.booking(id).await.map_err(|_| Error::Unknown)?.value;
-                let has = (found.state, found.attempt, found.intent.as_str());
-                (has == (BookingState::Paying, attempt, intent)).then_some(()).ok_or(Error::Unknown)
+                let actual = (found.state, found.attempt, found.intent.as_str());
+                (actual == (BookingState::Paying, attempt, intent))
+                    .then_some(())
+                    .ok_or(Error::Unknown)
             }
             attached => attached.map(|_| ()),
         }

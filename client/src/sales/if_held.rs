@@ -23,6 +23,7 @@ impl Client {
     ) -> Result<Answered<Booking>, Error> {
         let buyer = hold.extras.buyer.as_deref().cloned().into_wire();
         let contents = v1::HoldContents { gone: hold.extras.gone.clone(), buyer };
+
         let kind = money(hold.id, Deed::ConfirmDirect(sale.into_wire()));
         Box::pin(self.if_held(hold, Some(contents), key, kind, booking)).await
     }
@@ -62,6 +63,7 @@ impl Client {
         let send = |kind| self.write(hold.id.slot(), hold.user, key, kind, read);
         let command =
             Some(Box::new(v1::Command { kind: Some(kind.clone()), ..v1::Command::default() }));
+
         match send(Kind::IfHeld(Box::new(v1::IfHeld { contents, command }))).await {
             // Nodes of earlier releases can't decode the condition.
             Err(error)
@@ -71,6 +73,8 @@ impl Client {
                 ) => {}
             answer => return answer,
         }
+
+        // Before cluster version 3, the command is sent without its condition.
         send(kind).await
     }
 }

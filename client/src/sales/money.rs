@@ -82,9 +82,11 @@ impl Client {
         seller: UserId,
         key: RequestKey,
     ) -> Result<Answered<Booking>, Error> {
-        let (cart, code) = (Some(cart.in_event(event)), code.to_owned());
+        let cart = Some(cart.in_event(event));
+        let code = code.to_owned();
         let hold = v1::HoldAtDesk { cart, code, seller: seller.into_wire() };
         let kind = terms_command(Ask::HoldAtDesk(hold));
+
         self.write(event.slot(), Principal::seller(seller), key, kind, booking).await
     }
 

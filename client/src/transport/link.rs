@@ -46,14 +46,14 @@ impl Feed {
 
 /// Carries calls to nodes. Calls may be lost, delayed and repeated.
 pub trait Transport: Debug + Send + Sync {
-    /// One attempt of a call to the node at `addr`, which ends by `deadline`.
+    /// Makes one attempt of a call to the node at `addr`. The attempt ends by `deadline`.
     fn call(
         &self,
         addr: &str,
         call: v1::Call,
         deadline: Instant,
     ) -> Carried<'_, Result<v1::Answer, Broken>>;
-    /// The map, if the node at `addr` gives it.
+    /// Returns the cluster map, if the node at `addr` provides it.
     fn map(&self, addr: &str) -> Carried<'_, Option<v1::ClusterMap>>;
     /// Opens the requested feed at the node at `addr`.
     fn watch(&self, addr: &str, request: v1::WatchRequest) -> Carried<'_, Result<Feed, Status>>;
@@ -80,7 +80,7 @@ impl Link {
         }
     }
 
-    /// One attempt of a call.
+    /// Makes one attempt of a call.
     pub(crate) async fn call(
         &self,
         attempt: EncodedCall,

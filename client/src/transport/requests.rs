@@ -59,7 +59,9 @@ impl Attempt {
             Err(error) if error.code() == Some(ErrorCode::UpgradeNotFinalized) => None,
             Err(error) => return Err(error),
         };
-        let is_replay = earlier.as_ref().is_some_and(|it| !it.outcome.is_empty()).into();
+
+        let is_replay =
+            earlier.as_ref().is_some_and(|progress| !progress.outcome.is_empty()).into();
         let number = rowlock_proto::shard::hash64(&request_key().to_bytes());
         Ok(Self(Arc::new(Inner {
             request,
@@ -84,24 +86,28 @@ impl Attempt {
 
     /// Returns the outcome with which the request was finished before this attempt began.
     pub fn outcome(&self) -> Option<&[u8]> {
-        self.0.earlier.as_ref().map(|it| &*it.outcome).filter(|it| !it.is_empty())
+        self.0
+            .earlier
+            .as_ref()
+            .map(|earlier| &*earlier.outcome)
+            .filter(|outcome| !outcome.is_empty())
     }
 
     /// True if a command with this key was applied in the home slot before this attempt began.
     pub fn has_applied(&self, key: RequestKey) -> bool {
-        self.0.earlier.as_ref().is_some_and(|it| it.applied.contains(&key))
+        self.0.earlier.as_ref().is_some_and(|progress| progress.applied.contains(&key))
     }
 
     /// True if any command was applied in the home slot before this attempt began.
     pub fn is_resumed(&self) -> bool {
-        self.0.earlier.as_ref().is_some_and(|it| !it.applied.is_empty())
+        self.0.earlier.as_ref().is_some_and(|progress| !progress.applied.is_empty())
     }
 
     /// True if another attempt applied a command in the home slot after this one began, and before `later` began. This
     /// one may then have been refused because of the request's own effect, so don't report its refusal.
     pub fn is_overtaken(&self, later: &Self) -> bool {
         let own = self.keys();
-        let mut applied = later.0.earlier.iter().flat_map(|it| &it.applied);
+        let mut applied = later.0.earlier.iter().flat_map(|progress| &progress.applied);
         applied.any(|&key| !self.has_applied(key) && !own.contains(key.to_bytes().as_slice()))
     }
 
@@ -114,6 +120,7 @@ impl Attempt {
     /// Stores 1 to [`OUTCOME_BYTES_MAX`] bytes for later attempts, and stops those that are still running.
     pub async fn finish(&self, client: &Client, outcome: Vec<u8>) -> Result<(), Error> {
         let Inner { request: key, home, earlier: Some(_), .. } = *self.0 else { return Ok(()) };
+
         let finish_in = |slot, outcome: Vec<u8>| {
             let request = RequestId::new(slot, key).0.into_wire();
             let kind = Kind::FinishRequest(v1::FinishRequest { request, outcome: outcome.into() });
@@ -122,8 +129,11 @@ impl Attempt {
                 async move { client.write(slot, CLUSTER, key, kind, wire::done).await },
             )
         };
+
         // The home slot comes first, so that an attempt which another slot stops finds the outcome.
         finish_in(home, outcome).await?;
+
+        // Outcomes are read only from the home slot. An empty one is not allowed, so the others get one byte.
         let mut others = self.slots().clone();
         others.remove(&home);
         let finishing: Vec<_> = others.into_iter().map(|slot| finish_in(slot, vec![0])).collect();
@@ -148,6 +158,7 @@ impl Attempt {
         if self.0.earlier.is_some() {
             self.slots().insert(slot);
             self.keys().insert(command.key.to_vec());
+
             let mut outer = command.clone();
             let inner = v1::Command { kind: outer.kind.take(), ..v1::Command::default() };
             outer.kind = Some(Kind::RequestStep(Box::new(v1::RequestStep {
@@ -156,16 +167,20 @@ impl Attempt {
                 is_replay: self.is_replay(),
                 command: Some(Box::new(inner)),
             })));
+
             let answer = client.call(slot, &v1::call::Body::Command(outer)).await;
             let code = answer.as_ref().err().and_then(Error::code);
             if code == Some(ErrorCode::RequestFinished) {
                 self.0.is_replay.store(true, Ordering::Relaxed);
             }
+
             // Shards are finalised one by one, so this one may be behind the home slot's.
             if code != Some(ErrorCode::UpgradeNotFinalized) || self.is_replay() {
                 return answer;
             }
         }
+
+        // Before cluster version 3, a shard takes only the plain command.
         client.call(slot, &v1::call::Body::Command(command)).await
     }
 }
