@@ -22,3 +22,7 @@ mod testers;
 mod ticket_histories;
 mod variants;
 mod verdicts;
+
+// These tests spend much of their time allocating.
+#[global_allocator]
+static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
