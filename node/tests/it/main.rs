@@ -1,20 +1,16 @@
+//! Tests of the program itself. Those of the library are in `node/test-suite`.
+//!
+//! `cargo test` builds a package's program only if it has such a test, and the tests of other packages start this one.
 #![cfg(test)]
-//! Whole nodes in one process, over real sockets and real disks, driven by a bare gRPC client.
 
-mod accounts;
-mod audit;
-mod cluster;
-mod consumers;
-mod exchange;
-mod failure;
-mod holds;
-mod integrity;
-mod maintenance;
-mod members;
-mod organisations;
-mod staging;
-mod transport;
-mod unit;
-mod user_lists;
-mod versions;
-mod watch;
+use std::process::Command;
+
+use rowlock_testing::run;
+
+#[test]
+fn program_starts_and_prints_its_version() {
+    let output = run(Command::new(env!("CARGO_BIN_EXE_rowlock-node")).arg("--version")).exits(0);
+
+    let expected = format!("rowlock-node {} (", env!("CARGO_PKG_VERSION"));
+    assert!(output.stdout.starts_with(&expected), "{}", output.stdout);
+}

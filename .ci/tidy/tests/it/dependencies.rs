@@ -23,6 +23,8 @@ const ARROWS: &[(&str, &str)] = &[
     ("model", "proto"),
     ("raft-store", "proto types core"),
     ("node", "proto tls process types core raft-store"),
+    ("raft-store-tests", ""),
+    ("node-tests", ""),
     ("plan", "proto"),
     ("client", "proto tls plan types"),
     ("testkit", "proto raft-store node client"),
@@ -120,6 +122,8 @@ fn crates_depend_on_whom_they_may() {
             wrong.push(format!("{name} is not in the table of crates"));
             continue;
         };
+        // A test suite may name what its subject may.
+        let name = name.trim_end_matches("-tests");
         for dependency in &package.dependencies {
             let other = dependency.name.as_str();
             // Dev-dependencies are exempt: tests may start what they test against.

@@ -1,7 +1,7 @@
 //! The rounds of `rowlock-node divide-backup`, staged at a new cluster.
 
 use std::fs::File;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::process::Command;
 
 use bytes::Bytes;
@@ -22,9 +22,16 @@ fn node(cluster: &Cluster, id: u64) -> BackupClient<Channel> {
     BackupClient::new(channel(cluster.addr(id)))
 }
 
+/// Cargo names only the programs of this package, so this one is found from the test's own path.
+fn node_program() -> PathBuf {
+    let program = std::env::current_exe().unwrap().parent().unwrap().with_file_name("rowlock-node");
+    assert!(program.exists(), "{} is missing: run make build", program.display());
+    program
+}
+
 /// Saves a cluster of one node, and writes two rounds to the directories `0` and `1` under `dir`.
 async fn divide(old: &Cluster, dir: &Path) {
-    let mut command = Command::new(env!("CARGO_BIN_EXE_rowlock-node"));
+    let mut command = Command::new(node_program());
     command.args(["divide-backup", "--shards", &SHARDS.to_string(), "--scratch"]);
     command.arg(dir.join("scratch"));
     for shard in 0..SHARDS {

@@ -15,11 +15,11 @@ use rowlock_types::{Change, ChangeKind, CommandCode, SeatsReturned};
 use self::goldens_file::{LINES, hex, unhex};
 
 // The same samples pin the stored bytes of changes.
-#[path = "../../../../../raft-store/core/tests/it/goldens/every_change.rs"]
+#[path = "../../../../../../raft-store/core/tests/it/goldens/every_change.rs"]
 mod every_change;
-#[path = "../../../../../raft-store/core/tests/it/goldens/file.rs"]
+#[path = "../../../../../../raft-store/core/tests/it/goldens/file.rs"]
 pub(crate) mod goldens_file;
-#[path = "../../../../../raft-store/core/tests/it/goldens/samples.rs"]
+#[path = "../../../../../../raft-store/core/tests/it/goldens/samples.rs"]
 mod samples;
 
 fn bytes_of(kind: ChangeKind) -> String {
@@ -62,7 +62,7 @@ fn the_bytes_of_a_change_on_the_wire_are_what_they_were() {
 fn every_change_encodes_to_its_golden_wire_bytes() {
     let entry = |(name, change)| (name, hex(&ChangeBytes(change_bytes).of(&change)));
     let entries: Vec<_> = every_change::changes().into_iter().map(entry).collect();
-    goldens_file::check(Path::new("tests/goldens/wire-changes.txt"), &LINES, &entries);
+    goldens_file::check(Path::new("../tests/goldens/wire-changes.txt"), &LINES, &entries);
     // Readers of the feed decode a change and hash it encoded again.
     for (name, bytes) in entries {
         let decoded = v1::Change::decode(&unhex(&bytes)[..]).expect(&name);

@@ -8,7 +8,7 @@ use rowlock_tls::Role::{Api, ReadOnly};
 /// Returns the calls of every service in the .proto files.
 fn defined() -> BTreeSet<String> {
     let mut found = BTreeSet::new();
-    for file in std::fs::read_dir("../proto/proto/rowlock/v1").unwrap() {
+    for file in std::fs::read_dir("../../proto/proto/rowlock/v1").unwrap() {
         let text = std::fs::read_to_string(file.unwrap().path()).unwrap();
         let mut service = String::new();
         for line in text.lines().map(str::trim) {

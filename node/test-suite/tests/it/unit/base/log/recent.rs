@@ -55,7 +55,7 @@ fn buffer_is_bounded_and_debug_lines_do_not_evict_warnings() {
 fn modules_with_safe_fields_exist() {
     let modules = TEXT_FIELDS_OF_MODULES.iter().map(|(module, _)| module);
     for module in modules.filter_map(|it| it.strip_prefix("rowlock_node::")) {
-        let path = Path::new("src").join(module.replace("::", "/"));
+        let path = Path::new("../src").join(module.replace("::", "/"));
         assert!(path.is_dir() || path.with_extension("rs").is_file(), "{module}");
     }
 }
@@ -96,7 +96,8 @@ fn check_sources(path: &Path) -> usize {
 fn log_messages_of_a_node_are_literals() {
     assert!(is_formatted(r#"shard, "no \"user\" {name}");"#));
     assert!(!is_formatted(r#"error = format!("{error:#}"), "failed"); f("{x}")"#));
-    let crates = [".", "../raft-store", "../cluster/shared/tls", "../cluster/shared/process"];
+    let crates =
+        ["..", "../../raft-store", "../../cluster/shared/tls", "../../cluster/shared/process"];
     let calls: usize = crates.iter().map(|it| check_sources(&Path::new(it).join("src"))).sum();
     assert!(calls > 50, "only {calls} calls were found");
 }

@@ -26,9 +26,9 @@ fn outcome(sample: &[u8]) -> String {
 /// out of range. Requests are fingerprinted after decoding, so a retry across an upgrade needs the same result.
 #[test]
 fn every_command_sample_decodes_to_its_golden_outcome() {
-    let samples = goldens_file::read(Path::new("tests/goldens/wire-commands.txt"), &LINES);
+    let samples = goldens_file::read(Path::new("../tests/goldens/wire-commands.txt"), &LINES);
     assert!(!samples.is_empty(), "the samples are missing");
     let entry = |(name, sample): (String, String)| (name, outcome(&unhex(&sample)));
     let outcomes: Vec<_> = samples.into_iter().map(entry).collect();
-    goldens_file::check(Path::new("tests/goldens/decoded-commands.txt"), &LINES, &outcomes);
+    goldens_file::check(Path::new("../tests/goldens/decoded-commands.txt"), &LINES, &outcomes);
 }

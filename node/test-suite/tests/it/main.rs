@@ -1,0 +1,20 @@
+#![cfg(test)]
+//! Whole nodes in one process, over real sockets and real disks, driven by a bare gRPC client.
+
+mod accounts;
+mod audit;
+mod cluster;
+mod consumers;
+mod exchange;
+mod failure;
+mod holds;
+mod integrity;
+mod maintenance;
+mod members;
+mod organisations;
+mod staging;
+mod transport;
+mod unit;
+mod user_lists;
+mod versions;
+mod watch;
