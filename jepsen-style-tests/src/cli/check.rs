@@ -13,7 +13,7 @@ use rowlock_jepsen_report::{Length, Source, Verdict, calls, page};
 use rowlock_jepsen_sim::age;
 use rowlock_jepsen_workload::{http, standalone};
 
-pub(super) fn run(files: &[PathBuf], reports: &Path) -> Verdict {
+pub fn run(files: &[PathBuf], reports: &Path) -> Verdict {
     let dir = files.first().and_then(|file| file.parent()).map(Path::to_owned).unwrap_or_default();
     let mut verdict = Verdict::new(dir);
     let mut length = Duration::ZERO;
@@ -61,7 +61,7 @@ pub(super) fn run(files: &[PathBuf], reports: &Path) -> Verdict {
 }
 
 /// True for a record `NAME.KIND.jsonl` of a history `NAME.jsonl`, which is checked with it. `*.jsonl` names both.
-fn lies_beside_one_of(file: &Path, histories: &[PathBuf]) -> bool {
+pub fn lies_beside_one_of(file: &Path, histories: &[PathBuf]) -> bool {
     let history = file.with_extension("").with_extension("jsonl");
     histories.contains(&history)
         && (FaultLog::path_of(&history) == file
@@ -101,55 +101,4 @@ fn write_report(path: &Path, file: &Path, replay: &str, checked: Analysis) -> st
         ..page::About::default()
     };
     page::write(path, &checked.asked, &about)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn invalid_history_file_is_reported() {
-        let reports = tempfile::tempdir().unwrap();
-        let verdict = run(&["/nowhere.jsonl".into()], reports.path());
-        assert!(verdict.failures[0].report.as_ref().unwrap().is_file());
-        assert!(!verdict.ok && verdict.failures[0].what.contains("history"), "{verdict:?}");
-    }
-
-    #[test]
-    fn only_files_with_the_name_of_a_record_are_read_as_one() {
-        let is_record = |file: &str| lies_beside_one_of(file.as_ref(), &["a.jsonl".into()]);
-        for kind in ["faults", "feed", "recovery", "web", "user-list", "engine", "age"] {
-            assert!(is_record(&format!("a.{kind}.jsonl")), "{kind}");
-        }
-        assert!(!["a.jsonl", "a.bad.jsonl", "b.feed.jsonl"].into_iter().any(is_record));
-    }
-
-    #[test]
-    fn empty_history_fails_its_check() {
-        let dir = tempfile::tempdir().unwrap();
-        let files = [dir.path().join("history.jsonl")];
-        std::fs::write(&files[0], "").unwrap();
-        let verdict = run(&files, dir.path());
-        assert!(!verdict.ok && verdict.failures[0].what.contains("no operations"), "{verdict:?}");
-    }
-
-    #[test]
-    fn check_judges_a_saved_age_record() {
-        use rowlock_jepsen_checker::record::{Call, End, path_of};
-        use rowlock_jepsen_sim::age::check::{Lifetime, Line, Sight};
-
-        let dir = tempfile::tempdir().unwrap();
-        let files = [dir.path().join("seed-7.jsonl")];
-        std::fs::write(&files[0], "").unwrap();
-        let failure = |at_ms| {
-            let lifetime = Lifetime { kept_until_ms: 10, ended_by_ms: 20 };
-            let sight = Sight { has_ended: true, asked_ms: at_ms, answered_ms: at_ms };
-            let line = Line::Call(Call::new("a key", lifetime, End::Done(sight)));
-            history::write(&path_of(&files[0], "age"), &[line]).unwrap();
-            run(&files, dir.path()).failures.into_iter().find(|it| it.what.contains("a key"))
-        };
-        assert!(failure(15).is_none());
-        let page = std::fs::read_to_string(failure(5).unwrap().report.unwrap()).unwrap();
-        assert!(page.contains("a key ended early") && page.contains("had ended"));
-    }
 }

@@ -2,9 +2,9 @@
 //!
 //! Exit code 0: no finding; 1: a finding, or a run that proved too little; 2: wrong usage.
 
-mod check;
-mod sim;
-mod soak;
+pub mod check;
+pub mod sim;
+pub mod soak;
 
 use std::io::{ErrorKind, IsTerminal as _, Write as _};
 use std::ops::ControlFlow;
@@ -34,9 +34,9 @@ use serde::Serialize;
 use tracing_subscriber::EnvFilter;
 
 /// Longest duration of one run. Longer times are split into several runs, each with a cluster of its own.
-const RUN_MAX: Duration = Duration::from_secs(360);
+pub const RUN_MAX: Duration = Duration::from_secs(360);
 /// Default log filter of sweeps. Logs of simulated nodes about their faults are useful for one seed at most.
-const SWEEP_LOG: &str = "off,rowlock_jepsen::cli=info,rowlock_jepsen_sim::sweep=info";
+pub const SWEEP_LOG: &str = "off,rowlock_jepsen::cli=info,rowlock_jepsen_sim::sweep=info";
 const MINUTES_DEFAULT: u64 = 20;
 const CLIENTS_DEFAULT: u16 = 32;
 const RATE_DEFAULT: u32 = 1_000;
@@ -48,12 +48,12 @@ const FEED_CHANGES: u64 = 5_000;
 /// Shortest total time in which every kind of fault must come: on a slow machine, one run leaves some out.
 const WHOLE_MIN: Duration = Duration::from_secs(18 * 60);
 /// Length of the run that a rolling upgrade gets after those with the other faults.
-const UPGRADE_LENGTH: Duration = Duration::from_secs(150);
+pub const UPGRADE_LENGTH: Duration = Duration::from_secs(150);
 /// Length and number of the further runs for faults whose turn never came, since earlier ones took too long.
 const MAKE_UP_LENGTH: Duration = Duration::from_secs(90);
 const MAKE_UPS_MAX: usize = 4;
 /// Shortest run: any shorter one has no time for a fault and its healing.
-const RUN_MIN: Duration = Duration::from_secs(8);
+pub const RUN_MIN: Duration = Duration::from_secs(8);
 
 /// The command line.
 #[derive(Debug, Parser)]
@@ -62,13 +62,13 @@ const RUN_MIN: Duration = Duration::from_secs(8);
     version = crate::BUILD.text,
     about = "Breaks a Rowlock cluster and checks its answers"
 )]
-struct Args {
+pub struct Args {
     #[command(subcommand)]
-    command: Command,
+    pub command: Command,
 }
 
 #[derive(Debug, Subcommand)]
-enum Command {
+pub enum Command {
     /// Injects faults into real processes under load, and checks the recorded history.
     Run(RunArgs),
     /// Simulates one cluster for each seed, in virtual time.
@@ -96,7 +96,7 @@ enum Command {
 }
 
 #[derive(Clone, Debug, clap::Args)]
-struct RunArgs {
+pub struct RunArgs {
     /// Duration in minutes.
     #[arg(long, default_value_t = MINUTES_DEFAULT)]
     minutes: u64,
@@ -157,7 +157,7 @@ struct RunArgs {
 }
 
 #[derive(Debug, clap::Args)]
-struct AvailabilityArgs {
+pub struct AvailabilityArgs {
     /// Number of times that a leader is killed.
     #[arg(long, default_value_t = 100)]
     kills: u32,
@@ -173,7 +173,7 @@ struct AvailabilityArgs {
 }
 
 #[derive(Debug, clap::Args)]
-struct ModelArgs {
+pub struct ModelArgs {
     /// Only this model. All unless given.
     #[arg(long, value_parser = model::MODELS.iter().map(|model| model.name).collect::<Vec<_>>())]
     name: Option<String>,
@@ -183,7 +183,7 @@ struct ModelArgs {
 }
 
 #[derive(Debug, clap::Args)]
-struct CheckArgs {
+pub struct CheckArgs {
     /// History files to check.
     #[arg(required = true)]
     files: Vec<PathBuf>,
@@ -196,7 +196,7 @@ struct CheckArgs {
 }
 
 #[derive(Debug, clap::Args)]
-struct EdnArgs {
+pub struct EdnArgs {
     /// History file to convert.
     file: PathBuf,
 }
@@ -230,7 +230,7 @@ fn old_programs(args: &RunArgs) -> Option<Programs> {
 
 /// Returns the length and the faults of each run. A rolling upgrade shares its run only with faults of API servers, so
 /// it gets one more run if there are other faults.
-fn runs(args: &RunArgs, total: Duration, can_upgrade: bool) -> Vec<(Duration, Vec<Kind>)> {
+pub fn runs(args: &RunArgs, total: Duration, can_upgrade: bool) -> Vec<(Duration, Vec<Kind>)> {
     let mut kinds = if args.only.is_empty() { Kind::ALL.to_vec() } else { args.only.clone() };
     let has_others = kinds.iter().any(|&kind| kind != Kind::RollingUpgrade && !kind.hits_api());
     let is_apart = can_upgrade && has_others && kinds.contains(&Kind::RollingUpgrade);
@@ -331,19 +331,19 @@ fn exit_code(passed: anyhow::Result<bool>) -> ExitCode {
 }
 
 /// Lengths of the runs that make up `total`.
-fn lengths(total: Duration) -> Vec<Duration> {
+pub fn lengths(total: Duration) -> Vec<Duration> {
     let runs = total.as_secs().div_ceil(RUN_MAX.as_secs()).max(1);
     let each = total / u32::try_from(runs).unwrap_or(u32::MAX);
     (0..runs).map(|_| each.max(RUN_MIN)).collect()
 }
 
 /// Returns the number of nodes in the run of a seed. Rings and bridges of five differ from those of three.
-fn nodes(args: &RunArgs, seed: u64) -> u64 {
+pub fn nodes(args: &RunArgs, seed: u64) -> u64 {
     args.nodes.unwrap_or(if seed.is_multiple_of(5) { 5 } else { 3 })
 }
 
 /// Returns the replicas of each shard in the run of a seed: on five nodes, all of them vote in every other run.
-fn replicas(args: &RunArgs, seed: u64) -> u32 {
+pub fn replicas(args: &RunArgs, seed: u64) -> u32 {
     let nodes = u32::try_from(nodes(args, seed)).unwrap_or(u32::MAX);
     if nodes >= 5 && !seed.is_multiple_of(2) { 5 } else { nodes.min(3) }
 }
@@ -469,7 +469,7 @@ fn run_all(
 }
 
 /// Adds the outcome of one run to the verdict. `None`: the run was interrupted, and no other may begin.
-fn take(
+pub fn take(
     verdict: &mut Verdict,
     seed: u64,
     replay: &str,
@@ -643,74 +643,4 @@ fn fresh(data: &Path, seed: u64) -> anyhow::Result<PathBuf> {
         }
     }
     anyhow::bail!("no unused folder name in {}", data.display())
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::CommandFactory as _;
-
-    use super::*;
-
-    #[test]
-    fn long_times_are_several_runs() {
-        let minutes = |minutes: u64| Duration::from_secs(60 * minutes);
-        assert_eq!(lengths(minutes(5)), [minutes(5)]);
-        assert_eq!(lengths(minutes(10)), [minutes(5); 2]);
-        assert_eq!(lengths(minutes(13)), vec![Duration::from_secs(260); 3]);
-        assert_eq!(lengths(Duration::from_secs(1)), [RUN_MIN]);
-    }
-
-    #[test]
-    fn five_nodes_have_three_replicas_of_a_shard_or_five() {
-        let Ok(Args { command: Command::Run(args) }) =
-            Args::try_parse_from(["rowlock-jepsen", "run"])
-        else {
-            panic!("a run needs no arguments");
-        };
-        let of = |seed| (nodes(&args, seed), replicas(&args, seed));
-        assert_eq!([1, 2, 5, 10].map(of), [(3, 3), (3, 3), (5, 5), (5, 3)]);
-    }
-
-    #[test]
-    fn rolling_upgrade_gets_a_run_of_its_own() {
-        let runs = |only: &str, can_upgrade| {
-            let line = Args::try_parse_from(["rowlock-jepsen", "run", "--only", only]);
-            let Ok(Args { command: Command::Run(args) }) = line else { panic!("{only}") };
-            runs(&args, RUN_MAX, can_upgrade)
-        };
-        let (pause, upgrade) = (Kind::Pause, Kind::RollingUpgrade);
-        assert_eq!(runs("rolling-upgrade", true), [(RUN_MAX, vec![upgrade])]);
-        let apart = [(RUN_MAX, vec![pause]), (UPGRADE_LENGTH, vec![upgrade])];
-        assert_eq!(runs("pause,rolling-upgrade", true), apart);
-        assert_eq!(runs("pause,rolling-upgrade", false), [(RUN_MAX, vec![pause, upgrade])]);
-    }
-
-    #[test]
-    fn arguments_are_well_formed() {
-        Args::command().debug_assert();
-        assert_eq!("kill-all".parse(), Ok(Kind::KillAll));
-        assert!("kill".parse::<Kind>().unwrap_err().contains("kill-leader"));
-    }
-
-    #[test]
-    fn failed_run_is_reported_and_the_next_starts() {
-        let mut verdict = Verdict::new("h".into());
-        let failed = Some(Err(run::Error::Start("nobody leads".to_owned())));
-        assert!(take(&mut verdict, 7, "again", failed).is_continue());
-        assert!(take(&mut verdict, 8, "again", None).is_break());
-        assert!(!verdict.ok);
-        let reported: Vec<&str> = verdict.failures.iter().map(|it| it.what.as_str()).collect();
-        assert!(
-            reported[0].contains("nobody leads") && reported[1].contains("interrupted"),
-            "{reported:?}"
-        );
-    }
-
-    #[test]
-    fn default_log_of_a_sweep_shows_the_sweep_and_hides_the_nodes() {
-        let filter: tracing_subscriber::filter::Targets = SWEEP_LOG.parse().unwrap();
-        let sweep = std::any::type_name::<rowlock_jepsen_sim::Sweep>();
-        assert!(filter.would_enable(sweep, &tracing::Level::INFO));
-        assert!(!filter.would_enable("rowlock_node::group", &tracing::Level::ERROR));
-    }
 }

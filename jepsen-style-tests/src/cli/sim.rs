@@ -10,21 +10,21 @@ use rowlock_jepsen_sim::variant::Variant;
 use rowlock_jepsen_sim::{self as sim, Kind, Sweep, Swept};
 
 #[derive(Debug, clap::Args)]
-pub(super) struct Args {
+pub struct Args {
     /// Number of seeds to run.
     #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
-    seeds: u64,
+    pub seeds: u64,
     /// First seed; the others count up from it. A seed always gives the same run.
     #[arg(long, default_value_t = 1)]
-    seed: u64,
+    pub seed: u64,
     #[command(flatten)]
-    plans: PlanArgs,
+    pub plans: PlanArgs,
     /// Virtual minutes of load and faults in each seed, instead of --seconds.
     #[arg(long, conflicts_with = "seconds", value_parser = clap::value_parser!(u64).range(1..=60))]
     minutes: Option<u64>,
     /// Injects only these faults, by their numbers in --plan, such as 2,5. Without a value, injects none.
     #[arg(long, value_parser = steps, num_args = 0..=1, default_missing_value = "")]
-    steps: Option<Steps>,
+    pub steps: Option<Steps>,
     /// Lists the workloads, faults and variants, and exits.
     #[arg(long)]
     pub(super) list: bool,
@@ -41,7 +41,7 @@ pub(super) struct Args {
 }
 
 impl Args {
-    fn sweep(&self) -> Sweep {
+    pub fn sweep(&self) -> Sweep {
         let mut sweep =
             self.plans.sweep(self.seed, self.seeds, folder(self.data.as_deref(), "sim"));
         sweep.choice.length =
@@ -56,7 +56,7 @@ impl Args {
 
 // Shared with `soak`.
 #[derive(Debug, clap::Args)]
-pub(super) struct PlanArgs {
+pub struct PlanArgs {
     /// Number of seeds to run in parallel.
     #[arg(long, default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=256))]
     jobs: u64,
@@ -76,7 +76,7 @@ pub(super) struct PlanArgs {
     /// Nodes have room for a few users at most, so that they evict all the time. Users register, sign in and change
     /// their accounts; most seeds are short, and have no other workload. The verdict counts loads and evictions.
     #[arg(long)]
-    tiny_user_cache: bool,
+    pub tiny_user_cache: bool,
 }
 
 impl PlanArgs {
@@ -98,7 +98,7 @@ impl PlanArgs {
 
 /// Numbers of faults. May be empty, since some bugs need no fault.
 #[derive(Clone, PartialEq, Eq, Debug)]
-struct Steps(Vec<usize>);
+pub struct Steps(pub Vec<usize>);
 
 fn steps(text: &str) -> Result<Steps, std::num::ParseIntError> {
     let numbers = text.split(',').filter(|number| !number.is_empty());
@@ -142,38 +142,4 @@ pub(super) fn show_kinds() -> ExitCode {
     let variants: Vec<&str> = Variant::ALL.iter().map(|it| it.as_str()).collect();
     let [workloads, faults, variants] = [workloads, faults, variants].map(|it| it.join("\n"));
     super::show(&format!("Workloads:\n{workloads}\n\nFaults:\n{faults}\n\nVariants:\n{variants}\n"))
-}
-
-#[cfg(test)]
-mod tests {
-    use clap::Parser as _;
-
-    use super::*;
-    use crate::cli::{self, Command};
-
-    #[test]
-    fn replay_command_of_a_sweep_parses() {
-        let sweep = |steps: Option<Vec<usize>>| {
-            let tiny_user_cache = steps.is_some();
-            let choice = Choice {
-                workloads: Load::all().collect(),
-                only: [Kind::Kill, Kind::Pause].into(),
-                length: Some(Duration::from_secs(90)),
-                variants: [Variant::Zones, Variant::SkipDays].into(),
-            };
-            let sweep =
-                Sweep { steps, tiny_user_cache, choice, ..Sweep::new(7, 3, PathBuf::new()) };
-            let args = cli::Args::try_parse_from(sweep.replay().split(' ')).unwrap();
-            let Command::Sim(args) = args.command else { panic!("{args:?}") };
-            assert_eq!(
-                (args.seed, args.seeds, args.plans.tiny_user_cache),
-                (7, 3, tiny_user_cache)
-            );
-            assert_eq!(args.sweep().choice, sweep.choice);
-            args.steps.map(|Steps(steps)| steps)
-        };
-        for steps in [None, Some(vec![]), Some(vec![2]), Some(vec![2, 5])] {
-            assert_eq!(sweep(steps.clone()), steps);
-        }
-    }
 }

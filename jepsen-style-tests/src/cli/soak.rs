@@ -30,7 +30,7 @@ const FAILED_SEEDS_MAX: usize = 10;
 const FRESH_SEEDS: std::ops::Range<u64> = 1_000_000..1_000_000_000_000;
 
 #[derive(Debug, clap::Args)]
-pub(super) struct Args {
+pub struct Args {
     /// Starts no seed after this many real minutes. Default: 60, unless --seeds is given. Ctrl-C also ends with a verdict.
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
     minutes: Option<u64>,
@@ -85,7 +85,7 @@ pub(super) fn run(args: &Args) -> Verdict {
 }
 
 /// Picks one seed of each block. Remainders of a seed decide parts of its plan, so a fixed stride would miss some.
-const fn is_repeated(number: u64) -> bool {
+pub const fn is_repeated(number: u64) -> bool {
     number % REPEAT_EVERY == mix64(number / REPEAT_EVERY) % REPEAT_EVERY
 }
 
@@ -127,7 +127,7 @@ fn repeat(sweep: &Sweep, seed: u64, first: &Outcome) -> anyhow::Result<Option<Vi
 }
 
 /// Compares a run with the trace and history of its repeat.
-fn compare(first: &Outcome, trace: &str, path: &Path) -> anyhow::Result<Option<Violation>> {
+pub fn compare(first: &Outcome, trace: &str, path: &Path) -> anyhow::Result<Option<Violation>> {
     if first.trace == trace {
         return Ok(None);
     }
@@ -140,44 +140,4 @@ fn compare(first: &Outcome, trace: &str, path: &Path) -> anyhow::Result<Option<V
     );
     let at_ns = first.entries.get(equal).map(|entry| entry.time_ns);
     Ok(Some(Violation { at_ns, ..Violation::new(CHECK, what) }))
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-    use rowlock_jepsen_base::history::{Entry, Function, Kind, Value};
-
-    #[test]
-    fn one_seed_in_fifty_is_repeated_whatever_its_remainder() {
-        let repeated: Vec<u64> = (0..5_000).filter(|&number| is_repeated(number)).collect();
-        assert_eq!((repeated[0], repeated.len()), (0, 100));
-        for divisor in 2..=10 {
-            assert!((0..divisor).all(|rest| repeated.iter().any(|it| it % divisor == rest)));
-        }
-    }
-
-    #[test]
-    fn repeat_with_another_trace_fails_at_the_first_difference() {
-        let entry = |time_ns| {
-            let (key, value) = ("evt".to_owned(), Value::default());
-            Entry {
-                process: 1,
-                kind: Kind::Invoke,
-                f: Function::Read,
-                key,
-                value,
-                time_ns,
-                at: None,
-            }
-        };
-        let file = tempfile::NamedTempFile::new().unwrap();
-        history::write(file.path(), &[1, 3].map(entry)).unwrap();
-        let first = Outcome {
-            trace: "a".to_owned(),
-            entries: [1, 2].map(entry).into(),
-            ..Outcome::default()
-        };
-        assert_eq!(compare(&first, "a", file.path()).unwrap(), None);
-        assert_eq!(compare(&first, "b", file.path()).unwrap().unwrap().at_ns, Some(2));
-    }
 }

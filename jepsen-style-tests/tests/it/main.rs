@@ -2,6 +2,7 @@
 //! Tests of the fault suite itself: its checkers know wrong from right, and seeds replay.
 
 mod bad_histories;
+mod cli;
 mod coverage;
 mod delivery_histories;
 mod engine_histories;
