@@ -21,7 +21,7 @@
 //! | result | meaning | `engine::Error` |
 //! |---|---|---|
 //! | `Ok` | a majority of the shard has the command on disk, and it was applied | |
-//! | `Error::Refused` | the command changed nothing, for the reason in its code | `Refused` |
+//! | `Error::Refused` | the command changed nothing, for the reason in its code. `overloaded` is not final: repeat with the same key | `Refused` |
 //! | `Error::Unavailable` | this call did nothing, and never will | `NotDone` |
 //! | `Error::Unknown` | the command was sent, and no answer has told its outcome | `InDoubt` |
 //!

@@ -532,7 +532,7 @@ impl Store {
         self.disk.faults()
     }
 
-    /// Stops the store because another node has evidence that it lost writes. Every later write fails.
+    /// Stops the store because another node has evidence of lost writes or a forked log. Every later write fails.
     pub fn put_in_doubt(&self, doubt: Doubt) {
         self.disk.put_in_doubt(doubt);
     }

@@ -54,9 +54,9 @@
 //! # Unknown outcomes
 //!
 //! The last two rows put a command *in doubt*. Sending it again is safe, because every attempt has the same request
-//! key. Only a reply or a refusal ends the doubt: a later attempt that fails says nothing about the first, which may
-//! still wait in a leader's log. An undecided call returns `Error::Unknown` if it is in doubt, and `Error::Unavailable`
-//! otherwise. A query changes nothing, and is never in doubt.
+//! key. Only a reply, or a refusal other than `overloaded`, settles it: a later attempt that fails says nothing about
+//! the first, which may still wait in a leader's log. A call without an answer returns `Error::Unknown` if it is in
+//! doubt, and `Error::Unavailable` otherwise. A query changes nothing, and is never in doubt.
 //!
 //! This relies on the connection: an attempt counts as sent from the moment at which it is put into a message, and one
 //! that expires in the queue is never sent afterwards.

@@ -48,8 +48,8 @@
 //!
 //! A client that times out can't know whether its command was applied, so it sends the command again under the same
 //! idempotency key. A booking stores the key and a fingerprint of the request that created it. A retry gets the first
-//! answer, and a different request under that key is refused (P4). Refusals of holds are remembered for ten minutes,
-//! which is why Bob uses a new key for a new try. Keys are part of the replicated state, so a new leader knows them.
+//! answer, and a different request under that key is refused (P4). Most refusals of holds are remembered for up to ten
+//! minutes, which is why Bob uses a new key for a new try. Keys are replicated, so a new leader knows them.
 //!
 //! # Time and expiry
 //!
