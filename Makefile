@@ -85,7 +85,7 @@ BENCH ?=
 bench:
 	.ci/tools/install build bench $(OPTIMISE_TOOLS)
 	$(FLAGS) cargo build --release --locked $(PLAIN_PROGRAMS) --bins
-	$(FLAGS) cargo build --release --locked -p rowlock-raft-store -p rowlock-api-server -p rowlock-client --examples
+	$(FLAGS) cargo build --release --locked -p rowlock-benchmarks
 	$(OPTIMISE)
 	$(FLAGS) cargo build --release --locked $(COMPARISON)
 	$(FLAGS) cargo test --release --locked $(COMPARISON) --quiet

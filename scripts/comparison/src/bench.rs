@@ -113,7 +113,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     }
     table::print(&[file])?;
     for report in reports {
-        let program = site.programs.join("examples").join(report);
+        let program = site.programs.join(report);
         println!("\n{report}:");
         failures += u32::from(!site.command(program).status()?.success());
     }

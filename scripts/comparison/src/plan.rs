@@ -119,7 +119,7 @@ const PARTS: [(&str, Part); 7] = [
     ("millions", Part::Millions),
     ("extras", Part::Extras),
 ];
-/// The part that runs on no server: the examples that measure the core and the search alone.
+/// The part that runs on no server: the programs that measure the core and the search alone.
 pub(crate) const REPORTS: &str = "reports";
 const DESIGNS: [(&str, Design); 5] = [
     ("rowlock", Design::Rowlock),

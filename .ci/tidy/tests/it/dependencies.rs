@@ -51,6 +51,7 @@ const ARROWS: &[(&str, &str)] = &[
     ("cluster-load", "proto client cluster-base cluster-admin cluster-import cluster-playground"),
     ("cluster", "proto client location process tls cluster-base cluster-admin cluster-feeds cluster-import
          cluster-backup cluster-playground cluster-init cluster-load"),
+    ("benchmarks", "proto types core raft-store client api-search api-routes"),
     ("jepsen-base", "proto client"),
     ("jepsen-checker", "proto api-testing jepsen-base"),
     ("jepsen-report", "jepsen-base jepsen-checker"),
