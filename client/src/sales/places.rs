@@ -1,4 +1,4 @@
-//! The typed commands about more than named seats: carts, changes of a hold, refunds, tickets.
+//! Typed commands for carts, changes to a hold, refunds and tickets.
 
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::reply::Kind as Reply;
@@ -25,14 +25,14 @@ impl Client {
             Kind::HoldCart(cart.in_event(event))
         } => booking;
 
-        /// Gives the hold its whole time again, once.
+        /// Extends the hold to the event's full hold time, counted from now. A hold can be extended only once.
         ///
         /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
         pub async fn extend_hold(id: BookingId) -> Booking {
             Kind::ExtendHold(v1::ExtendHold { booking: id.into_wire() })
         } => booking;
 
-        /// Gives some places of a hold back, by their numbers in the booking; one at least must stay. The same key with
+        /// Releases some places of a hold, by their numbers in the booking; at least one must remain. The same key with
         /// other places is refused.
         ///
         /// Rights: the cluster accepts only the booking's user and `CLUSTER`.
@@ -41,7 +41,7 @@ impl Client {
             Kind::ReleasePlaces(v1::ReleasePlaces { booking: id.into_wire(), places })
         } => booking;
 
-        /// Passes the ticket of a place on. `version` is that of the holder's ticket.
+        /// Transfers the ticket of a place to another user. `version` is that of the holder's ticket.
         ///
         /// Rights: the cluster accepts only the ticket's holder and `CLUSTER`.
         pub async fn transfer_ticket(id: BookingId, place: u32, version: u32, to: UserId) -> Booking {
@@ -50,7 +50,7 @@ impl Client {
             Kind::TransferTicket(ticket)
         } => booking;
 
-        /// Lets a ticket in. The same key again is the same scan.
+        /// Admits a ticket at a door. A repeat under the same key counts as the same scan.
         ///
         /// Rights: the cluster checks none; the caller must.
         pub async fn redeem_ticket(id: BookingId, place: u32, version: u32, door: &str) -> Booking {
@@ -71,8 +71,8 @@ impl Client {
     commands! {
         principal: impl Into<Principal>;
 
-        /// Takes sold places back, and owes their price. With `block` the places don't go back on sale. The same key
-        /// with another order is refused.
+        /// Takes sold places back, and records that their price is owed. With `block` the places don't go back on sale.
+        /// The same key with a different request is refused.
         ///
         /// Rights: the cluster accepts `CLUSTER` and also the booking's user, so check that a seller is asking.
         pub async fn refund_places(id: BookingId, named: Named<'_>, reason: &str, block: bool) -> RefundDecided {

@@ -26,16 +26,19 @@ fn add_places_over_capacity(
     areas: &[AreaCounts],
 ) {
     let left = event.tickets_left(tickets);
-    let (mut free, mut open) = (seats, seats);
+    let mut free = seats;
+    let mut sellable = seats;
+
     places.areas.resize(areas.len(), 0);
     for (area, (counts, allocated)) in (0..=u16::MAX).zip(areas.iter().zip(&mut places.areas)) {
-        let all = counts.available();
-        let some = event.tickets_left_in((area, counts), tickets).min(all);
-        *allocated = (all - some.min(left)).max(*allocated);
-        free = free.saturating_add(all);
-        open = open.saturating_add(some);
+        let free_in_area = counts.available();
+        let sellable_in_area = event.tickets_left_in((area, counts), tickets).min(free_in_area);
+        *allocated = (free_in_area - sellable_in_area.min(left)).max(*allocated);
+        free = free.saturating_add(free_in_area);
+        sellable = sellable.saturating_add(sellable_in_area);
     }
-    places.total = free.saturating_sub(open.min(left)).max(places.total);
+
+    places.total = free.saturating_sub(sellable.min(left)).max(places.total);
 }
 
 /// A working copy of the event's counts of free places, quota usage and tickets. It lets a read count due holds as free
@@ -53,10 +56,12 @@ struct Free<'a> {
 
 impl<'a> Free<'a> {
     fn of(event: &Event, terms: &'a Terms) -> Self {
-        let (named, tickets) = (terms.used.named.values().sum(), terms.used.tickets.clone());
+        let named = terms.used.named.values().sum();
+        let tickets = terms.used.tickets.clone();
         if !terms.has_quotas() {
             return Self { terms, named, others: Vec::new(), filled: BTreeMap::new(), tickets };
         }
+
         let categories = (0..=u8::MAX).take(event.layout.category_count);
         let others = categories.map(|category| event.free_unallocated_seats(category)).collect();
         Self { terms, named, others, filled: terms.used.quotas.clone(), tickets }
@@ -64,13 +69,16 @@ impl<'a> Free<'a> {
 
     /// Counts the places of a due hold as free. The event's counts include them until the hold is retired.
     fn count_as_free(&mut self, event: &Event, booking: &Booking) {
-        let (allocated, places) = (&self.terms.allocated, booking.places());
+        let allocated = &self.terms.allocated;
+        let places = booking.places();
+
         let named = places.seats.iter().filter(|seat| allocated.contains_key(seat)).count();
         self.named += u32::try_from(named).unwrap_or(u32::MAX);
-        places
-            .typed
-            .iter()
-            .for_each(|&it| adjust_count(&mut self.tickets, ticket_count_key(it), 1, false));
+        for &ticket in &places.typed {
+            adjust_count(&mut self.tickets, ticket_count_key(ticket), 1, false);
+        }
+
+        // The remaining counts exist only if the event has quotas.
         if self.others.is_empty() {
             return;
         }
@@ -79,6 +87,8 @@ impl<'a> Free<'a> {
                 *filled -= count;
             }
         }
+
+        // `others` counts only seats. `count_allocated` adds the free places of areas.
         let seats = Places { areas: Vec::new(), ..places };
         for (category, count) in unallocated_by_category(&event.layout, allocated, &seats) {
             if let Some(free) = self.others.get_mut(usize::from(category)) {
@@ -97,6 +107,7 @@ impl<'a> Free<'a> {
                 *sum = sum.saturating_add(quota.saturating_sub(filled));
             }
         }
+
         promised.retain(|_, count| *count > 0);
         promised
     }
@@ -106,6 +117,7 @@ impl<'a> Free<'a> {
         if promised.is_empty() {
             return KeptPlaces { total: self.named, areas: Vec::new() };
         }
+
         let mut free: BTreeMap<u8, u32> = (0..=u8::MAX).zip(self.others.iter().copied()).collect();
         let areas = event.layout.areas.iter().map(|&(category, _)| category).zip(areas);
         for (category, counts) in areas.clone() {
@@ -113,11 +125,17 @@ impl<'a> Free<'a> {
             *sum = sum.saturating_add(counts.available());
         }
         let free_of = |category: u8| free.get(&category).copied().unwrap_or(0);
+
+        // A quota can't reserve more places than its category has free.
         let allocated = promised.iter().map(|(&category, &count)| count.min(free_of(category)));
+
+        // A quota names no area, so an area may sell as many places as its category has free beyond the quotas.
+        // Only the rest of its free places count as allocated.
         let of_area = |(category, counts): (u8, &AreaCounts)| {
             let promised = promised.get(&category).copied().unwrap_or(0);
             counts.available().saturating_sub(free_of(category).saturating_sub(promised))
         };
+
         let total = allocated.fold(self.named, u32::saturating_add);
         KeptPlaces { total, areas: areas.map(of_area).collect() }
     }
@@ -127,10 +145,12 @@ impl Event {
     /// Counts the free places that are not on general sale, as readers see them. `areas` must come from `areas_now`.
     /// Returns `None` if the event has no allocated seats, quotas or capacities.
     pub(crate) fn allocated_now(&self, clock: Clock, areas: &[AreaCounts]) -> Option<KeptPlaces> {
+        // A cold event has no terms in memory, only the resulting counts.
         let Some(terms) = self.terms.as_deref() else { return self.allocated.as_deref().cloned() };
         if terms.allocated.is_empty() && !terms.has_quotas() && terms.capacities.is_empty() {
             return None;
         }
+
         let mut free = Free::of(self, terms);
         if self.reserves_for_waitlist(clock.now_ms) {
             if self.is_waitlist_pending(clock.now_ms) {
@@ -142,6 +162,7 @@ impl Event {
                 self.due_holds(clock.now_ms).filter_map(|deadline| self.booking(deadline.seq));
             due.for_each(|booking| free.count_as_free(self, booking));
         }
+
         let mut allocated = free.count_allocated(self, areas);
         if !terms.capacities.is_empty() {
             let seats = self.counts_now(clock).available;

@@ -9,18 +9,19 @@ use crate::seats::booking::{Place, Places};
 impl Terms {
     /// Returns true if a seat is allocated to another channel.
     pub fn is_allocated_to_other(&self, seat: u32, channel: u8) -> bool {
-        self.allocated.get(&seat).is_some_and(|&by| by != channel)
+        self.allocated.get(&seat).is_some_and(|&owner| owner != channel)
     }
 
     /// Returns how many places of a category the quotas of other channels still reserve.
     pub(crate) fn promised_to_others(&self, category: u8, channel: u8) -> u32 {
         let others = (1_u8..).zip(&self.channels).filter(|&(no, _)| no != channel);
-        let left = |(no, it): (u8, &Channel)| {
-            let quotas = it.quotas.iter().filter(|&&(of, _)| of == category);
+        let unused_quota = |(no, other): (u8, &Channel)| {
+            let quotas =
+                other.quotas.iter().filter(|&&(quota_category, _)| quota_category == category);
             let quota: u32 = quotas.map(|&(_, count)| count).sum();
             quota.saturating_sub(self.used.quotas.get(&(no, category)).copied().unwrap_or(0))
         };
-        others.map(left).fold(0, u32::saturating_add)
+        others.map(unused_quota).fold(0, u32::saturating_add)
     }
 }
 
@@ -43,8 +44,9 @@ impl Event {
         if promised == 0 {
             return None;
         }
+
         let areas = self.layout.areas.iter().zip(self.areas());
-        let areas = areas.filter(|((of, _), _)| *of == category);
+        let areas = areas.filter(|((area_category, _), _)| *area_category == category);
         let free = areas.fold(self.free_unallocated_seats(category), |sum, (_, counts)| {
             sum.saturating_add(counts.available())
         });
@@ -53,21 +55,23 @@ impl Event {
 
     /// Returns true if quotas allow a search for `count` seats to consider the category.
     pub(crate) fn can_search_category(&self, category: u8, channel: u8, count: u32) -> bool {
-        let named = |terms: &Terms| terms.used.named.contains_key(&(channel, category));
+        // Seats that are allocated to the channel by name need no headroom.
+        let has_own_seats = |terms: &Terms| terms.used.named.contains_key(&(channel, category));
         self.headroom(category, channel).is_none_or(|left| left >= count)
-            || self.terms.as_deref().is_some_and(named)
+            || self.terms.as_deref().is_some_and(has_own_seats)
     }
 
     /// Returns true if any seat allocated to `channel` by name is free.
     pub(super) fn has_free_allocated_seat(&self, channel: u8) -> bool {
-        let named = |terms: &Terms| terms.used.named.keys().any(|&(by, _)| by == channel);
-        self.terms.as_deref().is_some_and(named)
+        let has_own_seats =
+            |terms: &Terms| terms.used.named.keys().any(|&(owner, _)| owner == channel);
+        self.terms.as_deref().is_some_and(has_own_seats)
     }
 
     /// Counts the free seats of a category, except those allocated to other channels by name.
     pub(super) fn count_free_seats_for_channel(&self, category: u8, channel: u8) -> u32 {
         let named = self.terms.iter().flat_map(|terms| &terms.used.named);
-        let own = named.filter(|(of, _)| **of == (channel, category)).map(|(_, count)| *count);
+        let own = named.filter(|(key, _)| **key == (channel, category)).map(|(_, count)| *count);
         own.fold(self.free_unallocated_seats(category), u32::saturating_add)
     }
 
@@ -84,8 +88,9 @@ impl Event {
     /// name.
     pub(crate) fn full_categories(&self, channel: u8, count: u32) -> Vec<u8> {
         let categories = (0..=u8::MAX).take(self.spec.prices.len());
-        let full = |&it: &u8| self.headroom(it, channel).is_some_and(|left| left < count);
-        categories.filter(full).collect()
+        let is_full =
+            |&category: &u8| self.headroom(category, channel).is_some_and(|left| left < count);
+        categories.filter(is_full).collect()
     }
 
     /// Returns true if the seat is allocated to `channel` by name, or is in none of the `full` categories.

@@ -17,30 +17,36 @@ use crate::seats::free_index;
 /// seats count as free.
 pub(super) fn orphan_seats(event: &Event, seats: &[u32], channel: u8, own: &[u32]) -> Vec<u32> {
     let is_free = |seat: u32| event.is_free_for(seat, channel) || own.contains(&seat);
-    let mut over: Vec<u32> = Vec::new();
-    let mut looked: Vec<usize> = Vec::new();
+    let mut orphans: Vec<u32> = Vec::new();
+    let mut visited: Vec<usize> = Vec::new();
+
     for &seat in seats {
-        let Some(place) = event.layout.stretch_of(seat).filter(|it| !looked.contains(it)) else {
+        let Some(index) = event.layout.stretch_of(seat).filter(|index| !visited.contains(index))
+        else {
             continue;
         };
-        looked.push(place);
-        let Some(stretch) = event.layout.stretches.get(place) else { continue };
+        visited.push(index);
+
+        let Some(stretch) = event.layout.stretches.get(index) else { continue };
         for run in free_index::runs(stretch, &is_free) {
             let rest: Vec<u32> = run.clone().filter(|seat| !seats.contains(seat)).collect();
             let taken = (run.end - run.start) as usize - rest.len();
+            // If only one seat of the run remains, any choice of as many seats would leave an orphan.
             if taken == 0 || rest.len() < 2 {
                 continue;
             }
+
             let is_left = |seat: u32| rest.binary_search(&seat).is_ok();
             let alone = rest
                 .iter()
                 .copied()
                 .filter(|&seat| !is_left(seat + 1) && !seat.checked_sub(1).is_some_and(is_left));
-            over.extend(alone);
+            orphans.extend(alone);
         }
     }
-    over.sort_unstable();
-    over
+
+    orphans.sort_unstable();
+    orphans
 }
 
 impl Context<'_> {
@@ -49,13 +55,20 @@ impl Context<'_> {
     pub(crate) fn check_remaining_seats(&mut self, seq: u32, going: &[u32]) -> Result<(), Refusal> {
         let applies = self.event.terms.as_deref().is_some_and(|terms| terms.limits.no_single_seats);
         let Some(booking) = self.event.booking(seq).filter(|_| applies) else { return Ok(()) };
+
         let own: Vec<u32> = booking.current_seats().collect();
         let leaving = booking.all_places().filter(|(number, ..)| going.contains(number));
         let leaving = Places::of(leaving.map(|(_, place, _)| (place, 0))).seats;
-        let staying: Vec<u32> = own.iter().copied().filter(|it| !leaving.contains(it)).collect();
-        let (channel, beside) =
-            (booking.terms.channel, self.event.layout.seats_in_same_stretches(&own));
-        self.retire_due_owners(&beside);
+        let staying: Vec<u32> =
+            own.iter().copied().filter(|seat| !leaving.contains(seat)).collect();
+        let channel = booking.terms.channel;
+
+        // A due hold owns its seats until it is retired, but they must count as free neighbours.
+        let neighbours = self.event.layout.seats_in_same_stretches(&own);
+        self.retire_due_owners(&neighbours);
+
+        // Check the remaining seats as if the buyer chose them now. Only a released seat counts as an orphan: the
+        // release doesn't cause any other.
         let mut seats = orphan_seats(self.event, &staying, channel, &own);
         seats.retain(|seat| own.contains(seat));
         if seats.is_empty() {

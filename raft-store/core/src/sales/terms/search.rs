@@ -29,12 +29,16 @@ pub(crate) fn search_within_quotas(
     if !event.terms.as_deref().is_some_and(Terms::has_quotas) {
         return found;
     }
+
+    // Quotas apply to the whole cart, so the check includes its named seats and its places in areas.
     let check =
         |event: &Event, found: &[u32]| event.check_quotas(&[named, found].concat(), areas, channel);
     let refusal = match found.and_then(|found| check(event, &found).map(|()| found)) {
         Ok(found) => return Ok(found),
         Err(refusal) => refusal,
     };
+
+    // Seats that are allocated to this channel by name take nothing from other channels' quotas.
     if refusal.code == ErrorCode::QuotaKept
         && event.has_free_allocated_seat(channel)
         && let Ok(found) = search_allocated(event, wanted, named, channel)
@@ -42,6 +46,7 @@ pub(crate) fn search_within_quotas(
     {
         return Ok(found);
     }
+
     search_by_category(event, wanted, besides, channel).ok_or(refusal)
 }
 
@@ -55,8 +60,8 @@ fn search_by_category(
     if wanted.accessible || wanted.together != Together::Preferred {
         return None;
     }
-    let (seats, areas) = (named.to_vec(), areas.to_vec());
-    let besides = Places { seats, areas, ..Places::default() };
+
+    let besides = Places { seats: named.to_vec(), areas: areas.to_vec(), ..Places::default() };
     let is_wanted =
         |category: &u8| wanted.categories.is_empty() || wanted.categories.contains(category);
     let room = |category: u8| {
@@ -64,12 +69,16 @@ fn search_by_category(
         let left = event.headroom_after(&besides, category, channel);
         (category, left.unwrap_or(free).min(free))
     };
-    let near = event.layout.categories_by_distance().into_iter().filter(is_wanted);
-    let rooms: Vec<(u8, u32)> = near.map(room).collect();
+
+    let nearest_first = event.layout.categories_by_distance().into_iter().filter(is_wanted);
+    let rooms: Vec<(u8, u32)> = nearest_first.map(room).collect();
     if rooms.iter().fold(0, |sum: u32, (_, room)| sum.saturating_add(*room)) < wanted.quantity {
         return None;
     }
-    let (mut taken, mut missing) = (besides.seats, wanted.quantity);
+
+    // `taken` begins with the cart's named seats, so that no search picks them. They are left out of the result.
+    let mut taken = besides.seats;
+    let mut missing = wanted.quantity;
     for (category, room) in rooms {
         let mut quantity = room.min(missing);
         while quantity > 0 {
@@ -80,15 +89,20 @@ fn search_by_category(
                     taken.extend(found);
                     break;
                 }
-                // The refusal's `limit` says how many seats are free: retry with that many.
-                Err(few) => quantity = u32::try_from(few.limit).unwrap_or(0).min(quantity - 1),
+                // The refusal's `limit` says how many seats are free: retry with that many. The quantity always
+                // falls, so the loop ends.
+                Err(refusal) => {
+                    quantity = u32::try_from(refusal.limit).unwrap_or(0).min(quantity - 1);
+                }
             }
         }
+
         if missing == 0 {
             let mut found = taken.split_off(named.len());
             found.sort_unstable();
             return Some(found);
         }
     }
+
     None
 }
