@@ -25,7 +25,7 @@ use std::thread::JoinHandle;
 use nix::sys::statvfs::statvfs;
 
 const MIB: u64 = 1 << 20;
-/// Space in which RocksDB can open, beside that for a new manifest: it writes its options and its own log.
+/// Space that RocksDB needs for its options file and info log when it opens, not counting the new manifest.
 pub const OPEN_BYTES: u64 = MIB / 2;
 
 /// Settings of the reserve. `None` chooses a value by the size of the disk and of the store.
@@ -33,7 +33,7 @@ pub const OPEN_BYTES: u64 = MIB / 2;
 pub struct Limits {
     /// Size of the ballast file.
     pub ballast_bytes: Option<u64>,
-    /// With less free space, the level is low.
+    /// The level is low when less space than this is free.
     pub free_bytes_min: Option<u64>,
 }
 
@@ -75,12 +75,12 @@ pub struct Volume {
 
 impl Volume {
     pub fn of(path: &Path) -> io::Result<Self> {
-        let found = statvfs(path)?;
-        let privileged_blocks = found.blocks_free().saturating_sub(found.blocks_available());
+        let stats = statvfs(path)?;
+        let privileged_blocks = stats.blocks_free().saturating_sub(stats.blocks_available());
         Ok(Self {
-            privileged_bytes: blocks_to_bytes(privileged_blocks, found.fragment_size()),
-            free_bytes: blocks_to_bytes(found.blocks_available(), found.fragment_size()),
-            total_bytes: blocks_to_bytes(found.blocks(), found.fragment_size()),
+            privileged_bytes: blocks_to_bytes(privileged_blocks, stats.fragment_size()),
+            free_bytes: blocks_to_bytes(stats.blocks_available(), stats.fragment_size()),
+            total_bytes: blocks_to_bytes(stats.blocks(), stats.fragment_size()),
         })
     }
 }

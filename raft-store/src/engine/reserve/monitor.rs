@@ -25,11 +25,12 @@ pub(crate) enum Error {
 }
 
 const INTERVAL: Duration = Duration::from_millis(50);
-/// A flush begins a new log, which has no preallocated space until the next check. So the thread looks for one this often.
+/// A flush begins a new log, which has no preallocated space until the next check. So during a flush the thread looks
+/// for a new log this often.
 const FLUSHING_INTERVAL: Duration = Duration::from_millis(5);
 /// Checks between two listings of the store's files, and between two releases of ballast for other files.
 const ROUNDS_PER_SECOND: u64 = 20;
-/// By default, the ballast and the least free space each take at most this part of a disk.
+/// By default, the ballast and the minimum free space are each at most the size of the disk divided by this.
 const DISK_PARTS: u64 = 16;
 const DEFAULT_BYTES_MAX: u64 = 1 << 30;
 /// Default ballast of an empty store. It grows with the store, as does the cost of refunding everything in it.
@@ -39,7 +40,7 @@ const BALLAST_STEP_BYTES: u64 = 64 * MIB;
 const RUNWAY_BYTES_MAX: u64 = 16 * MIB;
 /// Preallocation blocks writes to the file, on tmpfs for as long as it takes to write zeros.
 const RUNWAY_STEP_BYTES: u64 = MIB;
-/// Most ballast that is kept for opening the store.
+/// Upper limit of the ballast that is kept for opening the store.
 const KEPT_BYTES_MAX: u64 = 16 * MIB;
 /// With less free space, small files such as the node's log can't be written.
 const SMALL_FILES_BYTES: u64 = 64 << 10;
@@ -67,22 +68,31 @@ impl Targets {
         (self.ballast / 4).min(KEPT_BYTES_MAX)
     }
 
-    /// A level ends with more space than it begins with, so that it does not alternate.
+    /// Computes the usage and its level, with hysteresis: a shortage ends at a higher threshold than it begins at, so
+    /// that the level doesn't flap.
     fn usage(self, before: Level, volume: Volume, ballast: u64, runway: u64) -> Usage {
         let Volume { free_bytes, total_bytes, .. } = volume;
+
+        // Released ballast looks like free space, so both thresholds rise by the amount that the reserve lacks.
         let deficit = self.ballast.saturating_sub(ballast) + self.runway.saturating_sub(runway);
-        let (low_below, normal_from) = (self.free + deficit, self.free + self.free / 2 + deficit);
+        let low_below = self.free + deficit;
+        let normal_from = self.free + self.free / 2 + deficit;
+
         let usable = free_bytes + ballast.saturating_sub(self.kept()) + runway;
-        let level = if usable < self.runway / if before == Level::Exhausted { 1 } else { 2 } {
+        let usable_min = if before == Level::Exhausted { self.runway } else { self.runway / 2 };
+        let free_min = if before == Level::Normal { low_below } else { normal_from };
+        let level = if usable < usable_min {
             Level::Exhausted
-        } else if free_bytes < if before == Level::Normal { low_below } else { normal_from } {
+        } else if free_bytes < free_min {
             Level::Low
         } else {
             Level::Normal
         };
+
         let missing_bytes =
             if level == Level::Normal { 0 } else { normal_from.saturating_sub(free_bytes) };
-        let (reserve_bytes, writable_bytes) = (ballast + runway, free_bytes + runway);
+        let reserve_bytes = ballast + runway;
+        let writable_bytes = free_bytes + runway;
         let spare_bytes = free_bytes.saturating_sub(low_below);
         Usage {
             level,
@@ -102,7 +112,7 @@ fn allocate(file: &File, flags: FallocateFlags, from: u64, bytes: u64) -> io::Re
 }
 
 fn length(path: &Path) -> u64 {
-    fs::metadata(path).map_or(0, |found| found.len())
+    fs::metadata(path).map_or(0, |metadata| metadata.len())
 }
 
 /// The ballast file. It is never kept open, so that deleting it frees its space.
@@ -115,7 +125,8 @@ impl Ballast {
     }
 
     fn bytes(&self) -> u64 {
-        fs::metadata(&self.0).map_or(0, |found| found.len().min(found.blocks() * 512))
+        // A sparse copy has the full length but reserves nothing, so only allocated blocks count.
+        fs::metadata(&self.0).map_or(0, |metadata| metadata.len().min(metadata.blocks() * 512))
     }
 
     fn grow_to(&self, bytes: u64) -> io::Result<()> {
@@ -152,10 +163,11 @@ impl Runway {
         self.allocated_to.saturating_sub(length(&self.path))
     }
 
-    /// The file's length and content stay as they are.
+    /// Preallocates `bytes` more. The file's length and content stay as they are.
     fn extend(&mut self, bytes: u64) -> io::Result<()> {
         let file = OpenOptions::new().write(true).open(&self.path)?;
         self.allocated_to = self.allocated_to.max(file.metadata()?.len());
+
         let end = self.allocated_to + bytes;
         while self.allocated_to < end {
             let step = (end - self.allocated_to).min(RUNWAY_STEP_BYTES);
@@ -184,8 +196,9 @@ impl Files {
                 Some(_) | None => {}
             }
         }
+
         for paths in [&mut files.logs, &mut files.manifests] {
-            // File numbers are padded to six digits only.
+            // File numbers are padded to six digits only, so a longer name is a newer file.
             paths.sort_by_key(|path| (path.as_os_str().len(), path.clone()));
         }
         Ok(files)
@@ -199,7 +212,7 @@ impl Files {
 /// Measures the file system of a path. Tests replace it.
 type Measure = Box<dyn Fn(&Path) -> io::Result<Volume> + Send>;
 
-/// The work of the reserve's thread.
+/// State of the reserve's thread.
 struct Monitor {
     dir: PathBuf,
     limits: Limits,
@@ -227,11 +240,15 @@ impl Monitor {
         let files = Files::list(dir).map_err(Error::Reserve)?;
         let free_bytes = measure(dir).map_err(Error::Reserve)?.free_bytes;
         let needed = OPEN_BYTES + files.manifests.last().map_or(0, |manifest| length(manifest));
+
+        // RocksDB normally flushes its logs to table files when it opens. Without room for that, it keeps the logs,
+        // and may use even the last of the ballast.
         let keeps_logs = free_bytes < needed + 2 * files.log_bytes();
         if keeps_logs {
             files.logs.iter().try_for_each(|log| sync_and_evict(log)).map_err(Error::Reserve)?;
             ballast.release(needed.saturating_sub(free_bytes), 0).map_err(Error::Reserve)?;
         }
+
         let setup = Setup { caller_flushes: true, keeps_logs, ..setup };
         Ok(Self {
             dir: dir.to_owned(),
@@ -289,32 +306,40 @@ impl Monitor {
             self.manifest.follow(self.files.manifests.last());
             self.table_bytes = self.engine.table_bytes();
         }
+
         let total_bytes = (self.measure)(&self.dir)?.total_bytes;
         let log_bytes = self.files.log_bytes();
         let targets = Targets::new(self.limits, total_bytes, self.table_bytes + log_bytes);
         let extended = self.extend_runways(targets);
         self.report(extended);
+
+        // Measure again: extending the runways may have used free space and ballast.
         let volume = (self.measure)(&self.dir)?;
         let ballast = self.ballast.bytes();
         self.usage = targets.usage(self.usage.level, volume, ballast, self.log.bytes());
+
         let resized = self.resize_ballast(targets, ballast);
         self.report(resized);
         self.flush_if_due(targets)
     }
 
-    /// Releases ballast until `bytes` are free, as far as it goes. Returns how many of them are.
+    /// Releases ballast until `bytes` are free, except the part kept for opening the store. Returns the free space,
+    /// capped at `bytes`.
     fn make_room(&self, bytes: u64, targets: Targets) -> io::Result<u64> {
         let free = self.free_bytes()?.min(bytes);
         Ok(free + self.ballast.release(bytes - free, targets.kept())?)
     }
 
     fn extend_runways(&mut self, targets: Targets) -> io::Result<()> {
+        // A runway is extended only when it lacks more than an eighth of its target, not after every write.
         let missing = |runway: &Runway, target: u64| {
             Some(target.saturating_sub(runway.bytes())).filter(|&missing| missing > target / 8)
         };
+
         let Volume { free_bytes, privileged_bytes, .. } = (self.measure)(&self.dir)?;
         if free_bytes < targets.runway && privileged_bytes > 0 {
-            // Space that is freed on a very full ext4 goes to its reserved blocks. Only trying tells if we may use them.
+            // Space that is freed on a very full ext4 goes to its reserved blocks. The only way to learn whether this
+            // process may use them is to try.
             let both = [(&mut self.manifest, targets.runway / 16), (&mut self.log, targets.runway)];
             for (runway, target) in both {
                 if let Some(bytes) = missing(runway, target) {
@@ -322,11 +347,13 @@ impl Monitor {
                 }
             }
         }
+
         if let Some(bytes) = missing(&self.manifest, targets.runway / 16) {
             let bytes = self.make_room(bytes, targets)?;
             let extended = self.manifest.extend(bytes);
             self.report(extended);
         }
+
         if let Some(bytes) = missing(&self.log, targets.runway) {
             let bytes = self.make_room(bytes, targets)?;
             self.log.extend(bytes)?;
@@ -351,10 +378,12 @@ impl Monitor {
         if self.flush.is_some() {
             return Ok(());
         }
+
         let logs = self.files.logs.iter().filter(|log| !self.flushed_logs.contains(log));
         let log_bytes = logs.map(|log| length(log)).sum();
         let Some(due) = self.engine.flush_due(log_bytes) else { return Ok(()) };
-        // Twice the size, since a compaction or another node may write to the same disk meanwhile.
+
+        // Require twice the size, since a compaction or another node may write to the same disk meanwhile.
         let needed = 2 * due.bytes + targets.runway;
         let mut room = self.free_bytes()?;
         if due.is_urgent {
@@ -364,11 +393,14 @@ impl Monitor {
             return Ok(());
         }
         self.make_room(needed, targets)?;
+
+        // All column families share the logs, so only a flush of them all is sure to make the logs obsolete.
         if due.spaces.len() == Space::ALL.len() {
             self.flushed_logs.clone_from(&self.files.logs);
         }
+
         let engine = Arc::clone(&self.engine);
-        // RocksDB may delay a flush for long, and the checks must go on.
+        // RocksDB may delay a flush for a long time, so it gets its own thread and the checks go on.
         let flush = std::thread::Builder::new().name("flush".to_owned()).spawn(move || {
             // After an I/O error RocksDB fails the next write, which raises the fault.
             if let Err(error) = engine.flush(&due.spaces) {
@@ -406,7 +438,10 @@ impl Reserve {
     ) -> Result<(Arc<RocksEngine>, Self), Error> {
         let mut monitor = Monitor::open(dir, setup, limits, Box::new(Volume::of))?;
         let engine = Arc::clone(&monitor.engine);
+
+        // The first check runs before the engine is returned, so that space is preallocated for the first write.
         let usage = Arc::new(Mutex::new(monitor.round()));
+
         let (stop, stopped) = mpsc::channel();
         let published = Arc::clone(&usage);
         let mut waited = Duration::ZERO;
@@ -415,14 +450,17 @@ impl Reserve {
             if stopped.recv_timeout(pause) != Err(RecvTimeoutError::Timeout) {
                 return;
             }
+
             waited += pause;
             if waited < INTERVAL && !monitor.has_new_log() {
                 continue;
             }
+
             waited = Duration::ZERO;
             let usage = monitor.round();
             *published.lock().unwrap_or_else(PoisonError::into_inner) = usage;
         };
+
         let thread = std::thread::Builder::new().name("reserve".to_owned()).spawn(run);
         Ok((engine, Self { usage, stop: Some(stop), thread: Some(thread.map_err(Error::Thread)?) }))
     }
