@@ -9,7 +9,7 @@ use std::time::Duration;
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use rowlock_proto::v1::inventory_client::InventoryClient;
-use rowlock_proto::{NodeId, Slot, v1};
+use rowlock_proto::{ErrorCode, NodeId, Slot, v1};
 use rowlock_tls::{Expiry, Files, Role, Tls};
 use tokio::time::Instant;
 use tonic::Code;
@@ -378,7 +378,12 @@ impl Client {
                     Some(v1::answer::Body::Retry(retry)) => outcome(retry),
                     Some(v1::answer::Body::Refusal(refusal)) => {
                         let refusal = wire::refusal(std::mem::take(refusal), answer.at);
-                        return Err(Error::Refused(refusal));
+                        // A shard does not remember this refusal, so the attempt in doubt may still take effect.
+                        if refusal.code == ErrorCode::Overloaded && route.is_in_doubt() {
+                            Outcome::Overloaded { after: Duration::ZERO }
+                        } else {
+                            return Err(Error::Refused(refusal));
+                        }
                     }
                     Some(v1::answer::Body::Reply(_) | v1::answer::Body::Result(_)) => {
                         let at = wire::position(answer.at);

@@ -175,6 +175,11 @@ impl Route {
         }
     }
 
+    /// Returns true if an earlier attempt may have changed something, or may still do so.
+    pub(crate) const fn is_in_doubt(&self) -> bool {
+        self.command && self.doubt
+    }
+
     /// Returns the error at the deadline. `sent` is true if the attempt that the deadline cut off had been sent.
     pub(crate) fn end(&self, sent: bool) -> Error {
         if self.command && (self.doubt || sent) {
@@ -186,7 +191,7 @@ impl Route {
 
     /// Returns the error of a call whose certificate the nodes refuse. That settles no earlier attempt.
     pub(crate) fn end_denied(&self, cause: &str) -> Error {
-        if self.command && self.doubt { Error::Unknown } else { Error::denied(cause) }
+        if self.is_in_doubt() { Error::Unknown } else { Error::denied(cause) }
     }
 
     fn pause(&mut self, outcome: &Outcome, jitter: u8) -> Duration {

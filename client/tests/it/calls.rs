@@ -56,6 +56,31 @@ async fn a_command_of_a_broken_stream_is_repeated_with_its_key() {
 }
 
 #[tokio::test]
+async fn overloaded_refusal_does_not_settle_a_command_in_doubt() {
+    let overloaded = |call: &v1::Call| {
+        let refusal =
+            v1::Refusal { code: ErrorCode::Overloaded.number().into(), ..Default::default() };
+        v1::Answer { id: call.id, at: None, body: Some(v1::answer::Body::Refusal(refusal)) }
+    };
+
+    // The first attempt is delayed, and takes the seat after the second was refused.
+    let mut attempts = 0;
+    let delaying = each(move |call| {
+        attempts += 1;
+        match attempts {
+            1 => retry(call, Kind::UnknownOutcome, 0),
+            2 => overloaded(call),
+            _ => grant(call),
+        }
+    });
+    let client = fake::cluster(vec![delaying]).await;
+    assert_eq!(hold(&client, 3).await, Ok(vec![3]));
+
+    let client = fake::cluster(vec![each(overloaded)]).await;
+    assert_eq!(hold(&client, 3).await.unwrap_err().code(), Some(ErrorCode::Overloaded));
+}
+
+#[tokio::test]
 async fn a_lost_command_is_unknown_and_one_never_taken_is_unavailable() {
     // Longer than it may take to send anything.
     const TIMEOUT: Duration = Duration::from_secs(2);
