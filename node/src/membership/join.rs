@@ -71,7 +71,10 @@ fn read(path: &Path) -> anyhow::Result<Option<Token>> {
 /// Unpacks a token into the data directory, where it is found from then on.
 pub fn unpack(path: &Path, data: &Path) -> anyhow::Result<Token> {
     let given = read(path)?;
-    let stored = read(&data.join(TOKEN))?;
+    // Earlier releases wrote the file in place, so a crash could leave it empty.
+    let stored_path = data.join(TOKEN);
+    let is_empty = fs::metadata(&stored_path).is_ok_and(|file| file.len() == 0);
+    let stored = if is_empty { None } else { read(&stored_path)? };
 
     if let Some(stored) = stored {
         let is_same =
@@ -91,25 +94,31 @@ pub fn unpack(path: &Path, data: &Path) -> anyhow::Result<Token> {
 
     let pem = given.pem.as_ref().map(|Pem { cert, key, ca }| [cert, key, ca]);
     for (name, text) in PEM_FILES.into_iter().zip(pem.into_iter().flatten()) {
-        write(&data.join(name), text)?;
+        write(data, name, text)?;
     }
 
     let token = Token { pem: None, ..given };
     // Written last: once this file exists, the token is complete.
-    write(&data.join(TOKEN), &token.to_string())?;
+    write(data, TOKEN, &token.to_string())?;
     Ok(token)
 }
 
 /// The node's certificate, its key, and the CA's certificate.
 const PEM_FILES: [&str; 3] = ["node.crt", "node.key", "ca.crt"];
 
-/// Writes a file that only this user can read.
-fn write(path: &Path, text: &str) -> anyhow::Result<()> {
+/// Writes a file that only this user can read. After a crash, it is whole or absent.
+fn write(folder: &Path, name: &str, text: &str) -> anyhow::Result<()> {
+    let path = folder.join(name);
+    let temporary = path.with_added_extension("new");
     let written = || {
+        let mut options = OpenOptions::new();
         let mut file =
-            OpenOptions::new().write(true).create(true).truncate(true).mode(0o600).open(path)?;
+            options.write(true).create(true).truncate(true).mode(0o600).open(&temporary)?;
         file.write_all(text.as_bytes())?;
-        file.sync_all()
+        file.sync_all()?;
+
+        fs::rename(&temporary, &path)?;
+        fs::File::open(folder)?.sync_all()
     };
     written().with_context(|| format!("write {}", path.display()))
 }
