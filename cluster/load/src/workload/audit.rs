@@ -7,6 +7,8 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::Client;
 use rowlock_client::types::{Booking, BookingId, BookingState, EventId, SeatState};
 
+use super::setup::patiently;
+
 const IN_FLIGHT_MAX: usize = 8;
 
 /// Findings of reading back.
@@ -43,8 +45,9 @@ pub async fn audit(
 ) -> anyhow::Result<Found> {
     let read: Vec<(Found, BTreeMap<BookingId, Vec<u32>>)> = stream::iter(events)
         .map(|&event| async move {
-            let bookings = client.all_bookings(event).await.context("read bookings back")?;
-            let seats = client.seats(event).await.context("read seats back")?.value;
+            let bookings =
+                patiently(|| client.all_bookings(event)).await.context("read bookings back")?;
+            let seats = patiently(|| client.seats(event)).await.context("read seats back")?.value;
             let found = count_violations(&bookings, &seats.states);
             let live = bookings.into_iter().filter(is_live);
             Ok::<_, anyhow::Error>((found, live.map(|b| (b.id, b.seats)).collect()))

@@ -1,10 +1,13 @@
 //! Makes the events to load, on sale and untouched, and ends them afterwards.
 
+use std::time::Duration;
+
 use anyhow::Context as _;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use indicatif::ProgressBar;
+use rowlock_client::retry::Retry;
 use rowlock_client::types::{EventId, EventSpec, Venue};
-use rowlock_client::{Client, key, load_test, subject};
+use rowlock_client::{Client, Error, key, load_test, subject};
 use rowlock_cluster_import::hall;
 
 /// Events that are made at once.
@@ -16,6 +19,16 @@ const PRICE: u64 = 8_000;
 /// Nothing expires while it is measured or read back.
 const HOLD_TTL_MS: u64 = 3_600_000;
 const SUBJECT: &str = "workload";
+const OUTAGE_WAIT_MAX: Duration = Duration::from_secs(30);
+
+/// Repeats a call while its shard is unavailable. A plain call gives up once a leader has been silent for two seconds,
+/// which the load itself can cause on a small machine. A command must have the same key each time.
+pub(super) async fn patiently<T, F>(call: impl FnMut() -> F) -> Result<T, Error>
+where
+    F: Future<Output = Result<T, Error>>,
+{
+    Retry::new().run(OUTAGE_WAIT_MAX, call).await
+}
 
 /// Makes `count` events of `seats` seats each.
 pub async fn events(
@@ -40,7 +53,7 @@ pub async fn events_holding(
     let (bytes, categories) = (map.encode()?, map.categories.len());
     let principal = subject::user_id(SUBJECT);
     let venue = key::venue_id();
-    let hash = client.put_seat_map(venue.slot(), &bytes, principal).await?;
+    let hash = patiently(|| client.put_seat_map(venue.slot(), &bytes, principal)).await?;
     let name = format!("Workload hall of {seats}");
     let doc = Venue {
         name: name.clone(),
@@ -53,7 +66,9 @@ pub async fn events_holding(
         time_zone: String::new(),
         organisation: None,
     };
-    client.put_venue(venue, doc, principal, key::request_key()).await?;
+    let venue_key = key::request_key();
+    patiently(|| client.put_venue(venue, doc.clone(), principal, venue_key)).await?;
+
     let now_ms = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap_or(0);
     let spec = EventSpec {
         name: "Workload".to_owned(),
@@ -100,11 +115,17 @@ async fn one(
     progress: &ProgressBar,
 ) -> anyhow::Result<EventId> {
     let (event, principal) = (key::event_id(), subject::user_id(SUBJECT));
-    client.put_seat_map(event.slot(), bytes, principal).await.context("upload the seat map")?;
-    let made = client.create_event(event, spec.clone(), principal, key::request_key()).await;
-    made.context("make an event")?;
-    let published = client.publish_event(event, principal, key::request_key()).await;
-    published.context("publish an event")?;
+    let upload = || client.put_seat_map(event.slot(), bytes, principal);
+    patiently(upload).await.context("upload the seat map")?;
+
+    let create_key = key::request_key();
+    let create = || client.create_event(event, spec.clone(), principal, create_key);
+    patiently(create).await.context("make an event")?;
+
+    let publish_key = key::request_key();
+    let publish = || client.publish_event(event, principal, publish_key);
+    patiently(publish).await.context("publish an event")?;
+
     progress.inc(1);
     Ok(event)
 }

@@ -8,4 +8,5 @@ mod path;
 mod purchase;
 mod schedule;
 mod seats;
+mod setup;
 mod worst;
