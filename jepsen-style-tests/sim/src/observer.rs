@@ -265,7 +265,9 @@ impl Observer {
                 let Some(state) = world.running(id).and_then(|(_, node)| node.state(shard)) else {
                     continue;
                 };
-                let Ok(audit) = state.audit() else { continue };
+                let audit = state
+                    .audit()
+                    .unwrap_or_else(|error| vec![format!("the audit failed: {error}")]);
                 for what in &audit {
                     world.find(format!("node {id}: shard {shard}: {what}"));
                 }
