@@ -66,7 +66,7 @@ pub(crate) enum Corruption {
     State(#[source] codec::Error),
     #[error("the stored state has revision {found}, expected {expected}")]
     Revision { expected: u64, found: u64 },
-    #[error("log is purged up to {purged}, but the state includes only {applied}")]
+    #[error("the first {purged} log entries are purged, but the state includes only {applied}")]
     Purged { purged: u64, applied: u64 },
 }
 
