@@ -168,9 +168,8 @@ impl Command {
 /// Runs a command, and returns its exit code.
 pub fn main(cli: Cli) -> ExitCode {
     let wanted = rowlock_proto::log::filter(|name| std::env::var(name).ok());
-    // Filters written for 0.2.0 call the crate `rowlock_cluster_backup` a module, `rowlock_cluster::backup`.
-    let wanted = wanted
-        .map(|text| format!("{text},{}", text.replace("rowlock_cluster::", "rowlock_cluster_")));
+    let wanted =
+        wanted.map(|filter| rowlock_proto::log::with_crates_as_modules(&filter, "rowlock_cluster"));
     let filter = wanted.and_then(|wanted| EnvFilter::try_new(wanted).ok());
     let filter = filter.unwrap_or_else(|| EnvFilter::new("warn"));
     tracing_subscriber::fmt()

@@ -245,9 +245,7 @@ pub fn runs(args: &RunArgs, total: Duration, can_upgrade: bool) -> Vec<(Duration
 pub fn main() -> ExitCode {
     let args = Args::parse();
     let wanted = log::filter(|name| std::env::var(name).ok());
-    // Filters written for 0.2.0 call the crate `rowlock_jepsen_sim` a module, `rowlock_jepsen::sim`.
-    let wanted = wanted
-        .map(|text| format!("{text},{}", text.replace("rowlock_jepsen::", "rowlock_jepsen_")));
+    let wanted = wanted.map(|filter| log::with_crates_as_modules(&filter, "rowlock_jepsen"));
     let filter = wanted.and_then(|wanted| EnvFilter::try_new(wanted).ok());
     let filter = filter.unwrap_or_else(|| {
         let quiet = matches!(args.command, Command::Sim(_) | Command::Soak(_));
