@@ -50,8 +50,7 @@ pub async fn serve(
     let quotas = Quotas::new(&["mail-account=1000/1m".parse().unwrap()]);
     let options = Options { quotas, ..Options::default() };
     let app = App::new(client, provider, index, Tokens::new(key), signer, options);
-    // Only the feeds are needed, and not the commits to the search index.
-    api_app::indexer::start(&app, &Reconciler::default(), &CancellationToken::new()).abort();
+    api_app::indexer::start_feeds(&app, &Reconciler::default(), &CancellationToken::new());
     let router = routes(app);
     let router = match bug {
         None => router,

@@ -7,6 +7,7 @@ use std::time::Duration;
 
 use api_app::app::{App, Options};
 use api_app::delivery::webhook_sender::Sender;
+use api_app::indexer;
 use api_app::money::payment::reconcile::{Reconciler, run_round_ahead};
 use api_app::notify::{Notifier, Transport};
 use api_app::tokens::{Role, Tokens};
@@ -55,7 +56,9 @@ pub(crate) struct Server {
     tokens: Tokens,
     dir: tempfile::TempDir,
     stop: CancellationToken,
-    committer: JoinHandle<()>,
+    /// Commits to the search index. Its threads cost more than the rest of a server, so it starts only when a test may
+    /// search. `None` if it must not start.
+    committer: Option<OnceLock<JoinHandle<()>>>,
 }
 
 impl Server {
@@ -103,10 +106,20 @@ impl Server {
         Self::build(cluster.clone(), Index::in_directory(dir, IDENTITY).unwrap(), |_| {})
     }
 
-    /// Stops the commits to the search index, whose threads cost more than the rest of a server that never searches.
-    pub(crate) fn without_search(self) -> Self {
-        self.committer.abort();
+    /// Keeps a new server from ever committing to its search index in memory, whatever it is asked.
+    pub(crate) fn without_search(mut self) -> Self {
+        self.committer = None;
         self
+    }
+
+    /// Makes all events searchable that the server knows, and those that it learns of later.
+    fn start_search(&self) {
+        let Some(committer) = &self.committer else { return };
+        committer.get_or_init(|| {
+            // Otherwise a test that expects an event to be hidden would pass on an empty index.
+            self.app.index.commit().unwrap();
+            indexer::start_commits(&self.app, &self.stop)
+        });
     }
 
     /// For tests that count reads: the indexer reads an event again some time after each sale.
@@ -117,7 +130,9 @@ impl Server {
     /// Ends the server as a signal does.
     pub(crate) async fn end(mut self) {
         self.stop.cancel();
-        (&mut self.committer).await.unwrap();
+        if let Some(committer) = self.committer.take().and_then(OnceLock::into_inner) {
+            committer.await.unwrap();
+        }
     }
 
     /// Another server of the same inventory, with the same provider.
@@ -229,7 +244,12 @@ impl Server {
             options,
         );
         let (stop, reconciler) = (CancellationToken::new(), Reconciler::default());
-        let committer = api_app::indexer::start(&app, &reconciler, &stop);
+        indexer::start_feeds(&app, &reconciler, &stop);
+        let committer = match app.index.is_persistent() {
+            true => OnceLock::from(indexer::start_commits(&app, &stop)),
+            false => OnceLock::new(),
+        };
+
         Self {
             router: OnceLock::new(),
             tokens: Tokens::new(&key),
@@ -238,7 +258,7 @@ impl Server {
             reconciler,
             dir,
             stop,
-            committer,
+            committer: Some(committer),
         }
     }
 
@@ -253,6 +273,8 @@ impl Server {
 
     /// The same, for a server that had to know its address before it was made.
     pub(crate) fn serve_on(&self, listener: TcpListener) -> String {
+        self.start_search();
+
         let url = format!("http://{}", listener.local_addr().unwrap());
         let (router, stop) = (self.router(), self.stop.clone());
         tokio::spawn(async move {
@@ -298,6 +320,10 @@ impl Server {
     }
 
     pub(crate) async fn raw(&self, request: Request<Body>) -> Reply {
+        if reads_search_index(&request) {
+            self.start_search();
+        }
+
         let line = format!("{} {}", request.method(), request.uri());
         let response = self.router().oneshot(request).await.unwrap();
         let (parts, body) = response.into_parts();
@@ -561,6 +587,14 @@ impl Drop for Server {
     fn drop(&mut self) {
         self.stop.cancel();
     }
+}
+
+/// Returns true if the response depends on the commits to the search index.
+fn reads_search_index(request: &Request<Body>) -> bool {
+    let path = request.uri().path();
+    let ends = ["/", "/events", "/search", "/readyz", "/metrics"];
+    request.method().is_safe()
+        && (path.starts_with("/o/") || ends.iter().any(|end| path.ends_with(end)))
 }
 
 /// Polls until there is a value. `what` names it if the time runs out.

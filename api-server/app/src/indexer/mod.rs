@@ -18,6 +18,12 @@ use crate::money::payment::reconcile::Reconciler;
 
 /// Starts the tasks that follow every shard until `stop`. The returned handle completes after the last commit.
 pub fn start(app: &App, reconciler: &Reconciler, stop: &CancellationToken) -> JoinHandle<()> {
+    start_feeds(app, reconciler, stop);
+    start_commits(app, stop)
+}
+
+/// Starts only the feeds. Their changes wait in the index's queue, where no search finds them.
+pub fn start_feeds(app: &App, reconciler: &Reconciler, stop: &CancellationToken) {
     for event in app.index.events_with_holds() {
         reconciler.schedule_event_scan(event);
     }
@@ -27,6 +33,10 @@ pub fn start(app: &App, reconciler: &Reconciler, stop: &CancellationToken) -> Jo
             feed::follow(of.clone(), shard, reconciler.clone(), stop.clone(), again).boxed()
         }));
     }
+}
+
+/// Starts only the commits. The returned handle completes after the last one.
+pub fn start_commits(app: &App, stop: &CancellationToken) -> JoinHandle<()> {
     let (of, stop) = (app.clone(), stop.clone());
     tokio::spawn(supervise(app.clone(), "search-commits", move |_| {
         committer::run(of.clone(), stop.clone()).boxed()
