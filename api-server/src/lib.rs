@@ -23,7 +23,7 @@
 pub mod config;
 mod health;
 mod middleware;
-mod providers;
+pub mod providers;
 mod registration;
 mod router;
 pub mod run;

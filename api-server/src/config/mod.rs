@@ -1,6 +1,6 @@
 //! Configuration of the server: by flags, by the environment, or by a file.
 
-mod file;
+pub mod file;
 
 use std::net::SocketAddr;
 use std::path::PathBuf;
@@ -368,7 +368,7 @@ fn parse_limit<const MIN: u32>(text: &str) -> Result<u32, String> {
 }
 
 /// Parses an HTTP or HTTPS URL without a query, such as `https://tickets.example`.
-fn parse_web_address(text: &str) -> Result<String, String> {
+pub fn parse_web_address(text: &str) -> Result<String, String> {
     let wrong = || "must be an address such as https://tickets.example".to_owned();
     let address: axum::http::Uri = text.parse().map_err(|_| wrong())?;
     let is_web = matches!(address.scheme_str(), Some("https" | "http"));
@@ -384,7 +384,7 @@ fn parse_country_prefix(text: &str) -> Result<String, String> {
 }
 
 /// Returns the environment variables that have this server's prefix but are not settings, most likely typos.
-fn unknown_env_names(variables: impl Iterator<Item = (String, String)>) -> Vec<String> {
+pub fn unknown_env_names(variables: impl Iterator<Item = (String, String)>) -> Vec<String> {
     let command = <Config as clap::CommandFactory>::command();
     let known: Vec<_> = command.get_arguments().filter_map(clap::Arg::get_env).collect();
     variables
@@ -459,41 +459,6 @@ impl Config {
                     .error(kind, format!("{error}{cause}"))
                     .exit()
             }
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn misspelt_environment_variable_is_reported() {
-        let names = ["PATH", "ROWLOCK_API_RATE_LIMIT", "ROWLOCK_API_RATE_LIMT", "ROWLOCK_LOG"];
-        let unknown =
-            unknown_env_names(names.into_iter().map(|it| (it.to_owned(), "1".to_owned())));
-        assert_eq!(unknown, ["ROWLOCK_API_RATE_LIMT"]);
-    }
-
-    #[test]
-    fn service_links_of_kubernetes_are_not_taken_for_misspelt_settings() {
-        let variables = [
-            ("ROWLOCK_API_SERVICE_PORT_HTTP", "80"),
-            ("ROWLOCK_API_METRICS_SERVICE_HOST", "10.96.0.8"),
-            ("ROWLOCK_API_METRICS_PORT", "tcp://10.96.0.8:9100"),
-            ("ROWLOCK_API_PORT_443_UDP_ADDR", "10.96.0.7"),
-            ("ROWLOCK_API_PORT", "8080"),
-        ];
-        let variables = variables.map(|(name, value)| (name.to_owned(), value.to_owned()));
-        assert_eq!(unknown_env_names(variables.into_iter()), ["ROWLOCK_API_PORT"]);
-    }
-
-    #[test]
-    fn public_url_must_be_absolute() {
-        assert!(parse_web_address("https://tickets.example").is_ok());
-        assert!(parse_web_address("http://localhost:8080/shop/").is_ok());
-        for wrong in ["nonsense", "tickets.example", "ftp://tickets.example", "https://", ""] {
-            assert!(parse_web_address(wrong).is_err(), "{wrong}");
         }
     }
 }

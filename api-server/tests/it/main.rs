@@ -27,6 +27,7 @@ mod schemas;
 mod shop;
 mod tickets;
 mod transcript;
+mod unit;
 mod waiting;
 
 use api_testing::stripe_double as psp;
