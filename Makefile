@@ -7,18 +7,10 @@
 # What a shop runs.
 PROGRAMS = -p rowlock-node -p rowlock-api-server -p rowlock-cluster
 FLAGS =
-# Optimised, with RocksDB compiled and linked statically.
-RELEASE = $(FLAGS) cargo --config .cargo/shipped.toml build --release --locked
-# `PGO=0` leaves out the servers' link-time and profile-guided optimisation, which takes two builds of its own.
-PGO ?= 1
-ifeq ($(PGO),0)
-OPTIMISE = true
-PLAIN_PROGRAMS = $(PROGRAMS)
-else
-OPTIMISE = $(FLAGS) scripts/optimise-servers
-OPTIMISE_TOOLS = optimise
-PLAIN_PROGRAMS = -p rowlock-cluster
-endif
+# `PGO=1` also optimises the servers with a profile, for releases and published figures. It builds them twice.
+PGO ?= 0
+OPTIMISE = $(FLAGS) PGO=$(PGO) scripts/build-optimised
+OPTIMISE_TOOLS = $(if $(filter 1,$(PGO)),optimise)
 # RUSTFLAGS replaces the flags of .cargo/config.toml, which give RocksDB hardware CRC32.
 ifneq ($(and $(RUSTFLAGS),$(filter x86_64,$(shell uname -m))),)
 FLAGS = RUSTFLAGS="-C target-cpu=x86-64-v2 $$RUSTFLAGS"
@@ -81,12 +73,9 @@ advisories:
 # `make bench BENCH="--only local --seconds 2 --rounds 1"` for a quick look; `scripts/bench --help` has all options.
 BENCH ?=
 
-# Each release of Rowlock is optimised as it ships. Both get the same RocksDB: the prebuilt one where it can be installed.
 bench:
 	.ci/tools/install build bench $(OPTIMISE_TOOLS)
-	$(FLAGS) cargo build --release --locked $(PLAIN_PROGRAMS) --bins
-	$(FLAGS) cargo build --release --locked -p rowlock-benchmarks
-	$(OPTIMISE)
+	$(OPTIMISE) core_report hold_cost sample_backup scale_report search_report
 	$(FLAGS) cargo build --release --locked $(COMPARISON)
 	$(FLAGS) cargo test --release --locked $(COMPARISON) --quiet
 	$(FLAGS) bash scripts/previous-release
@@ -102,8 +91,7 @@ JEPSEN ?= --minutes 20
 
 jepsen:
 	.ci/tools/install build jepsen $(OPTIMISE_TOOLS)
-	$(RELEASE) $(PLAIN_PROGRAMS) -p rowlock-jepsen --bins
-	ROCKSDB_COMPILE=1 $(OPTIMISE)
+	$(OPTIMISE) rowlock-jepsen
 	$(FLAGS) bash scripts/previous-release
 	"$(TARGET)/release/rowlock-jepsen" power --cuts 500 --flips 1000
 	"$(TARGET)/release/rowlock-jepsen" fuzz --seconds 8
@@ -113,8 +101,7 @@ jepsen:
 # Writes a .tar.gz and a .deb to target/package: docs/operate/install.md.
 package:
 	.ci/tools/install build package $(OPTIMISE_TOOLS)
-	$(RELEASE) $(PLAIN_PROGRAMS)
-	ROCKSDB_COMPILE=1 $(OPTIMISE)
+	$(OPTIMISE)
 	bash scripts/package
 
 # Repairs what the checks complain of, where a tool can.

@@ -13,13 +13,15 @@ const LIBRARY: &str = "librocksdb.so.11.8.1";
 pub(crate) fn main() {
     println!("cargo::rerun-if-env-changed=ROCKSDB_COMPILE");
     println!("cargo::rerun-if-env-changed=ROCKSDB_LIB_DIR");
+    println!("cargo::rerun-if-env-changed=ROCKSDB_STATIC");
     // The test kit builds these two without RocksDB, perhaps in a project that has another version of it.
     let is_linked = match env!("CARGO_PKG_NAME") {
         "rowlock-raft-store" => env::var_os("CARGO_FEATURE_ROCKSDB").is_some(),
         "rowlock-node" => env::var_os("CARGO_FEATURE_PROGRAM").is_some(),
         _ => true,
     };
-    if !is_linked {
+    // `scripts/static-rocksdb` compiles the bundled sources.
+    if !is_linked || env::var_os("ROCKSDB_STATIC").is_some() {
         return;
     }
     // The values that `librocksdb-sys` accepts.
