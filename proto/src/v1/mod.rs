@@ -12,7 +12,8 @@
 
 mod rounded_share;
 
-tonic::include_proto!("rowlock.v1");
+// `UPDATE=1 cargo test -p rowlock-proto-generator` writes this file.
+include!("../../generated/rowlock.v1.rs");
 
 pub use self::rounded_share::{
     Fee, Promotion, RefundPolicy, RefundPolicySet, fee, promotion, refund_policy,

@@ -12,6 +12,7 @@ use crate::repository::{metadata, root};
 const ARROWS: &[(&str, &str)] = &[
     ("derive", ""),
     ("proto", "derive"),
+    ("proto-generator", ""),
     ("workspace-hack", ""),
     ("tidy", ""),
     ("tls", ""),
@@ -226,4 +227,13 @@ fn prebuilt_rocksdb_is_accepted_only_in_the_bundled_version() {
     let library = format!("\"librocksdb.so.{}\"", bindings.version.build);
     let script = fs::read_to_string(root().join("raft-store/build.rs")).unwrap();
     assert!(script.contains(&library), "raft-store/build.rs must name {library}");
+}
+
+#[test]
+fn static_rocksdb_has_the_flags_of_the_bundled_version() {
+    let packages = &metadata().packages;
+    let bindings = packages.iter().find(|package| package.name == "librocksdb-sys").unwrap();
+    let line = format!("crate=librocksdb-sys-{}\n", bindings.version);
+    let script = fs::read_to_string(root().join("scripts/static-rocksdb")).unwrap();
+    assert!(script.contains(&line), "check the flags of scripts/static-rocksdb, then set {line}");
 }

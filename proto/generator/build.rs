@@ -1,11 +1,9 @@
 //! Compiles the protobuf contract without a `protoc` binary.
 
 fn main() -> Result<(), Box<dyn std::error::Error>> {
-    println!("cargo:rerun-if-changed=proto");
+    println!("cargo:rerun-if-changed=../proto");
     println!("cargo:rerun-if-changed=build.rs");
-    if std::env::var_os("CARGO_FEATURE_GRPC").is_none() {
-        return Ok(());
-    }
+
     let files = [
         "inventory",
         "cluster",
@@ -17,13 +15,14 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
         "repair",
         "presence",
     ]
-    .map(|name| format!("proto/rowlock/v1/{name}.proto"));
-    let descriptors = protox::compile(files, ["proto"])?;
+    .map(|name| format!("rowlock/v1/{name}.proto"));
+    let descriptors = protox::compile(files, ["../proto"])?;
+
     // Few calls have a trace. In the others, it takes only the room of a pointer.
     let mut builder = tonic_prost_build::configure().boxed(".rowlock.v1.Call.trace");
     // It would be the largest answer, and make every other one as large.
     builder = builder.boxed(".rowlock.v1.QueryReply.kind.booking_with_event");
-    // `src/v1/rounded_share.rs` defines these, and says why.
+    // `proto/src/v1/rounded_share.rs` defines these, and says why.
     for name in ["Fee", "Promotion", "RefundPolicy", "RefundPolicySet"] {
         builder = builder.extern_path(format!(".rowlock.v1.{name}"), format!("crate::v1::{name}"));
     }
