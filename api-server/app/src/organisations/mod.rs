@@ -198,16 +198,25 @@ pub async fn create(call: &Call, name: String) -> Result<Answered<Organisation>,
     find::organisation(app, id).await.map_err(Problem::after_side_effect)
 }
 
+/// A change of an organisation's settings. `None` keeps a setting as it is.
+#[derive(Debug)]
+pub struct Change {
+    pub name: Option<String>,
+    /// All legal details, including those that stay the same.
+    pub legal: Legal,
+    pub language: Option<String>,
+    pub keep_codes: Option<bool>,
+}
+
 /// Changes the name, the legal details, the language and `keepCodes`, each with a command of its own.
 pub async fn update(
     call: &Call,
     mut found: ManagedOrganisation,
-    name: Option<String>,
-    legal: Legal,
-    language: Option<String>,
-    keep_codes: Option<bool>,
+    change: Change,
 ) -> Result<ManagedOrganisation, Problem> {
     let Call { app, request, .. } = call;
+    let Change { name, legal, language, keep_codes } = change;
+
     let language = language.unwrap_or_else(|| found.organisation.language.clone());
     if !language.is_empty() && !Language::ALL.iter().any(|it| it.tag() == language) {
         let detail = "must be en or de, or empty to use the language of the venue's country";

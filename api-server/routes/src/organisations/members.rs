@@ -248,9 +248,14 @@ pub(crate) async fn update(
 ) -> Result<Response, Problem> {
     let patch = body.value;
     let legal = patch.patched_legal_details(&found.organisation.legal)?;
-    let now =
-        organisations::update(&call, found, patch.name, legal, patch.language, patch.keep_codes)
-            .await?;
+    let change = organisations::Change {
+        name: patch.name,
+        legal,
+        language: patch.language,
+        keep_codes: patch.keep_codes,
+    };
+
+    let now = organisations::update(&call, found, change).await?;
     let view = OrganisationView::with_settings(&call, &now.organisation)
         .await
         .map_err(Problem::after_side_effect)?;
