@@ -103,8 +103,8 @@ pub enum Idempotency {
     Keyed,
     /// Like `Keyed`, with this scope.
     KeyedAs(&'static str),
-    /// Like `Keyed`, but the same key with another body or query is a new request. This is for routes that a release
-    /// served without reading the header, so that programs may send one key for all their calls.
+    /// Like `Keyed`, but the same key with another body or query is a new request. A new PUT or PATCH takes this. So do
+    /// routes that a release served without reading the header, since programs may send one key for all their calls.
     KeyedWithBody,
     /// The field `nonce` of a form, with this scope.
     Nonce(&'static str),

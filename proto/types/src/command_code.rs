@@ -3,7 +3,7 @@
 //! A new command needs one line there, and nothing in the core's codec or in the node:
 //!
 //! ```text
-//! code "name" tag => Variant { fields in stored order } since V3, growth, event, rows;
+//! code "name" tag => Variant { fields in stored order } since V4, growth, event, rows;
 //! ```
 //!
 //! - A change names its command by `code` and `name`.
@@ -17,7 +17,8 @@
 //! The log has the tag, then the fields. A command of a group has the group's tag first. Codes, names, tags and the
 //! order of fields are formats: they never change, and no number is used twice.
 //!
-//! `RequestStep` and `IfHeld` have no line, since they take their columns from the command inside them.
+//! `RequestStep` and `IfHeld` have no line, since they take their columns from the command inside them. Their
+//! tags, `STEP_TAG` and `IF_HELD_TAG`, are reserved.
 
 use bincode::de::Decoder;
 use bincode::enc::Encoder;
