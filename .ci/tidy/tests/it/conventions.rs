@@ -92,3 +92,16 @@ fn every_script_is_in_the_index() {
     }
     assert_eq!(missing, [""; 0], "add these to scripts/README.md");
 }
+
+#[test]
+fn examples_of_a_new_command_name_the_newest_cluster_version() {
+    let versions = fs::read_to_string(root().join("proto/src/version.rs")).unwrap();
+    let (_, rest) = versions.split_once("const NEWEST: Self = Self::").unwrap();
+    let (newest, _) = rest.split_once(';').unwrap();
+
+    let expected = format!("since {newest},");
+    for file in ["docs/internals/extending.md", "proto/types/src/command_code.rs"] {
+        let text = fs::read_to_string(root().join(file)).unwrap();
+        assert!(text.contains(&expected), "the example in {file} must say `{expected}`");
+    }
+}
