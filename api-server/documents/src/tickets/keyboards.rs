@@ -98,10 +98,10 @@ impl Layout {
         typed: &str,
         caps_lock: fn([char; 2]) -> bool,
     ) -> Option<String> {
+        let keys: Vec<_> = computer.keys().zip(self.keys()).collect();
         let written = |character| {
-            let mut keys = computer.keys().zip(self.keys());
-            let (characters, written) =
-                keys.find(|(characters, _)| characters.contains(&character))?;
+            let &(characters, written) =
+                keys.iter().find(|(characters, _)| characters.contains(&character))?;
             let shift = (characters[1] == character) != caps_lock(characters);
             Some(written[usize::from(shift)])
         };

@@ -50,6 +50,7 @@ impl Log {
         let other = tracing::Dispatch::new(other);
         let subscriber = tracing_subscriber::fmt()
             .with_max_level(tracing::Level::TRACE)
+            .with_ansi(false)
             .with_writer(self.clone())
             .finish();
         (other, tracing::subscriber::set_default(subscriber))
