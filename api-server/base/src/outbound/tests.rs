@@ -81,7 +81,7 @@ async fn a_name_that_turns_private_is_not_called_with_or_without_a_proxy() {
         let private = Peer::start(PRIVATE, OK).await;
         let through = format!("http://ann:secret@{}", proxy.address);
         let outbound = guarded(
-            Matcher::builder().all(if has_proxy { through } else { String::new() }).build(),
+            Matcher::builder().all(if has_proxy { through } else { String::new() }).build_lossy(),
         );
         let host = format!("hall.test:{}", public.address.port());
         assert_eq!(get(&outbound, &format!("http://{host}/hook")).await.unwrap(), 200);
