@@ -7,6 +7,10 @@
 //!
 //! Memory is the growth of the process, as the kernel counts it, when events are added: first events with a full
 //! column of seats and almost no bookings, then sold-out ones.
+#![allow(
+    clippy::disallowed_methods,
+    reason = "a benchmark reads a clock, which the store must not"
+)]
 
 mod memory;
 
@@ -165,7 +169,6 @@ fn best_holds(event: EventId) -> Vec<Command> {
     holds(event).into_iter().map(hold).collect()
 }
 
-#[expect(clippy::disallowed_methods, reason = "a benchmark reads a clock, not the core")]
 fn timed(work: impl FnOnce()) -> Duration {
     let began = Instant::now();
     work();

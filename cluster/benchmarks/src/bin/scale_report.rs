@@ -157,7 +157,6 @@ fn best(event: EventId, sections: Vec<u16>) -> CommandKind {
     CommandKind::HoldCart { event, cart: Box::new(Cart { best, ..Cart::default() }) }
 }
 
-#[expect(clippy::disallowed_methods, reason = "a benchmark reads a clock, not the core")]
 fn timed<T>(work: impl FnOnce() -> T) -> (Duration, T) {
     let began = Instant::now();
     let done = work();
