@@ -15,7 +15,7 @@ use rowlock_proto::{NodeId, ShardId};
 use rowlock_raft_store::audit::ChangeBytes;
 use rowlock_raft_store::runtime::on_this_machine;
 use rowlock_raft_store::store::{self, Store};
-use rowlock_raft_store::types::{Incarnation, Raft, ReplicaLocation};
+use rowlock_raft_store::types::{Incarnation, ReplicaLocation};
 use rowlock_raft_store::{feed, snapshot};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -97,9 +97,9 @@ impl Opener {
 
         let store::Group { log, machine, state } = stored;
         let transports = Arc::clone(&self.transports);
-        let factory = Factory { transports, shard, replica };
+        let factory = Box::new(Factory { transports, shard, replica });
         let config = Arc::clone(&self.raft_config);
-        let raft = Raft::new(replica.0, config, factory, log, machine).await?;
+        let raft = rowlock_consensus::start(replica.0, config, factory, log, machine).await?;
 
         let parts = Parts {
             shard,

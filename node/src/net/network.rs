@@ -1,33 +1,26 @@
-//! Raft's network traits on top of [`Transport`].
+//! Raft's connections on top of [`Transport`].
 
 use std::sync::Arc;
 use std::time::Duration;
 
 use bytes::Bytes;
-use futures_util::{Stream, StreamExt as _};
-use openraft::OptionalSend;
-use openraft::base::{BoxFuture, BoxStream};
-use openraft::errors::{RPCError, ReplicationClosed, StreamingError, Unreachable};
-use openraft::network::{Backoff, RPCOption, RaftNetworkFactory, RaftNetworkV2};
+use futures_util::StreamExt as _;
+use futures_util::future::BoxFuture;
+use futures_util::stream::BoxStream;
+use openraft::errors::{StreamingError, Unreachable};
 use openraft::raft::{
     AppendEntriesRequest, AppendResult, SnapshotResponse, TransferLeaderRequest,
     TransferLeaderResponse, VoteRequest, VoteResponse,
 };
+use rowlock_consensus::{Connection, Connector, RpcResult};
 use rowlock_proto::v1::frame::Kind;
 use rowlock_proto::{NodeId, ReplicaId, ShardId};
-use rowlock_raft_store::snapshot::SnapshotData;
 use rowlock_raft_store::types::{ReplicaLocation, Snapshot, TypeConfig, Vote};
 
 use super::acknowledged::{self, Acknowledged};
 use super::commits::PiggybackCommits;
-use super::transport::{Requests, Route, Transport, Transports, unreachable};
+use super::transport::{Route, Transport, Transports, unreachable};
 use super::wire;
-
-type Rpc = RPCError<TypeConfig>;
-
-/// Retry interval for an unreachable node. It is short: a restarted follower should catch up at once, and a failed
-/// attempt is cheap.
-pub(super) const RETRY_PAUSE: Duration = Duration::from_millis(100);
 
 /// Makes the connections of one group.
 #[derive(Clone, Debug)]
@@ -37,23 +30,20 @@ pub(crate) struct Factory {
     pub(crate) replica: ReplicaId,
 }
 
-impl RaftNetworkFactory<TypeConfig> for Factory {
-    type Network = Network;
-
-    async fn new_client(&mut self, target: u64, location: &ReplicaLocation) -> Network {
-        let route = Route::new(self.shard, self.replica, target, location);
-        Network {
+impl Connector for Factory {
+    fn connect(&self, replica: u64, location: &ReplicaLocation) -> Box<dyn Connection> {
+        Box::new(Network {
             transports: Arc::clone(&self.transports),
             node: NodeId(location.node),
-            route,
+            route: Route::new(self.shard, self.replica, replica, location),
             acknowledged: None,
-        }
+        })
     }
 }
 
 /// One group's connection to one other replica.
 #[derive(Debug)]
-pub(crate) struct Network {
+struct Network {
     transports: Arc<Transports>,
     node: NodeId,
     route: Route,
@@ -73,86 +63,62 @@ impl Network {
         &self,
         kind: Kind,
         body: Bytes,
-        option: &RPCOption,
+        timeout: Duration,
         decode: fn(Bytes) -> Result<T, wire::Error>,
-    ) -> Result<T, Rpc> {
-        let answer = self.transport()?.ask(self.route, kind, body, option.soft_ttl()).await?;
+    ) -> RpcResult<T> {
+        let answer = self.transport()?.ask(self.route, kind, body, timeout).await?;
         Ok(decode(answer).map_err(unreachable)?)
     }
 }
 
-impl RaftNetworkV2<TypeConfig> for Network {
-    type SnapshotData = SnapshotData;
-
-    async fn append_entries(
+impl Connection for Network {
+    fn append(
         &mut self,
-        _request: AppendEntriesRequest<TypeConfig>,
-        _option: RPCOption,
-    ) -> Result<AppendResult<TypeConfig>, Rpc> {
-        // Only the default `stream_append`, which is replaced below, would come here.
-        Err(unreachable("appends are supported only in streams").into())
+        requests: BoxStream<'static, AppendEntriesRequest<TypeConfig>>,
+    ) -> RpcResult<BoxStream<'_, RpcResult<AppendResult<TypeConfig>>>> {
+        let requests = PiggybackCommits::new(requests);
+        let transport = self.transport()?;
+        let observer =
+            acknowledged::observer(&mut self.acknowledged, self.node, transport.evidence());
+        let results = transport.append(self.route, requests)?;
+        Ok(results.inspect(observer).boxed())
     }
 
-    fn stream_append<'s, S>(
-        &'s mut self,
-        input: S,
-        _option: RPCOption,
-    ) -> BoxFuture<'s, Result<BoxStream<'s, Result<AppendResult<TypeConfig>, Rpc>>, Rpc>>
-    where
-        S: Stream<Item = AppendEntriesRequest<TypeConfig>> + OptionalSend + Unpin + 'static,
-    {
-        // A stream may last for hours, so pings detect a dead node instead of a deadline.
-        Box::pin(async move {
-            let requests: Requests = PiggybackCommits::new(Box::pin(input));
-            let transport = self.transport()?;
-            let observer =
-                acknowledged::observer(&mut self.acknowledged, self.node, transport.evidence());
-            let results = transport.append(self.route, requests)?;
-            Ok(results.inspect(observer).boxed())
-        })
+    fn vote(
+        &self,
+        request: &VoteRequest<TypeConfig>,
+        timeout: Duration,
+    ) -> BoxFuture<'_, RpcResult<VoteResponse<TypeConfig>>> {
+        let body = wire::encode_vote(request);
+        Box::pin(self.ask(Kind::Vote, body, timeout, wire::decode_voted))
     }
 
-    async fn vote(
-        &mut self,
-        request: VoteRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, Rpc> {
-        self.ask(Kind::Vote, wire::encode_vote(&request), &option, wire::decode_voted).await
+    fn pre_vote(
+        &self,
+        request: &VoteRequest<TypeConfig>,
+        timeout: Duration,
+    ) -> BoxFuture<'_, RpcResult<VoteResponse<TypeConfig>>> {
+        let body = wire::encode_vote(request);
+        Box::pin(self.ask(Kind::PreVote, body, timeout, wire::decode_voted))
     }
 
-    async fn pre_vote(
-        &mut self,
-        request: VoteRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> Result<VoteResponse<TypeConfig>, Rpc> {
-        self.ask(Kind::PreVote, wire::encode_vote(&request), &option, wire::decode_voted).await
+    fn transfer_leader(
+        &self,
+        request: &TransferLeaderRequest<TypeConfig>,
+        timeout: Duration,
+    ) -> BoxFuture<'_, RpcResult<TransferLeaderResponse<TypeConfig>>> {
+        let body = wire::encode_transfer(request);
+        Box::pin(self.ask(Kind::TransferLeader, body, timeout, wire::decode_transferred))
     }
 
-    async fn transfer_leader(
-        &mut self,
-        request: TransferLeaderRequest<TypeConfig>,
-        option: RPCOption,
-    ) -> Result<TransferLeaderResponse<TypeConfig>, Rpc> {
-        let body = wire::encode_transfer(&request);
-        self.ask(Kind::TransferLeader, body, &option, wire::decode_transferred).await
-    }
-
-    async fn full_snapshot(
-        &mut self,
+    fn send_snapshot(
+        &self,
         vote: Vote,
         snapshot: Snapshot,
-        cancel: impl Future<Output = ReplicationClosed> + OptionalSend + 'static,
-        _option: RPCOption,
-    ) -> Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>> {
-        let transport = self.transport()?;
-        tokio::select! {
-            biased;
-            sent = transport.send(self.route, vote, snapshot) => Ok(sent?),
-            closed = cancel => Err(StreamingError::Closed(closed)),
-        }
-    }
-
-    fn backoff(&self) -> Option<Backoff> {
-        Some(Backoff::new(std::iter::repeat(RETRY_PAUSE)))
+    ) -> BoxFuture<'_, Result<SnapshotResponse<TypeConfig>, StreamingError<TypeConfig>>> {
+        Box::pin(async move {
+            let transport = self.transport()?;
+            Ok(transport.send(self.route, vote, snapshot).await?)
+        })
     }
 }

@@ -18,7 +18,6 @@ use rowlock_proto::{NodeId, v1};
 use rowlock_raft_store::types::{Snapshot, TypeConfig, Vote};
 
 use super::handshake::{LocalNode, RemoteNode};
-use super::network::RETRY_PAUSE;
 use super::transport::{Requests, Results, Route, Transport, unreachable};
 use super::{snapshot, wire};
 
@@ -111,7 +110,7 @@ impl Simulated {
             {
                 return remote;
             }
-            tokio::time::sleep(RETRY_PAUSE).await;
+            tokio::time::sleep(rowlock_consensus::RETRY_PAUSE).await;
         }
     }
 }

@@ -23,7 +23,8 @@ const ARROWS: &[(&str, &str)] = &[
     ("core", "proto types"),
     ("model", "proto"),
     ("raft-store", "proto types core"),
-    ("node", "proto tls process types core raft-store"),
+    ("consensus", "raft-store"),
+    ("node", "proto tls process types core raft-store consensus"),
     ("raft-store-tests", ""),
     ("node-tests", ""),
     ("plan", "proto"),
@@ -72,7 +73,7 @@ const ARROWS: &[(&str, &str)] = &[
 const NAMED_BY: &[(&str, &[&str])] = &[
     ("rocksdb", &["rowlock-raft-store"]),
     ("bincode", &["rowlock-proto", "rowlock-types", "rowlock-core"]),
-    ("openraft", &["rowlock-raft-store", "rowlock-node"]),
+    ("openraft", &["rowlock-raft-store", "rowlock-consensus", "rowlock-node"]),
     // The admin CLI, the registry and the fault suite speak services that the client does not wrap.
     (
         "tonic",
