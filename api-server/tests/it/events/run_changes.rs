@@ -326,3 +326,28 @@ async fn draft_of_another_organisation_is_not_named_as_a_clash() {
     http!(server, "organiser" POST "/events" with body => 201, .clashes[*].eventId == [&event]);
     http!(server, "organiser" GET "/events/{event}" => 200, lacks "clashes");
 }
+
+#[tokio::test]
+async fn committed_index_finds_the_events_of_a_venue_at_their_current_dates() {
+    let server = Server::new().without_search();
+    let [first, second, _] = run(&server).await;
+    server.event_with(&server.venue().await, json!({"date": SECOND})).await;
+    let found = http!(server, "organiser" GET "/events/{first}" => 200);
+    let venue = found.text_at("/venue/id").parse().unwrap();
+
+    let indexed_at = |date: &str| {
+        // The index also looks into its last batch, which the second commit empties.
+        let index = &server.app.index;
+        index.commit().unwrap();
+        index.commit().unwrap();
+
+        let date_ms = time::parse(date).unwrap();
+        let events = index.events_at_venue(venue, date_ms..date_ms + 1).unwrap();
+        events.keys().map(ToString::to_string).collect::<Vec<_>>()
+    };
+    assert_eq!(indexed_at(SECOND), [second.as_str()]);
+
+    check!(move_to(&server, &second, FREE).await => 200);
+    until("the move is indexed", async || indexed_at(FREE) == [second.as_str()]).await;
+    assert_eq!(indexed_at(SECOND), Vec::<String>::new());
+}
