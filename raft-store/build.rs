@@ -20,14 +20,21 @@ pub(crate) fn main() {
         "rowlock-node" => env::var_os("CARGO_FEATURE_PROGRAM").is_some(),
         _ => true,
     };
-    // `scripts/static-rocksdb` compiles the bundled sources.
-    if !is_linked || env::var_os("ROCKSDB_STATIC").is_some() {
+    if !is_linked {
         return;
     }
     // The values that `librocksdb-sys` accepts.
     let compiled = env::var("ROCKSDB_COMPILE")
         .is_ok_and(|value| value == "1" || value.eq_ignore_ascii_case("true"));
     let (false, Ok(folder)) = (compiled, env::var("ROCKSDB_LIB_DIR")) else { return };
+
+    // `scripts/static-rocksdb` marks its library with the version that it has compiled.
+    let version = LIBRARY.trim_start_matches("librocksdb.so.");
+    let is_marked = Path::new(&folder).join(format!("version-{version}")).exists();
+    if is_marked && env::var_os("ROCKSDB_STATIC").is_some() {
+        return;
+    }
+
     let linked = Path::new(&folder).join("librocksdb.so").canonicalize();
     if linked.is_ok_and(|path| path.ends_with(LIBRARY)) {
         println!("cargo::rustc-link-arg=-Wl,-rpath,{folder}");
