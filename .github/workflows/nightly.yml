@@ -22,7 +22,7 @@ jobs:
             # Only this job has one: the programs that ship are built from nothing.
             cache: check
             rights: --privileged --volume /dev:/dev
-          - command: make jepsen JEPSEN="--minutes 20 --data $PWD/target/jepsen"
+          - command: make jepsen PGO=1 JEPSEN="--minutes 20 --data $PWD/target/jepsen"
             rights: --privileged --volume /dev:/dev
             artifact: histories
             files: |
