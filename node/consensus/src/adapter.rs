@@ -12,7 +12,7 @@ use openraft::raft::{
 use rowlock_raft_store::snapshot::SnapshotData;
 use rowlock_raft_store::types::{ReplicaLocation, Snapshot, TypeConfig, Vote};
 
-use crate::{Connection, Connector, RETRY_PAUSE, RpcResult};
+use crate::connection::{Connection, Connector, RETRY_PAUSE, RpcResult};
 
 pub(crate) struct Factory(pub(crate) Box<dyn Connector>);
 
