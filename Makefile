@@ -56,7 +56,7 @@ lint:
 # Tests that need other programs or root, or take minutes.
 test-system:
 	.ci/tools/install build system
-	cargo build --workspace --locked --bins --example book $(TIMED)
+	cargo build --workspace --locked --bins --examples $(TIMED)
 	cargo test $(COMPARISON) --locked
 	NEXTEST_TEST_THREADS=$(TEST_THREADS) .ci/checks/system
 

@@ -1,0 +1,1 @@
+"""Runs the examples of the manual. README.md in this folder says how to write one."""
