@@ -11,6 +11,8 @@ MASKS = {
     "<hex>": re.compile(r"\b[0-9a-f]{16,}\b"),
     "<time>": re.compile(r"\b\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?"),
 }
+# The API writes an amount as 48.00, which jq prints as 48 before version 1.7.
+TRAILING_ZEROS = re.compile(r"(?<![\d.])(\d+)(?:\.0+|(\.\d*[1-9])0+)(?![\d.])")
 NUMBER = r"\d+(?:[.,]\d+)*"
 
 
@@ -22,7 +24,7 @@ def normalised_lines(text: str) -> list[str]:
 def masked(text: str) -> str:
     for name, pattern in MASKS.items():
         text = pattern.sub(name, text)
-    return text
+    return TRAILING_ZEROS.sub(r"\1\2", text)
 
 
 def line_pattern(shown: str, numbers_vary: bool) -> re.Pattern[str]:
