@@ -1,12 +1,13 @@
-//! The manual's script recomputes the draw of a waiting room.
+//! Waiting rooms as other programs see them: the manual's script for the draw, and the desk in a browser.
 
 use std::process::Command;
 
 use rowlock_testing::{Deadline, Process};
 use serde_json::json;
 
+use crate::browser::{Browser, Screen};
 use crate::harness::Server;
-use crate::support::waiting::{MINUTE_MS, at, enter, place};
+use crate::support::waiting::{MINUTE_MS, at, enter, guarded, place};
 
 /// Runs the script in the manual with the data that the API publishes.
 async fn computed_outside(url: &str) -> Vec<(u64, u64)> {
@@ -49,4 +50,24 @@ async fn p8_draw_order_can_be_recomputed_from_public_values() {
         let published = format!("{}/api/v1{path}", server.serve().await);
         assert_eq!(computed_outside(&published).await, told);
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn desk_changes_one_admission_setting_and_keeps_the_others() {
+    let server = Server::new();
+    let event = guarded(&server, json!({"admission": {"maxShopping": 5, "passSeconds": 60}})).await;
+    let mut page = Browser::at_desk(&server, Screen::Desktop).await;
+    page.see("Shifts").await;
+    page.run(&format!("location.hash = '#/events/{event}/waiting-room'")).await;
+
+    page.fill("People a minute", "40").await;
+    page.click("Change").await;
+    page.see("40 people a minute are let in.").await;
+    page.click("Let nobody in for now").await;
+    page.see("Let people in again").await;
+
+    let queue = http!(server, "organiser" GET "/events/{event}/queue" => 200);
+    let expected =
+        json!({"ratePerMinute": 40, "maxShopping": 5, "passSeconds": 60, "paused": true});
+    assert_eq!(*queue.at("/admission"), expected);
 }

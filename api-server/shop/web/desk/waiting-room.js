@@ -72,20 +72,24 @@ function running(event, queue, signal) {
   signal.addEventListener("abort", () => clearInterval(look));
 
   const { admission } = queue;
-  const pace = (paused, rate) => api.put(`${path}/admission`, { ratePerMinute: Number(rate ?? admission.ratePerMinute ?? 1000), passSeconds: admission.passSeconds, paused });
+  // The route replaces all settings, including those that this page does not show or that have changed since it loaded.
+  const changeAdmission = async (change) => {
+    const current = await api.get(path);
+    await api.put(`${path}/admission`, { ...current.admission, ...change });
+  };
   const speed = form(
     {
       action: t("Change"),
       main: false,
       async send({ rate }) {
-        await pace(admission.paused, rate);
+        await changeAdmission({ ratePerMinute: Number(rate) });
         say(t("{0} people a minute are let in.", number(Number(rate))));
       },
     },
     field(t("People a minute"), { type: "number", name: "rate", min: 1, max: 1_000_000, value: admission.ratePerMinute ?? 1000, required: true, inputmode: "numeric" }),
   );
   const pause = doing(admission.paused ? t("Let people in again") : t("Let nobody in for now"), async () => {
-    await pace(!admission.paused);
+    await changeAdmission({ paused: !admission.paused });
     reload();
   });
   const close = doing(t("Close the waiting room"), async () => {
