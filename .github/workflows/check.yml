@@ -37,5 +37,9 @@ jobs:
       - uses: ./.github/actions/set-up
         with:
           cache: ${{ matrix.target }}
-      - run: make ${{ matrix.target }}
+      - run: touch "$RUNNER_TEMP/start"
+      - run: make ${{ matrix.target }} TIMINGS=1
+      - name: Slowest compilation units and tests
+        if: ${{ !cancelled() }}
+        run: .ci/slowest "$RUNNER_TEMP/start"
       - run: .ci/clean-own-crates
