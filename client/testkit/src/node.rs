@@ -82,6 +82,8 @@ pub struct LocalNode {
     initial_version: ClusterVersion,
     /// The chunks of the backup that the node begins with; empty if it begins without data.
     backup: Vec<Bytes>,
+    /// True if the disk is a copy on which the shard already exists.
+    has_shard: bool,
     /// Clock time of the last command that advanced the log's time.
     ticked_ms: AtomicU64,
     running: OnceCell<Running>,
@@ -99,6 +101,7 @@ impl LocalNode {
             time,
             initial_version,
             backup: Vec::new(),
+            has_shard: false,
             ticked_ms,
             running: OnceCell::new(),
         }
@@ -110,7 +113,9 @@ impl LocalNode {
             // Flushed, so that the copy has less to replay from the log.
             running.node.flush().expect("memory does not fail");
         }
-        Self::on(self.engine.copy(), self.clock_ms(), self.initial_version)
+
+        let has_shard = self.has_shard || self.running.initialized();
+        Self { has_shard, ..Self::on(self.engine.copy(), self.clock_ms(), self.initial_version) }
     }
 
     /// Creates the node of a new cluster, which begins with a backup of this one as it is now.
@@ -142,7 +147,11 @@ impl LocalNode {
             version_max: ClusterVersion::NEWEST,
             required: RequiredVersion::default(),
         };
-        let config = Config { bootstrap: self.backup.is_empty(), ..config(self.initial_version) };
+
+        // Bootstrapping waits for an answer from Raft. On an existing shard, Raft at once votes for itself, and answers
+        // only when that vote is synced. But nothing is synced before the node is open.
+        let bootstrap = self.backup.is_empty() && !self.has_shard;
+        let config = Config { bootstrap, ..config(self.initial_version) };
         let node = Node::open(&config, given).await.expect("the configuration is valid");
         let (rounds, mut log_writer) = (node.rounds(), JoinSet::new());
         log_writer.spawn(async move {
@@ -150,7 +159,8 @@ impl LocalNode {
                 rounds.next().await.sync();
             }
         });
-        if !config.bootstrap {
+
+        if !self.backup.is_empty() {
             node.restore(SHARD, &self.backup, self.time.start_ms)
                 .await
                 .expect("this build made the backup");
