@@ -19,7 +19,7 @@ pub struct Routed {
     /// The providers that accept new payments, followed by the former providers.
     all: Vec<Arc<dyn Provider>>,
     /// Number of providers that take new payments.
-    current: usize,
+    current_count: usize,
     offered: Vec<(&'static str, &'static str)>,
 }
 
@@ -27,21 +27,25 @@ impl Routed {
     /// Combines providers. If several support a payment method, the first one is used. Providers in `former` accept no
     /// new payments.
     pub fn new(current: Vec<Arc<dyn Provider>>, former: Vec<Arc<dyn Provider>>) -> Self {
-        let offered = current.iter().flat_map(|it| it.offered_methods().iter().copied()).collect();
-        let count = current.len();
-        Self { all: current.into_iter().chain(former).collect(), current: count, offered }
+        let offered = current
+            .iter()
+            .flat_map(|provider| provider.offered_methods().iter().copied())
+            .collect();
+        let current_count = current.len();
+        let all = current.into_iter().chain(former).collect();
+        Self { all, current_count, offered }
     }
 
     fn current_providers(&self) -> impl Iterator<Item = &Arc<dyn Provider>> {
-        self.all.iter().take(self.current)
+        self.all.iter().take(self.current_count)
     }
 
     fn provider_for_method(&self, method: &str) -> Option<&Arc<dyn Provider>> {
-        self.current_providers().find(|it| it.supports_method(method))
+        self.current_providers().find(|provider| provider.supports_method(method))
     }
 
     fn provider_for_id(&self, id: &str) -> Option<&Arc<dyn Provider>> {
-        self.all.iter().find(|it| it.owns(id))
+        self.all.iter().find(|provider| provider.owns(id))
     }
 
     /// Calls the provider that created `id`. If none is configured, the call fails with `NoIntent`, and work that
@@ -70,16 +74,19 @@ impl Routed {
             }
             return Ok(found);
         }
+
         let mut next = last.to_owned();
         for _ in 0..CHANGES_MAX {
             let Some(owner) = self.provider_for_id(&next) else { break };
-            let trail = owner.find_intent_chain(request, &next).await?;
-            found.splice(0..0, trail.intents);
-            next = trail.continues_at;
+            let chain = owner.find_intent_chain(request, &next).await?;
+            // The search goes back in time, and the result lists the oldest intent first.
+            found.splice(0..0, chain.intents);
+            next = chain.continues_at;
             if next.is_empty() {
                 break;
             }
         }
+
         Ok(found)
     }
 }
@@ -88,80 +95,103 @@ impl Provider for Routed {
     fn name(&self) -> &'static str {
         "several"
     }
+
     fn is_test(&self) -> bool {
-        self.all.iter().any(|it| it.is_test())
+        self.all.iter().any(|provider| provider.is_test())
     }
+
     fn takes_payments(&self) -> bool {
-        self.current > 0
+        self.current_count > 0
     }
+
     fn supports_method(&self, method: &str) -> bool {
         self.provider_for_method(method).is_some()
     }
+
     fn can_charge(&self, method: &str, amount: u64, currency: &str) -> bool {
-        self.provider_for_method(method).is_some_and(|it| it.can_charge(method, amount, currency))
+        self.provider_for_method(method)
+            .is_some_and(|provider| provider.can_charge(method, amount, currency))
     }
+
     fn minimum_charge(&self, method: &str, currency: &str) -> u64 {
-        self.provider_for_method(method).map_or(0, |it| it.minimum_charge(method, currency))
+        self.provider_for_method(method)
+            .map_or(0, |provider| provider.minimum_charge(method, currency))
     }
+
     fn owns(&self, id: &str) -> bool {
         self.provider_for_id(id).is_some()
     }
+
     fn offered_methods(&self) -> &[(&'static str, &'static str)] {
         &self.offered
     }
+
     fn card_form(&self, amount: u64, currency: &str) -> Option<CardForm> {
-        self.current_providers().find_map(|it| it.card_form(amount, currency))
+        self.current_providers().find_map(|provider| provider.card_form(amount, currency))
     }
+
     /// Returns false if no configured provider owns the intent, since such an intent has not expired but only can't be
     /// looked up.
     fn expires_unapproved(&self, intent: &str) -> bool {
-        self.provider_for_id(intent).is_some_and(|it| it.expires_unapproved(intent))
+        self.provider_for_id(intent).is_some_and(|owner| owner.expires_unapproved(intent))
     }
+
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
         match self.provider_for_method(&new.method) {
             Some(provider) => provider.create(new),
             None => Box::pin(async { Err(Error::Refused(METHOD_UNKNOWN.to_owned())) }),
         }
     }
+
     fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.call_owner(intent, |it| it.confirm(intent))
+        self.call_owner(intent, |owner| owner.confirm(intent))
     }
+
     fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.call_owner(intent, |it| it.capture(intent))
+        self.call_owner(intent, |owner| owner.capture(intent))
     }
+
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.call_owner(intent, |it| it.cancel(intent))
+        self.call_owner(intent, |owner| owner.cancel(intent))
     }
+
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
-        self.call_owner(intent, |it| it.retrieve(intent))
+        self.call_owner(intent, |owner| owner.retrieve(intent))
     }
+
     fn find_intents<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
         Box::pin(self.find_across_providers(request, last))
     }
+
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         let intent = new.intent.clone();
-        self.call_owner(&intent, |it| it.refund(new))
+        self.call_owner(&intent, |owner| owner.refund(new))
     }
+
     fn outage_retry_after(&self, method: &str) -> Option<Duration> {
         self.provider_for_method(method)?.outage_retry_after(method)
     }
+
     fn health(&self) -> Vec<(&'static str, bool)> {
-        self.all.iter().flat_map(|it| it.health()).collect()
+        self.all.iter().flat_map(|provider| provider.health()).collect()
     }
+
     fn complete_challenge<'a>(
         &'a self,
         intent: &'a str,
         client_secret: &'a str,
         done: bool,
     ) -> Answer<'a, Intent> {
-        self.call_owner(intent, |it| it.complete_challenge(intent, client_secret, done))
+        self.call_owner(intent, |owner| owner.complete_challenge(intent, client_secret, done))
     }
+
     fn fetch_webhook_key<'a>(&'a self, of: &'a str, signature: &'a str) -> Answer<'a, ()> {
-        match self.all.iter().find(|it| it.name() == of) {
+        match self.all.iter().find(|provider| provider.name() == of) {
             Some(provider) => provider.fetch_webhook_key(of, signature),
             None => Box::pin(async { Ok(()) }),
         }
     }
+
     fn parse_webhook(
         &self,
         of: &str,
@@ -169,40 +199,49 @@ impl Provider for Routed {
         body: &[u8],
         now_s: u64,
     ) -> Result<ProviderWebhook, WebhookError> {
-        let provider = self.all.iter().find(|it| it.name() == of);
-        provider.map_or(Err(WebhookError::Unsupported), |it| {
-            it.parse_webhook(of, signature, body, now_s)
-        })
+        match self.all.iter().find(|provider| provider.name() == of) {
+            Some(provider) => provider.parse_webhook(of, signature, body, now_s),
+            None => Err(WebhookError::Unsupported),
+        }
     }
+
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
-        self.call_owner(dispute, |it| it.dispute(dispute))
+        self.call_owner(dispute, |owner| owner.dispute(dispute))
     }
+
     fn fraud_signals<'a>(&'a self, intent: &'a str) -> Answer<'a, FraudSignals> {
-        self.call_owner(intent, |it| it.fraud_signals(intent))
+        self.call_owner(intent, |owner| owner.fraud_signals(intent))
     }
+
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
-        self.call_owner(intent, |it| it.refund_summary(intent))
+        self.call_owner(intent, |owner| owner.refund_summary(intent))
     }
+
     fn charge_of<'a>(&'a self, intent: &'a str) -> Answer<'a, Charge> {
-        self.call_owner(intent, |it| it.charge_of(intent))
+        self.call_owner(intent, |owner| owner.charge_of(intent))
     }
+
     /// Lists one provider after the other. The cursor is the provider's name, a colon, and that provider's cursor.
     fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
         Box::pin(async move {
+            // The listing starts from the beginning if the cursor is empty or names no configured provider.
             let (name, cursor) = cursor.split_once(':').unwrap_or_default();
-            let known = self.all.iter().position(|it| it.name() == name);
-            let (at, cursor) = known.map_or((0, ""), |at| (at, cursor));
-            let Some(provider) = self.all.get(at) else { return Ok(Activity::default()) };
+            let position = self.all.iter().position(|provider| provider.name() == name);
+            let (index, cursor) = position.map_or((0, ""), |index| (index, cursor));
+            let Some(provider) = self.all.get(index) else { return Ok(Activity::default()) };
+
             let Activity { payments, next } = provider.activity(since_ms, cursor).await?;
             let next = match next {
                 Some(next) => Some(format!("{}:{next}", provider.name())),
-                None => self.all.get(at + 1).map(|it| format!("{}:", it.name())),
+                None => self.all.get(index + 1).map(|following| format!("{}:", following.name())),
             };
             Ok(Activity { payments, next })
         })
     }
+
     fn lists_refunds(&self, intent: Option<&str>) -> bool {
-        let mut owners = self.all.iter().filter(|it| intent.is_none_or(|id| it.owns(id)));
-        owners.all(|it| it.lists_refunds(intent))
+        let mut owners =
+            self.all.iter().filter(|provider| intent.is_none_or(|id| provider.owns(id)));
+        owners.all(|owner| owner.lists_refunds(intent))
     }
 }

@@ -125,6 +125,8 @@ impl Sandbox {
             if !self.delay.is_zero() {
                 tokio::time::sleep(self.delay).await;
             }
+
+            // The file lock blocks while another server holds it, so the job must not run on an async worker.
             let work = tokio::task::spawn_blocking(move || {
                 let mut ledger = ledger.lock().unwrap_or_else(PoisonError::into_inner);
                 ledger.with_file_lock(job)
@@ -141,10 +143,12 @@ impl Ledger {
     ) -> Result<T, Error> {
         let no_response =
             |error: std::io::Error| Error::no_response(format!("sandbox ledger: {error}"));
+
+        // The job's error is returned only after the unlock. An early return would lock the other servers out.
         self.file.lock().map_err(no_response)?;
-        let done = self.apply_new_lines().map_err(no_response).and_then(|()| job(self));
+        let result = self.apply_new_lines().map_err(no_response).and_then(|()| job(self));
         self.file.unlock().map_err(no_response)?;
-        done
+        result
     }
 
     /// Reads and applies the lines that other servers have appended since the last read.
@@ -152,11 +156,13 @@ impl Ledger {
         self.file.seek(SeekFrom::Start(self.read))?;
         let mut text = Vec::new();
         self.file.read_to_end(&mut text)?;
+
         if text.last().is_some_and(|&byte| byte != b'\n') {
             // A server died while writing: the next entry begins on a new line.
             self.file.write_all(b"\n")?;
             text.push(b'\n');
         }
+
         self.read += text.len() as u64;
         for line in text.split(|&byte| byte == b'\n').filter(|line| !line.is_empty()) {
             match serde_json::from_slice(line) {
@@ -173,6 +179,7 @@ impl Ledger {
         let no_response = |error: String| Error::no_response(format!("sandbox ledger: {error}"));
         let mut text = serde_json::to_vec(&line).map_err(|error| no_response(error.to_string()))?;
         text.push(b'\n');
+
         self.file.write_all(&text).map_err(|error| no_response(error.to_string()))?;
         self.read += text.len() as u64;
         self.apply(line);
@@ -196,7 +203,8 @@ impl Ledger {
                 if !request.is_empty() {
                     self.by_request.entry(request.clone()).or_default().push(intent.clone());
                 }
-                let made = Intent {
+
+                let created = Intent {
                     id: intent.clone(),
                     state: IntentState::RequiresConfirmation,
                     booking,
@@ -206,7 +214,7 @@ impl Ledger {
                     request,
                     fingerprint,
                 };
-                self.intents.insert(intent, made);
+                self.intents.insert(intent, created);
             }
             Line::Challenge { intent, secret, at: _ } => {
                 let redirect_url = format!("/sandbox/challenges/{intent}?secret={secret}");
@@ -215,7 +223,8 @@ impl Ledger {
             }
             Line::Succeed { intent, at, amount: _ } => {
                 self.set_state(&intent, IntentState::Succeeded);
-                let charged_for = self.intents.get(&intent).map(|it| it.booking.clone());
+
+                let charged_for = self.intents.get(&intent).map(|charged| charged.booking.clone());
                 let at_ms = api_base::time::parse(&at).unwrap_or(u64::MAX);
                 self.activity.push((at_ms, ActivePayment { intent, charged_for }));
             }
@@ -224,10 +233,18 @@ impl Ledger {
             }
             Line::Cancel { intent, .. } => self.set_state(&intent, IntentState::Canceled),
             Line::Refund { refund: id, key: name, note, intent, amount, at } => {
-                let (created_ms, is_effective, is_pending) =
-                    (api_base::time::parse(&at), true, false);
-                let entry = Entry { id, name, note, amount, created_ms, is_effective, is_pending };
+                let created_ms = api_base::time::parse(&at);
+                let entry = Entry {
+                    id,
+                    name,
+                    note,
+                    amount,
+                    created_ms,
+                    is_effective: true,
+                    is_pending: false,
+                };
                 self.refunds.entry(intent.clone()).or_default().push(entry);
+
                 let payment = ActivePayment { intent, charged_for: None };
                 self.activity.push((created_ms.unwrap_or(u64::MAX), payment));
             }
@@ -245,9 +262,10 @@ impl Ledger {
     }
 
     fn create(&mut self, new: NewIntent) -> Result<Intent, Error> {
-        if let Some(known) = self.by_key.get(&new.key) {
-            return self.get(known);
+        if let Some(id) = self.by_key.get(&new.key) {
+            return self.get(id);
         }
+
         let intent = format!("{INTENT}{}", hex::encode(rand::random::<[u8; 12]>()));
         let NewIntent { key, booking, amount, currency, method, request, fingerprint, .. } = new;
         self.write(Line::Create {
@@ -265,15 +283,16 @@ impl Ledger {
     }
 
     fn confirm(&mut self, id: &str) -> Result<Intent, Error> {
-        let known = self.get(id)?;
-        if known.state != IntentState::RequiresConfirmation {
-            return Ok(known);
+        let intent = self.get(id)?;
+        if intent.state != IntentState::RequiresConfirmation {
+            return Ok(intent);
         }
-        if requires_authentication(&known.method) {
+
+        if requires_authentication(&intent.method) {
             let secret = hex::encode(rand::random::<[u8; 16]>());
-            self.write(Line::Challenge { intent: known.id, secret, at: now_rfc3339() })?;
+            self.write(Line::Challenge { intent: intent.id, secret, at: now_rfc3339() })?;
         } else {
-            self.charge(&known)?;
+            self.charge(&intent)?;
         }
         self.get(id)
     }
@@ -288,8 +307,8 @@ impl Ledger {
 
     /// Records the result of the customer's 3-D Secure challenge.
     fn complete_challenge(&mut self, id: &str, secret: &str, done: bool) -> Result<Intent, Error> {
-        let known = self.get(id)?;
-        match &known.state {
+        let intent = self.get(id)?;
+        match &intent.state {
             IntentState::RequiresAction(action) if action.client_secret.reveal() == secret => {}
             IntentState::RequiresAction(_) => return Err(Error::NoIntent(id.to_owned())),
             // The challenge has already ended, so the intent is returned unchanged.
@@ -300,27 +319,28 @@ impl Ledger {
             | IntentState::Authorized
             | IntentState::Succeeded
             | IntentState::Declined(_)
-            | IntentState::Canceled => return Ok(known),
+            | IntentState::Canceled => return Ok(intent),
         }
+
         if done {
-            self.charge(&known)?;
+            self.charge(&intent)?;
         } else {
-            let (intent, reason) = (known.id, "authentication_failed".to_owned());
-            self.write(Line::Decline { intent, reason, at: now_rfc3339() })?;
+            let reason = "authentication_failed".to_owned();
+            self.write(Line::Decline { intent: intent.id, reason, at: now_rfc3339() })?;
         }
         self.get(id)
     }
 
     fn cancel(&mut self, id: &str) -> Result<Intent, Error> {
-        let known = self.get(id)?;
-        match known.state {
+        let intent = self.get(id)?;
+        match intent.state {
             IntentState::RequiresConfirmation
             | IntentState::RequiresAction(_)
             | IntentState::Approved
             | IntentState::Processing
             | IntentState::Refused(_)
             | IntentState::Authorized => {
-                self.write(Line::Cancel { intent: known.id, at: now_rfc3339() })?;
+                self.write(Line::Cancel { intent: intent.id, at: now_rfc3339() })?;
             }
             IntentState::Succeeded | IntentState::Declined(_) | IntentState::Canceled => {}
         }
@@ -332,6 +352,7 @@ impl Ledger {
         if state != IntentState::Succeeded {
             return Err(Error::Refused(format!("{intent} was not charged")));
         }
+
         let refunds = self.refunds.get(intent).cloned().unwrap_or_default();
         Ok(Charge { amount, currency, amount_step: 1, refunds, lists_chargebacks: false })
     }
@@ -342,6 +363,7 @@ impl Ledger {
             Next::Settle(reference) | Next::Wait(reference) => return Ok(reference),
             Next::Request(planned) => planned,
         };
+
         let left = charge.amount.saturating_sub(charge.refunded());
         let amount = planned.amount.unwrap_or(left);
         if amount > left {
@@ -350,6 +372,7 @@ impl Ledger {
                 new.intent
             )));
         }
+
         let id = format!("re_{}", hex::encode(rand::random::<[u8; 12]>()));
         self.write(Line::Refund {
             refund: id.clone(),
@@ -359,8 +382,9 @@ impl Ledger {
             amount,
             at: now_rfc3339(),
         })?;
-        let made = Entry { id, amount, is_effective: true, ..Entry::default() };
-        charge.settlement_reference(new, &made)
+
+        let entry = Entry { id, amount, is_effective: true, ..Entry::default() };
+        charge.settlement_reference(new, &entry)
     }
 
     /// Returns the newest page of the activity before position `end`. Going backwards ends although the file grows.
@@ -368,8 +392,10 @@ impl Ledger {
         let earlier = self.activity.iter().enumerate().take(end).rev();
         let page: Vec<_> =
             earlier.filter(|(_, (at_ms, _))| *at_ms >= since_ms).take(PAGE).collect();
+
         let next = page.get(PAGE - 1).map(|(position, _)| position.to_string());
-        Activity { payments: page.into_iter().map(|(_, (_, it))| it.clone()).collect(), next }
+        let payments = page.into_iter().map(|(_, (_, payment))| payment.clone()).collect();
+        Activity { payments, next }
     }
 }
 
@@ -381,15 +407,19 @@ impl Provider for Sandbox {
     fn name(&self) -> &'static str {
         "sandbox"
     }
+
     fn is_test(&self) -> bool {
         true
     }
+
     fn supports_method(&self, method: &str) -> bool {
         is_known_method(method)
     }
+
     fn owns(&self, id: &str) -> bool {
         id.starts_with(INTENT)
     }
+
     fn offered_methods(&self) -> &[(&'static str, &'static str)] {
         &[
             ("pm_card_visa", "Test Visa card: succeeds"),
@@ -400,21 +430,26 @@ impl Provider for Sandbox {
             ("pm_card_threeDSecure2Required", "Test card: needs 3-D Secure"),
         ]
     }
+
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
         self.with_ledger(move |ledger| ledger.create(new))
     }
+
     fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let intent = intent.to_owned();
         self.with_ledger(move |ledger| ledger.confirm(&intent))
     }
+
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let intent = intent.to_owned();
         self.with_ledger(move |ledger| ledger.cancel(&intent))
     }
+
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let intent = intent.to_owned();
         self.with_ledger(move |ledger| ledger.get(&intent))
     }
+
     fn find_intents<'a>(&'a self, request: &'a str, _last: &'a str) -> Answer<'a, Vec<Intent>> {
         let request = request.to_owned();
         self.with_ledger(move |ledger| {
@@ -422,17 +457,22 @@ impl Provider for Sandbox {
             ids.iter().map(|id| ledger.get(id)).collect()
         })
     }
+
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         self.with_ledger(move |ledger| ledger.refund(&new))
     }
+
     fn charge_of<'a>(&'a self, intent: &'a str) -> Answer<'a, Charge> {
         let intent = intent.to_owned();
         self.with_ledger(move |ledger| ledger.charge_of(&intent))
     }
+
     fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
+        // The first page has an empty cursor, and starts at the newest entry.
         let end = cursor.parse().unwrap_or(usize::MAX);
         self.with_ledger(move |ledger| Ok(ledger.activity(since_ms, end)))
     }
+
     fn fraud_signals<'a>(&'a self, intent: &'a str) -> Answer<'a, FraudSignals> {
         let intent = intent.to_owned();
         self.with_ledger(move |ledger| {
@@ -440,13 +480,15 @@ impl Provider for Sandbox {
             Ok(FraudSignals { risk: is_elevated.then_some(70), card: None })
         })
     }
+
     fn complete_challenge<'a>(
         &'a self,
         intent: &'a str,
         client_secret: &'a str,
         done: bool,
     ) -> Answer<'a, Intent> {
-        let (intent, secret) = (intent.to_owned(), client_secret.to_owned());
+        let intent = intent.to_owned();
+        let secret = client_secret.to_owned();
         self.with_ledger(move |ledger| ledger.complete_challenge(&intent, &secret, done))
     }
 }

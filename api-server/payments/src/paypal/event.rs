@@ -45,21 +45,29 @@ pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
     let Event { event_type, resource } = serde_json::from_slice(body).ok()?;
     let related = resource.supplementary_data.and_then(|data| data.related_ids);
     let order = related.and_then(|ids| ids.order_id);
-    let of = |id: Option<String>, variant: fn(String) -> ProviderWebhook| {
+
+    let webhook = |id: Option<String>, variant: fn(String) -> ProviderWebhook| {
         id.map_or(ProviderWebhook::Other, variant)
     };
-    let is = |kinds: &[&str]| kinds.iter().any(|kind| event_type.starts_with(kind));
-    Some(if is(&["CHECKOUT.ORDER."]) {
-        of(resource.id, intent_webhook)
-    } else if is(&["PAYMENT.CAPTURE.REFUNDED", "PAYMENT.CAPTURE.REVERSED", "PAYMENT.REFUND."]) {
+    let has_prefix =
+        |prefixes: &[&str]| prefixes.iter().any(|prefix| event_type.starts_with(prefix));
+
+    // Refunds are matched before captures, since some of their types begin with `PAYMENT.CAPTURE.` too.
+    Some(if has_prefix(&["CHECKOUT.ORDER."]) {
+        webhook(resource.id, intent_webhook)
+    } else if has_prefix(&[
+        "PAYMENT.CAPTURE.REFUNDED",
+        "PAYMENT.CAPTURE.REVERSED",
+        "PAYMENT.REFUND.",
+    ]) {
         // A refund names its capture, but not always its order.
         let up = resource.links.iter().find(|link| link.rel == "up");
         let capture = up.and_then(|link| link.href.rsplit('/').next()).map(str::to_owned);
-        of(order.or(capture), ProviderWebhook::Refunds)
-    } else if is(&["PAYMENT.AUTHORIZATION.", "PAYMENT.CAPTURE."]) {
-        of(order, intent_webhook)
-    } else if is(&["CUSTOMER.DISPUTE."]) {
-        of(resource.dispute_id, ProviderWebhook::Dispute)
+        webhook(order.or(capture), ProviderWebhook::Refunds)
+    } else if has_prefix(&["PAYMENT.AUTHORIZATION.", "PAYMENT.CAPTURE."]) {
+        webhook(order, intent_webhook)
+    } else if has_prefix(&["CUSTOMER.DISPUTE."]) {
+        webhook(resource.dispute_id, ProviderWebhook::Dispute)
     } else {
         ProviderWebhook::Other
     })

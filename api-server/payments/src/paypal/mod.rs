@@ -37,7 +37,7 @@ use tokio::sync::Mutex;
 use tokio::time::Instant;
 
 use self::signature::SignatureHeaders;
-use self::wire::{Capture, Order, Part, Report, Token, WireDispute};
+use self::wire::{Capture, Part, Report, Token, WireDispute, WireOrder};
 pub use self::wire::{METHOD, REFUND_MS_MAX};
 use crate::provider::{
     ActivePayment, Activity, Answer, Charge, Dispute, Error, Intent, IntentChain, IntentState,
@@ -101,14 +101,17 @@ impl PayPal {
         if self.keys().contains_key(url) {
             return Ok(());
         }
+
         let no_response = |error: &dyn std::fmt::Display| Error::no_response(error.to_string());
         let request = Request::get(url).body(Full::new(Bytes::new()));
         let request = request.map_err(|error| no_response(&error))?;
-        let answer = self.http.send(request, self.config.call_time_max).await;
-        let (status, pem) = answer.map_err(|error| no_response(&error))?;
+
+        let response = self.http.send(request, self.config.call_time_max).await;
+        let (status, pem) = response.map_err(|error| no_response(&error))?;
         if status.is_server_error() {
             return Err(no_response(&status));
         }
+
         if let Some(key) = signature::certificate_key(&pem, time::now_ms() / 1_000) {
             let mut keys = self.keys();
             if keys.len() >= KEYS_MAX {
@@ -120,14 +123,16 @@ impl PayPal {
     }
 
     async fn send(&self, request: Request<Full<Bytes>>, what: &str) -> Result<Bytes, Error> {
-        let answer = self.http.send(request, self.config.call_time_max).await;
-        let (status, body) = answer.map_err(|error| Error::no_response(error.to_string()))?;
+        let response = self.http.send(request, self.config.call_time_max).await;
+        let (status, body) = response.map_err(|error| Error::no_response(error.to_string()))?;
+
         // Tokens expire early if the secret is changed. If the lock is taken, a new token is being fetched already.
         if status == StatusCode::UNAUTHORIZED
             && let Ok(mut cached) = self.token.try_lock()
         {
             *cached = None;
         }
+
         if status.is_success() {
             Ok(body)
         } else {
@@ -141,12 +146,14 @@ impl PayPal {
     }
 
     async fn access_token(&self) -> Result<Secret, Error> {
+        // The lock is held during the request, so that concurrent calls wait for one new token.
         let mut cached = self.token.lock().await;
-        if let Some((token, until)) = &*cached
-            && Instant::now() < *until
+        if let Some((token, expiry)) = &*cached
+            && Instant::now() < *expiry
         {
             return Ok(token.clone());
         }
+
         let credentials = format!("{}:{}", self.config.client_id, self.config.secret.reveal());
         let credentials = base64::engine::general_purpose::STANDARD.encode(credentials);
         let request = self
@@ -155,13 +162,15 @@ impl PayPal {
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(Full::new(Bytes::from_static(b"grant_type=client_credentials")));
         let request = request.map_err(|error| Error::no_response(error.to_string()))?;
+
         // A failure to get a token must not count as a refusal of the call itself.
         let body =
             self.send(request, "").await.map_err(|error| Error::no_response(error.to_string()))?;
         let token: Token =
             serde_json::from_slice(&body).map_err(|error| Error::no_response(error.to_string()))?;
-        let good_for = Duration::from_secs(token.expires_in).saturating_sub(TOKEN_SPARE);
-        *cached = Some((token.access_token.clone(), Instant::now() + good_for));
+
+        let lifetime = Duration::from_secs(token.expires_in).saturating_sub(TOKEN_SPARE);
+        *cached = Some((token.access_token.clone(), Instant::now() + lifetime));
         Ok(token.access_token)
     }
 
@@ -183,28 +192,30 @@ impl PayPal {
         if let Some(key) = key {
             request = request.header("paypal-request-id", key);
         }
+
         let body = body.map(|body| body.to_string()).unwrap_or_default();
         let request = request.body(Full::new(Bytes::from(body)));
         let request = request.map_err(|error| Error::no_response(error.to_string()))?;
+
         let body = self.send(request, what).await?;
         // An empty body is a valid response, and is parsed as JSON `null`.
         let body: &[u8] = if body.is_empty() { b"null" } else { &body };
         serde_json::from_slice(body).map_err(|error| Error::no_response(error.to_string()))
     }
 
-    async fn fetch_order(&self, id: &str) -> Result<Order, Error> {
+    async fn fetch_order(&self, id: &str) -> Result<WireOrder, Error> {
         let path = format!("/v2/checkout/orders/{}", checked_id(id)?);
         self.call(Method::GET, &path, None, None, id).await
     }
 
     /// Returns an order that an API server has made.
-    async fn own_order(&self, id: &str) -> Result<Order, Error> {
+    async fn own_order(&self, id: &str) -> Result<WireOrder, Error> {
         let order = self.fetch_order(id).await?;
         if order.booking().is_some() { Ok(order) } else { Err(Error::NoIntent(id.to_owned())) }
     }
 
     /// Returns an order by its own id, or by that of its capture.
-    async fn order_by_any_id(&self, id: &str) -> Result<Order, Error> {
+    async fn order_by_any_id(&self, id: &str) -> Result<WireOrder, Error> {
         match self.fetch_order(id).await {
             Err(Error::NoIntent(_)) => {
                 let path = format!("/v2/payments/captures/{}", checked_id(id)?);
@@ -220,12 +231,15 @@ impl PayPal {
         if before.state != IntentState::Approved {
             return Ok(before);
         }
+
         let path = format!("/v2/checkout/orders/{}/authorize", checked_id(id)?);
         let key = format!("{id}:authorize");
-        let done = self.call::<IgnoredAny>(Method::POST, &path, None, Some(&key), id).await;
-        match done {
+        let result = self.call::<IgnoredAny>(Method::POST, &path, None, Some(&key), id).await;
+        match result {
             Ok(_) => self.fetch_order(id).await?.into_intent(),
             Err(Error::Refused(reason)) => {
+                // Another server may have authorised the order meanwhile, so the refusal counts only if the order is
+                // still waiting.
                 let after = self.fetch_order(id).await?.into_intent()?;
                 let state = match after.state {
                     IntentState::Approved | IntentState::RequiresAction(_) => {
@@ -248,11 +262,12 @@ impl PayPal {
             (IntentState::Authorized, Some(authorization)) => authorization,
             _ => return Ok(before),
         };
+
         let path = format!("/v2/payments/authorizations/{}/{action}", checked_id(&authorization)?);
         let key = format!("{authorization}:{action}");
         let body = json!({});
-        let done = self.call::<IgnoredAny>(Method::POST, &path, Some(body), Some(&key), id).await;
-        match done {
+        let result = self.call::<IgnoredAny>(Method::POST, &path, Some(body), Some(&key), id).await;
+        match result {
             // After a success or a refusal alike, the order is read again for its actual state.
             Ok(_) | Err(Error::Refused(_) | Error::NoIntent(_)) => {
                 self.fetch_order(id).await?.into_intent()
@@ -263,16 +278,19 @@ impl PayPal {
 
     /// Returns a page of the transaction search. A cursor is the start of a period, a colon, and a page's number.
     async fn search_captures(&self, since_ms: u64, cursor: &str) -> Result<Activity, Error> {
-        let at =
+        let position =
             cursor.split_once(':').and_then(|(ms, page)| ms.parse().ok().zip(page.parse().ok()));
-        let (start_ms, page): (u64, u32) = at.unwrap_or((since_ms, 1));
-        let (period_end_ms, now_ms) = (start_ms.saturating_add(SEARCH_PERIOD_MS), time::now_ms());
+        let (start_ms, page): (u64, u32) = position.unwrap_or((since_ms, 1));
+        let period_end_ms = start_ms.saturating_add(SEARCH_PERIOD_MS);
+        let now_ms = time::now_ms();
+
         let date = |ms: u64| time::rfc3339(ms - ms % 1_000);
         let path = format!(
             "/v1/reporting/transactions?start_date={}&end_date={}&page_size=100&page={page}",
             date(start_ms),
             date(period_end_ms.min(now_ms)),
         );
+
         let report: Report = match self.call(Method::GET, &path, None, None, "").await {
             Ok(report) => report,
             Err(error) if wire::is_transient(&error) => return Err(error),
@@ -281,6 +299,7 @@ impl PayPal {
                 return Ok(Activity::default());
             }
         };
+
         let next = if page < report.total_pages {
             Some(format!("{start_ms}:{}", page + 1))
         } else {
@@ -297,12 +316,14 @@ impl PayPal {
             let order = self.own_order(&new.intent).await?;
             let capture = order.capture().map(|part| part.id.as_str());
             let capture = capture.ok_or_else(|| Error::Refused("not_captured".to_owned()))?;
+
             let charge = order.charge();
             let planned = match charge.next_step(&new, refused) {
                 Next::Settle(reference) => return Ok(reference),
                 Next::Wait(refund) => return Err(Error::Pending(refund)),
                 Next::Request(planned) => planned,
             };
+
             let mut body = json!({"custom_id": new.key});
             if let Some(id) = wire::invoice_id(&planned.key, &new.note) {
                 body["invoice_id"] = json!(id);
@@ -310,13 +331,14 @@ impl PayPal {
             if let Some(minor) = planned.amount {
                 body["amount"] = wire::amount_json(minor, &charge.currency)?;
             }
+
             let path = format!("/v2/payments/captures/{}/refund", checked_id(capture)?);
             let key = Some(planned.key.as_str());
-            let made = self.call::<Part>(Method::POST, &path, Some(body), key, &new.intent).await;
-            match made {
+            let result = self.call::<Part>(Method::POST, &path, Some(body), key, &new.intent).await;
+            match result {
                 // The refusal may be the replay of an earlier request for a larger amount, so a new key is tried.
                 Err(Error::Refused(_)) if planned.is_remainder && !refused => refused = true,
-                made => return charge.settlement_reference(&new, &made?.entry()),
+                result => return charge.settlement_reference(&new, &result?.entry()),
             }
         }
     }
@@ -331,7 +353,7 @@ fn is_valid_id(text: &str) -> bool {
 /// Returns true if `text` has the form that PayPal's order ids have in practice, which its API does not promise.
 pub fn is_usual_order_id(text: &str) -> bool {
     text.len() == ORDER_ID_CHARS
-        && text.bytes().all(|it| it.is_ascii_uppercase() || it.is_ascii_digit())
+        && text.bytes().all(|byte| byte.is_ascii_uppercase() || byte.is_ascii_digit())
 }
 
 fn checked_id(text: &str) -> Result<&str, Error> {
@@ -342,48 +364,60 @@ impl Provider for PayPal {
     fn name(&self) -> &'static str {
         "paypal"
     }
+
     fn is_test(&self) -> bool {
         self.config.url != PAYPAL_URL
     }
+
     fn supports_method(&self, method: &str) -> bool {
         method == METHOD
     }
+
     fn owns(&self, id: &str) -> bool {
         is_valid_id(id)
     }
+
     fn offered_methods(&self) -> &[(&'static str, &'static str)] {
         &[(METHOD, "PayPal")]
     }
+
     fn can_charge(&self, _method: &str, amount: u64, currency: &str) -> bool {
         wire::can_charge(amount, currency)
     }
+
     fn expires_unapproved(&self, intent: &str) -> bool {
         is_valid_id(intent)
     }
+
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
         Box::pin(async move {
             let body = wire::order_request_body(&new, &self.config.return_url)?;
             let path = "/v2/checkout/orders";
-            let made: Order = self.call(Method::POST, path, Some(body), Some(&new.key), "").await?;
-            made.into_intent()
+            let order: WireOrder =
+                self.call(Method::POST, path, Some(body), Some(&new.key), "").await?;
+            order.into_intent()
         })
     }
+
     fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(self.authorize(intent))
     }
+
     fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(self.capture_or_void(intent, "capture"))
     }
+
     fn fetch_webhook_key<'a>(&'a self, _of: &'a str, signature: &'a str) -> Answer<'a, ()> {
         Box::pin(async move {
             match SignatureHeaders::parse(signature, &self.config.url) {
-                Some(signed) if !self.config.webhook_id.is_empty() => {
-                    self.fetch_key(signed.certificate).await
+                Some(headers) if !self.config.webhook_id.is_empty() => {
+                    self.fetch_key(headers.certificate).await
                 }
                 Some(_) | None => Ok(()),
             }
         })
     }
+
     fn parse_webhook(
         &self,
         of: &str,
@@ -394,20 +428,26 @@ impl Provider for PayPal {
         if of != self.name() {
             return Err(WebhookError::Unsupported);
         }
-        let webhook = &self.config.webhook_id;
+
+        // The signature covers the subscription's id, so it can't be checked if no id is configured. The webhook is
+        // then only a hint to fetch the order.
+        let webhook_id = &self.config.webhook_id;
         let is_signed = || {
-            let signed = SignatureHeaders::parse(signature, &self.config.url)?;
-            let key = self.keys().get(signed.certificate).cloned()?;
-            Some(signed.verify(webhook, body, &key))
+            let headers = SignatureHeaders::parse(signature, &self.config.url)?;
+            let key = self.keys().get(headers.certificate).cloned()?;
+            Some(headers.verify(webhook_id, body, &key))
         };
-        if !webhook.is_empty() && is_signed() != Some(true) {
+        if !webhook_id.is_empty() && is_signed() != Some(true) {
             return Err(WebhookError::NotSigned("the webhook is not signed by PayPal"));
         }
+
         event::parse(body).ok_or(WebhookError::Unreadable("the body is not a valid webhook event"))
     }
+
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(async move {
             let after = self.capture_or_void(intent, "void").await?;
+
             // PayPal can't cancel an order that is not authorised, so it just counts as cancelled (see the module's
             // documentation).
             let state = match after.state {
@@ -424,12 +464,15 @@ impl Provider for PayPal {
             Ok(Intent { state, ..after })
         })
     }
+
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(async move { self.order_by_any_id(intent).await?.into_intent() })
     }
+
     fn find_intents<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
         Box::pin(async move { Ok(self.find_intent_chain(request, last).await?.intents) })
     }
+
     fn find_intent_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
         Box::pin(async move {
             let mut found = Vec::new();
@@ -438,42 +481,54 @@ impl Provider for PayPal {
                 if !self.owns(&next) {
                     break;
                 }
+
                 let order = match self.fetch_order(&next).await {
                     Ok(order) => order,
                     Err(Error::NoIntent(_)) => break,
                     Err(error) => return Err(error),
                 };
+
                 order.previous_intent_id().clone_into(&mut next);
                 let intent = order.into_intent()?;
                 if intent.request == request {
                     found.push(intent);
                 }
             }
+
             found.reverse();
-            let rest = if self.owns(&next) { String::new() } else { next };
-            Ok(IntentChain { intents: found, continues_at: rest })
+
+            // The search continues only at another provider. If `next` is still PayPal's, its order is missing or
+            // the limit was reached, and the search ends.
+            let continues_at = if self.owns(&next) { String::new() } else { next };
+            Ok(IntentChain { intents: found, continues_at })
         })
     }
+
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         Box::pin(self.issue_refund(new))
     }
+
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
         Box::pin(async move {
             let path = format!("/v1/customer/disputes/{}", checked_id(dispute)?);
             let found: WireDispute = self.call(Method::GET, &path, None, None, dispute).await?;
-            let order = self.order_by_any_id(found.capture()).await?.id;
-            Ok(found.into_dispute(order))
+            let order_id = self.order_by_any_id(found.capture()).await?.id;
+            Ok(found.into_dispute(order_id))
         })
     }
+
     fn charge_of<'a>(&'a self, intent: &'a str) -> Answer<'a, Charge> {
         Box::pin(async move { Ok(self.own_order(intent).await?.charge()) })
     }
+
     fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
         Box::pin(self.search_captures(since_ms, cursor))
     }
+
     fn lists_refunds(&self, _intent: Option<&str>) -> bool {
         false
     }
+
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         Box::pin(async move { Ok(self.order_by_any_id(intent).await?.refund_summary()) })
     }

@@ -31,31 +31,31 @@ pub(super) struct SignatureHeaders<'a> {
 
 impl<'a> SignatureHeaders<'a> {
     /// Parses the joined headers; `None` if the webhook has no signature, or names a certificate that is not PayPal's.
-    /// `own` is the configured URL of PayPal's API, which may host certificates too.
-    pub(super) fn parse(headers: &'a str, own: &str) -> Option<Self> {
+    /// `api_url` is the configured URL of PayPal's API, which may host certificates too.
+    pub(super) fn parse(headers: &'a str, api_url: &str) -> Option<Self> {
         let mut parts = headers.splitn(4, '|');
-        let (id, time, signature) = (parts.next()?, parts.next()?, parts.next()?);
+        let id = parts.next()?;
+        let time = parts.next()?;
+        let signature = parts.next()?;
         let certificate = parts.next()?;
-        let own = format!("{own}/");
-        let hosts = HOSTS.into_iter().chain([own.as_str()]);
-        let is_theirs = |host: &str| {
+
+        let api_host = format!("{api_url}/");
+        let serves_certificate = |host: &str| {
             let path = certificate.strip_prefix(host).and_then(|path| path.strip_prefix(PATH));
             path.is_some_and(|name| {
                 name.bytes().all(|byte| byte.is_ascii_alphanumeric() || b"-_.".contains(&byte))
             })
         };
-        let all_there = !id.is_empty() && !time.is_empty() && !signature.is_empty();
-        (all_there && hosts.into_iter().any(is_theirs)).then_some(Self {
-            id,
-            time,
-            signature,
-            certificate,
-        })
+
+        let is_complete = !id.is_empty() && !time.is_empty() && !signature.is_empty();
+        let is_trusted = HOSTS.into_iter().chain([api_host.as_str()]).any(serves_certificate);
+        (is_complete && is_trusted).then_some(Self { id, time, signature, certificate })
     }
 
     pub(super) fn verify(self, webhook: &str, body: &[u8], key: &PublicKey) -> bool {
         let Self { id, time, signature, .. } = self;
         let signed = format!("{id}|{time}|{webhook}|{}", crc32fast::hash(body));
+
         let signature = STANDARD.decode(signature).ok();
         let signature = signature.and_then(|bytes| Signature::try_from(bytes.as_slice()).ok());
         let key = VerifyingKey::<Sha256>::new(key.clone());
@@ -67,9 +67,11 @@ impl<'a> SignatureHeaders<'a> {
 pub(super) fn certificate_key(pem: &[u8], now_s: u64) -> Option<PublicKey> {
     let chain = Certificate::load_pem_chain(pem).ok()?;
     let certificate = &chain.first()?.tbs_certificate;
+
     let validity = certificate.validity;
     let from_s = validity.not_before.to_unix_duration().as_secs();
     let until_s = validity.not_after.to_unix_duration().as_secs();
+
     let der = certificate.subject_public_key_info.to_der().ok()?;
     PublicKey::from_public_key_der(&der).ok().filter(|_| (from_s..=until_s).contains(&now_s))
 }

@@ -32,8 +32,9 @@ pub(super) struct Token {
     pub(super) expires_in: u64,
 }
 
+/// An order of PayPal's API, which is one payment attempt.
 #[derive(Debug, Deserialize)]
-pub(super) struct Order {
+pub(super) struct WireOrder {
     pub(super) id: String,
     status: String,
     #[serde(default)]
@@ -117,8 +118,11 @@ struct Transaction {
 impl Report {
     /// Returns the ids of the captures. The event codes of payments begin with `T00`.
     pub(super) fn into_captures(self) -> impl Iterator<Item = String> {
-        let all = self.transaction_details.into_iter().map(|it| it.transaction_info);
-        all.filter(|it| it.transaction_event_code.starts_with("T00")).map(|it| it.transaction_id)
+        self.transaction_details
+            .into_iter()
+            .map(|detail| detail.transaction_info)
+            .filter(|transaction| transaction.transaction_event_code.starts_with("T00"))
+            .map(|transaction| transaction.transaction_id)
     }
 }
 
@@ -184,23 +188,27 @@ struct Decided {
 impl WireDispute {
     /// Returns the id of the disputed capture.
     pub(super) fn capture(&self) -> &str {
-        self.disputed_transactions.first().map_or("", |it| it.seller_transaction_id.as_str())
+        self.disputed_transactions
+            .first()
+            .map_or("", |disputed| disputed.seller_transaction_id.as_str())
     }
 
     /// Converts PayPal's dispute to ours. `intent` is the id of the disputed capture's order.
     pub(super) fn into_dispute(self, intent: String) -> Dispute {
         // Before a claim, buyer and seller talk to each other, and PayPal withholds nothing.
         let was_claimed = !matches!(self.dispute_life_cycle_stage.as_str(), "" | "INQUIRY");
-        let is_over = self.status == "RESOLVED";
-        let buyer_has_it = matches!(
+        let is_resolved = self.status == "RESOLVED";
+        let buyer_won = matches!(
             self.dispute_outcome.outcome_code.as_str(),
             "RESOLVED_BUYER_FAVOUR" | "ACCEPTED"
         );
-        let state = match (is_over, buyer_has_it, was_claimed) {
+
+        let state = match (is_resolved, buyer_won, was_claimed) {
             (true, true, _) | (false, _, true) => DisputeState::Withdrawn,
             (true, false, true) => DisputeState::Won,
             (_, _, false) => DisputeState::Inquiry,
         };
+
         Dispute {
             id: self.dispute_id,
             intent,
@@ -233,8 +241,9 @@ struct Detail {
 
 /// Returns the body of a request that creates an order. The booking's id is added to `return_url`.
 pub(super) fn order_request_body(new: &NewIntent, return_url: &str) -> Result<Value, Error> {
-    let joint = if return_url.contains('?') { '&' } else { '?' };
-    let return_url = format!("{return_url}{joint}booking={}", new.booking);
+    let separator = if return_url.contains('?') { '&' } else { '?' };
+    let return_url = format!("{return_url}{separator}booking={}", new.booking);
+
     Ok(json!({
         "intent": "AUTHORIZE",
         "purchase_units": [{
@@ -265,13 +274,14 @@ pub(super) fn amount_json(minor: u64, currency: &str) -> Result<Value, Error> {
     if !can_charge(minor, currency) {
         return Err(Error::Refused(NOT_CHARGEABLE.to_owned()));
     }
+
     let step = amount_step(currency);
     let value =
         if step == 1 { money::decimal(minor, currency) } else { (minor / step).to_string() };
     Ok(json!({"currency_code": currency, "value": value}))
 }
 
-impl Order {
+impl WireOrder {
     fn purchase_unit(&self) -> Option<&Unit> {
         self.purchase_units.first()
     }
@@ -290,6 +300,7 @@ impl Order {
         let unit = self.purchase_unit();
         let refunds = unit.map_or(&[][..], |unit| &unit.payments.refunds);
         let currency = unit.map_or("", |unit| unit.amount.currency_code.as_str());
+
         Charge {
             amount: unit.map_or(0, |unit| unit.amount.minor()),
             currency: currency.to_owned(),
@@ -302,17 +313,20 @@ impl Order {
     /// Returns the refunded amount, and the refunds that failed.
     pub(super) fn refund_summary(&self) -> RefundSummary {
         let refunds = self.purchase_unit().map_or(&[][..], |unit| &unit.payments.refunds);
+        let effective = refunds.iter().filter(|refund| refund.is_effective());
         let failed = refunds.iter().filter(|refund| !refund.is_effective());
+
         RefundSummary {
-            amount: refunds.iter().filter(|it| it.is_effective()).map(|it| it.amount.minor()).sum(),
+            amount: effective.map(|refund| refund.amount.minor()).sum(),
             lists_chargebacks: true,
             failed: failed.map(|refund| refund.id.clone()).collect(),
         }
     }
 
-    fn custom_id_part(&self, place: usize) -> &str {
-        let custom = self.purchase_unit().map_or("", |unit| unit.custom_id.as_str());
-        custom.split(':').nth(place).unwrap_or("")
+    /// Returns a part of the `custom_id`, which `order_request_body` writes as `request:fingerprint:previous`.
+    fn custom_id_part(&self, index: usize) -> &str {
+        let custom_id = self.purchase_unit().map_or("", |unit| unit.custom_id.as_str());
+        custom_id.split(':').nth(index).unwrap_or("")
     }
 
     /// Returns `None` for another program's order. Its reference may be a booking too, but its `custom_id` differs.
@@ -326,6 +340,7 @@ impl Order {
     }
 
     fn state(&self) -> Option<IntentState> {
+        // The order's own status is `COMPLETED` from the authorisation on, so the latest step of the payment decides.
         if let Some(capture) = self.capture() {
             return Some(match capture.status.as_str() {
                 "COMPLETED" | "PARTIALLY_REFUNDED" | "REFUNDED" => IntentState::Succeeded,
@@ -333,6 +348,7 @@ impl Order {
                 _ => IntentState::Processing,
             });
         }
+
         if let Some(authorization) = self.authorization() {
             return Some(match authorization.status.as_str() {
                 "CREATED" => IntentState::Authorized,
@@ -341,6 +357,7 @@ impl Order {
                 _ => IntentState::Processing,
             });
         }
+
         match self.status.as_str() {
             "CREATED" | "SAVED" | "PAYER_ACTION_REQUIRED" => {
                 let rels = ["payer-action", "approve"];
@@ -360,6 +377,7 @@ impl Order {
     pub(super) fn into_intent(self) -> Result<Intent, Error> {
         let unknown = || Error::no_response(format!("unknown status {:?}", self.status));
         let state = self.state().ok_or_else(unknown)?;
+
         let unit = self.purchase_unit();
         Ok(Intent {
             state,
@@ -403,6 +421,7 @@ pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error
     // Any other 404 comes from a proxy on the way, which knows nothing of orders.
     let is_missing = ["RESOURCE_NOT_FOUND", "INVALID_RESOURCE_ID"].contains(&problem.name.as_str());
     let issue = problem.details.first().map_or(problem.name, |detail| detail.issue.clone());
+
     match status {
         404 if is_missing => Error::NoIntent(what.to_owned()),
         400 | 422 => {
@@ -434,7 +453,7 @@ mod tests {
             "reference_id": "bkg", "custom_id": "r:f:p",
             "amount": {"currency_code": "USD", "value": "160.00"}, "payments": payments,
         }], "links": [{"rel": "payer-action", "href": "https://paypal.example/O1"}]});
-        let order: Order = serde_json::from_value(order).unwrap();
+        let order: WireOrder = serde_json::from_value(order).unwrap();
         assert_eq!(order.previous_intent_id(), "p");
         let intent = order.into_intent()?;
         assert_eq!((intent.amount, intent.currency.as_str()), (16_000, "USD"));

@@ -133,8 +133,8 @@ impl Stripe {
         key: Option<&str>,
         what: &str,
     ) -> Result<T, Error> {
-        let called = self.call_with_backoff(method, path, form, key, what).await;
-        called.map_err(|failed| failed.error)
+        let result = self.call_with_backoff(method, path, form, key, what).await;
+        result.map_err(|failed| failed.error)
     }
 
     /// Makes one call, and retries it while Stripe limits the rate.
@@ -146,17 +146,20 @@ impl Stripe {
         key: Option<&str>,
         what: &str,
     ) -> Result<T, Failed> {
-        let until = Instant::now() + self.config.call_time_max;
+        let deadline = Instant::now() + self.config.call_time_max;
         let mut pause = BACKOFF_MIN;
+
         loop {
-            let called = self.call_once(method.clone(), path, form.as_ref(), key, what, until);
-            match called.await {
-                // Jitter, so that calls that were refused together are not retried together.
-                Err(Failed { error: Error::Down(_), .. }) if Instant::now() + 2 * pause < until => {
+            let attempt = self.call_once(method.clone(), path, form.as_ref(), key, what, deadline);
+            match attempt.await {
+                // The pause has jitter, so that calls that were refused together are not retried together.
+                Err(Failed { error: Error::Down(_), .. })
+                    if Instant::now() + 2 * pause < deadline =>
+                {
                     tokio::time::sleep(pause.mul_f64(rand::random_range(0.5..1.5))).await;
                     pause *= 2;
                 }
-                called => return called,
+                result => return result,
             }
         }
     }
@@ -168,7 +171,7 @@ impl Stripe {
         form: Option<&Form>,
         key: Option<&str>,
         what: &str,
-        until: Instant,
+        deadline: Instant,
     ) -> Result<T, Failed> {
         let url = format!("{}{path}", self.config.url.trim_end_matches('/'));
         let mut request = Request::builder()
@@ -179,48 +182,50 @@ impl Stripe {
         if let Some(key) = key {
             request = request.header("idempotency-key", key);
         }
+
         let body = match form {
             Some(form) => {
-                let kind = "application/x-www-form-urlencoded";
-                request = request.header(header::CONTENT_TYPE, kind);
+                let content_type = "application/x-www-form-urlencoded";
+                request = request.header(header::CONTENT_TYPE, content_type);
                 Bytes::from(form.encoded())
             }
             None => Bytes::new(),
         };
+
         let no_response =
             |error: String| Failed { error: Error::no_response(error), is_replay: false };
         let request =
             request.body(Full::new(body)).map_err(|error| no_response(error.to_string()))?;
-        let answer = self.http.exchange(request, until.saturating_duration_since(Instant::now()));
-        let answer = answer.await.map_err(|error| no_response(error.to_string()))?;
-        if answer.status().is_success() {
-            return serde_json::from_slice(answer.body())
+
+        let time_left = deadline.saturating_duration_since(Instant::now());
+        let response = self.http.exchange(request, time_left).await;
+        let response = response.map_err(|error| no_response(error.to_string()))?;
+
+        if response.status().is_success() {
+            return serde_json::from_slice(response.body())
                 .map_err(|error| no_response(error.to_string()));
         }
-        let is_replay = answer.headers().get("idempotent-replayed").is_some_and(|it| it == "true");
+
+        let is_replay =
+            response.headers().get("idempotent-replayed").is_some_and(|value| value == "true");
         Err(Failed {
-            error: wire::error_from_response(answer.status().as_u16(), answer.body(), what),
+            error: wire::error_from_response(response.status().as_u16(), response.body(), what),
             is_replay,
         })
     }
 
     async fn get_intent(&self, intent: &str) -> Result<PaymentIntent, Error> {
-        self.call(
-            Method::GET,
-            &format!("/v1/payment_intents/{}", checked_id(intent)?),
-            None,
-            None,
-            intent,
-        )
-        .await
+        let path = format!("/v1/payment_intents/{}", checked_id(intent)?);
+        self.call(Method::GET, &path, None, None, intent).await
     }
 
     /// Applies `action` to an intent. Stripe refuses if the intent is in another state; the intent is then read and
     /// returned as it is.
     async fn update_intent(&self, intent: &str, action: &str, form: Form) -> Result<Intent, Error> {
         let path = format!("/v1/payment_intents/{}/{action}", checked_id(intent)?);
-        let done = self.call::<PaymentIntent>(Method::POST, &path, Some(form), None, intent).await;
-        match done {
+        let result =
+            self.call::<PaymentIntent>(Method::POST, &path, Some(form), None, intent).await;
+        match result {
             Ok(intent) => intent.into_intent(),
             Err(Error::Refused(_)) => self.get_intent(intent).await?.into_intent(),
             Err(error) => Err(error),
@@ -239,6 +244,7 @@ impl Stripe {
                 Err(error) => return Err(error),
             }
         }
+
         self.update_intent(intent, "cancel", Form::default()).await
     }
 
@@ -267,11 +273,13 @@ impl Stripe {
                 form = form.with(&format!("metadata[{name}]"), value);
             }
         }
-        let made: PaymentIntent =
+
+        let created: PaymentIntent =
             self.call(Method::POST, "/v1/payment_intents", Some(form), Some(&new.key), "").await?;
-        made.into_intent()
+        created.into_intent()
     }
 
+    /// Follows the chain of attempts back from `last`, and returns the intents of `request`, oldest first.
     async fn find_backwards_from(&self, request: &str, last: &str) -> Result<IntentChain, Error> {
         let mut found = Vec::new();
         let mut next = last.to_owned();
@@ -279,47 +287,56 @@ impl Stripe {
             if !self.owns(&next) {
                 break;
             }
+
             let intent = match self.get_intent(&next).await {
                 Ok(intent) => intent,
                 Err(Error::NoIntent(_)) => break,
                 Err(error) => return Err(error),
             };
+
             intent.meta(wire::PREVIOUS).clone_into(&mut next);
             let intent = intent.into_intent()?;
             if intent.request == request {
                 found.push(intent);
             }
         }
+
         found.reverse();
-        let rest = if self.owns(&next) { String::new() } else { next };
-        Ok(IntentChain { intents: found, continues_at: rest })
+
+        // The search continues only at another provider. If `next` is still Stripe's, its intent is missing or the
+        // limit was reached, and the search ends.
+        let continues_at = if self.owns(&next) { String::new() } else { next };
+        Ok(IntentChain { intents: found, continues_at })
     }
 
     async fn fetch_refunds(&self, intent: &str) -> Result<Vec<Refund>, Error> {
-        let mut all: Vec<Refund> = Vec::new();
+        let mut refunds: Vec<Refund> = Vec::new();
         for _ in 0..PAGES_MAX {
             let mut query =
                 Form::default().with("payment_intent", intent).with("limit", &PAGE.to_string());
-            if let Some(last) = all.last() {
+            if let Some(last) = refunds.last() {
                 query = query.with("starting_after", &last.id);
             }
+
             let path = format!("/v1/refunds?{}", query.encoded());
             let page: List<Refund> = self.call(Method::GET, &path, None, None, intent).await?;
-            let more = page.has_more && !page.data.is_empty();
-            all.extend(page.data);
-            if !more {
+            let has_more = page.has_more && !page.data.is_empty();
+            refunds.extend(page.data);
+            if !has_more {
                 break;
             }
         }
-        Ok(all)
+        Ok(refunds)
     }
 
     async fn fetch_charge(&self, intent: &str) -> Result<Charge, Error> {
         let Intent { amount, currency, booking, .. } =
             self.get_intent(intent).await?.into_intent()?;
+        // An intent without a booking belongs to another program that uses the same account.
         if booking.is_empty() {
             return Err(Error::NoIntent(intent.to_owned()));
         }
+
         let refunds = self.fetch_refunds(intent).await?.iter().map(Refund::entry).collect();
         let amount_step = units::amount_step(&currency);
         Ok(Charge { amount, currency, amount_step, refunds, lists_chargebacks: false })
@@ -332,12 +349,13 @@ impl Stripe {
         since_ms: u64,
         after: &str,
     ) -> Result<List<T>, Error> {
-        let since = (since_ms / 1_000).to_string();
+        let since_s = (since_ms / 1_000).to_string();
         let mut query =
-            Form::default().with("created[gte]", &since).with("limit", &PAGE.to_string());
+            Form::default().with("created[gte]", &since_s).with("limit", &PAGE.to_string());
         if !after.is_empty() {
             query = query.with("starting_after", after);
         }
+
         self.call(Method::GET, &format!("{path}?{}", query.encoded()), None, None, "").await
     }
 
@@ -348,13 +366,16 @@ impl Stripe {
             let page: List<Refund> = self.list_since("/v1/refunds", since_ms, cursor).await?;
             let last = page.data.last().filter(|_| page.has_more);
             let next = Some(last.map_or_else(|| "c:".to_owned(), |last| last.id.clone()));
+
             let intents = page.data.into_iter().filter_map(|refund| refund.payment_intent);
             let payments = intents.map(|intent| ActivePayment { intent, charged_for: None });
             return Ok(Activity { payments: payments.collect(), next });
         };
+
         let page: List<PaymentIntent> =
             self.list_since("/v1/payment_intents", since_ms, after).await?;
         let next = page.data.last().filter(|_| page.has_more).map(|last| format!("c:{}", last.id));
+
         let intents = page.data.into_iter().filter_map(|intent| intent.into_intent().ok());
         let payments = intents
             .filter(|intent| intent.state == IntentState::Succeeded && !intent.booking.is_empty())
@@ -363,7 +384,10 @@ impl Stripe {
     }
 
     async fn issue_refund(&self, new: NewRefund) -> Result<String, Error> {
-        let (mut refused, mut replayed) = (false, false);
+        // Each flag is set only once, so the loop runs at most three times.
+        let mut refused = false;
+        let mut replayed = false;
+
         loop {
             let charge = self.fetch_charge(&new.intent).await?;
             let planned = match charge.next_step(&new, refused) {
@@ -371,6 +395,7 @@ impl Stripe {
                 Next::Wait(refund) => return Err(Error::Pending(refund)),
                 Next::Request(planned) => planned,
             };
+
             let mut form = Form::default()
                 .with("payment_intent", &new.intent)
                 .with(&format!("metadata[{}]", wire::REFUND), &new.key);
@@ -378,19 +403,22 @@ impl Stripe {
                 let amount = units::to_stripe(amount, &charge.currency)?;
                 form = form.with("amount", &amount.to_string());
             }
+
             let now_ms = time::now_ms();
             // P6: another server may still be paying the refund under the key of the hour before.
             if replayed && now_ms % HOUR_MS < HOUR_BEGIN_MS {
                 return Err(Error::Refused("the refund will be retried in a minute".to_owned()));
             }
+            // Stripe would replay its error under the planned key for a day, so the key then changes every hour.
             let key = match replayed {
                 true => format!("{}:hour:{}", planned.key, now_ms / HOUR_MS),
                 false => planned.key,
             };
-            let (path, intent) = ("/v1/refunds", &new.intent);
-            let made =
-                self.call_with_backoff(Method::POST, path, Some(form), Some(&key), intent).await;
-            match made {
+
+            let result = self
+                .call_with_backoff(Method::POST, "/v1/refunds", Some(form), Some(&key), &new.intent)
+                .await;
+            match result {
                 // The refunds are read again, since this one may have been paid after all.
                 Err(Failed { is_replay: true, .. }) if !replayed => replayed = true,
                 // The refusal may be the replay of an earlier request for a larger amount, so a new key is tried.
@@ -404,14 +432,16 @@ impl Stripe {
                     return Err(Error::Refused(why.to_string()));
                 }
                 Err(failed) => return Err(failed.error),
-                Ok(made) => {
-                    let made = Refund::entry(&made);
+                Ok(refund) => {
+                    let entry = Refund::entry(&refund);
+
                     // A full refund without a note stands for all tickets. One of an amount leaves them valid.
-                    let is_full = charge.refunded().saturating_add(made.amount) >= charge.amount;
+                    let is_full = charge.refunded().saturating_add(entry.amount) >= charge.amount;
                     if !(is_full && new.is_last) {
-                        self.store_note(&made.id, &new.note).await;
+                        self.store_note(&entry.id, &new.note).await;
                     }
-                    return charge.settlement_reference(&new, &made);
+
+                    return charge.settlement_reference(&new, &entry);
                 }
             }
         }
@@ -423,6 +453,7 @@ impl Stripe {
         if !(1..=METADATA_CHARS_MAX).contains(&note.len()) || checked_id(refund).is_err() {
             return;
         }
+
         let form = Form::default().with(&format!("metadata[{}]", wire::NOTE), note);
         let path = format!("/v1/refunds/{refund}");
         let stored = self.call::<IgnoredAny>(Method::POST, &path, Some(form), None, refund).await;
@@ -434,27 +465,32 @@ impl Stripe {
 
 /// Returns `text` if it is an id that is safe in a URL path; otherwise fails with `NoIntent`.
 fn checked_id(text: &str) -> Result<&str, Error> {
-    let fits = !text.is_empty()
+    let is_safe = !text.is_empty()
         && text.len() <= METHOD_CHARS_MAX
         && text.bytes().all(|byte| byte.is_ascii_alphanumeric() || byte == b'_');
-    if fits { Ok(text) } else { Err(Error::NoIntent(text.to_owned())) }
+    if is_safe { Ok(text) } else { Err(Error::NoIntent(text.to_owned())) }
 }
 
 impl Provider for Stripe {
     fn name(&self) -> &'static str {
         "stripe"
     }
+
     fn is_test(&self) -> bool {
         let key = self.config.key.reveal();
         key.starts_with("sk_test_") || key.starts_with("rk_test_")
     }
+
     fn supports_method(&self, method: &str) -> bool {
         method.starts_with("pm_") && checked_id(method).is_ok()
     }
+
     fn owns(&self, id: &str) -> bool {
-        let is_its = ["pi_", "dp_", "du_"].iter().any(|kind| id.starts_with(kind));
-        is_its && !id.starts_with(sandbox::INTENT)
+        let has_stripe_prefix = ["pi_", "dp_", "du_"].iter().any(|prefix| id.starts_with(prefix));
+        // The sandbox's ids begin with `pi_` too.
+        has_stripe_prefix && !id.starts_with(sandbox::INTENT)
     }
+
     fn offered_methods(&self) -> &[(&'static str, &'static str)] {
         if self.is_test() && self.config.publishable_key.is_empty() {
             &[
@@ -466,26 +502,33 @@ impl Provider for Stripe {
             &[]
         }
     }
+
     fn card_form(&self, amount: u64, currency: &str) -> Option<CardForm> {
-        let key = Some(self.config.publishable_key.clone()).filter(|key| !key.is_empty())?;
-        let amount = Some(amount).filter(|it| self.can_charge("", *it, currency))?;
+        if self.config.publishable_key.is_empty() || !self.can_charge("", amount, currency) {
+            return None;
+        }
+
         Some(CardForm {
             script_url: SCRIPT_URL,
-            key,
+            key: self.config.publishable_key.clone(),
             amount: units::to_stripe(amount, currency).ok()?,
             capture: self.capture_method(),
             policy: SCRIPT_POLICY,
         })
     }
+
     fn can_charge(&self, _method: &str, amount: u64, currency: &str) -> bool {
         units::to_stripe(amount, currency).is_ok() && amount >= units::minimum(currency)
     }
+
     fn minimum_charge(&self, _method: &str, currency: &str) -> u64 {
         units::minimum(currency)
     }
+
     fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
         Box::pin(self.create_intent(new))
     }
+
     fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         let mut form = Form::default();
         if !self.config.return_url.is_empty() {
@@ -493,24 +536,31 @@ impl Provider for Stripe {
         }
         Box::pin(self.update_intent(intent, "confirm", form))
     }
+
     fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(self.update_intent(intent, "capture", Form::default()))
     }
+
     fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(self.cancel_intent(intent))
     }
+
     fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(async move { self.get_intent(intent).await?.into_intent() })
     }
+
     fn find_intents<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
         Box::pin(async move { Ok(self.find_backwards_from(request, last).await?.intents) })
     }
+
     fn find_intent_chain<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, IntentChain> {
         Box::pin(self.find_backwards_from(request, last))
     }
+
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         Box::pin(self.issue_refund(new))
     }
+
     fn parse_webhook(
         &self,
         of: &str,
@@ -521,6 +571,7 @@ impl Provider for Stripe {
         if of != self.name() || self.config.webhook_secrets.is_empty() {
             return Err(WebhookError::Unsupported);
         }
+
         let secrets = &self.config.webhook_secrets;
         signature::check(secrets, signature, body, now_s).map_err(|refused| match refused {
             signature::Refused::Unreadable => {
@@ -533,8 +584,10 @@ impl Provider for Stripe {
                 WebhookError::NotSigned("the signature's timestamp is too old or in the future")
             }
         })?;
+
         event::parse(body).ok_or(WebhookError::Unreadable("the body is not a valid webhook event"))
     }
+
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
         Box::pin(async move {
             let path = format!("/v1/disputes/{}", checked_id(dispute)?);
@@ -542,6 +595,7 @@ impl Provider for Stripe {
             Ok(found.into_dispute())
         })
     }
+
     fn fraud_signals<'a>(&'a self, intent: &'a str) -> Answer<'a, FraudSignals> {
         Box::pin(async move {
             let path =
@@ -550,21 +604,25 @@ impl Provider for Stripe {
             Ok(paid.fraud_signals())
         })
     }
+
     fn charge_of<'a>(&'a self, intent: &'a str) -> Answer<'a, Charge> {
         Box::pin(self.fetch_charge(intent))
     }
+
     fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
         Box::pin(self.fetch_activity(since_ms, cursor))
     }
+
     fn refund_summary<'a>(&'a self, intent: &'a str) -> Answer<'a, RefundSummary> {
         Box::pin(async move {
             let refunds = self.fetch_refunds(checked_id(intent)?).await?;
-            let (stand, fail): (Vec<_>, Vec<_>) =
+            let (effective, failed): (Vec<_>, Vec<_>) =
                 refunds.into_iter().partition(Refund::is_effective);
+
             Ok(RefundSummary {
-                amount: stand.iter().map(Refund::minor).sum(),
+                amount: effective.iter().map(Refund::minor).sum(),
                 lists_chargebacks: false,
-                failed: fail.into_iter().map(|refund| refund.id).collect(),
+                failed: failed.into_iter().map(|refund| refund.id).collect(),
             })
         })
     }
