@@ -83,11 +83,14 @@ impl Rebalancing {
             if let Some(advice) = majority::advice(&view.lost) {
                 bail!("can't rebalance while a shard has no majority: {advice}");
             }
-            let silent: Vec<u32> = view.all().filter(|it| !view.shards.contains_key(it)).collect();
-            if silent.is_empty() {
+
+            let leaderless: Vec<u32> =
+                view.all().filter(|shard| !view.shards.contains_key(shard)).collect();
+            if leaderless.is_empty() {
                 return Ok(Self::of(view));
             }
-            let shards = named("shard", &silent);
+
+            let shards = named("shard", &leaderless);
             ensure!(
                 Instant::now() < deadline,
                 "no leader is elected for {shards}: run rowctl doctor"
@@ -99,31 +102,47 @@ impl Rebalancing {
     pub fn of(mut view: View) -> Self {
         let down = view.down();
         let planned = placement::plan(&view.record, &down);
-        let (mut steps, mut problems) = (Vec::new(), BTreeMap::new());
-        for (shard, after) in (0..).zip(&planned) {
-            let (before, after) = (view.wanted(shard).to_vec(), after.nodes.clone());
+
+        let mut steps = Vec::new();
+        let mut problems = BTreeMap::new();
+        for (shard, target) in (0..).zip(&planned) {
+            let before = view.wanted(shard).to_vec();
+            let after = target.nodes.clone();
             let voters = view.voters(shard);
-            if let Some(node) = after.iter().find(|it| down.contains(it) && !voters.contains(it)) {
-                let why = format!("its replica is moving to node {node}, which does not answer");
-                problems.insert(shard, why);
+
+            if let Some(node) =
+                after.iter().find(|node| down.contains(node) && !voters.contains(node))
+            {
+                let reason = format!("its replica is moving to node {node}, which does not answer");
+                problems.insert(shard, reason);
                 continue;
             }
-            let replicas = placement::moves(&view.record, &voters, &after).into_iter();
-            let replicas = replicas.map(|(from, to)| Move { shard, kind: Kind::Replica, from, to });
-            let leader = view.leader(shard).zip(after.first().copied());
-            let leader = leader.filter(|(from, to)| from != to && !down.contains(to));
-            let leader = leader.filter(|(_, to)| !view.leaders_drained.contains(to));
-            let leader = leader.map(|(from, to)| Move { shard, kind: Kind::Leader, from, to });
-            let moves: Vec<Move> = replicas.chain(leader).collect();
+
+            let replica_moves = placement::moves(&view.record, &voters, &after)
+                .into_iter()
+                .map(|(from, to)| Move { shard, kind: Kind::Replica, from, to });
+
+            // The first node of a placement is the shard's preferred leader.
+            let leader_move = view
+                .leader(shard)
+                .zip(after.first().copied())
+                .filter(|(from, to)| from != to && !down.contains(to))
+                .filter(|(_, to)| !view.leaders_drained.contains(to))
+                .map(|(from, to)| Move { shard, kind: Kind::Leader, from, to });
+
+            let moves: Vec<Move> = replica_moves.chain(leader_move).collect();
             if !moves.is_empty() || before != after {
                 steps.push(Step { place: PlaceShard { shard, before, after }, moves });
             }
         }
+
         // Moves that are under way come first, and then the shards that one zone's failure would stop.
         steps.sort_by_key(|Step { place, .. }| {
             let is_safe = majority_zone(&view.record, &place.before).is_none();
             (view.is_placed(place.shard), is_safe)
         });
+
+        // The placements are replaced last, since the steps and their order depend on the old ones.
         view.record.placements = planned;
         Self { view, steps, problems }
     }
@@ -138,7 +157,7 @@ struct Run<'a> {
     endpoints: &'a [String],
     parallel: usize,
     reporter: Reporter,
-    /// Whether each move is reported.
+    /// True if each move is reported.
     is_verbose: bool,
     made: Vec<Move>,
     /// Reasons why leaderships were not transferred.
@@ -154,15 +173,25 @@ pub async fn run(
     reporter: Reporter,
     is_verbose: bool,
 ) -> anyhow::Result<(Vec<Move>, Rebalancing)> {
-    let (parallel, refused) = (usize::from(parallel.max(1)), BTreeMap::new());
-    let mut run = Run { endpoints, parallel, reporter, is_verbose, made: Vec::new(), refused };
+    let mut run = Run {
+        endpoints,
+        parallel: usize::from(parallel.max(1)),
+        reporter,
+        is_verbose,
+        made: Vec::new(),
+        refused: BTreeMap::new(),
+    };
+
     for _ in 0..PLANS_MAX {
-        run.refused.retain(|&shard, _| plan.steps.iter().any(|it| it.place.shard == shard));
+        // A shard whose leadership transfer failed is skipped, or every new plan would try it again. The failure is
+        // forgotten once the shard needs no step.
+        run.refused.retain(|&shard, _| plan.steps.iter().any(|step| step.place.shard == shard));
         plan.steps.retain(|step| !run.refused.contains_key(&step.place.shard));
         if plan.steps.is_empty() {
             plan.problems.extend(run.refused);
             return Ok((run.made, plan));
         }
+
         run.follow(&plan).await?;
         plan = Rebalancing::read(endpoints).await?;
     }
@@ -174,26 +203,32 @@ pub async fn finish_placement(endpoints: &[String], reporter: Reporter) -> Optio
     let balanced = async {
         let plan = Rebalancing::read(endpoints).await?;
         // Leaders find their preferred nodes by themselves.
-        if plan.steps.iter().all(|it| it.moves.iter().all(|it| it.kind == Kind::Leader)) {
+        if plan.steps.iter().flat_map(|step| &step.moves).all(|next| next.kind == Kind::Leader) {
             return Ok::<_, anyhow::Error>(plan.view);
         }
+
         reporter.note("the cluster is ready; spreading its replicas over the zones and nodes");
-        Ok(run(endpoints, plan, u16::MAX, reporter, false).await?.1.view)
+        let (_, last_plan) = run(endpoints, plan, u16::MAX, reporter, false).await?;
+        Ok(last_plan.view)
     };
-    let unfinished = |error: anyhow::Error| {
+
+    let note_failure = |error: anyhow::Error| {
         reporter.note(&format!(
             "the replicas are not spread yet: {error:#}. Run rowctl cluster rebalance"
         ));
     };
-    Box::pin(balanced).await.map_err(unfinished).ok()
+    Box::pin(balanced).await.map_err(note_failure).ok()
 }
 
 impl Run<'_> {
     /// Takes the steps of a plan. Returns early if the plan is outdated.
     async fn follow(&mut self, plan: &Rebalancing) -> anyhow::Result<()> {
-        let all = self.made.len() + plan.moves().len();
+        let total = self.made.len() + plan.moves().len();
         for steps in plan.steps.chunks(self.parallel) {
             let Some(epoch) = self.submit(steps).await? else { return Ok(()) };
+
+            // The plan is outdated if a node has gone down, or somebody else has changed one of these placements. A
+            // record from before `epoch` may lack our own change, so its placements prove nothing.
             let is_outdated = |view: &View| {
                 let is_changed = |step: &Step| view.wanted(step.place.shard) != step.place.after;
                 !plan.view.up.is_subset(&view.up)
@@ -201,46 +236,53 @@ impl Run<'_> {
             };
             let shards: BTreeSet<u32> = steps.iter().map(|step| step.place.shard).collect();
             let is_done = |view: &View, shard: u32| {
-                let is_there = view.record.epoch >= epoch && view.is_placed(shard);
-                !shards.contains(&shard) || is_there || is_outdated(view)
+                let has_arrived = view.record.epoch >= epoch && view.is_placed(shard);
+                !shards.contains(&shard) || has_arrived || is_outdated(view)
             };
+
             let view =
                 members::wait(self.endpoints, "moving replicas", is_done, self.reporter).await?;
             if is_outdated(&view) {
                 return Ok(());
             }
+
+            // The replicas have moved by now, so only the leadership transfers are left to do.
             for &next in steps.iter().flat_map(|step| &step.moves) {
                 if next.kind == Kind::Leader
                     && let Err(error) = self.transfer(next).await
                 {
-                    let why =
+                    let reason =
                         format!("could not transfer leadership to node {}: {error:#}", next.to);
-                    self.refused.insert(next.shard, why);
+                    self.refused.insert(next.shard, reason);
                     continue;
                 }
+
                 self.made.push(next);
                 if self.is_verbose {
-                    self.reporter.note(&format!("{}/{all} {next}", self.made.len()));
+                    self.reporter.note(&format!("{}/{total} {next}", self.made.len()));
                 }
             }
         }
         Ok(())
     }
 
-    /// Writes the placements of `steps`, and returns the epoch that has them. `None`: one has changed meanwhile.
+    /// Writes the placements of `steps`, and returns the epoch that has them, or `None` if one has changed meanwhile.
     async fn submit(&self, steps: &[Step]) -> anyhow::Result<Option<u64>> {
         let places = steps.iter().map(|step| &step.place);
-        let shards: Vec<PlaceShard> = places.filter(|it| it.before != it.after).cloned().collect();
+        let shards: Vec<PlaceShard> =
+            places.filter(|place| place.before != place.after).cloned().collect();
         if shards.is_empty() {
+            // The record has these placements already, so the caller need not wait for a new epoch.
             return Ok(Some(0));
         }
+
         match crate::change(self.endpoints, Change::Place(PlaceShards { shards })).await {
             Ok(reply) => Ok(Some(reply.record.map_or(0, |record| record.epoch))),
             Err(error) if FailureCode::PlacementChanged.matches(&*error) => {
                 tokio::time::sleep(PAUSE).await;
                 Ok(None)
             }
-            // The answer of a node that does not know this change.
+            // A node gives this answer if it does not know this type of change.
             Err(error) if FailureCode::UnknownChange.matches(&*error) => bail!(
                 "a node runs an earlier version, which can't rebalance: upgrade it first, or use rowctl shard move"
             ),
@@ -248,14 +290,15 @@ impl Run<'_> {
         }
     }
 
-    /// The preferred leader asks for its shard by itself, but not after an operator's transfer.
+    /// Transfers a shard's leadership, with retries. The preferred leader asks for its shard by itself, but not after
+    /// an operator's transfer.
     async fn transfer(&self, Move { shard, to, .. }: Move) -> anyhow::Result<()> {
         let deadline = Instant::now() + TRANSFER_WAIT_MAX;
         loop {
             let view = View::read(self.endpoints).await?;
             match members::transfer(&view, shard, to).await {
                 Err(_) if Instant::now() < deadline => tokio::time::sleep(PAUSE).await,
-                ended => return ended,
+                result => return result,
             }
         }
     }
@@ -293,31 +336,37 @@ pub async fn rebalance(
     let plan = Rebalancing::read(&endpoints).await?;
     let planned = plan.moves();
     announce(&planned)?;
-    if planned.iter().any(|it| it.kind != Kind::Leader) {
+
+    // A moved replica begins with a snapshot, so it lacks the entries that were kept for a stalled log archive.
+    if planned.iter().any(|next| next.kind != Kind::Leader) {
         stalled_archives::warn(&endpoints, context.reporter).await;
     }
+
     let (moves, plan) = match dry_run {
         true => (planned, plan),
         false => run(&endpoints, plan, parallel, context.reporter, true).await?,
     };
+
     let Rebalancing { view, problems, .. } = &plan;
     let is_exposed = |shard: &u32| majority_zone(&view.record, view.wanted(*shard)).is_some();
     Ok(Report {
         dry_run,
         moves,
-        nodes: view.record.nodes.iter().map(|it| node(view, it)).collect(),
+        nodes: view.record.nodes.iter().map(|node| node_report(view, node)).collect(),
         down: view.down(),
         majority_in_one_zone: view.all().filter(is_exposed).collect(),
         problems: problems.iter().map(|(shard, why)| format!("shard {shard}: {why}")).collect(),
     })
 }
 
-fn node(view: &View, node: &v1::ClusterNode) -> Node {
-    let (id, placements) = (node.node, &view.record.placements);
+fn node_report(view: &View, node: &v1::ClusterNode) -> Node {
+    let id = node.node;
+    let placements = &view.record.placements;
+
     Node {
         id,
         zone: view.zone(id),
-        replicas: placements.iter().filter(|it| it.nodes.contains(&id)).count(),
-        leads: placements.iter().filter(|it| it.nodes.first() == Some(&id)).count(),
+        replicas: placements.iter().filter(|placement| placement.nodes.contains(&id)).count(),
+        leads: placements.iter().filter(|placement| placement.nodes.first() == Some(&id)).count(),
     }
 }
