@@ -36,7 +36,9 @@ const BUILD: &str = "build the index";
 const PROGRESS_ROWS: u64 = 500_000;
 
 fn stamp(applied: &Applied) -> Vec<u8> {
+    // The log index is stored plus one, so that 0 means that no entry was applied.
     let (term, index) = applied.log_id.map_or((0, 0), |id| (id.leader_id.term, id.index + 1));
+
     let mut stamp = Vec::new();
     checksum::wrap(INDEX_VERSION, &mut stamp, |out| {
         out.extend_from_slice(&applied.generation.0.to_be_bytes());
@@ -86,7 +88,8 @@ impl Builder {
 
     /// Forgets a row that was added, and returns its index rows. Another row may have taken one of them over.
     pub(crate) fn remove(&mut self, key: &[u8], value: &[u8]) -> Result<Vec<Row>, codec::Error> {
-        let (prefix, mut rows) = (self.prefix, Vec::new());
+        let prefix = self.prefix;
+        let mut rows = Vec::new();
         self.indexer.remove(key, value, &mut |key, value| {
             rows.push(([&prefix[..], key].concat(), value.to_vec()));
         })?;
@@ -110,20 +113,27 @@ pub(crate) fn ensure(disk: &Disk, group: ShardId, applied: &Applied) -> Result<(
     if applied.log_id.is_none() || disk.get(Space::Meta, &stamp_key)? == Some(stamp(applied)) {
         return Ok(());
     }
+
     let shard = group.0;
     tracing::info!(shard, "building the index of users, since another release wrote this state");
     let mut builder = Builder::new(group, applied.generation);
     let mut stored = StoredRows::of_view(disk.view()?, group, applied.generation);
-    let (mut batch, mut rows) = (Batch::default(), 0_u64);
+
+    // The stamp is deleted first and written last, so that a build that crashes is repeated at the next start.
+    let mut batch = Batch::default();
     batch.delete(Space::Meta, &stamp_key);
     batch.delete_range(Space::Meta, &builder.range());
+
+    let mut rows = 0_u64;
     for &tag in INDEXED_TAGS {
         let mut from = vec![tag];
         loop {
             let page = stored.page(Family::Records, &from, &[tag + 1]);
             let page = page.map_err(|error| error.raise(disk, BUILD))?;
-            let Some((last, _)) = page.last() else { break };
-            from = [last.as_slice(), &[0]].concat();
+            let Some((last_key, _)) = page.last() else { break };
+            // Appending a zero byte gives the smallest key after this one.
+            from = [last_key.as_slice(), &[0]].concat();
+
             for (key, value) in &page {
                 let added = builder.add(key, value, &mut batch);
                 added.map_err(|error| stored_rows::Error::from(error).raise(disk, BUILD))?;
@@ -132,11 +142,13 @@ pub(crate) fn ensure(disk: &Disk, group: ShardId, applied: &Applied) -> Result<(
                     tracing::info!(shard, rows, "building the index of users");
                 }
             }
+
             disk.write(BUILD, &batch)?;
             batch.clear();
             failpoint::pass(Point::IndexPart);
         }
     }
+
     builder.finish(&mut batch);
     put_stamp(group, applied, &mut batch);
     disk.write(BUILD, &batch)?;
@@ -153,22 +165,30 @@ impl Group {
     ) -> Result<(Vec<EventId>, bool), residency::Error> {
         let limit = limit.min(PAGE_MAX);
         let generation = self.read().generation;
+
         // An event leaves memory only after a flush. So one that is not in memory now is in the index afterwards.
         let in_memory = |state: &State| state.event_ids_after(after).take(limit + 1).collect();
         let mut ids: BTreeSet<EventId> = self.read_of(None, in_memory)?;
+
         let prefix = [&keys::index(self.id, generation)[..], &[EVENT_INDEX_TAG]].concat();
         let mut range = KeyRange::prefix(&prefix);
         if let Some(after) = after {
             range.from = [&prefix[..], &after.to_bytes(), &[0]].concat();
         }
+
+        // Both sources give up to one ID beyond the limit, which shows that there is another page.
         let mut rows = 0;
         self.disk.scan(Space::Meta, &range, &mut |key, _| {
             ids.extend(key.strip_prefix(&prefix[..]).and_then(EventId::from_slice));
             rows += 1;
             if rows > limit { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
         })?;
+
         self.check_generation(generation)?;
-        Ok((ids.iter().copied().take(limit).collect(), ids.len() > limit))
+
+        let page = ids.iter().copied().take(limit).collect();
+        let has_more = ids.len() > limit;
+        Ok((page, has_more))
     }
 
     /// Fails if the rows that were just read without a lock may have been deleted.

@@ -10,8 +10,11 @@ use serde_json::value::RawValue;
 /// copied for each seat or area that it applies to.
 const TEXT_BYTES_MAX: usize = 1_024;
 
+/// A seating plan as pretix stores it. Users see serde's error for a file such as `[]`, so `expecting` keeps that
+/// message independent of this type's name.
 #[derive(Debug, serde::Deserialize)]
-pub(super) struct Plan {
+#[serde(expecting = "struct Plan with 4 elements")]
+pub(super) struct PretixPlan {
     pub(super) name: Option<String>,
     #[serde(default)]
     pub(super) categories: Vec<Category>,

@@ -70,7 +70,7 @@ pub fn parse_with(json: &str, companion: Option<&Companion>) -> Result<Plan, Pla
             unread.pop_last();
         }
     };
-    let file: file::Plan =
+    let file: file::PretixPlan =
         serde::Deserialize::deserialize(serde_ignored::Deserializer::new(&mut input, &mut see))
             .map_err(not_a_plan)?;
     input.end().map_err(not_a_plan)?;
@@ -143,7 +143,7 @@ struct Reading {
 impl Reading {
     fn convert_plan(
         mut self,
-        file: file::Plan,
+        file: file::PretixPlan,
         companion: Option<&Companion>,
     ) -> Result<Plan, PlanErrors> {
         let seats: usize =

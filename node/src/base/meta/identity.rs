@@ -59,7 +59,8 @@ pub struct IdentityFile(pub PathBuf);
 
 impl IdentityFile {
     fn read(&self) -> std::io::Result<Identity> {
-        Ok(serde_json::from_slice(&fs::read(self.0.join(FILE))?)?)
+        let bytes = fs::read(self.0.join(FILE))?;
+        Ok(serde_json::from_slice(&bytes)?)
     }
 }
 
@@ -70,7 +71,8 @@ impl VersionStore for IdentityFile {
 
     fn save(&self, version: ClusterVersion) -> std::io::Result<()> {
         let identity = Identity { format: version.number(), ..self.read()? };
-        write_synced(&self.0, &self.0.join(FILE), &serde_json::to_vec_pretty(&identity)?)
+        let bytes = serde_json::to_vec_pretty(&identity)?;
+        write_synced(&self.0, &self.0.join(FILE), &bytes)
     }
 }
 
@@ -94,9 +96,10 @@ pub enum Error {
     Io { path: PathBuf, source: std::io::Error },
 }
 
-/// Also returns `None` if the file is unreadable: [`claim`] reports that error.
+/// Returns the stored identity, or `None` if the file is missing or unreadable. [`claim`] reports an unreadable file.
 pub fn read(data: &Path) -> Option<Identity> {
-    serde_json::from_slice(&fs::read(data.join(FILE)).ok()?).ok()
+    let bytes = fs::read(data.join(FILE)).ok()?;
+    serde_json::from_slice(&bytes).ok()
 }
 
 /// Returns the number of shards of the cluster that `data` belongs to.
@@ -116,37 +119,44 @@ pub(crate) fn stored_layout(data: &Path) -> Option<(NodeId, Layout)> {
 pub fn claim(config: &Config, changed: bool) -> Result<(), Error> {
     let dir = &config.data;
     let path = dir.join(FILE);
-    let io = |source| Error::Io { path: path.clone(), source };
-    fs::create_dir_all(dir).map_err(io)?;
-    let now = Identity::of(config);
+    let io_error = |source| Error::Io { path: path.clone(), source };
+    fs::create_dir_all(dir).map_err(io_error)?;
+
+    let configured = Identity::of(config);
     match fs::read(&path) {
         Ok(bytes) => {
             let unreadable = |source| Error::Unreadable { path: path.clone(), source };
+
             // The format is read alone first, since a later one may have other fields.
             let Format { format } = serde_json::from_slice(&bytes).map_err(unreadable)?;
             ClusterVersion::of(format)
                 .check(ClusterVersion::NEWEST)
                 .map_err(|source| Error::TooNew { path: dir.clone(), source })?;
-            let mut was: Identity = serde_json::from_slice(&bytes).map_err(unreadable)?;
+
+            let mut stored: Identity = serde_json::from_slice(&bytes).map_err(unreadable)?;
             if changed {
-                was.nodes.clone_from(&now.nodes);
+                stored.nodes.clone_from(&configured.nodes);
             }
-            compare(path, &was, &now)
+            compare(path, &stored, &configured)
         }
         Err(error) if error.kind() == ErrorKind::NotFound => {
             // Data without an identity file could belong to any node. Only `lost+found` is expected on a new ext4 disk.
-            let is_data = |e: fs::DirEntry| e.file_name() != "lost+found" && e.path().is_dir();
-            if fs::read_dir(dir).map_err(io)?.any(|entry| entry.is_ok_and(is_data)) {
+            let is_data =
+                |entry: fs::DirEntry| entry.file_name() != "lost+found" && entry.path().is_dir();
+            if fs::read_dir(dir).map_err(io_error)?.any(|entry| entry.is_ok_and(is_data)) {
                 return Err(Error::Orphaned { path: dir.clone() });
             }
-            let bytes = serde_json::to_vec_pretty(&now).map_err(|error| io(error.into()))?;
-            write_synced(dir, &path, &bytes).map_err(io)
+
+            let bytes =
+                serde_json::to_vec_pretty(&configured).map_err(|error| io_error(error.into()))?;
+            write_synced(dir, &path, &bytes).map_err(io_error)
         }
-        Err(error) => Err(io(error)),
+        Err(error) => Err(io_error(error)),
     }
 }
 
-fn compare(path: PathBuf, was: &Identity, now: &Identity) -> Result<(), Error> {
+/// Fails on the first setting that differs. The format is not compared, since it rises with the cluster version.
+fn compare(path: PathBuf, stored: &Identity, configured: &Identity) -> Result<(), Error> {
     let differs = |what, was: &dyn std::fmt::Debug, is: &dyn std::fmt::Debug| {
         Err(Error::Differs {
             path: path.clone(),
@@ -155,18 +165,19 @@ fn compare(path: PathBuf, was: &Identity, now: &Identity) -> Result<(), Error> {
             is: format!("{is:?}"),
         })
     };
-    if was.cluster != now.cluster {
-        differs("cluster", &was.cluster, &now.cluster)
-    } else if was.node != now.node {
-        differs("node", &was.node, &now.node)
-    } else if was.nodes != now.nodes {
-        differs("nodes", &was.nodes, &now.nodes)
-    } else if was.shards != now.shards {
-        differs("shards", &was.shards, &now.shards)
-    } else if was.replicas != now.replicas {
-        differs("replicas", &was.replicas, &now.replicas)
-    } else if was.clock_bound_ms != now.clock_bound_ms {
-        differs("clock bound", &was.clock_bound_ms, &now.clock_bound_ms)
+
+    if stored.cluster != configured.cluster {
+        differs("cluster", &stored.cluster, &configured.cluster)
+    } else if stored.node != configured.node {
+        differs("node", &stored.node, &configured.node)
+    } else if stored.nodes != configured.nodes {
+        differs("nodes", &stored.nodes, &configured.nodes)
+    } else if stored.shards != configured.shards {
+        differs("shards", &stored.shards, &configured.shards)
+    } else if stored.replicas != configured.replicas {
+        differs("replicas", &stored.replicas, &configured.replicas)
+    } else if stored.clock_bound_ms != configured.clock_bound_ms {
+        differs("clock bound", &stored.clock_bound_ms, &configured.clock_bound_ms)
     } else {
         Ok(())
     }
@@ -178,6 +189,8 @@ pub(crate) fn write_synced(dir: &Path, path: &Path, bytes: &[u8]) -> std::io::Re
     let mut file = File::create(&temporary)?;
     file.write_all(bytes)?;
     file.sync_all()?;
+
+    // The rename changes the directory, so it is durable only once the directory is synced too.
     fs::rename(&temporary, path)?;
     File::open(dir)?.sync_all()
 }

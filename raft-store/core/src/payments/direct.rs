@@ -22,34 +22,45 @@ impl Context<'_> {
         sale: &DirectSale,
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
-        if let Some(before) = booking.direct_sale().filter(|before| before.key == key) {
-            return if *before == receipt_for_sale(sale, key, before.at_ms) {
+
+        // A retry is answered before the checks, which would refuse the booking as sold. The comparison uses the time
+        // of the stored receipt, since a retry arrives later.
+        if let Some(receipt) = booking.direct_sale().filter(|receipt| receipt.key == key) {
+            return if *receipt == receipt_for_sale(sale, key, receipt.at_ms) {
                 self.booking_answer(id)
             } else {
                 refuse(ErrorCode::IdempotencyKeyReused)
             };
         }
+
         if sale.tender != Tender::Free {
             check_seller(principal)?;
         }
         self.check_unsold(booking)?;
         booking.check_no_season()?;
-        self.check_sale_continues(booking, booking.terms.desk || check_seller(principal).is_ok())?;
+        let at_desk = booking.terms.desk || check_seller(principal).is_ok();
+        self.check_sale_continues(booking, at_desk)?;
         self.event.check_no_grace_period()?;
-        let given_away = sale.tender == Tender::Complimentary;
-        let limit = if given_away { 0 } else { self.event.total_of(booking) };
-        if !self.pays(sale, limit) {
-            return Err(Refusal { limit, ..Refusal::of(ErrorCode::AmountMismatch) });
+
+        let is_complimentary = sale.tender == Tender::Complimentary;
+        let due = if is_complimentary { 0 } else { self.event.total_of(booking) };
+        if !self.pays(sale, due) {
+            return Err(Refusal { limit: due, ..Refusal::of(ErrorCode::AmountMismatch) });
         }
+
         // A seller may sell beyond the limits per user, as at the desk.
         if principal != SYSTEM {
             self.check_address_limits(booking, Step::Pay)?;
         }
+
+        // Only rounded cash can differ from the amount due. The booking keeps the rounding step, so that the fees of
+        // later returns are rounded too.
         let seq = booking.seq();
-        if sale.amount != limit {
+        if sale.amount != due {
             let step = self.event.cash_step();
             self.change_money(seq, |money| money.adjustments.cash_step = step);
         }
+
         self.sell_directly(id, key, sale)
     }
 
@@ -60,11 +71,10 @@ impl Context<'_> {
         key: RequestKey,
         sale: &DirectSale,
     ) -> Answer {
-        self.record_direct_sale(
-            id.locator().seq(),
-            receipt_for_sale(sale, key, self.outbox.clock.now_ms),
-        );
+        let receipt = receipt_for_sale(sale, key, self.outbox.clock.now_ms);
+        self.record_direct_sale(id.locator().seq(), receipt);
         self.record_till_sale(sale.tender, sale.amount);
+
         let DirectSale { tender, amount, reference, reason } = sale.clone();
         let change = MoneyChange::SoldDirect { booking: id, tender, amount, reference, reason };
         self.outbox.note(ChangeKind::Money(change));
@@ -90,6 +100,7 @@ impl Context<'_> {
             money.direct = true;
             money.receipts.push(receipt);
         });
+
         // The booking is now paid, so an earlier online attempt that succeeds late must not pay for it again.
         self.change_booking(seq, Booking::clear_intent);
         self.sell(seq, "");

@@ -90,16 +90,25 @@ impl Context<'_> {
         correction: Option<Correction>,
     ) -> Result<(), Refusal> {
         let booking = self.event.owned_booking(principal, id)?;
-        let (seq, desk, was_sold) = (booking.seq(), booking.terms.desk, booking.state().was_sold());
-        let (version, old) = (self.outbox.version, self.event.buyers.get(seq));
-        let had_buyer = old.is_some()
+        let seq = booking.seq();
+        let is_desk_sale = booking.terms.desk;
+        let was_sold = booking.state().was_sold();
+        let version = self.outbox.version;
+        let old_buyer = self.event.buyers.get(seq);
+
+        let had_buyer = old_buyer.is_some()
             || (version >= ClusterVersion::V3 && self.event.buyers.is_address_deleted(seq));
-        require(principal != SYSTEM || desk || had_buyer, ErrorCode::NotAllowed)?;
-        require(desk || correction != Some(Correction::KeepCodes), ErrorCode::NotAllowed)?;
+        require(principal != SYSTEM || is_desk_sale || had_buyer, ErrorCode::NotAllowed)?;
+        require(is_desk_sale || correction != Some(Correction::KeepCodes), ErrorCode::NotAllowed)?;
+
         let email = buyer.map_or("", |buyer| &buyer.email);
-        let is_changed = old.map_or("", |old| &old.email) != email;
+        let old_email = old_buyer.map_or("", |buyer| &buyer.email);
+        let is_changed = old_email != email;
         let is_replaced =
             is_changed && version >= ClusterVersion::V2 && self.change_address(id, email)?;
+
+        // The tickets may have gone to a wrong address, so a new address renews their codes, unless a seller has asked
+        // to keep them.
         let recalls = correction == Some(Correction::RecallTickets);
         if recalls || (is_replaced && correction.is_none()) {
             let cause = if is_replaced {
@@ -109,9 +118,13 @@ impl Context<'_> {
             };
             self.renew_codes(id, cause, recalls)?;
         }
+
+        // Links are derived from the address, so an old link would otherwise work again if its address came back, and
+        // would outlast a recall that keeps the address.
         if was_sold && (is_changed || recalls) {
             self.end_links(seq, None);
         }
+
         self.put_buyer(seq, buyer);
         Ok(())
     }
@@ -119,22 +132,27 @@ impl Context<'_> {
     /// Checks a new address against the limits, or notes a deleted one. Returns true if it replaces another address.
     fn change_address(&mut self, id: BookingId, email: &str) -> Result<bool, Refusal> {
         let booking = self.event.find_booking(id)?;
-        let (seq, state) = (booking.seq(), booking.state());
+        let seq = booking.seq();
+        let state = booking.state();
         let old_email = self.event.buyers.get(seq).map_or("", |buyer| &buyer.email);
 
-        let old = self.event.buyers.address_of(seq).filter(|old| !old.of_account);
+        let old_address = self.event.buyers.address_of(seq).filter(|note| !note.of_account);
         let Some(key) = AddressKey::of(email) else {
-            self.put_address_note(seq, old.filter(|_| !self.event.retention.is_archived()));
+            // The hash of a deleted address stays until the event is archived, or a guest could delete it to buy again.
+            self.put_address_note(seq, old_address.filter(|_| !self.event.retention.is_archived()));
             return Ok(false);
         };
-        let is_replaced = !old_email.is_empty() || old.is_some_and(|old| old.key != key);
+        let is_replaced = !old_email.is_empty() || old_address.is_some_and(|note| note.key != key);
+
         let address = AddressNote { key, of_account: false };
         if !state.was_sold() {
             self.check_address(booking, address, Step::Identify)?;
         }
+        // `BeginPayment` has not checked the new address, so its check is repeated here.
         if matches!(state, BookingState::Paying | BookingState::Capturing) {
             self.check_address(booking, address, Step::Pay)?;
         }
+
         self.put_address_note(seq, None);
         Ok(is_replaced)
     }
@@ -148,17 +166,21 @@ impl Context<'_> {
         recalls: bool,
     ) -> Result<(), Refusal> {
         let booking = self.event.find_booking(id)?;
-        let to = booking.user;
-        let renew = |place: u32| {
+        let owner = booking.user;
+
+        let renewal_of = |place: u32| {
             let ticket = booking.extras.as_ref().and_then(|extras| extras.tickets.get(&place));
-            let is_own = ticket.and_then(|ticket| ticket.holder).is_none_or(|holder| holder == to);
+            let is_own =
+                ticket.and_then(|ticket| ticket.holder).is_none_or(|holder| holder == owner);
             let cause = if is_own { cause } else { ReplacementCause::Recalled };
             let is_due = (is_own || recalls) && self.check_ticket_unused(id, place).is_ok();
-            is_due.then_some((place, ticket.map_or(0, |ticket| ticket.version), cause))
+            let version = ticket.map_or(0, |ticket| ticket.version);
+            is_due.then_some((place, version, cause))
         };
-        let renewed: Vec<_> = (0..booking.place_count()).filter_map(renew).collect();
-        for (place, version, cause) in renewed {
-            self.replace_code((id, place), version, to, cause);
+
+        let renewals: Vec<_> = (0..booking.place_count()).filter_map(renewal_of).collect();
+        for (place, version, cause) in renewals {
+            self.replace_code((id, place), version, owner, cause);
         }
         Ok(())
     }
@@ -171,6 +193,7 @@ impl Context<'_> {
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         self.check_live_hold(booking)?;
+
         let seq = booking.seq();
         if !booking.terms.desk && self.event.buyers.address_of(seq).is_none() {
             let note = AddressKey::of(email).map(|key| AddressNote { key, of_account: true });
@@ -209,26 +232,31 @@ impl Context<'_> {
         step: Step,
     ) -> Result<(), Refusal> {
         let terms = self.event.terms.as_deref();
-        let own = booking.places().count();
+        let own_places = booking.places().count();
+
         // These are the places, the promotion and the limits on unpaid holds that the step is checked for.
         let (places, promotion, limits) = match step {
-            Step::Identify => (own, 0, terms.map(|terms| terms.limits)),
+            Step::Identify => (own_places, 0, terms.map(|terms| terms.limits)),
             Step::Promotion(no) => (0, no, None),
-            Step::Pay => (own, booking.terms.promotion, None),
-            Step::Exchange(places) if places <= own => return Ok(()),
+            Step::Pay => (own_places, booking.terms.promotion, None),
+            Step::Exchange(places) if places <= own_places => return Ok(()),
             Step::Exchange(places) => {
                 let is_hold = booking.state() == BookingState::Held;
                 (places, 0, terms.map(|terms| terms.limits).filter(|_| is_hold))
             }
         };
+
+        // A maximum of 0 means no limit. Promotions are numbered from 1, so promotion 0 has no limit either.
         let limits = limits.unwrap_or_default();
         let places_max = if places == 0 { 0 } else { self.event.spec.max_seats_per_user };
-        let uses_max = terms.and_then(|terms| terms.promotion(promotion));
-        let uses_max = uses_max.map_or(0, |promotion| promotion.uses_per_user_max);
-        let all = [places_max, uses_max, limits.held_places_max, limits.lapsed_holds_max];
-        if booking.terms.desk || all == [0; 4] {
+        let uses_max = terms
+            .and_then(|terms| terms.promotion(promotion))
+            .map_or(0, |promotion| promotion.uses_per_user_max);
+        let maximums = [places_max, uses_max, limits.held_places_max, limits.lapsed_holds_max];
+        if booking.terms.desk || maximums == [0; 4] {
             return Ok(());
         }
+
         let others = self.count_others(booking, address, promotion);
         if is_over_limit(places_max, others.bought.saturating_add(places)) {
             return Err(refusal_with_limit(ErrorCode::LimitExceeded, places_max.into()));
@@ -245,11 +273,13 @@ impl Context<'_> {
         let mut others = Others::default();
         for seq in buyers.with_address(address.key).filter(|&seq| seq != booking.seq()) {
             let Some(other) = self.event.booking(seq) else { continue };
+
             // Two accounts have separate limits, even if their addresses reach one mailbox.
             let is_account = buyers.note(seq).is_some_and(|note| note.of_account);
             if address.of_account && is_account && other.user != booking.user {
                 continue;
             }
+
             let places = other.places().count();
             let (is_bought, is_held, is_lapsed) = match other.state() {
                 BookingState::Held if !other.is_due(self.outbox.clock) => (false, true, false),
@@ -260,10 +290,12 @@ impl Context<'_> {
                 BookingState::Confirmed => (true, false, false),
                 BookingState::RefundDue | BookingState::Refunded => continue,
             };
+
             if is_bought {
                 others.bought = others.bought.saturating_add(places);
                 others.uses += u32::from(other.terms.promotion == promotion);
             }
+
             // A clerk's holds are not the buyer's doing.
             if !other.terms.desk {
                 others.held = others.held.saturating_add(if is_held { places } else { 0 });
@@ -275,9 +307,9 @@ impl Context<'_> {
 }
 
 pub(crate) fn audit(event: &Event, found: &mut Vec<String>) {
-    let mut all =
+    let mut seqs =
         event.buyers.named().chain(event.buyers.noted()).chain(event.access.keys().copied());
-    if let Some(seq) = all.find(|seq| event.booking(*seq).is_none()) {
+    if let Some(seq) = seqs.find(|seq| event.booking(*seq).is_none()) {
         found.push(format!("{}: a buyer is stored for missing booking {seq}", event.id));
     }
 }
