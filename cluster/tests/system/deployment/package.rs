@@ -48,11 +48,38 @@ fn check_examples(folder: &Path) {
     check("exec ./rowlock-api --config config/api.toml", not_given);
 }
 
+fn check_links(folder: &Path) {
+    let page = std::fs::read_to_string(folder.join("INSTALL.md")).unwrap();
+    let targets = page.split("](").skip(1).filter_map(|rest| rest.split([')', '#']).next());
+    for target in targets.filter(|target| !target.contains("://")) {
+        assert!(folder.join(target).exists(), "INSTALL.md links to {target}");
+    }
+}
+
+#[test]
+fn programs_with_injected_bugs_are_not_packaged() {
+    for program in ["rowctl", "rowlock-node"] {
+        let dir = tempfile::tempdir().unwrap();
+        for harmless in ["rowctl", "rowlock-node", "rowlock-api"] {
+            std::fs::copy("/bin/true", dir.path().join(harmless)).unwrap();
+        }
+        run(Command::new("strip").arg("-o").arg(dir.path().join(program)).arg(beside(program)));
+        let packages = dir.path().join("packages");
+
+        rowlock_testing::run(Command::new("../scripts/package").arg(dir.path()).arg(&packages))
+            .exits(1)
+            .notes(&format!("{program} was built with the feature fault-injection"));
+
+        assert!(!packages.exists());
+    }
+}
+
 #[tokio::test]
 async fn an_unpacked_package_sells_tickets_in_any_folder() {
     let unused = Playground::named("unused");
     let folder = unpacked(&unused.dir);
     check_examples(&folder);
+    check_links(&folder);
     for page in ["rowctl-playground-stop.1", "rowlock-node.1", "rowlock-api.1"] {
         assert!(folder.join("man").join(page).is_file(), "{page}");
     }
