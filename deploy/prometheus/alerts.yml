@@ -442,7 +442,7 @@ groups:
         labels:
           severity: critical
         annotations:
-          summary: "{{ $value }} bookings have waited half an hour for money that goes back"
+          summary: "{{ $value }} bookings have waited half an hour for a refund"
           runbook: docs/operate/api-servers.md#stuck-payments-and-refunds
 
       # By age, since a busy shop always has some customers at their banks.
@@ -557,7 +557,7 @@ groups:
         labels:
           severity: warning
         annotations:
-          summary: "Searches at {{ $labels.instance }} show what was"
+          summary: "The search index of {{ $labels.instance }} is out of date"
           runbook: docs/operate/monitoring.md#change-feeds-and-api-servers
 
       - alert: TaskPanicked
