@@ -2,6 +2,7 @@
 //!
 //! The last line of the JSON output is the whole verdict, with the keys that scripts rely on.
 
+mod abridged;
 pub mod calls;
 mod conclusion;
 pub mod findings;
@@ -20,6 +21,7 @@ use rowlock_jepsen_checker::setup::Evidence;
 use rowlock_jepsen_checker::{Violation, coverage, user_cache};
 use serde::Serialize;
 
+pub use abridged::abridged;
 pub use conclusion::Conclusion;
 
 /// Format of a verdict.
@@ -175,6 +177,9 @@ pub struct Verdict {
     pub checkers: Cases,
     #[serde(skip_serializing_if = "Option::is_none")]
     pub seeds: Option<Seeds>,
+    /// The name of the bug that `sim --inject` switched on.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub injected: Option<&'static str>,
     /// Number of simulated seeds with each variant.
     #[serde(skip_serializing_if = "BTreeMap::is_empty")]
     pub variants: BTreeMap<&'static str, u64>,
@@ -193,6 +198,9 @@ pub struct Verdict {
     /// One for each run on real processes.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     pub setups: Vec<RunSetup>,
+    /// False if the command saved no history.
+    #[serde(skip)]
+    pub has_histories: bool,
     /// Of all runs.
     #[serde(skip)]
     seconds: u64,
@@ -216,12 +224,14 @@ impl Verdict {
             operations_under_faults: BTreeMap::new(),
             checkers: Cases::default(),
             seeds: None,
+            injected: None,
             variants: BTreeMap::new(),
             trace: None,
             workloads: BTreeMap::new(),
             coverage: BTreeMap::new(),
             user_cache: None,
             setups: Vec::new(),
+            has_histories: true,
             seconds: 0,
             late: BTreeSet::new(),
         }
@@ -368,6 +378,9 @@ impl Verdict {
         if let Some(Seeds { first, count }) = self.seeds {
             text.push_str(&format!("  seeds: {count}, beginning with {first}\n"));
         }
+        if let Some(bug) = self.injected {
+            text.push_str(&format!("  injected bug: {bug}\n"));
+        }
         for setup in &self.setups {
             text.push_str(&format!("  set-up of seed {}: {setup}\n", setup.seed));
         }
@@ -394,7 +407,7 @@ impl Verdict {
             let load = operations.map(|operations| format!("  met by {operations} operations"));
             text.push_str(&format!("  {kind:<20} {count:>5}{}\n", load.unwrap_or_default()));
         }
-        if !self.not_run.is_empty() {
+        if !self.not_run.is_empty() && self.injected.is_none() {
             text.push_str(&format!("  not run: {}\n", self.not_run.join(", ")));
         }
         if !self.checkers.is_empty() {
@@ -405,16 +418,21 @@ impl Verdict {
                 "  {check:<17} {checked:>9} {undecided:>10} {undecided_max:>6}  {unit}\n"
             ));
         }
-        for failure in &self.failures {
-            text.push_str(&format!(
-                "{}: {}\n  replay: {}\n",
-                failure.of, failure.what, failure.replay
-            ));
-            if let Some(report) = &failure.report {
+
+        let is_same_run =
+            |one: &Failure, next: &Failure| one.replay == next.replay && one.report == next.report;
+        for failures in self.failures.chunk_by(is_same_run) {
+            for failure in failures {
+                text.push_str(&format!("{}: {}\n", failure.of, abridged(&failure.what)));
+            }
+            text.push_str(&format!("  replay: {}\n", failures[0].replay));
+            if let Some(report) = &failures[0].report {
                 text.push_str(&format!("  report: {}\n", report.display()));
             }
         }
-        text.push_str(&format!("histories: {}\n", self.histories.display()));
+        if self.has_histories {
+            text.push_str(&format!("histories: {}\n", self.histories.display()));
+        }
         text
     }
 }

@@ -61,15 +61,15 @@ struct Data<'a> {
 /// A fault on the timeline, in seconds.
 #[derive(Clone, Debug, Serialize)]
 pub struct Period {
-    kind: &'static str,
+    kind: String,
     target: String,
     start: f64,
     end: f64,
 }
 
 impl Period {
-    pub fn new(kind: &'static str, target: String, start: Duration, end: Duration) -> Self {
-        Self { kind, target, start: start.as_secs_f64(), end: end.as_secs_f64() }
+    pub fn new(kind: &str, target: String, start: Duration, end: Duration) -> Self {
+        Self { kind: kind.to_owned(), target, start: start.as_secs_f64(), end: end.as_secs_f64() }
     }
 
     pub fn all_of(log: &FaultLog) -> Vec<Self> {
@@ -77,9 +77,11 @@ impl Period {
         let named = |it: &Fault| {
             Self::new(it.kind.as_str(), it.target.clone(), time(it.start_ns), time(it.end_ns))
         };
-        let simulated =
-            |&(start, end)| Self::new("simulated", String::new(), time(start), time(end));
-        log.faults.iter().map(named).chain(log.unrest.iter().map(simulated)).collect()
+        let simulated = log.unrest.iter().enumerate().map(|(number, &(start, end))| {
+            let kind = log.unrest_kinds.get(number).map_or("simulated", String::as_str);
+            Self::new(kind, String::new(), time(start), time(end))
+        });
+        log.faults.iter().map(named).chain(simulated).collect()
     }
 }
 

@@ -8,6 +8,7 @@ use std::time::Duration;
 
 use rowlock_jepsen_workload::standalone;
 
+use super::injected::InjectedBug;
 use super::parts::Part;
 use super::plan::{Clocks, Kind, Plan, SHOPPERS};
 use super::variant::{HOUR, Variant};
@@ -64,6 +65,8 @@ pub struct Choice {
     pub length: Option<Duration>,
     /// The seed decides them only if nothing else is chosen.
     pub variants: BTreeSet<Variant>,
+    /// If nothing else is chosen, the bug brings the faults and workloads that can reveal it.
+    pub injected: Option<&'static InjectedBug>,
 }
 
 impl Choice {
@@ -72,6 +75,16 @@ impl Choice {
     }
 
     pub fn plan(&self, seed: u64, tiny_user_cache: bool) -> Plan {
+        let Some(bug) = self.injected else { return self.plan_without_bug(seed, tiny_user_cache) };
+
+        let others = Self { injected: None, ..self.clone() };
+        if others.is_empty() && !tiny_user_cache {
+            return bug.plan(bug.run_of(seed));
+        }
+        Plan { sabotage: Some(bug.sabotage), ..others.plan_without_bug(seed, tiny_user_cache) }
+    }
+
+    fn plan_without_bug(&self, seed: u64, tiny_user_cache: bool) -> Plan {
         let only: Vec<Kind> = self.only.iter().copied().collect();
         let mut variants = if self.is_empty() && !tiny_user_cache {
             Variant::of(seed)
@@ -129,6 +142,7 @@ impl Choice {
             (" --only ", only.join(",")),
             (" --seconds ", seconds),
             (" --variant ", variants.join(",")),
+            (" --inject ", self.injected.map(|bug| bug.name.to_owned()).unwrap_or_default()),
         ]
         .into_iter()
         .filter(|(_, value)| !value.is_empty())

@@ -49,7 +49,7 @@
 //! - The *ledger* adds up the change feed, and shares no code with the rules that made the changes.
 //! - `money` compares the bookings with the charges at the simulated payment provider.
 //!
-//! A panic in any task is a violation too. Other tests inject bugs, to show that these checks can fail.
+//! A panic in any task is a violation too. The bugs in [`injected`] show that these checks can fail.
 //!
 //! # An example
 //!
@@ -94,6 +94,7 @@
 pub mod age;
 pub mod choice;
 pub mod coverage;
+pub mod injected;
 pub mod lasting;
 pub mod ledger;
 pub mod liveness;
@@ -213,7 +214,10 @@ fn note_panics() {
 /// Carries out a plan on this thread. All random numbers come from `seed`.
 pub fn simulate(seed: u64, plan: &Plan) -> Outcome {
     // A panic in a flush poisons a replica's locks, so that the run itself panics when it looks at that replica.
-    let (outcome, panics) = in_virtual_time(seed, AssertUnwindSafe(run(seed, plan)).catch_unwind());
+    let (outcome, panics) = injected::with_bug_of(plan, || {
+        in_virtual_time(seed, AssertUnwindSafe(run(seed, plan)).catch_unwind())
+    });
+
     let mut outcome = outcome.unwrap_or_default();
     let panics = panics.into_iter();
     outcome.violations.extend(panics.map(|what| Violation::new("panic", what)));
@@ -473,8 +477,10 @@ async fn play(seed: u64, plan: &Plan, world: &Arc<World>) -> Result<Outcome, Err
 
     let Analysis { violations, counts: calls, cases, .. } = found;
     let unrest = faults.iter().map(|done| (nanos(done.from), nanos(done.to))).collect();
+    let unrest_kinds = faults.iter().map(|done| done.kind.as_str().to_owned()).collect();
     let clocks_wrong = plan.clocks == Clocks::Any;
-    let log = FaultLog { recorded: true, unrest, clocks_wrong, ..FaultLog::default() };
+    let log =
+        FaultLog { recorded: true, unrest, unrest_kinds, clocks_wrong, ..FaultLog::default() };
     let charges = desk.map_or(0, |desk| desk.charges());
     let mut happened = BTreeMap::new();
     for done in faults.iter().filter(|done| done.happened) {

@@ -9,6 +9,7 @@ use std::time::Duration;
 use rand::rngs::StdRng;
 use rand::seq::IndexedRandom as _;
 use rand::{RngExt as _, SeedableRng as _};
+use rowlock_core::fault_injection::Bug;
 use rowlock_jepsen_base::named::named_enum;
 use rowlock_node::host::{Limits, LogLength};
 use rowlock_proto::version::ClusterVersion;
@@ -165,13 +166,15 @@ pub struct Plan {
     pub parts: Vec<Part>,
     /// True if every replica gets reads with bounded staleness.
     pub has_stale_readers: bool,
-    /// Defect injected by a test, which has to find it.
+    /// An injected defect, which the checkers have to find.
     pub sabotage: Option<Sabotage>,
 }
 
 /// Hidden defect of a simulated world.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 pub enum Sabotage {
+    /// A bug in the product's own code.
+    Code(Bug),
     /// All disks lie.
     Disk(SilentFault),
     /// Any replica answers reads, from the state that it has.

@@ -13,7 +13,7 @@ use rowlock_jepsen_base::history::faults::FaultLog;
 use rowlock_jepsen_base::sync::lock;
 use rowlock_jepsen_checker::cases::Cases;
 use rowlock_jepsen_checker::{Violation, coverage, feed, record, user_cache};
-use rowlock_jepsen_report::{Conclusion, Length, Seeds, Source, Verdict};
+use rowlock_jepsen_report::{Conclusion, Length, Seeds, Source, Verdict, abridged};
 
 use super::choice::Choice;
 use super::coverage::{Coverage, FULL_SWEEP_SEEDS};
@@ -213,16 +213,23 @@ fn one(
         keep(&sweep.dir, seed, &outcome);
     }
     if let Some(first) = outcome.violations.first() {
+        let first = abridged(&first.to_string());
         bar.suspend(|| tracing::warn!(seed, %first, "a seed failed"));
     }
     if can_shrink {
         bar.set_message(format!("(seed {seed} failed; minimising its faults)"));
-        shrunk = Some(shrink(seed, &plan));
+        let needed = shrink(seed, &plan);
         bar.set_message("");
+
+        let (before, after) = (plan.all_steps().count(), needed.len());
+        bar.suspend(|| tracing::info!(seed, before, after, "shrank the list of faults"));
+        shrunk = Some(needed);
     }
     if sweep.seeds == 1 || !outcome.violations.is_empty() {
         let mut replay = again(sweep, seed, 1, sweep.steps.as_deref());
-        if let Some(steps) = &shrunk {
+        if let Some(steps) = &shrunk
+            && shrunk != sweep.steps
+        {
             replay.push_str(&format!(
                 "\n{}  # the fewest faults that fail",
                 again(sweep, seed, 1, Some(steps))
@@ -310,6 +317,8 @@ pub fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
     let mut verdict = Verdict::new(sweep.dir.clone());
     verdict.length = Length::Virtual { virtual_hours: sum.seconds / 3_600.0 };
     verdict.operations = sum.operations;
+    verdict.injected = sweep.choice.injected.map(|bug| bug.name);
+    verdict.has_histories = sweep.keeps_all || !sum.reports.is_empty();
     verdict.faults = sum.faults.iter().map(|(&kind, &count)| (kind.to_owned(), count)).collect();
     verdict.variants = sum.variants.clone();
     verdict.checkers = sum.cases.clone();
@@ -332,6 +341,14 @@ pub fn verdict(sweep: &Sweep, sum: &Sum) -> Verdict {
         for violation in worst_first.into_iter().take(REPORTED_MAX) {
             verdict.fail(&Source::Seed(*seed), &replay, violation);
         }
+    }
+    // With chosen steps, a pass is an answer: the bug needs another fault.
+    if let Some(bug) = sweep.choice.injected
+        && sum.failed.is_empty()
+        && sweep.steps.is_none()
+    {
+        let what = format!("the injected bug {} was not found: run more seeds", bug.name);
+        verdict.fail(&sweep.source(), &sweep.replay(), &Violation::new("coverage", what));
     }
     for (seed, page) in &sum.reports {
         verdict.link(&Source::Seed(*seed), page);

@@ -13,27 +13,25 @@ use rowlock_jepsen_report::{Length, Source, Verdict, calls, page};
 use rowlock_jepsen_sim::age;
 use rowlock_jepsen_workload::{http, standalone};
 
-pub fn run(files: &[PathBuf], reports: &Path) -> Verdict {
+pub fn run(files: &[PathBuf], reports: &Path, allows_incomplete: bool) -> Verdict {
     let dir = files.first().and_then(|file| file.parent()).map(Path::to_owned).unwrap_or_default();
     let mut verdict = Verdict::new(dir);
+    verdict.has_histories = false;
+    let flags = if allows_incomplete { " --allow-incomplete" } else { "" };
+
     let mut length = Duration::ZERO;
     for (number, file) in (1..).zip(files).filter(|(_, file)| !lies_beside_one_of(file, files)) {
         let name = file.display().to_string();
-        let (of, replay) = (Source::Run(name.clone()), format!("rowlock-jepsen check {name}"));
+        let (of, replay) =
+            (Source::Run(name.clone()), format!("rowlock-jepsen check {name}{flags}"));
         match analyze(file) {
             Ok(mut checked) => {
                 if checked.counts.total == 0 {
                     let what = "the history has no operations".to_owned();
                     checked.violations.push(Violation::new("coverage", what));
                 }
-                // Not a failure: histories of other tools need no final reads.
-                let events = final_state::unread(&checked.operations).len();
-                if events > 0 {
-                    tracing::warn!(
-                        file = name,
-                        events,
-                        "events without final reads are not checked for lost writes"
-                    );
+                if !allows_incomplete {
+                    checked.violations.extend(missing_final_reads(&checked));
                 }
                 checked.cases.note_failures(&checked.violations);
                 checked.violations.extend(checked.cases.over_limit());
@@ -58,6 +56,17 @@ pub fn run(files: &[PathBuf], reports: &Path) -> Verdict {
     verdict.close();
     verdict.report_rest(reports);
     verdict
+}
+
+/// A run that lacks its final reads is inconclusive, and so is its history.
+fn missing_final_reads(checked: &Analysis) -> Option<Violation> {
+    let unread = final_state::unread(&checked.operations);
+    let what = format!(
+        "the history has no final read of event {}, so it may hide a lost write. If it is incomplete on purpose, add \
+         --allow-incomplete",
+        unread.first()?
+    );
+    Some(Violation::new("coverage", what))
 }
 
 /// True for a record `NAME.KIND.jsonl` of a history `NAME.jsonl`, which is checked with it. `*.jsonl` names both.

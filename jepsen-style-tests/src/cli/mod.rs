@@ -27,7 +27,7 @@ use rowlock_jepsen_real::nemesis::upgrade::Programs;
 use rowlock_jepsen_real::run::{self, Options};
 use rowlock_jepsen_real::tools::{Tool, Tools};
 use rowlock_jepsen_real::{availability, namespaces, power, supervisor};
-use rowlock_jepsen_report::{Outcome, Output, Source, Verdict, findings, folder};
+use rowlock_jepsen_report::{Outcome, Output, Source, Verdict, abridged, findings, folder};
 use rowlock_jepsen_workload::{http, standalone};
 use rowlock_proto::log;
 use serde::Serialize;
@@ -187,6 +187,9 @@ pub struct CheckArgs {
     /// History files to check.
     #[arg(required = true)]
     files: Vec<PathBuf>,
+    /// Accepts a history without final reads, although it can't show that no write was lost.
+    #[arg(long)]
+    allow_incomplete: bool,
     /// Folder for the reports of failures. A fresh one below the system's temporary folder unless given.
     #[arg(long)]
     data: Option<PathBuf>,
@@ -277,7 +280,8 @@ pub fn main() -> ExitCode {
             return conclude(Output::Json, outcome.map(|it| (true, String::new(), it)));
         }
         Command::Check(args) => {
-            (args.output, check::run(&args.files, &folder(args.data.as_deref(), "check")))
+            let reports = folder(args.data.as_deref(), "check");
+            (args.output, check::run(&args.files, &reports, args.allow_incomplete))
         }
         Command::Edn(args) => return show_edn(&args.file),
         Command::Model(args) => return explore(args.name.as_deref(), args.search),
@@ -482,6 +486,7 @@ pub fn take(
             }
             // The verdict may be half an hour away.
             if let Some(first) = outcome.violations.first() {
+                let first = abridged(&first.to_string());
                 tracing::error!(seed, failures = outcome.violations.len(), %first, "the run failed");
             }
             verdict.add(&of, replay, &outcome);

@@ -6,17 +6,25 @@ use std::time::Duration;
 
 use rowlock_jepsen_report::{Length, Output, Verdict, folder};
 use rowlock_jepsen_sim::choice::{Choice, Load};
+use rowlock_jepsen_sim::injected::{self, InjectedBug};
 use rowlock_jepsen_sim::variant::Variant;
 use rowlock_jepsen_sim::{self as sim, Kind, Sweep, Swept};
 
+const SEEDS_DEFAULT: u64 = 100;
+const NO_INJECTED_BUGS: &str = "this build lacks the Cargo feature fault-injection. Run `make test`, and use target/debug/rowlock-jepsen";
+
 #[derive(Debug, clap::Args)]
 pub struct Args {
-    /// Number of seeds to run.
-    #[arg(long, default_value_t = 100, value_parser = clap::value_parser!(u64).range(1..))]
-    pub seeds: u64,
-    /// First seed; the others count up from it. A seed always gives the same run.
-    #[arg(long, default_value_t = 1)]
-    pub seed: u64,
+    /// Number of seeds to run. Default: 100, or 1 with --inject.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..))]
+    seeds: Option<u64>,
+    /// First seed; the others count up from it. A seed always gives the same run. Default: 1, or with --inject
+    /// a seed that reveals the bug.
+    #[arg(long)]
+    seed: Option<u64>,
+    /// Switches on a deliberate bug, so that you can watch the checkers find it. --list names the bugs.
+    #[arg(long, value_name = "NAME", value_parser = injected_bug)]
+    inject: Option<&'static InjectedBug>,
     #[command(flatten)]
     pub plans: PlanArgs,
     /// Virtual minutes of load and faults in each seed, instead of --seconds.
@@ -25,7 +33,7 @@ pub struct Args {
     /// Injects only these faults, by their numbers in --plan, such as 2,5. Without a value, injects none.
     #[arg(long, value_parser = steps, num_args = 0..=1, default_missing_value = "")]
     pub steps: Option<Steps>,
-    /// Lists the workloads, faults and variants, and exits.
+    /// Lists the workloads, faults, variants and bugs to inject, and exits.
     #[arg(long)]
     pub(super) list: bool,
     /// Shows the plan of the first seed and runs nothing.
@@ -42,8 +50,12 @@ pub struct Args {
 
 impl Args {
     pub fn sweep(&self) -> Sweep {
-        let mut sweep =
-            self.plans.sweep(self.seed, self.seeds, folder(self.data.as_deref(), "sim"));
+        let revealing = self.inject.and_then(InjectedBug::recorded_run).map(|run| run.seed);
+        let first = self.seed.or(revealing).unwrap_or(1);
+        let seeds = self.seeds.unwrap_or(if self.inject.is_some() { 1 } else { SEEDS_DEFAULT });
+
+        let mut sweep = self.plans.sweep(first, seeds, folder(self.data.as_deref(), "sim"));
+        sweep.choice.injected = self.inject;
         sweep.choice.length =
             self.minutes.map(|it| Duration::from_secs(it * 60)).or(sweep.choice.length);
         Sweep {
@@ -66,8 +78,8 @@ pub struct PlanArgs {
     /// Only these kinds of fault. By default the seed picks.
     #[arg(long, alias = "faults", value_delimiter = ',')]
     only: Vec<Kind>,
-    /// Variants that every seed gets: hour-long, zones, small-limits, lasting-fault, skip-days, standalone. By default some
-    /// seeds get them, unless another flag changes the plans. --workload replaces their workloads too.
+    /// Variants that every seed gets; `sim --list` names them. By default some seeds get them, unless another flag
+    /// changes the plans. --workload replaces their workloads too.
     #[arg(long, value_delimiter = ',')]
     variant: Vec<Variant>,
     /// Virtual seconds of load and faults in each seed. By default the seed picks 14 to 29.
@@ -86,6 +98,7 @@ impl PlanArgs {
             only: self.only.iter().copied().collect(),
             length: self.seconds.map(Duration::from_secs),
             variants: self.variant.iter().copied().collect(),
+            injected: None,
         };
         Sweep {
             jobs: usize::try_from(self.jobs).unwrap_or(1),
@@ -105,6 +118,13 @@ fn steps(text: &str) -> Result<Steps, std::num::ParseIntError> {
     numbers.map(str::parse).collect::<Result<_, _>>().map(Steps)
 }
 
+fn injected_bug(name: &str) -> Result<&'static InjectedBug, &'static str> {
+    if !injected::IS_AVAILABLE {
+        return Err(NO_INJECTED_BUGS);
+    }
+    InjectedBug::named(name).ok_or("there is no such bug. `rowlock-jepsen sim --list` names them")
+}
+
 /// Runs the seeds. Returns a verdict even if that fails.
 pub(super) fn run(args: &Args) -> Verdict {
     let sweep = args.sweep();
@@ -117,6 +137,7 @@ pub(super) fn verdict_of(sweep: &Sweep, swept: anyhow::Result<Swept>) -> Verdict
         Err(error) => {
             let mut verdict = Verdict::new(sweep.dir.clone());
             verdict.length = Length::Virtual { virtual_hours: 0.0 };
+            verdict.has_histories = false;
             verdict.give_up(&sweep.source(), &sweep.replay(), &error);
             return verdict;
         }
@@ -133,7 +154,8 @@ pub(super) fn verdict_of(sweep: &Sweep, swept: anyhow::Result<Swept>) -> Verdict
 }
 
 pub(super) fn show_plan(args: &Args) -> ExitCode {
-    super::show(&args.sweep().choice.plan(args.seed, args.plans.tiny_user_cache).to_string())
+    let sweep = args.sweep();
+    super::show(&sweep.choice.plan(sweep.first, sweep.tiny_user_cache).to_string())
 }
 
 pub(super) fn show_kinds() -> ExitCode {
@@ -141,5 +163,14 @@ pub(super) fn show_kinds() -> ExitCode {
     let faults: Vec<&str> = Kind::ALL.iter().map(|kind| kind.as_str()).collect();
     let variants: Vec<&str> = Variant::ALL.iter().map(|it| it.as_str()).collect();
     let [workloads, faults, variants] = [workloads, faults, variants].map(|it| it.join("\n"));
-    super::show(&format!("Workloads:\n{workloads}\n\nFaults:\n{faults}\n\nVariants:\n{variants}\n"))
+    let mut text =
+        format!("Workloads:\n{workloads}\n\nFaults:\n{faults}\n\nVariants:\n{variants}\n");
+
+    if injected::IS_AVAILABLE {
+        text.push_str("\nBugs to inject:\n");
+        for InjectedBug { name, effect, .. } in injected::BUGS {
+            text.push_str(&format!("{name:<27} {effect}\n"));
+        }
+    }
+    super::show(&text)
 }

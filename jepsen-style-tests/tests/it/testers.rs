@@ -4,12 +4,14 @@ use std::collections::BTreeMap;
 use std::process::Command;
 use std::time::Duration;
 
-use rowlock_core::fault_injection::{self, Bug, RuleBug};
+use rowlock_jepsen::cli::check;
 use rowlock_jepsen_checker::CHECKS;
 use rowlock_jepsen_report::calls::Call;
+use rowlock_jepsen_report::{Conclusion, Failure};
 use rowlock_jepsen_sim::choice::Choice;
+use rowlock_jepsen_sim::injected::{BUGS, InjectedBug};
 use rowlock_jepsen_sim::parts::Part;
-use rowlock_jepsen_sim::sweep::{sweep, sweep_while};
+use rowlock_jepsen_sim::sweep::sweep;
 use rowlock_jepsen_sim::{Kind, Plan, Sweep, simulate};
 use rowlock_jepsen_workload::standalone;
 use serde_json::{Value, json};
@@ -24,6 +26,12 @@ fn short_sweep(workloads: &str) -> (Sweep, TempDir) {
         ..Choice::default()
     };
     (Sweep { choice, ..Sweep::new(1, 1, dir.path().to_owned()) }, dir)
+}
+
+fn report_of(failure: &Failure) -> Value {
+    let page = std::fs::read_to_string(failure.report.as_ref().unwrap()).unwrap();
+    let data = page.split_once(r#"type="application/json">"#).unwrap().1;
+    serde_json::from_str(data.split_once("</script>").unwrap().0).unwrap()
 }
 
 #[test]
@@ -70,17 +78,13 @@ fn claims_with_two_owners_fail_and_with_none_are_undecided() {
 
 #[test]
 fn failed_seed_has_a_report_with_faults_operations_and_the_state_of_the_model() {
-    let (seed, _dir) = short_sweep("cart");
-    // A bug is injected into one thread, and this runs on the seed's.
-    let inject = || {
-        fault_injection::inject(Some(Bug::Rule(RuleBug::LiveHoldSwept)));
-        true
-    };
-    let failures = sweep_while(&seed, inject, |_, _| {}).unwrap().verdict.failures;
+    let (mut seed, _dir) = short_sweep("cart");
+    seed.choice.injected = InjectedBug::named("live-hold-swept");
+
+    let failures = sweep(&seed).unwrap().verdict.failures;
+
     assert!(failures.iter().all(|it| it.report == failures[0].report));
-    let page = std::fs::read_to_string(failures[0].report.as_ref().unwrap()).unwrap();
-    let data = page.split_once(r#"type="application/json">"#).unwrap().1;
-    let data: Value = serde_json::from_str(data.split_once("</script>").unwrap().0).unwrap();
+    let data = report_of(&failures[0]);
     assert_eq!(data["faults"][0]["kind"], "kill");
     assert!(data["operations"][0].is_array());
     let first = &data["failures"][0];
@@ -154,4 +158,29 @@ fn list_and_plan_end_quietly_if_their_reader_has_left() {
             .unwrap();
         assert!(output.status.success() && output.stderr.is_empty(), "{output:?}");
     }
+}
+
+#[test]
+fn every_bug_to_inject_has_a_seed_that_reveals_it() {
+    for bug in BUGS {
+        assert!(bug.recorded_run().is_some(), "{} needs a test in injected_bugs.rs", bug.name);
+    }
+}
+
+#[test]
+fn half_a_history_is_inconclusive_unless_that_is_allowed() {
+    let (seed, dir) = short_sweep("cart");
+    sweep(&seed).unwrap();
+    let files = [dir.path().join("seed-1.jsonl")];
+    let whole = std::fs::read_to_string(&files[0]).unwrap();
+    let half: String = whole.split_inclusive('\n').take(whole.lines().count() / 2).collect();
+    std::fs::write(&files[0], half).unwrap();
+    std::fs::remove_file(dir.path().join("seed-1.feed.jsonl")).unwrap();
+
+    let verdict = check::run(&files, dir.path(), false);
+
+    assert_eq!(verdict.conclusion, Conclusion::Inconclusive);
+    assert!(verdict.table().contains("--allow-incomplete"));
+    assert_eq!(report_of(&verdict.failures[0])["faults"][0]["kind"], "kill");
+    assert_eq!(check::run(&files, dir.path(), true).failures, []);
 }

@@ -21,6 +21,7 @@ fn short(only: &[Kind], variants: &[Variant], rate: u32) -> Outcome {
         only: only.iter().copied().collect(),
         length: Some(Duration::from_secs(5)),
         variants: variants.iter().copied().collect(),
+        injected: None,
     };
     let mut plan = choice.plan(1, false);
     (plan.shape.shards, plan.rate, plan.workers) = (1, rate, plan.workers.max(rate / 6));

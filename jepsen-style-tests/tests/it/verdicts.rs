@@ -90,3 +90,23 @@ fn fault_with_too_few_operations_makes_the_verdict_inconclusive() {
     let [failure] = verdict.failures.as_slice() else { panic!("{verdict:?}") };
     assert!(failure.what.contains("19 operations met the fault kill-all"), "{failure:?}");
 }
+
+#[test]
+fn long_finding_is_shortened_only_for_the_terminal() {
+    let seats = "Loge ü, ".repeat(200);
+
+    let verdict = verdict_of(&[Violation::new("final", seats.clone())]);
+
+    assert!(verdict.table().lines().all(|line| line.chars().count() < 300));
+    assert!(serde_json::to_string(&verdict).unwrap().contains(&seats));
+}
+
+#[test]
+fn shortened_finding_still_names_both_operations() {
+    let seats = serde_json::json!({"state": {"seats": Vec::from_iter(0..500)}});
+    let what = format!("a read {seats} returned before a hold {seats} was called");
+
+    let table = verdict_of(&[Violation::new("witness", what)]).table();
+
+    assert!(table.contains("a read {…} returned before a hold {…} was called\n"), "{table}");
+}

@@ -167,6 +167,8 @@ pub struct FaultLog {
     pub until_ns: Option<u64>,
     /// Start and end of other disturbances, in the time of the history: the faults of a simulation.
     pub unrest: Vec<(u64, u64)>,
+    /// The kind of fault in each period of `unrest`. Histories of 0.2.0 and earlier lack it.
+    pub unrest_kinds: Vec<String>,
     /// The clocks of a majority of machines were wrong at some time, so nothing is promised about the end of holds.
     pub clocks_wrong: bool,
 }
@@ -181,6 +183,8 @@ enum Line {
     },
     Unrest {
         unrest: Vec<(u64, u64)>,
+        #[serde(default, skip_serializing_if = "Vec::is_empty")]
+        kinds: Vec<String>,
         #[serde(default, skip_serializing_if = "std::ops::Not::not")]
         clocks_wrong: bool,
     },
@@ -249,7 +253,7 @@ impl FaultLog {
         let mut lines = vec![Line::Scheduled { scheduled, until_ns }];
         if !self.unrest.is_empty() {
             let (unrest, clocks_wrong) = (self.unrest.clone(), self.clocks_wrong);
-            lines.push(Line::Unrest { unrest, clocks_wrong });
+            lines.push(Line::Unrest { unrest, kinds: self.unrest_kinds.clone(), clocks_wrong });
         }
         lines.extend(self.faults.iter().cloned().map(Line::Fault));
         crate::history::write(path, &lines)
@@ -264,8 +268,9 @@ impl FaultLog {
                 Line::Scheduled { scheduled, until_ns } => {
                     (log.scheduled, log.until_ns) = (scheduled, until_ns);
                 }
-                Line::Unrest { unrest, clocks_wrong } => {
-                    (log.unrest, log.clocks_wrong) = (unrest, clocks_wrong);
+                Line::Unrest { unrest, kinds, clocks_wrong } => {
+                    (log.unrest, log.unrest_kinds, log.clocks_wrong) =
+                        (unrest, kinds, clocks_wrong);
                 }
                 Line::Fault(fault) => log.faults.push(fault),
             }

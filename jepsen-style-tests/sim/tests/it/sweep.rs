@@ -11,6 +11,7 @@ use rowlock_jepsen_report::Source;
 use rowlock_jepsen_sim::Outcome;
 use rowlock_jepsen_sim::choice::Choice;
 use rowlock_jepsen_sim::coverage::FULL_SWEEP_SEEDS;
+use rowlock_jepsen_sim::injected::InjectedBug;
 use rowlock_jepsen_sim::sweep::{Sum, Sweep, keep, sweep, verdict};
 
 fn sweep_of(seeds: u64) -> Sweep {
@@ -123,4 +124,23 @@ fn a_bug_that_needs_no_fault_is_shown_without_one() {
     let failures = verdict(&sweep_of(20), &Sum { failed, ..Sum::default() }).failures;
     assert_eq!(failures[0].of, Source::Seed(9));
     assert_eq!(failures[0].replay, "rowlock-jepsen sim --seed 9 --seeds 1 --steps");
+}
+
+#[test]
+fn sweep_names_its_folder_only_if_it_saved_histories() {
+    let names_folder =
+        |sweep: &Sweep| verdict(sweep, &Sum::default()).table().contains("histories:");
+
+    assert!(!names_folder(&sweep_of(2)));
+    assert!(names_folder(&Sweep { keeps_all: true, ..sweep_of(2) }));
+}
+
+#[test]
+fn sweep_that_misses_its_injected_bug_does_not_pass() {
+    let mut sweep = sweep_of(1);
+    sweep.choice.injected = InjectedBug::named("stale-read");
+
+    let missed = verdict(&sweep, &Sum::default());
+
+    assert!(!missed.ok && missed.table().contains("stale-read was not found"), "{missed:?}");
 }

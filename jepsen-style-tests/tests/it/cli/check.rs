@@ -6,7 +6,7 @@ use rowlock_jepsen_base::history;
 #[test]
 fn invalid_history_file_is_reported() {
     let reports = tempfile::tempdir().unwrap();
-    let verdict = run(&["/nowhere.jsonl".into()], reports.path());
+    let verdict = run(&["/nowhere.jsonl".into()], reports.path(), false);
     assert!(verdict.failures[0].report.as_ref().unwrap().is_file());
     assert!(!verdict.ok && verdict.failures[0].what.contains("history"), "{verdict:?}");
 }
@@ -25,7 +25,7 @@ fn empty_history_fails_its_check() {
     let dir = tempfile::tempdir().unwrap();
     let files = [dir.path().join("history.jsonl")];
     std::fs::write(&files[0], "").unwrap();
-    let verdict = run(&files, dir.path());
+    let verdict = run(&files, dir.path(), false);
     assert!(!verdict.ok && verdict.failures[0].what.contains("no operations"), "{verdict:?}");
 }
 
@@ -42,7 +42,7 @@ fn check_judges_a_saved_age_record() {
         let sight = Sight { has_ended: true, asked_ms: at_ms, answered_ms: at_ms };
         let line = Line::Call(Call::new("a key", lifetime, End::Done(sight)));
         history::write(&path_of(&files[0], "age"), &[line]).unwrap();
-        run(&files, dir.path()).failures.into_iter().find(|it| it.what.contains("a key"))
+        run(&files, dir.path(), false).failures.into_iter().find(|it| it.what.contains("a key"))
     };
     assert!(failure(15).is_none());
     let page = std::fs::read_to_string(failure(5).unwrap().report.unwrap()).unwrap();
