@@ -29,7 +29,7 @@ pub struct InjectedBug {
 /// The clients that must take part for a bug to have an effect.
 #[derive(Clone, Copy, PartialEq, Eq, Debug)]
 enum Callers {
-    /// Those that the seed draws.
+    /// The seed chooses the workloads.
     Drawn,
     Part(Part),
     Shoppers(u32),
