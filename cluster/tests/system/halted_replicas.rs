@@ -125,7 +125,11 @@ async fn p3_entry_that_only_the_leader_applied_is_not_skipped_and_the_followers_
     cluster.kill(1);
     restart(&cluster, 2);
     // A client gives up on a shard that has been without a leader for some seconds.
-    until("a new leader", async || client.user(anna).await.is_ok()).await;
+    // The first read to succeed may have been waiting since before the leader reported that, and the leader takes up to
+    // half a second to notice that its majority is back. Only the next success shows that it has.
+    for _ in 0..2 {
+        until("a leader with a majority", async || client.user(anna).await.is_ok()).await;
+    }
     assert_eq!(client.user(anna).await.unwrap().value.user.first_name, "Anna");
     register(&client, "ben@example.com").await;
     for hold in sold.held {
