@@ -328,19 +328,32 @@ fn read_own_identity(stored: &[u8], expected: &Identity) -> Result<(Incarnation,
     Err(Error::Foreign { expected: Box::new(expected.clone()), found: Box::new(found) })
 }
 
+/// A directory needs RocksDB, which the test kit lacks. These methods fail, and so spare callers conditional compilation of
+/// their own.
+#[cfg(not(feature = "rocksdb"))]
 impl Store {
-    /// Fails, since a directory needs RocksDB. It spares callers conditional compilation of their own.
-    #[cfg(not(feature = "rocksdb"))]
-    pub fn open(_: Config) -> Result<Self, Error> {
+    fn unsupported<T>() -> Result<T, Error> {
         Err(Error::Dir(std::io::Error::other("this build lacks the feature `rocksdb`")))
     }
 
-    /// Fails like [`Self::open`].
-    #[cfg(not(feature = "rocksdb"))]
-    pub fn check(config: &Config) -> Result<Option<Incarnation>, Error> {
-        Self::open(config.clone()).map(|store| Some(store.incarnation))
+    pub fn open(_: Config) -> Result<Self, Error> {
+        Self::unsupported()
     }
 
+    pub fn check(_: &Config) -> Result<Option<Incarnation>, Error> {
+        Self::unsupported()
+    }
+
+    pub fn check_copy(_: &Config, _: &std::path::Path) -> Result<(), Error> {
+        Self::unsupported()
+    }
+
+    pub fn copy_shard(&self, _: ShardId, _: &std::path::Path) -> Result<(), Error> {
+        Self::unsupported()
+    }
+}
+
+impl Store {
     /// Opens the store on any engine.
     pub fn open_on(
         engine: Arc<dyn Engine>,
