@@ -74,12 +74,14 @@ struct Running {
     _log_writer: JoinSet<()>,
 }
 
-/// One node with one shard. Everything that is due by its clock is done before a call is served, and after each command.
+/// One node, normally with one shard. Everything that is due by its clock is done before a call is served, and after
+/// each command.
 #[derive(Debug)]
 pub struct LocalNode {
     engine: MemEngine,
     time: Arc<ManualClock>,
     initial_version: ClusterVersion,
+    shard_count: u16,
     /// The chunks of the backup that the node begins with; empty if it begins without data.
     backup: Vec<Bytes>,
     /// True if the disk is a copy on which the shard already exists.
@@ -94,12 +96,18 @@ impl LocalNode {
         Self::on(MemEngine::new(), now_ms, version)
     }
 
+    /// Creates a node with several shards. It can't be restored.
+    pub fn with_shards(now_ms: u64, version: ClusterVersion, shard_count: u16) -> Self {
+        Self { shard_count, ..Self::new(now_ms, version) }
+    }
+
     fn on(engine: MemEngine, now_ms: u64, initial_version: ClusterVersion) -> Self {
         let (time, ticked_ms) = (Arc::new(ManualClock::new(now_ms)), AtomicU64::new(0));
         Self {
             engine,
             time,
             initial_version,
+            shard_count: 1,
             backup: Vec::new(),
             has_shard: false,
             ticked_ms,
@@ -115,11 +123,17 @@ impl LocalNode {
         }
 
         let has_shard = self.has_shard || self.running.initialized();
-        Self { has_shard, ..Self::on(self.engine.copy(), self.clock_ms(), self.initial_version) }
+        Self {
+            has_shard,
+            shard_count: self.shard_count,
+            ..Self::on(self.engine.copy(), self.clock_ms(), self.initial_version)
+        }
     }
 
     /// Creates the node of a new cluster, which begins with a backup of this one as it is now.
     pub async fn restored(&self) -> Self {
+        assert_eq!(self.shard_count, 1, "the backup covers only one shard");
+
         let (_, mut reader) = self.state().await.save().expect("memory does not fail");
         let backup =
             std::iter::from_fn(|| reader.next_chunk().expect("memory does not fail")).collect();
@@ -151,7 +165,8 @@ impl LocalNode {
         // Bootstrapping waits for an answer from Raft. On an existing shard, Raft at once votes for itself, and answers
         // only when that vote is synced. But nothing is synced before the node is open.
         let bootstrap = self.backup.is_empty() && !self.has_shard;
-        let config = Config { bootstrap, ..config(self.initial_version) };
+        let config =
+            Config { bootstrap, shards: self.shard_count.into(), ..config(self.initial_version) };
         let node = Node::open(&config, given).await.expect("the configuration is valid");
         let (rounds, mut log_writer) = (node.rounds(), JoinSet::new());
         log_writer.spawn(async move {
@@ -176,7 +191,9 @@ impl LocalNode {
         let now_ms = self.clock_ms();
         node.catch_up().await;
         if self.ticked_ms.load(Ordering::SeqCst) < now_ms {
-            drop(node.serve(Request::Call(Box::new(tick()))).await);
+            for shard in shards(self.shard_count) {
+                drop(node.serve(Request::Call(Box::new(tick(shard)))).await);
+            }
             node.catch_up().await;
             // Only now, or a concurrent call would read by the old time.
             self.ticked_ms.fetch_max(now_ms, Ordering::SeqCst);
@@ -189,11 +206,12 @@ impl LocalNode {
     }
 
     pub async fn finalize(&self) {
-        self.node()
-            .await
-            .raise_version(SHARD, ClusterVersion::NEWEST)
-            .await
-            .expect("no other node has to agree");
+        let node = self.node().await;
+        for shard in shards(self.shard_count) {
+            node.raise_version(shard, ClusterVersion::NEWEST)
+                .await
+                .expect("no other node has to agree");
+        }
     }
 
     pub async fn collect_accounts(&self) {
@@ -202,9 +220,13 @@ impl LocalNode {
         node.collect_accounts().await;
     }
 
-    /// Returns the state, with everything done that is due by now.
+    /// Returns the first shard's state, with everything done that is due by now.
     pub async fn state(&self) -> StateHandle {
-        self.node().await.state(SHARD).expect("the node has the shard")
+        self.state_of(SHARD).await
+    }
+
+    pub async fn state_of(&self, shard: ShardId) -> StateHandle {
+        self.node().await.state(shard).expect("the node has the shard")
     }
 
     pub async fn serve(&self, mut call: v1::Call) -> Result<v1::Answer, Broken> {
@@ -240,15 +262,19 @@ impl Transport for LocalNode {
         Box::pin(self.serve(call))
     }
     fn map(&self, _: &str) -> Carried<'_, Option<v1::ClusterMap>> {
-        Box::pin(async { Some(map()) })
+        Box::pin(async { Some(map_with_shards(self.shard_count)) })
     }
     fn watch(&self, _: &str, request: v1::WatchRequest) -> Carried<'_, Result<Feed, Status>> {
         Box::pin(async move { Ok(Feed::new(self.follow(request).await?)) })
     }
 }
 
+fn shards(count: u16) -> impl Iterator<Item = ShardId> {
+    (0..count.into()).map(ShardId)
+}
+
 /// Returns a command without effect: it yields the lease of a consumer that does not exist.
-fn tick() -> v1::Call {
+fn tick(shard: ShardId) -> v1::Call {
     let lease = v1::YieldConsumer { holder: "nobody".to_owned(), lease: 1 };
     let kind = Some(v1::consumer_command::Kind::Yield(lease));
     let consumer = v1::ConsumerCommand { name: "nobody".to_owned(), kind };
@@ -259,12 +285,23 @@ fn tick() -> v1::Call {
         ..v1::Command::default()
     };
     let body = Some(v1::call::Body::Command(command));
-    v1::Call { timeout_ms: CALL_TIMEOUT_MS, body, ..v1::Call::default() }
+    // Slots are dealt out in turn, so a shard has the slot of its own number.
+    v1::Call { slot: shard.0, timeout_ms: CALL_TIMEOUT_MS, body, ..v1::Call::default() }
 }
 
 /// Returns the node's cluster map, for callers that ask before the node is open.
 pub fn map() -> v1::ClusterMap {
+    map_with_shards(1)
+}
+
+fn map_with_shards(count: u16) -> v1::ClusterMap {
     let replicas = vec![v1::ReplicaEntry { replica: NODE.0, node: NODE.0 }];
+    let entry = |shard: ShardId| v1::ShardEntry {
+        shard: shard.0,
+        replicas: replicas.clone(),
+        leader_node: NODE.0,
+    };
+
     v1::ClusterMap {
         cluster: CLUSTER_ID.to_vec().into(),
         epoch: 1,
@@ -273,8 +310,8 @@ pub fn map() -> v1::ClusterMap {
             addr: ADDRESS.to_owned(),
             metrics_addr: String::new(),
         }],
-        shards: vec![v1::ShardEntry { shard: SHARD.0, replicas, leader_node: NODE.0 }],
-        slots: vec![0; 2 * usize::from(SLOTS)].into(),
+        shards: shards(count).map(entry).collect(),
+        slots: (0..SLOTS).flat_map(|slot| (slot % count).to_le_bytes()).collect(),
     }
 }
 
