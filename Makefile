@@ -48,7 +48,7 @@ lint:
 	.ci/tools/install build lint
 	cargo fmt --all --check && rustfmt --edition 2024 --check $$(find jepsen-style-tests/workload/src -name '*.rs')
 	cargo clippy --workspace --locked --lib --bins --examples --tests $(TIMED) -- -Dwarnings
-	cargo clippy --workspace --locked --test system $(TIMED) -- -Dwarnings
+	cargo clippy --workspace --locked --test system --test purchases $(TIMED) -- -Dwarnings
 	cargo clippy $(COMPARISON) --all-targets --locked -- -Dwarnings
 	$(AS_CLIPPY) RUSTDOCFLAGS=-Dwarnings cargo doc --workspace --no-deps --locked $(TIMED) $(TEST_FEATURES)
 	.ci/checks/files
@@ -109,5 +109,5 @@ fix:
 	.ci/tools/install build lint
 	cargo fmt --all && rustfmt --edition 2024 $$(find jepsen-style-tests/workload/src -name '*.rs')
 	cargo clippy --workspace --all-targets --fix --allow-dirty --allow-staged
-	cargo clippy --workspace --test system --fix --allow-dirty --allow-staged
+	cargo clippy --workspace --test system --test purchases --fix --allow-dirty --allow-staged
 	./.ci/lint-scripts --fix

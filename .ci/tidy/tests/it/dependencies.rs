@@ -40,6 +40,7 @@ const ARROWS: &[(&str, &str)] = &[
     ("api-http", "proto client api-domain api-base api-app"),
     ("api-routes", "proto client api-domain api-base api-payments api-search api-documents api-app api-http"),
     ("api-shop", "proto client api-domain api-base api-payments api-search api-documents api-app api-http"),
+    ("api-oracle", ""),
     ("api-testing", "proto client api-base api-payments api-search api-documents api-app"),
     ("api-server", "proto process location client registry api-base api-payments api-search api-documents api-app api-http
          api-routes api-shop"),

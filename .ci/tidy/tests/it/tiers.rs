@@ -1,7 +1,7 @@
 //! Every test is in a tier.
 //!
-//! `make test` runs the targets that `cargo test` runs by default, and `make test-system` those named `system`. Neither
-//! filters by name, so a test runs if its file is a module of such a target.
+//! `make test` runs the targets that `cargo test` runs by default, and `make test-system` those in `SYSTEM_TARGETS`.
+//! Neither filters by name, so a test runs if its file is a module of such a target.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
@@ -10,6 +10,9 @@ use std::path::{Path, PathBuf};
 use cargo_metadata::Target;
 
 use crate::repository::{metadata, root, sources};
+
+/// The tests of `purchases` share one run of their matrix, so they can't have a process each, as those of `system` do.
+const SYSTEM_TARGETS: [&str; 2] = ["system", "purchases"];
 
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 enum Tier {
@@ -25,7 +28,7 @@ fn tier_of(target: &Target) -> Option<Tier> {
     if target.test {
         Some(Tier::Default)
     } else {
-        (target.is_test() && target.name == "system").then_some(Tier::System)
+        (target.is_test() && SYSTEM_TARGETS.contains(&target.name.as_str())).then_some(Tier::System)
     }
 }
 
@@ -117,7 +120,8 @@ fn default_tier_starts_no_tool_by_name() {
 fn crate_has_at_most_one_test_binary_for_each_tier() {
     for target in targets().iter().filter(|target| target.is_test()) {
         let path = &target.src_path;
-        assert_eq!(target.name, if target.test { "it" } else { "system" }, "{path}");
+        let names: &[&str] = if target.test { &["it"] } else { &SYSTEM_TARGETS };
+        assert!(names.contains(&target.name.as_str()), "{path} must be one of {names:?}");
         assert_eq!(target.required_features, [""; 0], "Cargo would leave {path} out");
         let text = fs::read_to_string(path).unwrap();
         assert!(has_line(&text, &["#![cfg(test)]"]), "{path} lacks #![cfg(test)]");
@@ -130,6 +134,7 @@ fn make_targets_run_their_tiers_without_a_filter() {
         (".ci/checks/test", "cargo test --workspace --locked --no-fail-fast\n"),
         ("Makefile", "cargo test $(COMPARISON) --locked\n"),
         (".ci/checks/system", "nextest run --workspace --locked --test system\n"),
+        (".ci/checks/system", "cargo test --workspace --locked --test purchases || status=1\n"),
     ] {
         let text = fs::read_to_string(root().join(file)).unwrap();
         assert!(text.contains(command), "{file} lacks: {command}");

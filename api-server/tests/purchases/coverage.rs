@@ -1,0 +1,63 @@
+//! Compares the routes that the cells have called with the OpenAPI document.
+
+use std::collections::BTreeSet;
+
+use crate::report::Report;
+
+const ROOTS: [&str; 5] =
+    ["/bookings", "/tickets", "/seasons", "/events/{}/bookings", "/events/{}/holds"];
+
+/// The changing routes that no cell calls, by reason.
+const NOT_CALLED: &[(&str, &[&str])] = &[
+    (
+        "it changes a hold before it is part of a purchase",
+        &[
+            "DELETE /bookings/{}",
+            "POST /bookings/{}/extend",
+            "POST /bookings/{}/promotion",
+            "DELETE /bookings/{}/promotion",
+            "POST /bookings/{}/attempts/{}/authorize",
+            "POST /bookings/{}/attempts/{}/fail",
+        ],
+    ),
+    ("renewals refuse it, and other holds are no purchase yet", &["POST /bookings/{}/release"]),
+    (
+        "it changes one ticket, which the order model checks",
+        &["POST /tickets/leave", "POST /tickets/{}/transfer"],
+    ),
+    (
+        "the oracle knows no fraud review; the tests of seasons cover it",
+        &["POST /bookings/{}/judgement"],
+    ),
+    ("it changes no order", &["PATCH /seasons/{}", "POST /seasons/{}/read-subscribers"]),
+];
+
+pub(crate) fn require_routes(reports: &[Report]) {
+    let called: BTreeSet<&str> =
+        reports.iter().flat_map(|report| &report.routes).copied().collect();
+    let mut uncalled = changing_routes();
+    uncalled.retain(|route| !called.contains(route.as_str()));
+
+    for route in NOT_CALLED.iter().flat_map(|(_, routes)| *routes) {
+        assert!(uncalled.remove(*route), "{route} is called or gone: delete it from NOT_CALLED");
+    }
+    assert!(uncalled.is_empty(), "add an operation or a reason for {uncalled:?}");
+}
+
+fn changing_routes() -> BTreeSet<String> {
+    let mut routes = BTreeSet::new();
+    for (path, item) in api_routes::openapi()["paths"].as_object().unwrap() {
+        let parts = path.trim_start_matches("/api/v1").split('/');
+        let parts: Vec<&str> =
+            parts.map(|part| if part.starts_with('{') { "{}" } else { part }).collect();
+        let path = parts.join("/");
+        if !ROOTS.iter().any(|root| path.starts_with(root)) {
+            continue;
+        }
+
+        for method in ["POST", "PUT", "PATCH", "DELETE"] {
+            routes.extend(item.get(method.to_lowercase()).map(|_| format!("{method} {path}")));
+        }
+    }
+    routes
+}

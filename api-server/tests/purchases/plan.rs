@@ -1,0 +1,151 @@
+//! Chooses the cells of a run.
+
+use std::collections::BTreeSet;
+use std::env;
+
+use crate::cell::{Cell, Channel, Entry, Operation, Product, Recovery, State, Version};
+use crate::outcome::{self, Outcome};
+
+/// Cells that have shown a fault which takes more than two dimensions. Every run has them.
+const PINNED: &[&str] = &[
+    "Season/Guest/NewCodes/Used/ViaFirst/Newest",
+    "Season/Guest/NewCodes/Used/ViaLater/V3",
+    "Season/Guest/NewCodes/TakenBack/ViaFirst/V3",
+    "Season/Guest/NewCodes/AllSent/ViaFirst/Newest",
+    "Season/Guest/NewCodes/Moved/ViaFirst/Newest",
+    "Season/Account/NewCodes/Recoded/ViaLater/Newest",
+    "ThreeDates/Guest/NewCodes/Fresh/ViaFirst/Newest",
+    "ThreeDates/Guest/CorrectAddress/Fresh/ViaFirst/Newest",
+    "ThreeDates/Guest/Erase/Fresh/ViaFirst/Newest",
+    "Season/Guest/CancelDate/Disputed/ViaLater/Newest",
+    "Season/Guest/CancelDate/HalfDisputed/ViaLater/Newest",
+    "Season/Desk/RefundDate/Disputed/ViaLater/V3",
+    "ThreeDates/OwnShop/RefundDate/Disputed/ViaLater/Newest",
+    "Season/Guest/RetainMidway/Fresh/ViaFirst/Newest",
+    "PaidRenewal/DeskNoEmail/Exchange/Fresh/ViaLater/Newest",
+    "PaidRenewal/DeskNoEmail/NewCodes/Fresh/ViaFirst/Newest",
+    "Single/Guest/CorrectWhileVoid/Fresh/ViaFirst/Newest",
+    "Single/Guest/Move/Compensated/ViaFirst/Newest",
+];
+
+/// Each interrupted cell runs once for each of its commands, so there are few of them.
+const INTERRUPTED: &[&str] =
+    &["Season/Guest/Fresh/ViaLater/Newest", "ThreeDates/Guest/Fresh/ViaFirst/V3/NewCodes|Erase"];
+const INTERRUPTED_LONG: &str = "ThreeDates|Season/Guest|DeskNoEmail/Fresh|Sent|Moved";
+
+/// Two values, each with the index of its dimension.
+type Pair = [usize; 4];
+
+/// True if the run leaves out cells of the default plan, so that its coverage says nothing.
+pub(crate) fn is_partial() -> bool {
+    env::var_os("CELLS").is_some()
+}
+
+pub(crate) fn is_long() -> bool {
+    env::var_os("LONG").is_some()
+}
+
+pub(crate) fn matrix() -> Vec<Cell> {
+    let all = possible_cells(None);
+    let cells = select(&pairwise(&all), &all);
+
+    eprintln!("running {} of {} cells", cells.len(), all.len());
+    cells
+}
+
+pub(crate) fn interrupted() -> Vec<Cell> {
+    let all = Recovery::ALL.iter().flat_map(|recovery| possible_cells(Some(*recovery)));
+    let all: Vec<Cell> = all.filter(|cell| cell.matches(INTERRUPTED_LONG)).collect();
+
+    let usual: Vec<Cell> = INTERRUPTED.iter().flat_map(|pattern| matching(&all, pattern)).collect();
+    select(&usual, &all)
+}
+
+fn matching(cells: &[Cell], pattern: &str) -> Vec<Cell> {
+    cells.iter().copied().filter(|cell| cell.matches(pattern)).collect()
+}
+
+/// Applies `LONG` and `CELLS`. A full name selects its cell even if a usual run lacks it.
+fn select(usual: &[Cell], all: &[Cell]) -> Vec<Cell> {
+    let planned = if is_long() { all } else { usual };
+    let Ok(patterns) = env::var("CELLS") else { return planned.to_vec() };
+
+    let patterns: Vec<&str> = patterns.split(',').collect();
+    let mut selected = named(all, &patterns);
+    selected.extend(patterns.iter().flat_map(|pattern| matching(planned, pattern)));
+    selected.sort_unstable();
+    selected.dedup();
+    selected
+}
+
+fn named(cells: &[Cell], names: &[&str]) -> Vec<Cell> {
+    cells.iter().copied().filter(|cell| names.contains(&cell.to_string().as_str())).collect()
+}
+
+/// Returns all cells that have an outcome. Those of one kind and operation are adjacent.
+fn possible_cells(recovery: Option<Recovery>) -> Vec<Cell> {
+    let mut cells = Vec::new();
+    for (product, channel) in combinations(Product::ALL, Channel::ALL) {
+        for (operation, state) in combinations(Operation::ALL, State::ALL) {
+            for (entry, version) in combinations(Entry::ALL, Version::ALL) {
+                cells.push(Cell { version, product, channel, operation, state, entry, recovery });
+            }
+        }
+    }
+
+    cells.retain(|cell| outcome::of(*cell).is_ok());
+    cells
+}
+
+fn combinations<A: Copy, B: Copy>(left: &[A], right: &[B]) -> impl Iterator<Item = (A, B)> {
+    left.iter().flat_map(move |first| right.iter().map(move |second| (*first, *second)))
+}
+
+/// Returns a cell for each kind and operation, and as many more as it takes to have each possible pair of values.
+fn pairwise(all: &[Cell]) -> Vec<Cell> {
+    let mut chosen = named(all, PINNED);
+    assert_eq!(chosen.len(), PINNED.len(), "a pinned cell is misspelt or excluded");
+    let mut covered: BTreeSet<Pair> = chosen.iter().flat_map(|cell| pairs(*cell)).collect();
+
+    let key = |cell: &Cell| (cell.product, cell.channel, cell.operation);
+    for variants in all.chunk_by(|left, right| key(left) == key(right)) {
+        if chosen.iter().any(|cell| key(cell) == key(&variants[0])) {
+            continue;
+        }
+
+        // Rotating the variants spreads ties over all states. A refusal shows little, so it is the last choice.
+        let rotated = variants.iter().cycle().skip(chosen.len()).take(variants.len());
+        let merit = |cell: &Cell| {
+            (outcome::of(*cell) == Ok(Outcome::Accepted), count_new_pairs(*cell, &covered))
+        };
+        let best = rotated.copied().max_by_key(merit).unwrap();
+        covered.extend(pairs(best));
+        chosen.push(best);
+    }
+
+    for &cell in all {
+        if count_new_pairs(cell, &covered) > 0 {
+            covered.extend(pairs(cell));
+            chosen.push(cell);
+        }
+    }
+    chosen
+}
+
+fn count_new_pairs(cell: Cell, covered: &BTreeSet<Pair>) -> usize {
+    pairs(cell).filter(|pair| !covered.contains(pair)).count()
+}
+
+fn pairs(cell: Cell) -> impl Iterator<Item = Pair> {
+    let values = [
+        cell.product as usize,
+        cell.channel as usize,
+        cell.operation as usize,
+        cell.state as usize,
+        cell.entry as usize,
+        cell.version as usize,
+    ];
+    (0..values.len()).flat_map(move |first| {
+        (0..first).map(move |second| [first, values[first], second, values[second]])
+    })
+}

@@ -1,0 +1,5 @@
+//! The steps. Each sends a request, and tells the oracle what it meant, without looking at the answer.
+
+mod buyer;
+mod money;
+mod tickets;
