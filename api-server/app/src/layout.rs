@@ -120,6 +120,12 @@ impl Layout {
         Some(Place { section, row, seat: row.seats.get(usize::try_from(seat).ok()?)? })
     }
 
+    /// Returns the index of the seat that has the labels of `seat` in another plan.
+    pub fn same_seat(&self, other: &Self, seat: u32) -> Option<u32> {
+        let place = other.place(seat)?;
+        self.find(&place.section.name, &place.row.label, &place.seat.label)
+    }
+
     /// Returns the index of the seat with these labels.
     pub fn find(&self, section: &str, row: &str, number: &str) -> Option<u32> {
         let mut sections = (0..).zip(&self.map.sections).filter(|(_, it)| it.name == section);

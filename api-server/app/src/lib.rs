@@ -4,6 +4,7 @@
 //!
 //! Invariants:
 //! - Only [`access`] decides whether a caller may act for an organiser.
+//! - Only `purchase` sends the commands that change access or money, apart from the protocols of payments and moves.
 //! - A use case takes an [`app::Call`], whose [`request`] gives the keys of its commands.
 //! - Background loops are started through [`app::supervisor`], which restarts them after a panic.
 //! - Imports point down, and a part of the state never takes `App`:
@@ -38,6 +39,7 @@ pub mod orders;
 pub mod organisations;
 pub mod pictures;
 pub mod places;
+mod purchase;
 pub mod request;
 pub mod risk;
 pub mod runs;

@@ -95,6 +95,11 @@ impl Request {
         )
     }
 
+    /// Returns a request that erases the buyer of a purchase for which nobody has asked directly.
+    pub(crate) fn of_erasure(booking: BookingId) -> Self {
+        Self::from_router(&booking.to_string(), "erase a buyer".to_owned(), None)
+    }
+
     /// Returns the one request with which a founder's token creates an organisation.
     pub(crate) fn of_founder(subject: &str, issued_s: u64) -> Self {
         Self::from_router(subject, "found an organisation".to_owned(), Some(issued_s.to_string()))

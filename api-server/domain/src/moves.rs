@@ -5,10 +5,14 @@
 use rowlock_client::ledger::Ledger;
 pub use rowlock_client::moves::{Funds, RefundKind};
 use rowlock_client::moves::{Move, MoveState, RefundDetail};
-use rowlock_client::types::{Booking, BookingId, BookingReference, BookingState, UserId};
+use rowlock_client::types::{Booking, BookingId, BookingReference, BookingState, Tender, UserId};
 
 use crate::legacy::{self, RefundCause};
 use crate::movements::{Payment, Refund, direct_sale, refunds};
+use crate::owner::StoredOrder;
+
+/// A sale without money names no origin. It counts as a move's if the return followed within this time.
+const FREE_MOVE_MS_MAX: u64 = 60_000;
 
 /// The other order of a move.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -65,6 +69,31 @@ pub fn moved_from(booking: &Booking, ledger: &Ledger) -> Option<Link> {
     let is_undone = refunds(booking).any(|it| it.reference == legacy::MOVE_UNDONE_REFERENCE);
     let carried = Funds::default();
     (!is_undone).then_some(Link { order, id: None, places: Vec::new(), carried, credited: 0 })
+}
+
+/// Returns the old order's record of a move onto `new`.
+pub fn move_onto(old: &StoredOrder, new: BookingId) -> Option<Link> {
+    moved_to(old, &old.ledger).into_iter().find(|link| link.order == new.reference())
+}
+
+/// True if `new` agrees with the old order's `link` to it. Before cluster version 3, only texts name the other order, and
+/// people write texts too.
+pub fn confirms_move_from(
+    new: &StoredOrder,
+    (old, ledger): (&Booking, &Ledger),
+    link: &Link,
+) -> bool {
+    let origin = moved_from(new, &new.ledger).filter(|origin| origin.id.is_none());
+    let names_old = origin.is_some_and(|origin| origin.order == old.id.reference());
+
+    let is_free_move = direct_sale(new).is_some_and(|sale| {
+        let mut returns =
+            refunds(old).filter(|refund| refund.counterpart(ledger) == Some(link.order));
+        sale.tender == Tender::Free
+            && returns.any(|refund| refund.decided_ms.abs_diff(sale.at_ms) <= FREE_MOVE_MS_MAX)
+    });
+
+    link.id.is_some() || names_old || is_free_move
 }
 
 /// Returns the kind of one of the booking's refunds, also that of a late payment.

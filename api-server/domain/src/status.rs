@@ -183,3 +183,8 @@ impl RefundStatus {
         if reference.is_empty() { Self::Owed } else { Self::Paid }
     }
 }
+
+/// True if an event has not begun, and is not cancelled.
+pub fn is_upcoming(event: &Event, now: crate::now::Now) -> bool {
+    event.state != EventState::Cancelled && !now.has_reached(event.spec.date_ms)
+}

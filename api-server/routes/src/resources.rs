@@ -35,6 +35,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
     crate::organisations::members::RESOURCE,
     crate::money::payments::RESOURCE,
     crate::terms::promotions::RESOURCE,
+    crate::orders::purchases::RESOURCE,
     crate::orders::quotes::RESOURCE,
     crate::money::provider_webhooks::RESOURCE,
     crate::money::receipts::RESOURCE,

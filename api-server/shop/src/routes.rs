@@ -66,6 +66,7 @@ pub fn pages(
         GET "/bookings/{bookingId}/visit.ics" => ticket_files::calendar_entry: HolderVisitor, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/pass/{wallet}" => ticket_files::pass_of_order: HolderVisitor, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/receipt.pdf" => ticket_files::receipt: ReceiptVisitor, NoKeys, NoBody, Safe;
+        GET "/bookings/{bookingId}/statement.pdf" => ticket_files::statement: ReceiptVisitor, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/return" => returns::choose: OrderOwner, NoKeys, NoBody, Safe;
         POST "/bookings/{bookingId}/return" => returns::confirm: OwnerForm, NoKeys, KiB(64),
             Nonce("POST /bookings/{bookingId}/refund");

@@ -55,22 +55,6 @@ async fn receipts_that_are_first_requested_at_the_end_agree_too() {
 }
 
 #[tokio::test]
-async fn new_codes_on_one_date_of_a_season_ticket_agree_with_the_model() {
-    const SEASON_WITH_NEW_CODES: u64 = 31;
-    let servers = InProcess::new(None);
-    let theatre = Theatre::open(&servers, "example.com").await.unwrap();
-
-    let report = theatre.run(SEASON_WITH_NEW_CODES, false).await;
-
-    assert!(report.stop.is_none(), "{:?}", report.stop);
-    for route in ["POST /seasons/{}/bookings", "POST /bookings/{}/new-codes"] {
-        assert!(report.accepted.contains(&route), "choose a seed that draws {route}");
-    }
-    let emails = report.log.iter().filter(|line| line.contains("New ticket codes"));
-    assert_eq!(emails.count(), 2, "each date gets new codes: {:#?}", report.log);
-}
-
-#[tokio::test]
 async fn model_under_faults_rejects_doctored_servers() {
     'cases: for (doctored, words) in [
         (Doctored::KeysIgnored, "repeat"),

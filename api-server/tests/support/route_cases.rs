@@ -95,6 +95,7 @@ impl RouteCase {
         }
         let booking = match self.path {
             _ if ends("/refund") || ends("/download") || ends("/chargebacks") => &world.paid,
+            _ if ends("/purchase") || ends("/statement.pdf") => &world.paid,
             _ if ends("/receipt.pdf") || ends("/receipts") || ends("/resend") => &world.paid,
             _ if ends("/new-codes") || ends("/return-quote") => &world.paid,
             _ if ends("/reverse") => &world.disputed,
@@ -658,6 +659,8 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         case(GET, "/bookings/{bookingId}/download", Owner, &[200], none),
         case(GET, "/bookings/{bookingId}/return-quote", OwnerOrOrganiser, &[200, 409], none),
         case(POST, "/bookings/{bookingId}/new-codes", Owner, &[200], none),
+        case(GET, "/bookings/{bookingId}/purchase", OwnerOrOrganiser, &[200], none),
+        case(GET, "/bookings/{bookingId}/statement.pdf", OwnerOrOrganiser, &[200], none),
         case(GET, "/bookings/{bookingId}/receipt.pdf", OwnerOrOrganiser, &[200], none),
         case(GET, "/bookings/{bookingId}/receipts", OwnerOrOrganiser, &[200], none),
         case(POST, "/bookings/{bookingId}/exchange", OwnerOrOrganiser, &[200], free_seat),

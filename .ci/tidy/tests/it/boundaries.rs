@@ -41,6 +41,17 @@ fn front_ends_reach_the_cluster_only_through_use_cases() {
 }
 
 #[test]
+fn only_purchases_payments_and_moves_are_exempt_from_the_ban_on_commands() {
+    let exempt = [
+        "app/src/purchase.rs",
+        "money/payment/refunds.rs",
+        "money/payment/lost_refunds.rs",
+        "orders/moves/mod.rs",
+    ];
+    check(&[APP], &["disallowed_methods"], &exempt);
+}
+
+#[test]
 fn front_ends_serve_only_declared_routes() {
     check(&[ROUTES, SHOP], &["Router", "axum::routing"], &[]);
 }

@@ -150,6 +150,27 @@ fn modules_of_every_crate_form_no_cycle() {
 }
 
 #[test]
+fn files_about_money_form_no_cycle() {
+    // The folder is read as a crate of its own, in which each file of `payment` is a top-level module.
+    let mut files = Vec::new();
+    for (name, text) in sources() {
+        let Some(file) = name.strip_prefix("api-server/app/src/money/") else { continue };
+        let text = text
+            .replace("crate::money::payment::", "super::")
+            .replace("crate::money::refunds", "super::refund_requests")
+            .replace("crate::money::", "super::");
+        let file = if file == "refunds.rs" { "refund_requests.rs" } else { file };
+        files.push((file.trim_start_matches("payment/").to_owned(), text));
+    }
+
+    let files: Vec<_> = files.iter().map(|(file, text)| (file.as_str(), text.as_str())).collect();
+    let imports = imports(&files);
+
+    assert!(imports["chargebacks"].contains("refunds"), "no imports were found");
+    assert_eq!(in_cycles(imports), Vec::<String>::new());
+}
+
+#[test]
 fn cycle_through_group_super_and_reexport_is_found() {
     let files = [
         ("lib.rs", "pub use self::a::A;"),

@@ -3,32 +3,42 @@
 use api_base::problem::Problem;
 use api_domain::moves::selling_clerk;
 use api_domain::order::Order;
-use api_domain::owner::{Claim, Owner, StoredOrder};
+use api_domain::owner::{Claim, Owner, StoredOrder, buyer_email};
+use api_domain::purchase::has_links;
 use api_domain::ticket::{Action, Ticket, last_holder};
 use rowlock_client::types::{Booking, Event, TicketId, UserId};
 use rowlock_client::{Answered, CLUSTER, Position};
 use rowlock_proto::ErrorCode;
 
-use crate::access::{Permission, booking_of_ticket, find, is_allowed_for_event, load};
+use crate::access::{Permission, booking_of_ticket, find, is_allowed_for_event, load, purchases};
 use crate::app::App;
 use crate::app::attributes::Attributes;
 use crate::identity::caller::Caller;
 /// Returns the user whose tickets of a booking the caller may use. That is the caller, except for a desk sale: all who
-/// may sell for its event stand for its clerk, and a clerk who may not stands for nobody.
+/// may sell for its event stand for its clerk, and a clerk who may not stands for nobody. They also stand for a
+/// subscriber who paid them and has no email address.
 async fn holder(app: &App, caller: &Caller, order: &StoredOrder) -> Result<UserId, Problem> {
     let owner = Owner::of(order);
     let is_clerk = owner.claim_of(caller.user) == Claim::WhileSeller;
     let has_own_ticket = !is_clerk && Ticket::as_stored(order).any(|it| it.holder() == caller.user);
-    let is_desk_sale =
-        owner.is_organiser() || selling_clerk(order, &order.ledger) == Some(caller.user);
-    if !is_desk_sale || caller.order.is_some() || has_own_ticket {
+    if caller.order.is_some() || has_own_ticket {
         return Ok(caller.user);
     }
-    Ok(match is_allowed_for_event(app, caller, Permission::Sell, order.event).await? {
-        true => order.user,
-        false if is_clerk => CLUSTER,
-        false => caller.user,
-    })
+
+    let is_desk_sale =
+        owner.is_organiser() || selling_clerk(order, &order.ledger) == Some(caller.user);
+    let may_lack_link = order.user != caller.user
+        && buyer_email(order).is_none()
+        && has_links(order, &order.ledger);
+    if !is_desk_sale && !may_lack_link {
+        return Ok(caller.user);
+    }
+    if !is_allowed_for_event(app, caller, Permission::Sell, order.event).await? {
+        return Ok(if is_clerk { CLUSTER } else { caller.user });
+    }
+
+    let is_served = is_desk_sale || purchases::of(app, order.clone()).await?.is_served_by_desk();
+    Ok(if is_served { order.user } else { caller.user })
 }
 
 /// An order, and the user whose tickets of it the caller may use.

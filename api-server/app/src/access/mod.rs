@@ -14,10 +14,11 @@
 pub mod booking_pages;
 pub mod find;
 pub mod holding;
-pub mod linked;
 pub mod load;
 pub mod max_age;
+pub mod moves;
 pub mod order;
+pub mod purchases;
 pub mod shop;
 pub mod sold_by;
 

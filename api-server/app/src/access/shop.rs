@@ -7,6 +7,7 @@ use std::collections::BTreeMap;
 
 use api_base::problem::Problem;
 use api_domain::movements::direct_sale;
+use api_domain::purchase::MOVED_BOOKINGS_MAX;
 use api_payments::saga::attached_intent_id;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::types::{
@@ -16,7 +17,7 @@ use rowlock_client::{Error, engine};
 use rowlock_proto::ErrorCode;
 use serde_json::{Map, Value};
 
-use super::{Permission, find, linked};
+use super::{Permission, find, moves};
 use crate::app::attributes::{AttributePatch, Holder};
 use crate::app::{App, Call};
 use crate::fields::check_id;
@@ -157,7 +158,7 @@ pub async fn order_facts(app: &App, booking: &Booking) -> Result<Option<ShopOrde
         return Ok(None);
     };
     let mut earlier = None;
-    for _ in 0..linked::ORDERS_MAX {
+    for _ in 0..MOVED_BOOKINGS_MAX {
         let current = earlier.as_ref().unwrap_or(booking);
         let holder = match current.extras.waiter {
             Some(_) => waiting_customer(current.user),
@@ -178,7 +179,7 @@ pub async fn order_facts(app: &App, booking: &Booking) -> Result<Option<ShopOrde
             break;
         }
         let order = Box::pin(app.inventory.order(current.id)).await?.value;
-        let Some(old) = Box::pin(linked::predecessor(app, &order, &order.ledger)).await? else {
+        let Some(old) = Box::pin(moves::predecessor(app, &order, &order.ledger)).await? else {
             break;
         };
         earlier = Some(old.order.booking);

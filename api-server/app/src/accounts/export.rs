@@ -11,7 +11,7 @@ use rowlock_client::organisations::{MemberRole, Organisation};
 use rowlock_client::types::{Booking, Event, UserEntry, UserId};
 
 use super::api_keys::{Key, KeyRing};
-use crate::access::{self, find};
+use crate::access::{Permission, find, purchases};
 use crate::app::App;
 use crate::auth::identities::{self, Identity};
 use crate::auth::orders;
@@ -45,12 +45,15 @@ pub struct ExportedBooking {
 }
 
 impl PersonalData {
-    /// Collects the data of the caller's account, or only of the booking whose secret link they have.
+    /// Collects the data of the caller's account, or only of the purchase whose secret link they have.
     pub async fn collect(app: &App, caller: &Caller) -> Result<Self, Problem> {
         let mut data = Self::default();
         if let Some(id) = caller.order {
-            let booking = access::own_booking(app, &id.to_string(), caller).await?.value;
-            data.add_booking(app, booking, BookingRole::Buyer).await?;
+            let purchase = purchases::read(app, id).await?;
+            let actor = purchases::actor(app, caller, &purchase, (Permission::Sell, false)).await?;
+            for order in purchase.open_to(&actor).collect::<Vec<_>>() {
+                data.add_booking(app, order.booking.clone(), BookingRole::Buyer).await?;
+            }
             return Ok(data);
         }
         let user = caller.user;

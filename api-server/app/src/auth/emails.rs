@@ -228,13 +228,20 @@ pub(crate) fn send_change_alert(app: &App, user: UserId, change: Change) {
     }));
 }
 
+#[derive(Clone, Copy, Debug)]
+pub struct AddressChange {
+    pub by_staff: bool,
+    pub keeps_codes: bool,
+    /// True if further dates of the purchase have changed with the booking.
+    pub has_other_dates: bool,
+}
+
 /// Tells the previous address of a booking's buyer, `before`, that it was replaced or deleted.
 pub fn send_address_change(
     app: &App,
     booking: &Booking,
     before: &str,
-    by_staff: bool,
-    keeps_codes: bool,
+    AddressChange { by_staff, keeps_codes, has_other_dates }: AddressChange,
 ) {
     let (booking, to) = (booking.clone(), before.to_owned());
     drop(send_in_background(app, move |app| async move {
@@ -245,7 +252,7 @@ pub fn send_address_change(
         let (name, reference) = (&event.spec.name, booking.id.reference());
         let brand = app.brand(event.spec.organisation).await;
         let email = language::order_language(&app, &event, &booking, None).await.sync_scope(|| {
-            let (subject, text) = if keeps_codes && buyer_email(&booking).is_some() {
+            let (subject, mut text) = if keeps_codes && buyer_email(&booking).is_some() {
                 let text = t!(
                     "The tickets for {0}, order {1}, now go to another address. Your link no longer works. If that \
                      is a mistake, contact the organiser.\n",
@@ -271,6 +278,9 @@ pub fn send_address_change(
                 );
                 (t!("Your address was removed"), text)
             };
+            if has_other_dates {
+                text += &format!("\n{}\n", t!("This applies to all dates of your order."));
+            }
             let email = Email { to, subject: subject.to_owned(), text, ..Email::default() };
             email_body::with_html(email, &brand, &app.public_url)
         });

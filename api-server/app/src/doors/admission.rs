@@ -8,6 +8,7 @@ use api_base::time;
 use api_documents::tickets::{self, Payload};
 use api_domain::moves::was_moved;
 use api_domain::places::{PlaceKind, ticket_item, ticket_type_name};
+use api_domain::purchase::DateCommand;
 use api_domain::ticket::{Refusal, Ticket};
 use api_payments::test_mode::is_test_payment;
 use rowlock_client::buyers::ReplacementCause;
@@ -18,12 +19,13 @@ use rowlock_proto::ErrorCode;
 use serde_json::json;
 
 use crate::access::holding::StaffTicket;
-use crate::access::{self, Permission, find, linked};
+use crate::access::{self, Permission, find, moves};
 use crate::app::{App, Call, Unchecked};
 use crate::doors::old_barcodes;
 use crate::identity::caller::Caller;
 use crate::layout::SeatLabel;
 use crate::money::payment::after_restore;
+use crate::purchase::apply_to_date;
 use crate::tickets::printed::code_payload;
 
 const CODE_BYTES_MAX: usize = 512;
@@ -191,8 +193,8 @@ async fn explain_move(app: &App, id: BookingId, place: Option<u32>, problem: Pro
     let Ok(Answered { value: old, .. }) = Box::pin(app.inventory.order(id)).await else {
         return problem;
     };
-    let all = Box::pin(linked::destinations(app, &old, &old.ledger)).await.unwrap_or_default();
-    let is_meant = |to: &&linked::Destination| {
+    let all = Box::pin(moves::destinations(app, &old, &old.ledger)).await.unwrap_or_default();
+    let is_meant = |to: &&moves::Destination| {
         place.is_none_or(|place| was_moved(&old, &old.ledger, &to.places, place))
     };
     let Some(to) = all.iter().rfind(is_meant) else { return problem };
@@ -286,7 +288,8 @@ pub async fn void(call: &Call, ticket: &StaffTicket, reason: &str) -> Result<Pos
     let Call { app, caller, request } = call;
     let booking = ticket.booking.value.id;
     let place = ticket.id.item().into();
-    Ok(app.inventory.void_ticket(booking, place, reason, caller.user, request.key()).await?.at)
+    let command = DateCommand::Void { place, reason: reason.to_owned() };
+    Ok(apply_to_date(app, booking, command, caller.user.into(), request.key()).await?.booking.at)
 }
 
 /// Counts who came and who is inside. The shard takes the later of this server's clock and its own.

@@ -1,4 +1,4 @@
-//! Chargebacks. One is spread over the orders that hold the money now: those that it paid, and those that it was moved to.
+//! Records and reverses chargebacks. `api_domain::purchase` spreads each over the orders that hold its money.
 //!
 //! The code handles these failures:
 //! - The server dies between two orders: the request or webhook is repeated, and spreads the rest over the others.
@@ -9,18 +9,19 @@
 //!   would make the shop pay again under a new key.
 
 use api_base::problem::Problem;
-use api_domain::movements::{self, Totals};
-use api_domain::moves::moved_to;
-use api_domain::owner::StoredOrder;
-use rowlock_client::types::{Booking, BookingId, Chargeback, ChargebackOrder};
-use rowlock_client::{Answered, Error, Principal, Refusal};
+use api_domain::movements::chargebacks;
+use api_domain::purchase::{Purchase, PurchaseChange};
+use rowlock_client::types::{Booking, BookingId, ChargebackOrder};
+use rowlock_client::{Answered, Error, Principal};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, RequestKey};
 
-use crate::access::linked::{self, Linked};
 use crate::app::{App, Call};
-use crate::money::payment::refunds::{possibly_paid_problem, unsettled_foreign_refund};
-use crate::money::payment::shares;
+use crate::money::payment::refunds::{
+    owes_refund, pay_owed, possibly_paid_problem, unsettled_foreign_refund,
+};
+use crate::money::payment::unfinished::settled_purchase;
+use crate::purchase;
 
 const ATTEMPTS_MAX: usize = 3;
 
@@ -41,13 +42,14 @@ pub async fn record(
 }
 
 async fn require_settled_refunds(app: &App, id: BookingId, reference: &str) -> Result<(), Problem> {
-    let all = holders(app, id).await?;
-    let is_repeat = all.iter().any(|holder| holder.part(reference).is_some());
+    let purchase = read(app, id).await?;
+    let mut parts = purchase.holding_payment().flat_map(|order| chargebacks(order));
+    let is_repeat = parts.any(|part| part.order.reference == reference);
     if is_repeat {
         return Ok(());
     }
 
-    for Holder { order, .. } in &all {
+    for order in purchase.holding_payment() {
         if let Some(number) = unsettled_foreign_refund(app, order) {
             return Err(possibly_paid_problem(order, number));
         }
@@ -65,104 +67,28 @@ pub async fn reverse(
     done.map_err(|error| Problem::of_booking(error, booking))
 }
 
-/// An order that a chargeback may reach.
-struct Holder {
-    order: StoredOrder,
-    /// The amount that a move brought; unlimited for an order that the charge paid.
-    credited: u64,
+async fn read(app: &App, id: BookingId) -> Result<Purchase, Error> {
+    Box::pin(settled_purchase(app, app.inventory.order(id).await?.value)).await
 }
 
-impl Holder {
-    fn part(&self, reference: &str) -> Option<&Chargeback> {
-        movements::chargebacks(&self.order).find(|it| it.order.reference == reference)
-    }
-
-    fn charged_back(&self) -> u64 {
-        Totals::of(&self.order).charged_back
-    }
-
-    /// Returns the money that was neither paid back, carried on nor charged back.
-    fn kept(&self) -> u64 {
-        let paid: u64 = movements::payments(&self.order).map(|it| it.amount).sum();
-        let gone = movements::refunds(&self.order).filter(|it| !it.is_owed()).map(|it| it.amount);
-        paid.saturating_sub(gone.sum()).min(self.credited).saturating_sub(self.charged_back())
-    }
-
-    /// Returns the order's share of the charge, less what the provider has paid back.
-    fn share(&self) -> u64 {
-        let StoredOrder { booking, ledger, .. } = &self.order;
-        let paid = movements::refunds(booking)
-            .filter(|it| !it.is_owed() && !it.is_at_desk() && ledger.payout(it.number).is_none());
-        let given = moved_to(booking, ledger).into_iter().map(|it| it.carried.provider);
-        booking.extras.charged.saturating_sub(paid.map(|it| it.amount).chain(given).sum())
-    }
-
-    /// Returns what the order takes first, and at most.
-    fn room(&self, counts_payouts: bool) -> (u64, u64) {
-        let (kept, at_provider) = (self.kept(), self.share().saturating_sub(self.charged_back()));
-        let first = if self.order.extras.charged > 0 { kept.min(at_provider) } else { kept };
-        let has_payouts = counts_payouts && !self.order.ledger.payouts.is_empty();
-        (first, if has_payouts { kept.max(at_provider) } else { kept })
-    }
-}
-
-async fn holders(app: &App, id: BookingId) -> Result<Vec<Holder>, Error> {
-    let mut all = Vec::new();
-    for paid in Box::pin(linked::sold_together(app, app.inventory.order(id).await?.value)).await? {
-        let later = linked::descendants(app, &paid, |link| link.credited > 0).await?;
-        all.push(Holder { order: paid, credited: u64::MAX });
-        for Linked { link, order } in later {
-            let order = shares::after_move(app, order).await?;
-            all.push(Holder { order, credited: link.credited });
+/// Applies a change, and returns booking `id`.
+async fn apply(
+    app: &App,
+    id: BookingId,
+    change: PurchaseChange,
+    key: RequestKey,
+) -> Result<Answered<Booking>, Error> {
+    let applied = purchase::apply(app, change, key).await;
+    match (&applied.failure, applied.booking(id)) {
+        (None, Some(named)) => Ok(named.clone()),
+        (None, None) => app.inventory.booking(id).await.map_err(|_| Error::Unknown),
+        (Some((_, error)), _)
+            if applied.outcomes.is_empty() || matches!(error, Error::Refused(_)) =>
+        {
+            Err(error.clone())
         }
+        (Some(_), _) => Err(Error::Unknown),
     }
-    Ok(all)
-}
-
-/// Returns the parts of the chargeback that are not recorded yet.
-fn missing_parts(
-    all: &[Holder],
-    order: &ChargebackOrder,
-    counts_payouts: bool,
-) -> Result<Vec<(BookingId, u64)>, Error> {
-    let refuse = |code, limit| {
-        Err(Error::Refused(Refusal {
-            code,
-            limit,
-            seats: Vec::new(),
-            detail: String::new(),
-            at: None,
-        }))
-    };
-    let known: Vec<_> = all.iter().filter_map(|it| it.part(&order.reference)).collect();
-    let recorded: u64 = known.iter().map(|it| it.order.amount).sum();
-    let open = all.iter().filter(|it| it.part(&order.reference).is_none());
-    let open: Vec<_> = open.map(|it| (it.order.id, it.room(counts_payouts))).collect();
-    let sum = |of: fn(&Holder) -> u64| all.iter().map(of).sum::<u64>();
-    let disputable =
-        sum(Holder::kept).max(sum(Holder::share).saturating_sub(sum(Holder::charged_back)));
-    let limit = disputable.min(open.iter().map(|(_, (_, most))| most).sum());
-    let rest = order.amount.saturating_sub(recorded);
-    let is_another = |it: &&Chargeback| {
-        (&it.order.reason, it.order.void) != (&order.reason, order.void)
-            || (rest > 0 && (limit == 0 || it.reversed_ms.is_some()))
-    };
-    if recorded > order.amount || known.iter().any(is_another) {
-        return refuse(ErrorCode::IdempotencyKeyReused, 0);
-    }
-    if rest > limit {
-        return refuse(ErrorCode::ChargebackTooMuch, recorded + limit);
-    }
-    // In proportion, so that a partial chargeback reaches all tickets, as it does without a move.
-    let mut weights: u64 = open.iter().map(|(_, (first, _))| first).sum();
-    let (mut within, mut beyond) = (rest.min(weights), rest.saturating_sub(weights));
-    let parts = open.into_iter().map(|(id, (first, most))| {
-        let part = u128::from(within) * u128::from(first) / u128::from(weights.max(1));
-        let (part, more) = (u64::try_from(part).unwrap_or(first), beyond.min(most - first));
-        (within, weights, beyond) = (within - part, weights - first, beyond - more);
-        (id, part + more)
-    });
-    Ok(parts.filter(|&(_, amount)| amount > 0).collect())
 }
 
 /// Records a chargeback of the payment of booking `id`, and returns that booking.
@@ -175,18 +101,16 @@ pub(crate) async fn mark(
 ) -> Result<Answered<Booking>, Error> {
     let inventory = &app.inventory;
     let mark_parts = || async {
-        let all = holders(app, id).await?;
-        if all.len() == 1 {
-            return inventory.mark_chargeback(id, order.clone(), by, key).await;
-        }
-        let version = inventory.cluster_version(inventory.shard_of(id.slot())).await?;
-        for (holder, amount) in missing_parts(&all, order, version >= ClusterVersion::V3)? {
-            inventory
-                .mark_chargeback(holder, ChargebackOrder { amount, ..order.clone() }, by, key)
-                .await?;
-        }
-        inventory.booking(id).await
+        let purchase = read(app, id).await?;
+        let is_spread = purchase.holding_payment().count() > 1;
+        let counts_payouts = is_spread
+            && inventory.cluster_version(inventory.shard_of(id.slot())).await?
+                >= ClusterVersion::V3;
+
+        let change = purchase.charge_back(order, by, counts_payouts).map_err(Error::Refused)?;
+        apply(app, id, change, key).await
     };
+
     for _ in 1..ATTEMPTS_MAX {
         match mark_parts().await {
             Err(error) if error.code() == Some(ErrorCode::ChargebackTooMuch) => {}
@@ -204,13 +128,18 @@ pub(crate) async fn unmark(
     by: Principal,
     key: RequestKey,
 ) -> Result<Answered<Booking>, Error> {
-    let mut all = holders(app, id).await?;
-    all.retain(|it| it.part(reference).is_some());
-    if all.iter().all(|it| it.order.id == id) {
-        return app.inventory.reverse_chargeback(id, reference, by, key).await;
+    let purchase = read(app, id).await?;
+    let named = apply(app, id, purchase.reverse_chargeback(reference, by), key).await?;
+
+    // The reconciler would look at refunds that were withheld only once an hour.
+    let is_spread = purchase.holding_payment().count() > 1;
+    let owing: Vec<_> =
+        purchase.holding_payment().filter(|order| is_spread && owes_refund(order)).collect();
+    for order in owing {
+        if let Ok(now) = app.inventory.booking(order.id).await {
+            let _work = app.running_payments.enter(order.id);
+            Box::pin(pay_owed(app, &now.value)).await;
+        }
     }
-    for holder in all {
-        app.inventory.reverse_chargeback(holder.order.id, reference, by, key).await?;
-    }
-    app.inventory.booking(id).await
+    Ok(named)
 }

@@ -10,10 +10,11 @@ use api_base::problem::Problem;
 use api_base::time;
 use api_domain::movements;
 use api_domain::places::places;
+use api_domain::purchase::DateCommand;
 use rowlock_client::life::RefundLine;
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::returns::ReturnQuote;
-use rowlock_client::types::{Booking, BookingState, EventId, Named, Tender};
+use rowlock_client::types::{Booking, BookingState, EventId, Tender};
 use rowlock_client::{Answered, Principal};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
@@ -23,8 +24,11 @@ use crate::access::shop::is_paid_externally;
 use crate::app::{App, Call};
 use crate::fields::{REASON_BYTES_MAX, check_text};
 use crate::money::payment::after_restore;
-use crate::money::payment::refunds::{AtProvider, pay_owed, possibly_paid_problem, request_again};
+use crate::money::payment::refunds::{
+    AtProvider, pay_out, possibly_paid_problem, request_again, require_payable,
+};
 use crate::money::receipts;
+use crate::purchase::apply_to_date;
 
 /// Time allowed for the payment provider to pay a refund. After that, the refund may be settled manually.
 const PROVIDER_TIME_MS: u64 = 24 * 60 * 60 * 1000;
@@ -49,20 +53,25 @@ pub async fn refund(
     }
     if order.amount != 0 && !request.was_applied() {
         // The receipt of the sale lists the price as it was before.
-        receipts::store_due(app, &found).await?;
+        receipts::store_due(app, found.value.id).await?;
     }
-    let named = Named { places: &order.places, seats: &order.seats };
-    let (id, user, key, reason) = (booking.id, caller.user, request.key(), order.reason.as_str());
-    let seller = Principal::seller(user);
-    let decided = if has_options {
-        app.inventory.refund_booking(id, order, seller, key).await
-    } else if is_staff {
-        app.inventory.refund_places(id, named, reason, order.block, seller, key).await
+    if order.paid.is_some() && !request.was_applied() {
+        require_payable(app, booking).await?;
+    }
+
+    let command = if has_options {
+        DateCommand::Refund(order)
     } else {
-        app.inventory.return_places(id, named, reason, user, key).await
+        let BookingRefund { places, seats, reason, block, .. } = order;
+        match is_staff {
+            true => DateCommand::RefundPlaces { places, seats, reason, block },
+            false => DateCommand::Return { places, seats, reason },
+        }
     };
+    let decided =
+        apply_to_date(app, booking.id, command, caller.principal(is_staff), request.key()).await;
     let decided = decided.map_err(|error| Problem::of_booking(error, booking))?;
-    Ok(pay_out(app, booking, decided.map(|it| it.booking)).await)
+    Ok(pay_out(app, booking, decided.booking).await)
 }
 
 /// Returns places of the caller's booking under its refund policy, even if the caller manages the event.
@@ -72,23 +81,11 @@ pub async fn return_places(
     places: &[u32],
 ) -> Result<Answered<Booking>, Problem> {
     let Call { app, caller, request } = call;
-    let named = Named { places, seats: &[] };
-    let decided =
-        app.inventory.return_places(booking.id, named, "", caller.user, request.key()).await;
+    let command =
+        DateCommand::Return { places: places.to_vec(), seats: Vec::new(), reason: String::new() };
+    let decided = apply_to_date(app, booking.id, command, caller.user.into(), request.key()).await;
     let decided = decided.map_err(|error| Problem::of_booking(error, booking))?;
-    Ok(pay_out(app, booking, decided.map(|it| it.booking)).await)
-}
-
-/// Notes a new refund for its credit note, and pays it. One that can't be paid now stays owed, for the reconciler.
-pub(crate) async fn pay_out(
-    app: &App,
-    before: &Booking,
-    after: Answered<Booking>,
-) -> Answered<Booking> {
-    receipts::note_refund(app, before, &after.value).await;
-    let _work = app.running_payments.enter(before.id);
-    let paid = pay_owed(app, &after.value).await;
-    after.map(|owing| paid.unwrap_or(owing))
+    Ok(pay_out(app, booking, decided.booking).await)
 }
 
 /// Returns the money of a return of the places with these numbers, or of all.
@@ -155,13 +152,15 @@ pub async fn settle(
     // This reports the provider's own payment, and replaces nothing.
     if is_external && tender.is_none() {
         let by = caller.principal(caller.shop.is_none());
-        return Ok(app
-            .inventory
-            .settle_refund(booking.id, number, &reference, by, request.key())
-            .await?);
+        let command = DateCommand::Settle { refund: number, reference, tender };
+        return Ok(apply_to_date(app, booking.id, command, by, request.key()).await?.booking);
     }
 
     let refund = refund.ok_or_else(missing)?;
+    if refund.is_owed() {
+        require_payable(app, &booking).await?;
+    }
+
     let replaces_provider = !refund.is_at_desk() && (refund.is_owed() || !is_external);
     let manual_from_ms = refund.decided_ms.saturating_add(PROVIDER_TIME_MS);
     if replaces_provider && (now_ms < manual_from_ms || !refund.is_owed()) {
@@ -191,10 +190,6 @@ pub async fn settle(
     }
 
     let seller = Principal::seller(caller.user);
-    let (id, key) = (booking.id, request.key());
-    let settled = match tender {
-        None => app.inventory.settle_refund(id, number, &reference, seller, key).await,
-        Some(it) => app.inventory.settle_at_desk(id, number, (it, reference), seller, key).await,
-    };
-    Ok(settled?)
+    let command = DateCommand::Settle { refund: number, reference, tender };
+    Ok(apply_to_date(app, booking.id, command, seller, request.key()).await?.booking)
 }

@@ -17,6 +17,8 @@ pub struct Details {
     pub(super) sender: Option<String>,
     pub(super) moved_to: Option<OtherOrder>,
     pub(super) moved_from: Option<OtherOrder>,
+    /// The recipient's other dates that a chargeback concerns.
+    pub(super) other_dates: Vec<Event>,
 }
 
 /// The other order of a move.

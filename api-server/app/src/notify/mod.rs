@@ -26,6 +26,7 @@ pub mod announcements;
 mod combined;
 pub mod details;
 pub mod notice;
+pub(crate) mod purchases;
 mod renamed_seats;
 pub mod templates;
 pub mod ticket_change;
@@ -206,7 +207,7 @@ impl Notifier {
             match &self.transport {
                 Transport::Email => {
                     let is_admitted = self.lock_sent_keys().admitted.remove(&name);
-                    let with_other_dates = self.has_one_email(order, trigger);
+                    let with_other_dates = self.brings_other_dates(order, trigger);
                     let mut notice = Notice {
                         booking: order.id,
                         trigger,
@@ -323,7 +324,7 @@ impl Notifier {
         let priority = if is_bulk { Priority::Bulk } else { Priority::Personal };
         match notice.write(&self.app, order, event).await? {
             Written::Email(email) => self.send_email(*email, notice.job(order, priority)).await?,
-            Written::NoAddress => {}
+            Written::Nothing => {}
             Written::OverBudget => {
                 self.lock_sent_keys().delayed += 1;
                 self.queue(notice.job(order, Priority::Delayed), Outcome::OverBudget).await;

@@ -11,6 +11,7 @@ use serde::{Deserialize, Serialize};
 
 use super::combined::{dates_with_tickets, have_one_buyer};
 use super::details::Details;
+use super::purchases::DisputedDates;
 use super::templates::{Notification, combined_email, renewal_email, season_email};
 use super::ticket_change::{StoredUser, TicketChange};
 use super::trigger::{Reschedule, Trigger};
@@ -70,7 +71,7 @@ pub struct Notice {
     pub(super) recipient: UserId,
     /// True once the seller's budget has allowed it.
     pub(super) is_admitted: bool,
-    /// True if it also brings the tickets that were paid together with the booking's.
+    /// True if it also brings the tickets of the purchase's other dates.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) with_other_dates: bool,
 }
@@ -78,7 +79,8 @@ pub struct Notice {
 /// The result of writing a notice's email.
 pub(super) enum Written {
     Email(Box<Email>),
-    NoAddress,
+    /// There is no address, or nothing to tell.
+    Nothing,
     OverBudget,
 }
 
@@ -90,6 +92,7 @@ impl Notice {
             Trigger::Rescheduled(_) => merged("date"),
             // It says that the codes stay, so it must not replace news of new ones.
             Trigger::Changed(TicketChange::Renamed { .. }) => merged("renamed"),
+            Trigger::Changed(_) if self.with_other_dates => merged("purchase"),
             Trigger::Changed(change) if change.place().is_none() => merged("tickets"),
             other => other.dedup_key(order, self.recipient),
         };
@@ -129,32 +132,43 @@ impl Notice {
         event: &Event,
     ) -> Result<Written, Error> {
         let Self { trigger, recipient, by, .. } = *self;
-        let (to, can_sign_in) = match Owner::of(order).contact(order, recipient) {
-            Contact::Address(address) => (address.to_owned(), true),
-            Contact::User(user) => none_if_missing(app.inventory.person(user).await)?
-                .map(|it| (it.address().to_owned(), it.kind == UserKind::Account))
-                .unwrap_or_default(),
-            Contact::Nobody => return Ok(Written::NoAddress),
-        };
+        let (to, can_sign_in) = address_of(app, order, recipient).await?;
         if to.is_empty() {
-            return Ok(Written::NoAddress);
+            return Ok(Written::Nothing);
         }
+        let disputed = Box::pin(DisputedDates::read(app, order, trigger, &to)).await?;
+        if disputed.is_announced {
+            return Ok(Written::Nothing);
+        }
+
         self.is_admitted = self.is_admitted
             || !self.is_caused_by_staff(order)
             || app.email_budget.admit(seller_of(event), &trigger.dedup_key(order, recipient)).await;
         if !self.is_admitted {
             return Ok(Written::OverBudget);
         }
-        let brings_cards =
-            matches!(trigger, Trigger::Sold | Trigger::Resent { .. }) && cards::cover(order);
-        if brings_cards || is_open_renewal(order) {
-            return Box::pin(write_season(app, (order, event), trigger, to)).await;
+
+        if is_open_renewal(order) || (trigger == Trigger::Sold && cards::cover(order)) {
+            return Box::pin(write_season(app, (order, event), trigger, to, Vec::new())).await;
         }
         if self.with_other_dates {
-            return Box::pin(write_combined(app, (order, event), to)).await;
+            let mut dates = Box::pin(dates_with_tickets(app, order.clone(), trigger)).await?;
+            dates.retain(|(date, _)| have_one_buyer(order, date));
+
+            // A ticket that was used keeps its first code when all others are replaced, but its card is of no use.
+            let has_cards =
+                cards::cover(order) && dates.iter().any(|(date, _)| cards::admit_to(date));
+            if has_cards && matches!(trigger, Trigger::Resent { .. }) {
+                return Box::pin(write_season(app, (order, event), trigger, to, dates)).await;
+            }
+            if !matches!(dates.as_slice(), [(only, _)] if only.id == order.id) {
+                return Box::pin(write_combined(app, (order, event), trigger, to, dates)).await;
+            }
         }
+
         let printer = read_printer(app, order, event.clone()).await?;
         let details = Box::pin(Details::read(app, (order, event), (trigger, by), &to)).await?;
+        let details = Details { other_dates: disputed.others, ..details };
         let bill = Bill::read(app, event, order, &printer.layout).await;
         let language = order_language(app, event, order, attributes_of(order)).await;
         let (renderer, app, order) = (app, app.clone(), order.clone());
@@ -185,10 +199,25 @@ impl Notice {
         }
         Ok(match Box::pin(self.write(app, &order, &event)).await? {
             Written::Email(email) => Outcome::of(&app.email_queue.attempt(*email).await),
-            Written::NoAddress => Outcome::Done,
+            Written::Nothing => Outcome::Done,
             Written::OverBudget => Outcome::OverBudget,
         })
     }
+}
+
+/// Returns the address of a recipient, which may be empty, and whether they can open the order's pages.
+pub(super) async fn address_of(
+    app: &App,
+    order: &StoredOrder,
+    recipient: UserId,
+) -> Result<(String, bool), Error> {
+    Ok(match Owner::of(order).contact(order, recipient) {
+        Contact::Address(address) => (address.to_owned(), true),
+        Contact::User(user) => none_if_missing(app.inventory.person(user).await)?
+            .map(|person| (person.address().to_owned(), person.kind == UserKind::Account))
+            .unwrap_or_default(),
+        Contact::Nobody => (String::new(), false),
+    })
 }
 
 async fn read_printer(app: &App, order: &StoredOrder, event: Event) -> Result<Printer, Error> {
@@ -196,12 +225,13 @@ async fn read_printer(app: &App, order: &StoredOrder, event: Event) -> Result<Pr
     printer.map_err(|problem| unavailable(problem.code().as_str()))
 }
 
-/// Writes the offer of a renewal, or the cards of a season ticket that is sold.
+/// Writes the offer of a renewal, or the cards of a season ticket that is sold. The email links to the `linked` dates.
 async fn write_season(
     app: &App,
     (order, event): (&StoredOrder, &Event),
     trigger: Trigger,
     to: String,
+    linked: Vec<(StoredOrder, Event)>,
 ) -> Result<Written, Error> {
     let printer = read_printer(app, order, event.clone()).await?;
     let language = order_language(app, event, order, attributes_of(order)).await;
@@ -213,34 +243,35 @@ async fn write_season(
     } else {
         let (ticket, own, order) =
             (SeasonTicket::read(app, order).await?, app.clone(), order.clone());
-        let write = move || ticket.map(|it| season_email(&own, to, &it, (&order, &printer)));
+        let write =
+            move || ticket.map(|it| season_email(&own, to, &it, (&order, &printer), &linked));
         app.render(move || language.sync_scope(write))
             .await
             .map_err(|problem| unavailable(problem.code().as_str()))?
     };
     let dedup_key = Some(trigger.dedup_key(order, order.user));
-    Ok(email.map_or(Written::NoAddress, |it| Written::Email(Box::new(Email { dedup_key, ..it }))))
+    Ok(email.map_or(Written::Nothing, |it| Written::Email(Box::new(Email { dedup_key, ..it }))))
 }
 
 async fn write_combined(
     app: &App,
     (first, event): (&StoredOrder, &Event),
+    trigger: Trigger,
     to: String,
+    orders: Vec<(StoredOrder, Event)>,
 ) -> Result<Written, Error> {
     let mut dates = Vec::new();
-    for (order, event) in dates_with_tickets(app, first.clone()).await? {
-        if have_one_buyer(first, &order) {
-            let printer = read_printer(app, &order, event).await?;
-            let bill = Bill::read(app, &printer.event, &order, &printer.layout).await;
-            dates.push((order, printer, bill));
-        }
+    for (order, event) in orders {
+        let printer = read_printer(app, &order, event).await?;
+        let bill = Bill::read(app, &printer.event, &order, &printer.layout).await;
+        dates.push((order, printer, bill));
     }
     let (language, own) =
         (order_language(app, event, first, attributes_of(first)).await, app.clone());
     let written =
-        app.render(move || language.sync_scope(|| combined_email(&own, to, &dates))).await;
+        app.render(move || language.sync_scope(|| combined_email(&own, trigger, to, &dates))).await;
     let email = written.map_err(|problem| unavailable(problem.code().as_str()))?;
-    Ok(email.map_or(Written::NoAddress, |it| Written::Email(Box::new(it))))
+    Ok(email.map_or(Written::Nothing, |it| Written::Email(Box::new(it))))
 }
 
 pub(super) async fn read_order(

@@ -21,6 +21,7 @@ pub(super) use self::combined::combined_email;
 pub(super) use self::seasons::{renewal_email, season_email};
 use self::words::{Words, date_of};
 use super::details::{Details, OtherOrder};
+use super::purchases::date_line;
 use super::ticket_change::TicketChange;
 use super::trigger::{PassedOver, Reschedule, Trigger};
 use crate::app::App;
@@ -267,6 +268,10 @@ impl<'a> Notification<'a> {
             blocks.extend(self.refund_lists(printer));
         } else if !listed.is_empty() {
             blocks.push(Block::List(listed));
+        }
+        if !self.details.other_dates.is_empty() {
+            blocks.push(Block::Text(t!("The same applies to these dates:").to_owned()));
+            blocks.push(Block::List(self.details.other_dates.iter().map(date_line).collect()));
         }
         if !delivered.is_empty() && are_tickets_withheld(booking) {
             let note = t!(

@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use api_domain::movements::{self, Refund, chargebacks, voids_tickets};
 use api_domain::moves::{RefundKind, refund_kind};
 use api_domain::owner::{Owner, StoredOrder};
+use api_domain::purchase::is_part_key;
 use api_domain::ticket::{Ticket, are_tickets_withheld};
 use rowlock_client::ledger::Ledger;
 use rowlock_client::terms::TermsChange;
@@ -94,7 +95,7 @@ impl Batch {
             for (booking, it) in
                 TicketChange::of(change).into_iter().chain(TicketChange::of_refund(change))
             {
-                batch.bookings.insert((booking, Trigger::Changed(it)), author(change));
+                batch.add(change, booking, Trigger::Changed(it));
             }
         }
         // Exchanges also sell, refund and transfer, but they have the notification above. The buyers of imported
@@ -117,11 +118,26 @@ impl Batch {
             {
                 batch.plans.insert(event, change.revision);
             }
-            if !TicketChange::is_renewal(change) {
-                batch.bookings.extend(booking_trigger(change).map(|it| (it, author(change))));
+            if !TicketChange::is_renewal(change)
+                && let Some((booking, trigger)) = booking_trigger(change)
+            {
+                batch.add(change, booking, trigger);
             }
         }
         batch
+    }
+
+    fn add(&mut self, change: &Change, booking: BookingId, trigger: Trigger) {
+        // A request that changes several dates sends the buyer one email for all (`purchases`).
+        let is_for_buyer = matches!(
+            trigger,
+            Trigger::Refunded { .. }
+                | Trigger::PaidBack { .. }
+                | Trigger::Changed(TicketChange::Renewed { .. } | TicketChange::Exchanged { .. })
+        );
+        if !(is_for_buyer && change.key.is_some_and(is_part_key)) {
+            self.bookings.insert((booking, trigger), author(change));
+        }
     }
 
     pub fn is_empty(&self) -> bool {

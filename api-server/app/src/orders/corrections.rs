@@ -3,6 +3,8 @@
 //! The cluster changes buyer and tickets in one command. If the server dies right after a recall, the former holders get
 //! no email, and their lists keep a row that opens nothing.
 
+use std::collections::BTreeSet;
+
 use api_base::problem::Problem;
 use api_domain::owner::{Owner, StoredOrder};
 use api_domain::ticket::{Ticket, last_holder};
@@ -61,11 +63,13 @@ impl Choice {
     }
 }
 
-/// Tells those who lost tickets by a recall, updates their lists, and deletes the addresses of friends.
+/// Tells those who lost tickets by a recall, updates their lists, and deletes the addresses of friends. `notified` collects
+/// the addresses that were written to, so that each gets one email for all dates.
 pub(super) async fn follow_recall(
     call: &Call,
     before: &Booking,
     after: &Booking,
+    notified: &mut BTreeSet<String>,
 ) -> Result<(), Problem> {
     let app = &call.app;
     let is_recalled =
@@ -81,6 +85,7 @@ pub(super) async fn follow_recall(
         addresses.extend(person.map(|it| it.value.address().to_owned()));
         friends::forget_if_friend(app, holder).await?;
     }
+    addresses.retain(|address| notified.insert(address.clone()));
     emails::send_recalled(app, after, addresses);
     Ok(())
 }

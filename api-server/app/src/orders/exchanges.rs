@@ -2,6 +2,7 @@
 
 use api_base::problem::Problem;
 use api_domain::places::place_count;
+use api_domain::purchase::DateCommand;
 use rowlock_client::types::{Booking, BookingState, Cart, EventId, ExchangeOrder};
 use rowlock_client::{Answered, Principal};
 use rowlock_proto::{ErrorCode, RequestKey};
@@ -11,9 +12,11 @@ use crate::access::{self, Permission, sold_by};
 use crate::app::{App, Call};
 use crate::identity::caller::Caller;
 use crate::identity::scopes::Scope;
+use crate::money::payment::refunds;
+use crate::money::receipts;
 use crate::money::tender::NewSale;
-use crate::money::{receipts, refunds};
 use crate::orders::buyers::{GuestPlaces, cart_size};
+use crate::purchase::{Outcome, apply_to_date};
 
 /// Returns the number of places that the booking has after the exchange.
 fn places_after(booking: &Booking, order: &ExchangeOrder) -> u32 {
@@ -51,7 +54,7 @@ pub async fn exchange(
     }
     let paid = paid.map(|paid| paid.validate_difference(&found.value)).transpose()?;
     if paid.is_some() {
-        receipts::store_due(app, &found).await?;
+        receipts::store_due(app, found.value.id).await?;
     }
     let booking = found.value;
     let order = ExchangeOrder { paid, ..order };
@@ -94,17 +97,23 @@ async fn submit(
     };
     let reserved = GuestPlaces::reserve(app, caller, (event, Some(id)), key, held).await?;
     let done = match principal {
-        Some(principal) => app.inventory.exchange_places(id, event, order, principal, key).await,
-        None => app.inventory.exchange_if_held(booking, order, key).await,
+        Some(principal) => {
+            apply_to_date(app, id, DateCommand::Exchange(event, Box::new(order)), principal, key)
+                .await
+        }
+        None => {
+            let done = app.inventory.exchange_if_held(booking, order, key).await;
+            done.map(|done| Outcome { booking: done.map(|done| done.booking), refund: None })
+        }
     };
     let done = done.map_err(|error| match error.code() {
         Some(ErrorCode::BookingNotFound) => Problem::booking_not_found(),
         Some(_) | None => Problem::of_booking(error, booking),
     });
-    reserved.settle(app, done.as_ref().map(|done| &done.value.booking));
+    reserved.settle(app, done.as_ref().map(|done| &done.booking.value));
     let done = done?;
-    if done.value.refund.is_none() {
-        return Ok(done.map(|done| done.booking));
+    if done.refund.is_none() {
+        return Ok(done.booking);
     }
-    Ok(Box::pin(refunds::pay_out(app, booking, done.map(|done| done.booking))).await)
+    Ok(Box::pin(refunds::pay_out(app, booking, done.booking)).await)
 }

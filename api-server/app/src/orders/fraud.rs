@@ -4,16 +4,18 @@ use std::collections::BTreeMap;
 
 use api_base::problem::Problem;
 use api_domain::legacy;
+use api_domain::purchase::DateCommand;
 use api_domain::status::RiskStatus;
 use rowlock_client::risk::{RiskLimits, RiskPage};
-use rowlock_client::types::{Booking, BookingState, EventId, Named};
+use rowlock_client::types::{Booking, BookingState, EventId};
 use rowlock_client::{Answered, Principal};
 use rowlock_proto::ErrorCode;
 
-use crate::access::{self, Permission, linked};
+use crate::access::{self, Permission, purchases};
 use crate::app::{App, Call};
 use crate::money::payment::refunds::pay_owed;
 use crate::notify;
+use crate::purchase::apply_to_date;
 
 /// Risk records per read.
 pub const PAGE_RECORDS: u32 = 500;
@@ -110,11 +112,14 @@ pub async fn review(
         let detail = "only paid orders that a fraud rule has flagged can be reviewed";
         return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
     }
-    let mut others =
-        Box::pin(linked::sold_together(app, app.inventory.order(booking.id).await?.value)).await?;
-    others.retain(|it| it.id != booking.id && it.state.was_paid());
+    let purchase =
+        Box::pin(purchases::sold(app, app.inventory.order(booking.id).await?.value)).await?;
+    let others: Vec<_> = purchase
+        .holding_payment()
+        .filter(|order| order.id != booking.id && order.state.was_paid())
+        .collect();
     // The named order goes last, so that it still awaits review after a crash.
-    for other in &others {
+    for other in others {
         let is_waiting =
             other.extras.risk.as_ref().is_some_and(|it| RiskStatus::of(it) == RiskStatus::Waiting);
         if !access::is_allowed_for_event(app, caller, Permission::Manage, other.event).await? {
@@ -147,19 +152,19 @@ pub async fn review(
 
 async fn refund(Call { app, caller, request }: &Call, booking: &Booking) -> Result<(), Problem> {
     if booking.state == BookingState::Confirmed {
-        let (all, seller) = (Named { places: &[], seats: &[] }, Principal::seller(caller.user));
-        let refund = app.inventory.refund_places(
-            booking.id,
-            all,
-            legacy::REJECTED_REASON,
-            false,
-            seller,
-            request.key(),
-        );
+        let reason = legacy::REJECTED_REASON.to_owned();
+        let command = DateCommand::RefundPlaces {
+            places: Vec::new(),
+            seats: Vec::new(),
+            reason,
+            block: false,
+        };
+        let refund =
+            apply_to_date(app, booking.id, command, Principal::seller(caller.user), request.key());
         let decided = refund.await.map_err(|error| Problem::of_booking(error, booking))?;
         let _work = app.running_payments.enter(booking.id);
         // A refund that can't be paid now stays owed. The reconciler pays it later.
-        pay_owed(app, &decided.value.booking).await;
+        pay_owed(app, &decided.booking.value).await;
     }
     Ok(())
 }
@@ -170,14 +175,14 @@ async fn judge(
     fine: bool,
     sends_tickets: bool,
 ) -> Result<Answered<Booking>, Problem> {
-    let reviewed = app
-        .inventory
-        .judge_order(booking.id, fine, Principal::seller(caller.user), request.key())
-        .await;
+    let command = DateCommand::Judge { is_fine: fine };
+    let reviewed =
+        apply_to_date(app, booking.id, command, Principal::seller(caller.user), request.key())
+            .await;
     let reviewed = reviewed.map_err(|error| Problem::of_booking(error, booking))?;
     if fine && sends_tickets && booking.state == BookingState::Confirmed {
         let sent = notify::send_approved_tickets(app, booking.id).await;
         sent.map_err(|error| Problem::from(error).after_side_effect())?;
     }
-    Ok(reviewed)
+    Ok(reviewed.booking)
 }

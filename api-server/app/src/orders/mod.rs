@@ -1,5 +1,6 @@
 //! Orders from the hold to the return, and their buyers.
 
+pub mod buyer_changes;
 pub mod buyer_details;
 pub mod buyers;
 pub mod checkout;
@@ -10,11 +11,13 @@ pub mod exchanges;
 pub mod fraud;
 pub mod holds;
 pub mod imports;
-mod linked_buyers;
 pub mod moves;
+pub mod new_codes;
 pub mod own;
 pub mod personal_data;
+pub mod purchase_overview;
 pub mod quotes;
+pub mod remaining_dates;
 pub mod renewals;
 pub mod search;
 pub mod season_sales;

@@ -1,24 +1,27 @@
-//! Deletes buyers' names and addresses: on request, with their account, and some time after their event.
+//! Deletes buyers' names and addresses: on request, with their account, and some time after their last date.
 //!
 //! Issued receipts are never changed. Every step can be repeated, so a request that fails halfway is sent again.
 
-use std::collections::HashSet;
+use std::collections::{BTreeSet, HashSet};
 use std::time::Duration;
 
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::movements;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
+use api_domain::purchase::Purchase;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use rowlock_client::types::{Booking, EventId, ShardId, UserId};
-use rowlock_client::{Answered, Principal};
+use rowlock_client::types::{BookingId, Event, EventId, ShardId, UserId};
 use tokio_util::sync::CancellationToken;
 
 use crate::app::App;
 use crate::app::supervisor::supervise;
 use crate::auth::orders;
 use crate::delivery::email_queue::Recipient;
+use crate::money::payment::unfinished::settled_purchase;
+use crate::purchase;
+use crate::request::Request;
 use crate::tickets::friends;
 
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
@@ -29,18 +32,16 @@ const RETRY_AFTER: Duration = Duration::from_secs(10 * 60);
 const PAUSE: Duration = Duration::from_millis(20);
 const PAGE_ITEMS: u32 = 500;
 
-/// Deletes the buyer of a booking.
-pub async fn delete_buyer(
-    app: &App,
-    booking: &Booking,
-    principal: Principal,
-) -> Result<Answered<Booking>, Problem> {
-    app.email_queue.erase(Recipient::Buyer(booking.id)).await?;
-    let deleted = app.inventory.set_buyer(booking.id, None, principal).await?;
-    if let Some(email) = buyer_email(booking) {
-        forget_unused_address(app, email).await;
+/// Erases a purchase's buyer, and returns the bookings that had them.
+async fn forget_buyer(app: &App, purchase: &Purchase) -> Result<Vec<BookingId>, Problem> {
+    let bookings: Vec<_> = purchase.buyers_bookings().map(|order| order.id).collect();
+    for &id in &bookings {
+        app.email_queue.erase(Recipient::Buyer(id)).await?;
     }
-    Ok(deleted)
+
+    let key = Request::of_erasure(purchase.named().id).key();
+    purchase::apply(app, purchase.forget_buyer(), key).await.check()?;
+    Ok(bookings)
 }
 
 /// Deletes the list of an address that no booking has any more. A failure is only logged: the list has just a hash of
@@ -69,22 +70,34 @@ pub async fn forget_unused_address(app: &App, email: &str) {
 pub(crate) async fn delete_buyers_of_account(app: &App, user: UserId) -> Result<(), Problem> {
     let is_named =
         |it: &StoredOrder| Owner::of(it).customer() == Some(user) && it.extras.buyer.is_some();
-    for (_, booking) in orders::listed_bookings(app, user, usize::MAX, is_named).await? {
-        delete_buyer(app, &booking, user.into()).await?;
+    let mut listed = orders::listed_bookings(app, user, usize::MAX, is_named).await?;
+    let email = orders::verified_email(app, user).await?.value;
+    if let Some(email) = &email {
+        listed.extend(orders::bookings_of_address(app, email, usize::MAX).await?);
     }
-    let Some(email) = orders::verified_email(app, user).await?.value else { return Ok(()) };
-    for (_, booking) in orders::bookings_of_address(app, &email, usize::MAX).await? {
-        app.email_queue.erase(Recipient::Buyer(booking.id)).await?;
-        app.inventory.set_buyer(booking.id, None, booking.user).await?;
+
+    let mut erased = HashSet::new();
+    let mut addresses = BTreeSet::from_iter(email.clone());
+    for (_, order) in listed {
+        addresses.extend(buyer_email(&order).map(str::to_owned));
+        if !erased.contains(&order.id) {
+            let purchase = Box::pin(settled_purchase(app, order)).await?;
+            erased.extend(forget_buyer(app, &purchase).await?);
+        }
     }
-    for friend in friends::with_address(app, &email).await? {
-        friends::forget_if_friend(app, friend).await?;
+
+    if let Some(email) = &email {
+        for friend in friends::with_address(app, email).await? {
+            friends::forget_if_friend(app, friend).await?;
+        }
     }
-    forget_unused_address(app, &email).await;
+    for address in addresses {
+        forget_unused_address(app, &address).await;
+    }
     Ok(())
 }
 
-/// Returns a loop that deletes, once a day, the buyers of events that ended more than `days` ago.
+/// Returns a loop that deletes, once a day, the buyers of purchases whose last date ended more than `days` ago.
 pub fn expire_daily(app: &App, days: u32, stop: &CancellationToken) -> BoxFuture<'static, ()> {
     let (own, stop) = (app.clone(), stop.clone());
     supervise(app.clone(), "buyers", move |_| {
@@ -110,16 +123,19 @@ pub fn expire_daily(app: &App, days: u32, stop: &CancellationToken) -> BoxFuture
     })
 }
 
-/// Deletes the buyers of the events that ended before `before_ms`, except those who are still owed a refund. Skips the
+/// Deletes the buyers whose last date ended before `before_ms`, except those who are still owed a refund. Skips the
 /// events in `done`, and adds those that have no buyers left, since archived events are read from disk.
 pub async fn expire(app: &App, before_ms: u64, done: &mut HashSet<EventId>) -> Result<(), Problem> {
+    let mut kept = HashSet::new();
     for shard in (0..app.inventory.shard_count()).map(ShardId) {
         let mut after = None;
         loop {
             let page = app.inventory.event_ids_of(shard, after, PAGE_ITEMS).await?.value;
             after = page.items.last().copied().filter(|_| page.more);
             for id in page.items {
-                if !done.contains(&id) && expire_event(app, id, before_ms).await? {
+                if !done.contains(&id)
+                    && Box::pin(expire_event(app, id, before_ms, &mut kept)).await?
+                {
                     done.insert(id);
                 }
             }
@@ -131,29 +147,66 @@ pub async fn expire(app: &App, before_ms: u64, done: &mut HashSet<EventId>) -> R
     Ok(())
 }
 
-/// Returns true if the event is old enough, and has no buyers left.
-async fn expire_event(app: &App, id: EventId, before_ms: u64) -> Result<bool, Problem> {
+/// Returns true if the event is old enough, and has no buyers left. `kept` collects the bookings whose buyers stay, so that a
+/// season ticket is read once in a run, and not once for each of its dates.
+async fn expire_event(
+    app: &App,
+    id: EventId,
+    before_ms: u64,
+    kept: &mut HashSet<BookingId>,
+) -> Result<bool, Problem> {
     tokio::time::sleep(PAUSE).await;
-    let event = app.inventory.event(id).await?.value;
-    if event.spec.date_ms.saturating_add(event.life.lasts_ms) >= before_ms {
+    if !has_ended(&app.inventory.event(id).await?.value, before_ms) {
         return Ok(false);
     }
-    let (mut after, mut is_done) = (0, true);
+
+    let mut after = 0;
+    let mut is_done = true;
     loop {
-        let page = app.inventory.bookings(id, after, PAGE_ITEMS).await?.value;
-        for booking in &page.items {
-            Box::pin(friends::forget_all(app, booking)).await?;
-        }
-        for booking in page.items.iter().filter(|booking| booking.extras.buyer.is_some()) {
-            if movements::refunds(booking).any(|refund| refund.is_owed()) {
-                is_done = false;
-                continue;
+        let page = app.inventory.orders(id, after, PAGE_ITEMS).await?.value;
+        for order in &page.items {
+            Box::pin(friends::forget_all(app, order)).await?;
+            if order.extras.buyer.is_some() && !kept.contains(&order.id) {
+                kept.extend(Box::pin(expire_purchase(app, order, before_ms)).await?);
             }
-            delete_buyer(app, booking, booking.user.into()).await?;
+            is_done &= !kept.contains(&order.id);
         }
+
         match page.items.last() {
             Some(last) if page.more => after = last.id.locator().seq(),
             Some(_) | None => return Ok(is_done),
         }
     }
+}
+
+/// Erases the buyer of an order whose event is old enough. If they are still needed, returns their bookings instead.
+async fn expire_purchase(
+    app: &App,
+    order: &StoredOrder,
+    before_ms: u64,
+) -> Result<Vec<BookingId>, Problem> {
+    let purchase = Box::pin(settled_purchase(app, order.clone())).await?;
+    let bookings: Vec<_> = purchase.buyers_bookings().collect();
+
+    // The last date is the most likely to keep the buyer.
+    for date in bookings.iter().rev() {
+        let is_owed_money = movements::refunds(date).any(|refund| refund.is_owed());
+        let is_other_date = date.event != order.event && date.state.owns_seats();
+        if is_owed_money
+            || (is_other_date
+                && !has_ended(&app.inventory.event(date.event).await?.value, before_ms))
+        {
+            return Ok(bookings.iter().map(|date| date.id).collect());
+        }
+    }
+
+    forget_buyer(app, &purchase).await?;
+    if let Some(email) = buyer_email(order) {
+        forget_unused_address(app, email).await;
+    }
+    Ok(Vec::new())
+}
+
+const fn has_ended(event: &Event, before_ms: u64) -> bool {
+    event.spec.date_ms.saturating_add(event.life.lasts_ms) < before_ms
 }

@@ -67,6 +67,11 @@ pub(crate) fn cover(order: &StoredOrder) -> bool {
         .is_some_and(|date| (0..).zip(places(date)).all(|it| has_first_code(order, it.0)))
 }
 
+/// True if cards stand for all tickets of the order, and one of those is unused.
+pub(crate) fn admit_to(order: &StoredOrder) -> bool {
+    cover(order) && Ticket::as_stored(order).any(|ticket| !ticket.is_used())
+}
+
 /// Returns the cards for the buyer of `own`, which is one of the dates. A card that admits to a date with another
 /// address is left out. There are none while a date waits for a fraud review.
 pub fn of<'a>(app: &App, ticket: &'a SeasonTicket, own: &Booking) -> Vec<Card<'a>> {

@@ -11,6 +11,7 @@ use api_base::problem::Problem;
 use api_base::time;
 use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
+use api_domain::purchase::Purchase;
 use api_payments::paypal;
 use futures_util::future::{join_all, try_join_all};
 use rowlock_client::imports::barcode_hash;
@@ -22,6 +23,7 @@ use rowlock_proto::ErrorCode;
 use super::stock::Plans;
 use super::{Season, cards};
 use crate::access::find::{event_with, optional};
+use crate::access::purchases;
 use crate::app::{App, Call};
 use crate::request::Request;
 
@@ -89,20 +91,24 @@ impl SeasonTicket {
         if !may_be_of_season(booking) {
             return Ok(None);
         }
-        let mut lead = app.inventory.order_with_event(booking.id).await?.value;
-        // If a restore has lost the lead, the date stands alone.
-        if let Some(id) = lead.ledger.season.as_ref().and_then(|it| it.lead)
-            && let Some(found) = read_order(app, id).await?
-        {
-            lead = found;
+        let named = app.inventory.order_with_event(booking.id).await?.value;
+        if named.ledger.season.is_none() {
+            return Ok(None);
         }
+        Box::pin(Self::of(app, &purchases::of(app, named).await?)).await
+    }
+
+    /// Returns the season ticket with which a purchase began. If a restore has lost its lead, one date stands alone.
+    pub(crate) async fn of(app: &App, purchase: &Purchase) -> Result<Option<Self>, Error> {
+        let lead = purchase.root();
         let Some(record) = lead.ledger.season.as_deref().cloned() else { return Ok(None) };
-        let reads = Vec::from_iter(record.parts.iter().map(|&it| read_order(app, it)));
-        let parts = try_join_all(reads).await?.into_iter().flatten();
+        let mut orders = vec![lead];
+        orders.extend(record.parts.iter().filter_map(|&id| purchase.booking(id)));
+
         let mut dates = Vec::new();
-        for order in [lead].into_iter().chain(parts) {
-            let event = Arc::new(event_with(app, &order).await?);
-            dates.push((order, event));
+        for order in orders {
+            let event = Arc::new(event_with(app, order).await?);
+            dates.push((order.clone(), event));
         }
         Ok(Some(Self { record, dates }))
     }
@@ -124,10 +130,6 @@ impl SeasonTicket {
         Plans::read(app, &season).await?.check(&ticket.record)?;
         Box::pin(complete(app, &season, lead)).await.map(Some)
     }
-}
-
-async fn read_order(app: &App, id: BookingId) -> Result<Option<StoredOrder>, Error> {
-    Ok(optional(Box::pin(app.inventory.order_with_event(id)).await)?.map(|it| it.value))
 }
 
 fn further_dates<'a>(season: &'a Season, lead: &Booking) -> impl Iterator<Item = &'a Arc<Event>> {

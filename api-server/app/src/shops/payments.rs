@@ -24,6 +24,7 @@ use crate::access::shop::{PROVIDER_PREFIX, ShopOrder, is_paid_here, order_facts,
 use crate::app::{App, Call};
 use crate::fields::{NAME_BYTES_MAX, REASON_BYTES_MAX, check_id, check_text};
 use crate::money::payment::combined;
+use crate::money::payment::refunds;
 
 /// Name of the provider of a shop that gives none.
 const PROVIDER: &str = "shop";
@@ -191,7 +192,19 @@ impl Purchase {
     /// Returns `None` if the booking was made in another way. The caller must have checked the right to it.
     pub async fn read(app: &App, booking: &Booking) -> Result<Option<Self>, Problem> {
         let Some(facts) = Box::pin(order_facts(app, booking)).await? else { return Ok(None) };
-        Ok(Some(Self { order: read_order(app, booking.id).await?, facts }))
+        Box::pin(Self::new(app, read_order(app, booking.id).await?, facts)).await.map(Some)
+    }
+
+    /// Leaves out the refunds that the shop must not pay yet.
+    pub(super) async fn new(
+        app: &App,
+        mut order: Order,
+        facts: ShopOrder,
+    ) -> Result<Self, Problem> {
+        if !order.owed.is_empty() && refunds::are_withheld(app, &order.details).await? {
+            order.owed.clear();
+        }
+        Ok(Self { order, facts })
     }
 
     pub fn booking(&self) -> Answered<Booking> {

@@ -121,7 +121,7 @@ pub async fn page(
                     if found.len() == limit {
                         return Ok((found, Some(cursor)));
                     }
-                    found.push(Purchase { order, facts });
+                    found.push(Box::pin(Purchase::new(app, order, facts)).await?);
                 }
                 cursor.after = after;
             }

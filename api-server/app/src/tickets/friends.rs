@@ -15,6 +15,7 @@
 
 use api_base::problem::Problem;
 use api_domain::legacy::FRIEND_ADDRESS_BYTES_MAX;
+use api_domain::purchase::DateCommand;
 use api_domain::ticket::Ticket;
 use rowlock_client::Error;
 use rowlock_client::people::UserKind;
@@ -26,6 +27,7 @@ use crate::app::attributes::{AttributePatch, Attributes, Holder};
 use crate::app::{App, Call};
 use crate::delivery::email_queue::Recipient;
 use crate::limits::rate_limit::{self, Policy};
+use crate::purchase::apply_to_date;
 use crate::request::Request;
 
 /// Attribute of an event whose tickets can't be transferred.
@@ -116,8 +118,9 @@ pub(super) async fn send(
         .map_err(|error| Problem::from(error).after_side_effect())?;
     let id = booking.id;
     let key = call.request.for_part(address).key();
-    match app.inventory.transfer_ticket(id, place.number, version, friend, sender, key).await {
-        Ok(done) => Ok(done.at),
+    let command = DateCommand::Transfer { place: place.number, version, to: friend };
+    match apply_to_date(app, id, command, sender.into(), key).await {
+        Ok(done) => Ok(done.booking.at),
         Err(error) => {
             if matches!(error, Error::Refused(_)) {
                 forget_or_log(app, friend).await;
@@ -140,10 +143,9 @@ pub(super) async fn take_back(
 ) -> Result<(), Problem> {
     let Ticket { booking, place, .. } = ticket;
     let key = request.key();
-    let taken = app
-        .inventory
-        .transfer_ticket(booking.id, place.number, place.version(), friend.sender, friend.id, key)
-        .await?;
+    let command =
+        DateCommand::Transfer { place: place.number, version: place.version(), to: friend.sender };
+    let taken = apply_to_date(app, booking.id, command, friend.id.into(), key).await?.booking;
     // A repeat changes nothing, and the ticket may be with another friend by then.
     if Ticket::as_stored(&taken.value).all(|ticket| ticket.holder() != friend.id) {
         forget_or_log(app, friend.id).await;

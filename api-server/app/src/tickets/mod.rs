@@ -4,7 +4,6 @@ pub mod downloads;
 pub mod friends;
 pub mod links;
 pub mod moved;
-pub mod new_codes;
 pub mod overview;
 pub mod people;
 pub mod printed;

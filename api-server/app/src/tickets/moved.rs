@@ -8,7 +8,7 @@ use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, BookingId, Event};
 
 use super::overview::Relation;
-use crate::access::linked;
+use crate::access::moves;
 use crate::app::App;
 use crate::auth::orders;
 
@@ -27,13 +27,13 @@ pub async fn new_dates(
     by_link: bool,
 ) -> Result<Vec<NewDate>, Error> {
     let mut dates = Vec::new();
-    for linked::Destination { order, event, has_ended_link, .. } in
-        Box::pin(linked::destinations(app, old, ledger)).await?
+    for moves::Destination { order, event, has_ended_link, .. } in
+        Box::pin(moves::destinations(app, old, ledger)).await?
     {
         let relation = if !by_link && order.user == old.user {
             Some(Relation::Buyer)
         } else {
-            let address = Box::pin(linked::address_of(app, owner, old)).await?;
+            let address = Box::pin(moves::address_of(app, owner, old)).await?;
             // New codes must lock out whoever has only the old order's link.
             let address = address.filter(|it| !has_ended_link && buyer_email(&order) == Some(it));
             address.map(|it| Relation::Link(orders::token(app, order.id, &it)))

@@ -1,6 +1,7 @@
 //! Gives a ticket to another user or an email address, and takes it back.
 
 use api_base::problem::Problem;
+use api_domain::purchase::DateCommand;
 use api_domain::ticket::Action;
 use rowlock_client::people::UserKind;
 use rowlock_client::transport::requests::Attempt;
@@ -13,6 +14,7 @@ use crate::access::holding::NamedTicket;
 use crate::app::{App, Call};
 use crate::auth::{emails, person};
 use crate::caches::idempotency::transfer_key;
+use crate::purchase::apply_to_date;
 use crate::tickets::friends::{self, Friend};
 
 /// Maximum bytes of a recipient's user id.
@@ -81,9 +83,8 @@ pub async fn transfer(
     } else {
         return Err(Problem::ticket_not_found());
     };
-    let place = held.place.number;
-    let key = request.key();
-    Ok(app.inventory.transfer_ticket(booking.id, place, version, to, acts_as, key).await?.at)
+    let command = DateCommand::Transfer { place: held.place.number, version, to };
+    Ok(apply_to_date(app, booking.id, command, acts_as.into(), request.key()).await?.booking.at)
 }
 
 /// True if the ticket is known to have been transferred under this key. The feed tells that for the shop's forms, and
@@ -96,7 +97,7 @@ async fn is_repeat(call: &Call, named: &NamedTicket, key: RequestKey) -> bool {
 }
 
 /// Tells whether this request has changed the ticket before; `None` if that is no longer known.
-pub(super) async fn was_sent_by(
+pub(crate) async fn was_sent_by(
     Call { app, request, .. }: &Call,
     ticket: TicketId,
     at: Position,

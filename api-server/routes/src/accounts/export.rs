@@ -141,7 +141,7 @@ impl ExportedBookingView {
 /// Export my data.
 ///
 /// For an account, this includes what was bought as a guest or at the desk with its email address, once that is
-/// verified. With an `orderToken`, the export has only that booking. Receipts are at
+/// verified. With an `orderToken`, the export has only that purchase. Receipts are at
 /// `GET /bookings/{bookingId}/receipts`.
 #[utoipa::path(get, path = "/users/me/export", tag = "accounts",
     responses((status = 200, description = "The data", body = ExportView)))]

@@ -21,6 +21,7 @@ use crate::schema::values;
 
 endpoints! {
     download: ReceiptReader, Scope(BookingsRead), NoBody, Safe;
+    statement: ReceiptReader, Scope(BookingsRead), NoBody, Safe;
     list: ReceiptReader, Scope(BookingsRead), NoBody, Safe;
 }
 
@@ -122,4 +123,19 @@ pub(crate) async fn download(
     query: Query,
 ) -> Result<Response, Problem> {
     receipts::download(&app, &found, &query).await.map(reply::download)
+}
+
+/// Download the statement of a payment.
+///
+/// Each date of a payment for several has its own receipt. The statement lists them, with their sum and its taxes. Any
+/// booking of the purchase gives the same one.
+#[utoipa::path(get, path = "/bookings/{bookingId}/statement.pdf", tag = "bookings",
+    responses((status = 200, description = "The statement",
+            content((FileBytes = "application/pdf"), (FileBytes = "application/octet-stream"))),
+        (status = 409, description = "booking-state-conflict: nothing was paid, or this server has no name of a seller")))]
+pub(crate) async fn statement(
+    Call { app, .. }: Call,
+    found: Answered<StoredOrder>,
+) -> Result<Response, Problem> {
+    receipts::statement::download(&app, &found).await.map(reply::download)
 }

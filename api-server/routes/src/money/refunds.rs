@@ -4,11 +4,13 @@ use api_app::access::order::OrderAccess;
 use api_app::app::Call;
 use api_app::fields::{REASON_BYTES_MAX, check_text};
 use api_app::money::refunds;
+use api_app::orders::remaining_dates;
 use api_app::places::{parse_seat_ids, validate_places};
 use api_base::money::{Amount, Decimal};
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
+use api_domain::purchase::Dates;
 use api_domain::status::{RefundPayer, RefundStatus};
 use api_http::path::Item;
 use api_http::{Json, reply};
@@ -22,6 +24,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::orders::purchases::PurchaseDates;
 use crate::schema::values;
 use crate::views::booking::{BookingView, booking_response};
 
@@ -63,6 +66,9 @@ pub(crate) struct NewRefund {
     /// The seller's own reference of the payment in `tender`.
     #[schema(min_length = 1, max_length = 255)]
     reference: Option<String>,
+    /// With `remaining`, refunds the unused tickets of all remaining dates, or those with the labels of `seatIds`. An
+    /// `amount` is divided among the dates. Only organisers can set this.
+    dates: Option<PurchaseDates>,
 }
 
 /// The way in which a seller pays a refund. `invoice` is a bank transfer, or a credit on an invoice.
@@ -152,8 +158,14 @@ pub(crate) async fn refund(
     access: OrderAccess,
     body: Json<NewRefund>,
 ) -> Result<Response, Problem> {
+    let dates = PurchaseDates::resolve(body.value.dates);
     let order = body.value.validate(&access.order.value)?;
-    booking_response(&call.app, &call.caller, refunds::refund(&call, access, order).await?).await
+
+    let booking = match dates {
+        Dates::One => refunds::refund(&call, access, order).await?,
+        Dates::Remaining => Box::pin(remaining_dates::refund(&call, access, order)).await?,
+    };
+    booking_response(&call.app, &call.caller, booking).await
 }
 
 /// One entry in an event's list of refunds.
@@ -255,6 +267,7 @@ pub(crate) struct RefundSettlement {
     responses((status = 200, description = "The booking as it is now", body = BookingView),
         (status = 404, description = "booking-not-found, refund-not-found"),
         (status = 409, description = "booking-state-conflict: the payment provider pays it, or it was paid already; \
+            booking-disputed: a chargeback stands against other dates of the payment; \
             upgrade-not-finalized"),
         (status = 422, description = "invalid, idempotency-key-reused")))]
 pub(crate) async fn settle(

@@ -56,6 +56,7 @@ pub const OVERRIDES: &[(&str, &str, &str)] = &[
     ("post", "/bookings/{bookingId}/release", "releaseBookingPlaces"),
     ("get", "/bookings/{bookingId}/download", "downloadBooking"),
     ("get", "/bookings/{bookingId}/receipt.pdf", "downloadReceipt"),
+    ("get", "/bookings/{bookingId}/statement.pdf", "downloadStatement"),
     ("post", "/bookings/{bookingId}/confirm-direct", "confirmBookingDirectly"),
     ("post", "/bookings/{bookingId}/judgement", "judgeBooking"),
     ("post", "/bookings/{bookingId}/new-codes", "renewTicketCodes"),

@@ -4,8 +4,8 @@
 use api_app::access::order::OrderAccess;
 use api_app::app::Call;
 use api_app::auth::orders;
-use api_app::orders::buyer_details;
 use api_app::orders::corrections::Choice;
+use api_app::orders::{buyer_changes, buyer_details};
 use api_base::problem::Problem;
 use api_http::{Json, reply};
 use axum::http::StatusCode;
@@ -76,8 +76,8 @@ impl NewBuyer {
 /// Applies to guest bookings and to bookings sold at the desk or by telephone. The buyer's details are visible only to
 /// the event's sellers and the buyer, are not part of the audit trail, and can be deleted. If an email address is added
 /// after the sale, the tickets are sent to it. If it replaces another, the unused tickets get new codes, and the link in
-/// earlier emails stops working. An address that is replaced or left out is told so. Bookings that moves link
-/// to this one change too, if they have the same buyer.
+/// earlier emails stops working. An address that is replaced or left out is told so. The other bookings of
+/// the purchase change too, if they have the same buyer.
 ///
 /// Guests can correct their own details before they pay. The response then has a new `orderToken`. While transfers
 /// are off, only staff can set another name or email address after the payment.
@@ -98,7 +98,7 @@ pub(crate) async fn set(
         recall_tickets: body.value.recall_tickets.take() == Some(true),
     };
     let (updated, token) =
-        buyer_details::set(&call, access, body.value.validate()?, choice).await?;
+        buyer_changes::set(&call, access, body.value.validate()?, choice).await?;
     let mut view =
         build_view(&call.app, &call.caller, &updated).await.map_err(Problem::after_side_effect)?;
     view.order_token = token;
@@ -107,7 +107,8 @@ pub(crate) async fn set(
 
 /// Send the tickets of a booking again.
 ///
-/// Emails the buyer the tickets that they hold. The caller doesn't need to know the address. Sellers can do this five
+/// Emails the buyer the tickets that they hold, for all dates of the purchase.
+/// The caller doesn't need to know the address. Sellers can do this five
 /// times a day for a booking, within their organisation's budget of emails.
 #[utoipa::path(post, path = "/bookings/{bookingId}/resend", tag = "bookings",
     responses((status = 202, description = "The email is on its way"),
@@ -123,11 +124,11 @@ pub(crate) async fn resend(call: Call, access: OrderAccess) -> Result<StatusCode
 ///
 /// The booking and its tickets stay as they are, and so do receipts that were issued. The link in the buyer's emails
 /// stops working. Guests and buyers at the desk can call this with their `orderToken`. If somebody else does, the buyer
-/// is told. The same buyer is deleted from the bookings that moves link to this one.
+/// is told. The same buyer is deleted from the other bookings of the purchase.
 #[utoipa::path(delete, path = "/bookings/{bookingId}/buyer", tag = "bookings",
     responses((status = 204, description = "Nothing is known of the buyer any more")))]
 pub(crate) async fn remove(call: Call, access: OrderAccess) -> Result<Response, Problem> {
-    Ok(reply::no_content(buyer_details::delete(&call, access).await?))
+    Ok(reply::no_content(buyer_changes::delete(&call, access).await?))
 }
 
 #[derive(Deserialize, ToSchema)]

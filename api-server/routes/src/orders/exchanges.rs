@@ -3,9 +3,10 @@
 use api_app::access::order::OrderAccess;
 use api_app::app::Call;
 use api_app::money::tender::NewSale;
-use api_app::orders::exchanges;
+use api_app::orders::{exchanges, remaining_dates};
 use api_app::places::parse_seat_ids;
 use api_base::problem::Problem;
+use api_domain::purchase::Dates;
 use api_http::Json;
 use axum::response::Response;
 use rowlock_client::types::{Cart, ExchangeOrder};
@@ -13,6 +14,7 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
+use crate::orders::purchases::PurchaseDates;
 use crate::places::areas::AreaRequest;
 use crate::places::best_available::BestAvailable;
 use crate::places::cart::parse_cart;
@@ -45,6 +47,20 @@ pub(crate) struct NewExchange {
     give_places: Option<Vec<u32>>,
     /// Payment of the price difference at the desk: cash, card or invoice. Only for organisers.
     paid: Option<NewSale>,
+    /// With `remaining`, the buyer gets the seats with the labels of `seatIds` on all remaining dates. They must be as many
+    /// as the old ones, and of the same categories. Only `give` can be added. Only for organisers.
+    dates: Option<PurchaseDates>,
+}
+
+impl NewExchange {
+    const fn names_only_seats(&self) -> bool {
+        self.seat_ids.is_some()
+            && self.ticket_types.is_none()
+            && self.best_available.is_none()
+            && self.areas.is_none()
+            && self.give_places.is_none()
+            && self.paid.is_none()
+    }
 }
 
 /// Exchange places of a booking for others.
@@ -74,7 +90,8 @@ pub(crate) struct NewExchange {
         (status = 409, description = "seat-taken, not-enough-seats, not-together, limit-exceeded, \
             exchange-dearer, exchange-limit-reached, booking-expired, booking-state-conflict, \
             booking-disputed, payment-in-progress, ticket-redeemed, ticket-void, ticket-passed-on, \
-            ticket-type-limit, ticket-type-expired, capacity-reached, not-returnable, return-too-late, sale-paused, sale-closed"),
+            ticket-type-limit, ticket-type-expired, capacity-reached, not-returnable, return-too-late, sale-paused, sale-closed, \
+            upgrade-not-finalized"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
             area-unknown, place-unknown, ticket-type-unknown, too-many-seats, amount-mismatch, invalid, \
             idempotency-key-reused")))]
@@ -85,6 +102,11 @@ pub(crate) async fn exchange(
 ) -> Result<Response, Problem> {
     let event = access.order.value.event;
     let new = body.value;
+    let dates = PurchaseDates::resolve(new.dates);
+    if dates == Dates::Remaining && !new.names_only_seats() {
+        return Err(Problem::field("dates", "can be remaining only with seatIds and give"));
+    }
+
     let (seats, types, areas) =
         (new.seat_ids.as_deref(), new.ticket_types.as_deref(), new.areas.as_deref());
     let take: Cart = parse_cart(&call.app, event, seats, types, new.best_available, areas).await?;
@@ -98,6 +120,9 @@ pub(crate) async fn exchange(
         return Err(Problem::field("givePlaces", "must have at least one place, or be left out"));
     }
     let order = ExchangeOrder { give, give_seats, take, paid: None };
-    let done = exchanges::exchange(&call, access, order, new.paid).await?;
+    let done = match dates {
+        Dates::One => exchanges::exchange(&call, access, order, new.paid).await?,
+        Dates::Remaining => Box::pin(remaining_dates::reseat(&call, access, order)).await?,
+    };
     booking_response(&call.app, &call.caller, done).await
 }

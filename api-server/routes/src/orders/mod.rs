@@ -8,6 +8,7 @@ pub(crate) mod exchanges;
 pub mod holds;
 pub(crate) mod imports;
 pub(crate) mod moves;
+pub(crate) mod purchases;
 pub(crate) mod quotes;
 pub(crate) mod risk;
 pub(crate) mod seat_history;

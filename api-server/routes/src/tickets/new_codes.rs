@@ -2,7 +2,7 @@
 
 use api_app::access::holding::Holding;
 use api_app::app::Call;
-use api_app::tickets::new_codes;
+use api_app::orders::new_codes;
 use api_base::problem::Problem;
 use api_http::reply;
 use axum::http::StatusCode;
@@ -20,7 +20,8 @@ endpoints! {
 /// The unused tickets that the caller holds get new codes, and the old ones stop working. The holder is told by email.
 /// Sellers can do this for desk sales. In the change feed and in webhooks, it is a transfer to the same holder.
 ///
-/// New codes for the buyer also end the order's secret links, and the email has a new one. A caller with an `orderToken`
+/// New codes for the buyer reach all dates of the purchase, even if this booking's tickets are used.
+/// They also end the secret links, and the email has new ones. A caller with an `orderToken`
 /// gets a new one in the response. The old token can only repeat this request, with an `Idempotency-Key` of at least 16
 /// characters.
 #[utoipa::path(post, path = "/bookings/{bookingId}/new-codes", tag = "tickets",

@@ -3,7 +3,7 @@
 
 use api_app::access::order::VisibleOrder;
 use api_app::access::shop::is_paid_externally;
-use api_app::access::{find, linked, load};
+use api_app::access::{find, load, moves};
 use api_app::app::{App, Call};
 use api_app::identity::caller::Caller;
 use api_app::layout::{Layout, SeatLabel};
@@ -351,8 +351,8 @@ impl BookingView {
         }
         self.combined = ledger.combined.as_deref().map(CombinedView::of);
         self.season_id = ledger.season.as_ref().map(|it| it.season.clone());
-        let to = Box::pin(linked::successors(app, booking, &ledger)).await?;
-        let from = Box::pin(linked::predecessor(app, booking, &ledger)).await?;
+        let to = Box::pin(moves::successors(app, booking, &ledger)).await?;
+        let from = Box::pin(moves::predecessor(app, booking, &ledger)).await?;
         self.moved_to = to.into_iter().map(MovedView::of).collect();
         self.moved_from = from.map(MovedView::of);
         Ok(())

@@ -1,6 +1,6 @@
 //! The API's view of the other booking of a move, and of the kind of a refund.
 
-use api_app::access::linked::Linked;
+use api_app::access::moves::Linked;
 use api_base::money::Amount;
 use api_domain::moves::RefundKind;
 use serde::Serialize;

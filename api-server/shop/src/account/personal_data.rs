@@ -6,7 +6,7 @@ use api_app::accounts::export::PersonalData;
 use api_app::accounts::{self, Profile};
 use api_app::app::{App, Call};
 use api_app::auth::emails;
-use api_app::orders::buyer_details;
+use api_app::orders::buyer_changes;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use axum::http::StatusCode;
@@ -162,6 +162,6 @@ pub(crate) async fn delete_buyer(app: App, order: BookingForm) -> Result<Respons
     let access =
         OrderAccess::find(&app, &order.booking.id.to_string(), &order.caller, Permission::Sell)
             .await?;
-    buyer_details::delete(&order.call(&app), access).await?;
+    buyer_changes::delete(&order.call(&app), access).await?;
     Ok(deleted())
 }

@@ -1,6 +1,6 @@
 //! The notice on an order's page about its moves and refunds.
 
-use api_app::access::linked;
+use api_app::access::moves::{predecessor, successors};
 use api_app::app::App;
 use api_app::identity::caller::Caller;
 use api_app::tickets::moved::new_dates;
@@ -36,9 +36,9 @@ impl History {
     pub(super) async fn read(app: &App, caller: &Caller, order: &Order) -> Result<Self, Problem> {
         let Order { booking, ledger, owner, .. } = order;
         let dates = new_dates(app, (booking, ledger, *owner), caller.order.is_some()).await?;
-        let successors = linked::successors(app, booking, ledger).await?;
+        let successors = successors(app, booking, ledger).await?;
         // The tickets must show even if the old date's shard does not answer.
-        let origin = match linked::predecessor(app, booking, ledger).await {
+        let origin = match predecessor(app, booking, ledger).await {
             Ok(Some(old)) => app.cached_event(old.order.event).await.ok(),
             Ok(None) | Err(_) => None,
         };

@@ -2,7 +2,7 @@
 
 use std::time::Duration;
 
-use api_app::access::{find, linked};
+use api_app::access::purchases;
 use api_app::app::App;
 use api_app::events::refund_rule;
 use api_app::identity::caller::Caller;
@@ -65,10 +65,8 @@ async fn other_dates(
     }
     order.ledger.combined.as_ref()?;
     let mut dates = Vec::new();
-    for it in linked::paid_together(app, find::order(app, &order.id.to_string()).await.ok()?.value)
-        .await
-        .ok()?
-    {
+    let purchase = purchases::read(app, order.id).await.ok()?;
+    for it in purchase.paid_together().collect::<Vec<_>>() {
         dates.push((it.id, app.cached_event(it.event).await.ok()?));
     }
     dates.sort_by_key(|(_, event)| event.spec.date_ms);
@@ -202,6 +200,9 @@ fn receipt_links(app: &App, booking: &Order, event: &Event) -> Markup {
             p.line {
                 @for subject in subjects {
                     a href={ "/bookings/" (booking.id) "/" (subject.pdf_path()) } { (text(subject)) }
+                }
+                @if booking.ledger.combined.is_some() {
+                    a href={ "/bookings/" (booking.id) "/statement.pdf" } { (t!("Statement for all dates (PDF)")) }
                 }
             }
         }

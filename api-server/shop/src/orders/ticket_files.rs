@@ -32,6 +32,10 @@ pub(crate) async fn receipt(
     receipts::download(&app, &found, &query).await.map(reply::download)
 }
 
+pub(crate) async fn statement(app: App, found: Answered<StoredOrder>) -> Result<Response, Problem> {
+    receipts::statement::download(&app, &found).await.map(reply::download)
+}
+
 pub(crate) async fn pass_of_order(
     app: App,
     Holding { order, holder, .. }: Holding,

@@ -19,8 +19,12 @@ use super::tickets::PICTURE;
 use super::{Loss, Stop};
 
 /// Routes whose emails don't come from the feed, and the wait for those.
-const SENT_BY_REQUEST: [&str; 3] =
-    ["POST /bookings/{}/resend", "PUT /bookings/{}/buyer", "POST /events/{}/messages"];
+const SENT_BY_REQUEST: [&str; 4] = [
+    "POST /bookings/{}/new-codes",
+    "POST /bookings/{}/resend",
+    "PUT /bookings/{}/buyer",
+    "POST /events/{}/messages",
+];
 const SENT_BY_REQUEST_MAX: Duration = Duration::from_secs(30);
 
 /// Returns the words that follow `start`.
@@ -194,7 +198,12 @@ impl History<'_> {
             let is_new =
                 !self.before.iter().flat_map(|it| &it.tickets).any(|it| it.code == ticket.code);
             // The email for several dates shows no ticket codes.
+            let has_files_only = |email: &&Email| {
+                email.attachments.iter().any(|file| file.name.ends_with(".pdf"))
+                    && pictures(email).next().is_none()
+            };
             if is_new
+                && !sent_to(&address).iter().any(has_files_only)
                 && (self.orders.len() == 1 || !self.before.is_empty())
                 && !sent_to(&address).into_iter().flat_map(pictures).any(|it| it == picture(ticket))
             {

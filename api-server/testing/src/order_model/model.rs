@@ -262,16 +262,10 @@ impl ModelOrder {
         self.renewable().into_iter().for_each(|place| self.tickets[place].give_to(Holder::Buyer));
     }
 
-    pub(super) const fn is_of_season(&self) -> bool {
-        !self.cards.is_empty()
-    }
-
-    /// A season card stands for a ticket's first code, so tickets that have a later one keep it.
-    pub(super) fn end_season_cards(&mut self) {
-        for place in self.renewable() {
-            let ticket = &mut self.tickets[place];
-            if ticket.old_codes.is_empty() {
-                ticket.give_to(Holder::Buyer);
+    pub(super) fn recall(&mut self) {
+        for place in self.places() {
+            if self.status(&self.tickets[place]) == "VALID" {
+                self.tickets[place].give_to(Holder::Buyer);
             }
         }
     }

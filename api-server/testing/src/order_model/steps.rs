@@ -234,8 +234,12 @@ impl History<'_> {
         Some(())
     }
 
-    /// The bank knows only the first order. The server chooses each order's share, and the model checks their sum.
+    /// The bank knows only the first order, wherever its money is now. The matrix of purchases tests chargebacks that are
+    /// spread over several.
     async fn charge_back(&mut self) -> Option<()> {
+        let has_money = |order: &&ModelOrder| order.total() + order.owed + order.on_card > 0;
+        (self.orders.iter().filter(has_money).count() == 1).then_some(())?;
+
         let first = &self.orders[0];
         let standing: i64 = self.orders.iter().map(ModelOrder::charged_back).sum();
         let charge = match first.is_paid_at_desk {
@@ -321,17 +325,25 @@ impl History<'_> {
         self.any(order.renewable())?;
         self.ask(&self.buyer_token(&order)?, "POST /bookings/{}/new-codes", &order.id, Value::Null)
             .await;
-        self.orders[at].renew_codes();
-        self.orders[at].end_link();
-        self.expect_email(at, Holder::Buyer, "New ticket codes");
+        for order in &mut self.orders {
+            let friend_can_come = order
+                .live()
+                .any(|ticket| ticket.holder != Holder::Buyer && order.status(ticket) == "VALID");
+            if order.renewable().is_empty() && friend_can_come {
+                continue;
+            }
 
-        // A lost season card would still admit on the other dates.
-        if order.is_of_season() {
-            self.orders
-                .iter_mut()
-                .filter(|date| date.is_of_season())
-                .for_each(ModelOrder::end_season_cards);
+            // A date without unused tickets loses its link by a recall, which also reaches a visitor who has left.
+            if order.renewable().is_empty()
+                && self.origin != Origin::Account
+                && order.address.is_some()
+            {
+                order.recall();
+            }
+            order.renew_codes();
+            order.end_link();
         }
+        self.expect_email(at, Holder::Buyer, "New ticket codes");
         Some(())
     }
 

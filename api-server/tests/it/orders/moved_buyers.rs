@@ -100,8 +100,8 @@ async fn recall_reaches_an_order_that_was_moved_after_its_buyer_was_deleted() {
 async fn old_link_does_not_delete_the_buyer_of_tickets_with_new_codes() {
     let server = Server::new();
     let [first, _, last] = chain(&server, true).await;
-    let (old, new) = (token(&server, &first).await, token(&server, &last).await);
-    http!(server, bearer(&new) POST "/bookings/{last}/new-codes" => 200);
+    let old = token(&server, &first).await;
+    server.cluster.renew_first_code(&last.to_string()).await;
     http!(server, bearer(&old) DELETE "/bookings/{first}/buyer" => 204);
     http!(server, "organiser" GET "/bookings/{last}" => .buyer.email == WRONG);
 }

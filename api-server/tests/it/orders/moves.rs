@@ -201,9 +201,8 @@ async fn link_that_new_codes_ended_stays_ended_after_a_second_move() {
     let between = moved(&server, &old, true).await;
     let mut browser = Browser::new(&server);
     browser.open(&format!("/orders/{}", old.token())).await;
-    let page = http!(browser, GET "/bookings/{old}");
-    let token = page.text.split("href=\"/orders/").nth(1).unwrap().split('"').next().unwrap();
-    http!(server, bearer(token) POST "/bookings/{between}/new-codes" => 200);
+    http!(browser, GET "/bookings/{old}" => has "href=\"/orders/");
+    server.cluster.renew_first_code(&between.to_string()).await;
     moved(&server, &between, true).await;
     http!(browser, GET "/bookings/{old}" => has "Moved to ", lacks "href=\"/orders/");
 }

@@ -113,6 +113,13 @@ impl Cluster {
         self.client.booking(id).await.unwrap().value
     }
 
+    /// Gives the first ticket of one booking a new code, as a program with the client can. The links of the purchase's other
+    /// bookings stay valid.
+    pub(crate) async fn renew_first_code(&self, booking: &str) {
+        let Booking { id, user, .. } = self.booking_now(booking.parse().unwrap()).await;
+        self.transfer_ticket(id, 0, 0, user, user, key::request_key()).await.unwrap();
+    }
+
     async fn read<T>(&self, query: impl FnOnce(&State) -> T) -> T {
         self.site.state().await.read(query).unwrap()
     }

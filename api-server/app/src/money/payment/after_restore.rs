@@ -41,9 +41,9 @@ use tokio_util::sync::CancellationToken;
 use super::lost_refunds::{self, Outcome};
 use super::lost_sales::{Listed, find_booking, has_charge, pace};
 use super::ownership::is_foreign;
-use super::provider_webhooks::is_already_paid;
+use super::paid::is_already_paid;
 use super::reconcile::reconcile_booking;
-use super::shares;
+use super::shares::Shares;
 use crate::app::App;
 use crate::app::attributes::{AttributePatch, Holder};
 use crate::app::supervisor::supervise;
@@ -478,7 +478,7 @@ async fn compare_payment(
     let outcome = match found {
         Some(found) if found.intent == intent.id && has_charge(&found) => {
             let mut outcome = Outcome::Agrees;
-            for booking in shares::others(app, &found).await?.into_iter().chain([found]) {
+            for booking in Shares::read(app, &found).await?.others.into_iter().chain([found]) {
                 outcome = outcome.max(lost_refunds::record(app, booking, &charge, since_ms).await?);
             }
             outcome

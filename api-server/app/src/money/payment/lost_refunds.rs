@@ -11,6 +11,7 @@
 //! - An amount was refunded, and no places: the tickets stay valid, and an error in the log names the booking.
 //! - Several bookings share the charge: each is compared with its own refunds, and any others are reported.
 //! - The cluster has version 1, which can't record a return fee: the booking then shows the full price as refunded.
+#![expect(clippy::disallowed_methods, reason = "repairs after a restore")]
 
 use api_domain::legacy;
 use api_domain::places::places;
@@ -22,8 +23,8 @@ use rowlock_client::{CLUSTER, Error};
 use rowlock_proto::ErrorCode;
 
 use super::refund_note::Note;
-use super::refunds::{key_prefix, pay_owed, prior_refunds, provider_refunds, recorded_refunds};
-use super::shares;
+use super::refunds::{pay_owed, prior_refunds, recorded_refunds};
+use super::shares::{Shares, key_prefix, provider_refunds};
 use crate::app::App;
 use crate::request::Request;
 
@@ -141,7 +142,7 @@ pub(super) async fn record(
     charge: &Charge,
     since_ms: u64,
 ) -> Result<Outcome, Error> {
-    let Some(shared) = shares::of(app, &booking, None).await? else {
+    let Some(shared) = Box::pin(Shares::read(app, &booking)).await?.charge(&booking, None) else {
         return record_own(app, booking, charge, since_ms).await;
     };
     let id = booking.id;

@@ -13,10 +13,12 @@ use rowlock_client::types::{Booking, BookingId, BookingState, ChargebackOrder};
 use rowlock_client::{Answered, CLUSTER, Error as ClusterError};
 use rowlock_proto::ErrorCode;
 
+use super::after_restore;
 use super::drive::{PaymentAttempt, run_saga};
+use super::paid::{is_already_paid, is_paid};
 use super::reconcile::reconcile_booking;
 use super::refunds::{owes_refund, prior_refunds};
-use super::{after_restore, shares};
+use super::shares::Shares;
 use crate::app::{App, Call};
 use crate::money::chargebacks;
 use crate::request::Request;
@@ -98,31 +100,6 @@ fn none_if_missing<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
             let what = "the payment provider is not responding; retry the request";
             Err(Problem::new(ErrorCode::PaymentProviderDown, what))
         }
-    }
-}
-
-/// Returns true if the booking was paid with this intent: then there is nothing to do.
-pub(super) async fn is_already_paid(
-    app: &App,
-    intent: &str,
-    booking: &str,
-) -> Result<bool, Problem> {
-    let Ok(booking) = booking.parse::<BookingId>() else { return Ok(false) };
-    match app.inventory.booking(booking).await {
-        Ok(found) => Ok(found.value.intent == intent && is_paid(&found.value)),
-        Err(ClusterError::Refused(_)) => Ok(false),
-        Err(error) => Err(error.into()),
-    }
-}
-
-fn is_paid(booking: &Booking) -> bool {
-    match booking.state {
-        BookingState::Confirmed | BookingState::Refunded | BookingState::RefundDue => true,
-        BookingState::Held
-        | BookingState::Paying
-        | BookingState::Capturing
-        | BookingState::Released
-        | BookingState::Expired => false,
     }
 }
 
@@ -263,7 +240,7 @@ async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result
         return Ok(());
     };
 
-    let others = Box::pin(shares::others(app, booking)).await?;
+    let others = Box::pin(Shares::read(app, booking)).await?.others;
     let decided: u64 = match booking.state {
         // The charge belongs to no attempt of this booking. Such a charge is refunded in full, without a record in any
         // booking.

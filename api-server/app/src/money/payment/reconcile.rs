@@ -33,7 +33,7 @@ use tokio_util::sync::CancellationToken;
 use super::drive::{PaymentAttempt, run_saga};
 use super::quota::Quota;
 use super::refunds::{self, Unfinished};
-use super::{ownership, shares};
+use super::{ownership, unfinished};
 use crate::app::App;
 use crate::app::supervisor::supervise;
 
@@ -509,7 +509,7 @@ async fn advance(
     let found = match app.inventory.order(id).await {
         Ok(found) if found.value.pending_move().is_some() => {
             tracing::info!(booking = %id, "finishing an interrupted move");
-            return Box::pin(shares::finish_move(app, &found.value))
+            return Box::pin(unfinished::finish_move(app, &found.value))
                 .await
                 .map(drop)
                 .map_err(|_| Unfinished::Open);
@@ -529,7 +529,7 @@ async fn advance(
         BookingState::Held | BookingState::Released | BookingState::Expired => return Ok(()),
         BookingState::Confirmed | BookingState::Refunded => {
             let _work = app.running_payments.enter(id);
-            return refunds::try_pay_owed(app, &found.value).await.map(drop);
+            return refunds::try_pay_owed(app, &found.value, None).await.map(drop);
         }
         BookingState::RefundDue if !refunds::owes_refund(&found.value) => return Ok(()),
         BookingState::RefundDue => match look_up(app, &found.value).await? {

@@ -12,27 +12,26 @@
 //!   webhook.
 //! - The provider doesn't respond, or refuses: the refund stays owed, raises an alert, and is retried.
 //! - The payment is foreign (`ownership`): the refund stays owed until its program settles it.
+//! - Another date of the purchase records a chargeback that should reduce the refund: it is withheld like a pending one.
 //! - Somebody has refunded manually, or the provider pays no fractions of this currency: `refund_plan` says how much is
 //!   asked for.
+#![expect(clippy::disallowed_methods, reason = "records what a provider has paid")]
 
 use api_base::problem::Problem;
-use api_domain::movements::{self, Refund, Totals};
+use api_domain::movements::{Refund, Totals};
 use api_payments::provider::{Error, NewRefund, PriorRefunds, with_timeout};
 use api_payments::refund_plan::NOTHING_TO_PAY;
-use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::life::LATE_REFUND;
-use rowlock_client::types::{Booking, BookingState};
+use rowlock_client::types::{Booking, BookingState, RequestKey};
+use rowlock_client::{Answered, CLUSTER};
 use rowlock_proto::ErrorCode;
 
+use super::ownership;
 use super::refund_note::Note;
-use super::{ownership, shares};
+use super::shares::{Shares, key_prefix, provider_refunds};
 use crate::app::App;
-
-/// Returns the booking's refunds that go through a payment provider.
-pub(super) fn provider_refunds(booking: &Booking) -> impl Iterator<Item = Refund<'_>> {
-    movements::refunds(booking).filter(|refund| !refund.is_at_desk())
-}
+use crate::money::receipts;
 
 /// Returns the refunds that are not paid yet.
 fn owed_refunds(booking: &Booking) -> impl Iterator<Item = Refund<'_>> {
@@ -77,11 +76,6 @@ pub(crate) fn prior_refunds(booking: &Booking, number: u32) -> PriorRefunds {
     }
 }
 
-/// Returns the text that precedes a refund's number in its key.
-pub(super) fn key_prefix(booking: &Booking) -> String {
-    format!("{}:refund:", booking.id)
-}
-
 /// Returns the idempotency key under which every program asks its provider for this refund.
 pub(crate) fn refund_key(booking: &Booking, number: u32) -> String {
     format!("{}{number}", key_prefix(booking))
@@ -93,8 +87,13 @@ pub(super) fn recorded_refunds(booking: &Booking) -> impl Iterator<Item = (&str,
         .flat_map(|refund| refund.provider_ids().map(move |id| (id, refund.number)))
 }
 
-/// Asks the provider to pay a refund. Returns the provider's id of the refund, once it is paid.
-async fn request_refund(app: &App, booking: &Booking, refund: Refund<'_>) -> Result<String, Error> {
+/// Asks the provider to pay a refund. Returns the provider's id of the refund, once it is paid, or `None` if it is
+/// withheld.
+async fn request_refund(
+    app: &App,
+    booking: &Booking,
+    refund: Refund<'_>,
+) -> Result<Option<String>, Error> {
     if ownership::is_foreign(app, booking) {
         return Err(Error::NoIntent(booking.intent.clone()));
     }
@@ -103,9 +102,12 @@ async fn request_refund(app: &App, booking: &Booking, refund: Refund<'_>) -> Res
     // The note describes the booking as it is now, which is its state after its latest refund.
     let is_latest =
         provider_refunds(booking).all(|other| other.number <= number || other.amount == 0);
-    let shared = shares::of(app, booking, Some(refund))
+    let shares = Box::pin(Shares::read(app, booking))
         .await
         .map_err(|error| Error::no_response(error.to_string()))?;
+    if shares.withholds_refunds {
+        return Ok(None);
+    }
 
     let new = NewRefund {
         key: refund_key(booking, number),
@@ -115,9 +117,9 @@ async fn request_refund(app: &App, booking: &Booking, refund: Refund<'_>) -> Res
         intent: booking.intent.clone(),
         amount: Some(refund.amount),
         before: prior_refunds(booking, number),
-        shared,
+        shared: shares.charge(booking, Some(refund)),
     };
-    with_timeout(app.provider.refund(new)).await
+    with_timeout(app.provider.refund(new)).await.map(Some)
 }
 
 /// The state of an owed refund at its provider.
@@ -157,9 +159,47 @@ pub(crate) fn possibly_paid_problem(booking: &Booking, number: u32) -> Problem {
     Problem::new(ErrorCode::BookingStateConflict, detail)
 }
 
+/// True while nobody may pay the booking's refunds, because of a chargeback that other dates record.
+pub(crate) async fn are_withheld(app: &App, booking: &Booking) -> Result<bool, Problem> {
+    Ok(Box::pin(Shares::read(app, booking)).await?.withholds_refunds)
+}
+
+/// Refuses to let the desk pay out money that a bank has returned already.
+pub(crate) async fn require_payable(app: &App, booking: &Booking) -> Result<(), Problem> {
+    if !are_withheld(app, booking).await? {
+        return Ok(());
+    }
+    let detail = "a chargeback stands against other dates of this payment, so the buyer would be paid twice; refund \
+        those dates without a tender first, or wait until the chargeback is reversed";
+    Err(Problem::new(ErrorCode::BookingDisputed, detail))
+}
+
+/// Notes a new refund for its credit note, and pays it. One that can't be paid now stays owed, for the reconciler.
+pub(crate) async fn pay_out(
+    app: &App,
+    before: &Booking,
+    after: Answered<Booking>,
+) -> Answered<Booking> {
+    Box::pin(pay_out_under(app, before, after, None)).await
+}
+
+/// Like [`pay_out`]. The payment of the booking's latest refund at the provider is recorded under `key`.
+pub(crate) async fn pay_out_under(
+    app: &App,
+    before: &Booking,
+    after: Answered<Booking>,
+    key: Option<RequestKey>,
+) -> Answered<Booking> {
+    receipts::note_refund(app, before, &after.value).await;
+
+    let _work = app.running_payments.enter(before.id);
+    let paid = try_pay_owed(app, &after.value, key).await;
+    after.map(|owing| paid.unwrap_or(owing))
+}
+
 /// Pays the refunds that a booking owes. Returns the settled booking, or `None` if a refund is still owed.
 pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
-    try_pay_owed(app, booking).await.ok()
+    try_pay_owed(app, booking, None).await.ok()
 }
 
 /// Reason why a payment or refund is not finished.
@@ -173,7 +213,30 @@ pub(super) enum Unfinished {
     ForeignRefund,
 }
 
-pub(super) async fn try_pay_owed(app: &App, booking: &Booking) -> Result<Booking, Unfinished> {
+pub(super) async fn try_pay_owed(
+    app: &App,
+    booking: &Booking,
+    key_of_latest: Option<RequestKey>,
+) -> Result<Booking, Unfinished> {
+    // This booking's refund may have deducted the last part of a chargeback, for which those of other dates were waiting.
+    if Totals::of(booking).charged_back > 0
+        && let Ok(shares) = Box::pin(Shares::read(app, booking)).await
+    {
+        for other in &shares.others {
+            let _work = app.running_payments.enter(other.id);
+            // The reconciler knows these refunds, and tries again.
+            drop(Box::pin(pay_own_refunds(app, other, None)).await);
+        }
+    }
+
+    Box::pin(pay_own_refunds(app, booking, key_of_latest)).await
+}
+
+async fn pay_own_refunds(
+    app: &App,
+    booking: &Booking,
+    key_of_latest: Option<RequestKey>,
+) -> Result<Booking, Unfinished> {
     let mut settled = booking.clone();
     let mut is_pending = false;
     let mut is_refused = false;
@@ -184,7 +247,12 @@ pub(super) async fn try_pay_owed(app: &App, booking: &Booking) -> Result<Booking
             NOTHING_TO_PAY.to_owned()
         } else {
             match request_refund(app, booking, refund).await {
-                Ok(reference) => reference,
+                Ok(Some(reference)) => reference,
+                Ok(None) => {
+                    tracing::info!(booking = %booking.id, number, "a refund is withheld because of a chargeback");
+                    is_pending = true;
+                    continue;
+                }
                 Err(Error::NoIntent(_)) => return Err(Unfinished::ForeignRefund),
                 Err(error @ Error::Pending(_)) => {
                     tracing::info!(booking = %booking.id, number, %error, "a refund is pending");
@@ -203,8 +271,9 @@ pub(super) async fn try_pay_owed(app: &App, booking: &Booking) -> Result<Booking
             }
         };
 
-        let settling =
-            app.inventory.settle_refund(booking.id, number, &reference, CLUSTER, request_key());
+        let is_latest = provider_refunds(booking).all(|other| other.number <= number);
+        let key = key_of_latest.filter(|_| is_latest).unwrap_or_else(request_key);
+        let settling = app.inventory.settle_refund(booking.id, number, &reference, CLUSTER, key);
         match settling.await {
             Ok(answered) => settled = answered.value,
             Err(error) => {

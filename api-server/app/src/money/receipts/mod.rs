@@ -20,6 +20,7 @@ mod content;
 mod lines;
 mod moved;
 mod pdf;
+pub mod statement;
 
 use crate::download::Download;
 use api_base::query::Query;
@@ -28,7 +29,7 @@ use api_domain::owner::StoredOrder;
 use rowlock_client::Answered;
 use rowlock_client::ledger::Ledger;
 use rowlock_client::money::Paper;
-use rowlock_client::types::{Booking, Event, EventId, OrganisationId, ShardId};
+use rowlock_client::types::{Booking, BookingId, Event, EventId, OrganisationId, ShardId};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::backup::restores;
 use rowlock_proto::version::ClusterVersion;
@@ -174,8 +175,8 @@ pub async fn note_refund(app: &App, before: &Booking, after: &Booking) {
 
 /// Stores the receipts that are due for a paid booking. Call it before an exchange into more expensive places, because
 /// afterwards the taxes can't be attributed to the individual payments.
-pub async fn store_due(app: &App, found: &Answered<Booking>) -> Result<(), Problem> {
-    let found = &app.inventory.order_with_event(found.value.id).await?;
+pub async fn store_due(app: &App, id: BookingId) -> Result<(), Problem> {
+    let found = &app.inventory.order_with_event(id).await?;
     let event = find::event_with(app, &found.value).await?;
     let StoredOrder { booking, ledger, .. } = &found.value;
     let due =

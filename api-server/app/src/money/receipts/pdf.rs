@@ -4,6 +4,7 @@ use api_base::i18n::{Language, decimal, t};
 use api_base::money::{self, rate};
 use api_documents::pdf::{Document, Line, Logo};
 
+use super::statement::Statement;
 use super::{Content, Issued, Subject};
 
 const WIDTH: f32 = 595.0;
@@ -31,18 +32,7 @@ pub(super) fn pdf(issued: &Issued, logo: Option<&Logo>) -> Vec<u8> {
 fn render(issued: &Issued, logo: Option<&Logo>) -> Vec<u8> {
     let (kind, content) = (document_title(issued), &issued.content);
     let title = format!("{kind} {}", issued.number);
-    let mut page = Page { document: Document::new(WIDTH, HEIGHT), y: TOP };
-    if let Some(logo) = logo.filter(|_| content.edition >= 2) {
-        let (size, name) = (logo.fit(200, 48), content.seller.first().map_or("", String::as_str));
-        page.y -= f32::from(size.1);
-        page.document.logo(logo, name, (LEFT, page.y), size);
-        page.y -= 24.0;
-    }
-    if content.test {
-        page.write_text(t!("TEST - paid with play money"), STRONG, INK);
-        page.y -= 6.0;
-    }
-    page.write_text(&title, (20.0, true), INK);
+    let mut page = first_page(&title, content, logo);
     if let Some(corrects) = &issued.corrects {
         page.write_text(&t!("For receipt {0}", corrects), TEXT, INK);
     }
@@ -104,6 +94,64 @@ fn render(issued: &Issued, logo: Option<&Logo>) -> Vec<u8> {
         }
     }
     page.document.finish(&title)
+}
+
+fn first_page(title: &str, content: &Content, logo: Option<&Logo>) -> Page {
+    let mut page = Page { document: Document::new(WIDTH, HEIGHT), y: TOP };
+    if let Some(logo) = logo.filter(|_| content.edition >= 2) {
+        let (size, name) = (logo.fit(200, 48), content.seller.first().map_or("", String::as_str));
+        page.y -= f32::from(size.1);
+        page.document.logo(logo, name, (LEFT, page.y), size);
+        page.y -= 24.0;
+    }
+    if content.test {
+        page.write_text(t!("TEST - paid with play money"), STRONG, INK);
+        page.y -= 6.0;
+    }
+    page.write_text(title, (20.0, true), INK);
+    page
+}
+
+pub(super) fn statement(statement: &Statement, logo: Option<&Logo>) -> Vec<u8> {
+    let mut sums = statement.receipts[statement.own].content.clone();
+    sums.total = statement.total();
+    sums.taxes = statement.taxes();
+
+    let language = Language::parse(&sums.language).unwrap_or_default();
+    language.sync_scope(|| render_statement(statement, &sums, logo))
+}
+
+fn render_statement(statement: &Statement, sums: &Content, logo: Option<&Logo>) -> Vec<u8> {
+    let title = t!("Payment statement");
+    let mut page = first_page(title, sums, logo);
+    page.y -= 14.0;
+    page.write_two_columns((t!("Seller"), &sums.seller), (t!("Buyer"), &sums.buyer));
+    page.y -= 14.0;
+
+    if let Some(season) = &statement.season {
+        page.write_text(season, (13.0, true), INK);
+    }
+    page.write_text(&t!("Order {0}", statement.receipts[0].content.booking), TEXT, INK);
+    page.y -= 14.0;
+
+    let amount = |minor: i64| money::display(minor, &sums.currency);
+    page.write_row(t!("Description"), t!("Receipt"), t!("Amount"), SMALL, PALE);
+    page.draw_rule();
+    for Issued { number, content, .. } in &statement.receipts {
+        page.write_row(&content.event, "", &amount(content.total), TEXT, INK);
+        page.write_row(&content.date, number, "", SMALL, PALE);
+    }
+    page.draw_rule();
+    page.write_row(t!("Total"), "", &amount(sums.total), (12.0, true), INK);
+    write_taxes(&mut page, sums);
+    page.y -= 14.0;
+
+    page.write_text(&sums.payment, TEXT, INK);
+    let note = t!(
+        "This statement adds up the receipts above, and is not a further receipt. Refunds have their own credit notes."
+    );
+    page.write_text(note, SMALL, PALE);
+    page.document.finish(title)
 }
 
 /// Writes the net amount and the taxes, which add up to the total.

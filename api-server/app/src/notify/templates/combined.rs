@@ -20,13 +20,14 @@ const ATTACHED_BYTES_MAX: usize = 4 << 20;
 /// Returns `None` without any date. It shows no codes, among which a visitor would have to find the day's.
 pub(in crate::notify) fn combined_email(
     app: &App,
+    trigger: Trigger,
     to: String,
     dates: &[(StoredOrder, Printer, Bill)],
 ) -> Option<Email> {
     let notifications = Vec::from_iter(dates.iter().map(|(order, printer, _)| {
         Notification::new(
             app,
-            Trigger::Sold,
+            trigger,
             (order, &printer.event),
             order.user,
             &printer.brand.base_url,
@@ -36,17 +37,33 @@ pub(in crate::notify) fn combined_email(
     if dates.len() == 1 {
         return Some(first.email(to, printer, bill, &app.tickets));
     }
-    let heading = t!("Your tickets for {0} dates", dates.len());
-    let total = money::display(dates.iter().map(|it| it.0.total).sum::<u64>(), &order.currency);
-    let intro = t!("Thank you for your order of {0}. Each date has its own tickets.", total);
+    let all_dates = t!("Your tickets for {0} dates", dates.len());
+    let (heading, intro) = if let Trigger::Changed(change) = trigger {
+        let (heading, intro) = change.words();
+        (heading.to_owned(), intro)
+    } else if trigger == Trigger::Sold {
+        let total = money::display(dates.iter().map(|it| it.0.total).sum::<u64>(), &order.currency);
+        (all_dates, t!("Thank you for your order of {0}. Each date has its own tickets.", total))
+    } else {
+        (all_dates, t!("Each date has its own tickets.").to_owned())
+    };
     let subject = format!("{heading}: {}", printer.event.spec.name);
-    let dedup_key = Some(Trigger::Sold.dedup_key(order, order.user));
+    let dedup_key = Some(trigger.dedup_key(order, order.user));
     let mut email = Email { dedup_key, to, subject, ..Email::default() };
     let mut blocks = vec![Block::Heading(heading), Block::Text(intro)];
+    if trigger != Trigger::Sold && dates.iter().any(|date| date.0.ledger.season.is_some()) {
+        blocks.push(Block::Text(
+            t!("Show these tickets at the door instead of your season card.").to_owned(),
+        ));
+    }
     for (date, (order, printer, bill)) in notifications.iter().zip(dates) {
         let mut valid = date.tickets();
         let (button, manage) = date.links(!valid.is_empty());
-        blocks.extend([Block::Rule, date.event_block(printer), button, date.bill(printer, bill)]);
+        let places = match date.has_bill() {
+            true => date.bill(printer, bill),
+            false => Block::List(date.place_lines(printer)),
+        };
+        blocks.extend([Block::Rule, date.event_block(printer), button, places]);
         blocks.extend(manage.into_iter().chain(date.receipt_link()));
         blocks.push(Block::Small(refund_rule::text(order, &printer.event)));
         valid.retain(|it| it.allows(Action::Show));

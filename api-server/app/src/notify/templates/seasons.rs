@@ -1,5 +1,7 @@
 //! The emails of a season ticket: the offer to renew it, and its cards.
 
+use std::collections::BTreeMap;
+
 use api_base::email::{Attachment, Email};
 use api_base::i18n::t;
 use api_base::{money, time};
@@ -13,19 +15,13 @@ use crate::app::App;
 use crate::auth::orders;
 use crate::brand::email_body::{self, Block};
 use crate::events::refund_rule;
+use crate::money::bill::tax_name;
+use crate::notify::purchases::date_line;
 use crate::notify::trigger::Trigger;
 use crate::seasons::holds::SeasonTicket;
 use crate::seasons::{Season, cards};
 use crate::tickets::printed::Printer;
 use crate::tickets::season_cards;
-
-fn date_line(event: &Event) -> String {
-    format!(
-        "{} · {}",
-        time::display_at_venue(event.spec.date_ms, &event.spec.time_zone),
-        event.spec.name
-    )
-}
 
 impl Notification<'_> {
     fn season_email(
@@ -92,6 +88,7 @@ pub(in crate::notify) fn season_email(
     to: String,
     ticket: &SeasonTicket,
     (order, printer): (&StoredOrder, &Printer),
+    linked: &[(StoredOrder, Event)],
 ) -> Email {
     let notification = Notification::new(
         app,
@@ -128,6 +125,10 @@ pub(in crate::notify) fn season_email(
         }
     }
     let dates = ticket.dates.iter().filter(|it| it.0.state.owns_seats());
+    let mut taxes = BTreeMap::<String, i64>::new();
+    for tax in dates.clone().flat_map(|(date, _)| &date.extras.taxes) {
+        *taxes.entry(t!("Includes {0}", tax_name(tax))).or_default() += tax.tax;
+    }
     blocks.extend([
         Block::Text(
             t!("Can't come on a date? Open it in your order, and send its ticket to a friend.")
@@ -138,8 +139,29 @@ pub(in crate::notify) fn season_email(
             title: t!("Order {0}", ticket.lead().id.reference()),
             items: dates.map(|(order, event)| (date_line(event), amount(order.total))).collect(),
             total: (t!("Total").to_owned(), amount(ticket.total())),
-            taxes: Vec::new(),
+            taxes: taxes
+                .into_iter()
+                .map(|(name, tax)| (name, money::display(tax, &order.currency)))
+                .collect(),
         },
     ]);
+
+    // The order's page leads only to dates whose first link is still valid.
+    for (date, event) in linked {
+        blocks.extend([Block::Rule, Block::Text(date_line(event))]);
+        if !cards::cover(date) {
+            blocks.push(Block::Small(
+                t!("Show these tickets at the door instead of your season card.").to_owned(),
+            ));
+        }
+        let own = Notification::new(
+            app,
+            Trigger::Sold,
+            (date, event),
+            date.user,
+            &printer.brand.base_url,
+        );
+        blocks.push(Block::Link(t!("View your tickets"), own.link()));
+    }
     notification.season_email(email, blocks, (order, printer))
 }

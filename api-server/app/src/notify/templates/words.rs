@@ -67,7 +67,11 @@ impl Notification<'_> {
                 if !self.is_buyer() && !money.is_empty() {
                     t!("The buyer gets the refund.").clone_into(&mut money);
                 }
-                (t!("Cancelled"), paragraph(&[cancelled, &money]))
+                let others = match self.is_buyer() && self.ledger.combined.is_some() {
+                    true => t!("This does not affect your tickets or cards for other dates."),
+                    false => "",
+                };
+                (t!("Cancelled"), paragraph(&[cancelled, &money, others]))
             }
             Trigger::Refunded { .. } | Trigger::PaidBack { .. } => {
                 return self

@@ -22,7 +22,7 @@ use rowlock_proto::ErrorCode;
 
 use super::{Move, Settlement, is_money};
 use crate::access::find;
-use crate::money::refunds;
+use crate::money::payment::refunds::pay_out;
 
 /// Returns the sale of a booking that was sold without a payment provider.
 pub(super) fn direct_sale(booking: &Booking) -> Option<DirectSale> {
@@ -105,7 +105,7 @@ impl Move<'_> {
             plan.attempt = 0;
             let (app, seller) = (self.app, Principal::seller(self.caller.user));
             let old = app.inventory.move_out(plan.old, plan, seller, self.request().key()).await?;
-            return Ok(refunds::pay_out(app, &self.old, old.map(|it| it.booking)).await.value);
+            return Ok(pay_out(app, &self.old, old.map(|it| it.booking)).await.value);
         }
         let mut order = BookingRefund::default();
         (order.places, order.reason) = (plan.places, plan.reason);
@@ -116,6 +116,6 @@ impl Move<'_> {
     async fn refund(&self, booking: &Booking, order: BookingRefund) -> Result<Booking, Error> {
         let (app, seller) = (self.app, Principal::seller(self.caller.user));
         let decided = app.inventory.refund_booking(booking.id, order, seller, self.request().key());
-        Ok(refunds::pay_out(app, booking, decided.await?.map(|it| it.booking)).await.value)
+        Ok(pay_out(app, booking, decided.await?.map(|it| it.booking)).await.value)
     }
 }

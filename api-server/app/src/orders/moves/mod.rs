@@ -5,6 +5,7 @@
 //! - The old tickets can't be moved, the caller may not, or the hold names another buyer: nothing changes.
 //! - The request fails after the plan was stored: a repeat or any server's reconciler goes on by that plan.
 //! - The old order changes meanwhile: the move is abandoned, and the hold is a hold again.
+#![expect(clippy::disallowed_methods, reason = "the protocol of moves, and its repairs")]
 
 mod legacy;
 pub mod repair;
@@ -28,11 +29,11 @@ use rowlock_proto::currency::{cash_step, round_cash};
 use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
-use crate::access::{self, Permission, find, linked, load};
+use crate::access::{self, Permission, find, load, moves};
 use crate::app::{App, Call};
 use crate::brand::language;
 use crate::identity::caller::Caller;
-use crate::money::payment::{after_restore, shares};
+use crate::money::payment::{after_restore, unfinished};
 use crate::request::Request;
 
 #[derive(Debug)]
@@ -278,7 +279,7 @@ impl Move<'_> {
         // The desk may name any buyer for its own orders.
         let named = buyer_email(&self.new).filter(|_| !self.old.owner.is_organiser());
         let Some(named) = named else { return Ok(()) };
-        let own = linked::address_of(self.app, self.old.owner, &self.old).await?;
+        let own = moves::address_of(self.app, self.old.owner, &self.old).await?;
         if own.is_some_and(|own| own.eq_ignore_ascii_case(named)) {
             return Ok(());
         }
@@ -319,7 +320,9 @@ impl Move<'_> {
     /// Finishes the move that `hold` has stored, and returns the amounts of its plan.
     async fn finish(&self, hold: &StoredOrder) -> Result<Settlement, Problem> {
         let is_dry_run = self.instruction.is_dry_run;
-        if !is_dry_run && let Some(refusal) = Box::pin(shares::finish_move(self.app, hold)).await? {
+        if !is_dry_run
+            && let Some(refusal) = Box::pin(unfinished::finish_move(self.app, hold)).await?
+        {
             return Err(match refusal.code {
                 ErrorCode::AmountMismatch | ErrorCode::PaymentFenced => changed_meanwhile(),
                 _ => Problem::of_booking(Error::Refused(refusal), &self.old),

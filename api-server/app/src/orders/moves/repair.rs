@@ -28,7 +28,8 @@ use rowlock_proto::version::ClusterVersion;
 use tokio_util::sync::CancellationToken;
 
 use crate::access::booking_pages::read_orders;
-use crate::access::{find, linked};
+use crate::access::purchases;
+use crate::access::{find, moves};
 use crate::app::App;
 use crate::app::supervisor::supervise;
 use crate::money::payment::lost_sales;
@@ -180,22 +181,19 @@ async fn check_other_half(
     Ok(())
 }
 
-/// Gives a customer the orders that theirs was moved to. `first` is any of these orders.
-async fn correct_owners(app: &App, mut first: StoredOrder) -> Result<(), Error> {
+/// Gives a customer the orders that theirs was moved to. `order` is any of these orders.
+async fn correct_owners(app: &App, order: StoredOrder) -> Result<(), Error> {
     // The customer's own order may be of an event that is archived.
-    for _ in 0..linked::ORDERS_MAX {
-        let Some(earlier) = linked::predecessor(app, &first, &first.ledger).await? else { break };
-        first = earlier.order;
-    }
-    let (inventory, owner) = (&app.inventory, Owner::of(&first));
+    let purchase = purchases::of(app, order).await?;
+    let first = purchase.original();
+    let (inventory, owner) = (&app.inventory, Owner::of(first));
     let Some(customer) = owner.customer() else { return Ok(()) };
-    for later in linked::descendants(app, &first, |_| true).await? {
-        let (id, address) = (later.order.id, linked::address_of(app, owner, &first).await?);
-        let is_theirs = buyer_email(&later.order).is_none_or(|it| Some(it) == address.as_deref());
-        let is_desk_sale =
-            matches!(Owner::of(&later.order), Owner::Desk { .. }) && later.order.state.was_sold();
+    for (later, link) in purchase.moves_of_original().collect::<Vec<_>>() {
+        let (id, address) = (later.id, moves::address_of(app, owner, first).await?);
+        let is_theirs = buyer_email(later).is_none_or(|it| Some(it) == address.as_deref());
+        let is_desk_sale = matches!(Owner::of(later), Owner::Desk { .. }) && later.state.was_sold();
         // An earlier run may have stopped before the list.
-        let is_given = later.link.id.is_none() && later.order.user == customer;
+        let is_given = link.id.is_none() && later.user == customer;
         if !is_theirs || !(is_desk_sale || is_given) {
             continue;
         }

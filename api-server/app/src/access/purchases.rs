@@ -1,0 +1,105 @@
+//! Reads the bookings of a purchase, and the caller's rights to their events.
+
+use std::collections::BTreeSet;
+
+use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
+use api_domain::purchase::{Actor, Progress, Purchase, Walk, Wanted};
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, try_join_all};
+use rowlock_client::types::BookingId;
+use rowlock_client::{Answered, Error};
+use rowlock_proto::ErrorCode;
+
+use super::find::organiser_of_event;
+use super::{Permission, is_allowed_for_event};
+use crate::app::App;
+use crate::identity::caller::Caller;
+
+/// Returns the purchase of an order that was just read. An order without links costs no query. If the order was read with
+/// its event, so are the others.
+pub fn of(app: &App, order: StoredOrder) -> BoxFuture<'_, Result<Purchase, Error>> {
+    let with_events = order.related.is_some();
+    let mut walk = Walk::new(order);
+
+    Box::pin(async move {
+        loop {
+            let needed = match walk.progress() {
+                Progress::Done(purchase) => return Ok(purchase),
+                Progress::Needs(needed) => needed,
+            };
+
+            let reads: Vec<_> = needed
+                .iter()
+                .map(|&wanted| read_member(app, wanted, with_events).boxed())
+                .collect();
+            for (wanted, order) in needed.into_iter().zip(try_join_all(reads).await?) {
+                walk.supply(wanted, order);
+            }
+        }
+    })
+}
+
+pub fn read(app: &App, id: BookingId) -> BoxFuture<'_, Result<Purchase, Error>> {
+    Box::pin(async move { of(app, app.inventory.order(id).await?.value).await })
+}
+
+/// Like [`of`], once all parts of the payment have followed their lead.
+pub(crate) async fn sold(app: &App, order: StoredOrder) -> Result<Purchase, Error> {
+    let purchase = of(app, order).await?;
+    let open: Vec<_> = purchase.paid_together().filter_map(StoredOrder::as_open_part).collect();
+    if open.is_empty() {
+        return Ok(purchase);
+    }
+
+    for part in open {
+        Box::pin(app.inventory.settle_parts(part)).await?;
+    }
+    read(app, purchase.named().id).await
+}
+
+/// Returns `None` if the booking does not exist. Any other refusal is an error, or a change would silently miss a member.
+pub(super) async fn read_member(
+    app: &App,
+    wanted: Wanted,
+    with_event: bool,
+) -> Result<Option<StoredOrder>, Error> {
+    let found = match wanted {
+        Wanted::Id(id) if with_event => app.inventory.order_with_event(id).await,
+        Wanted::Id(id) => app.inventory.order(id).await,
+        Wanted::Reference { reference, .. } => app.inventory.order_by_locator(reference.0).await,
+    };
+    let order = match found {
+        Ok(Answered { value, .. }) => value,
+        Err(error) if error.code() == Some(ErrorCode::BookingNotFound) => return Ok(None),
+        Err(error) => return Err(error),
+    };
+
+    let Wanted::Reference { event, .. } = wanted else { return Ok(Some(order)) };
+    let is_meant = order.event != event
+        && Box::pin(organiser_of_event(app, order.event)).await?
+            == Box::pin(organiser_of_event(app, event)).await?;
+    Ok(is_meant.then_some(order))
+}
+
+/// Describes a caller who has a right to the named booking. `is_staff` says whether they have the permission for its event.
+/// If not, they act as its buyer on all dates.
+pub async fn actor(
+    app: &App,
+    caller: &Caller,
+    purchase: &Purchase,
+    (permission, is_staff): (Permission, bool),
+) -> Result<Actor, Problem> {
+    let events: BTreeSet<_> =
+        purchase.bookings().filter(|_| is_staff).map(|order| order.event).collect();
+
+    let mut staff_of = BTreeSet::new();
+    for event in events {
+        if event == purchase.named().event
+            || Box::pin(is_allowed_for_event(app, caller, permission, event)).await?
+        {
+            staff_of.insert(event);
+        }
+    }
+    Ok(Actor { user: caller.user, by_link: caller.order.is_some(), staff_of })
+}

@@ -1,0 +1,233 @@
+//! The one email that a person gets for a change to several dates of a purchase.
+//!
+//! The request sends it, and the feed's consumers skip the change's parts. Only chargebacks are announced from the feed,
+//! because programs record them too: each person hears from the first booking in which they have tickets.
+
+use api_base::email::Email;
+use api_base::i18n::t;
+use api_base::problem::Problem;
+use api_base::{money, time};
+use api_domain::movements::chargebacks;
+use api_domain::owner::{Owner, StoredOrder};
+use api_domain::purchase::has_links;
+use api_domain::ticket::Ticket;
+use rowlock_client::Error;
+use rowlock_client::types::{
+    Booking, BookingId, BookingState, Event, EventState, RequestKey, UserId,
+};
+use rowlock_proto::shard::hash64;
+
+use super::Notifier;
+use super::ticket_change::TicketChange;
+use super::trigger::Trigger;
+use crate::access::{moves, purchases, sold_by};
+use crate::app::App;
+use crate::auth::{emails, orders};
+use crate::brand::email_body::{self, Block};
+use crate::brand::language::order_language;
+use crate::delivery::email_budget::seller_of;
+
+/// Sends the buyer the tickets of all dates after new codes. `date` is any of them that has a valid ticket.
+pub(crate) fn send_new_codes(app: &App, date: &Booking, key: RequestKey) {
+    let request = hash64(&key.to_bytes());
+    send_change(
+        app,
+        date.id,
+        TicketChange::Renewed { holder: date.user, version: 0, request },
+        date.user,
+    );
+}
+
+pub(crate) fn send_new_seats(app: &App, date: BookingId, by: UserId, key: RequestKey) {
+    send_change(app, date, TicketChange::Exchanged { index: hash64(&key.to_bytes()) }, by);
+}
+
+/// A failure leaves the change as it is, and the tickets can be sent again.
+fn send_change(app: &App, date: BookingId, change: TicketChange, by: UserId) {
+    drop(emails::send_in_background(app, move |app| async move {
+        Ok(Box::pin(Notifier::without_feed(&app).notify(date, Trigger::Changed(change), by))
+            .await?)
+    }));
+}
+
+/// One date's part of a refund.
+#[derive(Clone, Debug)]
+pub(crate) struct RefundedDate {
+    pub(crate) booking: Booking,
+    pub(crate) by_provider: u64,
+    pub(crate) at_desk: u64,
+}
+
+pub(crate) fn send_refund(
+    app: &App,
+    dates: Vec<RefundedDate>,
+    keeps_tickets: bool,
+    key: RequestKey,
+) {
+    drop(emails::send_in_background(app, move |app| async move {
+        Box::pin(email_refund(&app, &dates, keeps_tickets, key)).await
+    }));
+}
+
+async fn email_refund(
+    app: &App,
+    dates: &[RefundedDate],
+    keeps_tickets: bool,
+    key: RequestKey,
+) -> Result<(), Problem> {
+    let Some(first) = dates.first() else { return Ok(()) };
+    let order = app.inventory.order(first.booking.id).await?.value;
+    let address = moves::address_of(app, Owner::of(&order), &order).await?;
+    let Some(to) = address.filter(|address| !address.is_empty()) else { return Ok(()) };
+    if !sold_by::notifies(app, &order).await? {
+        return Ok(());
+    }
+
+    let mut events = Vec::new();
+    for date in dates {
+        events.push(Event::clone(&*app.cached_event(date.booking.event).await?));
+    }
+    let event = &events[0];
+    let brand = app.brand(event.spec.organisation).await;
+    let link = match orders::current_token(app, &order) {
+        Some(token) => format!("{}/orders/{token}", brand.base_url),
+        None => format!("{}/bookings/{}", brand.base_url, order.id),
+    };
+
+    let email = order_language(app, event, &order, None).await.sync_scope(|| {
+        let mut blocks = refund_blocks(dates, &events, keeps_tickets, &order);
+        blocks.push(Block::Button(t!("View your order"), link));
+
+        let subject = t!("Your refund for {0}", event.spec.name);
+        let dedup_key = Some(format!("refund-{:016x}-{}", hash64(&key.to_bytes()), dates.len()));
+        email_body::write(
+            Email { to, subject, dedup_key, ..Email::default() },
+            &blocks,
+            ("", &brand, None),
+        )
+    });
+    app.email_queue.submit_for(Some(seller_of(event)), email).await
+}
+
+fn refund_blocks(
+    dates: &[RefundedDate],
+    events: &[Event],
+    keeps_tickets: bool,
+    order: &Booking,
+) -> Vec<Block> {
+    let amount = |minor: u64| money::display(minor, &order.currency);
+    let by_provider: u64 = dates.iter().map(|date| date.by_provider).sum();
+    let at_desk: u64 = dates.iter().map(|date| date.at_desk).sum();
+
+    let validity = if keeps_tickets {
+        t!("Your tickets stay valid.")
+    } else if dates.iter().all(|date| date.booking.state == BookingState::Refunded) {
+        t!("Your tickets for these dates are no longer valid.")
+    } else {
+        t!(
+            "The refunded tickets for these dates are no longer valid. Your order shows those that you keep."
+        )
+    };
+    let mut sentences = vec![validity.to_owned()];
+    if by_provider > 0 {
+        sentences.push(t!(
+            "You get {0} back, to the payment method that you used.",
+            amount(by_provider)
+        ));
+    }
+    if at_desk > 0 {
+        sentences.push(t!("You get {0} back from the organiser.", amount(at_desk)));
+    }
+
+    let row = |(date, event): (&RefundedDate, _)| {
+        (date_line(event), amount(date.by_provider + date.at_desk))
+    };
+    let bill = Block::Bill {
+        title: t!("Order {0}", order.id.reference()),
+        items: dates.iter().zip(events).map(row).collect(),
+        total: (t!("Total").to_owned(), amount(by_provider + at_desk)),
+        taxes: Vec::new(),
+    };
+    vec![Block::Heading(t!("Your refund").to_owned()), Block::Text(sentences.join(" ")), bill]
+}
+
+pub(super) fn date_line(event: &Event) -> String {
+    let date = time::display_at_venue(event.spec.date_ms, &event.spec.time_zone);
+    format!("{date} · {}", event.spec.name)
+}
+
+/// The other dates in which a chargeback concerns the recipient of an email about it.
+#[derive(Debug, Default)]
+pub(super) struct DisputedDates {
+    /// True if an earlier booking sends the email.
+    pub(super) is_announced: bool,
+    pub(super) others: Vec<Event>,
+}
+
+impl DisputedDates {
+    /// Returns no dates for any other trigger.
+    pub(super) async fn read(
+        app: &App,
+        order: &StoredOrder,
+        trigger: Trigger,
+        address: &str,
+    ) -> Result<Self, Error> {
+        let mut dates = Self::default();
+        let reference = reference_of(order, trigger).filter(|_| has_links(order, &order.ledger));
+        let Some(reference) = reference else { return Ok(dates) };
+
+        // Parts are recorded in this order, so the earlier bookings have theirs by now.
+        let purchase = purchases::of(app, order.clone()).await?;
+        let mut is_earlier = true;
+        for other in purchase.holding_payment().collect::<Vec<_>>() {
+            is_earlier &= other.id != order.id;
+            if other.id == order.id || other.state != BookingState::Confirmed {
+                continue;
+            }
+
+            let event = app.cached_event(other.event).await?;
+            if event.state != EventState::Cancelled
+                && concerns(app, other, trigger, address).await?
+            {
+                dates.is_announced |= is_earlier && has_part(other, reference);
+                dates.others.push(Event::clone(&event));
+            }
+        }
+        Ok(dates)
+    }
+}
+
+fn reference_of(order: &Booking, trigger: Trigger) -> Option<&str> {
+    let reversed_ms = match trigger {
+        Trigger::Disputed { .. } => None,
+        Trigger::Reinstated { at_ms, .. } => Some(at_ms),
+        _ => return None,
+    };
+    let meant =
+        chargebacks(order).filter(|part| part.order.void && part.reversed_ms == reversed_ms);
+    Some(&meant.last()?.order.reference)
+}
+
+fn has_part(order: &Booking, reference: &str) -> bool {
+    chargebacks(order).any(|part| part.order.reference == reference)
+}
+
+/// True if this booking would write to the address. A friend is another user for each ticket, so users can't be compared.
+async fn concerns(
+    app: &App,
+    order: &StoredOrder,
+    trigger: Trigger,
+    address: &str,
+) -> Result<bool, Error> {
+    let mut people: Vec<_> = Ticket::as_stored(order).map(|ticket| ticket.holder()).collect();
+    people.extend(matches!(trigger, Trigger::Disputed { .. }).then_some(order.user));
+    people.sort_unstable();
+    people.dedup();
+
+    for person in people {
+        if super::notice::address_of(app, order, person).await?.0 == address {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}

@@ -1,0 +1,172 @@
+//! New codes for tickets whose old ones were lost, or seen by others.
+
+use std::collections::BTreeSet;
+
+use api_base::problem::Problem;
+use api_domain::order::Order;
+use api_domain::owner::{StoredOrder, buyer_email};
+use api_domain::purchase::{Code, Purchase, PurchaseChange, has_links, part_key};
+use api_domain::ticket::Action;
+use rowlock_client::types::{BookingId, TicketId, UserId};
+use rowlock_proto::ErrorCode;
+
+use crate::access::holding::Holding;
+use crate::access::order::VisibleOrder;
+use crate::access::{Permission, load, purchases};
+use crate::app::{App, Call};
+use crate::auth::orders;
+use crate::limits::rate_limit::{self, Policy};
+use crate::money::payment::unfinished::settled_purchase;
+use crate::tickets::transfers::was_sent_by;
+use crate::{notify, purchase};
+
+#[derive(Debug)]
+pub struct Renewed {
+    pub order: VisibleOrder,
+    /// The new token, for a caller who came with the order's secret link.
+    pub order_token: Option<String>,
+}
+
+/// Gives new codes to the caller's unused tickets: those of one booking for a friend, and those of the whole purchase for
+/// its buyer. The buyer's secret links end too.
+pub async fn renew(call: &Call, holding: &Holding) -> Result<Renewed, Problem> {
+    let Call { app, caller, .. } = call;
+    let order = &holding.order;
+    if caller.order.is_some() {
+        require_link(call, holding, &app.inventory.order(order.id).await?.value, false)?;
+    }
+
+    let mut has_changed = false;
+    if holding.holder == order.user && has_links(order, &order.ledger) {
+        has_changed = Box::pin(renew_purchase(call, holding)).await?;
+    } else {
+        Box::pin(renew_booking(call, holding)).await?;
+    }
+    tracing::info!(booking = %order.id, by = %caller.user, "tickets got new codes");
+
+    let read = async {
+        let found = app.inventory.order(order.id).await?;
+        // Somebody else may have asked for new codes meanwhile, to lock this caller out.
+        require_link(call, holding, &found.value, has_changed)?;
+        let order_token = caller.order.and_then(|_| orders::current_token(app, &found.value));
+        Ok(Renewed { order: VisibleOrder::of(app, found, caller).await?, order_token })
+    };
+    Box::pin(read).await.map_err(Problem::after_side_effect)
+}
+
+/// Refuses a caller whose secret link was ended by another request than this one. A link that was ended without a new code
+/// records no key, so `has_changed` says whether this attempt has changed the booking.
+fn require_link(
+    Call { caller, request, .. }: &Call,
+    holding: &Holding,
+    now: &StoredOrder,
+    has_changed: bool,
+) -> Result<(), Problem> {
+    let own_keys = [request.key(), part_key(request.key(), now.id)];
+    let is_valid = match now.access.link_version.wrapping_sub(caller.link_version) {
+        0 => buyer_email(now) == buyer_email(&holding.order),
+        1 => now.access.link_key.map_or(has_changed, |key| own_keys.contains(&key)),
+        _ => false,
+    };
+
+    if is_valid || caller.order.is_none() {
+        return Ok(());
+    }
+    Err(Problem::new(
+        ErrorCode::NotSignedIn,
+        "the link to this order was replaced; use the one in the newest email",
+    ))
+}
+
+async fn renew_booking(call: &Call, holding: &Holding) -> Result<(), Problem> {
+    let Call { app, request, .. } = call;
+    let &Holding { ref order, holder, at, .. } = holding;
+
+    let held = holding.valid_tickets()?;
+    let mut due = Vec::new();
+    for ticket in &held {
+        // An earlier attempt of this request may have renewed it.
+        let may_be_done = request.repeatable && ticket.place.version() > 0;
+        if !may_be_done || was_sent_by(call, ticket.id(), at).await? != Some(true) {
+            due.push(Code::of(ticket));
+        }
+    }
+    let is_repeat = due.len() < held.len();
+    if !is_repeat {
+        count_email(app, order.id, holder).await?;
+    }
+
+    let change = PurchaseChange::new_codes_of_holder(order, holder, &due);
+    let applied = purchase::apply(app, change, request.key()).await;
+    applied.check()?;
+    if applied.outcomes.is_empty() && !is_repeat { Err(no_tickets()) } else { Ok(()) }
+}
+
+/// Returns true if the named booking was changed.
+async fn renew_purchase(call: &Call, holding: &Holding) -> Result<bool, Problem> {
+    let Call { app, caller, request } = call;
+    let named = app.inventory.order(holding.order.id).await?.value;
+    // The link of a used date is ended by writing its buyer again, which must not undo a correction.
+    require_link(call, holding, &named, false)?;
+    let purchase = Box::pin(settled_purchase(app, named)).await?;
+
+    // The holding shows that anybody but the buyer is a seller.
+    let is_staff = caller.order.is_none() && holding.order.owner.customer() != Some(caller.user);
+    let actor = purchases::actor(app, caller, &purchase, (Permission::Sell, is_staff)).await?;
+
+    let mut orders = Vec::new();
+    for order in purchase.reached_by_new_codes(&actor) {
+        let context = Box::pin(load::context(app, std::slice::from_ref(&order.booking))).await?;
+        orders.push(Order::new(order.clone(), context));
+    }
+    let renewed = renewed_earlier(call, &orders).await?;
+    let change = Purchase::new_codes(&actor, &orders, &renewed).ok_or_else(no_tickets)?;
+    if renewed.is_empty() {
+        count_email(app, purchase.root().id, purchase.root().user).await?;
+    }
+
+    let applied = purchase::apply(app, change, request.key()).await;
+    applied.check()?;
+
+    let has_ticket =
+        |order: &&Order| order.tickets_of(order.user).any(|ticket| ticket.allows(Action::Send));
+    if let Some(date) = orders.iter().rfind(has_ticket) {
+        notify::purchases::send_new_codes(app, date, request.key());
+    }
+    Ok(applied.booking(holding.order.id).is_some())
+}
+
+/// Returns the tickets whose present codes an earlier attempt of this request has made.
+async fn renewed_earlier(
+    Call { app, request, .. }: &Call,
+    orders: &[Order],
+) -> Result<BTreeSet<TicketId>, Problem> {
+    let changed: Vec<_> = orders
+        .iter()
+        .flat_map(|order| order.tickets_of(order.user))
+        .filter(|ticket| request.repeatable && ticket.place.version() > 0)
+        .map(|ticket| (ticket.booking.id, ticket.id()))
+        .collect();
+
+    let mut renewed = BTreeSet::new();
+    for (booking, ticket) in changed {
+        let last_key = app.inventory.request_key_of(ticket.slot(), ticket.0).await?;
+        if last_key == Some(part_key(request.key(), booking)) {
+            renewed.insert(ticket);
+        }
+    }
+    Ok(renewed)
+}
+
+/// Each request sends an email.
+async fn count_email(app: &App, booking: BookingId, holder: UserId) -> Result<(), Problem> {
+    rate_limit::check_account(&app.limiter, Policy::MailAccount, &format!("{booking} {holder}"))
+        .await
+}
+
+fn no_tickets() -> Problem {
+    Problem::new(
+        ErrorCode::BookingStateConflict,
+        "you hold no valid, unused ticket of this booking",
+    )
+}

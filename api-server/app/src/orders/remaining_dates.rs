@@ -1,0 +1,280 @@
+//! Refunds or reseats all dates that a buyer still has. `api_domain::purchase` decides the commands.
+
+use std::collections::BTreeMap;
+
+use api_base::problem::Problem;
+use api_base::time;
+use api_domain::movements;
+use api_domain::order::Order;
+use api_domain::owner::StoredOrder;
+use api_domain::places::PlaceKind;
+use api_domain::purchase::{DateRefusal, Purchase, RemainingDate, Reseating, part_key};
+use api_domain::status::is_upcoming;
+use rowlock_client::refunds::BookingRefund;
+use rowlock_client::types::{Booking, ExchangeOrder, SeatState};
+use rowlock_client::{Answered, Error, Principal, Refusal};
+use rowlock_proto::ErrorCode;
+use serde_json::json;
+
+use crate::access::order::OrderAccess;
+use crate::access::{Permission, find, load, purchases};
+use crate::app::{App, Call};
+use crate::layout::Layout;
+use crate::money::payment::unfinished::settled_purchase;
+use crate::money::payment::{after_restore, refunds};
+use crate::money::receipts;
+use crate::notify::purchases::{self as notices, RefundedDate};
+use crate::purchase::{self, Applied, Outcome};
+use crate::seasons::holds::on_date;
+
+/// Refunds the unused tickets of the remaining dates, or an amount. Returns the named booking.
+pub async fn refund(
+    call: &Call,
+    access: OrderAccess,
+    order: BookingRefund,
+) -> Result<Answered<Booking>, Problem> {
+    let Call { app, caller, request } = call;
+    if !order.places.is_empty() {
+        return Err(Problem::field("places", "differ from date to date; send seatIds instead"));
+    }
+    let (purchase, dates) = Box::pin(read(call, access, Permission::Manage, &order.seats)).await?;
+    if order.paid.is_some() {
+        for date in &dates {
+            refunds::require_payable(app, &date.order).await?;
+        }
+    }
+
+    let seller = Principal::seller(caller.user);
+    let search = purchase.find_earlier_refunds(&order.reason, seller);
+    let earlier = purchase::apply(app, search, request.key()).await;
+    earlier.check()?;
+    let amounts: BTreeMap<_, _> = refunded_dates(&earlier.outcomes)
+        .into_iter()
+        .map(|date| (date.booking.id, date.by_provider + date.at_desk))
+        .collect();
+
+    let change = match Purchase::refund_remaining(&dates, &order, seller, &amounts) {
+        Ok(change) => change,
+        Err(refusal) => return Err(Box::pin(problem_of(app, purchase.named(), refusal)).await),
+    };
+    for date in &dates {
+        if order.amount != 0 && !amounts.contains_key(&date.order.id) {
+            // The receipt of the sale lists the price as it was before.
+            Box::pin(receipts::store_due(app, date.order.id)).await?;
+        }
+    }
+
+    let mut applied = purchase::apply(app, change, request.key()).await;
+    applied.outcomes.splice(..0, earlier.outcomes);
+    Box::pin(pay_out(call, &purchase, &applied)).await;
+
+    if is_final(&applied) {
+        let keeps_tickets = order.amount != 0;
+        notices::send_refund(app, refunded_dates(&applied.outcomes), keeps_tickets, request.key());
+    }
+    Box::pin(finish(app, &purchase, applied)).await
+}
+
+/// Gives the buyer the seats with the same labels on each remaining date. Returns the named booking.
+pub async fn reseat(
+    call: &Call,
+    access: OrderAccess,
+    order: ExchangeOrder,
+) -> Result<Answered<Booking>, Problem> {
+    let Call { app, caller, request } = call;
+    let (purchase, dates) =
+        Box::pin(read(call, access, Permission::Sell, &order.give_seats)).await?;
+    let layout = find::layout_for(app, purchase.named()).await?;
+    require_known(&layout, &order.take.seats)?;
+
+    let mut reseatings = Vec::new();
+    for date in dates {
+        reseatings.push(Box::pin(reseating(app, date, &layout, &order.take.seats)).await?);
+    }
+    let change = match Purchase::reseat_remaining(&reseatings, Principal::seller(caller.user)) {
+        Ok(change) => change,
+        Err(refusal) => return Err(Box::pin(problem_of(app, purchase.named(), refusal)).await),
+    };
+
+    let applied = purchase::apply(app, change, request.key()).await;
+    Box::pin(pay_out(call, &purchase, &applied)).await;
+
+    // A repeat may have found all dates changed, by an attempt that died before its email.
+    if is_final(&applied)
+        && let Some(first) = reseatings.first()
+    {
+        notices::send_new_seats(app, first.date.order.id, caller.user, request.step_key());
+    }
+    Box::pin(finish(app, &purchase, applied)).await
+}
+
+/// Reads the purchase and its remaining dates. `seats` are of the named booking's event; none stand for all places.
+async fn read(
+    Call { app, caller, .. }: &Call,
+    access: OrderAccess,
+    permission: Permission,
+    seats: &[u32],
+) -> Result<(Purchase, Vec<RemainingDate>), Problem> {
+    let (found, is_staff) = access.resolve(true)?;
+    if !is_staff {
+        return Err(permission.not_allowed());
+    }
+    // Only the journal of requests tells a repeat which dates are done.
+    app.require_version_3("dates").await?;
+
+    let layout = find::layout_for(app, &found.value).await?;
+    require_known(&layout, seats)?;
+    let purchase = Box::pin(settled_purchase(app, found.value)).await?;
+    let actor = purchases::actor(app, caller, &purchase, (permission, true)).await?;
+
+    let mut dates = Vec::new();
+    for member in purchase.buyers_dates().collect::<Vec<_>>() {
+        let Some(order) = Box::pin(read_if_upcoming(app, member)).await? else { continue };
+        if !actor.is_staff_of(&order) {
+            return Err(permission.not_allowed());
+        }
+
+        let own_layout = find::layout_for(app, &order).await?;
+        let own_seats = seats.iter().filter_map(|&seat| own_layout.same_seat(&layout, seat));
+        dates
+            .push(RemainingDate { order, seats: (!seats.is_empty()).then(|| own_seats.collect()) });
+    }
+    Ok((purchase, dates))
+}
+
+async fn read_if_upcoming(app: &App, member: &StoredOrder) -> Result<Option<Order>, Error> {
+    let found = app.inventory.order_with_event(member.id).await?;
+    if !is_upcoming(&find::event_with(app, &found.value).await?, time::now(found.at)) {
+        return Ok(None);
+    }
+
+    let booking = Answered { value: found.value.booking.clone(), at: found.at };
+    Box::pin(after_restore::check_booking(app, &booking)).await;
+    Ok(Some(load::order(app, found).await?.value))
+}
+
+fn require_known(layout: &Layout, seats: &[u32]) -> Result<(), Problem> {
+    if seats.iter().all(|&seat| layout.place(seat).is_some()) {
+        return Ok(());
+    }
+    Err(Problem::new(ErrorCode::SeatUnknown, "a seat is not in the plan of this booking's event"))
+}
+
+async fn reseating(
+    app: &App,
+    date: RemainingDate,
+    named_layout: &Layout,
+    wanted: &[u32],
+) -> Result<Reseating, Problem> {
+    let layout = find::layout_for(app, &date.order).await?;
+    let states = app.inventory.seats(date.order.event).await?.value.states;
+
+    let new_seats: Option<Vec<u32>> =
+        wanted.iter().map(|&seat| layout.same_seat(named_layout, seat)).collect();
+    let new = || new_seats.iter().flatten().copied();
+
+    let free =
+        new().filter(|&seat| states.get(seat as usize) == Some(&SeatState::Available)).collect();
+    let categories = new()
+        .chain(date.order.seats.iter().copied())
+        .filter_map(|seat| Some((seat, layout.category_of(PlaceKind::Seat(seat))?)))
+        .collect();
+    Ok(Reseating { date, new_seats, free, categories })
+}
+
+/// Pays the refunds as parts of the change, so that they cause no emails of their own. One that stays owed gets its email
+/// when the reconciler has paid it.
+async fn pay_out(Call { app, request, .. }: &Call, purchase: &Purchase, applied: &Applied) {
+    for Outcome { booking: after, refund } in &applied.outcomes {
+        if let Some(before) = purchase.booking(after.value.id).filter(|_| refund.is_some()) {
+            let key = part_key(request.step_key(), before.id);
+            Box::pin(refunds::pay_out_under(app, before, after.clone(), Some(key))).await;
+        }
+    }
+}
+
+fn refunded_dates(outcomes: &[Outcome]) -> Vec<RefundedDate> {
+    let refunded = |outcome: &Outcome| {
+        let booking = &outcome.booking.value;
+        let first = movements::refund(booking, outcome.refund?)?;
+
+        // The desk pays what the provider can't, as the next refund.
+        let rest = movements::refund(booking, first.number + 1).filter(|next| {
+            next.was_decided_with(&first) && next.is_at_desk() && !first.is_at_desk()
+        });
+        let (by_provider, at_desk) = match first.is_at_desk() {
+            true => (0, first.amount),
+            false => (first.amount, rest.map_or(0, |rest| rest.amount)),
+        };
+        Some(RefundedDate { booking: booking.clone(), by_provider, at_desk })
+    };
+    outcomes.iter().filter_map(refunded).collect()
+}
+
+/// True if the buyer must be told now. After an outage, the caller's repeat finishes the change and tells them.
+fn is_final(applied: &Applied) -> bool {
+    match &applied.failure {
+        None => true,
+        Some((_, error)) => matches!(error, Error::Refused(_)) && !applied.outcomes.is_empty(),
+    }
+}
+
+/// Returns the named booking, or says at which date the change stopped.
+async fn finish(
+    app: &App,
+    purchase: &Purchase,
+    applied: Applied,
+) -> Result<Answered<Booking>, Problem> {
+    let unknown = |error| Problem::from(error).after_side_effect();
+
+    if let Some((id, error @ Error::Refused(_))) = &applied.failure
+        && let Some(refusing) = purchase.booking(*id)
+    {
+        let event = app.cached_event(refusing.event).await.map_err(unknown)?;
+        let changed: Vec<_> =
+            applied.outcomes.iter().map(|outcome| outcome.booking.value.id.to_string()).collect();
+        let problem = on_date(Problem::of_booking(error.clone(), refusing), &event);
+        return Err(problem.with("changedBookingIds", json!(changed)));
+    }
+
+    applied.check()?;
+    app.inventory.booking(purchase.named().id).await.map_err(unknown)
+}
+
+async fn problem_of(app: &App, named: &Booking, refusal: DateRefusal) -> Problem {
+    let (event, code, detail) = match refusal {
+        DateRefusal::NoTickets => {
+            let detail = "no remaining date of this purchase has such a ticket that is unused";
+            return Problem::new(ErrorCode::BookingStateConflict, detail);
+        }
+        DateRefusal::TooMuch { limit } => {
+            let code = ErrorCode::RefundTooMuch;
+            let refusal =
+                Refusal { code, limit, seats: Vec::new(), detail: String::new(), at: None };
+            return Problem::of_booking(Error::Refused(refusal), named);
+        }
+        DateRefusal::Disputed(event) => {
+            (event, ErrorCode::BookingDisputed, "a chargeback stands against the payment")
+        }
+        DateRefusal::Void(event) => {
+            (event, ErrorCode::TicketVoid, "a ticket is void; change the dates one by one")
+        }
+        DateRefusal::SeatTaken(event) => (
+            event,
+            ErrorCode::SeatTaken,
+            "a seat is not free; choose others, or change the dates one by one",
+        ),
+        DateRefusal::Unequal(event) => (
+            event,
+            ErrorCode::BookingStateConflict,
+            "the new seats differ from the old ones in number or category; change the dates one by one",
+        ),
+    };
+
+    match app.cached_event(event).await {
+        Ok(event) => {
+            on_date(Problem::new(code, detail), &event).with("eventId", json!(event.id.to_string()))
+        }
+        Err(error) => error.into(),
+    }
+}

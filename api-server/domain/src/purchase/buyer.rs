@@ -1,0 +1,244 @@
+//! Finds the bookings of a purchase that have one buyer, and decides how that buyer is changed or erased.
+//!
+//! The bookings lie in several shards, so they change one by one. The code handles these failures:
+//! - The server dies between two: the named booking changes last, so a repeat finds the rest by its old address.
+//! - The desk has moved tickets to another buyer: that booking stays as it is.
+//! - The caller has a link that new codes were meant to end: other bookings with tickets stay as they are.
+
+use std::collections::BTreeSet;
+
+use rowlock_client::Principal;
+use rowlock_client::buyers::Correction;
+use rowlock_client::types::{Booking, BookingState, Buyer, EventId, UserId};
+
+use super::{Command, Purchase, PurchaseChange, Step, is_part_key};
+use crate::movements::direct_sale;
+use crate::owner::{Owner, StoredOrder, buyer_email};
+
+/// A caller who has a right to the named booking.
+#[derive(Clone, Debug)]
+pub struct Actor {
+    pub user: UserId,
+    /// True if the caller came with the booking's secret link.
+    pub by_link: bool,
+    /// The purchase's events for which the caller has the staff's permission that the request needs.
+    pub staff_of: BTreeSet<EventId>,
+}
+
+impl Actor {
+    pub fn is_staff_of(&self, order: &Booking) -> bool {
+        self.staff_of.contains(&order.event)
+    }
+
+    fn principal_for(&self, order: &Booking) -> Principal {
+        if self.is_staff_of(order) && order.user != self.user {
+            Principal::seller(self.user)
+        } else {
+            order.user.into()
+        }
+    }
+}
+
+/// A request to change or erase the buyer.
+#[derive(Clone, Copy, Debug)]
+pub struct BuyerRequest<'a> {
+    /// The named booking as it was before the request changed anything.
+    pub before: &'a StoredOrder,
+    /// `None` erases the buyer.
+    pub buyer: Option<&'a Buyer>,
+    pub correction: Option<Correction>,
+}
+
+/// The part of a [`BuyerRequest`] that concerns one booking.
+#[derive(Clone, Debug)]
+#[non_exhaustive]
+pub struct BuyerChange {
+    pub before: StoredOrder,
+    pub buyer: Option<Buyer>,
+    pub correction: Option<Correction>,
+    pub is_by_staff: bool,
+    pub is_named: bool,
+}
+
+impl Purchase {
+    /// Returns the bookings that have the same buyer as the named one, which is among them.
+    pub fn buyers_bookings(&self) -> impl Iterator<Item = &StoredOrder> {
+        self.bookings().filter(|order| self.have_same_buyer(order, self.named()))
+    }
+
+    /// Returns those of the buyer's bookings whose personal data the actor may read and change.
+    pub fn open_to(&self, actor: &Actor) -> impl Iterator<Item = &StoredOrder> {
+        self.buyers_bookings().filter(|order| self.is_open_to(actor, self.named(), order))
+    }
+
+    /// True if bookings that were paid together have different email addresses.
+    pub fn is_divided(&self) -> bool {
+        let addresses = self.paid_together().filter_map(|order| buyer_email(order));
+        addresses.collect::<BTreeSet<_>>().len() > 1
+    }
+
+    /// True if the desk was paid for a renewal whose subscriber has no email address. Such a purchase belongs to a guest
+    /// who has no link, so only the desk can hand out its tickets.
+    pub fn is_served_by_desk(&self) -> bool {
+        let original = self.original();
+        let is_renewal = original.ledger.season.as_ref().is_some_and(|date| date.renewal);
+        is_renewal && direct_sale(original).is_some() && buyer_email(self.named()).is_none()
+    }
+
+    /// Decides a change of the buyer. `done` has the parts that this request has applied to an earlier reading of the
+    /// purchase, so that only bookings which were moved meanwhile are left.
+    pub fn change_buyer(
+        &self,
+        actor: &Actor,
+        request: BuyerRequest<'_>,
+        done: &[BuyerChange],
+    ) -> (Vec<BuyerChange>, PurchaseChange) {
+        let named = request.before;
+
+        // The dates of an unpaid season ticket get a changed buyer when they are paid.
+        let reaches_others =
+            named.state.was_sold() || (request.buyer.is_none() && named.ledger.season.is_some());
+        // An interrupted attempt may have given a booking the new address already.
+        let new_address = request.buyer.map(|buyer| buyer.email.as_str());
+        let has_new_address = |order| new_address.is_some() && buyer_email(order) == new_address;
+        let others = self
+            .bookings()
+            .filter(|order| reaches_others && order.id != named.id)
+            .filter(|&order| self.have_same_buyer(order, named) || has_new_address(order))
+            .filter(|order| self.is_open_to(actor, named, order));
+
+        let parts: Vec<_> = others
+            .chain([named])
+            .filter(|order| done.iter().all(|part| part.before.id != order.id))
+            .map(|order| request.part_for(order, actor))
+            .collect();
+
+        let steps = parts.iter().flat_map(|part| self.steps_of(part, actor)).collect();
+        match self.members.len() {
+            1 => (parts, PurchaseChange::under_one_key(steps)),
+            _ => (parts, PurchaseChange::in_parts(steps)),
+        }
+    }
+
+    /// Erases the buyer without anybody's request for this purchase: with their account, or when their data expires.
+    pub fn forget_buyer(&self) -> PurchaseChange {
+        let named = self.named();
+        let others = self.buyers_bookings().filter(|order| order.id != named.id);
+
+        let erase =
+            |order: &StoredOrder| Step::new(order.id, order.user.into(), Command::SetBuyer(None));
+        PurchaseChange::in_parts(others.chain([named]).map(erase).collect())
+    }
+
+    fn steps_of(&self, part: &BuyerChange, actor: &Actor) -> Vec<Step> {
+        let order = &part.before;
+        let set_as = |by| Step::new(order.id, by, Command::SetBuyer(part.buyer.clone()));
+        let Some(buyer) = &part.buyer else {
+            // The cluster refuses a seller if there is nothing to delete.
+            let has_buyer = order.extras.buyer.is_some();
+            return Vec::from_iter(has_buyer.then(|| set_as(actor.principal_for(order))));
+        };
+
+        // The cluster lets a seller replace a deleted buyer only from version 3 on, and only while the booking has a note
+        // of the deletion, which a move does not copy. The booking's own user needs no note.
+        let replaces_deleted =
+            !order.desk && order.extras.buyer.is_none() && self.had_address(order, &buyer.email);
+
+        let mut steps = Vec::new();
+        if let Some(correction) = part.correction {
+            if replaces_deleted && !order.access.address_deleted {
+                steps.push(set_as(order.user.into()));
+            }
+            let correct = Command::CorrectBuyer(buyer.clone(), correction);
+            steps.push(Step::new(order.id, Principal::seller(actor.user), correct));
+        } else if replaces_deleted {
+            // The seller tries first, so that the audit names them. The second step then changes nothing.
+            steps.push(set_as(actor.principal_for(order)).optional());
+            steps.push(set_as(order.user.into()));
+        } else {
+            steps.push(set_as(actor.principal_for(order)));
+        }
+        steps
+    }
+
+    /// True if an address was deleted from this booking or the named one, or from one that they were moved from. That one
+    /// may have got the `new` address already.
+    fn had_address(&self, order: &StoredOrder, new: &str) -> bool {
+        let mut history = self.history_of(order.id).chain(self.history_of(self.named().id));
+        history.any(|earlier| earlier.access.address_deleted || buyer_email(earlier) == Some(new))
+    }
+
+    fn have_same_buyer(&self, one: &StoredOrder, other: &StoredOrder) -> bool {
+        if buyer_email(one).is_some() || buyer_email(other).is_some() {
+            return buyer_email(one) == buyer_email(other);
+        }
+
+        let has_same_details = one.extras.buyer == other.extras.buyer;
+        let was_erased = |order: &StoredOrder| {
+            self.history_of(order.id).any(|earlier| earlier.access.address_deleted)
+        };
+        match (Owner::of(one).customer(), Owner::of(other).customer()) {
+            (Some(user), Some(other_user)) if user == other_user => true,
+            // Each hold of a guest has its own user, and only their address showed that they were one person.
+            (Some(_), Some(_)) => has_same_details && (was_erased(one) || was_erased(other)),
+            (None, None) => has_same_details,
+            (Some(_), None) | (None, Some(_)) => false,
+        }
+    }
+
+    fn is_open_to(&self, actor: &Actor, named: &StoredOrder, order: &StoredOrder) -> bool {
+        if order.id == named.id || actor.is_staff_of(order) {
+            true
+        } else if actor.by_link {
+            order.state != BookingState::Confirmed || !self.has_newer_links_than(named)
+        } else {
+            Owner::of(named).customer() == Some(actor.user)
+        }
+    }
+
+    /// True if new codes have ended the link of another booking, and may have missed that of `named`.
+    fn has_newer_links_than(&self, named: &StoredOrder) -> bool {
+        self.bookings().filter(|order| order.id != named.id).any(|order| {
+            // New codes for the whole purchase raise all versions alike.
+            let is_ahead = order.access.link_version > named.access.link_version;
+            order.access.link_key.is_some_and(|key| is_ahead || !is_part_key(key))
+        })
+    }
+}
+
+impl BuyerRequest<'_> {
+    fn part_for(self, order: &StoredOrder, actor: &Actor) -> BuyerChange {
+        let is_named = order.id == self.before.id;
+        let is_by_staff = actor.is_staff_of(order);
+
+        let fits = |correction: &Correction| {
+            is_by_staff && (*correction != Correction::KeepCodes || Owner::of(order).is_organiser())
+        };
+        let correction = self.correction.filter(|correction| is_named || fits(correction));
+
+        let buyer = self.buyer.map(|new| changed_buyer(order, self.before, new));
+        BuyerChange { before: order.clone(), buyer, correction, is_by_staff, is_named }
+    }
+}
+
+/// Returns the buyer of `order` when that of `named` becomes `new`. A detail in which the two differ stays.
+fn changed_buyer(order: &StoredOrder, named: &StoredOrder, new: &Buyer) -> Buyer {
+    let own = order.extras.buyer.as_deref().cloned().unwrap_or_default();
+    let old = named.extras.buyer.as_deref().cloned().unwrap_or_default();
+
+    let pick = |own: String, old: &str, new: &str| if own == old { new.to_owned() } else { own };
+    Buyer {
+        name: pick(own.name, &old.name, &new.name),
+        email: new.email.clone(),
+        phone: pick(own.phone, &old.phone, &new.phone),
+        address: pick(own.address, &old.address, &new.address),
+    }
+}
+
+impl PurchaseChange {
+    /// Gives its buyer to a hold that was just made, and so is linked to nothing.
+    pub fn first_buyer(hold: &Booking, buyer: Buyer) -> Self {
+        let set = Command::SetBuyer(Some(buyer));
+        Self::under_one_key(vec![Step::new(hold.id, hold.user.into(), set)])
+    }
+}

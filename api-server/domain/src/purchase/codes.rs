@@ -1,0 +1,98 @@
+//! Decides how the codes and secret links of a purchase are replaced.
+//!
+//! A transfer of a ticket to its own holder changes its code. If that is the buyer, it also ends the booking's link.
+
+use std::collections::BTreeSet;
+
+use rowlock_client::Principal;
+use rowlock_client::buyers::Correction;
+use rowlock_client::types::{Booking, BookingId, TicketId, UserId};
+
+use super::{Actor, Command, DateCommand, Purchase, PurchaseChange, Step};
+use crate::order::Order;
+use crate::owner::{Owner, StoredOrder};
+use crate::ticket::{Action, Ticket};
+
+/// The present code of a ticket.
+#[derive(Clone, Copy, Debug)]
+pub struct Code {
+    place: u32,
+    version: u32,
+}
+
+impl Code {
+    pub fn of(ticket: &Ticket<'_>) -> Self {
+        Self { place: ticket.place.number, version: ticket.place.version() }
+    }
+
+    /// The step is optional, because the ticket may be used or sent away before it arrives.
+    fn renewal(self, booking: BookingId, holder: UserId) -> Step {
+        let Self { place, version } = self;
+        let transfer = DateCommand::Transfer { place, version, to: holder };
+        Step::new(booking, holder.into(), Command::Date(transfer)).optional()
+    }
+}
+
+impl PurchaseChange {
+    /// Replaces codes of one booking: those of a friend, or of a buyer who has no other booking in the purchase.
+    pub fn new_codes_of_holder(booking: &Booking, holder: UserId, codes: &[Code]) -> Self {
+        Self::under_one_key(codes.iter().map(|code| code.renewal(booking.id, holder)).collect())
+    }
+}
+
+impl Purchase {
+    /// Returns the bookings that new codes for the buyer reach. The named one is last, so that its link can repeat an
+    /// interrupted request.
+    ///
+    /// Even a link that should have ended reaches them all. It gains nothing, since their new links go out only by email.
+    pub fn reached_by_new_codes(&self, actor: &Actor) -> Vec<&StoredOrder> {
+        let named = self.named();
+        let is_buyer = actor.by_link || Owner::of(named).customer() == Some(actor.user);
+
+        let others = self
+            .buyers_bookings()
+            .filter(|order| order.id != named.id && order.state.was_sold())
+            .filter(|order| is_buyer || actor.is_staff_of(order));
+        others.chain([named]).collect()
+    }
+
+    /// Ends the buyer's unused codes and their links. `orders` are those of [`Self::reached_by_new_codes`], and `renewed`
+    /// has the tickets that an earlier attempt has changed. Returns `None` if there is no code to replace.
+    pub fn new_codes(
+        actor: &Actor,
+        orders: &[Order],
+        renewed: &BTreeSet<TicketId>,
+    ) -> Option<PurchaseChange> {
+        let mut steps = Vec::new();
+        let mut has_codes = false;
+
+        for order in orders {
+            let (own, with_friends): (Vec<_>, Vec<_>) = order
+                .tickets()
+                .filter(|ticket| ticket.allows(Action::Send) || renewed.contains(&ticket.id()))
+                .partition(Ticket::is_with_buyer);
+            has_codes |= !own.is_empty();
+
+            let due = own.iter().filter(|ticket| !renewed.contains(&ticket.id()));
+            steps.extend(due.map(|ticket| Code::of(ticket).renewal(order.id, order.user)));
+            if own.is_empty() && with_friends.is_empty() {
+                steps.extend(end_link(order, actor));
+            }
+        }
+        has_codes.then(|| PurchaseChange::in_parts(steps))
+    }
+}
+
+/// Ends the link of a booking that has no unused ticket. A recall with the same buyer does just that.
+fn end_link(order: &Order, actor: &Actor) -> Option<Step> {
+    let buyer = order.extras.buyer.as_deref().filter(|buyer| !buyer.email.is_empty())?;
+
+    // It would also take the ticket of a friend who has stepped outside.
+    if order.tickets().any(|ticket| !ticket.is_with_buyer() && ticket.allows(Action::Admit)) {
+        return None;
+    }
+
+    // Before cluster version 3, links have no versions, and the command is refused.
+    let recall = Command::CorrectBuyer(buyer.clone(), Correction::RecallTickets);
+    Some(Step::new(order.id, Principal::seller(actor.user), recall).optional())
+}

@@ -1,0 +1,144 @@
+//! Refusals, repeats and documents of changes to all dates of a purchase. `tests/purchases` checks their effects.
+
+use std::sync::atomic::Ordering;
+
+use serde_json::json;
+
+use crate::harness::{Server, cash};
+use crate::pdf;
+use crate::support::seasons::{DAY_MS, Season};
+
+#[tokio::test]
+async fn refund_of_a_seat_leaves_out_the_date_that_has_begun() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let seats = server.seats(&season.events[0]).await;
+    let ticket = season.buy("alice", &[0, 1]).await;
+    server.cluster.advance(31 * DAY_MS);
+    // A shard's clock advances with its commands.
+    server.venue().await;
+
+    http!(server, "organiser" POST "/bookings/{ticket}/refund" {"dates": "remaining", "seatIds": [seats[1]], "reason": "ill"} => 200);
+
+    http!(server, "alice" GET "/bookings/{ticket}/purchase" => 200,
+        .bookings[0].totalMinor == 6_668, .bookings[0].remaining == false,
+        .bookings[1].totalMinor == 3_333, .bookings[2].totalMinor == 3_333, .bookings[2].remaining == true);
+    http!(server, "organiser" POST "/bookings/{ticket}/refund" {"dates": "remaining", "seatIds": [seats[1]], "reason": "ill"} => 409);
+}
+
+#[tokio::test]
+async fn refused_change_of_remaining_dates_changes_no_date() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let seats = server.seats(&season.events[0]).await;
+    let ticket = season.buy("alice", &[0]).await;
+    let last = &season.events[2];
+    http!(server, "bob" POST "/bookings" {"eventId": last, "seatIds": [server.seats(last).await[1]]} => 201);
+    let before = server.cluster.records().await;
+
+    let refund = format!("/bookings/{ticket}/refund");
+    http!(server, "alice" POST refund {"dates": "remaining", "reason": "ill"} => 403);
+    http!(server, "organiser" POST refund {"dates": "remaining", "reason": "ill", "places": [0]} => 422);
+    http!(server, "organiser" POST refund {"dates": "remaining", "reason": "ill", "amount": 100.01} => 422 "refund-too-much", .refundableMinor == 10_000);
+
+    let exchange = format!("/bookings/{ticket}/exchange");
+    http!(server, "alice" POST exchange {"dates": "remaining", "seatIds": [seats[2]]} => 403);
+    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[1]]} => 409 "seat-taken", .eventId == last);
+    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[3]]} => 409 "booking-state-conflict");
+    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[0], seats[2]]} => 409 "booking-state-conflict");
+    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[2]], "paid": cash(1)} => 422);
+
+    assert_eq!(server.cluster.changed_since(&before).await, []);
+}
+
+#[tokio::test]
+async fn p4_goodwill_is_paid_once_although_a_date_begins_before_the_repeat() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let ticket = season.buy("alice", &[0]).await;
+    server.cluster.advance(30 * DAY_MS - DAY_MS / 4);
+    let goodwill = json!({"dates": "remaining", "reason": "noise", "amount": 30});
+    // An earlier refund with the same reason must not be taken for a part of this one.
+    http!(server, "organiser" POST "/bookings/{ticket}/refund" key "first" with goodwill.clone() => 200);
+    for date in ticket.texts("/dates/*/bookingId") {
+        http!(server, "alice" GET "/bookings/{date}/receipts" => 200);
+    }
+
+    // Three commands look for earlier parts, and the fourth refunds the first date.
+    server.cluster.faults.commands_left.store(4, Ordering::SeqCst);
+    http!(server, "organiser" POST "/bookings/{ticket}/refund" key "second" with goodwill.clone() => .code == "unknown-outcome");
+    server.cluster.faults.commands_left.store(u64::MAX, Ordering::SeqCst);
+    server.cluster.advance(DAY_MS / 2);
+    server.venue().await;
+    http!(server, "organiser" POST "/bookings/{ticket}/refund" key "second" with goodwill.clone() => 200);
+
+    // After a day, only the bookings remember the key.
+    server.cluster.advance(2 * DAY_MS);
+    server.venue().await;
+    http!(server, "organiser" POST "/bookings/{ticket}/refund" key "second" with goodwill => 422 "idempotency-key-reused");
+
+    http!(server, "alice" GET "/bookings/{ticket}/season" => .totalMinor == 4_000);
+    assert_eq!(server.ledger_lines("refund"), 6);
+}
+
+#[tokio::test]
+async fn p6_refund_waits_while_other_dates_record_the_chargeback_and_is_paid_after_its_reversal() {
+    let server = &Server::new();
+    let ticket = Season::open(server).await.buy("alice", &[0]).await;
+    let last = ticket.text_at("/dates/2/bookingId");
+    http!(server, "organiser" POST "/bookings/{last}/chargebacks" {"reference": "case", "amount": 33.33, "reason": "fraud"} => success);
+
+    http!(server, "organiser" POST "/bookings/{last}/refund" {"reason": "ill", "tender": "cash"} => 409 "booking-disputed");
+    http!(server, "organiser" POST "/bookings/{last}/refund" {"reason": "ill"} => 200, .refunds[0].status == "OWED");
+    server.cluster.advance(2 * DAY_MS);
+    http!(server, "organiser" POST "/bookings/{last}/refunds/0/settle" {"reference": "till", "tender": "cash"} => 409 "booking-disputed");
+    assert_eq!(server.ledger_lines("refund"), 0);
+
+    http!(server, "organiser" POST "/bookings/{ticket}/chargebacks/case/reverse" => 200);
+    let refunds = http!(server, "organiser" GET "/bookings/{last}");
+    assert!(!refunds.texts("/refunds/*/status").contains(&"OWED".to_owned()));
+}
+
+#[tokio::test]
+async fn statement_names_the_season_each_receipt_and_the_sums() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    for event in &season.events {
+        server.set(event, "taxes", json!({"taxes": [{"name": "VAT", "percent": 25}]})).await;
+    }
+    let ticket = season.buy("alice", &[3]).await;
+    let dates = ticket.texts("/dates/*/bookingId");
+
+    let file = http!(server, "alice" GET ("/bookings/{}/statement.pdf", dates[1]) => 200);
+
+    let text = pdf::text(&file.text);
+    for expected in ["Sundays", "300.00", "240.00", "60.00"] {
+        assert!(text.contains(expected), "{expected} is not in {text}");
+    }
+    for date in dates {
+        let receipts = http!(server, "alice" GET "/bookings/{date}/receipts");
+        assert!(text.contains(receipts.text_at("/receipts/0/number")), "{text}");
+    }
+}
+
+#[tokio::test]
+async fn staff_see_that_a_purchase_is_divided_and_mend_it_by_correcting_the_wrong_date() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let seats = server.seats(&season.events[0]).await;
+    let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id) {"seatIds": [seats[0]], "buyer": {"email": "typo@example.org"}} => 201);
+    http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(100) => 200);
+
+    // A program can change one booking through the client, as earlier releases did.
+    let right =
+        rowlock_client::types::Buyer { email: "ann@example.org".to_owned(), ..Default::default() };
+    server
+        .cluster
+        .set_buyer(held.id().parse().unwrap(), Some(right), rowlock_client::CLUSTER)
+        .await
+        .unwrap();
+    http!(server, "organiser" GET "/bookings/{held}/purchase" => .divided == true, .bookings[2].sameBuyer == false);
+
+    http!(server, "organiser" PUT ("/bookings/{}/buyer", held.text_at("/dates/1/bookingId")) {"email": "ann@example.org"} => 200);
+    http!(server, "organiser" GET "/bookings/{held}/purchase" => .divided == false, .bookings[2].sameBuyer == true);
+}
