@@ -18,8 +18,9 @@ use api_base::place_counts::{PlaceCounts, count_places};
 use api_base::time;
 use api_domain::now::Now;
 use api_domain::status::EventStatus;
-use rowlock_client::attributes::{Attributes, SOLD_BY_API};
 use rowlock_client::types::{Event, EventId, EventState, ShardId, VenueId};
+use rowlock_facts::attributes::AttributesOf;
+use rowlock_facts::attributes::keys::event::{RUN, SOLD_BY_API};
 use tokio::sync::Notify;
 
 use crate::availability::{Availability, LiveCounts};
@@ -29,7 +30,7 @@ use crate::lag::{Lag, LagSnapshot};
 use crate::matcher::Word;
 use crate::order::{Cursor, Sort};
 use crate::query::SearchQuery;
-use crate::runs::{Member, RunHit, run_of};
+use crate::runs::{Member, RunHit};
 use crate::schema::{CardText, Fields};
 use crate::staff::StaffDetails;
 use crate::storage::{Identity, Storage};
@@ -193,14 +194,14 @@ impl Index {
     }
 
     /// Queues the event as it was at `revision` of its shard for the next commit, unless a newer version is known.
-    pub fn put(&self, event: Event, attributes: &Attributes, revision: u64) {
+    pub fn put(&self, event: Event, attributes: &AttributesOf<EventId>, revision: u64) {
         if self.enqueue(event, attributes, revision) {
             self.commit_needed.notify_one();
         }
     }
 
     /// Returns false if a newer version of the event is known.
-    fn enqueue(&self, event: Event, attributes: &Attributes, revision: u64) -> bool {
+    fn enqueue(&self, event: Event, attributes: &AttributesOf<EventId>, revision: u64) -> bool {
         let mut queue = lock(&self.queue);
         let is_sold_by_api = attributes.has(SOLD_BY_API);
         let listed = (is_listed(&event) && is_public(event.state) && !is_sold_by_api)
@@ -210,7 +211,7 @@ impl Index {
         let is_newest = live.put(event.id, revision, count_places(&event), listed);
         if is_newest {
             // No date leaves its run, and the attributes may have been read before the event.
-            let run = run_of(attributes).or_else(|| live.runs.run_of(event.id));
+            let run = attributes.get_or_log(RUN).or_else(|| live.runs.run_of(event.id));
             let member = run.filter(|_| is_listed(&event)).map(|run| Member {
                 run,
                 date_ms: event.spec.date_ms,
@@ -231,7 +232,7 @@ impl Index {
     /// Does the same as [`put`](Self::put) for an event of which only the seats have changed. Searches show the counts
     /// at once. A persistent index also rewrites the document, or its stored feed position could not advance, but that
     /// commit can wait.
-    pub fn update_counts(&self, event: Event, attributes: &Attributes, revision: u64) {
+    pub fn update_counts(&self, event: Event, attributes: &AttributesOf<EventId>, revision: u64) {
         if !self.live_mut().update_counts(event.id, revision, count_places(&event)) {
             self.put(event, attributes, revision);
         } else if self.is_persistent && self.enqueue(event, attributes, revision) {

@@ -38,7 +38,7 @@ pub use self::index::Index;
 pub use self::index::RunDate;
 pub use self::order::Sort;
 pub use self::query::SearchQuery;
-pub use self::runs::{RUN_ATTRIBUTE, RunHit, run_of};
+pub use self::runs::RunHit;
 pub use self::staff::EventScope;
 pub use self::staff::StaffSearch;
 pub use self::storage::Identity;

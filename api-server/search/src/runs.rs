@@ -5,15 +5,7 @@
 
 use std::collections::{BTreeSet, HashMap};
 
-use rowlock_client::attributes::Attributes;
 use rowlock_client::types::{EventId, EventState};
-
-/// The attribute of an event that names its run. A run has the id of the event that was copied first.
-pub const RUN_ATTRIBUTE: &str = "run";
-
-pub fn run_of(attributes: &Attributes) -> Option<EventId> {
-    attributes.parse(RUN_ATTRIBUTE)
-}
 
 /// The dates of a run that a search found, of which it shows the best.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -11,12 +11,13 @@ use indicatif::ProgressBar;
 use jiff::civil::{Time, Weekday};
 use jiff::tz::TimeZone;
 use jiff::{SignedDuration, Timestamp};
-use rowlock_client::attributes::AttributePatch;
 use rowlock_client::plan::layout::Arrangement;
 use rowlock_client::plan::prices::PriceRule;
 use rowlock_client::plan::{csv, pretix};
 use rowlock_client::types::{EventSpec, OrganisationId};
 use rowlock_client::{Client, Error, key, subject};
+use rowlock_facts::attributes::keys::event::RUN;
+use rowlock_facts::attributes::{self, Patch};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::flag;
 
@@ -106,9 +107,9 @@ impl Sample {
         }
         let dates = by_name.values().filter(|dates| dates.len() > 1).flat_map(|dates| {
             dates.iter().map(|date| {
-                let patch = AttributePatch::default().set("run", dates[0]);
+                let patch = Patch::default().set(RUN, dates[0]);
                 let owner = subject::user_id(OWNER);
-                client.set_attributes((*date).into(), patch, owner, key::request_key())
+                attributes::write(client, *date, patch, owner, key::request_key())
             })
         });
         // A date of an earlier start may have been archived since.

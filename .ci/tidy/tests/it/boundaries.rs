@@ -85,3 +85,9 @@ fn rowctl_commands_only_parse_and_print() {
         &["cluster/src/", "cluster/shared/"],
     );
 }
+
+#[test]
+fn rowctl_uses_attributes_only_through_their_table() {
+    let banned = ["rowlock_client::attributes", "client.attributes(", ".set_attributes("];
+    check(&["cluster/"], &banned, &[]);
+}

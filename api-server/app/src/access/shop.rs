@@ -14,11 +14,12 @@ use rowlock_client::types::{
     Booking, BookingId, EXTERNAL_INTENT_PREFIX, OrganisationId, Tender, UserId,
 };
 use rowlock_client::{Error, engine};
+use rowlock_facts::attributes::keys::booking::{CUSTOMER, METADATA, REFERENCE};
+use rowlock_facts::attributes::{Patch, keys, names};
 use rowlock_proto::ErrorCode;
 use serde_json::{Map, Value};
 
 use super::{Permission, find, moves};
-use crate::app::attributes::{AttributePatch, Holder};
 use crate::app::{App, Call};
 use crate::fields::check_id;
 use crate::identity::caller::{Caller, ShopCustomer};
@@ -30,11 +31,6 @@ pub const METADATA_BYTES_MAX: usize = 640;
 /// cluster, and their names can't begin with this.
 pub(crate) const PROVIDER_PREFIX: &str = "http/";
 const CONCURRENT_READS_MAX: usize = 16;
-
-// Stored keys of attributes.
-const CUSTOMER: &str = "shop.customer";
-const REFERENCE: &str = "shop.reference";
-const METADATA: &str = "shop.metadata";
 
 #[derive(Clone, Copy, Debug)]
 pub struct Shop {
@@ -111,12 +107,12 @@ pub struct ShopOrder {
 
 impl ShopOrder {
     /// Returns the patch that stores the data with a booking that has none yet.
-    pub(crate) fn patch(&self) -> AttributePatch {
-        AttributePatch::default()
+    pub(crate) fn patch(&self) -> Patch<BookingId> {
+        Patch::default()
             .only_if(CUSTOMER, None)
-            .set(CUSTOMER, &self.customer)
-            .set_or_remove(REFERENCE, self.reference.as_ref())
-            .set_or_remove(METADATA, self.metadata.clone().map(Value::Object))
+            .set(CUSTOMER, self.customer.clone())
+            .set_or_remove(REFERENCE, self.reference.clone())
+            .set_or_remove(METADATA, self.metadata.clone())
     }
 }
 
@@ -135,16 +131,12 @@ pub(crate) fn provider_name(stored: &str) -> String {
     stored.strip_prefix(PROVIDER_PREFIX).unwrap_or(stored).to_owned()
 }
 
-fn waiting_customer(user: UserId) -> Holder {
-    Holder::name("shop-customer", &user.to_string())
-}
-
 /// Stores the id of a customer who has joined a waitlist. The cluster makes the offer, and knows only its hash.
 pub(crate) async fn note_waiting(Call { app, caller, request }: &Call) -> Result<(), Problem> {
     let Some(customer) = &caller.shop else { return Ok(()) };
-    let patch = AttributePatch::default().set(CUSTOMER, &customer.id);
+    let patch = Patch::default().set(keys::shop_customer::ID, customer.id.clone());
     let stored = Box::pin(app.set_attributes(
-        waiting_customer(caller.user),
+        names::ShopCustomer::of(caller.user),
         patch,
         caller.user,
         request.step_key(),
@@ -160,19 +152,9 @@ pub async fn order_facts(app: &App, booking: &Booking) -> Result<Option<ShopOrde
     let mut earlier = None;
     for _ in 0..MOVED_BOOKINGS_MAX {
         let current = earlier.as_ref().unwrap_or(booking);
-        let holder = match current.extras.waiter {
-            Some(_) => waiting_customer(current.user),
-            None => current.id.into(),
-        };
-        let stored = Box::pin(app.fresh_attributes(holder)).await?;
-        if let Some(customer) = stored.get(CUSTOMER) {
-            return Ok((Shop { organisation }.user_of(customer) == booking.user).then(|| {
-                ShopOrder {
-                    customer: customer.to_owned(),
-                    reference: stored.parse(REFERENCE),
-                    metadata: stored.parse(METADATA),
-                }
-            }));
+        if let Some(facts) = Box::pin(stored_facts(app, current)).await? {
+            let is_own = Shop { organisation }.user_of(&facts.customer) == booking.user;
+            return Ok(is_own.then_some(facts));
         }
         // Each move is recorded with its orders' money.
         if current.extras.money.is_none() {
@@ -185,6 +167,27 @@ pub async fn order_facts(app: &App, booking: &Booking) -> Result<Option<ShopOrde
         earlier = Some(old.order.booking);
     }
     Ok(None)
+}
+
+/// Returns the data that is stored for this very booking. A waitlist's offer has only its customer.
+async fn stored_facts(app: &App, booking: &Booking) -> Result<Option<ShopOrder>, Error> {
+    if booking.extras.waiter.is_some() {
+        let stored = app.fresh_attributes(names::ShopCustomer::of(booking.user)).await?;
+        let customer = stored.get(keys::shop_customer::ID)?;
+        return Ok(customer.map(|customer| ShopOrder {
+            customer,
+            reference: None,
+            metadata: None,
+        }));
+    }
+
+    let stored = app.fresh_attributes(booking.id).await?;
+    let Some(customer) = stored.get(CUSTOMER)? else { return Ok(None) };
+    Ok(Some(ShopOrder {
+        customer,
+        reference: stored.get(REFERENCE)?,
+        metadata: stored.get(METADATA)?,
+    }))
 }
 
 /// Like [`order_facts`], for lists. Orders that were paid here or at the desk are skipped, and so cost no read.

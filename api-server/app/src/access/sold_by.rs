@@ -13,14 +13,14 @@ use std::time::Duration;
 
 use api_base::problem::Problem;
 use rowlock_client::Error;
-use rowlock_client::attributes::SOLD_BY_API;
 use rowlock_client::types::{Booking, EventId};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::event::SOLD_BY_API;
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use serde_json::json;
 use utoipa::ToSchema;
 
-use crate::app::attributes::AttributePatch;
 use crate::app::{App, Call};
 use crate::identity::caller::Caller;
 
@@ -65,12 +65,11 @@ pub(crate) async fn store(
     wanted: Option<SoldBy>,
 ) -> Result<(), Problem> {
     let (Call { app, caller, request }, Some(wanted)) = (call, wanted) else { return Ok(()) };
-    let value = (wanted == SoldBy::Api).then_some(true);
-    let patch = AttributePatch::default().set_or_remove(SOLD_BY_API, value);
+    let patch = Patch::default().set_flag(SOLD_BY_API, wanted == SoldBy::Api);
     match app.set_attributes(event, patch, caller.user, request.step_key()).await {
         // Cluster version 1 has no attributes, so there is none to remove.
         Err(error)
-            if value.is_none()
+            if wanted == SoldBy::Shop
                 && matches!(
                     error.code(),
                     Some(ErrorCode::UpgradeNotFinalized | ErrorCode::Malformed)

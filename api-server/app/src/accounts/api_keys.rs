@@ -10,12 +10,13 @@ use rowlock_client::accounts::{Account, ApiKey};
 use rowlock_client::organisations::OrganisationOrder;
 use rowlock_client::types::{EventId, OrganisationId, Position, UserId};
 use rowlock_client::{Answered, Error, Principal, subject};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::organisation::KEYS_WITHOUT_PASSWORD;
 use rowlock_proto::ErrorCode;
 
 use crate::access::{self, Permission, find};
 use crate::accounts;
 use crate::accounts::key_quotas::{self, Owner};
-use crate::app::attributes::AttributePatch;
 use crate::app::{App, Call};
 use crate::auth::emails::{self, Change};
 use crate::auth::secrets::{ApiKeyToken, OrganisationKeyToken, hash};
@@ -28,8 +29,6 @@ use crate::tokens::Role;
 
 /// Most keys of a user or an organisation; the core has the same limit.
 const KEYS_MAX: usize = 16;
-/// Attribute of an organisation whose owners create keys without their password.
-const WITHOUT_PASSWORD: &str = "api-keys.without-password";
 
 /// Returns the stored scope of a door link.
 pub fn door_link_scope(event: EventId) -> String {
@@ -327,7 +326,7 @@ pub async fn create_for_organisation(
 
 /// Returns true if a new key of the organisation needs a password or a recent sign-in.
 pub async fn requires_password(app: &App, organisation: OrganisationId) -> Result<bool, Problem> {
-    Ok(!app.fresh_attributes(organisation).await?.has(WITHOUT_PASSWORD))
+    Ok(!app.fresh_attributes(organisation).await?.has(KEYS_WITHOUT_PASSWORD))
 }
 
 /// Lifts or restores that rule. Lifting it needs the password, or else a stolen session could get around the rule.
@@ -341,7 +340,6 @@ pub async fn set_requires_password(
     if !is_required {
         accounts::require_password(app, caller, password).await?;
     }
-    let patch =
-        AttributePatch::default().set_or_remove(WITHOUT_PASSWORD, (!is_required).then_some(true));
+    let patch = Patch::default().set_flag(KEYS_WITHOUT_PASSWORD, !is_required);
     Ok(app.set_attributes(found.organisation.id, patch, found.principal, request.key()).await?)
 }

@@ -15,13 +15,15 @@ use api_base::time;
 use rowlock_client::accounts::LinkPurpose;
 use rowlock_client::key;
 use rowlock_client::types::{User, UserEntry, UserId};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::identity_link::{UNVERIFIED, USER};
+use rowlock_facts::attributes::names::IdentityLink;
 use rowlock_proto::ErrorCode;
 
 use crate::access::find;
 use crate::app::App;
-use crate::app::attributes::AttributePatch;
 use crate::auth::emails::{self, Change};
-use crate::auth::identities::{self, Identity, UNVERIFIED, USER};
+use crate::auth::identities::{self, Identity};
 use crate::auth::person::{check_email, check_name};
 use crate::auth::secrets::hash;
 use crate::auth::sessions::{self, Session};
@@ -54,7 +56,7 @@ pub async fn sign_in(
     let open = async {
         let session = sessions::open(app, user, passwords, rand::random()).await?;
         let is_linked =
-            identities::is_linked(app, session.user.id, identities::id_of(&external.subject))
+            identities::is_linked(app, session.user.id, IdentityLink::id_of(&external.subject))
                 .await?;
         if is_linked { Ok(session) } else { Err(removed_problem()) }
     };
@@ -77,10 +79,10 @@ async fn account_of(
     let email = profile.email.as_deref().map(key::normal_email);
     let email = email.filter(|email| check_email(email).is_ok());
     let is_verified = profile.email_verified == Some(true);
-    let identity = identities::id_of(subject);
-    let link = app.fresh_attributes(identities::link_of(identity)).await?;
+    let identity = IdentityLink::id_of(subject);
+    let link = app.fresh_attributes(IdentityLink::of(identity)).await?;
     let mut unfinished = None;
-    if let Some(id) = link.parse::<UserId>(USER) {
+    if let Some(id) = link.get(USER)? {
         let account = app.inventory.account(id).await?.value;
         match find::optional(app.inventory.user(id).await)?.map(|it| it.value) {
             Some(entry) if account.passwords == 0 || !link.has(UNVERIFIED) => {
@@ -99,8 +101,8 @@ async fn account_of(
         return Err(Problem::invalid(detail));
     };
     let link_to = |id: UserId, passwords| {
-        let patch = AttributePatch::default().only_if(USER, link.get(USER)).set(USER, id);
-        let patch = patch.set_or_remove(UNVERIFIED, (!is_verified).then_some(1));
+        let patch = Patch::default().only_if_unchanged(USER, &link).set(USER, id);
+        let patch = patch.set_flag(UNVERIFIED, !is_verified);
         let (issuer, subject) = subject
             .split_once('#')
             .map(|(issuer, own)| (issuer.to_owned(), own.to_owned()))

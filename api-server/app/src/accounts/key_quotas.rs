@@ -1,7 +1,4 @@
 //! Quotas of single API keys. They lift the operator's limits, so only administrators set them.
-//!
-//! The quotas of one owner's keys are the attributes of the name `key-quotas` with the owner's id. An attribute's key is
-//! the API key's id in 32 hexadecimal digits, and its value a quota such as `5000/1m`.
 
 use std::time::Duration;
 
@@ -9,12 +6,13 @@ use api_base::problem::Problem;
 use rowlock_client::Principal;
 use rowlock_client::accounts::ApiKey;
 use rowlock_client::types::{OrganisationId, UserId};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::key_quotas::QUOTAS;
+use rowlock_facts::attributes::names::KeyQuotas;
 
-use crate::app::attributes::{AttributePatch, Holder};
 use crate::app::{App, Call};
 use crate::limits::rate_limit::{KeyQuota, Quota};
 
-const KIND: &str = "key-quotas";
 /// Longest wait of a request for its key's quota, which may be in another shard than the key.
 const READ_TIME_MAX: Duration = Duration::from_millis(500);
 
@@ -33,13 +31,16 @@ impl Owner {
         }
     }
 
-    fn holder(self) -> Holder {
-        Holder::name(KIND, &self.id())
+    fn holder(self) -> KeyQuotas {
+        match self {
+            Self::User(id) => KeyQuotas::of_user(id),
+            Self::Organisation(id) => KeyQuotas::of_organisation(id),
+        }
     }
 }
 
-fn attribute(key: u128) -> String {
-    format!("{key:032x}")
+fn parse_quota(text: &str) -> Option<Quota> {
+    text.parse().ok()
 }
 
 /// Returns the quota of the key that a request came with. A change shows within five seconds. While the quotas can't be
@@ -48,17 +49,19 @@ pub(crate) async fn of_request(app: &App, owner: Owner, key: u128) -> Option<Key
     let holder = owner.holder();
     let read =
         async { tokio::time::timeout(READ_TIME_MAX, app.attributes(holder)).await.ok()?.ok() };
-    let quota = app.key_quotas.read_or_last(holder, read).await.parse(&attribute(key))?;
+    let quotas = app.key_quotas.read_or_last(holder, read).await;
+    let quota = quotas.parse_or_log(QUOTAS.of(&key), parse_quota)?;
     Some(KeyQuota::new(&format!("{} {key}", owner.id()), quota))
 }
 
-/// Returns a lookup of an owner's quotas by the id of a key.
+/// Returns a lookup of an owner's quotas by the id of a key. A key whose quota is unreadable has the usual limits, and
+/// must still be listed so that it can be revoked.
 pub(crate) async fn read(
     app: &App,
     owner: Owner,
 ) -> Result<impl Fn(u128) -> Option<Quota>, Problem> {
     let quotas = app.fresh_attributes(owner.holder()).await?;
-    Ok(move |key| quotas.parse(&attribute(key)))
+    Ok(move |key| quotas.parse_or_log(QUOTAS.of(&key), parse_quota))
 }
 
 /// Sets or removes the quota of one of `keys`, which are all that the owner has. Quotas of other keys are removed.
@@ -71,14 +74,14 @@ pub(crate) async fn set(
 ) -> Result<(), Problem> {
     let Call { app, caller, request } = call;
     let stored = app.fresh_attributes(owner.holder()).await?;
-    let mut patch = AttributePatch::default();
-    for (name, _) in stored.iter() {
-        if keys.iter().all(|(id, _)| attribute(*id) != name) {
-            patch = patch.remove(name);
+    let mut patch = Patch::default();
+    for listed in stored.ids(QUOTAS)? {
+        if keys.iter().all(|(id, _)| *id != listed) {
+            patch = patch.remove(QUOTAS.of(&listed));
         }
     }
-    if stored.parse::<Quota>(&attribute(key)) != quota {
-        patch = patch.set_or_remove(&attribute(key), quota);
+    if stored.parse(QUOTAS.of(&key), parse_quota) != Ok(quota) {
+        patch = patch.set_or_remove(QUOTAS.of(&key), quota.as_ref().map(Quota::to_string));
     }
     Ok(app.set_attributes(owner.holder(), patch, caller.principal(true), request.key()).await?)
 }
@@ -88,8 +91,8 @@ pub(crate) async fn set(
 pub(crate) async fn forget(call: &Call, owner: Owner, key: u128, by: Principal) {
     let Call { app, request, .. } = call;
     let remove = async {
-        if app.fresh_attributes(owner.holder()).await?.has(&attribute(key)) {
-            let patch = AttributePatch::default().remove(&attribute(key));
+        if app.fresh_attributes(owner.holder()).await?.has(QUOTAS.of(&key)) {
+            let patch = Patch::default().remove(QUOTAS.of(&key));
             app.set_attributes(owner.holder(), patch, by, request.step_key()).await?;
         }
         Ok::<(), rowlock_client::Error>(())

@@ -4,27 +4,30 @@
 //! Invariant: it is stored before the restore's markers are removed, and before its first webhook message is made. So a
 //! message keeps its id, also in a cluster that an earlier release restored, which gets no time.
 
+use std::collections::BTreeMap;
 use std::sync::LazyLock;
 
 use rowlock_client::key::request_key;
 use rowlock_client::types::ShardId;
 use rowlock_client::{CLUSTER, Error, messages};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::restores::FIRST_SEEN;
+use rowlock_facts::attributes::names::Restores;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::backup::{RESTORE_CONSUMER, restores};
 
 use super::App;
-use super::attributes::{AttributePatch, Attributes, Holder};
 
 const KEPT: u64 = 32;
 
 /// Milliseconds since 1970, by the number of the restore.
 #[derive(Debug, Default)]
-pub struct RestoreTimes(Attributes);
+pub struct RestoreTimes(BTreeMap<u64, u64>);
 
 impl RestoreTimes {
     /// Returns the time of the restore that a revision follows.
     pub(crate) fn of(&self, revision: u64) -> Option<u64> {
-        self.0.parse(&restores(revision).to_string())
+        self.0.get(&restores(revision)).copied()
     }
 
     /// Returns the `webhook-id` of a change's `nth` message. Receivers drop a message whose id they know.
@@ -50,7 +53,7 @@ impl App {
     }
 
     async fn record_restore(&self, number: u64) -> Result<RestoreTimes, Error> {
-        let (holder, key) = (Holder::name("restores", ""), number.to_string());
+        let holder = Restores::of_cluster();
         let consumers = self.inventory.consumers(ShardId(0)).await?;
         let mut moments = consumers
             .value
@@ -58,10 +61,10 @@ impl App {
             .filter_map(|consumer| consumer.name.strip_prefix(RESTORE_CONSUMER));
         // The marker of a search has two times, and must not change the ids of messages.
         if moments.any(|moment| !moment.contains('-')) {
-            let patch = AttributePatch::default()
-                .only_if(&key, None)
-                .set(&key, api_base::time::now(consumers.at).ms())
-                .remove(&number.saturating_sub(KEPT).to_string());
+            let patch = Patch::default()
+                .only_if(FIRST_SEEN.of(&number), None)
+                .set(FIRST_SEEN.of(&number), api_base::time::now(consumers.at).ms())
+                .remove(FIRST_SEEN.of(&number.saturating_sub(KEPT)));
             match self.set_attributes(holder, patch, CLUSTER, request_key()).await {
                 Err(Error::Refused(it))
                     if [ErrorCode::AlreadyExists, ErrorCode::UpgradeNotFinalized]
@@ -69,6 +72,8 @@ impl App {
                 written => written?,
             }
         }
-        self.inventory.attributes(holder).await.map(RestoreTimes)
+
+        let times = self.fresh_attributes(holder).await?.entries(FIRST_SEEN)?;
+        Ok(RestoreTimes(BTreeMap::from_iter(times)))
     }
 }

@@ -12,54 +12,23 @@
 use api_base::problem::Problem;
 use rowlock_client::Error;
 use rowlock_client::types::UserId;
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::identity_link::{UNVERIFIED, USER};
+use rowlock_facts::attributes::keys::identity_list::IDENTITIES;
+use rowlock_facts::attributes::names::{IdentityLink, IdentityList};
+pub use rowlock_facts::attributes::values::Identity;
 use rowlock_proto::ErrorCode;
-use serde::{Deserialize, Serialize};
 
-use crate::app::attributes::{AttributePatch, Holder};
 use crate::app::{App, Call};
 use crate::request::Request;
 
-/// Attributes of a link: the account, and a mark if the link was made on an address that the issuer had not verified.
-pub(crate) const USER: &str = "user";
-pub(crate) const UNVERIFIED: &str = "unverified";
-
-/// An entry of an account's list, stored as JSON. Earlier releases stored none of its fields.
-#[derive(Clone, Debug, Default, Serialize, Deserialize)]
-#[serde(default)]
-pub struct Identity {
-    /// The hash that names the link.
-    #[serde(skip)]
-    pub id: u128,
-    pub issuer: Option<String>,
-    pub subject: Option<String>,
-    pub email: Option<String>,
-    pub linked_ms: Option<u64>,
-    /// The version of the account's password at that time.
-    pub(crate) passwords: u32,
-    pub(crate) is_removed: bool,
-}
-
-/// Returns the id of an issuer's user, whose `subject` includes the issuer.
-pub(crate) fn id_of(subject: &str) -> u128 {
-    let Holder::Name(hash) = Holder::name("oidc", subject) else { unreachable!("it is a name") };
-    u128::from_be_bytes(hash)
-}
-
-pub(crate) const fn link_of(id: u128) -> Holder {
-    Holder::Name(id.to_be_bytes())
-}
-
-fn list_of(user: UserId) -> Holder {
-    Holder::name("oidc-links", &user.to_string())
-}
-
 async fn entries(app: &App, user: UserId) -> Result<Vec<Identity>, Error> {
-    let listed = app.fresh_attributes(list_of(user)).await?;
-    let decoded = listed.iter().filter_map(|(name, value)| {
-        let id = u128::from_str_radix(name, 16).ok()?;
-        Some(Identity { id, ..serde_json::from_str(value).unwrap_or_default() })
-    });
-    Ok(decoded.collect())
+    let listed = app.fresh_attributes(IdentityList::of(user)).await?;
+    Ok(listed
+        .entries(IDENTITIES)?
+        .into_iter()
+        .map(|(id, entry)| Identity { id, ..entry })
+        .collect())
 }
 
 async fn set_entry(
@@ -69,13 +38,12 @@ async fn set_entry(
     id: u128,
     entry: Option<&Identity>,
 ) -> Result<(), Error> {
-    let entry = entry.map(|it| serde_json::json!(it));
-    let patch = AttributePatch::default().set_or_remove(&format!("{id:032x}"), entry);
-    app.set_attributes(list_of(user), patch, user, request.step_key()).await
+    let patch = Patch::default().set_or_remove(IDENTITIES.of(&id), entry.cloned());
+    app.set_attributes(IdentityList::of(user), patch, user, request.step_key()).await
 }
 
 pub(crate) async fn is_linked(app: &App, user: UserId, id: u128) -> Result<bool, Error> {
-    Ok(app.fresh_attributes(link_of(id)).await?.parse(USER) == Some(user))
+    Ok(app.fresh_attributes(IdentityLink::of(id)).await?.get(USER)? == Some(user))
 }
 
 pub(crate) async fn was_removed(app: &App, user: UserId, id: u128) -> Result<bool, Error> {
@@ -100,10 +68,10 @@ pub(crate) async fn link(
     request: &Request,
     user: UserId,
     identity: Identity,
-    patch: AttributePatch,
+    patch: Patch<IdentityLink>,
 ) -> Result<(), Error> {
     set_entry(app, request, user, identity.id, Some(&identity)).await?;
-    app.set_attributes(link_of(identity.id), patch, user, request.step_key()).await?;
+    app.set_attributes(IdentityLink::of(identity.id), patch, user, request.step_key()).await?;
     if app.inventory.account(user).await?.value.deleted {
         unlink(app, request, user, identity.id).await?;
         set_entry(app, request, user, identity.id, None).await?;
@@ -112,9 +80,9 @@ pub(crate) async fn link(
 }
 
 async fn unlink(app: &App, request: &Request, user: UserId, id: u128) -> Result<(), Error> {
-    let own = AttributePatch::default().only_if(USER, Some(&user.to_string()));
+    let own = Patch::default().only_if(USER, Some(user));
     let patch = own.remove(USER).remove(UNVERIFIED);
-    match app.set_attributes(link_of(id), patch, user, request.step_key()).await {
+    match app.set_attributes(IdentityLink::of(id), patch, user, request.step_key()).await {
         Err(error) if error.code() == Some(ErrorCode::AlreadyExists) => Ok(()),
         unlinked => unlinked,
     }
@@ -163,9 +131,9 @@ pub(super) async fn end_after_reset(
 
 /// Deletes the identities of a deleted account. It can be repeated.
 pub(crate) async fn delete_all(app: &App, request: &Request, user: UserId) -> Result<(), Error> {
-    for entry in entries(app, user).await? {
-        unlink(app, request, user, entry.id).await?;
-        set_entry(app, request, user, entry.id, None).await?;
+    for id in app.fresh_attributes(IdentityList::of(user)).await?.ids(IDENTITIES)? {
+        unlink(app, request, user, id).await?;
+        set_entry(app, request, user, id, None).await?;
     }
     Ok(())
 }

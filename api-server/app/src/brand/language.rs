@@ -3,8 +3,10 @@
 use std::time::Duration;
 
 use api_base::i18n::Language;
-use rowlock_client::attributes::{AttributePatch, Attributes};
+use rowlock_client::attributes::Attributes;
 use rowlock_client::types::{Booking, Event};
+use rowlock_facts::attributes::keys::booking::LANGUAGE;
+use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::RequestKey;
 use tokio::time::timeout;
 
@@ -12,8 +14,6 @@ use crate::app::App;
 
 /// Timeout for reading or storing a language, after which emails and tickets use the fallback.
 const CHOICE_TIME_MAX: Duration = Duration::from_secs(2);
-/// Attribute of a booking with the language of its purchase. Most bookings lack it, since they have the fallback.
-const KEY: &str = "language";
 
 /// Returns the language that the event's organisation has chosen. Returns `None` if it has chosen none, or can't be
 /// read now.
@@ -29,10 +29,11 @@ async fn purchase_language(
     booking: &Booking,
     known: Option<&Attributes>,
 ) -> Option<Language> {
-    match known {
-        Some(attributes) => Language::parse(attributes.get(KEY)?),
-        None => Language::parse(app.attributes_or_empty(booking.id).await.get(KEY)?),
-    }
+    let attributes = match known {
+        Some(known) => AttributesOf::from_stored(known.clone()),
+        None => app.attributes_or_empty(booking.id).await,
+    };
+    attributes.parse_or_log(LANGUAGE, Language::parse)
 }
 
 /// Returns the language of emails about an event, whose recipients' language is unknown.
@@ -86,7 +87,7 @@ pub async fn carry_over(app: &App, old: &Booking, new: &Booking, key: RequestKey
 
 /// A sale must not fail for its language, so errors are ignored. Cluster version 1 refuses the command.
 async fn store(app: &App, booking: &Booking, language: Language, key: RequestKey) {
-    let patch = AttributePatch::default().set(KEY, language.tag());
+    let patch = Patch::default().set(LANGUAGE, language.tag().to_owned());
     let stored = Box::pin(app.set_attributes(booking.id, patch, booking.user, key));
     drop(timeout(CHOICE_TIME_MAX, stored).await);
 }

@@ -13,9 +13,12 @@ mod settings;
 use std::time::Duration;
 
 use api_base::i18n::t;
-use rowlock_client::attributes::Attributes;
 use rowlock_client::organisations::Organisation;
 use rowlock_client::types::OrganisationId;
+use rowlock_facts::attributes::AttributesOf;
+use rowlock_facts::attributes::keys::organisation::{
+    ABOUT, ACCESSIBILITY, COLOUR, HEADER_COLOUR, LOGO, PRIVACY, WEBSITE,
+};
 
 pub use self::colour::Colour;
 pub use self::names::{Name, organisation_at_host, organisation_with_slug};
@@ -23,14 +26,6 @@ pub use self::settings::Change;
 pub(crate) use self::settings::change;
 use crate::app::App;
 use crate::pictures::Picture;
-
-pub(crate) const LOGO: &str = "brand.logo";
-const COLOUR: &str = "brand.colour";
-const HEADER_COLOUR: &str = "brand.header-colour";
-const ABOUT: &str = "brand.about";
-const WEBSITE: &str = "brand.website";
-const PRIVACY: &str = "legal.privacy";
-const ACCESSIBILITY: &str = "legal.accessibility";
 
 /// Longest wait for something that only changes the looks of a page.
 pub const READ_TIME_MAX: Duration = Duration::from_secs(1);
@@ -107,16 +102,20 @@ impl Brand {
         }
     }
 
-    pub fn of(organisation: &Organisation, attributes: &Attributes, public_url: &str) -> Self {
-        let text = |key| attributes.get(key).unwrap_or("").to_owned();
+    pub fn of(
+        organisation: &Organisation,
+        attributes: &AttributesOf<OrganisationId>,
+        public_url: &str,
+    ) -> Self {
+        let text = |key| attributes.text(key).unwrap_or("").to_owned();
         let host = text(Name::Host.key());
         Self {
             organisation: Some(organisation.id),
             name: organisation.name.clone(),
             email: organisation.legal.email.clone(),
-            logo: attributes.get(LOGO).and_then(Picture::parse),
-            colour: attributes.get(COLOUR).and_then(Colour::parse).unwrap_or(Colour::DEFAULT),
-            header_colour: attributes.get(HEADER_COLOUR).and_then(Colour::parse),
+            logo: attributes.parse_or_log(LOGO, Picture::parse),
+            colour: attributes.get_or_log(COLOUR).map_or(Colour::DEFAULT, Colour),
+            header_colour: attributes.get_or_log(HEADER_COLOUR).map(Colour),
             about: text(ABOUT),
             website: text(WEBSITE),
             privacy: text(PRIVACY),

@@ -12,20 +12,20 @@
 use api_base::problem::Problem;
 use api_base::time;
 use http::Uri;
-use rowlock_client::Principal;
-use rowlock_client::attributes::{AttributePatch, Attributes, Holder};
 use rowlock_client::types::OrganisationId;
+use rowlock_client::{Error, Principal};
+use rowlock_facts::attributes::keys::brand_name::CLAIM;
+use rowlock_facts::attributes::keys::organisation::{FORMER_SLUGS, HOST, SLUG};
+use rowlock_facts::attributes::names::BrandName;
+use rowlock_facts::attributes::values::NameClaim;
+use rowlock_facts::attributes::{AttributesOf, Key, Patch};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
 use crate::app::{App, Call};
 
-/// Key of a claim. Its value is the organisation and the time of the claim.
-const CLAIM: &str = "claim";
 /// Age from which an unused claim can be taken. No request runs this long.
 const CLAIM_MS: u64 = 5 * 60 * 1_000;
-/// Key of an organisation's replaced short names, the newest first, with spaces between them.
-const FORMER_SLUGS: &str = "brand.former-slugs";
 const FORMER_SLUGS_MAX: usize = 16;
 const LABEL_BYTES_MAX: usize = 63;
 const HOST_BYTES_MAX: usize = 253;
@@ -39,10 +39,10 @@ pub enum Name {
 
 impl Name {
     /// Returns the name's key in an organisation's attributes.
-    pub(super) const fn key(self) -> &'static str {
+    pub(super) const fn key(self) -> Key<OrganisationId, String> {
         match self {
-            Self::Slug => "brand.slug",
-            Self::Host => "brand.host",
+            Self::Slug => SLUG,
+            Self::Host => HOST,
         }
     }
 
@@ -54,14 +54,21 @@ impl Name {
     }
 
     /// Returns the attribute map that holds the claim of `text`.
-    pub fn holder(self, text: &str) -> Holder {
-        Holder::name(self.field(), text)
+    pub fn holder(self, text: &str) -> BrandName {
+        match self {
+            Self::Slug => BrandName::slug(text),
+            Self::Host => BrandName::host(text),
+        }
     }
 
     /// True if an organisation with these attributes has the name, or keeps it.
-    pub(super) fn is_in(self, attributes: &Attributes, text: &str) -> bool {
-        attributes.get(self.key()) == Some(text)
-            || (self == Self::Slug && former_slugs(attributes).any(|it| it == text))
+    pub(super) fn is_in(
+        self,
+        attributes: &AttributesOf<OrganisationId>,
+        text: &str,
+    ) -> Result<bool, Error> {
+        Ok(attributes.text(self.key()) == Some(text)
+            || (self == Self::Slug && former_slugs(attributes)?.iter().any(|slug| slug == text)))
     }
 
     fn taken(self, by: &str) -> Problem {
@@ -76,18 +83,18 @@ impl Name {
         text: &str,
         id: OrganisationId,
         principal: Principal,
-    ) -> Result<String, Problem> {
+    ) -> Result<NameClaim, Problem> {
         let Call { app, request, .. } = call;
         let (before, now_ms) = (self.current_claim(app, text).await?, time::now_ms());
-        if let Some((other, since_ms)) = before.as_deref().and_then(parse_claim)
+        if let Some(NameClaim { organisation: other, since_ms }) = before
             && other != id
             && (now_ms < since_ms.saturating_add(CLAIM_MS)
-                || self.is_in(&*app.fresh_attributes(other).await?, text))
+                || self.is_in(&app.fresh_attributes(other).await?, text)?)
         {
             return Err(self.taken("another organisation"));
         }
-        let claim = format!("{id} {now_ms}");
-        let patch = AttributePatch::default().only_if(CLAIM, before.as_deref()).set(CLAIM, &claim);
+        let claim = NameClaim { organisation: id, since_ms: now_ms };
+        let patch = Patch::default().only_if(CLAIM, before).set(CLAIM, claim);
         match app.set_attributes(self.holder(text), patch, principal, request.step_key()).await {
             Ok(()) => Ok(claim),
             Err(error) if error.code() == Some(ErrorCode::AlreadyExists) => {
@@ -101,8 +108,8 @@ impl Name {
         self,
         app: &App,
         text: &str,
-    ) -> Result<Option<String>, Problem> {
-        Ok(app.fresh_attributes(self.holder(text)).await?.get(CLAIM).map(str::to_owned))
+    ) -> Result<Option<NameClaim>, Problem> {
+        Ok(app.fresh_attributes(self.holder(text)).await?.get(CLAIM)?)
     }
 
     /// Gives up `claim`, if it is the organisation's. A claim that stays does no harm, so errors are only logged.
@@ -110,13 +117,13 @@ impl Name {
         self,
         call: &Call,
         text: &str,
-        claim: &str,
+        claim: NameClaim,
         id: OrganisationId,
         principal: Principal,
     ) {
         let Call { app, request, .. } = call;
-        let patch = AttributePatch::default().only_if(CLAIM, Some(claim)).remove(CLAIM);
-        if parse_claim(claim).is_some_and(|(owner, _)| owner == id)
+        let patch = Patch::default().only_if(CLAIM, Some(claim)).remove(CLAIM);
+        if claim.organisation == id
             && let Err(error) =
                 app.set_attributes(self.holder(text), patch, principal, request.step_key()).await
         {
@@ -125,27 +132,29 @@ impl Name {
     }
 
     async fn owner(self, app: &App, text: &str) -> Option<OrganisationId> {
-        let (id, _) = parse_claim(app.attributes_or_empty(self.holder(text)).await.get(CLAIM)?)?;
-        self.is_in(&*app.attributes_or_empty(id).await, text).then_some(id)
+        let claim = app.attributes_or_empty(self.holder(text)).await.get_or_log(CLAIM)?;
+        let attributes = app.attributes_or_empty(claim.organisation).await;
+
+        let is_named = self.is_in(&attributes, text).unwrap_or_else(|error| {
+            tracing::warn!(%error, "ignoring an organisation's former short names");
+            false
+        });
+        is_named.then_some(claim.organisation)
     }
 }
 
-fn former_slugs(attributes: &Attributes) -> impl Iterator<Item = &str> {
-    attributes.get(FORMER_SLUGS).unwrap_or_default().split_whitespace()
+fn former_slugs(attributes: &AttributesOf<OrganisationId>) -> Result<Vec<String>, Error> {
+    Ok(attributes.get(FORMER_SLUGS)?.unwrap_or_default())
 }
 
 /// Adds to a patch that the present short name is kept when `new` replaces it.
-pub(super) fn keep_slug(patch: AttributePatch, now: &Attributes, new: &str) -> AttributePatch {
-    let all = now.get(Name::Slug.key()).into_iter().chain(former_slugs(now));
-    patch.set(
-        FORMER_SLUGS,
-        all.filter(|it| *it != new).take(FORMER_SLUGS_MAX).collect::<Vec<_>>().join(" "),
-    )
-}
-
-fn parse_claim(claim: &str) -> Option<(OrganisationId, u64)> {
-    let (id, since_ms) = claim.split_once(' ')?;
-    Some((id.parse().ok()?, since_ms.parse().ok()?))
+pub(super) fn keep_slug(
+    patch: Patch<OrganisationId>,
+    now: &AttributesOf<OrganisationId>,
+    new: &str,
+) -> Result<Patch<OrganisationId>, Error> {
+    let all = now.get(SLUG)?.into_iter().chain(former_slugs(now)?);
+    Ok(patch.set(FORMER_SLUGS, all.filter(|slug| slug != new).take(FORMER_SLUGS_MAX).collect()))
 }
 
 /// Returns the organisation with this short name or id. An id is not checked.

@@ -3,15 +3,18 @@
 use api_base::problem::Problem;
 use http::Uri;
 use rowlock_client::Principal;
-use rowlock_client::attributes::AttributePatch;
 use rowlock_client::types::OrganisationId;
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::organisation::{
+    ABOUT, ACCESSIBILITY, COLOUR, HEADER_COLOUR, PRIVACY, WEBSITE,
+};
 use rowlock_proto::ErrorCode;
 use serde::Deserialize;
 use serde_json::json;
 use utoipa::ToSchema;
 
+use super::Colour;
 use super::names::{self, Name};
-use super::{ABOUT, ACCESSIBILITY, COLOUR, Colour, HEADER_COLOUR, PRIVACY, WEBSITE};
 use crate::app::Call;
 use crate::tokens::Role;
 
@@ -86,20 +89,29 @@ fn check_website(text: &str) -> Result<String, Problem> {
 
 impl Change {
     /// Returns the patch of all fields but the unique names.
-    fn patch(&self) -> Result<AttributePatch, Problem> {
-        let colour = |text: &str| Ok(parse_colour("colour", text)?.to_string());
-        let header = |text: &str| Ok(parse_colour("headerColour", text)?.to_string());
+    fn patch(&self) -> Result<Patch<OrganisationId>, Problem> {
+        let mut patch = Patch::default();
+        let colours = [
+            (COLOUR, "colour", &self.colour),
+            (HEADER_COLOUR, "headerColour", &self.header_colour),
+        ];
+        for (key, field, given) in colours {
+            patch = match given.as_deref().map(str::trim) {
+                None => patch,
+                Some("") => patch.remove(key),
+                Some(text) => patch.set(key, parse_colour(field, text)?.rgb()),
+            };
+        }
+
         let text = |field, given, max| checked(given, |text| check_text(field, text, max));
         let values = [
-            (COLOUR, checked(self.colour.as_ref(), colour)?),
-            (HEADER_COLOUR, checked(self.header_colour.as_ref(), header)?),
             (WEBSITE, checked(self.website.as_ref(), check_website)?),
             (ABOUT, text("about", self.about.as_ref(), ABOUT_BYTES_MAX)?),
             (PRIVACY, text("privacy", self.privacy.as_ref(), NOTICE_BYTES_MAX)?),
             (ACCESSIBILITY, text("accessibility", self.accessibility.as_ref(), NOTICE_BYTES_MAX)?),
         ];
         let given = values.into_iter().filter_map(|(key, value)| Some((key, value?)));
-        Ok(given.fold(AttributePatch::default(), |patch, (key, value)| patch.set(key, value)))
+        Ok(given.fold(patch, |patch, (key, value)| patch.set(key, value)))
     }
 }
 
@@ -118,7 +130,7 @@ pub(crate) async fn change(
     let now = app.fresh_attributes(id).await?;
     // Emails' links and sign-ins lead to the name, and nothing proves where it points. An owner may send it back as it is.
     let host = |text: &str| {
-        if caller.role == Role::Admin || now.get(Name::Host.key()) == Some(text) {
+        if caller.role == Role::Admin || now.text(Name::Host.key()) == Some(text) {
             return names::check_host(app, text);
         }
         let detail = "host: only an administrator can set it; ask the operator of this server";
@@ -131,19 +143,19 @@ pub(crate) async fn change(
     let (mut claimed, mut replaced) = (Vec::new(), Vec::new());
     let attempt = async {
         for (name, new) in &wanted {
-            let old = now.get(name.key());
+            let old = now.text(name.key());
             let Some(new) = new.as_deref().filter(|new| *new != old.unwrap_or("")) else {
                 continue;
             };
             if *name == Name::Slug && !new.is_empty() {
-                patch = names::keep_slug(patch, &now, new);
+                patch = names::keep_slug(patch, &now, new)?;
             } else if let Some(old) = old {
                 replaced.extend(name.current_claim(app, old).await?.map(|it| (*name, old, it)));
             }
             if !new.is_empty() {
                 claimed.push((*name, new, name.claim(call, new, id, principal).await?));
             }
-            patch = patch.only_if(name.key(), old).set(name.key(), new);
+            patch = patch.only_if_unchanged(name.key(), &now).set(name.key(), new.to_owned());
         }
         app.set_attributes(id, patch, principal, request.key()).await.map_err(Problem::from)
     };
@@ -155,7 +167,7 @@ pub(crate) async fn change(
         Ok(()) => {
             let now = app.fresh_attributes(id).await;
             replaced.retain(|(name, text, _)| {
-                now.as_ref().is_ok_and(|now| now.get(name.key()) != Some(*text))
+                now.as_ref().is_ok_and(|now| now.text(name.key()) != Some(*text))
             });
             replaced
         }
@@ -163,14 +175,14 @@ pub(crate) async fn change(
         Err(problem) if problem.code() == ErrorCode::AlreadyExists => {
             let now = app.fresh_attributes(id).await;
             let now = now.map_err(|error| Problem::from(error).after_side_effect())?;
-            claimed.retain(|(name, text, _)| !name.is_in(&now, text));
+            claimed.retain(|(name, text, _)| name.is_in(&now, text) == Ok(false));
             claimed
         }
         // The outcome may be unknown.
         Err(_) => Vec::new(),
     };
     for (name, text, claim) in unused {
-        name.release(call, text, &claim, id, principal).await;
+        name.release(call, text, claim, id, principal).await;
     }
     done
 }

@@ -1,9 +1,10 @@
 //! The last known quotas of API keys, so that a shard without a leader neither delays keys nor changes their limits.
 
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use rowlock_client::attributes::{Attributes, Holder};
+use rowlock_facts::attributes::AttributesOf;
+use rowlock_facts::attributes::names::KeyQuotas;
 use tokio::time::Instant;
 
 use crate::limits::generations::Generations;
@@ -15,12 +16,12 @@ const RETRY_PAUSE: Duration = Duration::from_secs(5);
 
 #[derive(Debug, Default)]
 struct Known {
-    quotas: Arc<Attributes>,
+    quotas: AttributesOf<KeyQuotas>,
     retry_at: Option<Instant>,
 }
 
 #[derive(Debug)]
-pub struct KeyQuotaCache(Mutex<Generations<Holder, Known>>);
+pub struct KeyQuotaCache(Mutex<Generations<KeyQuotas, Known>>);
 
 impl Default for KeyQuotaCache {
     fn default() -> Self {
@@ -29,16 +30,16 @@ impl Default for KeyQuotaCache {
 }
 
 impl KeyQuotaCache {
-    fn lock(&self) -> MutexGuard<'_, Generations<Holder, Known>> {
+    fn lock(&self) -> MutexGuard<'_, Generations<KeyQuotas, Known>> {
         self.0.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     /// Returns the result of `read`, or else the last one.
     pub async fn read_or_last(
         &self,
-        holder: Holder,
-        read: impl Future<Output = Option<Arc<Attributes>>>,
-    ) -> Arc<Attributes> {
+        holder: KeyQuotas,
+        read: impl Future<Output = Option<AttributesOf<KeyQuotas>>>,
+    ) -> AttributesOf<KeyQuotas> {
         let retry_at = self.lock().entry(holder).retry_at;
         if retry_at.is_none_or(|at| at <= Instant::now()) {
             match read.await {
@@ -46,6 +47,6 @@ impl KeyQuotaCache {
                 None => self.lock().entry(holder).retry_at = Some(Instant::now() + RETRY_PAUSE),
             }
         }
-        Arc::clone(&self.lock().entry(holder).quotas)
+        self.lock().entry(holder).quotas.clone()
     }
 }

@@ -15,20 +15,20 @@ use api_base::i18n::Language;
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::now::Now;
-use api_search::run_of;
 use rowlock_client::types::{Event, EventId, EventState};
 use rowlock_client::{Answered, Error};
+use rowlock_facts::attributes::keys::event::RUN;
+use rowlock_facts::attributes::keys::run_time_claim::{ATTEMPT, EVENT, PENDING_UNTIL};
+use rowlock_facts::attributes::names::RunTimeClaim;
+use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
 use crate::app::Call;
-use crate::app::attributes::{AttributePatch, Attributes, Holder};
 
-/// The attributes of a claim. `ATTEMPT` differs for each, so that a comparison notices every replacement.
-const EVENT: &str = "event";
-const ATTEMPT: &str = "attempt";
-const PENDING_UNTIL: &str = "pending-until";
+type Claim = AttributesOf<RunTimeClaim>;
+
 /// Four times the timeout of a request.
 const PENDING_MS: u64 = 120_000;
 const TRIES_MAX: usize = 16;
@@ -55,29 +55,29 @@ pub(super) async fn move_date(
     {
         return change.await;
     }
-    let run = run_of(&*app.fresh_attributes(event.id).await?).unwrap_or(event.id);
+    let run = app.fresh_attributes(event.id).await?.get(RUN)?.unwrap_or(event.id);
     let old = RunTime { call, run, date_ms: event.spec.date_ms };
     let left = app.fresh_attributes(old.holder()).await?;
     RunTime { date_ms, ..old }.give_to(event.id, change).await?;
-    if left.parse(EVENT) == Some(event.id)
+    if left.get_or_log(EVENT) == Some(event.id)
         && !left.has(PENDING_UNTIL)
         && old.is_not_time_of(event.id).await
     {
         // This only saves space.
-        drop(old.replace(&left, &Attributes::default()).await);
+        drop(old.replace(&left, &Claim::default()).await);
     }
     Ok(())
 }
 
 impl RunTime<'_> {
-    fn holder(self) -> Holder {
-        Holder::name("run-time", &format!("{} {}", self.run, self.date_ms))
+    fn holder(self) -> RunTimeClaim {
+        RunTimeClaim::of(self.run, self.date_ms)
     }
 
     /// Returns the events that may have this time. The cluster has the last word on each.
     pub(crate) async fn candidates(self) -> Result<Vec<EventId>, Error> {
         let claim = self.call.app.fresh_attributes(self.holder()).await?;
-        Ok(self.listed().chain(claim.parse(EVENT)).chain([self.run]).collect())
+        Ok(self.listed().chain(claim.get(EVENT)?).chain([self.run]).collect())
     }
 
     fn listed(self) -> impl Iterator<Item = EventId> {
@@ -112,10 +112,7 @@ impl RunTime<'_> {
         let settled = match &changed {
             // A late repeat succeeds, and moves nothing.
             Ok(()) if self.call.request.repeatable && self.is_not_time_of(id).await => earlier,
-            Ok(()) => {
-                let kept = own.iter().filter(|(key, _)| *key != PENDING_UNTIL);
-                kept.map(|(key, value)| (key.to_owned(), value.to_owned())).collect()
-            }
+            Ok(()) => own.without(PENDING_UNTIL),
             Err(problem) if problem.status().is_server_error() => return changed,
             Err(_) => earlier,
         };
@@ -125,16 +122,15 @@ impl RunTime<'_> {
     }
 
     /// Returns the earlier claim, and the new one.
-    async fn claim(self, id: EventId) -> Result<(Attributes, Attributes), Problem> {
+    async fn claim(self, id: EventId) -> Result<(Claim, Claim), Problem> {
         let Call { app, request, .. } = self.call;
         for _ in 0..TRIES_MAX {
-            let earlier = app.inventory.attributes(self.holder()).await?;
+            let earlier = app.fresh_attributes(self.holder()).await?;
             let now = self.require_free(id, &earlier).await?;
-            let own = Attributes::from_iter([
-                (EVENT.to_owned(), id.to_string()),
-                (ATTEMPT.to_owned(), format!("{:x}", request.step_key().0)),
-                (PENDING_UNTIL.to_owned(), now.ms().saturating_add(PENDING_MS).to_string()),
-            ]);
+            let own = Claim::default()
+                .with(EVENT, id)
+                .with(ATTEMPT, request.step_key().0)
+                .with(PENDING_UNTIL, now.ms().saturating_add(PENDING_MS));
             match self.replace(&earlier, &own).await {
                 Ok(()) => return Ok((earlier, own)),
                 Err(error) if error.code() == Some(ErrorCode::AlreadyExists) => {}
@@ -148,13 +144,13 @@ impl RunTime<'_> {
     }
 
     /// Refuses the time if a date other than `id` has it, or is about to. Returns the time of the check.
-    async fn require_free(self, id: EventId, claim: &Attributes) -> Result<Now, Problem> {
+    async fn require_free(self, id: EventId, claim: &Claim) -> Result<Now, Problem> {
         let conflict = |other: EventId, detail: String| {
             let problem =
                 Problem::new(ErrorCode::EventStateConflict, detail).with("field", json!("date"));
             problem.with("conflictingEventId", json!(other.to_string()))
         };
-        let claimant: Option<EventId> = claim.parse(EVENT);
+        let claimant: Option<EventId> = claim.get(EVENT)?;
         let mut now = self.call.app.index.now();
         for other in self.listed().chain(claimant).chain([self.run]).filter(|&it| it != id) {
             let Some(found) = self.find(other).await? else { continue };
@@ -168,18 +164,19 @@ impl RunTime<'_> {
                 return Err(conflict(other, detail));
             }
         }
-        let is_pending = !now.has_reached(claim.parse(PENDING_UNTIL).unwrap_or(0));
+        let is_pending = !now.has_reached(claim.get(PENDING_UNTIL)?.unwrap_or(0));
         let Some(other) = claimant.filter(|&it| it != id && is_pending) else { return Ok(now) };
         let detail = "another date of this run is being given this time; choose another time, or try again in two minutes";
         Err(conflict(other, detail.to_owned()))
     }
 
-    async fn replace(self, old: &Attributes, new: &Attributes) -> Result<(), Error> {
+    async fn replace(self, old: &Claim, new: &Claim) -> Result<(), Error> {
         let Call { app, caller, request } = self.call;
-        let mut patch = AttributePatch::default().only_if(ATTEMPT, old.get(ATTEMPT));
-        for key in [EVENT, ATTEMPT, PENDING_UNTIL] {
-            patch = patch.set_or_remove(key, new.get(key));
-        }
+        let patch = Patch::default()
+            .only_if_unchanged(ATTEMPT, old)
+            .set_or_remove(EVENT, new.get(EVENT)?)
+            .set_or_remove(ATTEMPT, new.get(ATTEMPT)?)
+            .set_or_remove(PENDING_UNTIL, new.get(PENDING_UNTIL)?);
         app.set_attributes(self.holder(), patch, caller.user, request.step_key()).await
     }
 }

@@ -9,12 +9,12 @@ use std::time::Duration;
 
 use api_base::place_counts::count_places;
 use futures_util::future::{join_all, try_join_all};
-use rowlock_client::attributes::Attributes;
 use rowlock_client::terms::TermsChange;
 use rowlock_client::types::{
     BookingState, Change, ChangeKind, Event, EventId, SeatsReturned, ShardId,
 };
 use rowlock_client::{Answered, WatchError};
+use rowlock_facts::attributes::{self, AttributesOf};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -85,7 +85,7 @@ async fn load_shard(
         from = from.min(page.at.revision);
         after = page.value.items.last().map(|event| event.id);
         // Attributes are read after their events, so that they are at least as new as the revision in the index.
-        let reads = page.value.items.iter().map(|event| app.replicas.attributes(event.id.into()));
+        let reads = page.value.items.iter().map(|event| attributes::read(&app.replicas, event.id));
         let attributes = try_join_all(reads.collect::<Vec<_>>()).await?;
         for (event, attributes) in page.value.items.into_iter().zip(attributes) {
             if count_places(&event).held > 0 {
@@ -305,9 +305,9 @@ fn seat_count(seats: &[u32]) -> u32 {
 async fn read_event(
     app: &App,
     event: EventId,
-) -> Result<(Answered<Event>, Attributes), rowlock_client::Error> {
+) -> Result<(Answered<Event>, AttributesOf<EventId>), rowlock_client::Error> {
     let found = app.replicas.event(event).await?;
-    Ok((found, app.replicas.attributes(event.into()).await?))
+    Ok((found, attributes::read(&app.replicas, event).await?))
 }
 
 /// Reads the events at once, so that the reads share messages, and the feed waits for only two round trips.

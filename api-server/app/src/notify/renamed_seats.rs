@@ -8,11 +8,12 @@ use std::collections::BTreeSet;
 use api_domain::places::PlaceKind;
 use api_domain::ticket::Ticket;
 use futures_util::FutureExt as _;
-use hex::FromHex as _;
 use rowlock_client::key::request_key;
-use rowlock_client::plan_changes::{ANNOUNCED_MAP, renamed_seats};
-use rowlock_client::types::{Event, EventId, SeatMapHash};
+use rowlock_client::plan_changes::renamed_seats;
+use rowlock_client::types::{Event, EventId};
 use rowlock_client::{CLUSTER, Error};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::event::ANNOUNCED_MAP;
 use tokio::time::Instant;
 
 use super::ticket_change::TicketChange;
@@ -20,17 +21,13 @@ use super::trigger::Trigger;
 use super::{NOBODY, Notifier, PAGE_BOOKINGS, Transport, none_if_missing, run_all};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
-use crate::app::attributes::AttributePatch;
 
 impl Notifier {
     pub(super) async fn notify_renamed(&self, id: EventId, revision: u64) -> Result<(), Error> {
         let (Transport::Email, app) = (&self.transport, &self.app) else { return Ok(()) };
         let Some(event) = none_if_missing(app.inventory.event(id).await)? else { return Ok(()) };
-        let announced = app.fresh_attributes(id).await?;
-        let announced = announced
-            .get(ANNOUNCED_MAP)
-            .and_then(|it| <[u8; 32]>::from_hex(it).ok())
-            .map(SeatMapHash);
+        // An error would hold up all later emails of the shard.
+        let announced = app.fresh_attributes(id).await?.get_or_log(ANNOUNCED_MAP);
         let Some(announced) = announced.filter(|it| *it != event.spec.map) else { return Ok(()) };
         match optional(app.layout(id.slot(), announced).await)? {
             Some(before) => {
@@ -41,7 +38,7 @@ impl Notifier {
                 tracing::warn!(event = %id, "renamed seats are not announced: the earlier map is gone")
             }
         }
-        let patch = AttributePatch::default().set(ANNOUNCED_MAP, event.spec.map);
+        let patch = Patch::default().set(ANNOUNCED_MAP, event.spec.map);
         optional(app.set_attributes(id, patch, CLUSTER, request_key()).await).map(drop)
     }
 

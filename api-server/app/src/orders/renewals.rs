@@ -17,6 +17,9 @@ use rowlock_client::key::normal_email;
 use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonHold};
 use rowlock_client::types::{BookingState, Buyer, Cart, EventState, RequestKey, SeatState, Seats};
 use rowlock_client::{Answered, CLUSTER, subject};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::season as key;
+use rowlock_facts::attributes::names::SeasonRecord;
 use rowlock_proto::ErrorCode;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -24,7 +27,6 @@ use utoipa::ToSchema;
 use super::{buyer_details, season_sales};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
-use crate::app::attributes::AttributePatch;
 use crate::app::{App, Call};
 use crate::events::season_attributes::season_sale_end_ms;
 use crate::fields::parse_time;
@@ -33,7 +35,7 @@ use crate::places::SEATS_MAX;
 use crate::request::Request;
 use crate::seasons::stock::{Plans, seats_by_date};
 use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber};
-use crate::seasons::{Season, SeasonStatus, holder, holds, key, setup};
+use crate::seasons::{Season, SeasonStatus, holds, setup};
 
 const BATCH_MAX: usize = 500;
 const CONCURRENT_HOLDS_MAX: usize = 64;
@@ -152,13 +154,14 @@ impl Batch<'_> {
         let until_ms = self.until_ms.max(season.renewal_deadline_ms().unwrap_or(0));
         let kept_until_ms = until_ms.max(season.kept_until_ms);
         setup::put_channels(call, season, kept_until_ms).await?;
-        let mut patch = AttributePatch::default().set(key::RENEWAL_DATE, season.next().id);
+        let mut patch = Patch::default().set(key::RENEWAL_DATE, season.next().id);
         patch = patch.set(key::RENEW_UNTIL, until_ms).set(key::KEPT_UNTIL, kept_until_ms);
         // Later batches have yet to get their seats back, so the organiser resumes the sale.
         if season.status() == SeasonStatus::Interrupted {
-            patch = patch.set(key::PAUSED, true);
+            patch = patch.set_flag(key::PAUSED, true);
         }
-        app.set_attributes(holder(&season.id), patch, caller.user, request.step_key()).await?;
+        app.set_attributes(SeasonRecord::of(&season.id), patch, caller.user, request.step_key())
+            .await?;
         setup::keep(call, season, &Vec::from_iter(self.claimed.iter().copied())).await
     }
 }

@@ -4,10 +4,11 @@ use api_base::problem::Problem;
 use bytes::Bytes;
 use rowlock_client::Answered;
 use rowlock_client::types::OrganisationId;
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::organisation::LOGO;
 
 use super::ManagedOrganisation;
 use crate::access::find;
-use crate::app::attributes::AttributePatch;
 use crate::app::{App, Call};
 use crate::brand::{self, Brand, Change};
 use crate::limits::rate_limit::{self, Policy};
@@ -36,7 +37,7 @@ pub async fn set_logo(
     logo: Option<&Picture>,
 ) -> Result<Answered<Brand>, Problem> {
     let id = found.organisation.id;
-    let patch = AttributePatch::default().set_or_remove(brand::LOGO, logo.map(Picture::name));
+    let patch = Patch::default().set_or_remove(LOGO, logo.map(|logo| logo.name().to_owned()));
     call.app.set_attributes(id, patch, found.principal, call.request.key()).await?;
     read(&call.app, id).await.map_err(Problem::after_side_effect)
 }

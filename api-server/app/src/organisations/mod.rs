@@ -13,11 +13,12 @@ use rowlock_client::organisations::{
 };
 use rowlock_client::types::{OrganisationId, Position, RequestKey, ShardId, UserId};
 use rowlock_client::{Answered, Error, Principal, key};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::organisation::KEEP_CODES;
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
 use crate::access::{self, find};
-use crate::app::attributes::AttributePatch;
 use crate::app::{App, Call};
 use crate::auth::person::{check_email, check_name};
 use crate::auth::secrets::{InvitationToken, hash};
@@ -29,8 +30,6 @@ use crate::request::Request;
 use crate::tokens::Role;
 
 const INVITATION_MS: u64 = 7 * 24 * 60 * 60 * 1_000;
-/// Attribute of an organisation whose desk sales keep their codes when the email address changes.
-const KEEP_CODES: &str = "desk.keep-codes";
 
 /// An organisation that the caller may change.
 #[derive(Debug)]
@@ -247,7 +246,7 @@ pub async fn update(
     if let Some(keeps) = keep_codes
         && keeps != keeps_codes(app, id).await.map_err(Problem::after_side_effect)?
     {
-        let patch = AttributePatch::default().set_or_remove(KEEP_CODES, keeps.then_some(true));
+        let patch = Patch::default().set_flag(KEEP_CODES, keeps);
         let changed = app.set_attributes(id, patch, found.principal, request.step_key()).await;
         changed.map_err(|error| Problem::from(error).after_side_effect())?;
     }

@@ -4,21 +4,20 @@
 //! the date's start, so that dates can be compared. Items of lists are matched by name; the second of a name is `VAT#2`.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_base::time;
 use rowlock_client::terms::{Day, Sum, TypePrice};
 use rowlock_client::types::EventSpec;
+use rowlock_facts::attributes::Copying;
+use rowlock_facts::attributes::keys::event::TRANSFERS_OFF;
 use serde::Serialize;
 use serde_json::{Value, json};
 
 use super::settings::{Part, Settings};
 use super::shift::Shift;
-use crate::app::attributes::Attributes;
 use crate::layout::Layout;
-use crate::tickets::friends::are_transfers_allowed;
 
 const MINUTE_MS: u64 = 60_000;
 const DAY_MINUTES: i64 = 24 * 60;
@@ -354,16 +353,11 @@ impl<'a> Walk<'a> {
     fn rules(&mut self, from: &Settings, to: &mut Settings) {
         let seconds = |&ms: &u64| duration(ms, 1_000);
         self.enter(Part::Transfers, "transfers.");
-        let is_copied = |(key, _): &(&str, &str)| Part::of_attribute(key) == Some(Part::Transfers);
-        let pairs = to
+        let copied = to
             .attributes
-            .iter()
-            .filter(|it| !is_copied(it))
-            .chain(from.attributes.iter().filter(is_copied));
-        let attributes: Attributes =
-            pairs.map(|(key, value)| (key.to_owned(), value.to_owned())).collect();
-        self.field("allowed", &Arc::new(attributes), &mut to.attributes, |it| {
-            json!(are_transfers_allowed(it))
+            .copied_from(&from.attributes, |copying| copying == Copying::WithTransfers);
+        self.field("allowed", &copied, &mut to.attributes, |attributes| {
+            json!(attributes.get_or_log(TRANSFERS_OFF).is_none())
         });
         self.enter(Part::Limits, "");
         fields!(self, from, to, {

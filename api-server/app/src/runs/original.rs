@@ -14,14 +14,14 @@ use std::collections::BTreeSet;
 
 use api_base::problem::Problem;
 use api_base::time;
-use api_search::{RUN_ATTRIBUTE, run_of};
 use rowlock_client::types::{EventId, EventSpec, EventState, RequestKey};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::event::RUN;
 use rowlock_proto::ErrorCode;
 use sha2::{Digest as _, Sha256};
 
 use super::settings::{Part, Settings};
 use crate::app::Call;
-use crate::app::attributes::AttributePatch;
 use crate::events::run_times::RunTime;
 use crate::layout::encode_map;
 
@@ -63,7 +63,7 @@ impl<'a> Original<'a> {
 
     /// Makes the event the first date of a run, unless it is in one. Returns the run.
     pub(super) async fn join_run(&self) -> Result<EventId, Problem> {
-        if let Some(run) = run_of(&self.settings.attributes) {
+        if let Some(run) = self.settings.attributes.get(RUN)? {
             return Ok(run);
         }
         let id = self.settings.details.event.id;
@@ -72,7 +72,7 @@ impl<'a> Original<'a> {
     }
 
     async fn name_run(&self, id: EventId, run: EventId) -> Result<(), Problem> {
-        let patch = AttributePatch::default().set(RUN_ATTRIBUTE, run);
+        let patch = Patch::default().set(RUN, run);
         let Call { app, caller, request } = self.call;
         Ok(app.set_attributes(id, patch, caller.user, request.step_key()).await?)
     }
@@ -129,7 +129,7 @@ impl<'a> Original<'a> {
         for id in known {
             let is_complete = match time.find(id).await? {
                 Some(found) if time.is_time_of(&found.value) => {
-                    run_of(&*app.fresh_attributes(id).await?).is_some()
+                    app.fresh_attributes(id).await?.has(RUN)
                 }
                 None if id != run => false,
                 Some(_) | None => continue,

@@ -2,9 +2,10 @@
 
 use api_base::problem::Problem;
 use api_domain::status::EventStatus;
-use api_search::{RunDate, run_of};
+use api_search::RunDate;
 use futures_util::future::join_all;
 use rowlock_client::types::EventId;
+use rowlock_facts::attributes::keys::event::RUN;
 use tokio::time::timeout;
 
 use crate::access::max_age::MaxAge;
@@ -18,7 +19,7 @@ pub async fn dates(app: &App, id: EventId) -> Vec<RunDate> {
     let mut dates = app.index.shop_dates_of_run(id);
     // The index forgets an archived date, but links to it remain.
     if dates.is_empty()
-        && let Some(run) = run_of(&*app.attributes_or_empty(id).await)
+        && let Some(run) = app.attributes_or_empty(id).await.get_or_log(RUN)
     {
         dates = app.index.shop_dates_of_run(run);
     }

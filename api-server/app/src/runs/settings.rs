@@ -3,17 +3,14 @@
 //! Only differences are written, and each command sets a value, so a copy can be repeated after any failure.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::now::Now;
-use api_search::{RUN_ATTRIBUTE, run_of};
 use futures_util::future::{try_join, try_join4};
 use rowlock_client::blocked::Blocked;
 use rowlock_client::buyers::BuyerRules;
 use rowlock_client::life::EventDetails;
-use rowlock_client::plan_changes::ANNOUNCED_MAP;
 use rowlock_client::queue::{QueuePhase, QueueRules};
 use rowlock_client::risk::RiskLimits;
 use rowlock_client::terms::{
@@ -22,18 +19,19 @@ use rowlock_client::terms::{
 use rowlock_client::types::{EventId, EventPatch, EventSpec, RequestKey, UserId};
 use rowlock_client::waitlist::WaitlistRules;
 use rowlock_client::{Client, Error};
+use rowlock_facts::attributes::keys::event::{RUN, SEASONS};
+use rowlock_facts::attributes::{self, AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::REMOVED_REASON;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
 use super::shift::Shift;
-use crate::app::attributes::{AttributePatch, Attributes};
 use crate::app::{App, Call};
 use crate::events::code_dates::{self, CodeKind, MovedEnd};
 use crate::events::late_sales;
 use crate::events::season_attributes::require_sale_until_deadline;
-use crate::seasons::{self, guards};
+use crate::seasons::guards;
 use crate::terms::codes::{self, ExistingCodes};
 use crate::terms::pricing::removed_taxed_fee;
 
@@ -90,15 +88,6 @@ impl Part {
         Self::Blocked,
         Self::WaitingRoom,
     ];
-
-    pub(super) fn of_attribute(key: &str) -> Option<Self> {
-        match key {
-            RUN_ATTRIBUTE | ANNOUNCED_MAP => None,
-            _ if key.starts_with(seasons::ID_PREFIX) => None,
-            "transfers" => Some(Self::Transfers),
-            _ => Some(Self::Details),
-        }
-    }
 }
 
 #[derive(Clone)]
@@ -108,7 +97,7 @@ pub(super) struct Settings {
     /// If true, copies keep the times of codes that outlast the event.
     pub(super) keeps_code_dates: bool,
     pub(super) details: EventDetails,
-    pub(super) attributes: Arc<Attributes>,
+    pub(super) attributes: AttributesOf<EventId>,
     pub(super) terms: EventTerms,
     pub(super) price_rules: PriceRules,
     codes: Vec<AccessCode>,
@@ -147,11 +136,10 @@ impl Settings {
             try_join(sale, buyers).await?;
         let (mut terms, price_rules) = terms.value;
         // A season's dates are fixed, so no other date gets its channel.
-        terms.channels.retain(|(it, ..)| {
-            !attributes
-                .iter()
-                .any(|(key, name)| key.starts_with(seasons::ID_PREFIX) && name == it.name)
-        });
+        let seasons = attributes.entries(SEASONS)?;
+        terms
+            .channels
+            .retain(|(channel, ..)| seasons.iter().all(|(_, name)| *name != channel.name));
         let has_codes = !terms.channels.is_empty();
         Ok(Box::new(Self {
             now: time::now(details.at),
@@ -207,7 +195,7 @@ impl Settings {
         };
         let mut matched = Box::new(self.clone());
         let Self { terms, blocked, .. } = &mut *matched;
-        let is_new = run_of(&to.attributes).is_none();
+        let is_new = !to.attributes.has(RUN);
         blocked.seats.retain(|it| is_new || it.reason != REMOVED_REASON);
         let allocated = terms.channels.iter_mut().map(|(.., seats)| seats);
         for seats in allocated.chain(blocked.seats.iter_mut().map(|it| &mut it.seats)) {
@@ -343,15 +331,14 @@ impl Copying<'_> {
     }
 
     async fn attributes(&self) -> Result<(), Problem> {
-        let (from, to) = (&self.from.attributes, &self.to.attributes);
-        let mut patch = AttributePatch::default();
-        let keys: BTreeSet<&str> = from.iter().chain(to.iter()).map(|(key, _)| key).collect();
-        for key in keys {
-            let is_copied = Part::of_attribute(key).is_some_and(|part| self.parts.contains(&part));
-            if is_copied && from.get(key) != to.get(key) {
-                patch = patch.set_or_remove(key, from.get(key));
-            }
-        }
+        let is_chosen = |copying| match copying {
+            attributes::Copying::NotCopied => false,
+            attributes::Copying::WithDetails => self.parts.contains(&Part::Details),
+            attributes::Copying::WithTransfers => self.parts.contains(&Part::Transfers),
+        };
+        let copied = self.to.attributes.copied_from(&self.from.attributes, is_chosen);
+
+        let patch = Patch::between(&self.to.attributes, &copied);
         Ok(self.app.set_attributes(self.id, patch, self.user, self.key()).await?)
     }
 

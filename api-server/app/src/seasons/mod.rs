@@ -14,7 +14,6 @@ pub mod setup;
 pub mod stock;
 pub mod subscribers;
 
-use std::str::FromStr;
 use std::sync::Arc;
 
 use api_base::problem::Problem;
@@ -22,6 +21,9 @@ use api_base::time;
 use futures_util::future::try_join_all;
 use rowlock_client::types::{Event, EventId, EventState, OrganisationId};
 use rowlock_client::{Answered, Error};
+use rowlock_facts::attributes::AttributesOf;
+use rowlock_facts::attributes::keys::{self, season as key};
+use rowlock_facts::attributes::names::{SeasonList, SeasonRecord};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::steps;
 use serde::Serialize;
@@ -29,19 +31,7 @@ use utoipa::ToSchema;
 
 use crate::access::{self, Permission};
 use crate::app::App;
-use crate::app::attributes::{Attributes, Holder};
-pub use crate::events::season_attributes::ID_PREFIX;
-pub(crate) use crate::events::season_attributes::{holder, key};
 use crate::identity::caller::Caller;
-
-/// Returns the holder that lists an organisation's seasons: by id, each with the time of its last date.
-fn list_holder(organisation: Option<OrganisationId>) -> Holder {
-    Holder::name("seasons", &organisation.map(|it| it.to_string()).unwrap_or_default())
-}
-
-fn parse_list<T: FromStr>(stored: &Attributes, key: &str) -> Vec<T> {
-    stored.get(key).unwrap_or_default().split(' ').filter_map(|it| it.parse().ok()).collect()
-}
 
 fn not_found() -> Problem {
     Problem::new(ErrorCode::SeasonNotFound, "there is no season with this id")
@@ -84,43 +74,46 @@ pub struct Season {
 }
 
 impl Season {
-    fn of(id: &str, stored: &Attributes, dates: Vec<Arc<Event>>, now_ms: u64) -> Self {
-        Self {
+    fn of(
+        id: &str,
+        stored: &AttributesOf<SeasonRecord>,
+        dates: Vec<Arc<Event>>,
+        now_ms: u64,
+    ) -> Result<Self, Error> {
+        Ok(Self {
             id: id.to_owned(),
-            name: stored.get(key::NAME).unwrap_or_default().to_owned(),
+            name: stored.get(key::NAME)?.unwrap_or_default(),
             dates,
-            prices: parse_list(stored, key::PRICES),
-            opens_ms: stored.parse(key::OPENS).unwrap_or(0),
-            kept_until_ms: stored.parse(key::KEPT_UNTIL).unwrap_or(0),
+            prices: stored.get(key::PRICES)?.unwrap_or_default(),
+            opens_ms: stored.get(key::OPENS)?.unwrap_or(0),
+            kept_until_ms: stored.get(key::KEPT_UNTIL)?.unwrap_or(0),
             is_paused: stored.has(key::PAUSED),
-            renewals: stored.parse(key::RENEWAL_DATE).zip(stored.parse(key::RENEW_UNTIL)),
-            common: stored.parse(key::SEATS).zip(stored.parse(key::AREAS)).unwrap_or_default(),
+            renewals: stored.get(key::RENEWAL_DATE)?.zip(stored.get(key::RENEW_UNTIL)?),
+            common: stored.get(key::SEATS)?.zip(stored.get(key::AREAS)?).unwrap_or_default(),
             now_ms,
-        }
+        })
     }
 
     pub async fn read(app: &App, id: &str) -> Result<Answered<Self>, Problem> {
-        let stored = app.fresh_attributes(holder(id)).await?;
-        let reads = Vec::from_iter(
-            parse_list(&stored, key::DATES).into_iter().map(|it| app.replicas.event(it)),
-        );
+        let stored = app.fresh_attributes(SeasonRecord::of(id)).await?;
+        let ids = stored.get(key::DATES)?.unwrap_or_default();
+        let reads = Vec::from_iter(ids.into_iter().map(|it| app.replicas.event(it)));
         let found = try_join_all(reads).await?;
         let at = found.first().ok_or_else(not_found)?.at;
         let dates = found.into_iter().map(|it| Arc::new(it.value)).collect();
-        Ok(Answered { value: Self::of(id, &stored, dates, time::now(at).ms()), at })
+        Ok(Answered { value: Self::of(id, &stored, dates, time::now(at).ms())?, at })
     }
 
     /// Returns the season as it was a moment ago, mostly without a read.
     pub async fn cached(app: &App, id: &str) -> Result<Option<Self>, Error> {
-        let mut stored = app.attributes(holder(id)).await?;
+        let mut stored = app.attributes(SeasonRecord::of(id)).await?;
         if stored.is_empty() {
-            stored = app.fresh_attributes(holder(id)).await?;
+            stored = app.fresh_attributes(SeasonRecord::of(id)).await?;
         }
-        let reads = Vec::from_iter(
-            parse_list(&stored, key::DATES).into_iter().map(|it| app.cached_event(it)),
-        );
+        let ids = stored.get(key::DATES)?.unwrap_or_default();
+        let reads = Vec::from_iter(ids.into_iter().map(|it| app.cached_event(it)));
         let dates = try_join_all(reads).await?;
-        Ok((!dates.is_empty()).then(|| Self::of(id, &stored, dates, app.index.now().ms())))
+        (!dates.is_empty()).then(|| Self::of(id, &stored, dates, app.index.now().ms())).transpose()
     }
 
     /// Returns the season if the caller may see all its dates.
@@ -208,7 +201,7 @@ pub const fn share(price: u64, step: u64, at: u64, dates: u64) -> u64 {
 
 /// Returns the seasons that an event is a date of, as they were a moment ago.
 pub async fn of_event(app: &App, event: EventId) -> Result<Vec<Season>, Error> {
-    named_in(app, &*app.attributes(event).await?).await
+    with_ids(app, app.attributes(event).await?.ids(keys::event::SEASONS)?).await
 }
 
 /// Returns the seasons of an organisation, drafts too, as they were a moment ago.
@@ -216,14 +209,13 @@ pub async fn of_organisation(
     app: &App,
     organisation: OrganisationId,
 ) -> Result<Vec<Season>, Error> {
-    named_in(app, &*app.attributes(list_holder(Some(organisation))).await?).await
+    let listed = app.attributes(SeasonList::of(Some(organisation))).await?;
+    with_ids(app, listed.ids(keys::season_list::LAST_DATES)?).await
 }
 
-async fn named_in(app: &App, attributes: &Attributes) -> Result<Vec<Season>, Error> {
+async fn with_ids(app: &App, ids: Vec<String>) -> Result<Vec<Season>, Error> {
     let mut seasons = Vec::new();
-    for id in
-        Vec::from_iter(attributes.iter().map(|it| it.0).filter(|it| it.starts_with(ID_PREFIX)))
-    {
+    for id in &ids {
         seasons.extend(Box::pin(Season::cached(app, id)).await?);
     }
     Ok(seasons)
@@ -235,9 +227,9 @@ pub async fn list(
     organisation: Option<OrganisationId>,
     caller: Option<&Caller>,
 ) -> Result<Vec<Season>, Problem> {
-    let listed = app.fresh_attributes(list_holder(organisation)).await?;
+    let listed = app.fresh_attributes(SeasonList::of(organisation)).await?;
     let mut seasons = Vec::new();
-    for season in named_in(app, &listed).await? {
+    for season in with_ids(app, listed.ids(keys::season_list::LAST_DATES)?).await? {
         let draft = season.dates.iter().find(|it| it.state == EventState::Draft);
         if access::require_visible(app, caller, draft.unwrap_or(&season.dates[0])).await.is_ok() {
             seasons.push(season);

@@ -14,11 +14,15 @@ use api_base::problem::Problem;
 use api_base::time;
 use api_domain::places::PlaceKind;
 use futures_util::future::try_join_all;
-use rowlock_client::attributes::SOLD_BY_API;
 use rowlock_client::combined::BOOKINGS_MAX;
 use rowlock_client::terms::Channel;
 use rowlock_client::types::{Event, EventId, EventState, SeatState};
 use rowlock_client::{Answered, Error};
+use rowlock_facts::attributes::keys::event::{SEASONS, SOLD_BY_API};
+use rowlock_facts::attributes::keys::season_list::LAST_DATES;
+use rowlock_facts::attributes::keys::{SEASON_ID_PREFIX, season as key};
+use rowlock_facts::attributes::names::{SeasonList, SeasonRecord};
+use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::steps;
 use rowlock_types::SEATS_PER_BLOCKING_MAX;
@@ -27,9 +31,8 @@ use serde::Deserialize;
 use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
-use super::{ID_PREFIX, Season, holder, key, list_holder, stock};
+use super::{Season, stock};
 use crate::access::{self, Permission};
-use crate::app::attributes::{AttributePatch, Attributes};
 use crate::app::{App, Call};
 use crate::events::details::parse_prices;
 use crate::fields::{CODE_BYTES_MAX, check_id, parse_time, parse_time_or_zero};
@@ -71,15 +74,11 @@ pub struct SeasonChange {
     paused: Option<bool>,
 }
 
-fn joined<T: ToString>(items: impl IntoIterator<Item = T>) -> String {
-    Vec::from_iter(items.into_iter().map(|it| it.to_string())).join(" ")
-}
-
 fn stored_prices(
     given: &BTreeMap<String, Decimal>,
     layout: &Layout,
     currency: &str,
-) -> Result<String, Problem> {
+) -> Result<Vec<u64>, Problem> {
     let (prices, step) =
         (parse_prices(given, layout, currency)?, steps(currency.as_bytes()).charged);
     if prices.iter().any(|it| it % step != 0) {
@@ -88,7 +87,7 @@ fn stored_prices(
             format!("must be multiples of {}", money::decimal(step, currency)),
         ));
     }
-    Ok(joined(prices))
+    Ok(prices)
 }
 
 /// Returns the dates in order, if the caller manages them all, and the time.
@@ -145,7 +144,7 @@ async fn check_dates(app: &App, season: &Season, layouts: &[Arc<Layout>]) -> Res
         } else if app.fresh_attributes(date.id).await?.has(SOLD_BY_API) {
             "is sold by an own shop, which can't sell season tickets"
         } else if channels.iter().any(|it| it.0.name == season.name)
-            && !app.fresh_attributes(date.id).await?.has(&season.id)
+            && !app.fresh_attributes(date.id).await?.has(SEASONS.of(&season.id))
         {
             "has a season or channel of this name; choose another name"
         } else {
@@ -167,8 +166,8 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
     app.require_version_3("a season").await?;
     let hash =
         Sha256::new().chain_update(dates[0].id.to_bytes()).chain_update(&new.name).finalize();
-    let id = format!("{ID_PREFIX}{}", hex::encode(&hash[..12]));
-    match app.fresh_attributes(holder(&id)).await?.parse::<u128>(key::REQUEST) {
+    let id = format!("{SEASON_ID_PREFIX}{}", hex::encode(&hash[..12]));
+    match app.fresh_attributes(SeasonRecord::of(&id)).await?.get(key::REQUEST)? {
         None => {}
         Some(known) if known == request.id() => return Season::read(app, &id).await,
         Some(_) => {
@@ -180,23 +179,20 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
         }
     }
     let layouts = try_join_all(Vec::from_iter(dates.iter().map(|it| app.layout_of(it)))).await?;
-    let fewest =
-        |count: fn(&Layout) -> usize| layouts.iter().map(|it| count(it)).min().unwrap_or(0);
-    let stored = [
-        (key::NAME, new.name),
-        (key::DATES, joined(dates.iter().map(|it| it.id))),
-        (key::PRICES, stored_prices(&new.prices, &layouts[0], &dates[0].spec.currency)?),
-        (key::SEATS, fewest(Layout::seat_count).to_string()),
-        (key::AREAS, fewest(|it| it.map.areas.len()).to_string()),
-        (
-            key::OPENS,
-            parse_time_or_zero("saleStartDate", new.sale_start_date.as_deref())?.to_string(),
-        ),
-        (key::KEPT_UNTIL, parse_time_or_zero("keepUntil", new.keep_until.as_deref())?.to_string()),
-        (key::REQUEST, request.id().to_string()),
-    ];
-    let stored = Attributes::from_iter(stored.map(|(key, value)| (key.to_owned(), value)));
-    let season = Season::of(&id, &stored, dates, now_ms);
+    let fewest = |count: fn(&Layout) -> usize| {
+        let fewest = layouts.iter().map(|layout| count(layout)).min().unwrap_or(0);
+        u32::try_from(fewest).unwrap_or(u32::MAX)
+    };
+    let stored = AttributesOf::default()
+        .with(key::NAME, new.name)
+        .with(key::DATES, dates.iter().map(|date| date.id).collect())
+        .with(key::PRICES, stored_prices(&new.prices, &layouts[0], &dates[0].spec.currency)?)
+        .with(key::SEATS, fewest(Layout::seat_count))
+        .with(key::AREAS, fewest(|layout| layout.map.areas.len()))
+        .with(key::OPENS, parse_time_or_zero("saleStartDate", new.sale_start_date.as_deref())?)
+        .with(key::KEPT_UNTIL, parse_time_or_zero("keepUntil", new.keep_until.as_deref())?)
+        .with(key::REQUEST, request.id());
+    let season = Season::of(&id, &stored, dates, now_ms)?;
     check_dates(app, &season, &layouts).await?;
     let mut seats = Vec::new();
     if new.keep_until.is_some() || new.keep_sections.is_some() {
@@ -205,13 +201,13 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
     add_to_list(call, &season).await?;
     let finish = async {
         for date in &season.dates {
-            let mark = AttributePatch::default().set(&id, &season.name);
+            let mark = Patch::default().set(SEASONS.of(&id), season.name.clone());
             app.set_attributes(date.id, mark, caller.user, request.step_key()).await?;
         }
         put_channels(call, &season, season.kept_until_ms).await?;
         keep(call, &season, &seats).await?;
-        let patch = AttributePatch::from(&stored).only_if(key::REQUEST, None);
-        app.set_attributes(holder(&id), patch, caller.user, request.step_key()).await?;
+        let patch = Patch::between(&AttributesOf::default(), &stored).only_if(key::REQUEST, None);
+        app.set_attributes(SeasonRecord::of(&id), patch, caller.user, request.step_key()).await?;
         Season::read(app, &id).await
     };
     Box::pin(finish).await.map_err(Problem::after_side_effect)
@@ -241,21 +237,19 @@ async fn seats_to_keep(
 
 /// A full list drops the season that ended first, which keeps its address.
 async fn add_to_list(Call { app, caller, request }: &Call, season: &Season) -> Result<(), Problem> {
-    let list = list_holder(season.next().spec.organisation);
-    let listed = app.fresh_attributes(list).await?;
-    let mut patch = AttributePatch::default()
-        .set_or_remove(&season.id, season.dates.last().map(|it| it.spec.date_ms));
-    if listed.iter().count() >= KEYS_MAX && !listed.has(&season.id) {
-        let first = listed
-            .iter()
-            .filter_map(|(id, ends_ms)| Some((ends_ms.parse::<u64>().ok()?, id)))
-            .min();
+    let list = SeasonList::of(season.next().spec.organisation);
+    let listed = app.fresh_attributes(list).await?.entries(LAST_DATES)?;
+    let mut patch = Patch::default()
+        .set_or_remove(LAST_DATES.of(&season.id), season.dates.last().map(|it| it.spec.date_ms));
+    if listed.len() >= KEYS_MAX && listed.iter().all(|(id, _)| *id != season.id) {
+        let first = listed.iter().map(|(id, ends_ms)| (*ends_ms, id)).min();
         let full = || {
             Problem::invalid(format!(
                 "an organiser can have {KEYS_MAX} seasons that have not ended"
             ))
         };
-        patch = patch.remove(first.filter(|it| it.0 < season.now_ms).ok_or_else(full)?.1);
+        let (_, ended) = first.filter(|&(ends_ms, _)| ends_ms < season.now_ms).ok_or_else(full)?;
+        patch = patch.remove(LAST_DATES.of(ended));
     }
     Ok(app.set_attributes(list, patch, caller.user, request.step_key()).await?)
 }
@@ -335,10 +329,10 @@ pub async fn change(
     change: SeasonChange,
 ) -> Result<Answered<Season>, Problem> {
     let (Call { app, caller, request }, next) = (call, season.next());
-    let (mut patch, deadline_ms) = (AttributePatch::default(), season.renewal_deadline_ms());
+    let (mut patch, deadline_ms) = (Patch::default(), season.renewal_deadline_ms());
     if let Some(given) = &change.prices {
         let prices = stored_prices(given, &*app.layout_of(next).await?, &next.spec.currency)?;
-        if deadline_ms.is_some() && prices != joined(&season.prices) {
+        if deadline_ms.is_some() && prices != season.prices {
             return Err(Problem::field(
                 "prices",
                 "can't change before the deadline of the renewals, which were offered at them",
@@ -350,7 +344,7 @@ pub async fn change(
         patch = patch.set(key::OPENS, parse_time("saleStartDate", text)?);
     }
     if let Some(is_paused) = change.paused {
-        patch = patch.set_or_remove(key::PAUSED, is_paused.then_some(true));
+        patch = patch.set_flag(key::PAUSED, is_paused);
     }
     if let Some(text) = &change.keep_until {
         let until_ms = parse_time("keepUntil", text)?.max(1);
@@ -364,7 +358,7 @@ pub async fn change(
         patch = patch.set(key::KEPT_UNTIL, until_ms);
     }
     let finish = async {
-        app.set_attributes(holder(&season.id), patch, caller.user, request.key()).await?;
+        app.set_attributes(SeasonRecord::of(&season.id), patch, caller.user, request.key()).await?;
         Season::read(app, &season.id).await
     };
     finish.await.map_err(Problem::after_side_effect)

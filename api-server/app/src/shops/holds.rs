@@ -13,20 +13,20 @@
 
 use api_base::problem::Problem;
 use rowlock_client::Answered;
-use rowlock_client::types::{Booking, BookingId, BookingState, Buyer, Cart, Event, OrganisationId};
+use rowlock_client::types::{Booking, BookingId, BookingState, Buyer, Cart, Event};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::shop_reference::{BOOKING, REQUESTS};
+use rowlock_facts::attributes::names::ShopReference;
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
 use crate::access::find;
 use crate::access::shop::{ID_BYTES_MAX, METADATA_BYTES_MAX, Shop, ShopOrder};
-use crate::app::attributes::{AttributePatch, Holder};
 use crate::app::{App, Call};
 use crate::fields::{check_id, check_length};
 use crate::orders::holds::{self, Customer};
 
-// Stored keys of a reference: its booking, and the keys of the latest requests that have claimed it.
-const BOOKING: &str = "booking";
-const REQUESTS: &str = "requests";
+/// Limit of the requests that a reference remembers.
 const REQUESTS_MAX: usize = 100;
 
 /// A valid cart, and all that comes with it.
@@ -89,8 +89,8 @@ async fn complete(
 
 /// A reference that was free when the request began.
 struct Claim {
-    holder: Holder,
-    patch: AttributePatch,
+    holder: ShopReference,
+    patch: Patch<ShopReference>,
 }
 
 impl Claim {
@@ -104,14 +104,14 @@ impl Claim {
         if matches!(reference, "." | "..") {
             return Err(Problem::field("reference", "can't be part of a URL; choose another"));
         }
-        let holder = holder_of(shop.organisation, reference);
+        let holder = ShopReference::of(shop.organisation, reference);
         let stored = app.fresh_attributes(holder).await?;
-        let key = format!("{:x}", request.key().0);
-        let mut requests: Vec<_> = stored.get(REQUESTS).unwrap_or("").split_whitespace().collect();
-        if requests.contains(&key.as_str()) {
+        let key = request.key().0;
+        let mut requests = stored.get(REQUESTS)?.unwrap_or_default();
+        if requests.contains(&key) {
             return Ok(None);
         }
-        if let Some(id) = stored.parse(BOOKING)
+        if let Some(id) = stored.get(BOOKING)?
             && let Some(other) = find::optional(app.inventory.booking(id).await)?
             && !matches!(
                 other.value.state,
@@ -120,11 +120,9 @@ impl Claim {
         {
             return Err(taken(Some(id)));
         }
-        requests.insert(0, &key);
+        requests.insert(0, key);
         requests.truncate(REQUESTS_MAX);
-        let patch = AttributePatch::default()
-            .only_if(BOOKING, stored.get(BOOKING))
-            .set(REQUESTS, requests.join(" "));
+        let patch = Patch::default().only_if_unchanged(BOOKING, &stored).set(REQUESTS, requests);
         Ok(Some(Self { holder, patch }))
     }
 
@@ -145,15 +143,11 @@ impl Claim {
         {
             Ok(()) => Ok(None),
             Err(error) if error.code() == Some(ErrorCode::AlreadyExists) => {
-                Ok(Some(taken(app.fresh_attributes(self.holder).await?.parse(BOOKING))))
+                Ok(Some(taken(app.fresh_attributes(self.holder).await?.get(BOOKING)?)))
             }
             Err(error) => Err(error.into()),
         }
     }
-}
-
-fn holder_of(organisation: OrganisationId, reference: &str) -> Holder {
-    Holder::name("shop-reference", &format!("{organisation}/{reference}"))
 }
 
 fn taken(by: Option<BookingId>) -> Problem {
@@ -173,8 +167,9 @@ pub async fn by_reference(
     reference: &str,
 ) -> Result<(Answered<Booking>, String), Problem> {
     let missing = || Problem::new(ErrorCode::BookingNotFound, "no order has this reference");
-    let stored = app.fresh_attributes(holder_of(shop.organisation, reference)).await?;
-    let found = find::booking(app, stored.get(BOOKING).ok_or_else(missing)?).await?;
+    let stored = app.fresh_attributes(ShopReference::of(shop.organisation, reference)).await?;
+    let id = stored.get(BOOKING)?.ok_or_else(missing)?;
+    let found = find::booking(app, &id.to_string()).await?;
     let customer = shop.customer_of(app, &found.value).await?.ok_or_else(missing)?;
     Ok((found, customer))
 }

@@ -20,21 +20,18 @@ use api_domain::ticket::Ticket;
 use rowlock_client::Error;
 use rowlock_client::people::UserKind;
 use rowlock_client::types::{Booking, EventId, Position, UserId};
+use rowlock_facts::attributes::keys::event::TRANSFERS_OFF;
+use rowlock_facts::attributes::keys::friend_index::FRIENDS;
+use rowlock_facts::attributes::names::FriendIndex;
+use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 
 use crate::access::find::optional;
-use crate::app::attributes::{AttributePatch, Attributes, Holder};
 use crate::app::{App, Call};
 use crate::delivery::email_queue::Recipient;
 use crate::limits::rate_limit::{self, Policy};
 use crate::purchase::apply_to_date;
 use crate::request::Request;
-
-/// Attribute of an event whose tickets can't be transferred.
-const TRANSFERS: &str = "transfers";
-const OFF: &str = "off";
-/// Each part holds 64 friends.
-const INDEX_PARTS: u128 = 16;
 
 /// The holder of a ticket that was sent to an address without an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -51,16 +48,11 @@ async fn find(app: &App, id: UserId) -> Result<Option<Friend>, Problem> {
     Ok(Some(Friend { id, sender, address }))
 }
 
-/// Returns a part of the index of an address. Its keys are the ids of friends.
-fn index_part(address: &str, part: u128) -> Holder {
-    Holder::name("friends", &format!("{} {address}", part % INDEX_PARTS))
-}
-
 async fn set_indexed(app: &App, friend: &Friend, is_listed: bool) -> Result<(), Error> {
     let Friend { id, address, .. } = friend;
-    let patch = AttributePatch::default().set_or_remove(&id.to_string(), is_listed.then_some(1));
+    let patch = Patch::default().set_flag(FRIENDS.of(id), is_listed);
     let key = Request::of_friend(*id, is_listed).key();
-    match app.set_attributes(index_part(address, id.0), patch, *id, key).await {
+    match app.set_attributes(FriendIndex::of(address, *id), patch, *id, key).await {
         // Tickets are also sent under version 1, which has no attributes, and when the index is full.
         Err(Error::Refused(_)) => Ok(()),
         set => set,
@@ -70,9 +62,8 @@ async fn set_indexed(app: &App, friend: &Friend, is_listed: bool) -> Result<(), 
 /// Returns the friends with this address, except those from releases without the index.
 pub(crate) async fn with_address(app: &App, address: &str) -> Result<Vec<UserId>, Problem> {
     let mut found = Vec::new();
-    for part in 0..INDEX_PARTS {
-        let listed = app.fresh_attributes(index_part(address, part)).await?;
-        found.extend(listed.iter().filter_map(|(id, _)| id.parse::<UserId>().ok()));
+    for part in FriendIndex::all_parts(address) {
+        found.extend(app.fresh_attributes(part).await?.ids(FRIENDS)?);
     }
     Ok(found)
 }
@@ -182,12 +173,12 @@ pub(crate) async fn forget_all(app: &App, booking: &Booking) -> Result<(), Probl
 }
 
 /// True unless the organiser has turned transfers off in these attributes of an event.
-pub fn are_transfers_allowed(attributes: &Attributes) -> bool {
-    attributes.get(TRANSFERS) != Some(OFF)
+pub fn are_transfers_allowed(attributes: &AttributesOf<EventId>) -> Result<bool, Error> {
+    Ok(attributes.get(TRANSFERS_OFF)?.is_none())
 }
 
 pub async fn require_transfers(app: &App, event: EventId) -> Result<(), Problem> {
-    if are_transfers_allowed(&*app.fresh_attributes(event).await?) {
+    if are_transfers_allowed(&app.fresh_attributes(event).await?)? {
         return Ok(());
     }
     let detail = "the organiser does not allow tickets for this event to be sent to others";
@@ -197,9 +188,9 @@ pub async fn require_transfers(app: &App, event: EventId) -> Result<(), Problem>
 pub async fn allow_transfers(call: &Call, event: EventId, is_allowed: bool) -> Result<(), Problem> {
     let Call { app, caller, request } = call;
     // Without a change there is nothing to write, which cluster version 1 would refuse.
-    if are_transfers_allowed(&*app.fresh_attributes(event).await?) == is_allowed {
+    if are_transfers_allowed(&app.fresh_attributes(event).await?) == Ok(is_allowed) {
         return Ok(());
     }
-    let patch = AttributePatch::default().set_or_remove(TRANSFERS, (!is_allowed).then_some(OFF));
+    let patch = Patch::default().set_flag(TRANSFERS_OFF, !is_allowed);
     Ok(app.set_attributes(event, patch, caller.user, request.key()).await?)
 }

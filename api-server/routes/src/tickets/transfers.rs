@@ -105,7 +105,7 @@ pub(crate) async fn get_rule(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let found = access::visible_event(&app, &id, caller.as_ref()).await?;
-    let allowed = friends::are_transfers_allowed(&*app.fresh_attributes(found.value.id).await?);
+    let allowed = friends::are_transfers_allowed(&app.fresh_attributes(found.value.id).await?)?;
     Ok(reply::json_at(StatusCode::OK, found.at, &TransferRule { allowed }))
 }
 

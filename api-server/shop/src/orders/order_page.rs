@@ -107,7 +107,8 @@ async fn confirmed(
     }
     // The codes to show at the door come first.
     cards.sort_by_key(|card| card.code.is_none());
-    let can_send = friends::are_transfers_allowed(&*app.attributes_or_empty(event.id).await);
+    let can_send =
+        friends::are_transfers_allowed(&app.attributes_or_empty(event.id).await) == Ok(true);
     let actions = |card: &Card<'_>| ticket_cards::transfer_action(visitor, card, can_send);
     let has_codes = cards.iter().any(|card| card.code.is_some());
     let is_desk = caller.order.is_some() && order.owner.is_changed_at_desk(order);

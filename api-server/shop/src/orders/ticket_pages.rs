@@ -52,7 +52,8 @@ pub(crate) async fn show(
     let mut held: Vec<_> = booking.tickets_of(holder).collect();
     held.sort_by_key(|it| it.id() != ticket);
     let cards: Vec<_> = held.into_iter().map(|it| Card::new(&app, it, layout, holder)).collect();
-    let can_send = friends::are_transfers_allowed(&*app.attributes_or_empty(event.id).await);
+    let can_send =
+        friends::are_transfers_allowed(&app.attributes_or_empty(event.id).await) == Ok(true);
     let actions = |card: &Card<'_>| ticket_cards::transfer_action(&visitor, card, can_send);
     let path = format!("/bookings/{}", booking.id);
     let tickets = Tickets { app: &app, printer, cards: &cards, path: &path };
@@ -91,7 +92,8 @@ async fn send_page(
     visitor.brand = app.brand(event.spec.organisation).await;
     let layout = find::layout_for(app, booking).await?;
     let days = TicketDays::of([ticket]);
-    let can_send = friends::are_transfers_allowed(&*app.attributes_or_empty(event.id).await);
+    let can_send =
+        friends::are_transfers_allowed(&app.attributes_or_empty(event.id).await) == Ok(true);
     let title = t!("Send to a friend");
     let card = html! {
         div.about-ticket {

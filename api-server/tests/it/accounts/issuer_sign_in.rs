@@ -1,8 +1,9 @@
 //! Sign-in at an OpenID Connect issuer, which runs on this machine.
 
-use api_app::app::attributes::Holder;
 use api_base::query::encode;
 use axum::http::Method;
+use rowlock_facts::attributes::keys::identity_link::{UNVERIFIED, USER};
+use rowlock_facts::attributes::names::{IdentityLink, IdentityList};
 use serde_json::{Value, json};
 
 use crate::accounts::emails;
@@ -79,16 +80,17 @@ async fn deleting_an_account_deletes_its_links_but_not_one_that_moved_to_another
     let ann = issuer.sign_in(&server, json!({})).await;
     assert_eq!(user_of(&issuer.sign_in(&server, json!({"sub": "work"})).await), user_of(&ann));
     let linked = async |sub: &str| {
-        let link =
-            server.cluster.attributes(Holder::name("oidc", &format!("{}#{sub}", issuer.url)));
-        link.await.unwrap().iter().map(|(_, value)| value.to_owned()).collect::<Vec<_>>()
+        let id = IdentityLink::id_of(&format!("{}#{sub}", issuer.url));
+        let link = server.app.fresh_attributes(IdentityLink::of(id)).await.unwrap();
+        assert!(!link.has(UNVERIFIED));
+        Vec::from_iter(link.get(USER).unwrap().map(|user| user.to_string()))
     };
     assert_eq!(linked("work").await, [user_of(&ann)]);
 
     http!(server, token_in(ann) DELETE "/users/me" {"password": "correct horse"} => 204);
     assert!(linked("ann").await.is_empty() && linked("work").await.is_empty());
     assert_eq!(linked("moving").await, [user_of(&moved)]);
-    let listed = server.cluster.attributes(Holder::name("oidc-links", user_of(&ann)));
+    let listed = server.app.fresh_attributes(IdentityList::of(user_of(&ann).parse().unwrap()));
     assert!(listed.await.unwrap().is_empty());
 }
 

@@ -2,11 +2,13 @@
 
 use std::time::Duration;
 
-use api_app::app::attributes::AttributePatch;
 use api_app::brand::Name;
 use image::{ImageFormat, Rgba, RgbaImage};
 use rowlock_client::key::request_key;
 use rowlock_client::subject;
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::brand_name::CLAIM;
+use rowlock_facts::attributes::values::NameClaim;
 use rowlock_location::Location;
 use serde_json::{Value, json};
 
@@ -201,7 +203,8 @@ async fn claim_of_an_interrupted_change_leads_nowhere_and_expires() {
     let server = Server::new();
     let (quay, apex) = (found(&server, "Quay").await, found(&server, "Apex").await);
     let claim = async |since_ms: u64| {
-        let patch = AttributePatch::default().set("claim", format!("{quay} {since_ms}"));
+        let patch = Patch::default()
+            .set(CLAIM, NameClaim { organisation: quay.parse().unwrap(), since_ms });
         let set = server.app.set_attributes(
             Name::Slug.holder("stage"),
             patch,

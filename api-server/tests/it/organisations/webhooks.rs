@@ -16,6 +16,7 @@ use rowlock_client::CLUSTER;
 use rowlock_client::consume::Handle as _;
 use rowlock_client::key::request_key;
 use rowlock_client::types::{Change, ChangeKind, OrganisationId, ShardId};
+use rowlock_facts::attributes::keys::organisation::WEBHOOK_CONCURRENCY;
 use serde_json::{Value, json};
 
 use crate::harness::{Reply, Server, pass, until};
@@ -531,5 +532,5 @@ async fn endpoint_with_concurrency_gets_bookings_at_once_and_each_in_order() {
     check!(hall.ask(Method::DELETE, &path, "", Value::Null).await => 204);
     let organisation: OrganisationId = hall.world.organisation.parse().unwrap();
     let attributes = hall.server().app.fresh_attributes(organisation).await.unwrap();
-    assert!(attributes.iter().all(|(key, _)| !key.starts_with("webhook")), "{attributes:?}");
+    assert_eq!(attributes.ids(WEBHOOK_CONCURRENCY), Ok(Vec::new()));
 }

@@ -8,10 +8,10 @@ use std::time::{Duration, Instant};
 
 use api_routes::search_response_body;
 use api_search::{Identity, Index};
-use rowlock_client::attributes::Attributes;
 use rowlock_client::types::{
     Event, EventId, EventLife, EventSpec, EventState, SeatCounts, SeatMapHash, VenueId,
 };
+use rowlock_facts::attributes::AttributesOf;
 
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
@@ -231,7 +231,7 @@ fn main() -> anyhow::Result<()> {
 
     let began = Instant::now();
     for (number, event) in (1..).zip(made) {
-        index.put(event, &Attributes::default(), 1);
+        index.put(event, &AttributesOf::default(), 1);
         if number % BATCH == 0 {
             index.commit()?;
         }
@@ -278,7 +278,7 @@ fn main() -> anyhow::Result<()> {
     let mut changed = event(0);
     changed.spec.name = "zzyzx".to_owned();
     let began = Instant::now();
-    index.put(changed, &Attributes::default(), 2);
+    index.put(changed, &AttributesOf::default(), 2);
     index.commit()?;
     let visible = began.elapsed();
     anyhow::ensure!(ask(&index, "q=zzyzx")?.contains("\"total\":1"), "what was changed is found");

@@ -7,16 +7,16 @@ use std::time::Duration;
 
 use api_base::time;
 use futures_util::future::join_all;
-use rowlock_client::attributes::{AttributePatch, Holder};
 use rowlock_client::budgets::DAY_MS;
 use rowlock_client::types::{Event, UserId};
 use rowlock_client::{Client, Error, key};
+use rowlock_facts::attributes::keys::email_backlog::{DELAYED, DROPPED};
+use rowlock_facts::attributes::names::EmailBacklog;
+use rowlock_facts::attributes::{self, Key, Patch};
 
 use super::job::Content;
 use crate::delivery::email_budget::seller_of;
 
-pub(super) const DELAYED: &str = "delayed";
-pub(super) const DROPPED: &str = "dropped";
 const DROP_SHOWN_MS: u64 = 30 * DAY_MS;
 /// The feeds of other shards must go on while the holder's is down.
 const RECORD_TIME_MAX: Duration = Duration::from_secs(2);
@@ -28,10 +28,6 @@ pub struct Backlog {
     pub dropped_ms: Option<u64>,
 }
 
-fn holder(event_or_seller: u128) -> Holder {
-    Holder::name("email-backlog", &format!("{event_or_seller:x}"))
-}
-
 const fn next_midnight(ms: u64) -> u64 {
     (ms / DAY_MS + 1) * DAY_MS
 }
@@ -39,10 +35,11 @@ const fn next_midnight(ms: u64) -> u64 {
 impl Backlog {
     /// A shard that is down counts as having no backlog.
     pub(crate) async fn read(inventory: &Client, event: &Event) -> Self {
-        let found =
-            join_all([event.id.0, seller_of(event).0].map(|id| inventory.attributes(holder(id))))
-                .await;
-        let last_ms = |fact| found.iter().flatten().filter_map(|it| it.parse::<u64>(fact)).max();
+        let holders = [event.id.0, seller_of(event).0].map(EmailBacklog::of);
+        let found = join_all(holders.map(|holder| attributes::read(inventory, holder))).await;
+        let last_ms = |fact: Key<EmailBacklog, u64>| {
+            found.iter().flatten().filter_map(|backlog| backlog.get_or_log(fact.clone())).max()
+        };
         let now_ms = time::now_ms();
         Self {
             delayed_until_ms: last_ms(DELAYED).map(next_midnight).filter(|&ms| ms > now_ms),
@@ -52,30 +49,30 @@ impl Backlog {
 }
 
 /// Returns the holder of an email's backlog; `None` if the email concerns no organiser.
-pub(super) fn holder_of(content: &Content) -> Option<Holder> {
+pub(super) fn holder_of(content: &Content) -> Option<EmailBacklog> {
     match *content {
-        Content::Email { seller, .. } => seller.map(holder),
-        Content::Notice { event, .. } => Some(holder(event)),
+        Content::Email { seller, .. } => seller.map(EmailBacklog::of),
+        Content::Notice { event, .. } => Some(EmailBacklog::of(event)),
     }
 }
 
 /// Records [`DELAYED`] or [`DROPPED`]. After a failure, the next such email tries again.
-pub(super) async fn record(inventory: &Client, holder: Option<Holder>, fact: &str) {
+pub(super) async fn record(
+    inventory: &Client,
+    holder: Option<EmailBacklog>,
+    fact: Key<EmailBacklog, u64>,
+) {
     let Some(holder) = holder else { return };
     let now_ms = time::now_ms();
     let write = async {
-        if inventory
-            .attributes(holder)
-            .await?
-            .parse(fact)
-            .is_none_or(|ms| next_midnight(ms) <= now_ms)
-        {
-            let patch = AttributePatch::default().set(fact, now_ms);
-            inventory.set_attributes(holder, patch, UserId(0), key::request_key()).await?;
+        let last_ms = attributes::read(inventory, holder).await?.get_or_log(fact.clone());
+        if last_ms.is_none_or(|ms| next_midnight(ms) <= now_ms) {
+            let patch = Patch::default().set(fact.clone(), now_ms);
+            attributes::write(inventory, holder, patch, UserId(0), key::request_key()).await?;
         }
         Ok::<_, Error>(())
     };
     if !matches!(tokio::time::timeout(RECORD_TIME_MAX, Box::pin(write)).await, Ok(Ok(()))) {
-        tracing::debug!(fact, "recording an organiser's email backlog failed");
+        tracing::debug!(fact = fact.name(), "recording an organiser's email backlog failed");
     }
 }

@@ -44,13 +44,13 @@ use rowlock_client::budgets::DAY_MS;
 use rowlock_client::email_queue::QueuedEmail;
 use rowlock_client::types::OrganisationId;
 use rowlock_client::{Client, Error};
+use rowlock_facts::attributes::keys::email_backlog::{DELAYED, DROPPED};
 use rowlock_proto::ErrorCode;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, timeout_at};
 use tokio_util::sync::CancellationToken;
 
 pub use self::backlog::Backlog;
-use self::backlog::{DELAYED, DROPPED};
 pub use self::job::Priority;
 pub(crate) use self::job::{Content, Job, Recipient};
 pub(crate) use self::sender::Unsent;

@@ -34,6 +34,9 @@ use rowlock_client::key::request_key;
 use rowlock_client::restores::LostSale;
 use rowlock_client::types::{Booking, BookingId, BookingState, EventId, ShardId};
 use rowlock_client::{Answered, CLUSTER, Error};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::lost_sale_searches::SEARCHED;
+use rowlock_facts::attributes::names::LostSaleSearches;
 use rowlock_proto::backup::{RESTORE_CONSUMER, restores};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -45,7 +48,6 @@ use super::paid::is_already_paid;
 use super::reconcile::reconcile_booking;
 use super::shares::Shares;
 use crate::app::App;
-use crate::app::attributes::{AttributePatch, Holder};
 use crate::app::supervisor::supervise;
 
 /// The comparison begins this long before the restored moment, since the provider's clock may differ from the cluster's.
@@ -56,8 +58,6 @@ const RENEW_AFTER: Duration = Duration::from_secs(10);
 const RETRY_AFTER: Duration = Duration::from_secs(2);
 /// Time between two checks for a new search. Each is one read of the first shard.
 const SEARCH_POLL: Duration = Duration::from_secs(5);
-/// Attribute with the time at which the last search began to read the provider's payments.
-const SEARCHED: &str = "searched-ms";
 /// Providers repeat a webhook for three days.
 const LATE_CHARGE_MS_MAX: u64 = 3 * 24 * 60 * 60 * 1_000;
 /// Longest time that a door waits for the provider.
@@ -100,10 +100,6 @@ impl Marker {
         }
         Some(Self { since_ms: moment_ms.saturating_sub(MARGIN_MS), shard, consumer, is_search })
     }
-}
-
-fn searches_holder() -> Holder {
-    Holder::name("lost-sale-searches", "")
 }
 
 /// Progress of the comparison, as it is stored in the name of the lease's holder.
@@ -308,8 +304,8 @@ impl Turn<'_> {
         }
 
         let now_ms = time::now(app.inventory.stats(ShardId(0)).await?.at).ms();
-        let patch = AttributePatch::default().set(SEARCHED, now_ms);
-        app.set_attributes(searches_holder(), patch, CLUSTER, request_key()).await
+        let patch = Patch::default().set(SEARCHED, now_ms);
+        app.set_attributes(LostSaleSearches::of_cluster(), patch, CLUSTER, request_key()).await
     }
 
     async fn work(&mut self, saved: &mut Progress) -> Result<(), Failure> {
@@ -429,7 +425,7 @@ fn known<T>(answer: Result<T, provider::Error>) -> Result<Option<T>, Failure> {
 pub(super) async fn check_late_charge(app: &App, intent: String) -> Result<(), Failure> {
     let now = app.inventory.stats(ShardId(0)).await?.at;
     let restored_ms = app.restore_times(now.revision).await?.of(now.revision);
-    let searched_ms = app.fresh_attributes(searches_holder()).await?.parse::<u64>(SEARCHED);
+    let searched_ms = app.fresh_attributes(LostSaleSearches::of_cluster()).await?.get(SEARCHED)?;
 
     if let Some(since_ms) = restored_ms.max(searched_ms)
         && time::now(now).ms() < since_ms + LATE_CHARGE_MS_MAX

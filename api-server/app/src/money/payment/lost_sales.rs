@@ -23,12 +23,14 @@ use rowlock_client::restores::LostSale;
 use rowlock_client::restores::LostSaleState::{self, Booked, Open, Refunded, Refunding};
 use rowlock_client::types::{Booking, BookingId, BookingState, ShardId};
 use rowlock_client::{CLUSTER, Error};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::lost_charge::MOVED_TO;
+use rowlock_facts::attributes::names::LostCharge;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::App;
-use crate::app::attributes::{AttributePatch, Holder};
 use crate::app::supervisor::supervise;
 
 const POLL: Duration = Duration::from_secs(1);
@@ -38,8 +40,6 @@ const IDLE_POLL: Duration = Duration::from_secs(10);
 const POLLS_PER_RETRY: u32 = 20;
 /// Time between two payments. Each takes up to six calls, which leaves most of a provider's rate limit to buyers.
 const PACE: Duration = Duration::from_millis(250);
-/// Attribute with the order that a lost one was moved to.
-const MOVED_TO: &str = "moved-to";
 
 /// Waits before the next payment's calls to the provider.
 pub(super) async fn pace(app: &App) {
@@ -92,17 +92,13 @@ impl Listed {
     }
 }
 
-fn holder_of(payment: &str) -> Holder {
-    Holder::name("lost-sale", payment)
-}
-
 /// Records that `order` has a share of a charge whose own order may be lost.
 pub(crate) async fn note_move(app: &App, order: &Booking) -> Result<(), Error> {
     if order.intent.is_empty() {
         return Ok(());
     }
-    let patch = AttributePatch::default().set(MOVED_TO, order.id.reference());
-    app.set_attributes(holder_of(&order.intent), patch, CLUSTER, request_key()).await
+    let patch = Patch::default().set(MOVED_TO, order.id.reference());
+    app.set_attributes(LostCharge::of(&order.intent), patch, CLUSTER, request_key()).await
 }
 
 /// Runs until `stop`.
@@ -211,7 +207,7 @@ async fn advance(app: &App, sale: &LostSale) -> Result<Option<(LostSaleState, St
     if booking.as_ref().is_some_and(|it| it.intent == sale.payment && has_charge(it)) {
         return Ok(Some((Booked, String::new())));
     }
-    if let Some(order) = app.fresh_attributes(holder_of(&sale.payment)).await?.get(MOVED_TO) {
+    if let Some(order) = app.fresh_attributes(LostCharge::of(&sale.payment)).await?.get(MOVED_TO)? {
         let note = format!(
             "the charge also pays for order {order}: settle the rest at the provider, and resolve this"
         );

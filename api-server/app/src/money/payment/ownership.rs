@@ -16,19 +16,13 @@ use api_payments::test_mode::strip_test_prefix;
 use rowlock_client::key::request_key;
 use rowlock_client::types::{Booking, BookingId, EXTERNAL_INTENT_PREFIX};
 use rowlock_client::{CLUSTER, Error};
+use rowlock_facts::attributes::keys::booking::OWN_ATTEMPT;
+use rowlock_facts::attributes::keys::payments::MARKED_SINCE;
+use rowlock_facts::attributes::names::Payments;
+use rowlock_facts::attributes::{Holder as _, Patch};
 use rowlock_proto::version::ClusterVersion;
 
 use crate::app::App;
-use crate::app::attributes::{AttributePatch, Holder};
-
-/// A booking's attribute with the number of the last attempt that a server began at PayPal.
-const OWN_ATTEMPT: &str = "own-attempt";
-/// The cluster's attribute with the time since which all servers set that mark.
-const MARKED_SINCE: &str = "marked-since-ms";
-
-fn cluster_holder() -> Holder {
-    Holder::name("payments", "")
-}
 
 /// True if the intent's id alone shows that no provider of this server has the payment.
 pub(crate) fn is_foreign(app: &App, booking: &Booking) -> bool {
@@ -42,7 +36,7 @@ pub(super) async fn mark(app: &App, booking: BookingId, attempt: u32, intent: &s
         return;
     }
 
-    let patch = AttributePatch::default().set(OWN_ATTEMPT, attempt);
+    let patch = Patch::default().set(OWN_ATTEMPT, attempt);
     if let Err(error) = app.set_attributes(booking, patch, CLUSTER, request_key()).await {
         tracing::debug!(%booking, %error, "marking a payment attempt failed");
     }
@@ -53,12 +47,12 @@ pub(super) async fn was_deleted(app: &App, booking: &Booking) -> Result<bool, Er
     if !app.provider.expires_unapproved(&booking.intent) {
         return Ok(false);
     }
-    if app.fresh_attributes(booking.id).await?.parse(OWN_ATTEMPT) == Some(booking.attempt) {
+    if app.fresh_attributes(booking.id).await?.get(OWN_ATTEMPT)? == Some(booking.attempt) {
         return Ok(true);
     }
 
     // Earlier releases set no mark, so for bookings of their time the form of the id decides.
-    let since_ms: Option<u64> = app.fresh_attributes(cluster_holder()).await?.parse(MARKED_SINCE);
+    let since_ms = app.fresh_attributes(Payments::of_cluster()).await?.get(MARKED_SINCE)?;
     Ok(since_ms.is_none_or(|since_ms| booking.created_ms <= since_ms)
         && is_usual_order_id(strip_test_prefix(&booking.intent)))
 }
@@ -69,15 +63,15 @@ pub(super) async fn record_start_of_marks(app: &App) -> Result<bool, Error> {
         return Ok(true);
     }
 
-    let shard = app.inventory.shard_of(cluster_holder().slot());
+    let shard = app.inventory.shard_of(Payments::of_cluster().stored().slot());
     if app.inventory.cluster_version(shard).await? < ClusterVersion::V3 {
         return Ok(false);
     }
 
     // Only the first server sets the time. The others are refused, which is as good.
     let now_ms = time::now(app.inventory.stats(shard).await?.at).ms();
-    let patch = AttributePatch::default().only_if(MARKED_SINCE, None).set(MARKED_SINCE, now_ms);
-    match app.set_attributes(cluster_holder(), patch, CLUSTER, request_key()).await {
+    let patch = Patch::default().only_if(MARKED_SINCE, None).set(MARKED_SINCE, now_ms);
+    match app.set_attributes(Payments::of_cluster(), patch, CLUSTER, request_key()).await {
         Ok(()) | Err(Error::Refused(_)) => Ok(true),
         Err(error) => Err(error),
     }

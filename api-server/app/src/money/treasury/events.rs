@@ -6,10 +6,10 @@
 use std::collections::BTreeMap;
 
 use api_base::problem::Problem;
-use api_search::RUN_ATTRIBUTE;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::types::{Event, EventId, OrganisationId, ShardId};
 use rowlock_client::{Answered, Error};
+use rowlock_facts::attributes::keys::event::RUN;
 use rowlock_proto::ErrorCode;
 
 use crate::access::{self, Permission};
@@ -125,7 +125,7 @@ async fn read_summary(app: &App, id: EventId) -> Result<Option<EventSummary>, Pr
         time_zone: event.spec.time_zone,
         currency: event.spec.currency,
         created_ms: event.created_ms,
-        run: app.fresh_attributes(id).await?.get(RUN_ATTRIBUTE).map(ToOwned::to_owned),
+        run: app.fresh_attributes(id).await?.get(RUN)?.map(|run| run.to_string()),
         active_hours_ms: None,
         revision: at.revision,
     };

@@ -17,12 +17,14 @@ use std::time::Duration;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use rowlock_client::attributes::{AttributePatch, Holder};
 use rowlock_client::key::request_key;
 use rowlock_client::moves::{Move, MoveState};
 use rowlock_client::types::{EventId, ShardId};
 use rowlock_client::user_lists::listings;
 use rowlock_client::{CLUSTER, Error, Principal};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::moves_checked::{RESTORES, SEARCH};
+use rowlock_facts::attributes::names::MovesChecked;
 use rowlock_proto::backup::restores;
 use rowlock_proto::version::ClusterVersion;
 use tokio_util::sync::CancellationToken;
@@ -36,10 +38,6 @@ use crate::money::payment::lost_sales;
 
 const RETRY_AFTER: Duration = Duration::from_secs(5);
 const PAGE: u32 = 200;
-/// Attribute with the number of restores that a shard had when it was last checked.
-const CHECKED: &str = "restores";
-/// Attribute with the name of the last search for which a shard was checked.
-const CHECKED_FOR_SEARCH: &str = "search";
 
 /// Runs until all shards are checked, or until `stop`.
 pub async fn run(app: App, stop: CancellationToken) {
@@ -86,15 +84,21 @@ async fn check_shard(app: &App, shard: ShardId, search: Option<&str>) -> Result<
         return Ok(false);
     }
     let mut page = inventory.events_of(shard, None, PAGE).await?;
-    let restored = restores(page.at.revision).to_string();
-    let (key, value) = match search {
-        Some(name) => (CHECKED_FOR_SEARCH, name),
-        None => (CHECKED, restored.as_str()),
-    };
-    let mark = Holder::name("moves-checked", &shard.0.to_string());
-    if page.value.items.is_empty() || inventory.attributes(mark).await?.get(key) == Some(value) {
+    if page.value.items.is_empty() {
         return Ok(true);
     }
+
+    let mark = MovesChecked::of(shard);
+    let before = app.fresh_attributes(mark).await?;
+    let after = match search {
+        Some(name) => before.with(SEARCH, name.to_owned()),
+        None => before.with(RESTORES, restores(page.at.revision)),
+    };
+    let mark_as_checked = Patch::between(&before, &after);
+    if mark_as_checked.is_empty() {
+        return Ok(true);
+    }
+
     loop {
         for event in &page.value.items {
             // Reading the bookings loads an event from disk.
@@ -106,8 +110,7 @@ async fn check_shard(app: &App, shard: ShardId, search: Option<&str>) -> Result<
         let Some(last) = page.value.items.last().filter(|_| page.value.more) else { break };
         page = inventory.events_of(shard, Some(last.id), PAGE).await?;
     }
-    app.set_attributes(mark, AttributePatch::default().set(key, value), CLUSTER, request_key())
-        .await?;
+    app.set_attributes(mark, mark_as_checked, CLUSTER, request_key()).await?;
     Ok(true)
 }
 

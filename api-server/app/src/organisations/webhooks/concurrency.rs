@@ -2,21 +2,18 @@
 //! earlier releases ignore: they send one at a time, which every endpoint accepts.
 
 use api_base::problem::Problem;
-use rowlock_proto::RequestKey;
+use rowlock_facts::attributes::keys::organisation::WEBHOOK_CONCURRENCY;
+use rowlock_facts::attributes::{AttributesOf, Patch};
+use rowlock_proto::{OrganisationId, RequestKey};
 
 use crate::app::App;
-use crate::app::attributes::{AttributePatch, Attributes};
 use crate::organisations::ManagedOrganisation;
 
 pub const MAX: u8 = 32;
 
-fn key(webhook: u128) -> String {
-    format!("webhook-concurrency.{webhook:032x}")
-}
-
 /// Returns a webhook's setting, from the attributes of its organisation.
-pub fn of(attributes: &Attributes, webhook: u128) -> u8 {
-    attributes.parse(&key(webhook)).unwrap_or(1).clamp(1, MAX)
+pub fn of(attributes: &AttributesOf<OrganisationId>, webhook: u128) -> u8 {
+    attributes.get_or_log(WEBHOOK_CONCURRENCY.of(&webhook)).unwrap_or(1).clamp(1, MAX)
 }
 
 pub(super) async fn validate(app: &App, concurrency: Option<u8>) -> Result<(), Problem> {
@@ -34,10 +31,10 @@ pub(super) async fn set(
     request: RequestKey,
 ) -> Result<(), Problem> {
     let id = found.organisation.id;
-    if of(&*app.fresh_attributes(id).await?, webhook) == concurrency {
+    if of(&app.fresh_attributes(id).await?, webhook) == concurrency {
         return Ok(());
     }
     let value = Some(concurrency).filter(|it| *it > 1);
-    let patch = AttributePatch::default().set_or_remove(&key(webhook), value);
+    let patch = Patch::default().set_or_remove(WEBHOOK_CONCURRENCY.of(&webhook), value);
     Ok(app.set_attributes(id, patch, found.principal, request).await?)
 }

@@ -4,7 +4,6 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use jiff::Timestamp;
-use rowlock_client::attributes::Holder;
 use rowlock_client::key::request_key;
 use rowlock_client::organisations::{MemberRole, Organisation, OrganisationOrder};
 use rowlock_client::types::{
@@ -12,16 +11,15 @@ use rowlock_client::types::{
 };
 use rowlock_client::{CLUSTER, Error};
 use rowlock_cluster_base::reporter::Reporter;
+use rowlock_facts::attributes;
+use rowlock_facts::attributes::keys::brand_name::CLAIM;
+use rowlock_facts::attributes::keys::event::RUN;
+use rowlock_facts::attributes::keys::organisation::{FORMER_SLUGS, HOST, SLUG};
+use rowlock_facts::attributes::names::BrandName;
+use rowlock_facts::attributes::values::NameClaim;
 
 use super::{CALLS_IN_FLIGHT, Finding, PAGE, Reconciler, optional};
 use crate::time;
-
-// Stored keys of the API servers' attributes.
-const RUN: &str = "run";
-const CLAIM: &str = "claim";
-/// Each kind of unique name, with the organisation's attributes that list such names.
-const NAMES: [(&str, &[&str]); 2] =
-    [("slug", &["brand.slug", "brand.former-slugs"]), ("host", &["brand.host"])];
 
 const INVITE_OWNER: &str = "If no owner can sign in, have an administrator invite one.";
 
@@ -95,7 +93,8 @@ impl Reconciler<'_> {
         for same_time in by_time.into_values().filter(|it| it.len() > 1) {
             let mut runs = BTreeMap::new();
             for event in same_time {
-                let run = self.client.attributes(event.into()).await?.parse(RUN).unwrap_or(event);
+                let run =
+                    attributes::read(&self.client, event).await?.get_or_log(RUN).unwrap_or(event);
                 if let Some(other) = runs.insert(run, event) {
                     let action = "Two dates of a run have the same time: move or cancel one before sales go on.";
                     found.push(Finding::open("dates-collide", event, other, action));
@@ -176,30 +175,30 @@ impl Reconciler<'_> {
         Ok(found)
     }
 
-    /// Returns an organisation's unique names, each with its kind.
-    async fn names_of(&self, id: OrganisationId) -> Result<Vec<(&'static str, String)>, Error> {
-        let (attributes, mut names) = (self.client.attributes(id.into()).await?, Vec::new());
-        for (kind, keys) in NAMES {
-            let listed =
-                keys.iter().filter_map(|key| attributes.get(key)).flat_map(str::split_whitespace);
-            names.extend(listed.map(|name| (kind, name.to_owned())));
-        }
-        Ok(names)
+    /// Returns an organisation's unique names, each with the holder of its claim.
+    async fn names_of(&self, id: OrganisationId) -> Result<Vec<(BrandName, String)>, Error> {
+        let stored = attributes::read(&self.client, id).await?;
+        let slugs =
+            stored.get(SLUG)?.into_iter().chain(stored.get(FORMER_SLUGS)?.unwrap_or_default());
+        let host = stored.get(HOST)?.map(|host| (BrandName::host(&host), host));
+
+        Ok(slugs.map(|slug| (BrandName::slug(&slug), slug)).chain(host).collect())
     }
 
     async fn names(&self, id: OrganisationId) -> Result<Vec<Finding>, Error> {
         let mut found = Vec::new();
         for name in self.names_of(id).await? {
-            let holder = Holder::name(name.0, &name.1);
-            let stored = self.client.attributes(holder).await?;
-            let claimant = stored.get(CLAIM).and_then(|it| it.split(' ').next()?.parse().ok());
+            let holder = name.0;
+            let stored = attributes::read(&self.client, holder).await?;
+            // An unreadable claim is repaired like a missing one.
+            let claimant = stored.get_or_log(CLAIM).map(|claim| claim.organisation);
             let is_taken = match claimant {
                 Some(claimant) if claimant == id => continue,
                 Some(other) => self.names_of(other).await?.contains(&name),
                 None => false,
             };
-            let claim = format!("{id} {}", time::to_ms(Timestamp::now()));
-            found.push(if !is_taken && self.claim(holder, CLAIM, (stored.get(CLAIM), claim)).await? {
+            let claim = NameClaim { organisation: id, since_ms: time::to_ms(Timestamp::now()) };
+            found.push(if !is_taken && self.claim(holder, CLAIM, &stored, claim).await? {
                 Finding::repaired("name-unclaimed", id, name.1)
             } else {
                 Finding::open("name-taken", id, name.1, "The name leads to another organisation: remove it from the wrong one, and set it again.")

@@ -32,12 +32,12 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use anyhow::Context as _;
-use rowlock_client::attributes::{AttributePatch, Holder};
 use rowlock_client::key::request_key;
 use rowlock_client::types::{ErrorCode, Slot};
 use rowlock_client::{Answered, CLUSTER, Client, Error};
 use rowlock_cluster_admin::upgrade::{self, Survey};
 use rowlock_cluster_base::reporter::Reporter;
+use rowlock_facts::attributes::{self, AttributesOf, Holder, Key, Patch};
 use serde::Serialize;
 
 use crate::source::ShardEnd;
@@ -174,14 +174,15 @@ impl Reconciler<'_> {
     }
 
     /// Replaces a name's claim. Returns false if it has changed since it was read.
-    async fn claim(
+    async fn claim<H: Holder, V: Clone>(
         &self,
-        name: Holder,
-        key: &str,
-        (old, new): (Option<&str>, String),
+        name: H,
+        key: Key<H, V>,
+        read: &AttributesOf<H>,
+        new: V,
     ) -> Result<bool, Error> {
-        let patch = AttributePatch::default().only_if(key, old).set(key, new);
-        match self.client.set_attributes(name, patch, CLUSTER, request_key()).await {
+        let patch = Patch::default().only_if_unchanged(key.clone(), read).set(key, new);
+        match attributes::write(&self.client, name, patch, CLUSTER, request_key()).await {
             Err(error) if error.code() == Some(ErrorCode::AlreadyExists) => Ok(false),
             claimed => claimed.map(|_| true),
         }

@@ -2,19 +2,17 @@
 
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::Error;
-use rowlock_client::attributes::Holder;
 use rowlock_client::buyers::Order;
 use rowlock_client::moves::MoveState;
 use rowlock_client::types::{BookingId, BookingState, Event, OrganisationId, UserId};
 use rowlock_cluster_base::reporter::Reporter;
+use rowlock_facts::attributes;
+use rowlock_facts::attributes::keys::booking::{CUSTOMER, REFERENCE};
+use rowlock_facts::attributes::keys::shop_reference::BOOKING;
+use rowlock_facts::attributes::names::ShopReference;
 
 use super::{CALLS_IN_FLIGHT, CLOCK_MARGIN_MS, Finding, PAGE, Reconciler, optional};
 use crate::time;
-
-// Stored keys of the API servers' attributes.
-const CUSTOMER: &str = "shop.customer";
-const REFERENCE: &str = "shop.reference";
-const BOOKING: &str = "booking";
 
 /// Returns true if an order in this state keeps its shop's reference from others.
 const fn keeps_reference(state: BookingState) -> bool {
@@ -70,8 +68,8 @@ impl Reconciler<'_> {
         if self.ends.iter().all(|it| created < it.until) || !keeps_reference(order.state) {
             return Ok(found);
         }
-        let attributes = self.client.attributes(id.into()).await?;
-        if let Some((seller, reference)) = event.spec.organisation.zip(attributes.get(REFERENCE)) {
+        let attributes = attributes::read(&self.client, id).await?;
+        if let Some((seller, reference)) = event.spec.organisation.zip(attributes.text(REFERENCE)) {
             found.extend(Box::pin(self.reference(id, seller, reference)).await?);
         }
         let has_address = order.extras.buyer.as_deref().is_some_and(|it| !it.email.is_empty());
@@ -99,27 +97,25 @@ impl Reconciler<'_> {
         seller: OrganisationId,
         reference: &str,
     ) -> Result<Option<Finding>, Error> {
-        let holder = Holder::name("shop-reference", &format!("{seller}/{reference}"));
-        let stored = self.client.attributes(holder).await?;
-        let other = match stored.parse::<BookingId>(BOOKING) {
+        let holder = ShopReference::of(seller, reference);
+        let stored = attributes::read(&self.client, holder).await?;
+        // An unreadable claim is repaired like a missing one.
+        let other = match stored.get_or_log(BOOKING) {
             Some(claimant) if claimant == id => return Ok(None),
             Some(other) => optional(self.client.booking(other).await)?,
             None => None,
         };
         let is_free = other.is_none_or(|it| !keeps_reference(it.state));
-        Ok(Some(
-            if is_free && self.claim(holder, BOOKING, (stored.get(BOOKING), id.to_string())).await?
-            {
-                Finding::repaired("reference-unclaimed", id, reference)
-            } else {
-                Finding::open(
-                    "reference-taken",
-                    id,
-                    reference,
-                    "The reference leads to another order: tell the shop to use this one's id.",
-                )
-            },
-        ))
+        Ok(Some(if is_free && self.claim(holder, BOOKING, &stored, id).await? {
+            Finding::repaired("reference-unclaimed", id, reference)
+        } else {
+            Finding::open(
+                "reference-taken",
+                id,
+                reference,
+                "The reference leads to another order: tell the shop to use this one's id.",
+            )
+        }))
     }
 
     async fn moves(&self, order: &Order) -> Result<Vec<Finding>, Error> {

@@ -1,0 +1,96 @@
+//! Conversions between values and their stored texts. Earlier releases read these texts, so they never change.
+
+use std::fmt::Display;
+use std::str::FromStr;
+
+use hex::FromHex;
+use rowlock_proto::SeatMapHash;
+use serde_json::{Map, Value, json};
+
+use super::values::{Identity, NameClaim};
+
+#[derive(Clone, Debug)]
+pub(super) struct Encoding<V> {
+    pub(super) encode: fn(&V) -> String,
+    /// Returns `None` for an unreadable text.
+    pub(super) decode: fn(&str) -> Option<V>,
+}
+
+/// Texts as they are, numbers in decimal, and ids as the API shows them.
+pub(super) const fn plain<V: Display + FromStr>() -> Encoding<V> {
+    Encoding { encode: V::to_string, decode: |text| text.parse().ok() }
+}
+
+/// Plain items with spaces between them. One unreadable item spoils the list, since the others would change position.
+pub(super) const fn list<V: Display + FromStr>() -> Encoding<Vec<V>> {
+    Encoding {
+        encode: |items| join(items.iter().map(V::to_string)),
+        decode: |text| text.split_whitespace().map(|item| item.parse().ok()).collect(),
+    }
+}
+
+fn join(items: impl Iterator<Item = String>) -> String {
+    Vec::from_iter(items).join(" ")
+}
+
+// Any text sets these two flags, as it does in earlier releases.
+pub(super) const TRUE: Encoding<()> =
+    Encoding { encode: |()| "true".to_owned(), decode: |_| Some(()) };
+pub(super) const ONE: Encoding<()> = Encoding { encode: |()| "1".to_owned(), decode: |_| Some(()) };
+
+pub(super) const OFF: Encoding<()> =
+    Encoding { encode: |()| "off".to_owned(), decode: |text| (text == "off").then_some(()) };
+
+fn parse_hex(text: &str) -> Option<u128> {
+    u128::from_str_radix(text, 16).ok()
+}
+
+pub(super) const HEX: Encoding<u128> =
+    Encoding { encode: |number| format!("{number:x}"), decode: parse_hex };
+
+pub(super) const PADDED_HEX: Encoding<u128> =
+    Encoding { encode: |number| format!("{number:032x}"), decode: parse_hex };
+
+pub(super) const HEX_LIST: Encoding<Vec<u128>> = Encoding {
+    encode: |numbers| join(numbers.iter().map(HEX.encode)),
+    decode: |text| text.split_whitespace().map(parse_hex).collect(),
+};
+
+pub(super) const WEBHOOK_PREFIX: &str = "webhook-concurrency.";
+pub(super) const WEBHOOK_ID: Encoding<u128> = Encoding {
+    encode: |id| format!("{WEBHOOK_PREFIX}{id:032x}"),
+    decode: |name| parse_hex(name.strip_prefix(WEBHOOK_PREFIX)?),
+};
+
+pub(super) const RGB: Encoding<[u8; 3]> = Encoding {
+    encode: |rgb| format!("#{}", hex::encode(rgb)),
+    decode: |text| FromHex::from_hex(text.strip_prefix('#')?).ok(),
+};
+
+pub(super) const MAP_HASH: Encoding<SeatMapHash> = Encoding {
+    encode: SeatMapHash::to_string,
+    decode: |text| FromHex::from_hex(text).ok().map(SeatMapHash),
+};
+
+pub(super) const JSON_OBJECT: Encoding<Map<String, Value>> =
+    Encoding { encode: |object| json!(object).to_string(), decode: |text| text.parse().ok() };
+
+pub(super) const NAME_CLAIM: Encoding<NameClaim> = Encoding {
+    encode: |claim| format!("{} {}", claim.organisation, claim.since_ms),
+    decode: |text| {
+        let (organisation, since_ms) = text.split_once(' ')?;
+        Some(NameClaim {
+            organisation: organisation.parse().ok()?,
+            since_ms: since_ms.parse().ok()?,
+        })
+    },
+};
+
+pub(super) const IDENTITY_JSON: Encoding<Identity> = Encoding {
+    encode: |identity| json!(identity).to_string(),
+    decode: |text| match text {
+        // Earlier releases stored only this mark.
+        "1" => Some(Identity::default()),
+        _ => serde_json::from_str(text).ok(),
+    },
+};

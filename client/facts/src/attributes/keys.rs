@@ -1,0 +1,234 @@
+//! The table of all attributes that API servers and `rowctl` use. A row has these columns:
+//!
+//! ```text
+//! CONSTANT: Key<Value> = (stored name, encoding), erasure, copying, restoring,
+//!     golden value => "stored name=stored text";
+//! CONSTANT: Family<Id, Value> = (prefix of the names, encoding of a name, encoding), erasure, copying, restoring,
+//!     (golden id, golden value) => "stored name=stored text";
+//! ```
+//!
+//! [`Erasure`], [`Copying`] and [`Restoring`] list the choices. Never edit the golden text of a released row: if its test
+//! fails, the code has broken the format.
+
+use rowlock_client::{attributes, plan_changes};
+use rowlock_proto::{BookingId, BookingReference, EventId, OrganisationId, SeatMapHash, UserId};
+use serde_json::{Map, Value};
+
+use super::encoding::{
+    HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM, OFF, ONE, PADDED_HEX, RGB,
+    TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
+};
+use super::key::{Family, Key};
+use super::names;
+use super::row::{Copying, Erasure, Restoring, Row, table};
+use super::values::{Identity, NameClaim};
+
+/// Begins the id of every season.
+pub const SEASON_ID_PREFIX: &str = "ssn-";
+
+table! {
+    mod organisation for OrganisationId {
+        /// Set if owners create API keys without their password.
+        KEYS_WITHOUT_PASSWORD: Key<()> = ("api-keys.without-password", TRUE), Kept, NotCopied, Unchanged,
+            () => "api-keys.without-password=true";
+        ABOUT: Key<String> = ("brand.about", plain()), Kept, NotCopied, Unchanged,
+            "Since 1904".into() => "brand.about=Since 1904";
+        COLOUR: Key<[u8; 3]> = ("brand.colour", RGB), Kept, NotCopied, Unchanged,
+            [0x7a, 0x1f, 0x3d] => "brand.colour=#7a1f3d";
+        /// The short names that were replaced, the newest first.
+        FORMER_SLUGS: Key<Vec<String>> = ("brand.former-slugs", list()), Kept, NotCopied, Reconciled,
+            vec!["pier".into(), "dock".into()] => "brand.former-slugs=pier dock";
+        HEADER_COLOUR: Key<[u8; 3]> = ("brand.header-colour", RGB), Kept, NotCopied, Unchanged,
+            [0xff, 0, 0x0a] => "brand.header-colour=#ff000a";
+        HOST: Key<String> = ("brand.host", plain()), Kept, NotCopied, Reconciled,
+            "tickets.example.org".into() => "brand.host=tickets.example.org";
+        /// The name of a stored picture.
+        LOGO: Key<String> = ("brand.logo", plain()), Kept, NotCopied, Unchanged,
+            "0123456789abcdef0123456789abcdef-64x32.png".into() => "brand.logo=0123456789abcdef0123456789abcdef-64x32.png";
+        SLUG: Key<String> = ("brand.slug", plain()), Kept, NotCopied, Reconciled,
+            "quay".into() => "brand.slug=quay";
+        WEBSITE: Key<String> = ("brand.website", plain()), Kept, NotCopied, Unchanged,
+            "https://example.org".into() => "brand.website=https://example.org";
+        /// Set if desk sales keep their codes when the email address changes.
+        KEEP_CODES: Key<()> = ("desk.keep-codes", TRUE), Kept, NotCopied, Unchanged,
+            () => "desk.keep-codes=true";
+        ACCESSIBILITY: Key<String> = ("legal.accessibility", plain()), Kept, NotCopied, Unchanged,
+            "No steps".into() => "legal.accessibility=No steps";
+        PRIVACY: Key<String> = ("legal.privacy", plain()), Kept, NotCopied, Unchanged,
+            "Two\nlines".into() => "legal.privacy=Two\nlines";
+        /// The number of messages that each webhook wants at once, if that is more than one.
+        WEBHOOK_CONCURRENCY: Family<u128, u8> = (WEBHOOK_PREFIX, WEBHOOK_ID, plain()), Kept, NotCopied, Unchanged,
+            (0xab, 16) => "webhook-concurrency.000000000000000000000000000000ab=16";
+    }
+
+    mod event for EventId {
+        /// The map whose labels the ticket holders know. The client crate sets it before the first change of the plan.
+        ANNOUNCED_MAP: Key<SeatMapHash> = (plan_changes::ANNOUNCED_MAP, MAP_HASH), Kept, NotCopied, Unchanged,
+            SeatMapHash([0x0a; 32]) => &format!("announced-map={}", "0a".repeat(32));
+        /// The event's run, which has the id of the event that was copied first.
+        RUN: Key<EventId> = ("run", plain()), Kept, NotCopied, Reconciled,
+            EventId(7) => "run=evt-00000000000000000000000007";
+        /// Set if only the organiser's own shop sells the event online. The client crate sets it too.
+        SOLD_BY_API: Key<()> = (attributes::SOLD_BY_API, TRUE), Kept, WithDetails, Unchanged,
+            () => "sold-by-api=true";
+        /// The name of each season that has this date, by the season's id. The client crate reads the ids too.
+        SEASONS: Family<String, String> = (SEASON_ID_PREFIX, plain(), plain()), Kept, NotCopied, Unchanged,
+            ("ssn-0a1b".into(), "Sundays".into()) => "ssn-0a1b=Sundays";
+        TRANSFERS_OFF: Key<()> = ("transfers", OFF), Kept, WithTransfers, Unchanged,
+            () => "transfers=off";
+    }
+
+    mod booking for BookingId {
+        /// The tag of the purchase's language. Most bookings lack it, since they have their organisation's.
+        LANGUAGE: Key<String> = ("language", plain()), Kept, NotCopied, Unchanged,
+            "de".into() => "language=de";
+        /// The number of the last attempt that an API server began at PayPal.
+        OWN_ATTEMPT: Key<u32> = ("own-attempt", plain()), Kept, NotCopied, Unchanged,
+            12 => "own-attempt=12";
+        /// An own shop's id of its customer.
+        CUSTOMER: Key<String> = ("shop.customer", plain()), Kept, NotCopied, Unchanged,
+            "c-17".into() => "shop.customer=c-17";
+        METADATA: Key<Map<String, Value>> = ("shop.metadata", JSON_OBJECT), Kept, NotCopied, Unchanged,
+            Map::from_iter([("cart".into(), 5.into())]) => r#"shop.metadata={"cart":5}"#;
+        /// An own shop's id of the order.
+        REFERENCE: Key<String> = ("shop.reference", plain()), Kept, NotCopied, Reconciled,
+            "o-42".into() => "shop.reference=o-42";
+    }
+
+    mod brand_name for names::BrandName {
+        CLAIM: Key<NameClaim> = ("claim", NAME_CLAIM), Kept, NotCopied, Reconciled,
+            NameClaim { organisation: OrganisationId(7), since_ms: 1_500 } => "claim=org-00000000000000000000000007 1500";
+    }
+
+    mod email_backlog for names::EmailBacklog {
+        /// A time on the last day on which an email had to wait for the budget.
+        DELAYED: Key<u64> = ("delayed", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "delayed=1500";
+        /// A time on the last day on which an email was dropped.
+        DROPPED: Key<u64> = ("dropped", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "dropped=1500";
+    }
+
+    mod friend_index for names::FriendIndex {
+        FRIENDS: Family<UserId, ()> = ("", plain(), ONE), WithUser, NotCopied, Unchanged,
+            (UserId(7), ()) => "usr-00000000000000000000000007=1";
+    }
+
+    mod identity_link for names::IdentityLink {
+        /// Set if the link was made on an address that the issuer had not verified.
+        UNVERIFIED: Key<()> = ("unverified", ONE), WithUser, NotCopied, Unchanged,
+            () => "unverified=1";
+        USER: Key<UserId> = ("user", plain()), WithUser, NotCopied, Unchanged,
+            UserId(7) => "user=usr-00000000000000000000000007";
+    }
+
+    mod identity_list for names::IdentityList {
+        IDENTITIES: Family<u128, Identity> = ("", PADDED_HEX, IDENTITY_JSON), WithUser, NotCopied, Unchanged,
+            (0xab, Identity { subject: Some("ann".into()), linked_ms: Some(1_500), ..Identity::default() }) => concat!(
+                "000000000000000000000000000000ab=",
+                r#"{"issuer":null,"subject":"ann","email":null,"linked_ms":1500,"passwords":0,"is_removed":false}"#,
+            );
+    }
+
+    mod key_quotas for names::KeyQuotas {
+        /// The quota of each API key that has its own, in the syntax of the rate limits' settings.
+        QUOTAS: Family<u128, String> = ("", PADDED_HEX, plain()), Kept, NotCopied, Unchanged,
+            (0xab, "5000/1m".into()) => "000000000000000000000000000000ab=5000/1m";
+    }
+
+    mod lost_charge for names::LostCharge {
+        /// The order that the lost one was moved to.
+        MOVED_TO: Key<BookingReference> = ("moved-to", plain()), Kept, NotCopied, Updated,
+            "BKG-0123456789AB".parse().unwrap() => "moved-to=BKG-0123456789AB";
+    }
+
+    mod lost_sale_searches for names::LostSaleSearches {
+        /// The time at which the last search began to read the provider's payments.
+        SEARCHED: Key<u64> = ("searched-ms", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "searched-ms=1500";
+    }
+
+    mod moves_checked for names::MovesChecked {
+        /// The number of restores that the shard had when it was last checked.
+        RESTORES: Key<u64> = ("restores", plain()), Kept, NotCopied, Updated,
+            12 => "restores=12";
+        /// The name of the last search for which the shard was checked.
+        SEARCH: Key<String> = ("search", plain()), Kept, NotCopied, Unchanged,
+            "1500-2500".into() => "search=1500-2500";
+    }
+
+    mod payments for names::Payments {
+        /// The time since which all servers set [`booking::OWN_ATTEMPT`].
+        MARKED_SINCE: Key<u64> = ("marked-since-ms", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "marked-since-ms=1500";
+    }
+
+    mod restores for names::Restores {
+        /// The time at which API servers first saw each restore, by its number.
+        FIRST_SEEN: Family<u64, u64> = ("", plain(), plain()), Kept, NotCopied, Updated,
+            (12, 1_500) => "12=1500";
+    }
+
+    mod run_time_claim for names::RunTimeClaim {
+        /// Differs for each claim, so that a comparison notices every replacement.
+        ATTEMPT: Key<u128> = ("attempt", HEX), Kept, NotCopied, Unchanged,
+            0xab => "attempt=ab";
+        EVENT: Key<EventId> = ("event", plain()), Kept, NotCopied, Unchanged,
+            EventId(7) => "event=evt-00000000000000000000000007";
+        PENDING_UNTIL: Key<u64> = ("pending-until", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "pending-until=1500";
+    }
+
+    mod season for names::SeasonRecord {
+        /// The number of areas in the plan that all dates had.
+        AREAS: Key<u32> = ("areas", plain()), Kept, NotCopied, Unchanged,
+            0 => "areas=0";
+        DATES: Key<Vec<EventId>> = ("dates", list()), Kept, NotCopied, Unchanged,
+            vec![EventId(7), EventId(2)] => "dates=evt-00000000000000000000000007 evt-00000000000000000000000002";
+        /// The time until which seats are kept for subscribers, or 0.
+        KEPT_UNTIL: Key<u64> = ("kept-until", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "kept-until=1500";
+        NAME: Key<String> = ("name", plain()), Kept, NotCopied, Unchanged,
+            "Sundays".into() => "name=Sundays";
+        /// The start of the online sale, or 0.
+        OPENS: Key<u64> = ("opens", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "opens=1500";
+        PAUSED: Key<()> = ("paused", TRUE), Kept, NotCopied, Unchanged,
+            () => "paused=true";
+        /// The price of all dates in minor units, by category.
+        PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
+            vec![18_000, 0, 9_000] => "prices=18000 0 9000";
+        /// The latest deadline of the renewals. The client crate reads it too.
+        RENEW_UNTIL: Key<u64> = ("renew-until", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "renew-until=1500";
+        /// The date that holds the renewals. The client crate reads it too.
+        RENEWAL_DATE: Key<EventId> = ("renewal-date", plain()), Kept, NotCopied, Unchanged,
+            EventId(7) => "renewal-date=evt-00000000000000000000000007";
+        /// The id of the request that created the season.
+        REQUEST: Key<u128> = ("request", plain()), Kept, NotCopied, Unchanged,
+            171 => "request=171";
+        /// The number of seats in the plan that all dates had.
+        SEATS: Key<u32> = ("seats", plain()), Kept, NotCopied, Unchanged,
+            480 => "seats=480";
+    }
+
+    mod season_list for names::SeasonList {
+        /// The time of the last date of each of an organisation's seasons, by the season's id.
+        LAST_DATES: Family<String, u64> = (SEASON_ID_PREFIX, plain(), plain()), Kept, NotCopied, Unchanged,
+            ("ssn-0a1b".into(), 1_500) => "ssn-0a1b=1500";
+    }
+
+    mod shop_customer for names::ShopCustomer {
+        /// The shop's id of the customer.
+        ID: Key<String> = ("shop.customer", plain()), Kept, NotCopied, Unchanged,
+            "c-17".into() => "shop.customer=c-17";
+    }
+
+    mod shop_reference for names::ShopReference {
+        BOOKING: Key<BookingId> = ("booking", plain()), Kept, NotCopied, Reconciled,
+            BookingId(7) => "booking=bkg-00000000000000000000000007";
+        /// The keys of the latest requests that have claimed the reference, the newest first.
+        REQUESTS: Key<Vec<u128>> = ("requests", HEX_LIST), Kept, NotCopied, Unchanged,
+            vec![0xab, 0x10] => "requests=ab 10";
+    }
+}

@@ -1,0 +1,181 @@
+//! Holders that are no object, but the hash of a kind and a text. Both are part of the stored format.
+
+use rowlock_client::attributes as stored;
+use rowlock_client::types::ShardId;
+use rowlock_proto::{EventId, OrganisationId, UserId};
+
+use super::key::Holder;
+
+macro_rules! names {
+    ($($(#[$doc:meta])* $name:ident = $kind:literal;)+) => {$(
+        $(#[$doc])*
+        #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+        pub struct $name(stored::Holder);
+
+        impl Holder for $name {
+            const KIND: &str = $kind;
+
+            fn stored(self) -> stored::Holder {
+                self.0
+            }
+        }
+    )+};
+}
+
+names! {
+    /// A short name or a host name, which one organisation can claim.
+    BrandName = "slug or host";
+    /// The emails of an event, or those of a seller that name no event.
+    EmailBacklog = "email-backlog";
+    /// A part of the index from an email address to the friends who have it.
+    FriendIndex = "friends";
+    /// The link from a user of an OpenID Connect issuer to an account.
+    IdentityLink = "oidc";
+    /// The list of such links that an account has.
+    IdentityList = "oidc-links";
+    /// The quotas of one owner's API keys.
+    KeyQuotas = "key-quotas";
+    /// A charge whose order a restore may have lost.
+    LostCharge = "lost-sale";
+    LostSaleSearches = "lost-sale-searches";
+    /// The progress of checking a shard's moved orders.
+    MovesChecked = "moves-checked";
+    Payments = "payments";
+    Restores = "restores";
+    /// One time in the calendar of a run, which one date can claim.
+    RunTimeClaim = "run-time";
+    SeasonList = "seasons";
+    SeasonRecord = "season";
+    /// The customer of an organiser's own shop who has joined a waitlist.
+    ShopCustomer = "shop-customer";
+    /// Such a shop's id of an order, which one booking can claim.
+    ShopReference = "shop-reference";
+}
+
+fn hash(kind: &str, text: impl ToString) -> stored::Holder {
+    stored::Holder::name(kind, &text.to_string())
+}
+
+impl BrandName {
+    pub fn slug(slug: &str) -> Self {
+        Self(hash("slug", slug))
+    }
+
+    pub fn host(host: &str) -> Self {
+        Self(hash("host", host))
+    }
+}
+
+impl FriendIndex {
+    /// Each part holds 64 friends.
+    const PARTS: u128 = 16;
+
+    /// Returns the part that lists this friend.
+    pub fn of(address: &str, friend: UserId) -> Self {
+        Self::part(address, friend.0 % Self::PARTS)
+    }
+
+    pub fn all_parts(address: &str) -> Vec<Self> {
+        (0..Self::PARTS).map(|part| Self::part(address, part)).collect()
+    }
+
+    fn part(address: &str, part: u128) -> Self {
+        Self(hash(Self::KIND, format!("{part} {address}")))
+    }
+}
+
+impl IdentityLink {
+    /// Returns the id of an issuer's user, whose `subject` includes the issuer.
+    pub fn id_of(subject: &str) -> u128 {
+        let stored::Holder::Name(hash) = hash(Self::KIND, subject) else {
+            unreachable!("it is a name")
+        };
+        u128::from_be_bytes(hash)
+    }
+
+    pub const fn of(id: u128) -> Self {
+        Self(stored::Holder::Name(id.to_be_bytes()))
+    }
+}
+
+impl KeyQuotas {
+    pub fn of_user(user: UserId) -> Self {
+        Self(hash(Self::KIND, user))
+    }
+
+    pub fn of_organisation(organisation: OrganisationId) -> Self {
+        Self(hash(Self::KIND, organisation))
+    }
+}
+
+impl EmailBacklog {
+    pub fn of(event_or_seller: u128) -> Self {
+        Self(hash(Self::KIND, format!("{event_or_seller:x}")))
+    }
+}
+
+impl IdentityList {
+    pub fn of(user: UserId) -> Self {
+        Self(hash(Self::KIND, user))
+    }
+}
+
+impl LostCharge {
+    pub fn of(payment: &str) -> Self {
+        Self(hash(Self::KIND, payment))
+    }
+}
+
+impl LostSaleSearches {
+    pub fn of_cluster() -> Self {
+        Self(hash(Self::KIND, ""))
+    }
+}
+
+impl MovesChecked {
+    pub fn of(shard: ShardId) -> Self {
+        Self(hash(Self::KIND, shard.0))
+    }
+}
+
+impl Payments {
+    pub fn of_cluster() -> Self {
+        Self(hash(Self::KIND, ""))
+    }
+}
+
+impl Restores {
+    pub fn of_cluster() -> Self {
+        Self(hash(Self::KIND, ""))
+    }
+}
+
+impl RunTimeClaim {
+    pub fn of(run: EventId, date_ms: u64) -> Self {
+        Self(hash(Self::KIND, format!("{run} {date_ms}")))
+    }
+}
+
+impl SeasonList {
+    pub fn of(organisation: Option<OrganisationId>) -> Self {
+        Self(hash(Self::KIND, organisation.map(|id| id.to_string()).unwrap_or_default()))
+    }
+}
+
+impl SeasonRecord {
+    pub fn of(season: &str) -> Self {
+        Self(hash(Self::KIND, season))
+    }
+}
+
+impl ShopCustomer {
+    pub fn of(user: UserId) -> Self {
+        Self(hash(Self::KIND, user))
+    }
+}
+
+impl ShopReference {
+    pub fn of(organisation: OrganisationId, reference: &str) -> Self {
+        Self(hash(Self::KIND, format!("{organisation}/{reference}")))
+    }
+}

@@ -1,0 +1,27 @@
+//! Values of attributes that have several fields.
+
+use rowlock_proto::OrganisationId;
+use serde::{Deserialize, Serialize};
+
+/// An organisation's claim of a short name or a host name.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct NameClaim {
+    pub organisation: OrganisationId,
+    pub since_ms: u64,
+}
+
+/// A user of an OpenID Connect issuer, as an account lists it. Earlier releases stored none of its fields.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
+#[serde(default)]
+pub struct Identity {
+    /// The hash that names the link. It is stored in the attribute's name, and not in its value.
+    #[serde(skip)]
+    pub id: u128,
+    pub issuer: Option<String>,
+    pub subject: Option<String>,
+    pub email: Option<String>,
+    pub linked_ms: Option<u64>,
+    /// The version of the account's password at that time.
+    pub passwords: u32,
+    pub is_removed: bool,
+}
