@@ -7,6 +7,7 @@ use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use futures_util::stream::{self, StreamExt};
 use rowlock_client::organisations::Organisation;
+use rowlock_client::terms::AccessCode;
 use rowlock_client::types::{
     Booking, BookingId, Event, EventId, OrganisationId, TicketId, UserId, VenueEntry, VenueId,
 };
@@ -188,4 +189,20 @@ pub async fn organisations_of(app: &App, user: UserId) -> Result<Vec<Organisatio
         }
     }
     Ok(organisations)
+}
+
+/// Access codes per read; the cluster has the same limit.
+const PAGE_CODES: u32 = 1_000;
+
+pub async fn access_codes(app: &App, event: EventId) -> Result<Vec<AccessCode>, Error> {
+    let mut codes = Vec::new();
+    loop {
+        let after = u32::try_from(codes.len()).unwrap_or(u32::MAX);
+        let terms = app.inventory.terms(event, after, PAGE_CODES).await?.value;
+        let is_last = !terms.more_codes || terms.codes.is_empty();
+        codes.extend(terms.codes);
+        if is_last {
+            return Ok(codes);
+        }
+    }
 }

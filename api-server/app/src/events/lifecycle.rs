@@ -117,6 +117,7 @@ pub async fn set_end(call: &Call, event: &Event, new: SaleEnd) -> Result<(), Pro
     let desk_ms = desk_ms.transpose()?;
     if ends_ms != 0 {
         Box::pin(require_sale_until_deadline(app, event.id, ends_ms)).await?;
+        late_sales::check_end(app, event, ends_ms).await?;
     }
     // The desk comes first, so that a cluster of version 1 refuses the request before it changes anything.
     if let Some(desk_ms) = desk_ms

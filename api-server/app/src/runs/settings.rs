@@ -348,6 +348,7 @@ impl Copying<'_> {
         let ends_ms = self.shift().with_date(from.event.life.sale_ends_ms)?;
         if ends_ms != 0 {
             Box::pin(require_sale_until_deadline(app, id, ends_ms)).await?;
+            late_sales::check_end(app, &to.event, ends_ms).await?;
         }
         let times = (from.event.life.doors_before_ms, from.event.life.lasts_ms);
         if times != (to.event.life.doors_before_ms, to.event.life.lasts_ms) {

@@ -8,17 +8,14 @@ use std::collections::{BTreeMap, BTreeSet};
 use api_base::invisible::is_invisible;
 use api_base::problem::Problem;
 use rowlock_client::Error;
-use rowlock_client::terms::AccessCode;
 use rowlock_client::types::{EventId, RequestKey};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
+pub use crate::access::find::access_codes;
 use crate::app::App;
 use crate::events::late_sales;
 use crate::request::Request;
-
-/// Access codes per read; the cluster has the same limit.
-const PAGE_CODES: u32 = 1_000;
 
 /// Trims and case-folds a code. Converting to upper case first makes `ß` match `SS`.
 pub fn normalise(code: &str) -> String {
@@ -46,19 +43,6 @@ pub async fn find_promotion(
 ) -> Result<Option<String>, Error> {
     let promotions = app.inventory.terms(event, 0, 1).await?.value.promotions;
     Ok(find_match(typed, promotions.into_iter().map(|(it, _)| (it.code, it.closed))))
-}
-
-pub async fn access_codes(app: &App, event: EventId) -> Result<Vec<AccessCode>, Error> {
-    let mut codes = Vec::new();
-    loop {
-        let after = u32::try_from(codes.len()).unwrap_or(u32::MAX);
-        let terms = app.inventory.terms(event, after, PAGE_CODES).await?.value;
-        let is_last = !terms.more_codes || terms.codes.is_empty();
-        codes.extend(terms.codes);
-        if is_last {
-            return Ok(codes);
-        }
-    }
 }
 
 /// Alphabet of generated codes, without look-alike characters.
