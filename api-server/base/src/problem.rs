@@ -385,6 +385,11 @@ impl From<ticket::Refusal> for Problem {
             Why::NotHeld => Self::ticket_not_found(),
             Why::NoTickets => Self::new(code, "the booking has no valid tickets"),
             Why::Void => Self::new(code, "the ticket is void"),
+            Why::PaidInTestMode => Self::new(code, "the ticket was paid in test mode"),
+            Why::TransfersOff => Self::new(
+                code,
+                "the organiser does not allow tickets for this event to be sent to others",
+            ),
             Why::UnderReview => Self::new(
                 code,
                 "the ticket is not valid until the organiser has reviewed the order",

@@ -6,12 +6,12 @@
 use rowlock_client::types::{Booking, BookingState};
 
 use crate::places::places;
-use crate::ticket::{Action, Refusal, Ticket};
+use crate::ticket::{Refusal, Ticket};
 
 /// Returns why doors refuse every code of a current ticket. Its day and its last use change while a door is offline, so
 /// the door checks those itself.
 pub fn refusal(ticket: Ticket<'_>) -> Option<Refusal> {
-    ticket.can(Action::Show).err()
+    ticket.can_be_scanned().err()
 }
 
 /// Returns the numbers of a sold booking's places that were refunded, exchanged or moved.

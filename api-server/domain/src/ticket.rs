@@ -19,8 +19,10 @@ pub enum Action {
     Show,
     /// Coming in at a door now.
     Admit,
-    /// Giving it another holder, or a new code.
+    /// Giving it another holder, or a new code, as far as the cluster decides that.
     Send,
+    /// Sending it by its holder's choice, which the organiser may forbid. It needs [`Context::with_transfers`].
+    Transfer,
     /// Giving it back for a refund, by the buyer and under the refund policy.
     Return,
     /// Replacing it with one for another date, by a seller.
@@ -36,6 +38,10 @@ pub enum Refusal {
     NoTickets,
     NotCaptured,
     Void,
+    /// It was paid in test mode, and the server takes real money now.
+    PaidInTestMode,
+    /// The organiser has turned transfers off.
+    TransfersOff,
     UnderReview,
     /// Somebody came in with it, even if they have left since.
     Used {
@@ -57,13 +63,14 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// Returns the code with which the cluster refuses.
+    /// Returns the code with which the cluster refuses, or the API for a rule of its own.
     pub const fn code(&self) -> ErrorCode {
         match self {
             Self::NotHeld => ErrorCode::TicketNotFound,
             Self::NoTickets => ErrorCode::BookingStateConflict,
             Self::NotCaptured => ErrorCode::PaymentNotCaptured,
-            Self::Void => ErrorCode::TicketVoid,
+            Self::Void | Self::PaidInTestMode => ErrorCode::TicketVoid,
+            Self::TransfersOff => ErrorCode::NotAllowed,
             Self::UnderReview => ErrorCode::OrderUnderReview,
             Self::Used { .. } => ErrorCode::TicketRedeemed,
             Self::NotToday => ErrorCode::TicketNotToday,
@@ -81,6 +88,29 @@ fn refuse_if(is_refused: bool, refusal: Refusal) -> Result<(), Refusal> {
     if is_refused { Err(refusal) } else { Ok(()) }
 }
 
+/// Whether a server takes real money.
+#[derive(Clone, Copy, Debug)]
+pub enum PaymentMode {
+    Test,
+    Live {
+        /// Recognises the intent of a test payment, whose form only the providers know.
+        is_test_payment: fn(&str) -> bool,
+    },
+}
+
+impl PaymentMode {
+    /// Refuses a test ticket in live mode. A scanned code says itself whether it is one.
+    pub fn check(self, booking: &Booking, has_test_code: bool) -> Result<(), Refusal> {
+        match self {
+            Self::Test => Ok(()),
+            Self::Live { is_test_payment } => refuse_if(
+                has_test_code || is_test_payment(&booking.intent),
+                Refusal::PaidInTestMode,
+            ),
+        }
+    }
+}
+
 /// The facts outside their bookings on which tickets of one event depend.
 #[derive(Clone, Debug)]
 pub struct Context {
@@ -88,6 +118,9 @@ pub struct Context {
     starts_ms: u64,
     is_cancelled: bool,
     is_cancellation_pending: bool,
+    payment_mode: PaymentMode,
+    /// False until the rule was read, so that a caller who forgets it can't get around it.
+    allows_transfers: bool,
     /// The last finished visit of each ticket.
     visits: BTreeMap<TicketId, TicketVisit>,
     /// The valid days by ticket type.
@@ -103,6 +136,8 @@ impl Context {
         starts_ms: 0,
         is_cancelled: false,
         is_cancellation_pending: false,
+        payment_mode: PaymentMode::Test,
+        allows_transfers: false,
         visits: BTreeMap::new(),
         days: BTreeMap::new(),
     };
@@ -110,6 +145,7 @@ impl Context {
     pub fn new(
         event: &Event,
         is_cancellation_pending: bool,
+        payment_mode: PaymentMode,
         visits: Vec<TicketVisit>,
         now: Now,
     ) -> Self {
@@ -119,9 +155,17 @@ impl Context {
             starts_ms: event.spec.date_ms,
             is_cancelled: event.state == EventState::Cancelled,
             is_cancellation_pending,
+            payment_mode,
+            allows_transfers: false,
             visits: visits.into_iter().map(by_ticket).collect(),
             days: BTreeMap::new(),
         }
+    }
+
+    /// Adds the organiser's rule for transfers.
+    #[must_use]
+    pub fn with_transfers(self, allows_transfers: bool) -> Self {
+        Self { allows_transfers, ..self }
     }
 
     pub const fn now(&self) -> Now {
@@ -175,6 +219,12 @@ impl<'a> Ticket<'a> {
         Self::as_stored(booking).find(|ticket| ticket.is_issued() && ticket.id() == id)
     }
 
+    /// Returns the same ticket in a context that has more facts.
+    #[must_use]
+    pub const fn in_context(self, context: &'a Context) -> Self {
+        Self { context, ..self }
+    }
+
     pub fn id(&self) -> TicketId {
         self.booking.id.ticket(ticket_item(self.place.number))
     }
@@ -200,13 +250,17 @@ impl<'a> Ticket<'a> {
                 refuse_if(are_tickets_withheld(booking), Refusal::UnderReview)
             }
             Action::Admit => {
-                self.can(Action::Show)?;
+                self.can_be_scanned()?;
                 refuse_if(!self.is_for_today(), Refusal::NotToday)?;
                 refuse_used(self.admission().filter(|it| !self.has_day_after(it)))
             }
             Action::Send => {
                 self.can(Action::Show)?;
                 refuse_used(self.uses().find(|it| !self.has_day_after(it)))
+            }
+            Action::Transfer => {
+                self.can(Action::Send)?;
+                refuse_if(!context.allows_transfers, Refusal::TransfersOff)
             }
             Action::Return => {
                 refuse_if(!self.is_issued(), Refusal::NoTickets)?;
@@ -222,13 +276,20 @@ impl<'a> Ticket<'a> {
             Action::Move => {
                 refuse_if(!self.is_issued() || are_tickets_withheld(booking), Refusal::NoTickets)?;
                 refuse_if(is_disputed(), Refusal::Disputed)?;
-                self.can_be_given_up()
+                self.can_be_given_up()?;
+                context.payment_mode.check(booking, false)
             }
         }
     }
 
     pub fn allows(&self, action: Action) -> bool {
         self.can(action).is_ok()
+    }
+
+    /// The part of [`Action::Admit`] that depends on neither the day nor earlier scans.
+    pub(crate) fn can_be_scanned(&self) -> Result<(), Refusal> {
+        self.context.payment_mode.check(self.booking, false)?;
+        self.can(Action::Show)
     }
 
     fn can_be_given_up(&self) -> Result<(), Refusal> {

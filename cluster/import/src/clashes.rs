@@ -3,11 +3,9 @@
 use std::collections::BTreeMap;
 
 use rowlock_client::types::{Event, EventSpec, EventState};
+use rowlock_facts::assumed_length;
 
 use super::draft::EventDraft;
-
-/// Length of an event that has no end, as in the API's `clashes`.
-const ASSUMED_LENGTH_MS: u64 = 60 * 60 * 1_000;
 
 /// Returns pairs of overlapping events, the earlier first, of which at least one is in `drafts`.
 pub fn find<'a>(drafts: &'a [EventDraft], stored: &'a [Event]) -> Vec<[&'a EventSpec; 2]> {
@@ -22,8 +20,11 @@ pub fn find<'a>(drafts: &'a [EventDraft], stored: &'a [Event]) -> Vec<[&'a Event
     let mut all = Vec::from_iter(all.into_values());
     all.sort_by_key(|(spec, ..)| (spec.venue, spec.date_ms));
     let pairs = all.iter().enumerate().filter_map(|(at, &(spec, lasts_ms, is_imported))| {
-        let ends_ms =
-            spec.date_ms.saturating_add(if lasts_ms == 0 { ASSUMED_LENGTH_MS } else { lasts_ms });
+        let ends_ms = spec.date_ms.saturating_add(if lasts_ms == 0 {
+            assumed_length::SHORTEST_MS
+        } else {
+            lasts_ms
+        });
         let mut during = all[at + 1..]
             .iter()
             .take_while(|it| it.0.venue == spec.venue && it.0.date_ms < ends_ms);

@@ -36,7 +36,7 @@ const ARROWS: &[(&str, &str)] = &[
     ("api-base", "proto client api-domain"),
     ("api-payments", "proto api-base"),
     ("api-search", "client facts api-domain api-base"),
-    ("api-documents", "proto api-base"),
+    ("api-documents", "proto facts api-base"),
     ("api-app", "proto location types client facts api-domain api-base api-payments api-search api-documents"),
     ("api-http", "proto client api-domain api-base api-app"),
     ("api-routes", "proto client api-domain api-base api-payments api-search api-documents api-app api-http"),

@@ -6,7 +6,8 @@ use api_base::time;
 use api_domain::order::Order;
 use api_domain::owner::StoredOrder;
 use api_domain::places::places;
-use api_domain::ticket::Context;
+use api_domain::ticket::{Context, PaymentMode};
+use api_payments::test_mode::is_test_payment;
 use rowlock_client::life::EventDetails;
 use rowlock_client::types::{Booking, BookingState, Event};
 use rowlock_client::{Answered, Error};
@@ -53,7 +54,8 @@ async fn read(
         Some(known) => known,
         None => Box::pin(app.inventory.event_details(sold.event)).await?,
     };
-    let mut context = Context::new(&event, cancellation.is_some(), visits, time::now(at));
+    let mut context =
+        Context::new(&event, cancellation.is_some(), payment_mode(app), visits, time::now(at));
     if !types.is_empty() {
         let terms = Box::pin(app.inventory.terms(sold.event, 0, 0)).await?.value;
         types.into_iter().for_each(|name| context.add_days(&terms, name));
@@ -64,4 +66,9 @@ async fn read(
 /// Like [`context`], for the answer to a request that may already have succeeded. A failed read is ignored.
 pub async fn context_best_effort(app: &App, booking: &Booking) -> Context {
     context(app, std::slice::from_ref(booking)).await.unwrap_or(Context::NONE)
+}
+
+/// Returns the part of the context that needs no read. A scan checks only this, and leaves the rest to the cluster.
+pub(crate) fn payment_mode(app: &App) -> PaymentMode {
+    if app.provider.is_test() { PaymentMode::Test } else { PaymentMode::Live { is_test_payment } }
 }

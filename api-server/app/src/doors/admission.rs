@@ -10,7 +10,6 @@ use api_domain::moves::was_moved;
 use api_domain::places::{PlaceKind, ticket_item, ticket_type_name};
 use api_domain::purchase::DateCommand;
 use api_domain::ticket::{Refusal, Ticket};
-use api_payments::test_mode::is_test_payment;
 use rowlock_client::buyers::ReplacementCause;
 use rowlock_client::doors::{Attendance, RecordedScan};
 use rowlock_client::types::{Booking, BookingId, EventId, TicketId};
@@ -19,7 +18,7 @@ use rowlock_proto::ErrorCode;
 use serde_json::json;
 
 use crate::access::holding::StaffTicket;
-use crate::access::{self, Permission, find, moves};
+use crate::access::{self, Permission, find, load, moves};
 use crate::app::{App, Call, Unchecked};
 use crate::doors::old_barcodes;
 use crate::identity::caller::Caller;
@@ -302,11 +301,6 @@ pub(super) fn read_code(app: &App, code: &str) -> Option<Payload> {
     (code.len() <= CODE_BYTES_MAX).then(|| app.tickets.read(code)).flatten()
 }
 
-/// Returns true if the ticket was paid in test mode and the shop is now in live mode.
-pub(super) fn is_test_ticket_in_live_mode(app: &App, stub: &Payload, booking: &Booking) -> bool {
-    (stub.test || is_test_payment(&booking.intent)) && !app.provider.is_test()
-}
-
 /// A seat exchange invalidates codes that name the old seat.
 pub(super) fn names_old_seat(stub: &Payload, booking: &Booking) -> bool {
     Ticket::find_stored(booking, stub.ticket)
@@ -344,10 +338,7 @@ async fn resolve_scan(call: &Call, scan: DoorScan<'_>) -> Result<(Payload, Booki
     let found = access::booking_of_ticket(app, stub.ticket, caller, Permission::Admit).await?;
     after_restore::check_booking(app, &found).await;
     let booking = found.value;
-    if is_test_ticket_in_live_mode(app, &stub, &booking) {
-        let detail = "the ticket was paid in test mode";
-        return Err(Problem::new(ErrorCode::TicketVoid, detail));
-    }
+    load::payment_mode(app).check(&booking, stub.test)?;
     // After an exchange, a reference stands for a new ticket, which the repeat of an earlier scan must not use up.
     let is_for_earlier = matches!(scan.ticket, Presented::BookingReference(_))
         && Box::pin(earlier_scans(call, booking.id)).await?.iter().any(|it| it.0 != stub.ticket);

@@ -17,10 +17,8 @@ use crate::access::booking_pages::{BookingPage, PAGE_BOOKINGS, read_page};
 use crate::access::shop::{self, ShopOrder};
 use crate::access::{find, load};
 use crate::app::App;
-use crate::doors::admission::is_test_ticket_in_live_mode;
 use crate::doors::old_barcodes::OldBarcodes;
 use crate::layout::Layout;
-use crate::tickets::printed::code_payload;
 
 /// Maximum concurrent reads of ticket holders.
 const CONCURRENT_READS_MAX: usize = 16;
@@ -124,10 +122,7 @@ impl DoorList {
 }
 
 /// Returns the error with which this server refuses every scan of a current ticket.
-pub fn refusal(app: &App, ticket: Ticket<'_>) -> Option<ErrorCode> {
-    if is_test_ticket_in_live_mode(app, &code_payload(ticket), ticket.booking) {
-        return Some(ErrorCode::TicketVoid);
-    }
+pub fn refusal(ticket: Ticket<'_>) -> Option<ErrorCode> {
     door::refusal(ticket).as_ref().map(Refusal::code)
 }
 

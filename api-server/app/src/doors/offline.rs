@@ -11,8 +11,9 @@ use rowlock_client::types::{Booking, EventId, TicketId};
 use rowlock_proto::ErrorCode;
 
 use crate::access::find;
+use crate::access::load::payment_mode;
 use crate::app::{App, Call};
-use crate::doors::admission::{is_test_ticket_in_live_mode, names_old_seat, read_code};
+use crate::doors::admission::{names_old_seat, read_code};
 use crate::doors::old_barcodes;
 use crate::request::Request;
 
@@ -53,7 +54,7 @@ pub async fn merge(
             && let Some(booking) = bookings.get(&stub.ticket)
         {
             verdict.ticket = Some(stub.ticket);
-            if is_test_ticket_in_live_mode(app, &stub, booking) {
+            if payment_mode(app).check(booking, stub.test).is_err() {
                 verdict.outcome = ScanOutcome::Void;
             } else if names_old_seat(&stub, booking) {
                 verdict.outcome = ScanOutcome::Replaced;

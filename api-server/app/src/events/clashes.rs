@@ -10,14 +10,13 @@ use api_base::time;
 use futures_util::future::join_all;
 use rowlock_client::budgets::DAY_MS;
 use rowlock_client::types::{Event, EventId, EventSpec, EventState, OrganisationId, VenueId};
+use rowlock_facts::assumed_length;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::app::App;
 use crate::app::attributes::OPTIONAL_TIME_MAX;
 
-/// Length of an event that has no end. Few performances are shorter.
-const ASSUMED_LENGTH_MS: u64 = 60 * 60 * 1_000;
 /// An event that began earlier than this is taken for an exhibition or a festival around the others.
 const EARLIER_MS_MAX: u64 = DAY_MS;
 /// Limit of the events that are read, and of those that are named. The nearest come first.
@@ -56,7 +55,7 @@ impl HallTime {
             organisation: spec.organisation,
             is_draft: true,
             begins_ms: spec.date_ms,
-            ends_ms: spec.date_ms.saturating_add(ASSUMED_LENGTH_MS),
+            ends_ms: spec.date_ms.saturating_add(assumed_length::SHORTEST_MS),
         }
     }
 

@@ -4,13 +4,12 @@
 use api_base::time;
 use rowlock_client::terms::EventTerms;
 use rowlock_client::types::Event;
+use rowlock_facts::assumed_length;
 use serde::Serialize;
 use utoipa::ToSchema;
 
 use super::late_sales;
 
-/// Length of an event that has no end.
-const USUAL_LENGTH_MS: u64 = 6 * 60 * 60 * 1_000;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
@@ -31,7 +30,7 @@ impl CodeKind {
         let after_ms = match (self, event.life.lasts_ms) {
             (Self::Promotion, _) => 0,
             // A channel may keep seats for latecomers.
-            (Self::Channel, 0) => USUAL_LENGTH_MS,
+            (Self::Channel, 0) => assumed_length::LONGEST_MS,
             (Self::Channel, lasts_ms) => lasts_ms,
         };
         let over_ms = event.spec.date_ms.saturating_add(after_ms).max(event.life.sale_ends_ms);

@@ -1,4 +1,4 @@
-//! Friends without an account, to whom tickets are sent, and the organiser's switch for all transfers.
+//! Friends without an account, to whom tickets are sent.
 //!
 //! Only a user can hold a ticket, so each ticket that is sent gets a user of its own, who can't sign in. The change
 //! feed then emails the friend like any holder: the new code, and later a cancellation or a new date. Such a friend
@@ -16,15 +16,13 @@
 use api_base::problem::Problem;
 use api_domain::legacy::FRIEND_ADDRESS_BYTES_MAX;
 use api_domain::purchase::DateCommand;
-use api_domain::ticket::Ticket;
+use api_domain::ticket::{Refusal, Ticket};
 use rowlock_client::Error;
 use rowlock_client::people::UserKind;
 use rowlock_client::types::{Booking, EventId, Position, UserId};
-use rowlock_facts::attributes::keys::event::TRANSFERS_OFF;
+use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::friend_index::FRIENDS;
 use rowlock_facts::attributes::names::FriendIndex;
-use rowlock_facts::attributes::{AttributesOf, Patch};
-use rowlock_proto::ErrorCode;
 
 use crate::access::find::optional;
 use crate::app::{App, Call};
@@ -32,6 +30,7 @@ use crate::delivery::email_queue::Recipient;
 use crate::limits::rate_limit::{self, Policy};
 use crate::purchase::apply_to_date;
 use crate::request::Request;
+use crate::tickets::transfer_rule;
 
 /// The holder of a ticket that was sent to an address without an account.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -172,25 +171,11 @@ pub(crate) async fn forget_all(app: &App, booking: &Booking) -> Result<(), Probl
     Ok(())
 }
 
-/// True unless the organiser has turned transfers off in these attributes of an event.
-pub fn are_transfers_allowed(attributes: &AttributesOf<EventId>) -> Result<bool, Error> {
-    Ok(attributes.get(TRANSFERS_OFF)?.is_none())
-}
-
+/// Refuses to give a whole order to somebody else if its tickets can't be transferred.
 pub async fn require_transfers(app: &App, event: EventId) -> Result<(), Problem> {
-    if are_transfers_allowed(&app.fresh_attributes(event).await?)? {
-        return Ok(());
+    if transfer_rule::is_allowed(app, event).await? {
+        Ok(())
+    } else {
+        Err(Refusal::TransfersOff.into())
     }
-    let detail = "the organiser does not allow tickets for this event to be sent to others";
-    Err(Problem::new(ErrorCode::NotAllowed, detail))
-}
-
-pub async fn allow_transfers(call: &Call, event: EventId, is_allowed: bool) -> Result<(), Problem> {
-    let Call { app, caller, request } = call;
-    // Without a change there is nothing to write, which cluster version 1 would refuse.
-    if are_transfers_allowed(&app.fresh_attributes(event).await?) == Ok(is_allowed) {
-        return Ok(());
-    }
-    let patch = Patch::default().set_flag(TRANSFERS_OFF, !is_allowed);
-    Ok(app.set_attributes(event, patch, caller.user, request.key()).await?)
 }

@@ -16,6 +16,7 @@ use crate::auth::{emails, person};
 use crate::caches::idempotency::transfer_key;
 use crate::purchase::apply_to_date;
 use crate::tickets::friends::{self, Friend};
+use crate::tickets::transfer_rule;
 
 /// Maximum bytes of a recipient's user id.
 const USER_BYTES_MAX: usize = 255;
@@ -49,8 +50,8 @@ pub async fn transfer(
     let version = held.place.version();
     let holds = holder == acts_as;
     if holds {
-        held.can(Action::Send)?;
-        friends::require_transfers(app, booking.event).await?;
+        let context = transfer_rule::fresh_context(app, &named.holding.order).await?;
+        held.in_context(&context).can(Action::Transfer)?;
     }
     // Only the ticket's holder learns whether the recipient has an account. A holder can't probe
     // freely, because naming an existing account transfers the ticket.
@@ -187,7 +188,8 @@ async fn send_to_address(
         return Ok(named.holding.at);
     }
     let ticket = named.ticket_for(Action::Send)?;
-    friends::require_transfers(&call.app, ticket.booking.event).await?;
+    let context = transfer_rule::fresh_context(&call.app, &named.holding.order).await?;
+    ticket.in_context(&context).can(Action::Transfer)?;
     emails::require_mailer(&call.app)?;
     friends::send(call, ticket, address).await
 }

@@ -4,12 +4,10 @@
 //! it would make the file an invitation, and would have to be repeated in the Content-Type.
 
 use api_base::ticket_days::Attendance;
+use rowlock_facts::assumed_length;
 
 /// Longest line in bytes, without its CRLF. Longer lines are folded.
 const LINE_BYTES_MAX: usize = 75;
-
-/// Assumed duration of an event without a known end. Calendars would show an entry without an end as zero-length.
-const DEFAULT_DURATION_MS: u64 = 2 * 60 * 60 * 1_000;
 
 /// A calendar entry for attending one event.
 #[derive(Debug)]
@@ -44,7 +42,7 @@ pub fn ics(visit: &Entry<'_>) -> String {
         // SEQUENCE is a signed 32-bit integer in RFC 5545, so only the low 31 bits are used.
         line("SEQUENCE", &(visit.revision & 0x7fff_ffff).to_string());
         line("DTSTART", &format_utc(starts_ms));
-        let duration_ms = if duration_ms == 0 { DEFAULT_DURATION_MS } else { duration_ms };
+        let duration_ms = if duration_ms == 0 { assumed_length::TYPICAL_MS } else { duration_ms };
         line("DTEND", &format_utc(starts_ms.saturating_add(duration_ms)));
         line("SUMMARY", &escape_value(visit.event));
         line("LOCATION", &escape_value(visit.location));

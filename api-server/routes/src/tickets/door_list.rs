@@ -1,6 +1,6 @@
 //! The door list: lets door staff find visitors by name and recognise used and invalid tickets while offline.
 
-use api_app::app::{App, Call};
+use api_app::app::Call;
 use api_app::doors::list::{DoorList, Ended, refusal};
 use api_app::layout::SeatLabel;
 use api_app::tickets::printed::code_payload;
@@ -137,7 +137,7 @@ struct DayView {
 }
 
 impl DoorListTicketView {
-    fn of(app: &App, ticket: Ticket<'_>, list: &DoorList) -> Self {
+    fn of(ticket: Ticket<'_>, list: &DoorList) -> Self {
         let day = |day: Day| DayView {
             from: time::rfc3339(day.from_ms),
             until: time::rfc3339(day.until_ms),
@@ -155,7 +155,7 @@ impl DoorListTicketView {
             seat: SeatLabel::of_place(&list.layout, place.kind),
             ticket_type: ticket_type_name(place.ticket_type),
             status: ticket.status_for(holder),
-            refusal: refusal(app, ticket).map(|code| code.as_str().to_owned()),
+            refusal: refusal(ticket).map(|code| code.as_str().to_owned()),
             version: place.version(),
             old_barcode_hash: list.old_barcodes.hash_of(ticket),
             is_test: code_payload(ticket).test,
@@ -189,8 +189,7 @@ pub(crate) async fn list(
 
     let list = DoorList::read(&app, event, after, limit).await?;
     let next_cursor = list.next.map(|next| next.to_string());
-    let tickets =
-        list.tickets().map(|ticket| DoorListTicketView::of(&app, ticket, &list)).collect();
+    let tickets = list.tickets().map(|ticket| DoorListTicketView::of(ticket, &list)).collect();
     let ended = list.ended().into_iter().map(EndedView::of).collect();
     let accepts_test_tickets = list.accepts_test_tickets;
     let types = list.terms.ticket_types.iter();

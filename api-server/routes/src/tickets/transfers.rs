@@ -4,7 +4,7 @@ use api_app::access;
 use api_app::access::holding::NamedTicket;
 use api_app::app::Call;
 use api_app::identity::caller::Caller;
-use api_app::tickets::{friends, transfers};
+use api_app::tickets::{transfer_rule, transfers};
 use api_base::problem::Problem;
 use api_domain::status::TicketStatus;
 use api_http::{Json, Path, reply};
@@ -105,7 +105,7 @@ pub(crate) async fn get_rule(
     Path(id): Path<String>,
 ) -> Result<Response, Problem> {
     let found = access::visible_event(&app, &id, caller.as_ref()).await?;
-    let allowed = friends::are_transfers_allowed(&app.fresh_attributes(found.value.id).await?)?;
+    let allowed = transfer_rule::is_allowed(&app, found.value.id).await?;
     Ok(reply::json_at(StatusCode::OK, found.at, &TransferRule { allowed }))
 }
 
@@ -121,6 +121,6 @@ pub(crate) async fn set_rule(
     event: Answered<Event>,
     body: Json<TransferRule>,
 ) -> Result<Response, Problem> {
-    friends::allow_transfers(&call, event.value.id, body.value.allowed).await?;
+    transfer_rule::set(&call, event.value.id, body.value.allowed).await?;
     Ok(reply::json(StatusCode::OK, &body.value))
 }

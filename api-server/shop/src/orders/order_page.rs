@@ -8,8 +8,8 @@ use api_app::events::refund_rule;
 use api_app::identity::caller::Caller;
 use api_app::money::bill::Bill;
 use api_app::money::receipts::{Subject, subjects};
-use api_app::tickets::friends;
 use api_app::tickets::printed::Printer;
+use api_app::tickets::{friends, transfer_rule};
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::time;
@@ -99,17 +99,16 @@ async fn confirmed(
     let booking = &order.booking;
     let Printer { event, layout, .. } = printer;
     let bill = Bill::read(app, event, booking, layout).await;
+    let context = transfer_rule::cached_context(app, order).await;
     let mut cards = Vec::new();
     for ticket in order.tickets() {
-        let mut card = Card::new(app, ticket, layout, booking.user);
+        let mut card = Card::new(app, ticket.in_context(&context), layout, booking.user);
         card.sent_to = friends::address_sent_to(app, ticket).await;
         cards.push(card);
     }
     // The codes to show at the door come first.
     cards.sort_by_key(|card| card.code.is_none());
-    let can_send =
-        friends::are_transfers_allowed(&app.attributes_or_empty(event.id).await) == Ok(true);
-    let actions = |card: &Card<'_>| ticket_cards::transfer_action(visitor, card, can_send);
+    let actions = |card: &Card<'_>| ticket_cards::transfer_action(visitor, card);
     let has_codes = cards.iter().any(|card| card.code.is_some());
     let is_desk = caller.order.is_some() && order.owner.is_changed_at_desk(order);
     let history = Box::pin(History::read(app, caller, order)).await?;

@@ -173,11 +173,11 @@ fn missing_code_text(printer: &Printer, card: &Card<'_>) -> String {
 }
 
 /// Renders the button that sends a ticket to a friend, or that takes it back.
-pub(crate) fn transfer_action(visitor: &Visitor, card: &Card<'_>, can_send: bool) -> Markup {
+pub(crate) fn transfer_action(visitor: &Visitor, card: &Card<'_>) -> Markup {
     html! {
         @if card.sent_to.is_some() {
             (take_back_form(visitor, &card.ticket))
-        } @else if can_send && card.code.is_some() && card.ticket.allows(Action::Send) {
+        } @else if card.code.is_some() && card.ticket.allows(Action::Transfer) {
             a.button href={ "/tickets/" (card.ticket.id()) "/send" } { (t!("Send to a friend")) }
         }
     }

@@ -5,7 +5,7 @@ use api_app::access::holding::{Holding, NamedTicket};
 use api_app::app::Call;
 use api_app::identity::caller::Caller;
 use api_app::tickets::printed::Printer;
-use api_app::tickets::{downloads, friends, transfers};
+use api_app::tickets::{downloads, transfer_rule, transfers};
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::ticket_days::TicketDays;
@@ -47,14 +47,14 @@ pub(crate) async fn show(
     let app = call.app;
     let event = find::event_unless_known(&app, booking, named.holding.event.as_deref()).await?;
     let printer = &Box::pin(Printer::read(&app, event, booking.booking.clone())).await?;
-    let Printer { event, layout, brand, .. } = printer;
+    let Printer { layout, brand, .. } = printer;
     visitor.brand = brand.clone();
     let mut held: Vec<_> = booking.tickets_of(holder).collect();
     held.sort_by_key(|it| it.id() != ticket);
-    let cards: Vec<_> = held.into_iter().map(|it| Card::new(&app, it, layout, holder)).collect();
-    let can_send =
-        friends::are_transfers_allowed(&app.attributes_or_empty(event.id).await) == Ok(true);
-    let actions = |card: &Card<'_>| ticket_cards::transfer_action(&visitor, card, can_send);
+    let context = transfer_rule::cached_context(&app, booking).await;
+    let card = |ticket| Card::new(&app, Ticket::in_context(ticket, &context), layout, holder);
+    let cards: Vec<_> = held.into_iter().map(card).collect();
+    let actions = |card: &Card<'_>| ticket_cards::transfer_action(&visitor, card);
     let path = format!("/bookings/{}", booking.id);
     let tickets = Tickets { app: &app, printer, cards: &cards, path: &path };
     let content = html! {
@@ -92,8 +92,7 @@ async fn send_page(
     visitor.brand = app.brand(event.spec.organisation).await;
     let layout = find::layout_for(app, booking).await?;
     let days = TicketDays::of([ticket]);
-    let can_send =
-        friends::are_transfers_allowed(&app.attributes_or_empty(event.id).await) == Ok(true);
+    let context = transfer_rule::cached_context(app, &named.holding.order).await;
     let title = t!("Send to a friend");
     let card = html! {
         div.about-ticket {
@@ -101,7 +100,7 @@ async fn send_page(
             p { (days.display_at_venue(&event)) }
             p { (order_summary::place_label(&layout, place.kind)) }
         }
-        @if can_send {
+        @if ticket.in_context(&context).allows(Action::Transfer) {
             form.stack method="post" action={ "/tickets/" (named.id) "/send" } {
                 (template::form_token_field(&visitor))
                 (template::nonce_field())

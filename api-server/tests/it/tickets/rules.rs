@@ -3,6 +3,7 @@
 use std::collections::BTreeSet;
 
 use api_app::access::load;
+use api_app::tickets::transfer_rule;
 use api_domain::ticket::{Action, Refusal, Ticket};
 use proptest::collection::vec;
 use proptest::prelude::{Strategy, any};
@@ -18,6 +19,8 @@ use rowlock_proto::ErrorCode;
 use serde_json::json;
 
 use crate::cluster::Cluster;
+use crate::harness::Server;
+use crate::support::live_provider::Live;
 use crate::support::multi_day_events::Festival;
 
 const HISTORIES: usize = 60;
@@ -93,7 +96,7 @@ async fn take(core: &Cluster, step: Step, ticket: Ticket<'_>, choice: bool) -> R
         Step::Try(Action::Show | Action::Admit) => {
             core.redeem_ticket(id, place, version, "North", CLUSTER, key).await.map(drop)
         }
-        Step::Try(Action::Send) => {
+        Step::Try(Action::Send | Action::Transfer) => {
             let to = if choice { UserId(77) } else { booking.user };
             core.transfer_ticket(id, place, version, to, ticket.holder(), key).await.map(drop)
         }
@@ -174,4 +177,30 @@ async fn ticket_allows_what_the_core_accepts_and_refuses_for_the_same_reason() {
     let all = "booking-disputed booking-state-conflict not-returnable order-under-review return-too-late \
         sale-paused ticket-not-today ticket-passed-on ticket-redeemed ticket-void";
     assert_eq!(reasons, all.split(' ').collect(), "the histories must reach every refusal");
+}
+
+#[tokio::test]
+async fn ticket_knows_the_transfer_rule_and_the_payment_mode() {
+    let (server, event, seats) = Server::with_seats().await;
+    let held =
+        http!(server, "alice" POST "/bookings" {"eventId": event, "seatIds": [seats[0]]} => 201);
+    server.pay(&held, "alice").await;
+    let can = async |server: &Server, action| {
+        let stored = server.cluster.order(held.to_string().parse().unwrap()).await.unwrap();
+        let order = load::order(&server.app, stored).await.unwrap().value;
+        let context = transfer_rule::cached_context(&server.app, &order).await;
+        Ticket::all(&order, &context).try_for_each(|ticket| ticket.can(action))
+    };
+
+    assert_eq!(can(&server, Action::Transfer).await, Ok(()));
+    http!(server, "organiser" PUT "/events/{event}/transfers" {"allowed": false} => 200);
+    assert_eq!(can(&server, Action::Transfer).await, Err(Refusal::TransfersOff));
+    assert_eq!(can(&server, Action::Send).await, Ok(()));
+
+    let live = Server::over(server.cluster.clone(), std::sync::Arc::new(Live));
+    for action in [Action::Admit, Action::Move] {
+        assert_eq!(can(&server, action).await, Ok(()));
+        assert_eq!(can(&live, action).await, Err(Refusal::PaidInTestMode));
+    }
+    assert_eq!(can(&live, Action::Show).await, Ok(()));
 }

@@ -19,7 +19,6 @@ use api_domain::order::Order;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use api_domain::places::place_count;
 use api_domain::ticket::{Action, Refusal};
-use api_payments::test_mode::is_test_payment;
 use rowlock_client::moves::{DeskPayment, MovePlan};
 use rowlock_client::transport::requests::Attempt;
 use rowlock_client::types::{Booking, BookingId, DirectSale, Event, Tender};
@@ -213,7 +212,9 @@ impl Move<'_> {
         for ticket in self.old.tickets() {
             let place = ticket.place.number;
             match ticket.can(Action::Move) {
-                Err(of_order @ (Refusal::NoTickets | Refusal::Disputed)) => {
+                Err(
+                    of_order @ (Refusal::NoTickets | Refusal::Disputed | Refusal::PaidInTestMode),
+                ) => {
                     return Err(of_order.into());
                 }
                 Err(refusal) if is_going(place) => {
@@ -221,9 +222,6 @@ impl Move<'_> {
                 }
                 Ok(()) | Err(_) => {}
             }
-        }
-        if is_test_payment(&self.old.intent) && !self.app.provider.is_test() {
-            return conflict(ErrorCode::TicketVoid, "the tickets were paid in test mode");
         }
         Ok(())
     }
