@@ -11,7 +11,7 @@ use api_app::events::managed::ManagedEvent;
 use api_app::identity::caller::Caller;
 use api_app::organisations::{self, ManagedOrganisation};
 use api_app::seasons::Season;
-use api_app::shops::payments::{Purchase, foreign_payment};
+use api_app::shops::payments::{CustomerOrder, foreign_payment};
 use api_app::tickets::links::{self, LinkedTickets};
 use api_app::waiting::positions::Entrant;
 use api_base::problem::Problem;
@@ -120,12 +120,12 @@ resource_audiences! {
         Ok((Shop { organisation: customer.organisation }, access::cached_visible_event(app, id, Some(caller)).await?))
     };
     /// API keys of the event's organisation with the role seller or manager, for their customers' bookings.
-    ShopPayer(bookingId is order.id) -> Box<Purchase> = async {
+    ShopPayer(bookingId is order.id) -> Box<CustomerOrder> = async {
         if caller.shop.is_none() {
             return Shop::of(caller).and(Err(foreign_payment()));
         }
         let booking = access::own_booking(app, id, caller).await?.value;
-        Purchase::read(app, &booking).await?.map(Box::new).ok_or_else(foreign_payment)
+        CustomerOrder::read(app, &booking).await?.map(Box::new).ok_or_else(foreign_payment)
     };
     /// Managers of the booking's event, and the shop whose provider took the payment.
     RefundPayer(bookingId is value.id) -> Answered<Booking> = async {

@@ -183,12 +183,12 @@ pub fn foreign_payment() -> Problem {
 
 /// An order of a shop's customer.
 #[derive(Debug)]
-pub struct Purchase {
+pub struct CustomerOrder {
     pub order: Order,
     pub facts: ShopOrder,
 }
 
-impl Purchase {
+impl CustomerOrder {
     /// Returns `None` if the booking was made in another way. The caller must have checked the right to it.
     pub async fn read(app: &App, booking: &Booking) -> Result<Option<Self>, Problem> {
         let Some(facts) = Box::pin(order_facts(app, booking)).await? else { return Ok(None) };

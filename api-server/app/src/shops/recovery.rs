@@ -10,7 +10,7 @@ use api_base::problem::Problem;
 use rowlock_client::engine::Order;
 use rowlock_client::types::{BookingId, EventId, ShardId};
 
-use super::payments::{Purchase, is_open, problem_of};
+use super::payments::{CustomerOrder, is_open, problem_of};
 use crate::access::shop::{Shop, is_paid_here, order_facts};
 use crate::app::App;
 use crate::money::treasury;
@@ -96,7 +96,7 @@ pub async fn page(
     filter: Filter,
     from: Option<Cursor>,
     limit: usize,
-) -> Result<(Vec<Purchase>, Option<Cursor>), Problem> {
+) -> Result<(Vec<CustomerOrder>, Option<Cursor>), Problem> {
     let events = &events[from.map_or(0, |from| events.partition_point(|it| *it < from.event))..];
     let (mut found, mut pages) = (Vec::new(), 0);
     for &id in events.iter().take(EVENTS_MAX) {
@@ -121,7 +121,7 @@ pub async fn page(
                     if found.len() == limit {
                         return Ok((found, Some(cursor)));
                     }
-                    found.push(Box::pin(Purchase::new(app, order, facts)).await?);
+                    found.push(Box::pin(CustomerOrder::new(app, order, facts)).await?);
                 }
                 cursor.after = after;
             }

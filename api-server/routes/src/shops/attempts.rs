@@ -1,7 +1,7 @@
 //! The payment fence as routes, for a shop that calls its payment provider itself.
 
 use api_app::app::Call;
-use api_app::shops::payments::{Attempt, Purchase};
+use api_app::shops::payments::{Attempt, CustomerOrder};
 use api_base::problem::Problem;
 use api_http::{Json, Path, reply};
 use axum::http::StatusCode;
@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
-use crate::views::booking::{BookingView, purchase_view};
+use crate::views::booking::{BookingView, customer_order_view};
 
 endpoints! {
     begin: ShopPayer, Scope(PaymentsWrite), KiB(64), Keyed, shops: AsPayer, is_essential: true, on_repeat: ByHandler;
@@ -33,9 +33,13 @@ struct AttemptStep {
     booking: BookingView,
 }
 
-async fn respond(status: StatusCode, call: &Call, purchase: Purchase) -> Result<Response, Problem> {
+async fn respond(
+    status: StatusCode,
+    call: &Call,
+    purchase: CustomerOrder,
+) -> Result<Response, Problem> {
     let (attempt, at) = (Attempt::of(&purchase.order, &purchase.facts), purchase.order.at);
-    let booking = Box::pin(purchase_view(&call.app, &call.caller, purchase)).await;
+    let booking = Box::pin(customer_order_view(&call.app, &call.caller, purchase)).await;
     Ok(reply::json_at(
         status,
         at,
@@ -68,7 +72,7 @@ pub(crate) struct NewAttempt {
         (status = 422, description = "amount-mismatch, idempotency-key-reused")))]
 pub(crate) async fn begin(
     call: Call,
-    purchase: Box<Purchase>,
+    purchase: Box<CustomerOrder>,
     body: Json<NewAttempt>,
 ) -> Result<Response, Problem> {
     respond(
@@ -104,7 +108,7 @@ pub(crate) struct NewIntent {
         (status = 409, description = "payment-fenced: the attempt is over, or has another intent; don't charge")))]
 pub(crate) async fn attach(
     call: Call,
-    purchase: Box<Purchase>,
+    purchase: Box<CustomerOrder>,
     Path(path): Path<AttemptPath>,
     body: Json<NewIntent>,
 ) -> Result<Response, Problem> {
@@ -134,7 +138,7 @@ pub(crate) struct AttemptIntent {
         (status = 409, description = "payment-fenced, sale-closed: cancel the payment, and fail the attempt")))]
 pub(crate) async fn authorize(
     call: Call,
-    purchase: Box<Purchase>,
+    purchase: Box<CustomerOrder>,
     Path(path): Path<AttemptPath>,
     body: Option<Json<AttemptIntent>>,
 ) -> Result<Response, Problem> {
@@ -156,7 +160,7 @@ pub(crate) async fn authorize(
         (status = 409, description = "payment-fenced: this is not the booking's latest attempt or intent; refund the charge")))]
 pub(crate) async fn confirm(
     call: Call,
-    purchase: Box<Purchase>,
+    purchase: Box<CustomerOrder>,
     Path(path): Path<AttemptPath>,
     body: Option<Json<AttemptIntent>>,
 ) -> Result<Response, Problem> {
@@ -188,7 +192,7 @@ pub(crate) struct AttemptFailure {
         (status = 409, description = "payment-fenced: the booking is sold, has a later attempt, or has an intent by now")))]
 pub(crate) async fn fail(
     call: Call,
-    purchase: Box<Purchase>,
+    purchase: Box<CustomerOrder>,
     Path(path): Path<AttemptPath>,
     body: Option<Json<AttemptFailure>>,
 ) -> Result<Response, Problem> {

@@ -2,7 +2,7 @@
 
 use api_app::access::shop::Shop;
 use api_app::app::{App, Call};
-use api_app::shops::payments::{Attempt, OwedRefund, Purchase};
+use api_app::shops::payments::{Attempt, CustomerOrder, OwedRefund};
 use api_app::shops::recovery::{self, Filter};
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -58,7 +58,7 @@ async fn read_page(
     events: &[EventId],
     filter: Filter,
     query: &Query,
-) -> Result<(Vec<Purchase>, Option<String>), Problem> {
+) -> Result<(Vec<CustomerOrder>, Option<String>), Problem> {
     let from = query.get("cursor").map(str::parse).transpose()?;
     let (found, next) =
         Box::pin(recovery::page(app, events, filter, from, query.limit(LIMIT, LIMIT_MAX)?)).await?;

@@ -10,7 +10,7 @@ use api_app::layout::{Layout, SeatLabel};
 use api_app::money::tender::TenderKind;
 use api_app::orders::details;
 use api_app::orders::holds::NewHold;
-use api_app::shops::payments::{Attempt, OwedRefund, Purchase, intent_of};
+use api_app::shops::payments::{Attempt, CustomerOrder, OwedRefund, intent_of};
 use api_app::tickets::people::PersonView;
 use api_base::money::Amount;
 use api_base::problem::Problem;
@@ -420,8 +420,10 @@ pub(crate) async fn build_view(
 ) -> Result<BookingView, Problem> {
     // A shop's data are for the shop and the organiser's staff.
     if caller.shop.is_some() || caller.user != booking.value.user {
-        match Box::pin(Purchase::read(app, &booking.value)).await {
-            Ok(Some(purchase)) => return Box::pin(purchase_view(app, caller, purchase)).await,
+        match Box::pin(CustomerOrder::read(app, &booking.value)).await {
+            Ok(Some(purchase)) => {
+                return Box::pin(customer_order_view(app, caller, purchase)).await;
+            }
             // A view without `owedRefunds` would say that none are owed.
             Err(problem) if caller.shop.is_some() || is_paid_externally(&booking.value) => {
                 return Err(problem);
@@ -433,13 +435,13 @@ pub(crate) async fn build_view(
 }
 
 /// Builds the view of an order of a shop's customer.
-pub(crate) async fn purchase_view(
+pub(crate) async fn customer_order_view(
     app: &App,
     caller: &Caller,
-    purchase: Purchase,
+    purchase: CustomerOrder,
 ) -> Result<BookingView, Problem> {
     let view = Box::pin(plain_view(app, caller, &purchase.booking())).await?;
-    let Purchase { order, facts } = purchase;
+    let CustomerOrder { order, facts } = purchase;
     Ok(BookingView {
         payment: Attempt::latest(&order, &facts).map(Box::new),
         owed_refunds: OwedRefund::all(&order, &facts),
