@@ -8,6 +8,7 @@ use rowlock_client::{Answered, Error, key};
 use rowlock_proto::ErrorCode;
 
 use crate::access::order::OrderAccess;
+use crate::access::purchases;
 use crate::app::{App, Call};
 use crate::auth::person::{check_email, check_name, check_phone, plain_address};
 use crate::auth::{emails, orders};
@@ -129,8 +130,14 @@ pub async fn resend_tickets(call: &Call, access: OrderAccess) -> Result<(), Prob
         let to = buyer_email(&found.value).unwrap_or(&user);
         rate_limit::check_account(&app.limiter, Policy::MailAccount, to).await?;
     }
-    notify::send_tickets_again(app, &found.value, is_staff).await?;
-    Ok(())
+
+    // A date that was moved or refunded still stands for the others of its purchase.
+    let mut order = found.value;
+    if order.state == BookingState::Refunded {
+        let purchase = purchases::of(app, order).await?;
+        order = purchase.buyers_dates().next().unwrap_or(purchase.named()).clone();
+    }
+    notify::send_tickets_again(app, &order, is_staff).await
 }
 
 /// Returns the name and address of an account. Both are empty if there is none.
