@@ -100,3 +100,39 @@ async fn subscriber_of_the_desk_renews_in_two_taps() {
     phone.see("Season card").await;
     assert_eq!(new.states().await, ["SAAAA"; 3]);
 }
+
+#[tokio::test]
+async fn desk_refunds_one_date_and_then_reseats_and_refunds_those_that_remain() {
+    let server = server();
+    let season = Season::open(&server).await;
+    let ticket = season.buy("alice", &[0]).await;
+    let mut desk = Browser::at_desk(&server, Screen::Desktop).await;
+    desk.see("Seasons").await;
+    desk.run(&format!("location.hash = '#/orders/{}'", ticket.text_at("/dates/0/bookingId"))).await;
+
+    desk.click("Refund").await;
+    desk.see("All 3 remaining dates").await;
+    desk.check("season-which-dates").await;
+    desk.click("This date").await;
+    desk.fill("Reason", "Ill").await;
+    desk.click("Refund").await;
+    desk.see("This date has no tickets left").await;
+
+    desk.click("Change seats").await;
+    desk.click("Choose from a list").await;
+    desk.click("Seat 2,").await;
+    desk.see("2 dates").await;
+    desk.check("season-reseat").await;
+    desk.click("Change seats").await;
+    desk.see("Refund an amount").await;
+    assert_eq!(season.states().await, ["AAAAA", "ASAAA", "ASAAA"]);
+
+    desk.click("Refund").await;
+    desk.click("All 2 remaining dates").await;
+    desk.see("2 tickets: $66.66 back").await;
+    desk.fill("Reason", "Moved away").await;
+    desk.check("season-refund").await;
+    desk.click("Refund").await;
+    desk.see("$66.66 is refunded").await;
+    assert_eq!(season.states().await, ["AAAAA"; 3]);
+}

@@ -10,6 +10,7 @@ import { doing, field, form, say } from "../shared/ui.js";
 import { inCash, sendRounded } from "./cash.js";
 import { chooser } from "./chooser.js";
 import { placesOf } from "./parts.js";
+import { onlyThisDate } from "./purchase.js";
 
 export default async function exchange({ order: id, me, signal }) {
   const booking = await api.get(`/bookings/${id}`);
@@ -50,11 +51,12 @@ export default async function exchange({ order: id, me, signal }) {
       el("fieldset", el("legend", t("Current seats")), old.map(({ words, input }) => el("label.check", input, words))),
       el("h2", t("New seats")),
       coming.length === 0 ? el("p.soft", t("Choose {0} on the map.", count(gives, "seat"))) : el("table.bill", el("tbody", coming.map(row))),
+      booking.seasonId && el("p", t("The season cards of these seats stop working on this date.")),
       coming.length > 0 && gives > 0 && (more > 0 ? difference(more, event, cashStep, send) : [more < 0 && el("p", t("{0} less. The difference is refunded.", money(-more, event.currency))), doing(gets < gives ? t("Change, and refund {0}", count(gives - gets, "ticket")) : t("Change seats"), () => send(), "main")]),
     );
   }
   show();
-  return el("div.stack.wide", el("a.small", { href: back }, `← ${booking.bookingReference}`), el("div.line.apart", el("h1", t("Change seats")), event.runId && el("a.button", { href: `${back}/move` }, t("Move to another date"))), me.sells(event) ? el("div.sides", places.element, side) : el("p", t("Only those who sell for this event can change its seats.")));
+  return el("div.stack.wide", el("a.small", { href: back }, `← ${booking.bookingReference}`), el("div.line.apart", el("h1", t("Change seats")), event.runId && el("a.button", { href: `${back}/move` }, t("Move to another date"))), onlyThisDate(booking, event), me.sells(event) ? el("div.sides", places.element, side) : el("p", t("Only those who sell for this event can change its seats.")));
 }
 
 /** Gives new places the price that was paid for old ones of the same category and ticket type, as the server does. */

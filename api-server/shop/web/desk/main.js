@@ -31,6 +31,7 @@ const PAGES = [
   ["events/:event/details", () => import("./details.js")],
   ["orders/:order", () => import("./order.js")],
   ["orders/:order/exchange", () => import("./exchange.js")],
+  ["orders/:order/reseat", () => import("./reseat.js")],
   ["orders/:order/move", () => import("./move.js")],
   ["seasons", () => import("./seasons.js")],
   ["seasons/new", () => import("./new-season.js")],

@@ -9,6 +9,8 @@ import { buyerFields, setBuyer } from "./buyer.js";
 import { moveLinks, unfinishedMove } from "./move.js";
 import { bookingBadge, placesOf, reload, taxesOnTop } from "./parts.js";
 import { openPdf, printTickets } from "./print.js";
+import { chooseDates, hasLinks, hasOtherDates, purchaseOf, purchaseWarning } from "./purchase.js";
+import { refundRemainingAmount, refundRemainingTickets } from "./refund-dates.js";
 import { refundAmount, refundList, refundTickets } from "./refund.js";
 import { seasonOfOrder } from "./season-ticket.js";
 import { personName } from "./who.js";
@@ -17,11 +19,13 @@ const TENDERS = { cash: t("Cash"), card: t("Card at the desk"), invoice: t("Invo
 
 export default async function order({ order: id, me }) {
   const booking = await api.get(`/bookings/${id}`);
-  const event = await api.get(`/events/${booking.eventId}`);
+  const [event, purchase] = await Promise.all([api.get(`/events/${booking.eventId}`), purchaseOf(booking)]);
   // There are no receipts if nothing was paid, or no seller is named.
   const { receipts: papers = [] } = booking.confirmedAt ? await api.get(`/bookings/${booking.bookingId}/receipts`).catch(() => ({})) : {};
   const buyer = booking.buyer ?? (booking.userId === me.id && !booking.atDesk ? me : null);
   const isSold = booking.status === "CONFIRMED";
+  const hasOthers = hasOtherDates(booking, purchase);
+  const opened = { booking, event, purchase };
   const amount = (value) => money(value, booking.currency);
   const origin = booking.movedFrom && t("Moved from {0}", booking.movedFrom.bookingReference);
   const used = new Map((booking.tickets ?? []).map((ticket) => [ticket.place, ticket.status === "REDEEMED" || Boolean(ticket.leftAt)]));
@@ -34,6 +38,7 @@ export default async function order({ order: id, me }) {
     el("a.small", { href: `#/events/${event.id}/orders` }, t("← Orders of {0}", event.name)),
     el("div.stack.tight", el("h1", personName(buyer)), el("p.line.soft", bookingBadge(booking.status, booking.movedTo), el("span.code", booking.bookingReference), when(booking.createdAt, event.timeZone))),
     unfinishedMove(booking),
+    purchaseWarning(purchase),
     await moveLinks(booking),
     booking.seasonId ? await seasonOfOrder(booking, event) : booking.combined && (await paidTogether(booking)),
     el(
@@ -54,12 +59,12 @@ export default async function order({ order: id, me }) {
           booking.customer && el("p.small.soft", [t("Your own shop"), t("Customer {0}", booking.customer), booking.reference].filter(Boolean).join(" · ")),
           ["OPEN", "AUTHORIZED"].includes(booking.payment?.state) && el("p.small", t("Your shop has begun a payment. The customer may have been charged.")),
           booking.paymentId && el("p.small.soft", [t("Paid online"), booking.carriedOnline && amount(booking.carriedOnline), booking.paymentId, booking.carriedOnline && origin].filter(Boolean).join(" · ")),
-          me.manages(event) && booking.remainingAmount > 0 && el("div", doing(t("Refund an amount"), () => refundAmount(booking))),
+          me.manages(event) && (booking.remainingAmount > 0 || hasOthers) && el("div", doing(t("Refund an amount"), () => startAmountRefund(opened))),
         ),
         (booking.refunds ?? []).length > 0 && refundList(booking, event, me.manages(event)),
-        papers.length > 0 && receipts(papers),
+        papers.length > 0 && receipts(papers, booking),
       ),
-      el("div.stack", isSold && actions(booking, event, me, buyer), contact(booking, event, buyer, me)),
+      el("div.stack", (isSold || hasOthers) && actions(opened, me, buyer), contact(opened, buyer, me)),
     ),
   );
 }
@@ -80,44 +85,77 @@ function extrasOf(booking) {
   return [...lines, [words, booking.priceReduction && sum([booking.totalAmount, ...listed.map((it) => -it)], booking.currency)]];
 }
 
-function receipts(papers) {
+function receipts(papers, { bookingId, combined }) {
   const line = (it) =>
     el("li.line.apart", el("span", `${it.kind === "RECEIPT" ? t("Receipt") : t("Credit note")} ${it.number}`, el("span.soft", ` · ${money(it.amount, it.currency)}`)), doing(t("Print"), () => openPdf(new URL(it.downloadUrl, location.href).href.split("/api/v1")[1])));
-  return el("section.card.stack", el("h2", t("Receipts")), el("ul.plain.stack.tight", papers.map(line)));
+  const statement = combined && el("li.line.apart", el("span", t("Statement for all dates")), doing(t("Print"), () => openPdf(`/bookings/${bookingId}/statement.pdf`)));
+  return el("section.card.stack", el("h2", t("Receipts")), el("ul.plain.stack.tight", papers.map(line), statement));
 }
 
-function actions(booking, event, me, buyer) {
-  const isOwn = booking.atDesk || booking.userId === me.id;
-  const hasAddress = (!booking.atDesk && !booking.customer) || Boolean(buyer?.email);
+function actions(opened, me, buyer) {
+  const { booking, event, purchase } = opened;
+  const isSold = booking.status === "CONFIRMED";
+  const isServedByDesk = booking.atDesk || purchase.servedByDesk;
+  const isOwn = isServedByDesk || booking.userId === me.id;
+  const hasAddress = (!isServedByDesk && !booking.customer) || Boolean(buyer?.email);
   return el(
     "section.card.stack",
     el("h2", t("Tickets")),
+    !isSold && el("p.soft", t("This date has no tickets left. You can change the remaining dates.")),
     el(
       "div.stack.tight",
-      isOwn && doing(t("Print tickets"), () => printTickets(booking), "main"),
-      hasAddress && doing(t("Send the tickets again"), async () => {
+      isSold && isOwn && doing(t("Print tickets"), () => printTickets(booking), "main"),
+      isSold && hasAddress && doing(t("Send the tickets again"), async () => {
         await api.post(`/bookings/${booking.bookingId}/resend`);
         say(buyer?.email ? t("The tickets are on their way to {0}.", buyer.email) : t("The tickets are on their way."));
       }),
       isOwn && doing(t("New codes"), () => renewCodes(booking)),
-      el("a.button", { href: `#/orders/${booking.bookingReference}/exchange` }, t("Change seats")),
-      event.runId && el("a.button", { href: `#/orders/${booking.bookingReference}/move` }, t("Move to another date")),
-      me.manages(event) && doing(t("Refund"), () => refundTickets(booking, buyer), "danger"),
+      doing(t("Change seats"), () => startExchange(opened)),
+      isSold && event.runId && el("a.button", { href: `#/orders/${booking.bookingReference}/move` }, t("Move to another date")),
+      me.manages(event) && doing(t("Refund"), () => startRefund(opened, buyer), "danger"),
     ),
   );
 }
 
-async function renewCodes({ bookingId }) {
-  if (!(await ask(t("New codes"), t("The tickets that the buyer has stop working. Print or send the new ones."), { action: t("Replace the codes"), danger: true }))) return;
-  await api.post(`/bookings/${bookingId}/new-codes`);
-  say(t("The tickets have new codes."));
+async function startExchange(opened) {
+  const { status, bookingReference } = opened.booking;
+  const dates = await chooseDates(t("Change seats"), opened, status === "CONFIRMED");
+  if (dates) location.hash = `#/orders/${bookingReference}/${dates === "one" ? "exchange" : "reseat"}`;
 }
 
-function contact(booking, event, buyer, me) {
+async function startRefund(opened, buyer) {
+  const { booking, event } = opened;
+  const dates = await chooseDates(t("Refund tickets"), opened, booking.status === "CONFIRMED");
+  if (dates === "one") await refundTickets(booking, event, buyer);
+  if (dates === "remaining") await refundRemainingTickets(booking, buyer);
+}
+
+async function startAmountRefund(opened) {
+  const { booking, event } = opened;
+  const dates = await chooseDates(t("Refund an amount"), opened, booking.remainingAmount > 0);
+  if (dates === "one") await refundAmount(booking, event);
+  if (dates === "remaining") await refundRemainingAmount(booking);
+}
+
+const cardsEndText = () => t("New codes also end the season cards. The buyer then needs a separate ticket for each date.");
+
+async function renewCodes(booking) {
+  const effects = [
+    t("The tickets that the buyer has stop working. Print or send the new ones."),
+    hasLinks(booking) && t("This applies to all of this buyer's dates in the order."),
+    booking.seasonId && cardsEndText(),
+  ];
+  if (!(await ask(t("New codes"), effects.filter(Boolean), { action: t("Replace the codes"), danger: true }))) return;
+  await api.post(`/bookings/${booking.bookingId}/new-codes`);
+  say(t("The tickets have new codes."));
+  reload();
+}
+
+function contact({ booking, event, purchase }, buyer, me) {
   const isEditable = booking.buyer !== undefined || booking.atDesk || booking.userId === me.id;
   const change = doing(t("Edit"), async () => {
     const isMoved = Boolean(booking.movedTo ?? booking.movedFrom);
-    const isSold = booking.status === "CONFIRMED" || isMoved;
+    const isSold = booking.status === "CONFIRMED" || isMoved || hasOtherDates(booking, purchase);
     const { keepCodes } = isSold && booking.atDesk && event.organisationId ? await api.get(`/organisations/${event.organisationId}`) : {};
     const choices = isSold && [
       ["replace", t("New codes if the email address changes. Printed tickets then stop working.")],
@@ -125,7 +163,7 @@ function contact(booking, event, buyer, me) {
       me.manages(event) && ["recall", t("Take back tickets that were sent on, and replace all codes.")],
     ].filter(Boolean).map(([value, words]) => el("label.check", el("input", { type: "radio", name: "codes", value, checked: value === (keepCodes ? "keep" : "replace") }), words));
     const done = await dialog(t("Who bought this"), (close) => [
-      el("p.soft", event.soldBy === "api" ? t("If the email address changes, the tickets may get new codes. Your own shop has to send them.") : t("If the email address changes, the tickets are sent to the new address."), isMoved && [" ", t("The change also applies to the buyer's orders before and after a move.")]),
+      el("p.soft", event.soldBy === "api" ? t("If the email address changes, the tickets may get new codes. Your own shop has to send them.") : t("If the email address changes, the tickets are sent to the new address."), hasLinks(booking) && [" ", t("This applies to all of this buyer's dates in the order.")]),
       form(
         {
           action: t("Save"),
@@ -138,6 +176,7 @@ function contact(booking, event, buyer, me) {
         },
         ...buyerFields(buyer ?? {}),
         choices && el("fieldset", el("legend", t("Tickets")), choices),
+        isSold && booking.seasonId && el("p.small.soft", cardsEndText()),
       ),
     ]);
     if (done) {

@@ -6,6 +6,7 @@ import { count, decimals, money, sum, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { badge, dialog, doing, field, form, say, select } from "../shared/ui.js";
 import { placesOf, reload } from "./parts.js";
+import { onlyThisDate } from "./purchase.js";
 import { orBeforeUpgrade } from "./upgrade.js";
 import { personName } from "./who.js";
 
@@ -14,7 +15,7 @@ const TENDERS = [["cash", t("In cash")], ["card", t("By card terminal")], ["invo
 /** Returns the tender of the sale, or "" if it was not paid at the desk. */
 const saleTender = ({ paymentId, receipts = [] }) => (!paymentId && receipts.find(({ tender }) => TENDERS.some(([it]) => it === tender))?.tender) || "";
 
-function tenderField(booking) {
+export function tenderField(booking) {
   const sold = saleTender(booking);
   const first = ["", sold || booking.oldOrderNumber ? t("Later") : t("The way it was paid")];
   return field(t("How is it refunded?"), { as: select({ name: "tender" }, [first, ...TENDERS], sold === "invoice" ? "" : sold), hint: t("What you refund yourself counts in your shift.") });
@@ -27,18 +28,26 @@ const postWithTender = (booking, path, body, tender) => {
   return tender === saleTender(booking) ? orBeforeUpgrade(() => post({ tender }), post) : post({ tender });
 };
 
-/** Says how much the new refunds are, rounded if they are handed over in cash. */
+export const newRefunds = (before, after) => (after.refunds ?? []).slice(before.refunds?.length ?? 0);
+
+/** Says how much these refunds are, rounded if they are handed over in cash, and how much of that is still owed. */
+export function refundedText(refunds, currency) {
+  const total = (some) => sum(some.flatMap(({ amount, cashRounding = 0 }) => [amount, cashRounding]), currency);
+  const owed = total(refunds.filter(({ status }) => status === "OWED"));
+  const refunded = t("{0} is refunded.", money(total(refunds), currency));
+  return owed > 0 ? `${refunded} ${t("{0} of it is not paid yet.", money(owed, currency))}` : refunded;
+}
+
 function finish(booking, done) {
   if (!done) return;
-  const added = done.refunds.slice(booking.refunds?.length ?? 0);
-  say(t("{0} is refunded.", money(sum(added.flatMap(({ amount, cashRounding = 0 }) => [amount, cashRounding]), done.currency), done.currency)));
+  say(refundedText(newRefunds(booking, done), done.currency));
   reload();
 }
 
-const reasonField = (placeholder) => field(t("Reason"), { name: "reason", required: true, maxlength: 255, placeholder, hint: t("The buyer reads it, too.") });
+export const reasonField = (placeholder) => field(t("Reason"), { name: "reason", required: true, maxlength: 255, placeholder, hint: t("The buyer reads it, too.") });
 
 /** Asks which tickets go back, with the sum, before anything happens. */
-export async function refundTickets(booking, buyer) {
+export async function refundTickets(booking, event, buyer) {
   const lines = placesOf(booking);
   const paidBack = el("p.strong", { role: "status" });
   const usedNotice = el("p.notice.warn", t("Somebody has come in with one of these tickets. It is refunded all the same."));
@@ -75,6 +84,7 @@ export async function refundTickets(booking, buyer) {
       el("label.check", el("input", { type: "checkbox", name: "block" }), t("Hold the seats back instead of selling them again")),
       usedNotice,
       paidBack,
+      booking.seasonId && el("p", t("The season cards of these seats stop working on this date.")),
     );
     const chosen = () => [...fields.querySelectorAll("[name=line]:checked")].flatMap((input) => input.value.split(" ").map(Number));
     const tell = () => {
@@ -89,15 +99,16 @@ export async function refundTickets(booking, buyer) {
     };
     fields.addEventListener("change", tell);
     tell();
-    return fields;
+    return [onlyThisDate(booking, event), fields];
   });
   finish(booking, done);
 }
 
-export async function refundAmount(booking) {
+export async function refundAmount(booking, event) {
   const { currency, remainingAmount } = booking;
   const step = 10 ** -decimals(currency);
   const done = await dialog(t("Refund an amount"), (close) => [
+    onlyThisDate(booking, event),
     el("p.soft", t("The tickets stay as they are. Later refunds are lower by this amount.")),
     form(
       {
