@@ -11,7 +11,8 @@ use crate::seat::{Night, Seat};
 pub struct Ticket {
     pub holder: Person,
     pub is_used: bool,
-    /// What a refund of it returns.
+    price: Cents,
+    /// Its price, less its part of any goodwill.
     value: Cents,
 }
 
@@ -36,7 +37,8 @@ pub struct Oracle {
 
 impl Oracle {
     pub fn buy(&mut self, seat: Seat, price: Cents) {
-        self.tickets.insert(seat, Ticket { holder: Person::Buyer, is_used: false, value: price });
+        self.tickets
+            .insert(seat, Ticket { holder: Person::Buyer, is_used: false, price, value: price });
         self.nights.insert(seat.night);
         self.money.agreed += price;
     }
@@ -81,7 +83,15 @@ impl Oracle {
 
     pub fn refund(&mut self, seats: &[Seat]) {
         for &seat in seats {
-            let ticket = self.revoke(seat);
+            let mut ticket = self.revoke(seat);
+
+            // Goodwill stays with the night's other tickets, as far as they are worth it.
+            for other in self.seats_on(seat.night) {
+                let kept = self.ticket(other);
+                let moved = (ticket.price - ticket.value).min(kept.value);
+                kept.value -= moved;
+                ticket.value += moved;
+            }
             self.money.refund(ticket.value);
         }
     }

@@ -217,7 +217,7 @@ pub struct Config {
     #[arg(long, env = "ROWLOCK_API_GUEST_PLACES_MAX", default_value_t = api_app::app::GUEST_PLACES_DEFAULT,
         value_parser = parse_limit::<1>)]
     pub guest_places_max: u32,
-    /// Deletes the names and addresses of guests and desk buyers this many days after their event. Without this
+    /// Deletes the names and addresses of guests and desk buyers this many days after their last date. Without this
     /// setting, they are kept until somebody deletes them.
     #[arg(long, env = "ROWLOCK_API_KEEP_BUYERS_DAYS", value_parser = clap::value_parser!(u32).range(1..))]
     pub keep_buyers_days: Option<u32>,

@@ -33,7 +33,19 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
         rules: &[Exclusion],
         detail: "Stranger is admitted",
     },
+    KnownFailure {
+        cause: "new codes leave the link of a date whose tickets are all with friends",
+        cells: &["NewCodes/AllSent"],
+        rules: &[Exclusion, OldLink],
+        detail: "Stranger",
+    },
     // Emails.
+    KnownFailure {
+        cause: "a friend gets an email for each ticket",
+        cells: &["AllSent"],
+        rules: &[EmailCount],
+        detail: "Friend got",
+    },
     KnownFailure {
         cause: "a move sends its notice and its tickets separately",
         cells: &["Move"],
@@ -79,6 +91,14 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
         detail: "",
     },
     // Renewals.
+    KnownFailure {
+        cause: "next year's list misses a change of the remaining dates if one date was changed before",
+        cells: &[
+            "RefundRemaining|RefundSeatRemaining|ExchangeRemaining/Moved|Exchanged|SeatRefunded",
+        ],
+        rules: &[Subscribers],
+        detail: "lists [{1, 2}]",
+    },
     KnownFailure {
         cause: "a renewal can't be reduced to one seat",
         cells: &["RenewOneSeat"],

@@ -82,7 +82,10 @@ fn check_operation(cell: Cell) -> Result<(), Exclusion> {
         CorrectAddress | Erase => Ok(()),
         NewCodes | Resend if is_open => require_link(cell),
         _ if is_open => Err("an open renewal has neither tickets nor money"),
-        NewCodes | Resend | List | Statement | RefundRemaining | GoodwillRemaining => Ok(()),
+        Statement => {
+            exclude_if(cell.channel == Channel::Import, "the other system has issued the receipt")
+        }
+        NewCodes | Resend | List | RefundRemaining | GoodwillRemaining => Ok(()),
         Export => require_link(cell),
         RetainMidway | RetainToEnd => {
             exclude_if(cell.entry != Entry::ViaFirst, "the job names no booking")

@@ -7,7 +7,7 @@ use api_base::email::Email;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::{money, time};
-use api_domain::movements::chargebacks;
+use api_domain::movements::{chargebacks, refunds, standing_chargebacks};
 use api_domain::owner::{Owner, StoredOrder};
 use api_domain::purchase::has_links;
 use api_domain::ticket::Ticket;
@@ -138,6 +138,7 @@ fn refund_blocks(
     if at_desk > 0 {
         sentences.push(t!("You get {0} back from the organiser.", amount(at_desk)));
     }
+    sentences.extend(dates.iter().find_map(|date| chargeback_caveat(&date.booking)));
 
     let row = |(date, event): (&RefundedDate, _)| {
         (date_line(event), amount(date.by_provider + date.at_desk))
@@ -149,6 +150,15 @@ fn refund_blocks(
         taxes: Vec::new(),
     };
     vec![Block::Heading(t!("Your refund").to_owned()), Block::Text(sentences.join(" ")), bill]
+}
+
+/// Qualifies the promise of a refund that may be withheld, for a booking that is one of several.
+pub(super) fn chargeback_caveat(booking: &Booking) -> Option<String> {
+    let is_owed = refunds(booking).any(|refund| refund.is_owed());
+    let caveat = t!(
+        "Your bank has already returned money for this order, so the refund may be lower or come later."
+    );
+    (is_owed && standing_chargebacks(booking).next().is_some()).then(|| caveat.to_owned())
 }
 
 pub(super) fn date_line(event: &Event) -> String {

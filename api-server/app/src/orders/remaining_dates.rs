@@ -14,6 +14,7 @@ use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::{Booking, ExchangeOrder, SeatState};
 use rowlock_client::{Answered, Error, Principal, Refusal};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::currency::cash_step;
 use serde_json::json;
 
 use crate::access::order::OrderAccess;
@@ -134,10 +135,16 @@ async fn read(
             return Err(permission.not_allowed());
         }
 
+        let event = app.cached_event(order.event).await?;
+        let cash_step = cash_step(event.spec.currency.as_bytes(), &event.spec.time_zone);
+
         let own_layout = find::layout_for(app, &order).await?;
         let own_seats = seats.iter().filter_map(|&seat| own_layout.same_seat(&layout, seat));
-        dates
-            .push(RemainingDate { order, seats: (!seats.is_empty()).then(|| own_seats.collect()) });
+        dates.push(RemainingDate {
+            order,
+            cash_step,
+            seats: (!seats.is_empty()).then(|| own_seats.collect()),
+        });
     }
     Ok((purchase, dates))
 }

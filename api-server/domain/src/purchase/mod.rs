@@ -128,11 +128,9 @@ impl Purchase {
 
     /// Returns the bookings that the named one's payment has paid, and those that moves lead to which are `followed`.
     fn reached_by_payment(&self, followed: fn(&Link) -> bool) -> Vec<&Member> {
-        // A move that carried nothing of the charge was paid on its own.
+        // The payment was made for the earliest booking that such moves lead back to.
         let mut paid = &self.members[self.named];
-        while let Some(origin) =
-            paid.origin.as_ref().filter(|origin| origin.link.carried.provider > 0)
-        {
+        while let Some(origin) = paid.origin.as_ref().filter(|origin| followed(&origin.link)) {
             paid = &self.members[origin.member];
         }
         let is_first_payment = self.is_of_first_payment(paid);

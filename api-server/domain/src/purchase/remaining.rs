@@ -9,7 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_client::Principal;
 use rowlock_client::refunds::BookingRefund;
-use rowlock_client::types::{BookingId, Cart, EventId, ExchangeOrder};
+use rowlock_client::types::{BookingId, Cart, EventId, ExchangeOrder, Tender};
 use rowlock_proto::currency::split;
 use rowlock_types::{PRICE_MAX, SEATS_PER_HOLD_MAX};
 
@@ -35,6 +35,8 @@ pub enum Dates {
 #[derive(Clone, Debug)]
 pub struct RemainingDate {
     pub order: Order,
+    /// The smallest coin at its venue, in minor units.
+    pub cash_step: u64,
     /// The seats that the request gives up, as this date's plan numbers them. `None` stands for all places.
     pub seats: Option<Vec<u32>>,
 }
@@ -179,14 +181,31 @@ fn refund_amount(
         return Err(DateRefusal::TooMuch { limit });
     }
 
+    let is_cash = matches!(request.paid, Some((Tender::Cash, _)));
+    let coin = dates.iter().filter(|_| is_cash).map(|date| date.cash_step).fold(1, u64::max);
+
     // The cluster would take an amount of 0 for all places.
-    let parts = dates.iter().zip(split(amount, &left)).filter(|&(_, part)| part > 0);
+    let parts = dates.iter().zip(split_in_coins(amount, &left, coin)).filter(|&(_, part)| part > 0);
     let steps = parts.map(|(date, part)| {
         let mut refund = request.clone();
         refund.amount = part;
         refund_step(date.order.id, by, refund)
     });
     Ok(steps.collect())
+}
+
+/// The till rounds each date's refund, so the parts are whole coins as far as their limits allow.
+fn split_in_coins(amount: u64, limits: &[u64], coin: u64) -> Vec<u64> {
+    let mut parts: Vec<u64> =
+        split(amount, limits).into_iter().map(|part| part - part % coin).collect();
+
+    let mut rest = amount - parts.iter().sum::<u64>();
+    for (part, limit) in parts.iter_mut().zip(limits) {
+        let more = rest.min(limit.saturating_sub(*part));
+        *part += more;
+        rest -= more;
+    }
+    parts
 }
 
 impl Reseating {
@@ -239,5 +258,17 @@ const fn seat_of(ticket: &Ticket<'_>) -> Option<u32> {
     match ticket.place.kind {
         PlaceKind::Seat(seat) => Some(seat),
         PlaceKind::Area(_) => None,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::split_in_coins;
+
+    #[test]
+    fn cash_is_divided_into_whole_coins_within_the_limits() {
+        let limits = [3_334, 3_333, 3_333];
+        assert_eq!(split_in_coins(1_000, &limits, 5), [340, 330, 330]);
+        assert_eq!(split_in_coins(10_000, &limits, 5), limits);
     }
 }

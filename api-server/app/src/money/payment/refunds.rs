@@ -160,7 +160,10 @@ pub(crate) fn possibly_paid_problem(booking: &Booking, number: u32) -> Problem {
 }
 
 /// True while nobody may pay the booking's refunds, because of a chargeback that other dates record.
-pub(crate) async fn are_withheld(app: &App, booking: &Booking) -> Result<bool, Problem> {
+pub(crate) async fn are_withheld(
+    app: &App,
+    booking: &Booking,
+) -> Result<bool, rowlock_client::Error> {
     Ok(Box::pin(Shares::read(app, booking)).await?.withholds_refunds)
 }
 
@@ -219,7 +222,9 @@ pub(super) async fn try_pay_owed(
     key_of_latest: Option<RequestKey>,
 ) -> Result<Booking, Unfinished> {
     // This booking's refund may have deducted the last part of a chargeback, for which those of other dates were waiting.
-    if Totals::of(booking).charged_back > 0
+    // A change of several dates pays each of them itself, under its own key.
+    if key_of_latest.is_none()
+        && Totals::of(booking).charged_back > 0
         && let Ok(shares) = Box::pin(Shares::read(app, booking)).await
     {
         for other in &shares.others {

@@ -4,11 +4,13 @@ use api_base::i18n::t;
 use api_base::{money, time};
 use api_domain::legacy::MOVE_UNDONE_REFERENCE;
 use api_domain::movements::Refund;
+use api_domain::purchase::has_links;
 use api_domain::ticket::{Action, Ticket};
 use rowlock_client::types::Event;
 
 use super::Notification;
 use crate::notify::details::OtherOrder;
+use crate::notify::purchases::chargeback_caveat;
 use crate::notify::trigger::{Reschedule, Trigger, is_set_against};
 
 pub(super) struct Words {
@@ -156,6 +158,9 @@ impl Notification<'_> {
                 ),
                 (false, _) => t!("You get {0} back, to the payment method that you used.", rest),
             });
+        }
+        if !sentences.is_empty() && has_links(self.booking, self.ledger) {
+            sentences.extend(chargeback_caveat(self.booking));
         }
         sentences.join(" ")
     }

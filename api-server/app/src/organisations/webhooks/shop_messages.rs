@@ -15,7 +15,7 @@ use crate::delivery::webhook_sender::message::{
     HOLD_EXPIRED, HoldExpired, PAYMENT_UNRESOLVED, PaymentUnresolved, REFUND_OWED, RefundOwed,
 };
 use crate::money::payment::ownership::is_foreign;
-use crate::money::payment::refunds::refund_key;
+use crate::money::payment::refunds::{are_withheld, refund_key};
 
 /// Returns the type and booking of each message of a change. Ids depend on their order.
 pub(super) fn of(change: &Change) -> Vec<(&'static str, BookingId)> {
@@ -38,7 +38,7 @@ pub(super) fn of(change: &Change) -> Vec<(&'static str, BookingId)> {
     }
 }
 
-/// Returns the data of a change's message about a booking. `None`: the shop owes no refund, or no longer.
+/// Returns the data of a change's message about a booking. `None`: the shop has no refund to pay now.
 pub(super) async fn data(
     app: &App,
     change: &Change,
@@ -73,6 +73,9 @@ pub(super) async fn data(
     };
     let Some(booking) = booking.filter(|it| is_foreign(app, it)) else { return Ok(None) };
     let Some((number, amount_minor)) = owed_refund(&booking, first) else { return Ok(None) };
+    if are_withheld(app, &booking).await? {
+        return Ok(None);
+    }
     let key = refund_key(&booking, number);
     let ((provider, intent), currency) = (split_intent(&booking.intent), booking.currency);
     let data = RefundOwed {
