@@ -16,6 +16,9 @@
 //!   caches, broadcasters, delivery, limits, telemetry, tokens …         its parts
 //! ```
 
+// The futures that send notifications are nested almost as deeply as the default allows.
+#![recursion_limit = "256"]
+
 pub mod access;
 pub mod accounts;
 pub mod app;

@@ -1,5 +1,6 @@
 //! System tests of the API server: they need a browser or another program, or run for minutes.
 #![cfg(test)]
+#![recursion_limit = "256"]
 
 #[macro_use]
 extern crate api_testing;

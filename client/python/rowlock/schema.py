@@ -475,22 +475,6 @@ class NewIntent(TypedDict):
     """Your name for the provider, if you have several. It is `shop` by default."""
 
 
-class NewRefund(TypedDict):
-    amountMinor: NotRequired[int | None]
-    """An amount to refund instead of places, in minor units."""
-    block: NotRequired[bool]
-    """If true, the refunded places are blocked instead of going back on sale. Only organisers can set this."""
-    includeUsed: NotRequired[bool]
-    """If true, tickets that were used at a door are refunded too. Only organisers can set this."""
-    places: NotRequired[list[int] | None]
-    """Places to refund, by their number in the booking."""
-    reason: str
-    reference: NotRequired[str | None]
-    """The seller's own reference of the payment in `tender`."""
-    seatIds: NotRequired[list[str] | None]
-    """Ids of the seats to refund. If none of `seatIds`, `places` and `amount` is present, the whole booking is refunded."""
-
-
 class NewVenue(TypedDict):
     address: NotRequired[str | None]
     categoryBy: NotRequired[str | None]
@@ -713,6 +697,13 @@ class ProblemDocument(TypedDict):
     """return-too-late: the deadline."""
     violatedPolicies: NotRequired[list[str]]
     """rate-limited: the limits that were reached."""
+
+
+PurchaseDates: TypeAlias = Literal["one", "remaining"]
+"""
+The dates of a purchase that a request changes. `one` is the booking in the path. `remaining` are all bookings of its
+buyer whose events have not begun and are not cancelled.
+"""
 
 
 QueuePlaceStatus: TypeAlias = Literal["IN_DRAW", "WAITING", "ADMITTED", "OVER", "LEFT"]
@@ -1112,6 +1103,23 @@ class NewHold(TypedDict):
     seatIds: NotRequired[list[str] | None]
     """Seat ids from `GET /events/{eventId}/seats`. They get the event's first ticket type."""
     seats: NotRequired[list[NamedSeat] | None]
+
+
+class NewRefund(TypedDict):
+    amountMinor: NotRequired[int | None]
+    """An amount to refund instead of places, in minor units."""
+    block: NotRequired[bool]
+    """If true, the refunded places are blocked instead of going back on sale. Only organisers can set this."""
+    dates: NotRequired[PurchaseDates | None]
+    includeUsed: NotRequired[bool]
+    """If true, tickets that were used at a door are refunded too. Only organisers can set this."""
+    places: NotRequired[list[int] | None]
+    """Places to refund, by their number in the booking."""
+    reason: str
+    reference: NotRequired[str | None]
+    """The seller's own reference of the payment in `tender`."""
+    seatIds: NotRequired[list[str] | None]
+    """Ids of the seats to refund. If none of `seatIds`, `places` and `amount` is present, the whole booking is refunded."""
 
 
 class NewWaitlistEntry(TypedDict):

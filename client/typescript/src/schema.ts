@@ -656,6 +656,7 @@ export interface components {
             amountMinor?: number | null;
             /** @description If true, the refunded places are blocked instead of going back on sale. Only organisers can set this. */
             block?: boolean;
+            dates?: components["schemas"]["PurchaseDates"] | null;
             /** @description If true, tickets that were used at a door are refunded too. Only organisers can set this. */
             includeUsed?: boolean;
             /** @description Places to refund, by their number in the booking. */
@@ -977,6 +978,12 @@ export interface components {
             /** @description rate-limited: the limits that were reached. */
             violatedPolicies?: string[];
         };
+        /**
+         * @description The dates of a purchase that a request changes. `one` is the booking in the path. `remaining` are all bookings of its
+         *     buyer whose events have not begun and are not cancelled.
+         * @enum {string}
+         */
+        PurchaseDates: "one" | "remaining";
         QueuePlace: {
             /**
              * Format: uint32
@@ -1470,6 +1477,7 @@ export type PendingCancellation = components['schemas']['PendingCancellation'];
 export type Person = components['schemas']['Person'];
 export type PlaceProximity = components['schemas']['PlaceProximity'];
 export type ProblemDocument = components['schemas']['ProblemDocument'];
+export type PurchaseDates = components['schemas']['PurchaseDates'];
 export type QueuePlace = components['schemas']['QueuePlace'];
 export type QueuePlaceStatus = components['schemas']['QueuePlaceStatus'];
 export type Refund = components['schemas']['Refund'];
