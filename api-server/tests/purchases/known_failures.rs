@@ -28,8 +28,8 @@ impl KnownFailure {
 pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
     // Access and personal data.
     KnownFailure {
-        cause: "a correction keeps the codes that a chargeback has voided, and its reversal revives them",
-        cells: &["CorrectWhileVoid/!DeskNoEmail"],
+        cause: "at version 3, a correction keeps the codes that a chargeback has voided",
+        cells: &["CorrectWhileVoid/!DeskNoEmail/V3"],
         rules: &[Exclusion],
         detail: "Stranger is admitted",
     },
@@ -74,7 +74,7 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
     // Season cards.
     KnownFailure {
         cause: "a card is not replaced",
-        cells: &["NewCodes|Recoded|CorrectAddress"],
+        cells: &["NewCodes|Recoded|CorrectAddress", "CorrectWhileVoid/Newest"],
         rules: &[Card],
         detail: "",
     },

@@ -148,7 +148,16 @@ impl Model {
 
     /// Gives a ticket to its buyer with a new code, unless it is void or its visitor is inside.
     pub(super) fn recall(&mut self, (event_no, number, place): (usize, u32, u32), buyer: u64) {
-        let Ok((_, (_, version, scan))) = self.ticket(event_no, number, place) else { return };
+        // A chargeback does not count, since it can be reversed.
+        let is_cancelled = self.events[event_no].state == EventState::Cancelled;
+        let booking = self.find_booking(event_no, number, 0).expect("was found before");
+        let has_ended =
+            booking.removed.contains(&place) || booking.check_ins.voids.contains_key(&place);
+        if is_cancelled || has_ended || booking.state != BookingState::Confirmed {
+            return;
+        }
+
+        let (_, version, scan) = booking.tickets.get(&place).cloned().unwrap_or_default();
         if scan
             .as_ref()
             .is_none_or(|it| self.scan_is_from_earlier_day((event_no, number, place), it.1))

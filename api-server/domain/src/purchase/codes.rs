@@ -9,9 +9,10 @@ use rowlock_client::buyers::Correction;
 use rowlock_client::types::{Booking, BookingId, TicketId, UserId};
 
 use super::{Actor, Command, DateCommand, Purchase, PurchaseChange, Step};
+use crate::movements::{chargebacks, voids_tickets};
 use crate::order::Order;
 use crate::owner::{Owner, StoredOrder};
-use crate::ticket::{Action, Ticket};
+use crate::ticket::{Action, Ticket, are_tickets_withheld};
 
 /// The present code of a ticket.
 #[derive(Clone, Copy, Debug)]
@@ -87,8 +88,11 @@ impl Purchase {
 fn end_link(order: &Order, actor: &Actor) -> Option<Step> {
     let buyer = order.extras.buyer.as_deref().filter(|buyer| !buyer.email.is_empty())?;
 
-    // It would also take the ticket of a friend who has stepped outside.
-    if order.tickets().any(|ticket| !ticket.is_with_buyer() && ticket.allows(Action::Admit)) {
+    // It would also take the ticket of a friend who has stepped outside, or one that is barred for the moment.
+    let is_barred = are_tickets_withheld(order) || chargebacks(order).any(voids_tickets);
+    let may_come =
+        |ticket: &Ticket<'_>| ticket.allows(Action::Admit) || (is_barred && ticket.is_issued());
+    if order.tickets().any(|ticket| !ticket.is_with_buyer() && may_come(&ticket)) {
         return None;
     }
 

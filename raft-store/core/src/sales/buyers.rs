@@ -11,6 +11,7 @@
 //! - A stranger holds places under somebody's address: unpaid holds use up neither that buyer's places nor codes.
 //! - A guest deletes the address, to buy again: its hash stays as a note until the event is archived.
 //! - Tickets went to a wrong address: they get new codes when it is corrected, also if it was deleted in between.
+//! - A chargeback or a review bars them just then: from version 4 on they get new codes too, since the bar can be lifted.
 //! - Their reader has sent them on: a seller recalls them in the same command, so that none can be sent in between.
 //!
 //! Invariant: every buyer and every note belongs to a booking that has not been garbage-collected.
@@ -168,12 +169,16 @@ impl Context<'_> {
         let booking = self.event.find_booking(id)?;
         let owner = booking.user;
 
+        let needs_code = |place: u32| match self.outbox.version >= ClusterVersion::V4 {
+            true => self.may_still_admit(booking, place),
+            false => self.check_ticket_unused(id, place).is_ok(),
+        };
         let renewal_of = |place: u32| {
             let ticket = booking.extras.as_ref().and_then(|extras| extras.tickets.get(&place));
             let is_own =
                 ticket.and_then(|ticket| ticket.holder).is_none_or(|holder| holder == owner);
             let cause = if is_own { cause } else { ReplacementCause::Recalled };
-            let is_due = (is_own || recalls) && self.check_ticket_unused(id, place).is_ok();
+            let is_due = (is_own || recalls) && needs_code(place);
             let version = ticket.map_or(0, |ticket| ticket.version);
             is_due.then_some((place, version, cause))
         };

@@ -69,6 +69,15 @@ impl Context<'_> {
         self.check_unused(id, place, &ticket)
     }
 
+    /// True if an unused ticket is valid, or may become so again: when a chargeback is reversed, or a review ends.
+    pub(crate) fn may_still_admit(&self, booking: &Booking, place: u32) -> bool {
+        booking.state() == BookingState::Confirmed
+            && self.event.state != EventState::Cancelled
+            && !booking.is_gone(place)
+            && self.event.doors.void(booking.seq(), place).is_none()
+            && self.check_unused(booking.id, place, &ticket_of(booking, place)).is_ok()
+    }
+
     /// Refuses a ticket that is not valid. Returns its admission, unless that has ended.
     pub(super) fn current_admission(
         &self,
