@@ -76,6 +76,7 @@ impl RouteCase {
     /// Receipts are issued when they are first asked for, with numbers that the organisation counts.
     pub(crate) fn issues_receipts(&self) -> bool {
         self.path.starts_with("/bookings/{bookingId}/receipt")
+            || self.path.ends_with("/statement.pdf")
     }
 
     /// Returns the path with the world's ids in it.

@@ -24,7 +24,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
-use crate::orders::purchases::PurchaseDates;
+use crate::places::dates::PurchaseDates;
 use crate::schema::values;
 use crate::views::booking::{BookingView, booking_response};
 

@@ -94,6 +94,7 @@ const ENGINE_MEMBERS: &[(&str, Type, &str)] = &[
 #[rustfmt::skip]
 pub(super) const OTHER_MEMBERS: &[(&str, Type, &str)] = &[
     ("challenge", Object(&["algorithm", "challenge", "salt", "signature"]), "proof-needed: the task, with `maxnumber`."),
+    ("changedBookingIds", Texts, "The bookings that a change of the remaining dates has reached before it was refused."),
     ("column", Text, "The column of an imported file that is wrong."),
     ("conflictingEventId", Text, "The event that has this date already."),
     ("declineCode", Text, "The payment provider's reason."),

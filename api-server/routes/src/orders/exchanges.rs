@@ -14,10 +14,10 @@ use serde::Deserialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
-use crate::orders::purchases::PurchaseDates;
 use crate::places::areas::AreaRequest;
 use crate::places::best_available::BestAvailable;
 use crate::places::cart::parse_cart;
+use crate::places::dates::PurchaseDates;
 use crate::views::booking::{BookingView, booking_response};
 
 endpoints! {

@@ -1,4 +1,4 @@
-//! The purchase that a booking belongs to, and the choice between its dates.
+//! The purchase that a booking belongs to.
 
 use api_app::access::order::OrderAccess;
 use api_app::app::Call;
@@ -6,12 +6,11 @@ use api_app::orders::purchase_overview::{self, Date};
 use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_base::time;
-use api_domain::purchase::Dates;
 use api_domain::status::BookingStatus;
 use api_http::reply;
 use axum::http::StatusCode;
 use axum::response::Response;
-use serde::{Deserialize, Serialize};
+use serde::Serialize;
 use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
@@ -19,24 +18,6 @@ use crate::schema::values;
 
 endpoints! {
     get: OwnerOrSeller, Scope(BookingsRead), NoBody, Safe;
-}
-
-/// The dates of a purchase that a request changes. `one` is the booking in the path. `remaining` are all bookings of its
-/// buyer whose events have not begun and are not cancelled.
-#[derive(Clone, Copy, Debug, Deserialize, ToSchema)]
-#[serde(rename_all = "kebab-case")]
-pub(crate) enum PurchaseDates {
-    One,
-    Remaining,
-}
-
-impl PurchaseDates {
-    pub(crate) const fn resolve(choice: Option<Self>) -> Dates {
-        match choice {
-            None | Some(Self::One) => Dates::One,
-            Some(Self::Remaining) => Dates::Remaining,
-        }
-    }
 }
 
 #[derive(Serialize, ToSchema)]

@@ -479,6 +479,32 @@ async fn messages_for_a_shop_name_its_customer_and_reference() {
 }
 
 #[tokio::test]
+async fn p6_shop_is_not_told_to_pay_a_refund_that_a_chargeback_of_other_dates_withholds() {
+    let server = Server::new();
+    let receiver = Receiver::start().await;
+    let shop = OwnShop::open(&server, json!({})).await;
+    http!(server, "sue" POST ("/organisations/{}/webhooks", shop.organisation)
+        {"url": receiver.url, "types": ["refund.owed"]} => 201);
+
+    let event =
+        server.event_by("sue", &shop.venue, json!({"organisationId": shop.organisation})).await;
+    let part = OwnShop { event, ..shop.clone() }.hold(&server, 1).await;
+    let lead = shop.hold(&server, 1).await;
+    http!(server, "shop" POST "/bookings/{lead}/attempts" {"amountMinor": 16_000, "withBookingIds": [part.id()]} => 201);
+    http!(server, "shop" PUT "/bookings/{lead}/attempts/1/intent" {"intent": "pay-1"} => 200);
+    http!(server, "shop" POST "/bookings/{lead}/attempts/1/confirm" => 200);
+
+    http!(server, "sue" POST "/bookings/{part}/chargebacks" {"reference": "c", "amount": 80, "reason": "r"} => 200);
+    http!(server, "sue" POST "/bookings/{part}/refund" {"reason": "ill"} => 200);
+    let changes = server.cluster.changes(0).await;
+    Dispatcher::new(server.app.clone()).changes(ShardId(0), &changes).await.unwrap();
+    assert!(receiver.calls().is_empty());
+
+    http!(server, "sue" POST "/bookings/{part}/chargebacks/c/reverse" => 200);
+    http!(server, "shop" GET "/bookings/{part}" => .owedRefunds[*].amountMinor == [4_000, 4_000]);
+}
+
+#[tokio::test]
 async fn sale_and_refund_of_a_shop_name_its_customer_and_reference() {
     let (server, receiver) = (Server::new(), Receiver::start().await);
     let shop = OwnShop::open(&server, json!({})).await;

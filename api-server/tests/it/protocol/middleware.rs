@@ -156,6 +156,7 @@ async fn crowd_at_a_new_event_reads_its_rules_once() {
     let (server, event, seats) = Server::with_seats().await;
     // The feed's report of the publication would evict the rules.
     server.until("/events/search", |found| found.text.contains(&event)).await;
+    server.stop_indexer();
     let reads = || server.cluster.faults.rules_read.load(Ordering::SeqCst);
     server.app.buyer_rules.invalidate(event.parse().unwrap());
     let before = reads();
