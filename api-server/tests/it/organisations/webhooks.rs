@@ -488,7 +488,7 @@ async fn p6_shop_is_not_told_to_pay_a_refund_that_a_chargeback_of_other_dates_wi
 
     let event =
         server.event_by("sue", &shop.venue, json!({"organisationId": shop.organisation})).await;
-    let part = OwnShop { event, ..shop.clone() }.hold(&server, 1).await;
+    let part = http!(server, "shop" POST "/events/{event}/holds" {"customer": "c-1", "seats": [seat(1)]} => 201);
     let lead = shop.hold(&server, 1).await;
     http!(server, "shop" POST "/bookings/{lead}/attempts" {"amountMinor": 16_000, "withBookingIds": [part.id()]} => 201);
     http!(server, "shop" PUT "/bookings/{lead}/attempts/1/intent" {"intent": "pay-1"} => 200);
