@@ -38,7 +38,8 @@ export const count = (value, one, many = `${one}s`) => `${number(value)} ${t(val
 /** Formats a time as "Sat 27 Mar 2027, 19:30", in the time zone of the hall. */
 export function when(time, timeZone) {
   const options = { weekday: "short", day: "numeric", month: "short", year: "numeric", hour: "numeric", minute: "2-digit" };
-  return format(time, { ...options, timeZone });
+  // Some answers give a hall without a time zone an empty one.
+  return format(time, { ...options, timeZone: timeZone || undefined });
 }
 
 export const day = (time, timeZone) => format(time, { weekday: "short", day: "numeric", month: "short", timeZone });
