@@ -97,7 +97,7 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
             "RefundRemaining|RefundSeatRemaining|ExchangeRemaining/Moved|Exchanged|SeatRefunded",
         ],
         rules: &[Subscribers],
-        detail: "lists [{1, 2}]",
+        detail: "lists [{",
     },
     KnownFailure {
         cause: "a renewal can't be reduced to one seat",
