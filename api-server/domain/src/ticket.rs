@@ -88,7 +88,7 @@ fn refuse_if(is_refused: bool, refusal: Refusal) -> Result<(), Refusal> {
     if is_refused { Err(refusal) } else { Ok(()) }
 }
 
-/// Whether a server takes real money.
+/// A server takes either test payments or real money.
 #[derive(Clone, Copy, Debug)]
 pub enum PaymentMode {
     Test,

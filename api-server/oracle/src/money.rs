@@ -7,7 +7,7 @@ pub struct Money {
     pub(crate) agreed: Cents,
     refunds_due: Cents,
     pub(crate) charged_back: Cents,
-    /// What the seller must have paid back by now. It never falls, since a paid refund can't be recalled.
+    /// The seller must have paid this sum back by now. It never falls, since a paid refund can't be recalled.
     pub(crate) payout: Cents,
 }
 

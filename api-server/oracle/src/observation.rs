@@ -1,4 +1,4 @@
-//! What a test saw of the product after a step.
+//! A test's observations of the product after a step.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -1,4 +1,4 @@
-//! What was bought, and what has happened to it since.
+//! Tracks the tickets of a purchase, and their later changes.
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -18,7 +18,7 @@ macro_rules! dimension {
 }
 
 dimension! {
-    /// What is bought: always seats 1 and 2, on one night or on three.
+    /// A product always has seats 1 and 2, on one night or on three.
     enum Product {
         Single,
         ThreeDates,

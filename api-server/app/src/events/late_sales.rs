@@ -21,7 +21,7 @@ use crate::app::{App, Call};
 pub const CHANNEL: &str = "Late sale";
 pub const CODE: &str = "late-sale";
 
-/// What an event uses the reserved name and code for.
+/// An event's use of the reserved name and code.
 enum Usage {
     Unused,
     /// The late sale's channel, and the seats that an earlier release let the organiser keep in it.

@@ -64,7 +64,7 @@ pub struct Reseating {
     pub date: RemainingDate,
     /// `None` if the date's plan lacks one of them.
     pub new_seats: Option<Vec<u32>>,
-    /// Those of them that are on sale.
+    /// The new seats that are on sale.
     pub free: BTreeSet<u32>,
     /// The price category of each old and new seat.
     pub categories: BTreeMap<u32, u32>,

@@ -22,7 +22,7 @@ pub(super) fn key_prefix(booking: &Booking) -> String {
 /// The other bookings of one booking's charge.
 #[derive(Debug, Default)]
 pub(super) struct Shares {
-    /// Those that have or had a share of it.
+    /// The bookings that have or had a share of the charge.
     pub(super) others: Vec<Booking>,
     /// See [`Purchase::must_withhold_refunds`].
     pub(super) withholds_refunds: bool,
