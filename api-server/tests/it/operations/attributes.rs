@@ -27,7 +27,7 @@ async fn check_cache_and_restore<H: Holder>(server: &Server, holder: H, key: Key
     attributes::write(&other, holder, set("other"), CLUSTER, request_key()).await.unwrap();
     let learnt = async {
         while app.attributes(holder).await.unwrap().text(key.clone()) != Some("other") {
-            tokio::time::sleep(Duration::from_millis(5)).await;
+            tokio::task::yield_now().await;
         }
     };
     // The deadline is before the cached entry expires.
