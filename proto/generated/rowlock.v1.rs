@@ -1303,7 +1303,7 @@ pub struct MoneyCommand {
     pub booking: ::prost::bytes::Bytes,
     #[prost(
         oneof = "money_command::Kind",
-        tags = "2, 3, 4, 5, 6, 7, 20, 275, 310, 311, 160, 161, 162, 163, 164, 165, 169, 170, 172, 173, 175, 171, 174"
+        tags = "2, 3, 4, 5, 6, 7, 20, 275, 310, 311, 160, 161, 162, 163, 164, 165, 169, 170, 172, 173, 175, 171, 174, 470, 471"
     )]
     pub kind: ::core::option::Option<money_command::Kind>,
 }
@@ -1371,7 +1371,37 @@ pub mod money_command {
         JoinOrder(super::JoinOrder),
         #[prost(message, tag = "174")]
         SettlePart(super::SettlePart),
+        /// For the giving booking, and then for the taking one. By the cluster itself only. Needs cluster version 4.
+        #[prost(message, tag = "470")]
+        ShiftChargeback(super::ChargebackShift),
+        /// Like `begin_move`, for a hold whose price is lowered. Needs cluster version 4.
+        #[prost(message, tag = "471")]
+        BeginReducedMove(super::BeginReducedMove),
     }
+}
+/// The part of a chargeback that reduces the refunds of booking `to`, instead of those of booking `from`.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChargebackShift {
+    #[prost(string, tag = "1")]
+    pub reference: ::prost::alloc::string::String,
+    #[prost(bytes = "bytes", tag = "2")]
+    pub from: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub to: ::prost::bytes::Bytes,
+    /// The sum of everything that went this way. A command raises it, and `from` gives only what it has not deducted.
+    #[prost(uint64, tag = "4")]
+    pub amount: u64,
+    /// The chargeback was reversed. In a command for `to`, this reverses it there too.
+    #[prost(bool, tag = "5")]
+    pub is_reversed: bool,
+}
+/// `reduction` is what refunds of an amount have taken off the price of the old places.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct BeginReducedMove {
+    #[prost(message, optional, tag = "1")]
+    pub plan: ::core::option::Option<MovePlan>,
+    #[prost(uint64, tag = "2")]
+    pub reduction: u64,
 }
 /// A refund that the provider paid and a restore lost. Frees the places even if their tickets were used, and records the
 /// refund as owed. If the booking has a refund policy and `amount` is less than the price, the rest is a return fee.
@@ -1460,6 +1490,9 @@ pub struct Ledger {
     /// Set if the booking is a date of a season ticket.
     #[prost(message, optional, tag = "171")]
     pub season: ::core::option::Option<SeasonDate>,
+    /// The parts of chargebacks that the booking has given to others, or taken from them.
+    #[prost(message, repeated, tag = "470")]
+    pub chargeback_shifts: ::prost::alloc::vec::Vec<ChargebackShift>,
 }
 /// A booking of an order for several dates, and its price.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -1752,13 +1785,15 @@ pub struct QuoteReturn {
     #[prost(uint32, repeated, tag = "2")]
     pub places: ::prost::alloc::vec::Vec<u32>,
 }
-/// The refund, and the return fee that was taken off it.
+/// The refund, the return fee that was taken off it, and what refunds of an amount have taken off the price of the places.
 #[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ReturnQuote {
     #[prost(uint64, tag = "1")]
     pub amount: u64,
     #[prost(uint64, tag = "2")]
     pub fee: u64,
+    #[prost(uint64, tag = "3")]
+    pub reduction: u64,
 }
 /// Sells a live hold without a payment provider. The amount is the price, or 0 if it is complimentary.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]

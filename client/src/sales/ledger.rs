@@ -5,6 +5,7 @@ use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::{BookingId, EventId, UserId, v1};
 use rowlock_types::ledger::RefundDetail;
+pub use rowlock_types::money::ChargebackShift;
 use rowlock_types::money::combined::CombinedOrder;
 use rowlock_types::money::seasons::SeasonDate;
 use rowlock_types::moves::Move;
@@ -44,6 +45,8 @@ pub struct Ledger {
     pub combined: Option<Box<CombinedOrder>>,
     /// Present if the booking is a date of a season ticket.
     pub season: Option<Box<SeasonDate>>,
+    /// The parts of chargebacks that the booking has given to others, or taken from them.
+    pub chargeback_shifts: Vec<ChargebackShift>,
 }
 
 /// A refund that was paid at the desk with a named tender.

@@ -15,6 +15,7 @@ use crate::model::key;
 use crate::model::principal::{CLUSTER, Principal};
 pub use crate::model::types::money::{BookingMoney, Chargeback, EventMoney, MoneyChange, Receipt};
 use crate::model::types::{Answered, Booking, Cart};
+use crate::sales::ledger::ChargebackShift;
 use crate::transport::calls::commands;
 use crate::transport::client::Client;
 use crate::transport::wire::{IntoWire, booking, case, done};
@@ -44,6 +45,15 @@ impl Client {
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn reverse_chargeback(id: BookingId, reference: &str) -> Booking {
             money(id, Deed::ReverseChargeback(reference.to_owned()))
+        } => booking;
+
+        /// Lets the refunds of one booking deduct a chargeback that another one records. Send it to `shift.from`, which
+        /// gives what it can. Then send the shift that its ledger lists to `shift.to`, and again after a reversal. It is
+        /// safe to repeat, and needs cluster version 4.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
+        pub async fn shift_chargeback(id: BookingId, shift: ChargebackShift) -> Booking {
+            money(id, Deed::ShiftChargeback(shift.into_wire()))
         } => booking;
     }
 

@@ -21,6 +21,8 @@ use crate::transport::wire::{IntoWire, case};
 
 /// Name in the feed of the command that reserves the new hold.
 pub const BEGIN_COMMAND: &str = "begin-move";
+/// Name of the command that reserves the new hold and lowers its price.
+pub const BEGIN_REDUCED_COMMAND: &str = "begin-reduced-move";
 /// Name of the command that frees the old places.
 pub const OUT_COMMAND: &str = "move-out";
 /// Name of the command that sells the hold, or ends its wait.
@@ -68,6 +70,14 @@ impl Client {
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn begin_move(id: BookingId, plan: MovePlan) -> Order {
             money(id, Deed::BeginMove(plan.into_wire()))
+        } => case!(Reply::Booking);
+
+        /// Like [`Client::begin_move`], and lowers the hold's price by what refunds of an amount have taken off the old
+        /// places, as [`Client::quote_return`] reports it. Needs cluster version 4.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
+        pub async fn begin_reduced_move(id: BookingId, plan: MovePlan, reduction: u64) -> Order {
+            money(id, Deed::BeginReducedMove(v1::BeginReducedMove { plan: Some(plan.into_wire()), reduction }))
         } => case!(Reply::Booking);
 
         /// Commits a move: the old booking gives up its places and the carried money.

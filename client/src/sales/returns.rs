@@ -24,6 +24,8 @@ pub struct ReturnQuote {
     /// The refund, after the fee.
     pub amount: u64,
     pub fee: u64,
+    /// What refunds of an amount have taken off the price of these places. Nodes of earlier releases say 0.
+    pub reduction: u64,
 }
 
 impl Client {

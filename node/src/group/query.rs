@@ -178,7 +178,7 @@ queries! {
         state(|it| it.has_hold(event, user, key).ok_or(EventNotFound)) => Flag(Flag { value });
     QuoteReturn => ReturnQuote(booking: BookingId, places: Vec<u32> = list("places", wire.places, PAGE_MAX)?),
         Booking(booking.locator()),
-        state(|it| it.quote_return(booking, &places)) => ReturnQuote(ReturnQuote { amount, fee });
+        state(|it| it.quote_return(booking, &places)) => ReturnQuote(ReturnQuote { amount, fee, reduction });
     ListRefunds => Refunds(event: EventId, after_seq: u32, limit: usize = page(wire.limit), owed_only: bool),
         Scan(Some(*event)),
         state(|it| it.refunds_of(event, after_seq, limit, owed_only)) => Refunds(RefundList { refunds, next_seq });

@@ -490,6 +490,8 @@ commands! {
         433 "sell-order" 173 => SellOrder { booking, attempt, sale } since V3, Upkeep, of_booking(booking), [];
         434 "settle-part" 174 => SettlePart { booking, lead, attempt, payment } since V3, Upkeep, of_booking(booking), [];
         435 "refund-part" 175 => RefundPart { booking, part } since V3, Upkeep, of_booking(booking), [];
+        470 "shift-chargeback" 180 => ShiftChargeback { booking, shift } since V4, Upkeep, of_booking(booking), [];
+        471 "begin-reduced-move" 181 => BeginReducedMove { booking, plan, reduction } since V4, Upkeep, of_booking(booking), [];
     }
 
     group 30 => Consumer(ConsumerCommand) {

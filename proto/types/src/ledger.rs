@@ -3,10 +3,10 @@
 use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, UserId};
 
-use crate::money::Tender;
 use crate::money::combined::CombinedOrder;
 use crate::money::moves::Move;
 use crate::money::seasons::SeasonDate;
+use crate::money::{ChargebackShift, Tender};
 use crate::wire::{FromWire, IntoWire};
 
 #[derive(Clone, Debug, PartialEq, Eq, Default, IntoWire)]
@@ -30,6 +30,7 @@ pub struct LedgerView {
     pub held_by: Option<UserId>,
     pub combined: Option<CombinedOrder>,
     pub season: Option<SeasonDate>,
+    pub chargeback_shifts: Vec<ChargebackShift>,
 }
 
 /// A refund that was paid at the desk with a named tender.

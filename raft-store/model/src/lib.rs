@@ -13,6 +13,7 @@ pub mod accounts;
 mod blocking;
 mod booking;
 mod brute_force;
+mod chargeback_shifts;
 pub mod consumers;
 pub mod data;
 mod dispatch;

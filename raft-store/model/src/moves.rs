@@ -50,7 +50,7 @@ impl Booking {
         self.total() - if is_all { 0 } else { self.total_without(places) }
     }
 
-    fn begin_move(&mut self, plan: &MovePlan, closed: Option<Response>) -> Outcome {
+    fn begin_move(&mut self, plan: &MovePlan, reduction: u64, closed: Option<Response>) -> Outcome {
         if self.ledger.move_in.as_ref().is_some_and(|it| it.plan.old == plan.old) {
             return Ok(());
         }
@@ -65,7 +65,13 @@ impl Booking {
         closed.map_or(Ok(()), |it| Err(Box::new(it)))?;
         let (tender, amount) = plan.sale.unwrap_or((Tender::Free, 0));
         let price = if tender == Tender::Complimentary { 0 } else { self.total() };
-        require(plan.carried + amount == price, ErrorCode::AmountMismatch, price)?;
+        let reduction = reduction.min(price);
+        require(
+            plan.carried + amount + reduction == price,
+            ErrorCode::AmountMismatch,
+            price - reduction,
+        )?;
+        self.ledger.reduction = reduction;
         self.start_attempt(MOVE_KEY);
         self.ledger.move_in =
             Some(Move { plan: plan.clone(), state: MoveState::Pending, funds: [0; 4] });
@@ -76,6 +82,8 @@ impl Booking {
     fn movable_places(&self, plan: &MovePlan) -> Result<Vec<u32>, Box<Response>> {
         require(self.state == BookingState::Confirmed, ErrorCode::BookingStateConflict, 0)?;
         require(self.ledger.open_chargebacks() == 0, ErrorCode::BookingDisputed, 0)?;
+        let is_all_deducted = self.ledger.deductible(None) == self.ledger.chargeback_offset;
+        require(is_all_deducted, ErrorCode::BookingDisputed, 0)?;
         let all: Vec<u32> = self.places().iter().map(|it| it.0).collect();
         let going = if plan.places.is_empty() { &all } else { &plan.places };
         let each = |is_fine: &dyn Fn(&u32) -> bool, code| {
@@ -103,6 +111,7 @@ impl Booking {
             self.record_refund_taxes(&self.tax_lines(&[]), &self.tax_lines(&going));
             self.removed.extend(going);
         }
+        self.ledger.reduction = self.ledger.reduction.min(self.full_total(&[]));
         let (mut own, mut funds) = (self.ledger.own_funds(), [0; 4]);
         own[0] = self.left_at_provider(|_| true);
         // The provider's money goes first, and the card's before the cash.
@@ -225,7 +234,23 @@ impl Model {
         };
         let outcome = match action {
             _ if user != 0 => return refuse(ErrorCode::NotAllowed),
-            SellerAction::BeginMove(plan) => booking.begin_move(plan, closed),
+            SellerAction::BeginMove(plan) => booking.begin_move(plan, 0, closed),
+            SellerAction::BeginReducedMove(plan, reduction) => {
+                booking.begin_move(plan, *reduction, closed)
+            }
+            SellerAction::GiveChargeback(_) | SellerAction::TakeChargeback(_)
+                if !booking.was_sold() =>
+            {
+                return refuse(ErrorCode::BookingStateConflict);
+            }
+            SellerAction::GiveChargeback(shift) => {
+                booking.give_chargeback(shift);
+                Ok(())
+            }
+            SellerAction::TakeChargeback(shift) => {
+                booking.take_chargeback(shift);
+                Ok(())
+            }
             SellerAction::MoveOut(plan) => booking.move_out(plan),
             SellerAction::AbandonMove(plan) => booking.abandon_move(plan),
             SellerAction::RefundMove(plan) => booking.refund_move(plan),
@@ -240,7 +265,7 @@ impl Model {
                     ),
                     (Some(plan), Some(handover)) => booking.take_over(plan, handover, now_ms),
                     (Some(_), None) => {
-                        booking.ledger.move_in = None;
+                        (booking.ledger.move_in, booking.ledger.reduction) = (None, 0);
                         let reason = "the move was not possible";
                         return self.fail_payment(event_no, number, 0, *attempt, reason);
                     }

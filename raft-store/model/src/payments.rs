@@ -50,10 +50,14 @@ impl Booking {
 
     /// Returns the provider's part of the booking's own money, less its chargebacks and the refunds that `count`.
     pub(super) fn left_at_provider(&self, count: impl Fn(&Refund) -> bool) -> u64 {
+        self.unrefunded_at_provider(count).saturating_sub(self.ledger.deductible(None))
+    }
+
+    fn unrefunded_at_provider(&self, count: impl Fn(&Refund) -> bool) -> u64 {
         let all = (0_u32..).zip(&self.refunds);
         let refunds =
             all.filter(|(number, it)| !self.ledger.desk_refunds.contains(number) && count(it));
-        let gone = refunds.map(|(_, it)| it.1).sum::<u64>() + self.ledger.open_chargebacks();
+        let gone = refunds.map(|(_, it)| it.1).sum::<u64>();
         self.ledger.own_funds()[0].saturating_sub(gone)
     }
 
@@ -63,7 +67,7 @@ impl Booking {
     }
 
     pub(super) fn split_refund(&mut self, key: u64, price: u64, refundable: u64) {
-        let unused_offset = self.ledger.open_chargebacks() - self.ledger.chargeback_offset;
+        let unused_offset = self.ledger.deductible(None) - self.ledger.chargeback_offset;
         let amount = price.saturating_sub(unused_offset);
         self.ledger.chargeback_offset += price - amount;
         let next = u32::try_from(self.refunds.len()).unwrap_or(u32::MAX);
@@ -369,23 +373,14 @@ impl Model {
             received.saturating_sub(paid_back.sum::<u64>() + booking.ledger.open_chargebacks());
         // The bank does not know of cash that the desk has paid out.
         if !booking.ledger.payouts.is_empty() {
-            max = max.max(booking.left_at_provider(|it| !it.2.is_empty()));
+            let unrefunded = booking.unrefunded_at_provider(|it| !it.2.is_empty());
+            max = max.max(unrefunded.saturating_sub(booking.ledger.open_chargebacks()));
         }
         if amount > max {
             return Response::Refused(ErrorCode::ChargebackTooMuch, Vec::new(), max);
         }
         booking.ledger.chargebacks.push((name.to_owned(), amount, void, false));
-        let mut unused_offset =
-            booking.ledger.open_chargebacks() - booking.ledger.chargeback_offset;
-        for (_, owed, paid) in booking.refunds.iter_mut().filter(|it| it.2.is_empty()) {
-            let cut = unused_offset.min(*owed);
-            unused_offset -= cut;
-            *owed -= cut;
-            booking.ledger.chargeback_offset += cut;
-            if cut > 0 && *owed == 0 {
-                "nothing to pay".clone_into(paid);
-            }
-        }
+        booking.cut_owed_refunds();
         Response::Booking(self.snapshot(event_no, number))
     }
 
@@ -402,17 +397,11 @@ impl Model {
         if user != 0 {
             return refuse(ErrorCode::NotAllowed);
         }
-        let Some(known) = booking.ledger.chargebacks.iter_mut().find(|it| it.0 == name) else {
+        let Some(known) = booking.ledger.chargebacks.iter().find(|it| it.0 == name) else {
             return refuse(ErrorCode::ChargebackNotFound);
         };
         if !known.3 {
-            known.3 = true;
-            let excess =
-                booking.ledger.chargeback_offset.saturating_sub(booking.ledger.open_chargebacks());
-            booking.ledger.chargeback_offset -= excess;
-            if excess > 0 {
-                booking.add_refund(key, excess);
-            }
+            booking.undo_chargeback(key, name);
         }
         Response::Booking(self.snapshot(event_no, number))
     }

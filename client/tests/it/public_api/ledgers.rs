@@ -35,6 +35,7 @@ public_fields! {
         paid: Option<(money::Tender, String)>,
     }
     returns::ReturnQuote { amount: u64, fee: u64 }
+    returns::ReturnQuote { reduction: u64 }
     terms::PriceRules { additional_taxes: Vec<u32>, waived_fees: Vec<u32> }
 }
 

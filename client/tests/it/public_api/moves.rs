@@ -9,6 +9,7 @@ implements! {
     moves::DeskPayment: [Data];
     moves::Funds: [Data, Copy, Default];
     moves::Handover: [Data, Default];
+    ledger::ChargebackShift: [Data];
     moves::Move: [Data];
     moves::MovePlan: [Data];
     moves::MoveState: [Data, Copy];
@@ -18,6 +19,7 @@ implements! {
 
 constants! {
     moves::BEGIN_COMMAND: &str;
+    moves::BEGIN_REDUCED_COMMAND: &str;
     moves::OUT_COMMAND: &str;
     moves::SETTLE_COMMAND: &str;
 }
@@ -28,6 +30,8 @@ public_fields! {
         refund_details: Vec<moves::RefundDetail>, moves: Vec<moves::Move>, charged_for: Option<BookingId>,
         held_by: Option<UserId>,
     }
+    ledger::Ledger { chargeback_shifts: Vec<ledger::ChargebackShift> }
+    ledger::ChargebackShift { reference: String, from: BookingId, to: BookingId, amount: u64, is_reversed: bool }
     moves::DeskPayment { tender: money::Tender, reference: String }
     moves::Funds { provider: u64, cash: u64, card: u64, invoice: u64, imported: u64 }
     moves::Handover {
@@ -40,6 +44,11 @@ public_fields! {
         sale: Option<money::DirectSale>, payout: Option<moves::DeskPayment>, reason: String,
     }
     moves::RefundDetail { refund: u32, kind: moves::RefundKind, places: Vec<u32>, counterpart: Option<BookingId> }
+}
+
+functions! { ledger::ChargebackShift:
+    fn new(reference: &str, from: BookingId, to: BookingId, amount: u64) -> ledger::ChargebackShift;
+    fn is_same(it: &ledger::ChargebackShift, other: &ledger::ChargebackShift) -> bool;
 }
 
 functions! { moves::MovePlan:
@@ -58,6 +67,12 @@ functions! { Order:
 
 functions! { Client:
     async begin_move(it: &Client, id: BookingId, plan: moves::MovePlan, by: Principal, key: RequestKey) -> Answer<Order>;
+    async begin_reduced_move(
+        it: &Client, id: BookingId, plan: moves::MovePlan, reduction: u64, by: Principal, key: RequestKey,
+    ) -> Answer<Order>;
+    async shift_chargeback(
+        it: &Client, id: BookingId, shift: ledger::ChargebackShift, by: Principal, key: RequestKey,
+    ) -> Answer<Booking>;
     async move_out(it: &Client, id: BookingId, plan: moves::MovePlan, by: Principal, key: RequestKey) -> Answer<Order>;
     async abandon_move(it: &Client, id: BookingId, plan: moves::MovePlan, by: Principal, key: RequestKey) -> Answer<Order>;
     async refund_move(it: &Client, id: BookingId, plan: moves::MovePlan, by: Principal, key: RequestKey) -> Answer<Order>;

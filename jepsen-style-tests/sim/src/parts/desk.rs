@@ -3,7 +3,8 @@
 use futures_util::future::{join, join_all};
 use rowlock_client::buyers::Correction;
 use rowlock_client::imports::{ImportedOrder, ImportedTicket, Outcome};
-use rowlock_client::money::Paper;
+use rowlock_client::ledger::ChargebackShift;
+use rowlock_client::money::{ChargebackOrder, Paper};
 use rowlock_client::moves::MovePlan;
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::risk::Reason;
@@ -35,6 +36,8 @@ pub(super) fn open(people: People) -> RunningWorkload {
             |it, client| Box::pin(online_order(it, client)),
             |it, client| Box::pin(desk_order(it, client)),
             |it, client| Box::pin(lost_move(it, client)),
+            |it, client| Box::pin(reduced_move(it, client)),
+            |it, client| Box::pin(shifted_chargeback(it, client)),
             |it, client| Box::pin(released_hold(it, client)),
             |it, client| Box::pin(combined::contested(it, client)),
             |it, client| Box::pin(combined::at_desk(it, client)),
@@ -285,6 +288,61 @@ async fn lost_move(it: &Runner, client: &Client) -> Result<(), Stop> {
     any_refusal(it.send(|key| client.refund_move(old, plan(2), STAFF, key)).await)?;
     it.send(|key| client.refund_move(old, plan(2), CLUSTER, key)).await?;
     expect("P6: owed", ask(|| client.event_money(from)).await?.value.owed, PRICE)
+}
+
+/// A refund of an amount stays with the tickets when they move, so equal ones cost nothing more.
+async fn reduced_move(it: &Runner, client: &Client) -> Result<(), Stop> {
+    let (from, to) = (it.event(client).await?, it.event(client).await?);
+    let hold = |event, key| client.hold_at_desk(event, stage::best(1), "", STAFF, key);
+    let old = it.send(|key| hold(from, key)).await?.id;
+    it.send(|key| client.confirm_direct(old, cash(PRICE), CLUSTER, key)).await?;
+
+    let mut goodwill = BookingRefund::default();
+    goodwill.amount = PRICE / 4;
+    it.send(|key| client.refund_booking(old, goodwill.clone(), CLUSTER, key)).await?;
+    let quote = ask(|| client.quote_return(old, &[])).await?.value;
+
+    let new = it.send(|key| hold(to, key)).await?.id;
+    let mut plan = MovePlan::new(old, new, 1, STAFF);
+    (plan.value, plan.carried) = (quote.amount, quote.amount);
+    let begin = |by, key| client.begin_reduced_move(new, plan.clone(), quote.reduction, by, key);
+    any_refusal(it.send(|key| begin(STAFF, key)).await)?;
+    let waiting = it.send(|key| begin(CLUSTER, key)).await?;
+
+    ask(|| client.finish_move(&waiting)).await?;
+    let paid = ask(|| client.event_money(to)).await?.value.cash;
+    expect("paid for the new date", paid, PRICE - PRICE / 4)
+}
+
+/// One booking's refund deducts the chargeback of another, and is owed in full after the reversal.
+async fn shifted_chargeback(it: &Runner, client: &Client) -> Result<(), Stop> {
+    let events = [it.event(client).await?, it.event(client).await?];
+    let mut sold = Vec::new();
+    for event in events {
+        let id =
+            it.send(|key| client.hold_at_desk(event, stage::best(1), "", STAFF, key)).await?.id;
+        it.send(|key| client.confirm_direct(id, cash(PRICE), CLUSTER, key)).await?;
+        sold.push(id);
+    }
+    let (from, to) = (sold[0], sold[1]);
+
+    let (reference, reason) = ("dispute".to_owned(), String::new());
+    let order = ChargebackOrder { reference, amount: PRICE / 4, reason, void: false };
+    it.send(|key| client.mark_chargeback(from, order.clone(), CLUSTER, key)).await?;
+    it.send(|key| client.refund_booking(to, BookingRefund::default(), CLUSTER, key)).await?;
+
+    let wanted = ChargebackShift::new("dispute", from, to, PRICE);
+    any_refusal(it.send(|key| client.shift_chargeback(from, wanted.clone(), STAFF, key)).await)?;
+    it.send(|key| client.shift_chargeback(from, wanted.clone(), CLUSTER, key)).await?;
+
+    for owed in [PRICE - PRICE / 4, PRICE] {
+        for given in ask(|| client.order(from)).await?.value.ledger.chargeback_shifts.clone() {
+            it.send(|key| client.shift_chargeback(to, given.clone(), CLUSTER, key)).await?;
+        }
+        expect("P6: owed", ask(|| client.event_money(events[1])).await?.value.owed, owed)?;
+        it.send(|key| client.reverse_chargeback(from, "dispute", CLUSTER, key)).await?;
+    }
+    Ok(())
 }
 
 /// A hold that was released can't be sold, changed or used.

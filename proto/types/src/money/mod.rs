@@ -1,5 +1,6 @@
 //! Money outside the payment fence: desk sales, captures, chargebacks, exchanges, returns and receipts.
 
+mod chargeback_shift;
 pub mod combined;
 pub mod moves;
 pub mod seasons;
@@ -7,6 +8,7 @@ pub mod seasons;
 use bincode::{Decode, Encode};
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 
+pub use self::chargeback_shift::ChargebackShift;
 use self::combined::{OrderPayment, OrderShare, check_part, check_shares};
 use self::moves::{Handover, MovePlan, check_owner};
 use crate::cart::{Cart, check_cart, check_places, check_places_and_seats};
@@ -139,6 +141,14 @@ pub enum MoneyCommand {
         #[wire(flatten)]
         part: BookingId,
     },
+    /// Gives a part of a chargeback to another booking, or takes it from one.
+    ShiftChargeback {
+        booking: BookingId,
+        #[wire(flatten)]
+        shift: Box<ChargebackShift>,
+    },
+    /// Like `BeginMove`, and lowers the hold's price by what refunds of an amount have taken off the old places.
+    BeginReducedMove { booking: BookingId, plan: Box<MovePlan>, reduction: u64 },
 }
 
 /// An organiser's refund: of places, or of an amount.
@@ -278,7 +288,12 @@ impl MoneyCommand {
             Self::KeepPaper { paper, .. } => paper.check(),
             Self::RefundBooking { order, .. } => order.check(),
             Self::SettleAtDesk { paid, .. } => paid.check(),
+            Self::ShiftChargeback { booking, shift } => shift.check(*booking),
             Self::BeginMove { booking, plan } => plan.check(*booking, plan.new),
+            Self::BeginReducedMove { reduction, .. } if *reduction > AMOUNT_MAX => {
+                Err(invalid(format!("reduction {reduction} is over {AMOUNT_MAX} minor units")))
+            }
+            Self::BeginReducedMove { booking, plan, .. } => plan.check(*booking, plan.new),
             Self::MoveOut { booking, plan }
             | Self::AbandonMove { booking, plan }
             | Self::RefundMove { booking, plan } => plan.check(*booking, plan.old),

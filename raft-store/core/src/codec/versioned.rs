@@ -211,7 +211,7 @@ impl BlockOfExtras {
 }
 
 /// The `Money` of the bookings in one block, omitting bookings without any. Version 2 appends return fees, version 3
-/// receipts, and version 4 adjustments.
+/// receipts, version 4 adjustments, version 5 links, and version 6 shifts of chargebacks.
 #[derive(Debug)]
 pub struct BlockOfMoney;
 
@@ -229,18 +229,25 @@ impl BlockOfMoney {
         let adjusted: Vec<_> = adjusted.filter(|(_, it)| **it != Adjustments::default()).collect();
         let linked = all.iter().map(|&(position, V1(money))| (position, &money.links));
         let linked: Vec<_> = linked.filter(|(_, it)| **it != Links::default()).collect();
-        Writer::new(all, 256).list(&fees).list(&receipts).list(&adjusted).list(&linked).finish()
+        let shifted = all.iter().map(|&(position, V1(money))| (position, &money.chargeback_shifts));
+        let shifted: Vec<_> = shifted.filter(|(_, shifts)| !shifts.is_empty()).collect();
+
+        let writer = Writer::new(all, 256).list(&fees).list(&receipts).list(&adjusted);
+        writer.list(&linked).list(&shifted).finish()
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Vec<(u16, Money)>, Error> {
-        let (all, mut lists) = Reader::new(bytes, 5)?;
+        let (all, mut lists) = Reader::new(bytes, 6)?;
         let (fees, receipts) = (lists.list()?, lists.list::<(u16, Paper)>()?);
         let mut all: Vec<(u16, Money)> = unwrap_v1(all);
         for (position, adjustments) in lists.list()? {
             find(&mut all, position)?.adjustments = adjustments;
         }
-        for (position, links) in lists.last_list()? {
+        for (position, links) in lists.list()? {
             find(&mut all, position)?.links = links;
+        }
+        for (position, shifts) in lists.last_list()? {
+            find(&mut all, position)?.chargeback_shifts = shifts;
         }
         for (position, fees) in fees {
             find(&mut all, position)?.return_fees = fees;

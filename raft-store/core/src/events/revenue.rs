@@ -136,7 +136,7 @@ impl Booking {
         let fees = money.map_or(0, |money| money.return_fees);
         let gone = revenue.refunded + u128::from(absorbed) + u128::from(fees);
         revenue.charged() == gone + u128::from(self.price_of_owned_places(total))
-            && u128::from(absorbed) <= revenue.charged_back
+            && absorbed <= self.deductible_chargebacks()
             && revenue.charged_back <= revenue.charged()
     }
 }

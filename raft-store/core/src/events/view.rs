@@ -78,6 +78,7 @@ impl Event {
             held_by: booking.held_by(),
             combined: booking.combined().cloned(),
             season: booking.season().cloned(),
+            chargeback_shifts: booking.chargeback_shifts().to_vec(),
         }))
     }
 

@@ -73,7 +73,7 @@ impl Context<'_> {
     }
 
     /// Subtracts the amount that was charged back from refunds that are not paid yet.
-    fn reduce_unpaid_refunds(&mut self, seq: u32) {
+    pub(super) fn reduce_unpaid_refunds(&mut self, seq: u32) {
         let Some(booking) = self.event.booking(seq) else {
             return;
         };
@@ -123,21 +123,44 @@ impl Context<'_> {
             Some(known) if known.reversed_ms.is_some() => return self.booking_answer(id),
             Some(_) => {}
         }
-        let seq = booking.seq();
+
+        self.apply_reversal(key, id, reference)?;
+        self.booking_answer(id)
+    }
+
+    /// Reverses the booking's own part of a chargeback and its shifts, and owes again what they had replaced.
+    pub(super) fn apply_reversal(
+        &mut self,
+        key: RequestKey,
+        id: BookingId,
+        reference: &str,
+    ) -> Result<(), Refusal> {
+        let seq = self.event.find_booking(id)?.seq();
         let (before, now) = (self.revenue_of(seq), self.outbox.clock.now_ms);
+
+        let mut has_own_part = false;
+        self.change_money(seq, |money| {
+            let mut standing = money.chargebacks.iter_mut().filter(|it| it.reversed_ms.is_none());
+            if let Some(known) = standing.find(|known| known.reference == reference) {
+                known.reversed_ms = Some(now);
+                has_own_part = true;
+            }
+            for shift in &mut money.chargeback_shifts {
+                shift.is_reversed |= shift.reference == reference;
+            }
+        });
+        if has_own_part {
+            let reference = reference.to_owned();
+            let change = MoneyChange::ChargebackReversed { booking: id, reference };
+            self.outbox.note(ChangeKind::Money(change));
+        }
+
+        let deductible = self.event.find_booking(id)?.deductible_chargebacks();
         let mut price = 0;
         self.change_money(seq, |money| {
-            let mut all = money.chargebacks.iter_mut();
-            if let Some(known) = all.find(|known| known.reference == reference) {
-                known.reversed_ms = Some(now);
-            }
-            let standing = money.standing_chargebacks();
-            price = money.absorbed.saturating_sub(standing);
-            money.absorbed = money.absorbed.min(standing);
+            price = money.absorbed.saturating_sub(deductible);
+            money.absorbed = money.absorbed.min(deductible);
         });
-        let reference = reference.to_owned();
-        let change = MoneyChange::ChargebackReversed { booking: id, reference };
-        self.outbox.note(ChangeKind::Money(change));
         if price > 0 {
             let booking = self.event.find_booking(id)?;
             let left = booking.left_at_provider(self.event.total_of(booking));
@@ -150,7 +173,7 @@ impl Context<'_> {
             self.outbox.note(ChangeKind::PlacesRefunded { booking: id, refund, places, amount });
         }
         self.update_revenue(seq, &before);
-        self.booking_answer(id)
+        Ok(())
     }
 }
 

@@ -16,6 +16,7 @@ pub(crate) mod cancellation;
 pub(crate) mod capture;
 pub(crate) mod cash;
 pub(crate) mod chargeback;
+mod chargeback_shifts;
 mod combined;
 pub(crate) mod direct;
 pub(crate) mod exchange;

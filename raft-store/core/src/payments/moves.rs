@@ -15,12 +15,14 @@
 //! - A delayed `BeginMove` or `SettleMove` arrives during a later attempt: its number is refused.
 //! - The new date is cancelled meanwhile: the hold is sold, and refunded like any late sale.
 //! - A restore loses the new booking only: `RefundMove` makes the carried money an ordinary refund.
+//! - A refund of an amount has lowered the old price: `BeginReducedMove` lowers the hold's too, unless it is abandoned.
 //!
 //! Invariant: carried money counts in one booking's revenue, and only that booking can refund it.
 
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::ledger::RefundKind;
 use rowlock_types::money::DirectSale;
 use rowlock_types::moves::{Funds, Handover, Move, MovePlan, MoveState};
@@ -75,11 +77,13 @@ fn mismatch(limit: u64) -> Refusal {
 
 /// The new booking's side.
 impl Context<'_> {
+    /// `reduction` is what refunds of an amount have taken off the price of the old places.
     pub(crate) fn begin_move(
         &mut self,
         principal: UserId,
         key: RequestKey,
         plan: &MovePlan,
+        reduction: u64,
     ) -> Answer {
         let hold = self.event.owned_booking(principal, plan.new)?;
         check_seller(principal)?;
@@ -94,7 +98,9 @@ impl Context<'_> {
         self.check_sale_continues(hold, true)?;
         self.event.check_no_grace_period()?;
         let is_gift = plan.sale.as_ref().is_some_and(|it| it.tender == Tender::Complimentary);
-        let price = if is_gift { 0 } else { self.event.total_of(hold) };
+        let full_price = if is_gift { 0 } else { self.event.total_of(hold) };
+        let reduction = reduction.min(full_price);
+        let price = full_price - reduction;
         let is_paid = |due| plan.sale.as_ref().map_or(due == 0, |sale| self.pays(sale, due));
         if !price.checked_sub(plan.carried).is_some_and(is_paid) {
             return Err(mismatch(price));
@@ -102,7 +108,10 @@ impl Context<'_> {
         let seq = hold.seq();
         self.start_attempt(plan.new, key, price)?;
         let pending = Move::new(plan.clone(), MoveState::Pending, Funds::default());
-        self.change_money(seq, |money| money.links.moves.push(pending));
+        self.change_money(seq, |money| {
+            money.links.moves.push(pending);
+            money.adjustments.reduction = reduction;
+        });
         self.booking_answer(plan.new)
     }
 
@@ -123,7 +132,10 @@ impl Context<'_> {
             return self.booking_answer(id);
         };
         let Some(handover) = handover else {
-            self.change_money(seq, |money| money.links.moves.clear());
+            self.change_money(seq, |money| {
+                money.links.moves.clear();
+                money.adjustments.reduction = 0;
+            });
             return self.fail_payment(principal, id, attempt, ABANDONED_REASON);
         };
         if handover.funds.total() != plan.carried {
@@ -167,7 +179,10 @@ impl Context<'_> {
             let sales = carried.chain(plan.sale.clone());
             money.receipts.extend(sales.map(|sale| receipt_for_sale(&sale, key, now_ms)));
             match plan.sale.as_ref().filter(|it| it.tender == Tender::Cash && it.amount != due) {
-                Some(_) if plan.carried == 0 => money.adjustments.cash_step = step,
+                // A price is rounded to the step before it is reduced, and here the reduced price was rounded.
+                Some(_) if plan.carried == 0 && money.adjustments.reduction == 0 => {
+                    money.adjustments.cash_step = step
+                }
                 Some(sale) => money.adjustments.rounding += signed(sale.amount) - signed(due),
                 None => {}
             }
@@ -248,6 +263,11 @@ impl Context<'_> {
         };
         let (before, first) = (self.revenue_of(seq), booking.next_refund());
         let returned = self.free_sold_places(seq, &numbers, is_all);
+        if self.outbox.version >= ClusterVersion::V4 {
+            // The rest of the reduction goes with the moved places, so a later exchange must not use it again.
+            let remaining = self.event.price_of(self.event.find_booking(id)?).reduction;
+            self.change_money(seq, |money| money.adjustments.reduction = remaining);
+        }
         let cause =
             Cause { kind: RefundKind::Move, places: numbers.clone(), counterpart: Some(plan.new) };
         let reason = plan.reason.clone();
@@ -281,7 +301,9 @@ impl Context<'_> {
             return Err(Refusal { limit, ..Refusal::of(ErrorCode::ExchangeLimitReached) });
         }
         require(booking.state() == BookingState::Confirmed, ErrorCode::BookingStateConflict)?;
-        let is_disputed = booking.money.as_ref().is_some_and(|it| it.standing_chargebacks() > 0);
+        // Money that another booking's chargeback has yet to be set off against can't be carried away either.
+        let is_disputed = booking.money.as_ref().is_some_and(|it| it.standing_chargebacks() > 0)
+            || booking.chargeback_to_offset() > 0;
         require(!is_disputed, ErrorCode::BookingDisputed)?;
         let note = self.event.risk.notes.get(&booking.seq());
         require(!note.is_some_and(RiskNote::bars_tickets), ErrorCode::OrderUnderReview)?;

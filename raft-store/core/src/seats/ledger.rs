@@ -12,7 +12,7 @@ use rowlock_types::imports::IMPORTED;
 use rowlock_types::ledger::{Payout, RefundDetail};
 use rowlock_types::money::combined::CombinedOrder;
 use rowlock_types::money::seasons::SeasonDate;
-use rowlock_types::money::{Chargeback, Paper, Receipt};
+use rowlock_types::money::{Chargeback, ChargebackShift, Paper, Receipt};
 use rowlock_types::moves::{Funds, Move, MoveState};
 use rowlock_types::{Refund, Refusal, Tender};
 
@@ -38,7 +38,7 @@ pub struct Money {
     /// Numbers of the refunds that are paid at the desk; in order.
     pub desk_refunds: Vec<u32>,
     pub chargebacks: Vec<Chargeback>,
-    /// Part of the unreversed chargebacks that was set off against places that the booking gave up.
+    /// Part of the deductible chargebacks that was set off against places that the booking gave up.
     pub absorbed: u64,
     /// Fees that the seller kept, under the refund policy, when the customer returned places.
     pub return_fees: u64,
@@ -53,6 +53,9 @@ pub struct Money {
     pub adjustments: Adjustments,
     /// Only cluster version 3 sets them.
     pub links: Links,
+    /// Parts of chargebacks that were given to other bookings or taken from them, from cluster version 4 on. One for each
+    /// chargeback, other booking and direction; at most `SHIFTS_MAX`.
+    pub chargeback_shifts: Vec<ChargebackShift>,
 }
 
 /// What ties a booking's money to its places and to other bookings.
@@ -82,7 +85,7 @@ pub struct Adjustments {
     pub cash_step: u64,
     /// Sum by which the cash payments for exchanges were rounded.
     pub rounding: i64,
-    /// Sum that refunds of an amount took off the price.
+    /// Sum that refunds of an amount took off the price, here or before a move onto this booking.
     pub reduction: u64,
     /// Numbers of the refunds of an amount, in order; at most `AMOUNT_REFUNDS_MAX`, and one more if one was split.
     pub amount_refunds: Vec<u32>,
@@ -243,15 +246,40 @@ impl Booking {
         let by_provider =
             (0_u32..).zip(self.refunds()).filter(|(number, _)| !desk.contains(number));
         let gone = sum(by_provider.map(|(_, refund)| refund.amount).chain([self.shares_given()]));
-        let charged_back = self.money.as_ref().map_or(0, |money| money.standing_chargebacks());
+        let charged_back = self.deductible_chargebacks();
         self.charged_by_provider(total).saturating_sub(gone).saturating_sub(charged_back)
     }
 
     /// Returns the charged-back amount that is not yet set off against anything.
     pub(crate) fn chargeback_to_offset(&self) -> u64 {
-        self.money
-            .as_ref()
-            .map_or(0, |money| money.standing_chargebacks().saturating_sub(money.absorbed))
+        let absorbed = self.money.as_ref().map_or(0, |money| money.absorbed);
+        self.deductible_chargebacks().saturating_sub(absorbed)
+    }
+
+    pub(crate) fn chargeback_shifts(&self) -> &[ChargebackShift] {
+        self.money.as_deref().map_or(&[], |money| &money.chargeback_shifts)
+    }
+
+    /// Returns the charged-back amount that reduces this booking's refunds: its own, plus what it has taken from other
+    /// bookings, less what it has given to them.
+    pub(crate) fn deductible_chargebacks(&self) -> u64 {
+        self.deductible_of(|_| true)
+    }
+
+    /// Like `deductible_chargebacks`, for those whose reference `counts`.
+    pub(crate) fn deductible_of(&self, counts: impl Fn(&str) -> bool) -> u64 {
+        let own = self.money.iter().flat_map(|money| &money.chargebacks);
+        let own = own.filter(|part| part.reversed_ms.is_none() && counts(&part.reference));
+
+        let shifted = |is_taken: bool| {
+            let shifts = self.chargeback_shifts().iter().filter(|shift| {
+                !shift.is_reversed && counts(&shift.reference) && (shift.to == self.id) == is_taken
+            });
+            sum(shifts.map(|shift| shift.amount))
+        };
+        sum(own.map(|part| part.amount))
+            .saturating_add(shifted(true))
+            .saturating_sub(shifted(false))
     }
 
     /// Returns true if a chargeback has voided the booking's tickets and has not been reversed.

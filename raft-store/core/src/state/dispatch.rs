@@ -403,7 +403,13 @@ impl State {
             MoneyCommand::SettleAtDesk { booking, refund, paid } => {
                 context.settle_at_desk(principal, *booking, *refund, paid)
             }
-            MoneyCommand::BeginMove { plan, .. } => context.begin_move(principal, key, plan),
+            MoneyCommand::ShiftChargeback { booking, shift } => {
+                context.shift_chargeback(principal, key, *booking, shift)
+            }
+            MoneyCommand::BeginMove { plan, .. } => context.begin_move(principal, key, plan, 0),
+            MoneyCommand::BeginReducedMove { plan, reduction, .. } => {
+                context.begin_move(principal, key, plan, *reduction)
+            }
             MoneyCommand::MoveOut { plan, .. } => context.move_out(principal, key, plan),
             MoneyCommand::AbandonMove { plan, .. } => context.abandon_move(principal, plan),
             MoneyCommand::SettleMove { booking, attempt, handover } => {

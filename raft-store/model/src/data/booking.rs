@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Amount, BookingNo, BookingTerms, Move, Party, TaxLine};
+use super::{Amount, BookingNo, BookingTerms, ChargebackShift, Move, Party, TaxLine};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BookingState {
@@ -148,6 +148,9 @@ pub struct Ledger {
     pub chargebacks: Vec<(String, u64, bool, bool)>,
     /// Part of the chargebacks that was deducted from refunds.
     pub chargeback_offset: u64,
+    /// Parts of chargebacks that were given to other bookings, and taken from them.
+    pub shifts_out: Vec<ChargebackShift>,
+    pub shifts_in: Vec<ChargebackShift>,
     /// Fees that the organiser kept for returned places.
     pub return_fees: u64,
     /// Sum that refunds of an amount took off the price.

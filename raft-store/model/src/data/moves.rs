@@ -46,10 +46,23 @@ pub struct Handover {
     pub address: Option<String>,
 }
 
+/// The sum of a chargeback that went from one booking to another.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct ChargebackShift {
+    pub name: String,
+    pub from: BookingNo,
+    pub to: BookingNo,
+    pub amount: u64,
+    pub is_reversed: bool,
+}
+
 /// A seller's request about one booking.
 #[derive(Clone, Debug)]
 pub enum SellerAction {
     BeginMove(MovePlan),
+    BeginReducedMove(MovePlan, u64),
+    GiveChargeback(ChargebackShift),
+    TakeChargeback(ChargebackShift),
     MoveOut(MovePlan),
     AbandonMove(MovePlan),
     RefundMove(MovePlan),

@@ -4,7 +4,7 @@ use rowlock_core::payments::shares::{Share, Shares};
 use rowlock_proto::ids::BookingLocator;
 use rowlock_types::access::Correction;
 use rowlock_types::ledger::LedgerView;
-use rowlock_types::money::{DeskPayment, DirectSale};
+use rowlock_types::money::{ChargebackShift as RealShift, DeskPayment, DirectSale};
 use rowlock_types::{Buyer, MoneyCommand, legacy, moves as real};
 
 use super::histories::Histories;
@@ -103,12 +103,40 @@ fn move_step(model: &Model, dice: &mut Dice) -> Option<(BookingNo, SellerAction)
         (_, Some(plan)) => (plan, dice.any([1, 1, 1, 2])?),
     };
     Some(match step {
+        0 if plan.carried > 1 && dice.below(4) == 0 => {
+            // The price is lower by what is carried less.
+            let reduction = 1 + dice.below(plan.carried - 1);
+            let plan = MovePlan { carried: plan.carried - reduction, ..plan };
+            (plan.new, SellerAction::BeginReducedMove(plan, reduction))
+        }
         0 => (plan.new, SellerAction::BeginMove(plan)),
         1 => (plan.old, SellerAction::MoveOut(plan)),
         2 => (plan.old, SellerAction::AbandonMove(plan)),
         3 => (plan.new, settle(model, &plan, dice)),
         _ => (plan.old, SellerAction::RefundMove(plan)),
     })
+}
+
+/// Returns the giving of a chargeback, or the taking of a shift. The taker may learn of a reversal early or late.
+fn shift_step(model: &Model, dice: &mut Dice) -> Option<(BookingNo, SellerAction)> {
+    let given = dice.any(bookings(model).flat_map(|(_, booking)| &booking.ledger.shifts_out));
+    if let Some(given) = given.filter(|_| dice.below(2) == 0) {
+        let is_reversed = dice.below(3) == 0;
+        let shift = ChargebackShift { is_reversed, ..given.clone() };
+        return Some((given.to, SellerAction::TakeChargeback(shift)));
+    }
+
+    let parts = bookings(model).flat_map(|(number, booking)| {
+        let own = booking.ledger.chargebacks.iter().map(|own| (&own.0, own.1));
+        let taken = booking.ledger.shifts_in.iter().map(|shift| (&shift.name, shift.amount));
+        own.chain(taken).map(move |part| (number, part))
+    });
+    let (from, (name, amount)) = dice.any(parts)?;
+    let (to, _) = dice.booking(model, |booking| booking.confirmed_ms != 0)?;
+
+    let amount = 1 + dice.below(2 * amount);
+    let shift = ChargebackShift { name: name.clone(), from, to, amount, is_reversed: false };
+    (from != to).then_some((from, SellerAction::GiveChargeback(shift)))
 }
 
 /// Returns `None` if no booking suits the request that was drawn.
@@ -125,6 +153,7 @@ pub(super) fn resolve(model: &Model, mut dice: Dice) -> Option<Request> {
                 SellerAction::CorrectBuyer { address, recalls },
             )
         }
+        3..6 => shift_step(model, &mut dice).or_else(|| move_step(model, &mut dice))?,
         _ => move_step(model, &mut dice)?,
     };
     let user = if dice.rarely() { 1 + dice.below(3) } else { 0 };
@@ -173,6 +202,14 @@ pub(super) fn command(
     };
     let command = match action {
         SellerAction::BeginMove(it) => MoneyCommand::BeginMove { booking, plan: real_plan(it) },
+        SellerAction::BeginReducedMove(plan, reduction) => {
+            MoneyCommand::BeginReducedMove { booking, plan: real_plan(plan), reduction }
+        }
+        SellerAction::GiveChargeback(it) | SellerAction::TakeChargeback(it) => {
+            let mut shift = Box::new(RealShift::new(&it.name, id(it.from), id(it.to), it.amount));
+            shift.is_reversed = it.is_reversed;
+            MoneyCommand::ShiftChargeback { booking, shift }
+        }
         SellerAction::MoveOut(it) => MoneyCommand::MoveOut { booking, plan: real_plan(it) },
         SellerAction::AbandonMove(it) => MoneyCommand::AbandonMove { booking, plan: real_plan(it) },
         SellerAction::RefundMove(it) => MoneyCommand::RefundMove { booking, plan: real_plan(it) },
@@ -219,6 +256,11 @@ pub(super) fn add_from_view(booking: &mut Booking, id: BookingId, view: LedgerVi
             true => assert_eq!(ledger.move_in.replace(from_move(known)), None),
             false => ledger.moves_out.push(from_move(known)),
         }
+    }
+    for RealShift { reference: name, from, to, amount, is_reversed, .. } in view.chargeback_shifts {
+        let shifts = if from == id { &mut ledger.shifts_out } else { &mut ledger.shifts_in };
+        let [from, to] = [from, to].map(|side| booking_no(side.locator()));
+        shifts.push(ChargebackShift { name, from, to, amount, is_reversed });
     }
     ledger.payouts = view.payouts.iter().map(|it| it.refund).collect();
     ledger.charged_for = view.charged_for.map(|it| booking_no(it.locator()));
@@ -309,4 +351,16 @@ fn histories_reach_every_end_of_a_move_and_pass_shares_on() {
         }
     }
     assert_eq!(Vec::from_iter(seen), ["Abandoned", "Done", "Refunded"]);
+}
+
+#[test]
+fn histories_take_standing_and_reversed_chargebacks() {
+    let (mut random, histories) = (runner(1, 0x5a4e), move_history());
+    let mut seen = BTreeSet::new();
+    for _ in 0..100 {
+        let model = play(histories.new_tree(&mut random).unwrap().current(), None).model;
+        let taken = bookings(&model).flat_map(|(_, booking)| &booking.ledger.shifts_in);
+        seen.extend(taken.map(|shift| shift.is_reversed));
+    }
+    assert_eq!(Vec::from_iter(seen), [false, true]);
 }

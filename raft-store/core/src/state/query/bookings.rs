@@ -135,14 +135,22 @@ impl State {
         Some(booking.money.as_ref().map(|money| money.documents.clone()).unwrap_or_default())
     }
 
-    /// Returns the refund and the fee that a return of these places would come to. No places stand for all. Without a
-    /// refund policy there is no fee.
-    pub fn quote_return(&self, id: BookingId, places: &[u32]) -> Result<(u64, u64), ErrorCode> {
+    /// Returns the refund and the fee that a return of these places would come to, and what refunds of an amount have taken
+    /// off their price. No places stand for all. Without a refund policy there is no fee.
+    pub fn quote_return(
+        &self,
+        id: BookingId,
+        places: &[u32],
+    ) -> Result<(u64, u64, u64), ErrorCode> {
         let (event, booking) = self.find_booking(id).ok_or(ErrorCode::BookingNotFound)?;
         let going = event.places_to_refund(booking, places, &[]).map_err(|it| it.code)?;
         let fee_of = |policy| event.return_fee(booking, policy, going.price, going.numbers.len());
         let fee = event.refund_policy_of(booking).map_or(0, fee_of);
-        Ok((going.price - fee, fee))
+
+        let remaining =
+            if going.is_all { 0 } else { event.price_without(booking, &going.numbers).reduction };
+        let reduction = event.price_of(booking).reduction.saturating_sub(remaining);
+        Ok((going.price - fee, fee, reduction))
     }
 
     /// Returns an event's revenue totals.

@@ -11,8 +11,8 @@ use rowlock_types::lifecycle::DayMove;
 use rowlock_types::money::combined::{OrderPayment, OrderShare};
 use rowlock_types::money::seasons::{SeasonDate, SeasonHold};
 use rowlock_types::money::{
-    BookingRefund, ChargebackOrder, DeskPayment, DirectSale, ExchangeOrder, LostRefund, Paper,
-    ReturnOrder,
+    BookingRefund, ChargebackOrder, ChargebackShift, DeskPayment, DirectSale, ExchangeOrder,
+    LostRefund, Paper, ReturnOrder,
 };
 use rowlock_types::moves::{Handover, MovePlan};
 use rowlock_types::organisations::{Invite, Legal, Membership};
@@ -359,6 +359,8 @@ fn money(f: Fill) -> Named<MoneyCommand> {
     handover.buyer = f.some(Buyer { name: f.at(11), ..Buyer::default() });
     let mut payment = Box::<OrderPayment>::default();
     (payment.intent, payment.sale, payment.clerk) = (f.at(4), f.some(*sale(Tender::Card)), f.at(5));
+    let mut shift = Box::new(ChargebackShift::new("", f.at(2), f.at(3), f.at(4)));
+    (shift.reference, shift.is_reversed) = (f.at(1), f.at(5));
     variants! { MoneyCommand:
         ConfirmDirect { booking: f.at(1), sale: sale(tender) } for tender in tenders(),
         CommitAuthorized { booking: f.at(1), attempt: f.at(2), intent: f.at(3) },
@@ -374,7 +376,7 @@ fn money(f: Fill) -> Named<MoneyCommand> {
         SettleMove { booking: f.at(1), attempt: f.at(2), handover: f.some(handover) },
         MoveOut { booking: plan.old, plan: plan.clone() },
         AbandonMove { booking: plan.old, plan: plan.clone() },
-        RefundMove { booking: plan.old, plan },
+        RefundMove { booking: plan.old, plan: plan.clone() },
         SetOwner { booking: f.at(1), owner: f.at(2) },
         ReportUnresolved { booking: f.at(1), attempt: f.at(2) },
         BeginOrder { booking: f.at(1), shares: vec![OrderShare::new(f.at(1), f.at(2))] },
@@ -383,6 +385,8 @@ fn money(f: Fill) -> Named<MoneyCommand> {
         SellOrder { booking: f.at(1), attempt: f.at(2), sale: sale(Tender::Cash) },
         SettlePart { booking: f.at(1), lead: f.at(2), attempt: f.at(3), payment: f.some(payment) },
         RefundPart { booking: f.at(1), part: f.at(2) },
+        ShiftChargeback { booking: shift.from, shift },
+        BeginReducedMove { booking: plan.new, plan, reduction: f.at(10) },
     }
 }
 

@@ -33,7 +33,9 @@ use self::events::{
     time_zones, venue_corrections,
 };
 use self::file::{LINES, hex, unhex};
-use self::payments::{adjustments, combined, exchange, imports, money, moves, returns, seasons};
+use self::payments::{
+    adjustments, chargeback_shifts, combined, exchange, imports, money, moves, returns, seasons,
+};
 use self::sales::{buyers, desk, risk, terms, waiting_room, waitlist};
 use crate::fixture::{World, booking, map_hash, spec};
 
@@ -322,6 +324,7 @@ const GOLDENS: [Golden; 33] = [
     golden!("v1-requests.txt", requests, &[0, 1, 3, 4, 12, 28]),
     golden!("v3-moves.txt", moves, &[0, 1, 4, 5, 6, 9, 15, 35]),
     golden!("v3-combined.txt", combined, &[0, 1, 4, 5, 6, 9, 15, 35, 36]),
+    golden!("v4-chargeback-shifts.txt", chargeback_shifts, &[0, 1, 4, 5, 6, 13, 15, 35, 36]),
     golden!("v3-seasons.txt", seasons, &[0, 1, 4, 5, 6, 9, 11, 13, 15, 35, 36, 53]),
     golden!("v3-plan-changes.txt", plan_changes, &[0, 1, 4, 5, 6, 8, 28, 35]),
     golden!("v1-returns.txt", returns, &[0, 1, 4, 5, 6, 9, 11, 15]),

@@ -5,8 +5,11 @@
 //! cluster moves out | abandon | refund …      the old booking's commands, with the same plan
 //! cluster moves sell | resume …               settles the hold, with a share of pi_1 for anna, or without
 //! cluster moves owner b2 anna
+//! cluster moves begin b1 b2 1 6500 6500 less 1500     also lowers the price of b2
+//! cluster moves dispute dp_1 b1 b2 3000 on b1         shifts 3000 of dp_1 from b1 to b2; `won` for `dispute` if reversed
 //! ```
 
+use rowlock_types::money::ChargebackShift;
 use rowlock_types::moves::{Handover, MovePlan};
 use rowlock_types::{CommandKind, MoneyCommand};
 
@@ -20,6 +23,17 @@ impl Script {
                 owner: self.user(owner),
             });
         }
+        if let [state @ ("dispute" | "won"), reference, from, to, amount, "on", booking] = words {
+            let (from, to, booking) = (self.booking(from), self.booking(to), self.booking(booking));
+            let mut shift = Box::new(ChargebackShift::new(reference, from, to, number(amount)));
+            shift.is_reversed = *state == "won";
+            return CommandKind::Money(MoneyCommand::ShiftChargeback { booking, shift });
+        }
+
+        let (words, reduction) = match words {
+            [words @ .., "less", reduction] => (words, number(reduction)),
+            _ => (words, 0),
+        };
         let [step, old, new, attempt, value, carried] = words else {
             panic!("{words:?} is not understood")
         };
@@ -30,6 +44,7 @@ impl Script {
         (handover.funds.provider, handover.intent) = (plan.carried, "pi_1".to_owned());
         (handover.charged_for, handover.owner) = (Some(old), Some(self.user("anna")));
         CommandKind::Money(match *step {
+            "begin" if reduction > 0 => MoneyCommand::BeginReducedMove { booking, plan, reduction },
             "begin" => MoneyCommand::BeginMove { booking, plan },
             "out" => MoneyCommand::MoveOut { booking: old, plan },
             "abandon" => MoneyCommand::AbandonMove { booking: old, plan },

@@ -1,6 +1,7 @@
 //! Samples for the golden files of payments, refunds, receipts and imported orders.
 
 pub(super) mod adjustments;
+pub(super) mod chargeback_shifts;
 pub(super) mod combined;
 pub(super) mod exchange;
 pub(super) mod imports;
