@@ -100,6 +100,7 @@ async fn send(
         Command::ReverseChargeback(reference) => {
             client.reverse_chargeback(id, &reference, by, key).await
         }
+        Command::ShiftChargeback(shift) => client.shift_chargeback(id, shift, by, key).await,
 
         Command::Date(DateCommand::Transfer { place, version, to }) => {
             client.transfer_ticket(id, place, version, to, by.rights_of, key).await

@@ -60,14 +60,14 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
     },
     // Money.
     KnownFailure {
-        cause: "the remainder of a refund is wrong while other dates have parts of a chargeback",
-        cells: &["!Single/RefundDate|CancelDate/HalfDisputed"],
+        cause: "at version 3, the remainder of a refund waits while other dates have parts of a chargeback",
+        cells: &["!Single/RefundDate|CancelDate/HalfDisputed/V3"],
         rules: &[Payout],
         detail: "",
     },
     KnownFailure {
-        cause: "a move asks for a goodwill refund back",
-        cells: &["Move/Compensated"],
+        cause: "at version 3, a move asks for a goodwill refund back",
+        cells: &["Move/Compensated/V3"],
         rules: &[Answer],
         detail: "the amounts differ",
     },

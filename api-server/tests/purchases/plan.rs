@@ -19,13 +19,17 @@ const PINNED: &[&str] = &[
     "ThreeDates/Guest/Erase/Fresh/ViaFirst/Newest",
     "Season/Guest/CancelDate/Disputed/ViaLater/Newest",
     "Season/Guest/CancelDate/HalfDisputed/ViaLater/Newest",
+    "Season/Guest/CancelDate/HalfDisputed/ViaLater/V3",
+    "Season/Desk/RefundDate/HalfDisputed/ViaLater/Newest",
+    "ThreeDates/OwnShop/RefundDate/HalfDisputed/ViaLater/Newest",
+    "Single/Guest/Move/Compensated/ViaFirst/Newest",
+    "Single/Guest/Move/Compensated/ViaFirst/V3",
     "Season/Desk/RefundDate/Disputed/ViaLater/V3",
     "ThreeDates/OwnShop/RefundDate/Disputed/ViaLater/Newest",
     "Season/Guest/RetainMidway/Fresh/ViaFirst/Newest",
     "PaidRenewal/DeskNoEmail/Exchange/Fresh/ViaLater/Newest",
     "PaidRenewal/DeskNoEmail/NewCodes/Fresh/ViaFirst/Newest",
     "Single/Guest/CorrectWhileVoid/Fresh/ViaFirst/Newest",
-    "Single/Guest/Move/Compensated/ViaFirst/Newest",
 ];
 
 /// Each interrupted cell runs once for each of its commands, so there are few of them.

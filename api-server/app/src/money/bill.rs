@@ -146,19 +146,22 @@ pub fn charges(booking: &Booking, layout: &Layout, fees: &[Fee]) -> Vec<Line> {
 
 /// Names the difference between a booking's total and its prices, discount, fees and taxes.
 fn name_of_rest(booking: &Booking, rest: i128) -> &'static str {
-    let has = |tender| movements::desk_payments(booking).any(|it| it.tender == tender);
+    let in_cash = movements::desk_payments(booking).filter(|it| it.tender == Tender::Cash).count();
     // The euro is rounded to five cents in some countries, whatever `cash_step` says without a time zone.
     let coin = cash_step(booking.currency.as_bytes(), "").max(5);
     let has_refunds = movements::refunds(booking).any(|refund| refund.amount != 0);
-    if has(Tender::Cash) && (!has_refunds || rest > -i128::from(coin)) {
+    // A booking without refunds can be reduced too, by a move. Each of its cash payments was rounded by less than a coin.
+    let coins = if has_refunds { 1 } else { in_cash as i128 };
+
+    if movements::is_complimentary(booking) {
+        t!("Complimentary")
+    } else if in_cash > 0 && rest > -i128::from(coin) * coins {
         t!("Cash rounding")
-    } else if has_refunds && booking.extras.taxes.iter().any(|tax| !tax.included) {
+    } else if booking.extras.taxes.iter().any(|tax| !tax.included) {
         // The lines of these taxes are net of the refund already.
         t!("Refunded amount, before added taxes")
-    } else if has_refunds {
-        t!("Refunded amount")
     } else {
-        t!("Complimentary")
+        t!("Refunded amount")
     }
 }
 

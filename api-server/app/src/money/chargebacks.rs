@@ -5,6 +5,7 @@
 //! - Two servers record it at once: both compute the same parts, and an order takes a reference once.
 //! - A move is under way: it is finished first. If one begins meanwhile, the old order refuses, and all are read again.
 //! - The desk has paid out some of the money: that part is recorded too, from cluster version 3 on.
+//! - Another order has taken a part: a reversal reaches it through its shift, after the givers have stopped giving.
 //! - A shop has paid a refund, and not settled it: the chargeback is refused. It would cut that refund, and its reversal
 //!   would make the shop pay again under a new key.
 
@@ -16,7 +17,9 @@ use rowlock_client::{Answered, Error, Principal};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_proto::{ErrorCode, RequestKey};
 
+use crate::access::purchases;
 use crate::app::{App, Call};
+use crate::money::payment::chargeback_shifts;
 use crate::money::payment::refunds::{
     owes_refund, pay_owed, possibly_paid_problem, unsettled_foreign_refund,
 };
@@ -131,15 +134,24 @@ pub(crate) async fn unmark(
     let purchase = read(app, id).await?;
     let named = apply(app, id, purchase.reverse_chargeback(reference, by), key).await?;
 
+    if purchase.holding_payment().count() == 1 {
+        return Ok(named);
+    }
+
+    // A shift may have begun since the first read.
+    let shifted = async {
+        let purchase = purchases::read(app, id).await?;
+        Box::pin(chargeback_shifts::shift(app, purchase)).await
+    };
+    let purchase = shifted.await.map_err(|_| Error::Unknown)?;
+
     // The reconciler would look at refunds that were withheld only once an hour.
-    let is_spread = purchase.holding_payment().count() > 1;
-    let owing: Vec<_> =
-        purchase.holding_payment().filter(|order| is_spread && owes_refund(order)).collect();
+    let owing: Vec<_> = purchase.holding_payment().filter(|order| owes_refund(order)).collect();
     for order in owing {
         if let Ok(now) = app.inventory.booking(order.id).await {
             let _work = app.running_payments.enter(order.id);
             Box::pin(pay_owed(app, &now.value)).await;
         }
     }
-    Ok(named)
+    Ok(named.map(|_| purchase.named().booking.clone()))
 }

@@ -10,7 +10,7 @@ use api_base::problem::Problem;
 use api_base::time;
 use api_domain::movements;
 use api_domain::places::places;
-use api_domain::purchase::DateCommand;
+use api_domain::purchase::{DateCommand, has_links};
 use rowlock_client::life::RefundLine;
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::returns::ReturnQuote;
@@ -20,12 +20,14 @@ use rowlock_proto::ErrorCode;
 use serde_json::json;
 
 use crate::access::order::OrderAccess;
+use crate::access::purchases;
 use crate::access::shop::is_paid_externally;
 use crate::app::{App, Call};
 use crate::fields::{REASON_BYTES_MAX, check_text};
 use crate::money::payment::after_restore;
 use crate::money::payment::refunds::{
-    AtProvider, pay_out, possibly_paid_problem, request_again, require_payable,
+    AtProvider, cut_desk_refunds, pay_out, possibly_paid_problem, request_again, require_payable,
+    require_undisputed,
 };
 use crate::money::receipts;
 use crate::purchase::apply_to_date;
@@ -44,6 +46,7 @@ pub async fn refund(
     let has_options = order.amount != 0 || order.include_used || order.paid.is_some();
     let needs_staff = order.block || has_options;
     let (found, is_staff) = access.resolve(needs_staff)?;
+    let is_linked = has_links(&found.value.booking, &found.value.ledger);
     let found = found.map(|order| order.booking);
     after_restore::check_booking(app, &found).await;
     let booking = &found.value;
@@ -55,8 +58,8 @@ pub async fn refund(
         // The receipt of the sale lists the price as it was before.
         receipts::store_due(app, found.value.id).await?;
     }
-    if order.paid.is_some() && !request.was_applied() {
-        require_payable(app, booking).await?;
+    if order.paid.is_some() && is_linked && !request.was_applied() {
+        require_undisputed(&purchases::read(app, booking.id).await?, booking.id)?;
     }
 
     let command = if has_options {
@@ -71,7 +74,12 @@ pub async fn refund(
     let decided =
         apply_to_date(app, booking.id, command, caller.principal(is_staff), request.key()).await;
     let decided = decided.map_err(|error| Problem::of_booking(error, booking))?;
-    Ok(pay_out(app, booking, decided.booking).await)
+
+    let mut after = pay_out(app, booking, decided.booking).await;
+    if is_linked {
+        cut_desk_refunds(app, &mut after.value).await;
+    }
+    Ok(after)
 }
 
 /// Returns places of the caller's booking under its refund policy, even if the caller manages the event.

@@ -11,10 +11,10 @@ use api_domain::places::PlaceKind;
 use api_domain::purchase::{DateRefusal, Purchase, RemainingDate, Reseating, part_key};
 use api_domain::status::is_upcoming;
 use rowlock_client::refunds::BookingRefund;
-use rowlock_client::types::{Booking, ExchangeOrder, SeatState};
+use rowlock_client::types::{Booking, EventId, ExchangeOrder, SeatState, Tender};
 use rowlock_client::{Answered, Error, Principal, Refusal};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::currency::cash_step;
+use rowlock_proto::currency::{cash_step, round_cash};
 use serde_json::json;
 
 use crate::access::order::OrderAccess;
@@ -41,9 +41,13 @@ pub async fn refund(
     let (purchase, dates) = Box::pin(read(call, access, Permission::Manage, &order.seats)).await?;
     if order.paid.is_some() {
         for date in &dates {
-            refunds::require_payable(app, &date.order).await?;
+            refunds::require_undisputed(&purchase, date.order.id)?;
         }
     }
+    let coins = match order.paid {
+        Some((Tender::Cash, _)) => cash_steps(app, &purchase).await?,
+        Some(_) | None => BTreeMap::new(),
+    };
 
     let seller = Principal::seller(caller.user);
     let search = purchase.find_earlier_refunds(&order.reason, seller);
@@ -67,11 +71,19 @@ pub async fn refund(
 
     let mut applied = purchase::apply(app, change, request.key()).await;
     applied.outcomes.splice(..0, earlier.outcomes);
-    Box::pin(pay_out(call, &purchase, &applied)).await;
+    Box::pin(pay_out(call, &purchase, &mut applied)).await;
 
     if is_final(&applied) {
+        // The till rounds each date's refund, and the email names what the buyer was handed.
+        let mut refunded = refunded_dates(&applied.outcomes);
+        for date in &mut refunded {
+            if let Some(&coin) = coins.get(&date.booking.event) {
+                date.at_desk = round_cash(date.at_desk, coin);
+            }
+        }
+
         let keeps_tickets = order.amount != 0;
-        notices::send_refund(app, refunded_dates(&applied.outcomes), keeps_tickets, request.key());
+        notices::send_refund(app, refunded, keeps_tickets, request.key());
     }
     Box::pin(finish(app, &purchase, applied)).await
 }
@@ -97,8 +109,8 @@ pub async fn reseat(
         Err(refusal) => return Err(Box::pin(problem_of(app, purchase.named(), refusal)).await),
     };
 
-    let applied = purchase::apply(app, change, request.key()).await;
-    Box::pin(pay_out(call, &purchase, &applied)).await;
+    let mut applied = purchase::apply(app, change, request.key()).await;
+    Box::pin(pay_out(call, &purchase, &mut applied)).await;
 
     // A repeat may have found all dates changed, by an attempt that died before its email.
     if is_final(&applied)
@@ -135,8 +147,7 @@ async fn read(
             return Err(permission.not_allowed());
         }
 
-        let event = app.cached_event(order.event).await?;
-        let cash_step = cash_step(event.spec.currency.as_bytes(), &event.spec.time_zone);
+        let cash_step = cash_step_of(app, order.event).await?;
 
         let own_layout = find::layout_for(app, &order).await?;
         let own_seats = seats.iter().filter_map(|&seat| own_layout.same_seat(&layout, seat));
@@ -147,6 +158,21 @@ async fn read(
         });
     }
     Ok((purchase, dates))
+}
+
+async fn cash_step_of(app: &App, event: EventId) -> Result<u64, Problem> {
+    let event = app.cached_event(event).await?;
+    Ok(cash_step(event.spec.currency.as_bytes(), &event.spec.time_zone))
+}
+
+/// Returns the smallest coin of each event. A repeat also reports on dates that are no longer remaining.
+async fn cash_steps(app: &App, purchase: &Purchase) -> Result<BTreeMap<EventId, u64>, Problem> {
+    let events: Vec<_> = purchase.bookings().map(|order| order.event).collect();
+    let mut steps = BTreeMap::new();
+    for event in events {
+        steps.insert(event, cash_step_of(app, event).await?);
+    }
+    Ok(steps)
 }
 
 async fn read_if_upcoming(app: &App, member: &StoredOrder) -> Result<Option<Order>, Error> {
@@ -191,11 +217,17 @@ async fn reseating(
 
 /// Pays the refunds as parts of the change, so that they cause no emails of their own. One that stays owed gets its email
 /// when the reconciler has paid it.
-async fn pay_out(Call { app, request, .. }: &Call, purchase: &Purchase, applied: &Applied) {
-    for Outcome { booking: after, refund } in &applied.outcomes {
+async fn pay_out(Call { app, request, .. }: &Call, purchase: &Purchase, applied: &mut Applied) {
+    let is_disputed =
+        purchase.bookings().any(|order| movements::standing_chargebacks(order).next().is_some());
+
+    for Outcome { booking: after, refund } in &mut applied.outcomes {
         if let Some(before) = purchase.booking(after.value.id).filter(|_| refund.is_some()) {
             let key = part_key(request.step_key(), before.id);
-            Box::pin(refunds::pay_out_under(app, before, after.clone(), Some(key))).await;
+            *after = Box::pin(refunds::pay_out_under(app, before, after.clone(), Some(key))).await;
+            if is_disputed {
+                refunds::cut_desk_refunds(app, &mut after.value).await;
+            }
         }
     }
 }

@@ -195,14 +195,18 @@ impl CustomerOrder {
         Box::pin(Self::new(app, read_order(app, booking.id).await?, facts)).await.map(Some)
     }
 
-    /// Leaves out the refunds that the shop must not pay yet.
+    /// Deducts the chargebacks of other dates from the owed refunds, and leaves out those that the shop must not pay yet.
     pub(super) async fn new(
         app: &App,
         mut order: Order,
         facts: ShopOrder,
     ) -> Result<Self, Problem> {
-        if !order.owed.is_empty() && refunds::are_withheld(app, &order.details).await? {
-            order.owed.clear();
+        while !order.owed.is_empty() {
+            match refunds::payable(app, &order.details).await? {
+                None => order.owed.clear(),
+                Some(current) if current.extras.refunds == order.details.extras.refunds => break,
+                Some(_) => order = read_order(app, order.id).await?,
+            }
         }
         Ok(Self { order, facts })
     }

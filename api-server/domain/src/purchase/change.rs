@@ -5,6 +5,7 @@
 
 use rowlock_client::Principal;
 use rowlock_client::buyers::Correction;
+use rowlock_client::ledger::ChargebackShift;
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::{
     BookingId, Buyer, ChargebackOrder, EventId, ExchangeOrder, RequestKey, Tender, UserId,
@@ -58,6 +59,7 @@ pub enum Command {
     CorrectBuyer(Buyer, Correction),
     Chargeback(ChargebackOrder),
     ReverseChargeback(String),
+    ShiftChargeback(ChargebackShift),
 }
 
 #[derive(Clone, Debug)]

@@ -1,12 +1,12 @@
 //! Spreads a chargeback over the bookings that hold its money now: those that it paid, and those that it was moved to.
 
-use rowlock_client::types::{Booking, BookingId, BookingState, Chargeback, ChargebackOrder};
+use rowlock_client::types::{BookingId, Chargeback, ChargebackOrder};
 use rowlock_client::{Principal, Refusal};
 use rowlock_proto::ErrorCode;
 
 use super::{Command, Member, Purchase, PurchaseChange, Step};
 use crate::movements::{self, Totals};
-use crate::moves::moved_to;
+use crate::moves::{Link, moved_to};
 use crate::owner::StoredOrder;
 
 impl Purchase {
@@ -47,23 +47,16 @@ impl Purchase {
         PurchaseChange::under_one_key(bookings.into_iter().map(step).collect())
     }
 
-    /// True if the buyer has got money back from their bank that another booking records, and that no refund was reduced
-    /// by. A booking deducts only its own part, so the named one's refunds would pay that money a second time.
-    pub fn must_withhold_refunds(&self) -> bool {
-        let mut others = self.holding_payment().filter(|order| order.id != self.named().id);
-        others.any(|order| undeducted_chargebacks(order) > 0)
+    /// Like [`Self::holding_payment`], for any booking of the purchase.
+    pub(super) fn holding_payment_of(&self, id: BookingId) -> Vec<&StoredOrder> {
+        let member = self.members.iter().find(|member| member.order.id == id);
+        let reached = member.map(|member| self.reached_by_payment(member, is_credited));
+        reached.into_iter().flatten().map(|member| &member.order).collect()
     }
 }
 
-/// Returns the part of a booking's standing chargebacks by which none of its refunds was reduced.
-fn undeducted_chargebacks(booking: &Booking) -> u64 {
-    let totals = Totals::of(booking);
-    let kept_places = if booking.state == BookingState::Confirmed { booking.total } else { 0 };
-
-    // Money is conserved, so whatever else is missing of the payment was deducted.
-    let accounted_for = totals.refunded + movements::return_fees(booking) + kept_places;
-    let deducted = totals.paid.saturating_sub(accounted_for);
-    totals.charged_back.saturating_sub(deducted)
+const fn is_credited(link: &Link) -> bool {
+    link.credited > 0
 }
 
 /// A booking that a chargeback may reach.
@@ -80,7 +73,8 @@ impl Purchase {
             let credited = origin.map_or(u64::MAX, |origin| origin.link.credited);
             Holder { order: &member.order, credited }
         };
-        self.reached_by_payment(|link| link.credited > 0).into_iter().map(holder).collect()
+        let named = &self.members[self.named];
+        self.reached_by_payment(named, is_credited).into_iter().map(holder).collect()
     }
 }
 
@@ -95,10 +89,20 @@ impl Holder<'_> {
 
     /// Returns the money that was neither paid back, carried on nor charged back.
     fn kept(&self) -> u64 {
+        self.not_paid_back().saturating_sub(self.charged_back())
+    }
+
+    /// Returns the part of the booking's chargebacks whose money another one keeps, since its refund deducted that part.
+    fn kept_by_others(&self) -> u64 {
+        let has_shifts = !self.order.ledger.chargeback_shifts.is_empty();
+        if has_shifts { self.charged_back().saturating_sub(self.not_paid_back()) } else { 0 }
+    }
+
+    fn not_paid_back(&self) -> u64 {
         let paid: u64 = movements::payments(self.order).map(|payment| payment.amount).sum();
         let settled = movements::refunds(self.order).filter(|refund| !refund.is_owed());
         let gone = settled.map(|refund| refund.amount).sum();
-        paid.saturating_sub(gone).min(self.credited).saturating_sub(self.charged_back())
+        paid.saturating_sub(gone).min(self.credited)
     }
 
     /// Returns the booking's share of the charge, less what the provider has paid back.
@@ -147,6 +151,7 @@ fn missing_parts(
     let rooms: Vec<_> = open.map(|holder| holder.room(counts_payouts)).collect();
 
     let kept: u64 = holders.iter().map(Holder::kept).sum();
+    let kept = kept.saturating_sub(holders.iter().map(Holder::kept_by_others).sum());
     let shares: u64 = holders.iter().map(Holder::share).sum();
     let at_provider = shares.saturating_sub(holders.iter().map(Holder::charged_back).sum());
     let limit = kept.max(at_provider).min(rooms.iter().map(|room| room.most).sum());

@@ -15,6 +15,7 @@
 
 mod buyer;
 mod change;
+mod chargeback_shifts;
 mod chargebacks;
 mod codes;
 mod remaining;
@@ -105,7 +106,8 @@ impl Purchase {
 
     /// Returns the bookings that have or had a share of the named booking's charge at the provider.
     pub fn sharing_charge(&self) -> impl Iterator<Item = &StoredOrder> {
-        let members = self.reached_by_payment(|link| link.carried.provider > 0);
+        let members =
+            self.reached_by_payment(&self.members[self.named], |link| link.carried.provider > 0);
         members.into_iter().map(|member| &member.order)
     }
 
@@ -126,10 +128,14 @@ impl Purchase {
         std::iter::successors(last, earlier).map(|member| &member.order)
     }
 
-    /// Returns the bookings that the named one's payment has paid, and those that moves lead to which are `followed`.
-    fn reached_by_payment(&self, followed: fn(&Link) -> bool) -> Vec<&Member> {
+    /// Returns the bookings that a member's payment has paid, and those that moves lead to which are `followed`.
+    fn reached_by_payment<'a>(
+        &'a self,
+        of: &'a Member,
+        followed: fn(&Link) -> bool,
+    ) -> Vec<&'a Member> {
         // The payment was made for the earliest booking that such moves lead back to.
-        let mut paid = &self.members[self.named];
+        let mut paid = of;
         while let Some(origin) = paid.origin.as_ref().filter(|origin| followed(&origin.link)) {
             paid = &self.members[origin.member];
         }

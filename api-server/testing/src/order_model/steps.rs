@@ -98,12 +98,17 @@ impl History<'_> {
         let is_allowed = old.chargebacks.is_empty()
             && !old.is_under_review
             && places.iter().all(|&it| old.tickets[it].can_be_given_up());
-        let price = new.total();
+        let mut price = new.total();
         let mut body = json!({"toBookingId": new.id, "places": places});
         let mut has_tender = true;
         if !self.one_in(3) {
             body["carryPayment"] = json!(true);
             let value = old.give_up(&places);
+            if old.places().is_empty() {
+                // Goodwill goes with the last tickets, each of which is worth more.
+                new.reduction = old.reduction;
+                price = new.total();
+            }
             has_tender = price > value || self.one_in(3);
             new.carried_in = price.min(value);
             new.on_card = old.on_card.min(new.carried_in);

@@ -5,10 +5,12 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api_app::money::payment::after_restore;
+use api_app::money::payment::refunds::pay_owed;
 use api_app::orders::moves::repair;
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::moves::{Handover, MovePlan};
+use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::BookingState;
 use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
@@ -245,6 +247,61 @@ async fn p6_refund_of_a_shared_charge_in_the_dashboard_is_deducted_once() {
             check!(refund(&server, orders[at]).await => lacks "OWED");
             assert_eq!(psp.account(&old.id()).refunded, refunded);
         }
+    }
+}
+
+#[tokio::test]
+async fn p6_shares_that_are_refunded_at_once_deduct_a_dashboard_refund_once() {
+    let (psp, server, old) = sold(V3).await;
+    let new = carry(&server, &old, &[0], json!({"places": [1]})).await;
+    psp.refund_manually("pi_0", 8_000);
+
+    let mut owing = Vec::new();
+    for order in [&old, &new] {
+        let (id, all) = (order.id().parse().unwrap(), BookingRefund::default());
+        let decided = server.cluster.refund_booking(id, all, CLUSTER, request_key()).await;
+        owing.push(decided.unwrap().value.booking);
+        server.cluster.advance(1_000);
+    }
+
+    // Another server has not seen the first refund, whose shard's clock is behind. It deducts the dashboard's refund from
+    // the second, and settles that unless it comes too late.
+    assert!(pay_owed(&server.app, &owing[0]).await.is_some());
+    let reference = "refunded elsewhere";
+    server.cluster.settle_refund(owing[1].id, 0, reference, CLUSTER, request_key()).await.ok();
+
+    assert_eq!(psp.account(&old.id()).refunded, 16_000);
+}
+
+#[tokio::test]
+async fn goodwill_survives_a_move_with_its_payment() {
+    let (psp, server, old) = sold(ClusterVersion::V4).await;
+    http!(server, "organiser" POST "/bookings/{old}/refund" {"amount": 15, "reason": "noise"} => 200);
+    let new = hold(&server, &[0, 1]).await;
+
+    for is_dry_run in [true, false, false] {
+        let body = changed(body(&new, true), &json!({"dryRun": is_dry_run}));
+        http!(server, "organiser" POST "/bookings/{old}/move" with body
+            => 200, .newAmount == 145.0, .carried == 145.0, .toPay == 0.0, .toRefund == 0.0);
+    }
+    http!(server, "alice" GET "/bookings/{new}" => .totalAmount == 145.0, .priceReduction == 15.0);
+
+    refund(&server, &new).await;
+    assert_eq!(psp.account(&old.id()).refunded, 16_000);
+}
+
+#[tokio::test]
+async fn goodwill_is_kept_once_by_tickets_that_move_one_by_one() {
+    for goodwill in [15, 100, 160] {
+        let (psp, server, old) = sold(ClusterVersion::V4).await;
+        http!(server, "organiser" POST "/bookings/{old}/refund" {"amount": goodwill, "reason": "noise"} => 200);
+
+        // Without a tender, a move is refused unless it costs nothing.
+        for place in [0, 1] {
+            let new = carry(&server, &old, &[0], json!({"places": [place]})).await;
+            refund(&server, &new).await;
+        }
+        assert_eq!(psp.account(&old.id()).refunded, 16_000, "goodwill of {goodwill}");
     }
 }
 

@@ -1,5 +1,6 @@
 //! Seasons: their sale, their cards, their renewals, and how they meet the other operations.
 
+mod chargebacks;
 mod operations;
 mod remaining_dates;
 mod renewals;

@@ -2,11 +2,12 @@
 
 use std::sync::atomic::Ordering;
 
+use api_testing::mime::Part;
 use serde_json::json;
 
-use crate::harness::{Server, cash};
+use crate::harness::{Server, cash, wait_for};
 use crate::pdf;
-use crate::support::seasons::{DAY_MS, Season};
+use crate::support::seasons::{DAY_MS, Season, in_days};
 
 #[tokio::test]
 async fn refund_of_a_seat_leaves_out_the_date_that_has_begun() {
@@ -82,21 +83,28 @@ async fn p4_goodwill_is_paid_once_although_a_date_begins_before_the_repeat() {
 }
 
 #[tokio::test]
-async fn p6_refund_waits_while_other_dates_record_the_chargeback_and_is_paid_after_its_reversal() {
+async fn email_about_a_cash_refund_names_the_rounded_amounts() {
     let server = &Server::new();
-    let ticket = Season::open(server).await.buy("alice", &[0]).await;
-    let last = ticket.text_at("/dates/2/bookingId");
-    http!(server, "organiser" POST "/bookings/{last}/chargebacks" {"reference": "case", "amount": 33.33, "reason": "fraud"} => success);
+    let venue = server.venue().await;
+    let mut events = Vec::new();
+    for days in [30, 37, 44] {
+        let date = json!({"date": in_days(server, days), "currency": "CHF"});
+        events.push(server.event_with(&venue, date).await);
+    }
+    server.add_user("alice").await;
+    let ticket = Season::of(server, events, json!({})).await.buy("alice", &[0]).await;
 
-    http!(server, "organiser" POST "/bookings/{last}/refund" {"reason": "ill", "tender": "cash"} => 409 "booking-disputed");
-    http!(server, "organiser" POST "/bookings/{last}/refund" {"reason": "ill"} => 200, .refunds[0].status == "OWED");
-    server.cluster.advance(2 * DAY_MS);
-    http!(server, "organiser" POST "/bookings/{last}/refunds/0/settle" {"reference": "till", "tender": "cash"} => 409 "booking-disputed");
-    assert_eq!(server.ledger_lines("refund"), 0);
+    http!(server, "organiser" POST "/bookings/{ticket}/refund" {"dates": "remaining", "reason": "ill", "tender": "cash"} => 200);
 
-    http!(server, "organiser" POST "/bookings/{ticket}/chargebacks/case/reverse" => 200);
-    let refunds = http!(server, "organiser" GET "/bookings/{last}");
-    assert!(!refunds.texts("/refunds/*/status").contains(&"OWED".to_owned()));
+    // The shares of 33.34, 33.33 and 33.33 are each handed over as 33.35.
+    let text = wait_for("the refund's email", async || {
+        server.send_emails().await;
+        let mut emails = server.emails().into_iter().map(|email| Part::parse(&email));
+        let refund = emails.find(|email| email.header("Subject").starts_with("Your refund"))?;
+        Some(refund.text("text/plain"))
+    })
+    .await;
+    assert!(text.contains("100.05") && !text.contains("33.33"), "{text}");
 }
 
 #[tokio::test]

@@ -8,6 +8,7 @@
 
 pub mod after_restore;
 pub mod challenges;
+pub(crate) mod chargeback_shifts;
 pub mod combined;
 mod drive;
 mod lost_refunds;

@@ -118,7 +118,8 @@ impl Reconciler {
             ChangeKind::SeatsSold { .. } if change.command == exchange::COMMAND => {}
             // These wait for another booking, and their customer may have paid already.
             ChangeKind::PaymentStarted { booking, .. }
-                if [moves::BEGIN_COMMAND, combined::JOIN_COMMAND].contains(&&*change.command) =>
+                if [moves::BEGIN_COMMAND, moves::BEGIN_REDUCED_COMMAND, combined::JOIN_COMMAND]
+                    .contains(&&*change.command) =>
             {
                 self.schedule_check(*booking, ROUND_INTERVAL);
             }
@@ -529,7 +530,7 @@ async fn advance(
         BookingState::Held | BookingState::Released | BookingState::Expired => return Ok(()),
         BookingState::Confirmed | BookingState::Refunded => {
             let _work = app.running_payments.enter(id);
-            return refunds::try_pay_owed(app, &found.value, None).await.map(drop);
+            return refunds::try_pay_owed(app, &found.value).await.map(drop);
         }
         BookingState::RefundDue if !refunds::owes_refund(&found.value) => return Ok(()),
         BookingState::RefundDue => match look_up(app, &found.value).await? {

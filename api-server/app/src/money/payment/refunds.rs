@@ -12,18 +12,22 @@
 //!   webhook.
 //! - The provider doesn't respond, or refuses: the refund stays owed, raises an alert, and is retried.
 //! - The payment is foreign (`ownership`): the refund stays owed until its program settles it.
-//! - Another date of the purchase records a chargeback that should reduce the refund: it is withheld like a pending one.
+//! - Another date of the purchase records a chargeback that should reduce the refund: `chargeback_shifts` deducts it.
+//!   Before cluster version 4, the refund is withheld like a pending one.
+//! - Another share of the charge is being refunded by a server that did not see this refund, and so deducts a manual
+//!   one: that share is settled first, and this refund deducts only what is left.
 //! - Somebody has refunded manually, or the provider pays no fractions of this currency: `refund_plan` says how much is
 //!   asked for.
 #![expect(clippy::disallowed_methods, reason = "records what a provider has paid")]
 
 use api_base::problem::Problem;
-use api_domain::movements::{Refund, Totals};
+use api_domain::movements::{self, Refund, Totals};
+use api_domain::purchase::Purchase;
 use api_payments::provider::{Error, NewRefund, PriorRefunds, with_timeout};
 use api_payments::refund_plan::NOTHING_TO_PAY;
 use rowlock_client::key::request_key;
 use rowlock_client::life::LATE_REFUND;
-use rowlock_client::types::{Booking, BookingState, RequestKey};
+use rowlock_client::types::{Booking, BookingId, BookingState, RequestKey};
 use rowlock_client::{Answered, CLUSTER};
 use rowlock_proto::ErrorCode;
 
@@ -93,6 +97,7 @@ async fn request_refund(
     app: &App,
     booking: &Booking,
     refund: Refund<'_>,
+    shares: &Shares,
 ) -> Result<Option<String>, Error> {
     if ownership::is_foreign(app, booking) {
         return Err(Error::NoIntent(booking.intent.clone()));
@@ -102,9 +107,6 @@ async fn request_refund(
     // The note describes the booking as it is now, which is its state after its latest refund.
     let is_latest =
         provider_refunds(booking).all(|other| other.number <= number || other.amount == 0);
-    let shares = Box::pin(Shares::read(app, booking))
-        .await
-        .map_err(|error| Error::no_response(error.to_string()))?;
     if shares.withholds_refunds {
         return Ok(None);
     }
@@ -134,7 +136,10 @@ pub(crate) enum AtProvider {
 
 /// Requests an owed refund again, which may make the provider pay after all.
 pub(crate) async fn request_again(app: &App, booking: &Booking, refund: Refund<'_>) -> AtProvider {
-    match request_refund(app, booking, refund).await {
+    let Ok(shares) = Box::pin(Shares::read(app, booking)).await else {
+        return AtProvider::MayBePaid;
+    };
+    match request_refund(app, booking, refund, &shares).await {
         Err(Error::Refused(_)) => AtProvider::Refused,
         Err(Error::NoIntent(_)) => AtProvider::Foreign,
         Ok(_) | Err(Error::Pending(_) | Error::NoResponse(_) | Error::Down(_)) => {
@@ -159,22 +164,46 @@ pub(crate) fn possibly_paid_problem(booking: &Booking, number: u32) -> Problem {
     Problem::new(ErrorCode::BookingStateConflict, detail)
 }
 
-/// True while nobody may pay the booking's refunds, because of a chargeback that other dates record.
-pub(crate) async fn are_withheld(
+/// Returns the booking with the refunds that may be paid now, which a chargeback of other dates may have cut. Returns
+/// `None` while they are withheld.
+pub(crate) async fn payable(
     app: &App,
     booking: &Booking,
-) -> Result<bool, rowlock_client::Error> {
-    Ok(Box::pin(Shares::read(app, booking)).await?.withholds_refunds)
+) -> Result<Option<Booking>, rowlock_client::Error> {
+    let mut current = booking.clone();
+    let shares = Box::pin(Shares::read_for_payment(app, &mut current)).await?;
+    Ok((!shares.withholds_refunds).then_some(current))
 }
 
-/// Refuses to let the desk pay out money that a bank has returned already.
+/// Refuses to let the desk settle a refund with money that a bank has returned already.
 pub(crate) async fn require_payable(app: &App, booking: &Booking) -> Result<(), Problem> {
-    if !are_withheld(app, booking).await? {
+    let current = payable(app, booking).await?.ok_or_else(disputed_problem)?;
+    if current.extras.refunds == booking.extras.refunds {
         return Ok(());
     }
-    let detail = "a chargeback stands against other dates of this payment, so the buyer would be paid twice; refund \
-        those dates without a tender first, or wait until the chargeback is reversed";
+    let detail = "a chargeback against other dates of this payment has just lowered the refund; read the booking again, \
+        and pay what it still owes";
     Err(Problem::new(ErrorCode::BookingDisputed, detail))
+}
+
+/// Refuses a refund that the desk pays as it is decided, since it could not deduct the chargebacks of other dates.
+pub(crate) fn require_undisputed(purchase: &Purchase, id: BookingId) -> Result<(), Problem> {
+    if purchase.must_withhold_refunds(id) { Err(disputed_problem()) } else { Ok(()) }
+}
+
+fn disputed_problem() -> Problem {
+    let detail = "a chargeback stands against other dates of this payment, so the buyer would be paid twice; refund \
+        without a tender first, or wait until the chargeback is reversed";
+    Problem::new(ErrorCode::BookingDisputed, detail)
+}
+
+/// Cuts the refunds that the desk owes by the chargebacks of other dates, so that the clerk sees what is left to pay.
+pub(crate) async fn cut_desk_refunds(app: &App, booking: &mut Booking) {
+    let owes = movements::refunds(booking).any(|refund| refund.is_at_desk() && refund.is_owed());
+    if owes && let Err(error) = Box::pin(Shares::read_for_payment(app, booking)).await {
+        // Settling the refund tries again.
+        tracing::info!(booking = %booking.id, %error, "checking a refund for chargebacks failed");
+    }
 }
 
 /// Notes a new refund for its credit note, and pays it. One that can't be paid now stays owed, for the reconciler.
@@ -190,19 +219,19 @@ pub(crate) async fn pay_out(
 pub(crate) async fn pay_out_under(
     app: &App,
     before: &Booking,
-    after: Answered<Booking>,
+    mut after: Answered<Booking>,
     key: Option<RequestKey>,
 ) -> Answered<Booking> {
     receipts::note_refund(app, before, &after.value).await;
 
     let _work = app.running_payments.enter(before.id);
-    let paid = try_pay_owed(app, &after.value, key).await;
-    after.map(|owing| paid.unwrap_or(owing))
+    Box::pin(pay_with_waiting_shares(app, &mut after.value, key)).await.ok();
+    after
 }
 
 /// Pays the refunds that a booking owes. Returns the settled booking, or `None` if a refund is still owed.
 pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
-    try_pay_owed(app, booking, None).await.ok()
+    try_pay_owed(app, booking).await.ok()
 }
 
 /// Reason why a payment or refund is not finished.
@@ -216,21 +245,29 @@ pub(super) enum Unfinished {
     ForeignRefund,
 }
 
-pub(super) async fn try_pay_owed(
+pub(super) async fn try_pay_owed(app: &App, booking: &Booking) -> Result<Booking, Unfinished> {
+    let mut current = booking.clone();
+    cut_desk_refunds(app, &mut current).await;
+    Box::pin(pay_with_waiting_shares(app, &mut current, None)).await?;
+    Ok(current)
+}
+
+/// Like the functions that it calls, this keeps `booking` up to date, even if a refund stays owed.
+async fn pay_with_waiting_shares(
     app: &App,
-    booking: &Booking,
+    booking: &mut Booking,
     key_of_latest: Option<RequestKey>,
-) -> Result<Booking, Unfinished> {
+) -> Result<(), Unfinished> {
     // This booking's refund may have deducted the last part of a chargeback, for which those of other dates were waiting.
     // A change of several dates pays each of them itself, under its own key.
     if key_of_latest.is_none()
         && Totals::of(booking).charged_back > 0
         && let Ok(shares) = Box::pin(Shares::read(app, booking)).await
     {
-        for other in &shares.others {
+        for mut other in shares.others {
             let _work = app.running_payments.enter(other.id);
             // The reconciler knows these refunds, and tries again.
-            drop(Box::pin(pay_own_refunds(app, other, None)).await);
+            Box::pin(pay_own_refunds(app, &mut other, None)).await.ok();
         }
     }
 
@@ -239,10 +276,55 @@ pub(super) async fn try_pay_owed(
 
 async fn pay_own_refunds(
     app: &App,
-    booking: &Booking,
+    booking: &mut Booking,
     key_of_latest: Option<RequestKey>,
-) -> Result<Booking, Unfinished> {
-    let mut settled = booking.clone();
+) -> Result<(), Unfinished> {
+    let mut shares = read_shares(app, booking).await?;
+
+    // The clocks of two shards differ, so a refund that follows ours may have been decided before it. Whoever is paying that
+    // one does not know of ours, and deducts a manual refund. Once it is settled, it precedes ours.
+    let later = shares.owing_later(booking);
+    if !later.is_empty() && Box::pin(may_have_manual_refunds(app, booking, &shares)).await {
+        for mut other in later {
+            let _work = app.running_payments.enter(other.id);
+            let of_other = read_shares(app, &mut other).await?;
+            // One that stays owed is computed again, and then finds that ours precedes it.
+            Box::pin(request_and_settle(app, &mut other, &of_other, None)).await.ok();
+        }
+        shares = read_shares(app, booking).await?;
+    }
+
+    Box::pin(request_and_settle(app, booking, &shares, key_of_latest)).await
+}
+
+async fn read_shares(app: &App, booking: &mut Booking) -> Result<Shares, Unfinished> {
+    if owed_refunds(booking).all(|refund| refund.amount == 0) {
+        return Ok(Shares::default());
+    }
+    let shares = Box::pin(Shares::read_for_payment(app, booking)).await;
+    shares.map_err(|error| {
+        tracing::warn!(booking = %booking.id, %error, "checking a refund for chargebacks failed");
+        Unfinished::Open
+    })
+}
+
+async fn may_have_manual_refunds(app: &App, booking: &Booking, shares: &Shares) -> bool {
+    let is_payable = !shares.withholds_refunds && !ownership::is_foreign(app, booking);
+    let Some(shared) = shares.charge(booking, None).filter(|_| is_payable) else { return false };
+
+    match with_timeout(app.provider.charge_of(&booking.intent)).await {
+        Ok(charge) => charge.has_unknown_refunds(&shared),
+        Err(error) => !matches!(error, Error::NoIntent(_)),
+    }
+}
+
+async fn request_and_settle(
+    app: &App,
+    current: &mut Booking,
+    shares: &Shares,
+    key_of_latest: Option<RequestKey>,
+) -> Result<(), Unfinished> {
+    let booking = &current.clone();
     let mut is_pending = false;
     let mut is_refused = false;
 
@@ -251,7 +333,7 @@ async fn pay_own_refunds(
         let reference = if refund.amount == 0 {
             NOTHING_TO_PAY.to_owned()
         } else {
-            match request_refund(app, booking, refund).await {
+            match request_refund(app, booking, refund, shares).await {
                 Ok(Some(reference)) => reference,
                 Ok(None) => {
                     tracing::info!(booking = %booking.id, number, "a refund is withheld because of a chargeback");
@@ -280,7 +362,7 @@ async fn pay_own_refunds(
         let key = key_of_latest.filter(|_| is_latest).unwrap_or_else(request_key);
         let settling = app.inventory.settle_refund(booking.id, number, &reference, CLUSTER, key);
         match settling.await {
-            Ok(answered) => settled = answered.value,
+            Ok(answered) => *current = answered.value,
             Err(error) => {
                 tracing::warn!(booking = %booking.id, number, %error, "recording a refund failed");
                 return Err(Unfinished::Open);
@@ -293,5 +375,5 @@ async fn pay_own_refunds(
     if is_pending && !is_refused {
         app.pending_refunds.insert(booking.id);
     }
-    (!is_pending && !is_refused).then_some(settled).ok_or(Unfinished::Open)
+    (!is_pending && !is_refused).then_some(()).ok_or(Unfinished::Open)
 }

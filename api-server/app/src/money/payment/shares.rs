@@ -1,11 +1,14 @@
 //! Charges that several bookings share.
 
+use std::cmp::Reverse;
+
 use api_domain::movements::{self, Refund, Totals};
 use api_domain::purchase::Purchase;
 use api_payments::provider::SharedCharge;
 use rowlock_client::Error;
-use rowlock_client::types::Booking;
+use rowlock_client::types::{Booking, BookingId};
 
+use super::chargeback_shifts;
 use crate::access::{find, purchases};
 use crate::app::App;
 
@@ -34,8 +37,27 @@ impl Shares {
         if booking.extras.money.is_none() {
             return Ok(Self::default());
         }
-        let mut purchase: Purchase = purchases::read(app, booking.id).await?;
-        let withholds_refunds = purchase.must_withhold_refunds();
+        Self::of(app, purchases::read(app, booking.id).await?).await
+    }
+
+    /// Like [`Self::read`], once the booking's owed refunds have deducted the chargebacks of other dates. If that has cut
+    /// them, now or since `booking` was read, `booking` is brought up to date.
+    pub(super) async fn read_for_payment(app: &App, booking: &mut Booking) -> Result<Self, Error> {
+        if booking.extras.money.is_none() {
+            return Ok(Self::default());
+        }
+        let purchase = purchases::read(app, booking.id).await?;
+        let purchase = Box::pin(chargeback_shifts::shift(app, purchase)).await?;
+
+        if !purchase.named().ledger.chargeback_shifts.is_empty() {
+            booking.clone_from(&purchase.named().booking);
+        }
+        Self::of(app, purchase).await
+    }
+
+    async fn of(app: &App, mut purchase: Purchase) -> Result<Self, Error> {
+        let id = purchase.named().id;
+        let withholds_refunds = purchase.must_withhold_refunds(id);
 
         // A restore may have cut the links to the booking for which the charge was made.
         if let Some(first) = purchase.named().ledger.charged_for
@@ -45,14 +67,27 @@ impl Shares {
             purchase = purchases::of(app, found.value).await?;
         }
 
-        let others = purchase.sharing_charge().filter(|order| order.id != booking.id);
+        let others = purchase.sharing_charge().filter(|order| order.id != id);
         Ok(Self { others: others.map(|order| order.booking.clone()).collect(), withholds_refunds })
+    }
+
+    /// Returns the other bookings that owe a refund which follows one that `booking` owes, the latest first.
+    pub(super) fn owing_later(&self, booking: &Booking) -> Vec<Booking> {
+        fn ranks(booking: &Booking) -> impl Iterator<Item = (u64, BookingId)> {
+            let owed = provider_refunds(booking).filter(|refund| refund.is_owed());
+            owed.map(|refund| (refund.decided_ms, booking.id))
+        }
+        let Some(first) = ranks(booking).min() else { return Vec::new() };
+
+        let is_later = |other: &&Booking| ranks(other).any(|rank| rank > first);
+        let mut later: Vec<_> = self.others.iter().filter(is_later).cloned().collect();
+        later.sort_by_key(|other| Reverse(ranks(other).max()));
+        later
     }
 
     /// Returns `None` if the booking has its charge to itself.
     ///
-    /// Another booking's refund precedes `paying` if it was decided earlier, or is settled: the clocks of two shards differ.
-    /// If two are decided and paid within that difference, both may deduct a manual refund, and so pay too little.
+    /// Another booking's refund precedes `paying` if it was decided earlier, or is settled.
     pub(super) fn charge(
         &self,
         booking: &Booking,

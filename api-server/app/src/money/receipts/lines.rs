@@ -195,6 +195,7 @@ impl History<'_> {
 
     fn has_chargebacks(&self) -> bool {
         movements::chargebacks(self.booking).next().is_some()
+            || !self.ledger.chargeback_shifts.is_empty()
     }
 
     /// Returns true if a note leads to the amount. Another command may have come between its reads of the booking.

@@ -167,7 +167,9 @@ pub(super) async fn of<'a>(
             Movement::Refund(refund) => {
                 let kind = if refund.is_carried(ledger) { Kind::MovedOut } else { Kind::Refund };
                 // A refund of nothing takes back no tax, unless the bank has paid in its place.
-                let is_paid = refund.amount != 0 || chargebacks(booking).next().is_some();
+                let is_paid = refund.amount != 0
+                    || chargebacks(booking).next().is_some()
+                    || !ledger.chargeback_shifts.is_empty();
                 let decision =
                     decisions.iter().filter(|it| is_paid && it.has_refund(refund.number));
                 let taxes = Vec::from_iter(decision.flat_map(|it| it.taxes_of(refund.number)));

@@ -146,7 +146,9 @@ impl Notification<'_> {
             if part.amount == credited {
                 continue;
             }
-            let rest = amount(part.amount - credited);
+            // The till rounds cash.
+            let payout = self.ledger.payout(part.number).filter(|_| credited == 0);
+            let rest = amount(payout.map_or(part.amount - credited, |payout| payout.amount));
             // The provider's payment has an email of its own.
             let is_confirmation = matches!(self.trigger, Trigger::PaidBack { .. });
             sentences.push(match (part.is_at_desk(), part.is_owed()) {

@@ -84,7 +84,7 @@ pub async fn move_order(
     let new = find::order(app, &instruction.to).await?.value;
     let old_event = find::event_of(app, &old).await?;
     let new_event = find::event_of(app, &new).await?;
-    let mut version = ClusterVersion::V3;
+    let mut version = ClusterVersion::V4;
     for id in [old.id, new.id] {
         version =
             version.min(app.inventory.cluster_version(app.inventory.shard_of(id.slot())).await?);
@@ -106,7 +106,19 @@ pub async fn move_order(
             instruction.payment = Payment::SetOff;
         }
     }
-    let moving = Move { app, caller, old, new, old_event, new_event, instruction, is_recorded };
+    let keeps_goodwill = instruction.payment == Payment::Carried && version >= ClusterVersion::V4;
+    let mut moving = Move {
+        app,
+        caller,
+        old,
+        new,
+        old_event,
+        new_event,
+        instruction,
+        is_recorded,
+        keeps_goodwill,
+        goodwill: 0,
+    };
     // A move records its own steps, and after it was abandoned it begins again under the same key. So only a finished
     // request is left to the journal.
     Attempt::scope(Attempt::current().filter(Attempt::is_replay), Box::pin(moving.carry_out()))
@@ -123,6 +135,10 @@ struct Move<'a> {
     instruction: Instruction,
     /// True if both shards have cluster version 3, which records moves.
     is_recorded: bool,
+    /// True if the new price is lowered by what refunds of an amount took off the old places, as in an exchange.
+    keeps_goodwill: bool,
+    /// That amount, once the old places are priced.
+    goodwill: u64,
 }
 
 fn conflict(code: ErrorCode, detail: &str) -> Result<(), Problem> {
@@ -144,7 +160,11 @@ impl Move<'_> {
     }
 
     fn price(&self) -> u64 {
-        if self.is_gift() { 0 } else { self.new.total }
+        self.price_of(&self.new).saturating_sub(self.goodwill)
+    }
+
+    fn price_of(&self, hold: &Booking) -> u64 {
+        if self.is_gift() { 0 } else { hold.total }
     }
 
     /// Returns the amount that changes hands for `amount` at the desk of `event`.
@@ -335,7 +355,7 @@ impl Move<'_> {
             .map(|it| Self::in_tender(Some(it.tender), refund, &self.old_event));
         Ok(Settlement {
             to: hold.id,
-            price: self.price(),
+            price: self.price_of(hold),
             returned: plan.value,
             carried: plan.carried,
             to_pay: taken.saturating_sub(paid_out.unwrap_or(0)),
@@ -345,8 +365,9 @@ impl Move<'_> {
         })
     }
 
-    async fn carry_out(&self) -> Result<Settlement, Problem> {
-        let Self { app, old, new, instruction, .. } = self;
+    async fn carry_out(&mut self) -> Result<Settlement, Problem> {
+        let app = self.app;
+        let Self { old, new, instruction, .. } = &*self;
         if new.incoming_move().is_some_and(|it| it.plan.old == old.id) {
             return self.finish(new).await.map_err(Problem::after_side_effect);
         }
@@ -361,19 +382,27 @@ impl Move<'_> {
             self.check_tickets()?;
             self.check_buyer().await?;
         }
-        let returned = match app.inventory.quote_return(old.id, &instruction.places).await {
-            Ok(quote) => quote.value.amount.saturating_add(quote.value.fee),
-            // After the sale only the return itself may refuse, since only it recognises its own repeat.
-            Err(Error::Refused(_)) if earlier.is_some() => 0,
-            Err(error) => {
-                // A concurrent repeat may just have made the move.
-                let new = app.inventory.order(new.id).await?.value;
-                if new.incoming_move().is_some_and(|it| it.plan.old == old.id) {
-                    return self.finish(&new).await.map_err(Problem::after_side_effect);
+        let (returned, goodwill) =
+            match app.inventory.quote_return(old.id, &instruction.places).await {
+                Ok(Answered { value: quote, .. }) => {
+                    (quote.amount.saturating_add(quote.fee), quote.reduction)
                 }
-                return Err(Problem::of_booking(error, old));
-            }
-        };
+                // After the sale only the return itself may refuse, since only it recognises its own repeat.
+                Err(Error::Refused(_)) if earlier.is_some() => (0, 0),
+                Err(error) => {
+                    // A concurrent repeat may just have made the move.
+                    let new = app.inventory.order(new.id).await?.value;
+                    if new.incoming_move().is_some_and(|it| it.plan.old == old.id) {
+                        return self.finish(&new).await.map_err(Problem::after_side_effect);
+                    }
+                    return Err(Problem::of_booking(error, old));
+                }
+            };
+        if self.keeps_goodwill {
+            self.goodwill = goodwill;
+        }
+
+        let Self { old, new, instruction, .. } = &*self;
         self.check_permission(returned).await?;
         if instruction.is_dry_run {
             return Ok(self.settlement(tender, returned, false));
@@ -392,7 +421,11 @@ impl Move<'_> {
                 .map_err(Problem::after_side_effect);
         }
         let seller = Principal::seller(self.caller.user);
-        let hold = app.inventory.begin_move(new.id, plan, seller, self.request().key()).await;
+        let key = self.request().key();
+        let hold = match self.goodwill {
+            0 => app.inventory.begin_move(new.id, plan, seller, key).await,
+            goodwill => app.inventory.begin_reduced_move(new.id, plan, goodwill, seller, key).await,
+        };
         let hold = hold.map_err(|error| Problem::of_booking(error, new))?.value;
         self.finish(&hold).await.map_err(Problem::after_side_effect)
     }

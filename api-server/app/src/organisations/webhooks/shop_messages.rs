@@ -15,7 +15,7 @@ use crate::delivery::webhook_sender::message::{
     HOLD_EXPIRED, HoldExpired, PAYMENT_UNRESOLVED, PaymentUnresolved, REFUND_OWED, RefundOwed,
 };
 use crate::money::payment::ownership::is_foreign;
-use crate::money::payment::refunds::{are_withheld, refund_key};
+use crate::money::payment::refunds::{payable, refund_key};
 
 /// Returns the type and booking of each message of a change. Ids depend on their order.
 pub(super) fn of(change: &Change) -> Vec<(&'static str, BookingId)> {
@@ -72,10 +72,11 @@ pub(super) async fn data(
         _ => return Ok(Some(json!(HoldExpired { booking_id, event_id, customer, reference }))),
     };
     let Some(booking) = booking.filter(|it| is_foreign(app, it)) else { return Ok(None) };
-    let Some((number, amount_minor)) = owed_refund(&booking, first) else { return Ok(None) };
-    if are_withheld(app, &booking).await? {
+    if owed_refund(&booking, first).is_none() {
         return Ok(None);
     }
+    let Some(booking) = payable(app, &booking).await? else { return Ok(None) };
+    let Some((number, amount_minor)) = owed_refund(&booking, first) else { return Ok(None) };
     let key = refund_key(&booking, number);
     let ((provider, intent), currency) = (split_intent(&booking.intent), booking.currency);
     let data = RefundOwed {

@@ -1,0 +1,193 @@
+//! Refunds of one date, while the other dates of its payment record parts of a chargeback.
+
+use std::sync::Arc;
+use std::sync::atomic::Ordering;
+
+use api_app::money::payment::refunds::pay_owed;
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
+use rowlock_client::ledger::ChargebackShift;
+use rowlock_client::refunds::BookingRefund;
+use rowlock_client::types::{Booking, BookingId};
+use rowlock_proto::version::ClusterVersion;
+use serde_json::json;
+
+use crate::cluster::Cluster;
+use crate::harness::{Server, cash};
+use crate::psp::Psp;
+use crate::support::seasons::{DAY_MS, Season};
+
+/// Alice's season ticket of three dates at 100.00 each. Her bank has taken back 60.00, which is 20.00 of each.
+struct Disputed {
+    psp: Psp,
+    server: Server,
+    dates: Vec<BookingId>,
+}
+
+impl Disputed {
+    async fn at(version: ClusterVersion) -> Self {
+        let psp = Psp::start().await.unwrap();
+        let server = Server::over(Cluster::at_version(version), Arc::new(psp.client(false)));
+        let ticket = Season::open(&server).await.buy("alice", &[3]).await;
+        let dates =
+            ticket.texts("/dates/*/bookingId").iter().map(|id| id.parse().unwrap()).collect();
+
+        let disputed = Self { psp, server, dates };
+        disputed.record_chargeback().await;
+        disputed
+    }
+
+    async fn new() -> Self {
+        Self::at(ClusterVersion::V4).await
+    }
+
+    async fn record_chargeback(&self) {
+        http!(self.server, "organiser" POST ("/bookings/{}/chargebacks", self.dates[0])
+            {"reference": "case", "amount": 60, "reason": "fraud", "voidTickets": true} => 200);
+    }
+
+    async fn reverse(&self) {
+        http!(self.server, "organiser" POST ("/bookings/{}/chargebacks/case/reverse", self.dates[0]) => 200);
+    }
+
+    async fn refund(&self, date: usize) {
+        http!(self.server, "organiser" POST ("/bookings/{}/refund", self.dates[date]) {"reason": "ill"} => 200);
+    }
+
+    /// Decides a refund without paying it, as a cancellation does.
+    async fn decide_refund(&self, date: usize) -> Booking {
+        let (cluster, all) = (&self.server.cluster, BookingRefund::default());
+        let decided = cluster.refund_booking(self.dates[date], all, CLUSTER, request_key()).await;
+        decided.unwrap().value.booking
+    }
+
+    fn refunded(&self) -> u64 {
+        self.psp.account(&self.dates[0].to_string()).refunded
+    }
+}
+
+#[tokio::test]
+async fn p6_refund_deducts_the_whole_chargeback_once_and_pays_the_rest() {
+    let disputed = Disputed::new().await;
+    let Disputed { server, dates, .. } = &disputed;
+
+    http!(server, "organiser" POST ("/bookings/{}/refund", dates[2]) {"reason": "ill"} => 200,
+        .refunds[*].amountMinor == [4_000], .refunds[*].status == ["PAID"]);
+    assert_eq!(disputed.refunded(), 4_000);
+
+    // The other dates keep their parts, so a repeated report adds nothing.
+    disputed.record_chargeback().await;
+    http!(server, "organiser" GET ("/bookings/{}", dates[1])
+        => .chargebacks[*].amount == [20.0], .tickets[*].status == ["VOID"]);
+
+    disputed.refund(1).await;
+    assert_eq!(disputed.refunded(), 14_000);
+    http!(server, "organiser" POST ("/bookings/{}/chargebacks", dates[0]) {"reference": "more", "amount": 101, "reason": "fraud"}
+        => 422 "chargeback-too-much", .disputable == 100.0);
+
+    disputed.reverse().await;
+    assert_eq!(disputed.refunded(), 20_000);
+}
+
+#[tokio::test]
+async fn p6_interrupted_shift_ends_right_whatever_happens_next() {
+    for commands in 0..5 {
+        // Alice is due the refunded dates, less the chargeback while it stands.
+        for (next, due) in [("nothing", 4_000), ("refund", 14_000), ("reversal", 10_000)] {
+            let disputed = Disputed::new().await;
+            let (server, owing) = (&disputed.server, disputed.decide_refund(2).await);
+
+            server.cluster.faults.commands_left.store(commands, Ordering::SeqCst);
+            assert!(pay_owed(&server.app, &owing).await.is_none());
+            server.cluster.faults.commands_left.store(u64::MAX, Ordering::SeqCst);
+
+            disputed.record_chargeback().await;
+            match next {
+                "refund" => disputed.refund(0).await,
+                "reversal" => disputed.reverse().await,
+                _ => {}
+            }
+            assert!(pay_owed(&server.app, &owing).await.is_some());
+            assert_eq!(disputed.refunded(), due, "{next} after {commands} commands");
+        }
+    }
+}
+
+#[tokio::test]
+async fn p6_refunds_that_are_paid_at_once_deduct_the_chargeback_once() {
+    let disputed = Disputed::new().await;
+    let app = &disputed.server.app;
+    let (one, other) = (disputed.decide_refund(1).await, disputed.decide_refund(2).await);
+
+    let payers = [&one, &other, &one].map(|owing| Box::pin(pay_owed(app, owing)));
+    futures_util::future::join_all(payers).await;
+
+    assert_eq!(disputed.refunded(), 14_000);
+}
+
+#[tokio::test]
+async fn p6_delayed_shift_after_the_reversal_cuts_nothing() {
+    let disputed = Disputed::new().await;
+    let Disputed { server, dates, .. } = &disputed;
+    let shift = ChargebackShift::new("case", dates[0], dates[2], 2_000);
+    let send = |id| server.cluster.shift_chargeback(id, shift.clone(), CLUSTER, request_key());
+
+    send(dates[0]).await.unwrap();
+    disputed.reverse().await;
+    send(dates[2]).await.unwrap();
+
+    disputed.refund(2).await;
+    assert_eq!(disputed.refunded(), 10_000);
+}
+
+#[tokio::test]
+async fn desk_pays_only_what_the_chargeback_has_left() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let seats = server.seats(&season.events[0]).await;
+    let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id) {"seatIds": [seats[3]]} => 201);
+    http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(300) => 200);
+    http!(server, "organiser" POST "/bookings/{held}/chargebacks" {"reference": "case", "amount": 60, "reason": "fraud"} => 200);
+    for dates in [None, Some("remaining")] {
+        http!(server, "organiser" POST "/bookings/{held}/refund" {"dates": dates, "reason": "ill", "tender": "cash"} => 409 "booking-disputed");
+    }
+
+    // The clerk has seen a refund of 80.00.
+    let (id, all) = (held.id().parse().unwrap(), BookingRefund::default());
+    server.cluster.refund_booking(id, all, CLUSTER, request_key()).await.unwrap();
+    let payment = json!({"reference": "till", "tender": "cash"});
+    http!(server, "organiser" POST "/bookings/{held}/refunds/0/settle" with payment.clone() => 409 "booking-disputed");
+
+    http!(server, "organiser" POST "/bookings/{held}/refunds/0/settle" with payment => 200, .refunds[*].amountMinor == [4_000]);
+}
+
+#[tokio::test]
+async fn p6_refund_that_version_3_has_withheld_is_paid_after_the_upgrade() {
+    let disputed = Disputed::at(ClusterVersion::V3).await;
+    let (server, owing) = (&disputed.server, disputed.decide_refund(2).await);
+    assert!(pay_owed(&server.app, &owing).await.is_none());
+    assert_eq!(disputed.refunded(), 0);
+
+    server.cluster.finalize().await;
+
+    assert!(pay_owed(&server.app, &owing).await.is_some());
+    assert_eq!(disputed.refunded(), 4_000);
+}
+
+#[tokio::test]
+async fn p6_refund_waits_at_version_3_until_the_chargeback_of_other_dates_is_reversed() {
+    let server = &Server::resumed(Cluster::at_version(ClusterVersion::V3), "");
+    let ticket = Season::open(server).await.buy("alice", &[0]).await;
+    let last = ticket.text_at("/dates/2/bookingId");
+    http!(server, "organiser" POST "/bookings/{last}/chargebacks" {"reference": "case", "amount": 33.33, "reason": "fraud"} => success);
+
+    http!(server, "organiser" POST "/bookings/{last}/refund" {"reason": "ill", "tender": "cash"} => 409 "booking-disputed");
+    http!(server, "organiser" POST "/bookings/{last}/refund" {"reason": "ill"} => 200, .refunds[0].status == "OWED");
+    server.cluster.advance(2 * DAY_MS);
+    http!(server, "organiser" POST "/bookings/{last}/refunds/0/settle" {"reference": "till", "tender": "cash"} => 409 "booking-disputed");
+    assert_eq!(server.ledger_lines("refund"), 0);
+
+    http!(server, "organiser" POST "/bookings/{ticket}/chargebacks/case/reverse" => 200);
+    let refunds = http!(server, "organiser" GET "/bookings/{last}");
+    assert!(!refunds.texts("/refunds/*/status").contains(&"OWED".to_owned()));
+}
