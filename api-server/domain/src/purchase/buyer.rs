@@ -8,12 +8,14 @@
 use std::collections::BTreeSet;
 
 use rowlock_client::Principal;
-use rowlock_client::buyers::Correction;
-use rowlock_client::types::{Booking, BookingState, Buyer, EventId, UserId};
+use rowlock_client::buyers::{Correction, ReplacementCause};
+use rowlock_client::types::{Booking, BookingId, BookingState, Buyer, EventId, UserId};
 
 use super::{Command, Purchase, PurchaseChange, Step, is_part_key};
 use crate::movements::direct_sale;
+use crate::moves::move_onto;
 use crate::owner::{Owner, StoredOrder, buyer_email};
+use crate::ticket::Ticket;
 
 /// A caller who has a right to the named booking.
 #[derive(Clone, Debug)]
@@ -181,9 +183,18 @@ impl Purchase {
             (Some(user), Some(other_user)) if user == other_user => true,
             // Each hold of a guest has its own user, and only their address showed that they were one person.
             (Some(_), Some(_)) => has_same_details && (was_erased(one) || was_erased(other)),
-            (None, None) => has_same_details,
+            // One person has paid, whatever the clerk typed into each hold.
+            (None, None) => {
+                has_same_details || self.last_handover(one) == self.last_handover(other)
+            }
             (Some(_), None) | (None, Some(_)) => false,
         }
+    }
+
+    /// Returns the booking by which the desk last moved these tickets to another person; `None` if the payer has them.
+    fn last_handover(&self, order: &StoredOrder) -> Option<BookingId> {
+        let mut moves = self.history_of(order.id).zip(self.history_of(order.id).skip(1));
+        moves.find(|(new, old)| !names_same_person(new, old)).map(|(new, _)| new.id)
     }
 
     fn is_open_to(&self, actor: &Actor, named: &StoredOrder, order: &StoredOrder) -> bool {
@@ -198,12 +209,52 @@ impl Purchase {
 
     /// True if new codes have ended the link of another booking, and may have missed that of `named`.
     fn has_newer_links_than(&self, named: &StoredOrder) -> bool {
-        self.bookings().filter(|order| order.id != named.id).any(|order| {
+        // A move begins at version 0 again, but its link is no older than the one that it came from.
+        let mut lineage = vec![named];
+        for (new, old) in self.history_of(named.id).zip(self.history_of(named.id).skip(1)) {
+            if may_have_kept_link(new) || was_renewed_alone_after_move(old, new) {
+                break;
+            }
+            lineage.push(old);
+        }
+
+        let is_other = |order: &&StoredOrder| lineage.iter().all(|own| own.id != order.id);
+        self.bookings().filter(is_other).any(|order| {
             // New codes for the whole purchase raise all versions alike.
-            let is_ahead = order.access.link_version > named.access.link_version;
+            let is_ahead =
+                lineage.iter().all(|own| order.access.link_version > own.access.link_version);
             order.access.link_key.is_some_and(|key| is_ahead || !is_part_key(key))
         })
     }
+}
+
+/// Compares two buyers without an email address: by name, or by phone number if neither has a name.
+fn names_same_person(one: &Booking, other: &Booking) -> bool {
+    let [one, other] =
+        [one, other].map(|order| order.extras.buyer.as_deref().cloned().unwrap_or_default());
+    one.name == other.name && (!one.name.is_empty() || one.phone == other.phone)
+}
+
+/// True if all unused tickets may have been with friends at some time. New codes can leave the link of such a booking.
+fn may_have_kept_link(order: &StoredOrder) -> bool {
+    let transfers =
+        order.access.replacements.iter().filter(|code| code.cause == ReplacementCause::Transferred);
+    let sent: BTreeSet<u32> = transfers.map(|code| code.place).collect();
+
+    let mut unused = Ticket::as_stored(order).filter(|ticket| !ticket.is_used());
+    !sent.is_empty() && unused.all(|ticket| sent.contains(&ticket.place.number))
+}
+
+/// True if `old` got new codes by itself, as in earlier releases, when the tickets of `new` had left it already.
+fn was_renewed_alone_after_move(old: &StoredOrder, new: &StoredOrder) -> bool {
+    if old.access.link_key.is_none_or(is_part_key) {
+        return false;
+    }
+
+    // A ticket that has left keeps the version that it had then.
+    let moved = move_onto(old, new.id).map(|link| link.places).unwrap_or_default();
+    let mut tickets = old.extras.tickets.iter().filter(|ticket| moved.contains(&ticket.place));
+    tickets.all(|ticket| ticket.version < old.access.link_version)
 }
 
 impl BuyerRequest<'_> {

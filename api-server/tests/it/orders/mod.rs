@@ -13,6 +13,7 @@ mod import_layouts;
 mod imports;
 mod moved_buyers;
 pub(crate) mod moves;
+mod same_buyer;
 mod search;
 mod seat_history;
 mod user_bookings;
