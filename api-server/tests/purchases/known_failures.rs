@@ -39,25 +39,6 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
         rules: &[Exclusion, OldLink],
         detail: "Stranger",
     },
-    // Emails.
-    KnownFailure {
-        cause: "a friend gets an email for each ticket",
-        cells: &["AllSent"],
-        rules: &[EmailCount],
-        detail: "Friend got",
-    },
-    KnownFailure {
-        cause: "a move sends its notice and its tickets separately",
-        cells: &["Move"],
-        rules: &[EmailCount],
-        detail: "Your change of date",
-    },
-    KnownFailure {
-        cause: "a cancellation sends its notice and its refund separately",
-        cells: &["CancelDate/Guest|Account"],
-        rules: &[EmailCount],
-        detail: "Your refund",
-    },
     // Money.
     KnownFailure {
         cause: "at version 3, the remainder of a refund waits while other dates have parts of a chargeback",

@@ -205,8 +205,8 @@ async fn move_a_visitor(server: &Server, page: &mut Browser, dates: &[String]) {
         sent.iter()
             .any(|it| it.text("text/plain").contains("3 April 2099") && it.all(PDF).len() == 1)
     );
-    let returned = emails(server, "Your change of date").await;
-    check!(returned[0].text("text/plain") => has "€51.00");
+    let moved = emails(server, "Your tickets for the new date").await;
+    check!(moved[0].text("text/plain") => has "€51.00 was set against");
 
     page.click("Change seats").await;
     page.click("Choose from a list").await;

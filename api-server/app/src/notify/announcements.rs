@@ -2,43 +2,40 @@
 //!
 //! Each request handles one batch of bookings and returns a cursor, so the sender sees progress. Each booking stores a
 //! hash of every message that was sent to it. Each holder therefore receives a given text only once, even after a
-//! server crash or a second submission.
+//! server crash or a second submission. `audience` has those marks, and finds the orders that share one email.
 //!
 //! The text is the organiser's, but the sender is the shop's. So each email begins with a line that names the organiser,
 //! replies go to them, and `email_budget` limits how much they send.
 
-use std::collections::BTreeMap;
+use std::collections::BTreeSet;
+use std::sync::Arc;
 
 use api_base::email::Email;
 use api_base::i18n::{Language, t};
 use api_base::problem::Problem;
 use api_base::time;
-use api_domain::owner::{Contact, Owner};
 use api_domain::status::BookingStatus;
-use api_domain::ticket::Ticket;
 use futures_util::future::try_join_all;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
-use rowlock_client::money::Paper;
 use rowlock_client::organisations::MemberRole;
 use rowlock_client::transport::requests::Attempt;
-use rowlock_client::types::{Booking, BookingId, Event, EventId, EventState, UserId};
+use rowlock_client::types::{BookingId, Event, EventId, EventState, UserId};
 use rowlock_client::{Answered, Error};
 use serde::{Deserialize, Serialize};
-use serde_json::json;
 use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
+use super::audience::{Audience, Holder};
+use super::purchases::date_line;
 use crate::access::booking_pages::read_page;
-use crate::access::{find, sold_by};
+use crate::access::find;
 use crate::app::{App, Call};
 use crate::auth::emails::require_mailer;
-use crate::auth::orders;
 use crate::brand::Brand;
 use crate::brand::email_body::with_html;
 use crate::brand::language::email_language;
-use crate::delivery::email_queue::{Priority, Recipient};
+use crate::delivery::email_queue::Priority;
 use crate::identity::caller::Caller;
-use crate::tickets::links;
 
 /// Bookings handled per request. The number is small, so that the response is quick.
 const SEND_BATCH: usize = 50;
@@ -46,9 +43,6 @@ const DRY_RUN_BATCH: usize = 500;
 const CONCURRENT_SENDS_MAX: usize = 8;
 const SUBJECT_CHARS_MAX: usize = 200;
 const TEXT_CHARS_MAX: usize = 10_000;
-/// The hashes of sent messages are recorded among a booking's stored documents, from this slot
-/// upwards. Receipts and credit notes use the lower slots.
-const FIRST_SLOT: u32 = 1 << 31;
 
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -65,8 +59,8 @@ pub struct NewMessage {
     /// If true, nothing is sent. The response counts the bookings and has a preview of the email.
     #[serde(default)]
     dry_run: bool,
-    /// If true, the message also goes to the ticket holders of the other dates of the run that are to come. Each email
-    /// names its own date.
+    /// If true, the message also goes to the ticket holders of the other dates of the run that are to come. Each person
+    /// gets one email, which names all their dates.
     #[serde(default)]
     all_dates: bool,
 }
@@ -77,8 +71,8 @@ pub struct NewMessage {
 pub struct Progress {
     /// Number of bookings whose ticket holders were emailed, or would be in a dry run.
     sent: usize,
-    /// Number of bookings that were skipped, because they had already received this email or their ticket holders have
-    /// no address.
+    /// Number of bookings that were skipped, because their ticket holders had already received this email, get it for
+    /// another booking, or have no address.
     skipped: usize,
     /// The email as recipients will see it.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -122,8 +116,7 @@ impl NewMessage {
             .ok_or_else(|| Problem::field("cursor", "must be the nextCursor of an earlier answer"))
     }
 
-    /// Returns the cursor after a page of `event`. The other dates follow `first` in the order of their ids, which stays
-    /// the same if one is moved meanwhile.
+    /// Returns the cursor after a page of `event`.
     fn next_cursor(
         &self,
         app: &App,
@@ -134,21 +127,25 @@ impl NewMessage {
         if let Some(next) = next {
             return Some(if event == first { next.to_string() } else { format!("{event}.{next}") });
         }
+        let mut others = self.dates(app, first).into_iter().skip(1);
+        others.find(|&id| event == first || id > event).map(|id| format!("{id}.0"))
+    }
+
+    /// Returns the dates that the message goes to. The other dates follow `first` in the order of their ids, which stays
+    /// the same if one is moved meanwhile.
+    fn dates(&self, app: &App, first: EventId) -> Vec<EventId> {
+        if !self.all_dates {
+            return vec![first];
+        }
+
         let (dates, now_ms) = (app.index.dates_of_run(first).into_iter(), time::now_ms());
         let to_come = dates.filter(|it| it.date_ms > now_ms && it.state != EventState::Cancelled);
-        let later =
-            to_come.map(|it| it.id).filter(|&id| id != first && (event == first || id > event));
-        later.min().filter(|_| self.all_dates).map(|id| format!("{id}.0"))
+        let others: BTreeSet<_> = to_come.map(|it| it.id).filter(|&id| id != first).collect();
+        [first].into_iter().chain(others).collect()
     }
 
     fn hash(&self) -> [u8; 32] {
         Sha256::digest(format!("{}\n{}", self.subject.trim(), self.text.trim())).into()
-    }
-
-    /// Returns the slot of the document that marks a booking as having received this message.
-    fn slot(&self) -> u32 {
-        let [a, b, c, d, ..] = self.hash();
-        FIRST_SLOT | u32::from_be_bytes([a, b, c, d])
     }
 }
 
@@ -186,13 +183,15 @@ impl Author {
 struct Mailing<'a> {
     message: &'a NewMessage,
     event: &'a Event,
+    audience: Audience<'a>,
     author: Author,
     brand: Brand,
     language: Language,
 }
 
 impl Mailing<'_> {
-    fn text(&self, link: &str) -> String {
+    /// `others` has the recipient's other dates, each with the link to its tickets.
+    fn text(&self, link: &str, others: &[(Arc<Event>, String)]) -> String {
         let spec = &self.event.spec;
         self.language.sync_scope(|| {
             let author = self.author.name.as_deref().unwrap_or_else(|| t!("the organiser"));
@@ -202,8 +201,17 @@ impl Mailing<'_> {
             let objection = self.author.reply_to.as_ref().map(|address| {
                 t!("\nTo answer, or to object to such messages, write to {0}.\n", address)
             });
+
+            let mut other_dates = String::new();
+            if !others.is_empty() {
+                let lead = t!("This message also concerns your tickets for these dates:");
+                let dates =
+                    others.iter().map(|(event, link)| format!("{}\n{link}\n", date_line(event)));
+                other_dates = format!("\n{lead}\n\n{}", Vec::from_iter(dates).join("\n"));
+            }
+
             format!(
-                "{origin}\n\n{}\n\n{}\n{date}\n{}, {}\n\n{tickets}\n{link}\n{}",
+                "{origin}\n\n{}\n\n{}\n{date}\n{}, {}\n\n{tickets}\n{link}\n{other_dates}{}",
                 self.message.text.trim(),
                 spec.name,
                 spec.venue_name,
@@ -213,39 +221,81 @@ impl Mailing<'_> {
         })
     }
 
+    /// Returns those who get an email from this booking.
+    async fn addressees(&self, booking: BookingId) -> Result<Vec<Addressee>, Problem> {
+        let mut addressees = Vec::new();
+        for holder in self.audience.holders(booking).await? {
+            if !self.message.dry_run {
+                let other_orders = self.audience.other_orders(&holder).await?;
+                addressees.push(Addressee { holder, other_orders });
+            } else if !self.audience.has_earlier_order(&holder).await? {
+                addressees.push(Addressee { holder, other_orders: Vec::new() });
+            }
+        }
+        Ok(addressees)
+    }
+
     /// Queues the emails to the ticket holders of a booking, and marks the booking.
     async fn send(
         &self,
         app: &App,
         booking: BookingId,
-        recipients: Recipients,
+        addressees: Vec<Addressee>,
     ) -> Result<(), Problem> {
-        let (hash, subject) = (hex::encode(self.message.hash()), self.message.subject.trim());
-        let emails = recipients.into_iter().map(|(to, (recipient, link))| {
-            // Mail clients detect duplicates by this id. It includes the booking, because each booking
-            // has its own link.
-            let id = hex::encode(&Sha256::digest(format!("{hash} {booking} {to}"))[..16]);
-            let email = Email {
-                dedup_key: Some(format!("message-{id}")),
-                to,
-                reply_to: self.author.reply_to.clone(),
-                subject: subject.to_owned(),
-                text: self.text(&link),
-                ..Email::default()
-            };
-            let email = self.language.sync_scope(|| with_html(email, &self.brand, &app.public_url));
-            app.email_queue.submit_to(recipient, email, Priority::Bulk)
-        });
+        let mut emails = Vec::new();
+        for addressee in addressees {
+            emails.push(Box::pin(self.send_to(app, addressee)));
+        }
         try_join_all(emails).await?;
-        let content = json!({"message": subject, "issuedMs": time::now_ms()}).to_string();
-        let document = Paper { place: self.message.slot(), content: content.into_bytes() };
-        app.inventory.keep_paper(booking, document).await?;
+        self.audience.mark_booking(booking, self.message.subject.trim()).await
+    }
+
+    async fn send_to(&self, app: &App, addressee: Addressee) -> Result<(), Problem> {
+        let Addressee { holder, other_orders } = addressee;
+        let mut others = Vec::new();
+        for other in &other_orders {
+            others.push((app.cached_event(other.event).await?, other.link.clone()));
+        }
+        others.sort_by_key(|(event, _)| event.spec.date_ms);
+
+        // Mail clients detect duplicates by this id. It includes the booking, because each booking has its own link.
+        let Holder { booking, address, owner, link, .. } = holder;
+        let (hash, subject) = (hex::encode(self.message.hash()), self.message.subject.trim());
+        let id = hex::encode(&Sha256::digest(format!("{hash} {booking} {address}"))[..16]);
+        let email = Email {
+            dedup_key: Some(format!("message-{id}")),
+            to: address,
+            reply_to: self.author.reply_to.clone(),
+            subject: subject.to_owned(),
+            text: self.text(&link, &others),
+            ..Email::default()
+        };
+        let email = self.language.sync_scope(|| with_html(email, &self.brand, &app.public_url));
+        app.email_queue.submit_to(owner, email, Priority::Bulk).await?;
+
+        for other in &other_orders {
+            self.audience.mark_holder(other, subject).await?;
+        }
         Ok(())
     }
 }
 
-/// Email addresses, each with its owner and the link to its tickets.
-type Recipients = BTreeMap<String, (Recipient, String)>;
+/// The recipient of one email.
+struct Addressee {
+    holder: Holder,
+    /// The same person in the other orders that the email names.
+    other_orders: Vec<Holder>,
+}
+
+/// Leaves out those whose order the email of an earlier one names. Within a batch, the marks come too late for that.
+fn drop_repeated_people(batch: &mut [(BookingId, Vec<Addressee>)]) {
+    let key = |holder: &Holder| (holder.booking, holder.address.clone());
+    let mut named = BTreeSet::new();
+    for (_, addressees) in batch {
+        addressees.retain(|addressee| !named.contains(&key(&addressee.holder)));
+        named.extend(addressees.iter().flat_map(|addressee| &addressee.other_orders).map(key));
+    }
+}
 
 async fn address_of(app: &App, user: UserId) -> Result<Option<String>, Problem> {
     match app.inventory.person(user).await {
@@ -254,42 +304,6 @@ async fn address_of(app: &App, user: UserId) -> Result<Option<String>, Problem> 
         Err(Error::Refused(_)) => Ok(None),
         Err(error) => Err(error.into()),
     }
-}
-
-/// Returns the holders of valid tickets who have an address, or nobody if the booking has the mark `slot`.
-async fn recipients(app: &App, booking: &Booking, slot: u32) -> Result<Recipients, Problem> {
-    let mut recipients = Recipients::new();
-    let documents = app.inventory.papers(booking.id).await?.value;
-    if documents.iter().any(|document| document.place == slot)
-        || !sold_by::notifies(app, booking).await?
-    {
-        return Ok(recipients);
-    }
-    let order = app.inventory.order(booking.id).await?.value;
-    // The link and its address must come from one read.
-    let (owner, booking) = (Owner::of(&order), &order.booking);
-    let mut by_address: BTreeMap<String, (UserId, Vec<_>)> = BTreeMap::new();
-    for ticket in Ticket::as_stored(booking).filter(|it| !it.is_void()) {
-        match owner.contact(booking, ticket.holder()) {
-            Contact::Address(address) => recipients.extend(
-                orders::link(app, &order)
-                    .map(|link| (address.to_owned(), (Recipient::Buyer(booking.id), link))),
-            ),
-            Contact::User(user) => {
-                if let Some(address) = address_of(app, user).await? {
-                    by_address.entry(address).or_insert((user, Vec::new())).1.push(ticket);
-                }
-            }
-            Contact::Nobody => {}
-        }
-    }
-    for (address, (user, held)) in by_address {
-        let token = links::token(app, booking.id, &held);
-        recipients
-            .entry(address)
-            .or_insert_with(|| (Recipient::User(user), format!("{}/t/{token}", app.public_url)));
-    }
-    Ok(recipients)
 }
 
 /// Emails the ticket holders of the next batch of bookings.
@@ -319,16 +333,17 @@ async fn send_batch(
     let max = if message.dry_run { DRY_RUN_BATCH } else { SEND_BATCH };
     let page = read_page(app, event.id, Some(BookingStatus::Confirmed), after, max).await?;
     let all = page.bookings.len();
-    let slot = message.slot();
+    let audience = Audience { app, hash: message.hash(), dates: message.dates(app, first) };
     let author = Author::of(app, event, caller).await?;
     let language = email_language(app, event).await;
     let brand = app.brand(event.spec.organisation).await;
-    let mailing = &Mailing { message, event, author, brand, language };
+    let mailing = &Mailing { message, event, audience, author, brand, language };
     let reads = stream::iter(page.bookings).map(|booking| async move {
-        recipients(app, &booking, slot).await.map(|recipients| (booking.id, recipients))
+        Box::pin(mailing.addressees(booking.id)).await.map(|addressees| (booking.id, addressees))
     });
-    let mut due: Vec<(BookingId, Recipients)> =
+    let mut due: Vec<(BookingId, Vec<Addressee>)> =
         reads.buffered(CONCURRENT_SENDS_MAX).try_collect().await?;
+    drop_repeated_people(&mut due);
     due.retain(|(_, recipients)| !recipients.is_empty());
     let sent = due.len();
     if !message.dry_run && sent > 0 {
@@ -340,7 +355,7 @@ async fn send_batch(
         queued.map_err(Problem::after_side_effect)?;
     }
     let has_preview = message.dry_run && date == first && after == 0;
-    let preview = has_preview.then(|| mailing.text(&format!("{}/orders/…", app.public_url)));
+    let preview = has_preview.then(|| mailing.text(&format!("{}/orders/…", app.public_url), &[]));
     let reply_to = mailing.author.reply_to.clone().filter(|_| has_preview);
     let next_cursor = message.next_cursor(app, first, date, page.next);
     Ok(Progress { sent, skipped: all - sent, preview, reply_to, next_cursor })

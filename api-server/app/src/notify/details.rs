@@ -1,15 +1,18 @@
 //! The facts outside its order that an email names.
 
+use api_base::time;
 use api_domain::movements;
 use api_domain::moves::{RefundKind, moved_from};
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use rowlock_client::Error;
-use rowlock_client::types::{BookingReference, Event, UserId};
+use rowlock_client::types::{BookingReference, BookingState, Event, EventState, UserId};
 
 use super::none_if_missing;
 use super::trigger::Trigger;
+use crate::access::{find, purchases};
 use crate::app::App;
 use crate::auth::orders;
+use crate::seasons::cards;
 
 #[derive(Debug, Default)]
 pub struct Details {
@@ -19,6 +22,16 @@ pub struct Details {
     pub(super) moved_from: Option<OtherOrder>,
     /// The recipient's other dates that a chargeback concerns.
     pub(super) other_dates: Vec<Event>,
+    /// The further users of a friend who has several tickets.
+    pub(super) other_users: Vec<UserId>,
+    /// What the buyer of a cancelled date has for the coming ones.
+    pub(super) kept: Option<Kept>,
+}
+
+#[derive(Clone, Copy, Debug)]
+pub(super) enum Kept {
+    SeasonCard,
+    Tickets,
 }
 
 /// The other order of a move.
@@ -30,15 +43,17 @@ pub(super) struct OtherOrder {
     pub(super) price: u64,
     /// The path of its page, if it is the recipient's.
     pub(super) path: Option<String>,
+    /// False once it is refunded, or its event is cancelled.
+    pub(super) has_tickets: bool,
 }
 
 impl Details {
-    /// `by` has caused the trigger, and `to` is the recipient's address.
+    /// `by` has caused the trigger, and `to` is the address of `recipient`.
     pub(super) async fn read(
         app: &App,
         (order, event): (&StoredOrder, &Event),
         (trigger, by): (Trigger, UserId),
-        to: &str,
+        (recipient, to): (UserId, &str),
     ) -> Result<Self, Error> {
         let (mut details, ledger) = (Self::default(), &order.ledger);
         if let Trigger::Received { .. } = trigger {
@@ -47,6 +62,9 @@ impl Details {
             && let Some(old) = moved_from(order, ledger)
         {
             details.moved_from = other_order(app, (order, event), old.order, to).await?;
+        } else if trigger.is_cancellation(order, ledger, event) && recipient == order.user {
+            // The news must not wait for the shard of another date. The words for tickets are true of a card too.
+            details.kept = Box::pin(kept(app, order)).await.unwrap_or(Some(Kept::Tickets));
         } else if let Some(refund) = trigger.refund(order)
             && matches!(refund.kind(ledger), RefundKind::Move | RefundKind::MoveSurplus)
             && let Some(new) = refund.counterpart(ledger)
@@ -55,6 +73,23 @@ impl Details {
         }
         Ok(details)
     }
+}
+
+async fn kept(app: &App, cancelled: &StoredOrder) -> Result<Option<Kept>, Error> {
+    let purchase = purchases::of(app, cancelled.clone()).await?;
+
+    let mut kept = None;
+    for order in purchase.buyers_dates().collect::<Vec<_>>() {
+        let event = find::event_with(app, order).await?;
+        if event.state == EventState::Cancelled || event.spec.date_ms <= time::now_ms() {
+            continue;
+        }
+        if cards::admit_to(order) {
+            return Ok(Some(Kept::SeasonCard));
+        }
+        kept = Some(Kept::Tickets);
+    }
+    Ok(kept)
 }
 
 async fn sender(app: &App, order: &StoredOrder, by: UserId) -> Result<Option<String>, Error> {
@@ -100,5 +135,9 @@ async fn other_order(
         is_own.then(|| format!("/bookings/{}", other.id))
     };
     let price = movements::direct_sale(&other).map_or(other.total, |sale| sale.amount);
-    Ok(event.map(|event| OtherOrder { reference, event, price, path }))
+    Ok(event.map(|event| {
+        let has_tickets =
+            other.state == BookingState::Confirmed && event.state != EventState::Cancelled;
+        OtherOrder { reference, event, price, path, has_tickets }
+    }))
 }

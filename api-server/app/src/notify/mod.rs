@@ -18,21 +18,26 @@
 //! - An organisation's budget of emails is used up: what its staff cause waits in the queue, where repeats are merged.
 //! - A ticket was sent on, returned or withheld since the change: address and codes come from one read of the booking,
 //!   so an email has only codes that were its recipient's at that moment.
+//! - A refund is slow or fails: the email of a cancellation or a move promises it at once, and never waits for it. A
+//!   second email follows only if it is paid late, or by somebody else.
 //! - An event with 20,000 ticket holders is rescheduled: they are notified a page at a time. That is one change in the
 //!   feed, so a server that takes over starts again at the first page. A cancellation has one change per refund, so it
 //!   resumes where it stopped.
 
 pub mod announcements;
+mod audience;
 mod combined;
 pub mod details;
+mod moves;
 pub mod notice;
+mod people;
 pub(crate) mod purchases;
 mod renamed_seats;
 pub mod templates;
 pub mod ticket_change;
 pub mod trigger;
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fmt::Display;
 use std::panic::{AssertUnwindSafe, resume_unwind};
 use std::sync::{Arc, Mutex, PoisonError};
@@ -59,7 +64,7 @@ use tokio_util::sync::CancellationToken;
 
 use self::notice::{Notice, Queued, Written, attributes_of, read_order};
 use self::templates::Notification;
-use self::trigger::{Batch, PassedOver, Reschedule, Trigger};
+use self::trigger::{Batch, Cause, PassedOver, Reschedule, Trigger};
 use crate::access::booking_pages::read_orders;
 use crate::access::sold_by;
 use crate::app::App;
@@ -130,6 +135,8 @@ struct SentKeys {
     admitted: BTreeSet<String>,
     /// Number of emails that were over their budget.
     delayed: u64,
+    /// The addresses of the holders that this batch has read; `None` for those who are no friends.
+    friends: BTreeMap<UserId, Option<String>>,
 }
 
 impl SentKeys {
@@ -137,6 +144,7 @@ impl SentKeys {
     fn start_next_batch(&mut self) {
         self.previous = std::mem::take(&mut self.current);
         self.admitted.clear();
+        self.friends.clear();
     }
 }
 
@@ -176,6 +184,37 @@ impl Notifier {
     /// Notifies the recipients of a booking's trigger. `Ok` means that the trigger needs no retry.
     async fn notify(&self, id: BookingId, trigger: Trigger, by: UserId) -> Result<(), Error> {
         let Some((order, event)) = read_order(&self.app, id).await? else { return Ok(()) };
+        self.notify_order(order, &event, trigger, by).await
+    }
+
+    /// Like [`Self::notify`], for a change in the feed. One request can cause several, which share an email.
+    async fn notify_change(
+        &self,
+        id: BookingId,
+        trigger: Trigger,
+        cause: Cause,
+    ) -> Result<(), Error> {
+        let Some((order, event)) = read_order(&self.app, id).await? else { return Ok(()) };
+        if trigger.is_promised_payment(&order, cause)
+            || moves::is_announced_with_new_tickets(&order, trigger)
+        {
+            return Ok(());
+        }
+
+        let is_email = matches!(self.transport, Transport::Email);
+        if is_email && trigger == Trigger::Sold && order.incoming_move().is_some() {
+            return Box::pin(self.notify_move(&order, &event, cause.by)).await;
+        }
+        self.notify_order(order, &event, trigger, cause.by).await
+    }
+
+    async fn notify_order(
+        &self,
+        order: StoredOrder,
+        event: &Event,
+        trigger: Trigger,
+        by: UserId,
+    ) -> Result<(), Error> {
         if self.has_one_email(&order, trigger) {
             return Box::pin(self.notify_combined(order, by)).await;
         }
@@ -186,7 +225,7 @@ impl Notifier {
         {
             return Ok(());
         }
-        self.notify_recipients(&order, &event, trigger, by).await
+        self.notify_recipients(&order, event, trigger, by).await
     }
 
     async fn notify_recipients(
@@ -200,39 +239,48 @@ impl Notifier {
             return Ok(());
         }
         for recipient in trigger.recipients(order, event) {
-            let name = trigger.dedup_key(order, recipient);
-            if self.was_sent(&name) {
-                continue;
-            }
             match &self.transport {
                 Transport::Email => {
-                    let is_admitted = self.lock_sent_keys().admitted.remove(&name);
+                    let person = self.person_behind(order, trigger, recipient).await?;
                     let with_other_dates = self.brings_other_dates(order, trigger);
-                    let mut notice = Notice {
-                        booking: order.id,
-                        trigger,
-                        by,
-                        recipient,
-                        is_admitted,
-                        with_other_dates,
-                    };
-                    let sent = Box::pin(self.email_notice(&mut notice, order, event)).await;
-                    if sent.is_err() && notice.is_admitted {
-                        self.lock_sent_keys().admitted.insert(name.clone());
-                    }
-                    sent?;
+                    let notice = Notice::new(order, trigger, by, person);
+                    self.email_person(order, event, Notice { with_other_dates, ..notice }).await?;
                 }
                 Transport::Sms(sms_sender) => {
-                    if let Contact::User(id) = Owner::of(order).contact(order, recipient)
+                    let name = trigger.dedup_key(order, recipient);
+                    if !self.was_sent(&name)
+                        && let Contact::User(id) = Owner::of(order).contact(order, recipient)
                         && let Some(user) = none_if_missing(self.app.inventory.user(id).await)?
                     {
                         self.send_sms(&**sms_sender, trigger, (order, event), &user).await?;
                     }
+                    self.lock_sent_keys().current.insert(name);
                 }
             }
-            self.lock_sent_keys().current.insert(name);
         }
         Ok(())
+    }
+
+    /// Sends or queues a notice, unless that was done before.
+    async fn email_person(
+        &self,
+        order: &StoredOrder,
+        event: &Event,
+        mut notice: Notice,
+    ) -> Result<(), Error> {
+        let name = notice.trigger.dedup_key(order, notice.recipient);
+        if self.was_sent(&name) {
+            return Ok(());
+        }
+
+        notice.is_admitted = self.lock_sent_keys().admitted.remove(&name);
+        let sent = Box::pin(self.email_notice(&mut notice, order, event)).await;
+        if sent.is_ok() {
+            self.lock_sent_keys().current.insert(name);
+        } else if notice.is_admitted {
+            self.lock_sent_keys().admitted.insert(name);
+        }
+        sent
     }
 
     /// Notifies one page of a rescheduled event's bookings. Returns where the next page begins, and how this one went.
@@ -322,7 +370,7 @@ impl Notifier {
     ) -> Result<(), Error> {
         let is_bulk = matches!(notice.trigger, Trigger::Rescheduled(_));
         let priority = if is_bulk { Priority::Bulk } else { Priority::Personal };
-        match notice.write(&self.app, order, event).await? {
+        match Box::pin(notice.write(&self.app, order, event)).await? {
             Written::Email(email) => self.send_email(*email, notice.job(order, priority)).await?,
             Written::Nothing => {}
             Written::OverBudget => {
@@ -403,6 +451,11 @@ async fn run_all(tasks: Vec<BoxFuture<'_, Result<(), Error>>>, window: usize) ->
     result
 }
 
+/// Runs the notifications of one booking in turn, since several may be the same email to a friend.
+fn run_in_turn(tasks: Vec<BoxFuture<'_, Result<(), Error>>>) -> BoxFuture<'_, Result<(), Error>> {
+    run_all(tasks, 1).boxed()
+}
+
 /// Returns the value of a read, or `None` if the resource does not exist.
 fn none_if_missing<T>(
     found: Result<rowlock_client::Answered<T>, Error>,
@@ -435,9 +488,12 @@ impl Handle for Notifier {
             return Ok(());
         }
         let this = &*self;
-        let bookings = batch.bookings.into_iter();
-        let tasks =
-            bookings.map(|((booking, trigger), by)| this.notify(booking, trigger, by).boxed());
+        let mut by_booking = BTreeMap::<BookingId, Vec<_>>::new();
+        for ((booking, trigger), cause) in batch.bookings {
+            let task = this.notify_change(booking, trigger, cause).boxed();
+            by_booking.entry(booking).or_default().push(task);
+        }
+        let tasks = by_booking.into_values().map(run_in_turn);
         let skipped_tasks =
             batch.passed_over.into_iter().map(|skipped| this.notify_passed_over(skipped).boxed());
         let result = run_all(tasks.chain(skipped_tasks).collect(), this.window()).await;

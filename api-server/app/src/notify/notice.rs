@@ -11,6 +11,8 @@ use serde::{Deserialize, Serialize};
 
 use super::combined::{dates_with_tickets, have_one_buyer};
 use super::details::Details;
+use super::moves::OldOrder;
+use super::people::{Person, PersonsDate};
 use super::purchases::DisputedDates;
 use super::templates::{Notification, combined_email, renewal_email, season_email};
 use super::ticket_change::{StoredUser, TicketChange};
@@ -35,7 +37,7 @@ struct StoredBooking(u128);
 #[serde(remote = "EventId")]
 struct StoredEvent(u128);
 
-#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub enum Queued {
     Order(Notice),
     /// A new date, for all bookings after the number `after`.
@@ -59,7 +61,7 @@ impl Queued {
     }
 }
 
-#[derive(Clone, Copy, Debug, Deserialize, Serialize)]
+#[derive(Clone, Debug, Deserialize, Serialize)]
 pub struct Notice {
     #[serde(with = "StoredBooking")]
     pub(super) booking: BookingId,
@@ -74,6 +76,12 @@ pub struct Notice {
     /// True if it also brings the tickets of the purchase's other dates.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) with_other_dates: bool,
+    /// The further users of a friend who has several tickets.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) other_users: Vec<u128>,
+    /// True if it also tells of the order that these tickets were moved from.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub(super) with_old_order: bool,
 }
 
 /// The result of writing a notice's email.
@@ -85,8 +93,47 @@ pub(super) enum Written {
 }
 
 impl Notice {
+    pub(super) fn new(order: &StoredOrder, trigger: Trigger, by: UserId, person: Person) -> Self {
+        Self {
+            booking: order.id,
+            trigger: trigger.for_person(order, &person),
+            by,
+            recipient: person.user,
+            is_admitted: false,
+            with_other_dates: false,
+            other_users: person.other_users.into_iter().map(|user| user.0).collect(),
+            with_old_order: false,
+        }
+    }
+
+    /// Returns the one notice of the move that has sold `new`.
+    pub(super) fn of_move(new: &StoredOrder, by: UserId) -> Self {
+        Self { with_old_order: true, ..Self::new(new, Trigger::Sold, by, Person::of(new.user)) }
+    }
+
+    fn person(&self) -> Person {
+        let other_users = self.other_users.iter().copied().map(UserId).collect();
+        Person { user: self.recipient, other_users }
+    }
+
+    fn applies(&self, order: &StoredOrder, event: &Event) -> bool {
+        let person = self.person();
+        self.trigger.recipients(order, event).into_iter().any(|user| person.is(user))
+    }
+
+    /// Like [`address_of`]. A friend loses a user whenever a ticket is taken back, so any of them may have it.
+    async fn address(&self, app: &App, order: &StoredOrder) -> Result<(String, bool), Error> {
+        for user in self.person().users() {
+            let (address, can_sign_in) = address_of(app, order, user).await?;
+            if !address.is_empty() {
+                return Ok((address, can_sign_in));
+            }
+        }
+        Ok((String::new(), false))
+    }
+
     /// Returns its entry for the queue. Repeats that only bring the current tickets replace one another.
-    pub(super) fn job(self, order: &StoredOrder, priority: Priority) -> Job {
+    pub(super) fn job(&self, order: &StoredOrder, priority: Priority) -> Job {
         let merged = |kind| format!("{kind}-{}-{}", self.booking, self.recipient);
         let key = match self.trigger {
             Trigger::Rescheduled(_) => merged("date"),
@@ -96,7 +143,7 @@ impl Notice {
             Trigger::Changed(change) if change.place().is_none() => merged("tickets"),
             other => other.dedup_key(order, self.recipient),
         };
-        Job::notice(&key, priority, order.event, Queued::Order(self).json())
+        Job::notice(&key, priority, order.event, Queued::Order(self.clone()).json())
     }
 
     /// True if the email counts against the seller's budget. What customers do themselves never does, and neither does
@@ -132,7 +179,7 @@ impl Notice {
         event: &Event,
     ) -> Result<Written, Error> {
         let Self { trigger, recipient, by, .. } = *self;
-        let (to, can_sign_in) = address_of(app, order, recipient).await?;
+        let (to, can_sign_in) = self.address(app, order).await?;
         if to.is_empty() {
             return Ok(Written::Nothing);
         }
@@ -162,25 +209,50 @@ impl Notice {
                 return Box::pin(write_season(app, (order, event), trigger, to, dates)).await;
             }
             if !matches!(dates.as_slice(), [(only, _)] if only.id == order.id) {
+                let of_buyer = |(order, event): (StoredOrder, Event)| {
+                    let person = Person::of(order.user);
+                    PersonsDate { order, event, person, can_sign_in: true }
+                };
+                let dates = dates.into_iter().map(of_buyer).collect();
                 return Box::pin(write_combined(app, (order, event), trigger, to, dates)).await;
             }
         }
 
+        let person = self.person();
+        let mut other_dates = disputed.others;
+        if matches!(trigger, Trigger::Reinstated { .. }) && !other_dates.is_empty() {
+            let own =
+                PersonsDate { order: order.clone(), event: event.clone(), person, can_sign_in };
+            other_dates.push(own);
+            other_dates.sort_by_key(|date| date.event.spec.date_ms);
+            return Box::pin(write_combined(app, (order, event), trigger, to, other_dates)).await;
+        }
+        let old = match self.with_old_order {
+            true => Box::pin(read_old_order(app, order, by, &to)).await?,
+            false => None,
+        };
+
         let printer = read_printer(app, order, event.clone()).await?;
-        let details = Box::pin(Details::read(app, (order, event), (trigger, by), &to)).await?;
-        let details = Details { other_dates: disputed.others, ..details };
+        let details =
+            Box::pin(Details::read(app, (order, event), (trigger, by), (recipient, &to))).await?;
+        let other_dates = other_dates.into_iter().map(|date| date.event).collect();
+        let details = Details { other_dates, other_users: person.other_users, ..details };
         let bill = Bill::read(app, event, order, &printer.layout).await;
         let language = order_language(app, event, order, attributes_of(order)).await;
         let (renderer, app, order) = (app, app.clone(), order.clone());
         let write = move || {
             let (order, base_url) = ((&order, &printer.event), &printer.brand.base_url);
             let notification = Notification::new(&app, trigger, order, recipient, base_url);
-            Notification { can_sign_in, details, ..notification }.email(
-                to,
-                &printer,
-                &bill,
-                &app.tickets,
-            )
+            let notification =
+                Notification { can_sign_in, ..notification }.with_details(&app, details);
+            let Some(old) = old else {
+                return notification.email(to, &printer, &bill, &app.tickets);
+            };
+
+            let (OldOrder { order, event, trigger }, old_printer, details) = *old;
+            let old = Notification::new(&app, trigger, (&order, &event), order.user, base_url);
+            let old = old.with_details(&app, details);
+            notification.move_email(to, &printer, &bill, &app.tickets, (&old, &old_printer))
         };
         let written = renderer.render(move || language.sync_scope(write)).await;
         let email = written.map_err(|problem| unavailable(problem.code().as_str()))?;
@@ -189,12 +261,21 @@ impl Notice {
 
     /// Sends a notice from the queue, if it still applies.
     pub(super) async fn retry(&mut self, app: &App) -> Result<Outcome, Error> {
-        let Some((order, event)) = read_order(app, self.booking).await? else {
+        let Some((mut order, mut event)) = read_order(app, self.booking).await? else {
             return Ok(Outcome::Done);
         };
-        if !self.with_other_dates
-            && !self.trigger.recipients(&order, &event).contains(&self.recipient)
+
+        // The new tickets of a move have ended meanwhile, but the news of the old ones and of the money is still due.
+        if self.with_old_order
+            && !self.applies(&order, &event)
+            && let Some(old) = Box::pin(OldOrder::read(app, &order)).await?
         {
+            let notice = Self::new(&old.order, old.trigger, self.by, Person::of(old.order.user));
+            *self = Self { is_admitted: self.is_admitted, ..notice };
+            (order, event) = (old.order, old.event);
+        }
+
+        if !self.with_other_dates && !self.applies(&order, &event) {
             return Ok(Outcome::Done);
         }
         Ok(match Box::pin(self.write(app, &order, &event)).await? {
@@ -223,6 +304,26 @@ pub(super) async fn address_of(
 async fn read_printer(app: &App, order: &StoredOrder, event: Event) -> Result<Printer, Error> {
     let printer = Printer::read(app, event, order.booking.clone()).await;
     printer.map_err(|problem| unavailable(problem.code().as_str()))
+}
+
+/// Reads what the email of a move says about the order that `new` was moved from.
+async fn read_old_order(
+    app: &App,
+    new: &StoredOrder,
+    by: UserId,
+    to: &str,
+) -> Result<Option<Box<(OldOrder, Printer, Details)>>, Error> {
+    let Some(old) = OldOrder::read(app, new).await? else { return Ok(None) };
+    let OldOrder { order, event, trigger } = &old;
+
+    // The email links to the old order, which may have got another buyer while it was queued.
+    if address_of(app, order, order.user).await?.0 != to {
+        return Ok(None);
+    }
+
+    let printer = read_printer(app, order, event.clone()).await?;
+    let details = Details::read(app, (order, event), (*trigger, by), (order.user, to)).await?;
+    Ok(Some(Box::new((old, printer, details))))
 }
 
 /// Writes the offer of a renewal, or the cards of a season ticket that is sold. The email links to the `linked` dates.
@@ -258,18 +359,20 @@ async fn write_combined(
     (first, event): (&StoredOrder, &Event),
     trigger: Trigger,
     to: String,
-    orders: Vec<(StoredOrder, Event)>,
+    orders: Vec<PersonsDate>,
 ) -> Result<Written, Error> {
-    let mut dates = Vec::new();
-    for (order, event) in orders {
+    let (mut dates, mut people) = (Vec::new(), Vec::new());
+    for PersonsDate { order, event, person, can_sign_in } in orders {
+        people.push((person, can_sign_in));
         let printer = read_printer(app, &order, event).await?;
         let bill = Bill::read(app, &printer.event, &order, &printer.layout).await;
         dates.push((order, printer, bill));
     }
     let (language, own) =
         (order_language(app, event, first, attributes_of(first)).await, app.clone());
-    let written =
-        app.render(move || language.sync_scope(|| combined_email(&own, trigger, to, &dates))).await;
+    let written = app
+        .render(move || language.sync_scope(|| combined_email(&own, trigger, to, &dates, people)))
+        .await;
     let email = written.map_err(|problem| unavailable(problem.code().as_str()))?;
     Ok(email.map_or(Written::Nothing, |it| Written::Email(Box::new(it))))
 }

@@ -1,13 +1,16 @@
 //! The one email that a person gets for a change to several dates of a purchase.
 //!
 //! The request sends it, and the feed's consumers skip the change's parts. Only chargebacks are announced from the feed,
-//! because programs record them too: each person hears from the first booking in which they have tickets.
+//! because programs record them too. Each person hears of one from the first booking in which they have tickets, and of
+//! its reversal from the last, when the tickets of all dates are valid again.
+
+use std::collections::BTreeSet;
 
 use api_base::email::Email;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::{money, time};
-use api_domain::movements::{chargebacks, refunds, standing_chargebacks};
+use api_domain::movements::{chargebacks, refunds, standing_chargebacks, voids_tickets};
 use api_domain::owner::{Owner, StoredOrder};
 use api_domain::purchase::has_links;
 use api_domain::ticket::Ticket;
@@ -18,6 +21,8 @@ use rowlock_client::types::{
 use rowlock_proto::shard::hash64;
 
 use super::Notifier;
+use super::notice::address_of;
+use super::people::{Person, PersonsDate};
 use super::ticket_change::TicketChange;
 use super::trigger::Trigger;
 use crate::access::{moves, purchases, sold_by};
@@ -169,9 +174,9 @@ pub(super) fn date_line(event: &Event) -> String {
 /// The other dates in which a chargeback concerns the recipient of an email about it.
 #[derive(Debug, Default)]
 pub(super) struct DisputedDates {
-    /// True if an earlier booking sends the email.
+    /// True if another booking sends the email.
     pub(super) is_announced: bool,
-    pub(super) others: Vec<Event>,
+    pub(super) others: Vec<PersonsDate>,
 }
 
 impl DisputedDates {
@@ -186,7 +191,7 @@ impl DisputedDates {
         let reference = reference_of(order, trigger).filter(|_| has_links(order, &order.ledger));
         let Some(reference) = reference else { return Ok(dates) };
 
-        // Parts are recorded in this order, so the earlier bookings have theirs by now.
+        // Parts are recorded and reversed in this order, so the earlier bookings are done by now.
         let purchase = purchases::of(app, order.clone()).await?;
         let mut is_earlier = true;
         for other in purchase.holding_payment().collect::<Vec<_>>() {
@@ -196,11 +201,28 @@ impl DisputedDates {
             }
 
             let event = app.cached_event(other.event).await?;
-            if event.state != EventState::Cancelled
-                && concerns(app, other, trigger, address).await?
-            {
-                dates.is_announced |= is_earlier && has_part(other, reference);
-                dates.others.push(Event::clone(&event));
+            if event.state == EventState::Cancelled {
+                continue;
+            }
+
+            let is_reversal = matches!(trigger, Trigger::Reinstated { .. });
+            let users = match is_reversal {
+                true => holders_after_reversal(other, reference),
+                false => {
+                    Ticket::as_stored(other).map(|it| it.holder()).chain([other.user]).collect()
+                }
+            };
+            let Some((person, can_sign_in)) = person_at(app, other, users, address).await? else {
+                continue;
+            };
+
+            dates.is_announced |= match is_reversal {
+                true => !is_earlier,
+                false => is_earlier && has_part(other, reference),
+            };
+            if !is_reversal || !chargebacks(other).any(voids_tickets) {
+                let (order, event) = (other.clone(), Event::clone(&event));
+                dates.others.push(PersonsDate { order, event, person, can_sign_in });
             }
         }
         Ok(dates)
@@ -222,22 +244,34 @@ fn has_part(order: &Booking, reference: &str) -> bool {
     chargebacks(order).any(|part| part.order.reference == reference)
 }
 
-/// True if this booking would write to the address. A friend is another user for each ticket, so users can't be compared.
-async fn concerns(
+/// Returns those whose tickets become valid when the booking's part of a chargeback is reversed.
+fn holders_after_reversal(order: &Booking, reference: &str) -> BTreeSet<UserId> {
+    let stays_void =
+        chargebacks(order).any(|part| voids_tickets(part) && part.order.reference != reference);
+    if stays_void || !has_part(order, reference) {
+        return BTreeSet::new();
+    }
+    Ticket::as_stored(order).filter(Ticket::has_code).map(|ticket| ticket.holder()).collect()
+}
+
+/// Returns those of a booking's `users` who have this address, and whether they can sign in. A friend is another user
+/// for each ticket, so the users of two bookings can't be compared.
+async fn person_at(
     app: &App,
     order: &StoredOrder,
-    trigger: Trigger,
+    users: BTreeSet<UserId>,
     address: &str,
-) -> Result<bool, Error> {
-    let mut people: Vec<_> = Ticket::as_stored(order).map(|ticket| ticket.holder()).collect();
-    people.extend(matches!(trigger, Trigger::Disputed { .. }).then_some(order.user));
-    people.sort_unstable();
-    people.dedup();
-
-    for person in people {
-        if super::notice::address_of(app, order, person).await?.0 == address {
-            return Ok(true);
+) -> Result<Option<(Person, bool)>, Error> {
+    let mut found = Vec::new();
+    for user in users {
+        let (own, can_sign_in) = address_of(app, order, user).await?;
+        if own == address {
+            found.push((user, can_sign_in));
         }
     }
-    Ok(false)
+
+    // If the buyer is among them, the email speaks to the buyer.
+    found.sort_by_key(|&(user, _)| user != order.user);
+    let can_sign_in = found.first().map(|&(_, can_sign_in)| can_sign_in);
+    Ok(Person::of_users(found.into_iter().map(|(user, _)| user)).zip(can_sign_in))
 }

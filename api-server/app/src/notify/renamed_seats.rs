@@ -18,7 +18,7 @@ use tokio::time::Instant;
 
 use super::ticket_change::TicketChange;
 use super::trigger::Trigger;
-use super::{NOBODY, Notifier, PAGE_BOOKINGS, Transport, none_if_missing, run_all};
+use super::{NOBODY, Notifier, PAGE_BOOKINGS, Transport, none_if_missing, run_all, run_in_turn};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 
@@ -59,10 +59,12 @@ impl Notifier {
                     !it.is_void()
                         && matches!(it.place.kind, PlaceKind::Seat(seat) if seats.contains(&seat))
                 });
+                let mut of_order = Vec::new();
                 for holder in BTreeSet::from_iter(renamed.map(|it| it.holder())) {
                     let trigger = Trigger::Changed(TicketChange::Renamed { revision, holder });
-                    tasks.push(self.notify_recipients(order, event, trigger, NOBODY).boxed());
+                    of_order.push(self.notify_recipients(order, event, trigger, NOBODY).boxed());
                 }
+                tasks.push(run_in_turn(of_order));
             }
             run_all(tasks, self.window()).await?;
             self.pause_if_overloaded(began).await;

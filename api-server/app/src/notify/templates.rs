@@ -1,6 +1,7 @@
 //! Templates of notifications about orders, for email and SMS.
 
 mod combined;
+mod moves;
 mod seasons;
 mod words;
 
@@ -13,7 +14,7 @@ use api_documents::tickets::Signer;
 use api_documents::tickets::pdf::PageSize;
 use api_domain::owner::{Owner, StoredOrder};
 use api_domain::places::PlaceKind;
-use api_domain::ticket::{Action, Ticket, are_tickets_withheld};
+use api_domain::ticket::{Action, Ticket, are_tickets_withheld, last_holder};
 use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, BookingState, Event, EventState, UserId};
 
@@ -23,7 +24,7 @@ use self::words::{Words, date_of};
 use super::details::{Details, OtherOrder};
 use super::purchases::date_line;
 use super::ticket_change::TicketChange;
-use super::trigger::{PassedOver, Reschedule, Trigger};
+use super::trigger::{PassedOver, Reschedule, Trigger, is_set_against};
 use crate::app::App;
 use crate::auth::orders;
 use crate::brand::email_body::{self, Block};
@@ -64,6 +65,13 @@ pub struct Notification<'a> {
     pub receipts: Vec<Subject>,
 }
 
+/// What an email adds about another order, above its small print.
+#[derive(Default)]
+struct Appendix {
+    blocks: Vec<Block>,
+    attachments: Vec<Attachment>,
+}
+
 impl<'a> Notification<'a> {
     pub(super) fn new(
         app: &App,
@@ -93,8 +101,32 @@ impl<'a> Notification<'a> {
             tickets_token,
             receipts,
         };
-        let tickets_token = links::token(app, booking.id, &this.tickets());
+        this.with_details(app, Details::default())
+    }
+
+    /// Sets the details, and the link to the tickets, which depends on them.
+    pub(super) fn with_details(self, app: &App, details: Details) -> Self {
+        let this = Self { details, ..self };
+        let tickets_token = links::token(app, this.booking.id, &this.tickets());
         Self { tickets_token, ..this }
+    }
+
+    fn is_recipient(&self, user: UserId) -> bool {
+        user == self.recipient || self.details.other_users.contains(&user)
+    }
+
+    fn holds(&self, ticket: &Ticket<'_>) -> bool {
+        self.is_recipient(ticket.holder())
+    }
+
+    /// Returns the numbers of the places that the organiser has taken from a holder by one refund.
+    fn refunded_places(&self) -> Vec<u32> {
+        let Trigger::Changed(change @ TicketChange::Refunded { .. }) = self.trigger else {
+            return Vec::new();
+        };
+        let mut places = change.places(self.ledger);
+        places.retain(|&place| self.is_recipient(last_holder(self.booking, place)));
+        places
     }
 
     fn is_buyer(&self) -> bool {
@@ -117,12 +149,16 @@ impl<'a> Notification<'a> {
     /// Returns the places that the message is about: all places for the buyer, and otherwise those whose tickets the
     /// recipient holds.
     fn places(&self) -> impl Iterator<Item = Ticket<'_>> {
+        let refunded = self.refunded_places();
         Ticket::as_stored(self.booking).filter(move |ticket| match self.trigger {
             Trigger::Received { place: number, .. } => ticket.place.number == number,
-            Trigger::Reinstated { .. } => ticket.holder() == self.recipient,
+            Trigger::Reinstated { .. } => self.holds(ticket),
+            Trigger::Changed(TicketChange::Refunded { .. }) => {
+                refunded.contains(&ticket.place.number)
+            }
             Trigger::Changed(change) => match change.place() {
                 Some(number) => ticket.place.number == number,
-                None => ticket.holder() == self.recipient,
+                None => self.holds(ticket),
             },
             Trigger::Sold
             | Trigger::Resent { .. }
@@ -131,13 +167,13 @@ impl<'a> Notification<'a> {
             | Trigger::PaidBack { .. }
             | Trigger::TooLate
             | Trigger::Disputed { .. }
-            | Trigger::Rescheduled(_) => self.is_buyer() || ticket.holder() == self.recipient,
+            | Trigger::Rescheduled(_) => self.is_buyer() || self.holds(ticket),
         })
     }
 
     /// Returns the places whose tickets the email delivers. The buyer doesn't get those that were sent on.
     fn tickets(&self) -> Vec<Ticket<'_>> {
-        let is_own = |it: &Ticket<'_>| it.holder() == self.recipient && !it.is_void();
+        let is_own = |it: &Ticket<'_>| self.holds(it) && !it.is_void();
         self.places().filter(|place| self.trigger.delivers_tickets() && is_own(place)).collect()
     }
 
@@ -215,6 +251,12 @@ impl<'a> Notification<'a> {
             Trigger::PaidBack { refund } => {
                 (t!("Your credit note"), Subject::Refund(u16::try_from(refund).ok()?))
             }
+            // No further email may follow the payment of these refunds.
+            Trigger::Refunded { .. } if self.is_cancellation() || self.new_order().is_some() => {
+                let mut parts = self.trigger.refund_parts(self.booking).into_iter();
+                let part = parts.find(|part| !is_set_against(part, self.ledger))?;
+                (t!("Your credit note"), Subject::Refund(u16::try_from(part.number).ok()?))
+            }
             Trigger::Offered
             | Trigger::Received { .. }
             | Trigger::Refunded { .. }
@@ -239,17 +281,29 @@ impl<'a> Notification<'a> {
     }
 
     pub fn email(&self, to: String, printer: &Printer, bill: &Bill, signer: &Signer) -> Email {
+        self.email_with(to, (printer, bill, signer), self.words(), Appendix::default())
+    }
+
+    fn email_with(
+        &self,
+        to: String,
+        (printer, bill, signer): (&Printer, &Bill, &Signer),
+        Words { heading, subject, intro }: Words,
+        appendix: Appendix,
+    ) -> Email {
         let booking = self.booking;
-        let Words { heading, subject, intro } = self.words();
         let delivered = self.tickets();
         let valid: Vec<_> =
             delivered.iter().copied().filter(|it| it.allows(Action::Show)).collect();
-        let attachments = self.files(printer, &valid, signer);
+        let mut attachments = self.files(printer, &valid, signer);
         let (button, manage) = self.links(!delivered.is_empty());
 
         let mut blocks = vec![Block::Heading(heading.to_owned())];
         blocks.extend([Block::Text(intro), self.event_block(printer)]);
-        let listed = if self.has_bill() { Vec::new() } else { self.place_lines(printer) };
+        let mut listed = self.former_place_lines(printer, &self.refunded_places());
+        if !self.has_bill() {
+            listed.extend(self.place_lines(printer));
+        }
         if !valid.is_empty() {
             let has_pdf = attachments.iter().any(|file| file.media_type == PDF);
             let shown = valid.iter().take(CODES_MAX);
@@ -288,6 +342,8 @@ impl<'a> Notification<'a> {
             blocks.push(Block::Text(t!("Order {0}", booking.id.reference())));
         }
         blocks.extend(manage.into_iter().chain(self.receipt_link()));
+        blocks.extend(appendix.blocks);
+        attachments.extend(appendix.attachments);
         let rule = refund_rule::text(booking, self.event);
         blocks.extend(self.small_print(printer, !delivered.is_empty(), Some(rule)));
 
@@ -313,7 +369,7 @@ impl<'a> Notification<'a> {
             }
         }
         let cancels = self.cancels_visit();
-        let held = Ticket::as_stored(self.booking).filter(|it| it.holder() == self.recipient);
+        let held = Ticket::as_stored(self.booking).filter(|it| self.holds(it));
         let held = Vec::from_iter(held.filter(|it| cancels || !it.is_void()));
         if cancels || !valid.is_empty() || (self.new_order().is_some() && !held.is_empty()) {
             // The entry replaces any earlier one for this order, so it names all that the recipient holds.
@@ -323,14 +379,9 @@ impl<'a> Notification<'a> {
         files
     }
 
-    /// True if the email ends the recipient's visit. Friends without an account may have several tickets at one
-    /// address, and a buyer may come along with a ticket that they sent on.
+    /// True if the email ends the recipient's visit. A buyer may come along with a ticket that they sent on.
     fn cancels_visit(&self) -> bool {
-        let is_theirs = |it: &Ticket<'_>| {
-            self.is_buyer()
-                || it.holder() == self.recipient
-                || (!self.can_sign_in && !it.is_with_buyer())
-        };
+        let is_theirs = |it: &Ticket<'_>| self.is_buyer() || self.holds(it);
         self.booking.state.was_sold()
             && Ticket::as_stored(self.booking).filter(is_theirs).all(|it| it.is_void())
     }
@@ -345,17 +396,21 @@ impl<'a> Notification<'a> {
         }
     }
 
-    /// Lists the tickets that no longer work after a refund, and those that do.
-    fn refund_lists(&self, printer: &Printer) -> Vec<Block> {
-        let gone = self.trigger.refund(self.booking).map_or(&[][..], |it| it.places(self.ledger));
+    /// Describes those of the places `gone` that have left the booking.
+    fn former_place_lines(&self, printer: &Printer, gone: &[u32]) -> Vec<String> {
         let former = self.ledger.former_places.iter().filter(|it| {
             gone.contains(&it.number) && self.places().all(|kept| kept.place.number != it.number)
         });
         let kinds = former.map(|it| {
             if it.is_seat { PlaceKind::Seat(it.index) } else { PlaceKind::Area(it.index) }
         });
-        let (mut void, mut valid) =
-            (Vec::from_iter(kinds.map(|it| printer.place_of_kind(it))), Vec::new());
+        kinds.map(|it| printer.place_of_kind(it)).collect()
+    }
+
+    /// Lists the tickets that no longer work after a refund, and those that do.
+    fn refund_lists(&self, printer: &Printer) -> Vec<Block> {
+        let gone = self.trigger.refund(self.booking).map_or(&[][..], |it| it.places(self.ledger));
+        let (mut void, mut valid) = (self.former_place_lines(printer, gone), Vec::new());
         for (ticket, line) in self.places().zip(self.place_lines(printer)) {
             if ticket.is_void() || self.is_cancelled() {
                 void.push(line);
@@ -401,14 +456,14 @@ impl<'a> Notification<'a> {
             if own_days != days && !own_days.is_whole_event() {
                 parts.push(own_days.display_long(self.event));
             }
-            if ticket.is_issued() && ticket.holder() != self.recipient {
+            if ticket.is_issued() && !self.holds(&ticket) {
                 parts.push(t!("sent on").to_owned());
             }
             if ticket.is_issued() && ticket.is_void() {
                 parts.push(t!("no longer valid").to_owned());
             } else if ticket.is_issued() && ticket.is_used() {
                 parts.push(t!("used").to_owned());
-            } else if ticket.is_issued() && ticket.holder() == self.recipient {
+            } else if ticket.is_issued() && self.holds(&ticket) {
                 parts.push(printer.condition(place));
             }
             parts.retain(|part| !part.is_empty());

@@ -4,6 +4,7 @@ use api_base::i18n::t;
 use api_domain::owner::Owner;
 use api_domain::ticket::last_holder;
 use rowlock_client::exchange;
+use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, BookingId, BookingState, Change, ChangeKind, UserId};
 use rowlock_proto::shard::hash64;
 use serde::{Deserialize, Serialize};
@@ -128,6 +129,16 @@ impl TicketChange {
             | Self::Renamed { .. }
             | Self::Voided { .. } => false,
         }
+    }
+
+    /// Returns [`Self::place`], and those that were refunded with it. Cluster version 3 records them.
+    pub(super) fn places(self, ledger: &Ledger) -> Vec<u32> {
+        if let Self::Refunded { place } = self
+            && let Some(refund) = ledger.refund_details.iter().find(|it| it.places.contains(&place))
+        {
+            return refund.places.clone();
+        }
+        Vec::from_iter(self.place())
     }
 
     /// Returns the one place that the change is about; `None` if the email lists all of the recipient's places.

@@ -4,10 +4,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use api_domain::movements::{self, Refund, chargebacks, voids_tickets};
-use api_domain::moves::{RefundKind, refund_kind};
+use api_domain::moves::{RefundKind, moved_to, refund_kind};
 use api_domain::owner::{Owner, StoredOrder};
 use api_domain::purchase::is_part_key;
-use api_domain::ticket::{Ticket, are_tickets_withheld};
+use api_domain::ticket::{Ticket, are_tickets_withheld, last_holder};
+use rowlock_client::budgets::DAY_MS;
 use rowlock_client::ledger::Ledger;
 use rowlock_client::terms::TermsChange;
 use rowlock_client::types::{
@@ -15,11 +16,15 @@ use rowlock_client::types::{
     UserId,
 };
 use rowlock_client::waitlist::WaitlistChange;
-use rowlock_client::{exchange, imports, plan_changes, seasons};
+use rowlock_client::{CLUSTER, exchange, imports, moves, plan_changes, seasons};
 use serde::{Deserialize, Serialize};
 
+use super::people::Person;
 use super::ticket_change::TicketChange;
 use crate::seasons::holds::is_open_renewal;
+
+/// A promised refund that is paid later than this gets an email of its own, since the buyer may be waiting for it.
+const PROMPT_REFUND_MS_MAX: u64 = DAY_MS;
 
 /// Reason for a notification. The queue of emails stores its names.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Deserialize, Serialize)]
@@ -60,11 +65,17 @@ pub struct Reschedule {
     pub to_ms: u64,
 }
 
+/// The author and the time of a change.
+#[derive(Clone, Copy, Debug)]
+pub struct Cause {
+    pub by: UserId,
+    pub at_ms: u64,
+}
+
 /// The triggers in a batch of changes, without duplicates.
 #[derive(Debug, Default)]
 pub struct Batch {
-    /// Each with the user who caused it.
-    pub bookings: BTreeMap<(BookingId, Trigger), UserId>,
+    pub bookings: BTreeMap<(BookingId, Trigger), Cause>,
     /// Rescheduled events, whose ticket holders are all notified. Only the last date counts.
     pub reschedules: BTreeMap<EventId, Reschedule>,
     /// Events with a new plan, and the revision of the last change.
@@ -136,7 +147,8 @@ impl Batch {
                 | Trigger::Changed(TicketChange::Renewed { .. } | TicketChange::Exchanged { .. })
         );
         if !(is_for_buyer && change.key.is_some_and(is_part_key)) {
-            self.bookings.insert((booking, trigger), author(change));
+            let cause = Cause { by: author(change), at_ms: change.time_ms };
+            self.bookings.insert((booking, trigger), cause);
         }
     }
 
@@ -171,7 +183,10 @@ fn booking_trigger(change: &Change) -> Option<(BookingId, Trigger)> {
         ChangeKind::PlacesRefunded { booking, refund, amount, .. } => {
             (booking, Trigger::Refunded { refund: *refund, amount: *amount })
         }
-        ChangeKind::RefundSettled { booking, refund, .. } => {
+        // The email of a move names what the desk has paid out in it.
+        ChangeKind::RefundSettled { booking, refund, .. }
+            if change.command != moves::OUT_COMMAND =>
+        {
             (booking, Trigger::PaidBack { refund: *refund })
         }
         ChangeKind::RefundOwed { booking, .. } => (booking, Trigger::TooLate),
@@ -234,6 +249,33 @@ impl Trigger {
         matches!(self, Self::Refunded { .. })
             && event.state == EventState::Cancelled
             && self.refund_kind(booking, ledger) == Some(RefundKind::Cancellation)
+    }
+
+    /// True if an API server has promptly paid a refund that the email of a cancellation or a move announces.
+    pub(super) fn is_promised_payment(self, order: &StoredOrder, cause: Cause) -> bool {
+        let paid = self.refund(order).filter(|_| matches!(self, Self::PaidBack { .. }));
+        let Some(refund) = paid else { return false };
+
+        let ledger = &order.ledger;
+        let is_promised = match refund_kind(order, ledger, &refund) {
+            RefundKind::Cancellation | RefundKind::Move => true,
+            // The money of a move that a restore has undone is refunded under this kind too.
+            RefundKind::MoveSurplus => {
+                let new = refund.counterpart(ledger);
+                moved_to(order, ledger).iter().any(|link| Some(link.order) == new)
+            }
+            _ => false,
+        };
+        let is_prompt = cause.at_ms.saturating_sub(refund.decided_ms) <= PROMPT_REFUND_MS_MAX;
+        is_promised && is_prompt && cause.by == CLUSTER && !refund.is_at_desk()
+    }
+
+    /// Returns the same trigger for all places of one person that a refund takes, so that they share an email.
+    pub(super) fn for_person(self, order: &StoredOrder, person: &Person) -> Self {
+        let Self::Changed(change @ TicketChange::Refunded { .. }) = self else { return self };
+        let mut places = change.places(&order.ledger).into_iter();
+        let first = places.find(|&place| person.is(last_holder(order, place)));
+        first.map_or(self, |place| Self::Changed(TicketChange::Refunded { place }))
     }
 
     fn still_applies(self, order: &StoredOrder, event: &Event) -> bool {

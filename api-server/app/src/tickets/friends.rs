@@ -1,8 +1,9 @@
 //! Friends without an account, to whom tickets are sent.
 //!
 //! Only a user can hold a ticket, so each ticket that is sent gets a user of its own, who can't sign in. The change
-//! feed then emails the friend like any holder: the new code, and later a cancellation or a new date. Such a friend
-//! can neither return the ticket nor send it on, so the sender may take it back until it is used.
+//! feed then emails the friend like any holder: the new code, and later a cancellation or a new date, once for all
+//! their tickets of the order. Such a friend can neither return the ticket nor send it on, so the sender may take it back
+//! until it is used.
 //!
 //! Sending registers the user, and then transfers the ticket. The code handles these failures:
 //! - The server dies between the two steps: the ticket is still the sender's, and a repeat finds the same user.

@@ -44,7 +44,7 @@ export default async function write({ event: id, me, signal }) {
       side,
       el("h2", message.subject),
       el("p.lines.letter", preview),
-      had > 0 && el("p.small.soft", t("Sent before, or without an address: {0}.", count(had, "order"))),
+      had > 0 && el("p.small.soft", t("Sent before, reached through another order, or without an address: {0}.", count(had, "order"))),
       waiting > 0 ? send : el("p.notice", t("There is nobody left to write to.")),
     );
   };

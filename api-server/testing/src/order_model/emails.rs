@@ -32,6 +32,16 @@ fn words_after<'a>(text: &'a str, start: &'a str) -> impl Iterator<Item = &'a st
     text.split(start).skip(1).filter_map(|rest| rest.split([' ', '\n', '?', '/']).next())
 }
 
+/// Returns the refund to the card that the email of a cancellation or a move promises.
+fn promised_cents(email: &Email) -> i64 {
+    if email.subject.starts_with("Your refund") {
+        return 0;
+    }
+    let promises = email.text.split("You get ").skip(1).filter_map(|rest| rest.split_once(' '));
+    let to_card = promises.filter(|(_, rest)| rest.starts_with("back, to the payment method"));
+    to_card.map(|(amount, _)| printed_cents(amount)).sum()
+}
+
 fn pictures(email: &Email) -> impl Iterator<Item = String> {
     let codes = email.attachments.iter().filter(|it| it.name.starts_with("ticket-"));
     codes.map(|it| format!("{PICTURE}{}", STANDARD.encode(&it.bytes)))
@@ -235,6 +245,11 @@ impl History<'_> {
         }
         let on_card = |orders: &[ModelOrder]| orders.iter().map(|it| it.on_card).sum::<i64>();
         let reported = self.emails.iter().flat_map(|it| words_after(&it.text, "We have refunded "));
-        on_card(&self.before) - on_card(&self.orders) - reported.map(printed_cents).sum::<i64>()
+        let reported: i64 = reported.map(printed_cents).sum();
+
+        // A promised refund is reported again only if a shop pays it.
+        let unconfirmed = on_card(&self.before) - on_card(&self.orders) - reported;
+        let promised: i64 = self.emails.iter().map(promised_cents).sum();
+        if unconfirmed > 0 { unconfirmed - promised } else { unconfirmed }
     }
 }

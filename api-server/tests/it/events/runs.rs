@@ -11,7 +11,10 @@ use serde_json::{Value, json};
 
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, venue_with_floor};
+use crate::mime::Part;
 use crate::shop::pages;
+use crate::support::guests;
+use crate::support::transfers::{ANN, BEN, Order, emails_to};
 
 /// A Friday. The clocks in Vienna go forward on the Sunday after it.
 const FIRST: &str = "2099-03-27T19:30:00+01:00";
@@ -368,7 +371,8 @@ async fn message_reaches_the_buyers_of_all_dates_once() {
     for date in &dates {
         theatre.server.buy(date, "alice").await;
     }
-    for (all_dates, expected) in [(false, 1), (true, 2), (true, 0)] {
+    // The second email is about the two dates that the first did not name.
+    for (all_dates, expected) in [(false, 1), (true, 1), (true, 0)] {
         let mut body = json!({"subject": "Cast", "text": "A change.", "allDates": all_dates});
         let mut sent = 0;
         for _ in &dates {
@@ -385,6 +389,53 @@ async fn message_reaches_the_buyers_of_all_dates_once() {
     let foreign =
         json!({"subject": "Cast", "text": "A change.", "allDates": true, "cursor": cursor});
     check!(theatre.post("/messages", foreign).await => 422 "invalid");
+}
+
+#[tokio::test]
+async fn message_to_all_dates_is_one_email_for_each_person_with_all_their_dates() {
+    let theatre = Theatre::new().await;
+    let server = &theatre.server;
+    let dates = [
+        theatre.event.clone(),
+        theatre.add("2099-04-01T19:30").await,
+        theatre.add("2099-04-02T19:30").await,
+    ];
+    // Ann has two orders for the first date. Ben buys for that date, and is sent tickets for the others.
+    let seats = server.seats(&dates[0]).await;
+    for (seat, address) in [(3, ANN), (4, BEN)] {
+        let held = guests::holds(server, &dates[0], &[&seats[seat]], address, "").await;
+        check!(guests::pays(server, &held).await => 200);
+    }
+    for date in &dates {
+        let order = Order::of(server, date.clone()).await;
+        if *date != dates[0] {
+            check!(order.send(0, BEN).await => success);
+            check!(order.send(1, BEN).await => success);
+        }
+    }
+    guests::settle(server).await;
+
+    for (is_dry_run, expected) in [(true, 2), (false, 2), (false, 0), (true, 0)] {
+        let mut body =
+            json!({"subject": "Cast", "text": "A change.", "allDates": true, "dryRun": is_dry_run});
+        let mut sent = 0;
+        for _ in &dates {
+            let page = check!(theatre.post("/messages", body.clone()).await => success);
+            sent += page.at("/sent").as_u64().unwrap();
+            body["cursor"] = page.at("/nextCursor").clone();
+        }
+        assert_eq!((sent, &body["cursor"]), (expected, &Value::Null));
+    }
+
+    for (address, links) in [(ANN, [4, 0]), (BEN, [1, 2])] {
+        let all = emails_to(server, address).into_iter().map(|email| Part::parse(&email));
+        let messages = Vec::from_iter(all.filter(|email| email.header("Subject") == "Cast"));
+        assert_eq!(messages.len(), 1, "{address}");
+
+        let text = messages[0].text("text/plain");
+        assert_eq!(["/orders/", "/t/"].map(|path| text.matches(path).count()), links, "{text}");
+        check!(text => has ["27. März 2099", "1. Apr. 2099", "2. Apr. 2099"]);
+    }
 }
 
 #[tokio::test]

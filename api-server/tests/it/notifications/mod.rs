@@ -2,6 +2,7 @@
 
 mod messages;
 mod notify;
+mod one_email;
 mod queue;
 mod smtp;
 mod starttls;

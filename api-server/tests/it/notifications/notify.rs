@@ -9,6 +9,7 @@ use api_app::notify::{Notifier, Transport};
 use api_base::email::{Email, Failure, Mailer};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use rowlock_client::budgets::DAY_MS;
 use rowlock_client::consume::Handle;
 use rowlock_client::life::LATE_REFUND;
 use rowlock_client::types::{BookingId, ChangeKind, ShardId};
@@ -227,7 +228,7 @@ async fn ticket_holders_are_notified_once_of_date_change() {
 }
 
 #[tokio::test]
-async fn ticket_holders_are_notified_of_cancellation_and_refund() {
+async fn ticket_holders_are_notified_of_cancellation_and_of_a_late_refund() {
     let (server, event) = Server::with_event().await;
     let (ann, bob) = (user(&server, "ann", false).await, user(&server, "bob", false).await);
     let paid = buys(&server, &event, &ann, 0).await;
@@ -247,6 +248,9 @@ async fn ticket_holders_are_notified_of_cancellation_and_refund() {
     assert!(emails["ann"].contains("You get $80.00 back"), "{emails:?}");
     assert!(!emails["bob"].contains("80.00"), "{emails:?}");
     assert!(emails_with_subject(&server, "Your refund for").is_empty());
+
+    // The provider takes days, so the buyer hears when it has paid.
+    server.cluster.advance(2 * DAY_MS);
     let settled = server.cluster.settle_refund(booking, 0, "re_1", CLUSTER, key::request_key());
     settled.await.unwrap();
     server.send_emails().await;

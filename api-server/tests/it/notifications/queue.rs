@@ -21,6 +21,8 @@ use serde_json::json;
 
 use crate::cluster::Cluster;
 use crate::harness::{IDENTITY, Server, TOKEN_SEED, cash, venue_with_floor};
+use crate::mime::Part;
+use crate::orders::moves;
 use crate::support::transfers::{ANN, BEN, Order, emails_to};
 
 const DAY: Duration = Duration::from_millis(DAY_MS);
@@ -184,6 +186,38 @@ async fn deferred_ticket_that_was_made_void_is_not_sent() {
     http!(server, "organiser" POST ("{}/void", order.ticket(0)) {"reason": "lost"} => success);
     let next = successor(&server.cluster).await;
     assert_eq!([ANN, BEN].map(|to| emails_to(&next, to).len()), [1, 0]);
+}
+
+#[tokio::test]
+async fn deferred_email_to_a_friend_outlasts_any_of_their_tickets() {
+    for taken_back in [0, 1] {
+        let server = deferring(&Cluster::new(), None).await;
+        let order = Order::new(&server).await;
+        for place in [0, 1] {
+            check!(order.send(place, BEN).await => success);
+        }
+        http!(server, "organiser" PATCH ("/events/{}", order.event) {"date": "2099-12-22T19:00:00Z"} => 200);
+        server.send_emails().await;
+
+        check!(order.take_back(taken_back).await => success);
+
+        let emails = emails_to(&successor(&server.cluster).await, BEN);
+        assert_eq!(emails.iter().filter(|it| it.contains("Subject: New date")).count(), 1);
+    }
+}
+
+#[tokio::test]
+async fn deferred_email_of_a_move_is_sent_although_the_new_tickets_have_ended() {
+    let server = deferring(&Cluster::new(), None).await;
+    let new = moves::carry(&server, &Order::new(&server).await.paid, &[0, 1], json!({})).await;
+    server.send_emails().await;
+
+    moves::refund(&server, &new).await;
+
+    let emails = emails_to(&successor(&server.cluster).await, ANN);
+    assert_eq!(emails.len(), 1);
+    check!(Part::parse(&emails[0]).text("text/plain")
+        => has ["have been moved", "You get $80.00 back"], lacks "separate email");
 }
 
 #[tokio::test]

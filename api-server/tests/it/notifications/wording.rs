@@ -12,13 +12,13 @@ const TEXT: &str = "text/plain";
 const CALENDAR: &str = "text/calendar";
 const NEW_DATE: &str = "2099-12-22T19:00:00Z";
 
-async fn emails(server: &Server, to: &str, subject: &str) -> Vec<Part> {
+pub(super) async fn emails(server: &Server, to: &str, subject: &str) -> Vec<Part> {
     server.send_emails().await;
     let all = emails_to(server, to).into_iter().map(|it| Part::parse(&it));
     all.filter(|it| it.header("Subject").starts_with(subject)).collect()
 }
 
-async fn email(server: &Server, to: &str, subject: &str) -> Part {
+pub(super) async fn email(server: &Server, to: &str, subject: &str) -> Part {
     let mut found = emails(server, to, subject).await;
     assert_eq!(found.len(), 1, "{subject} to {to}");
     found.remove(0)
@@ -96,41 +96,73 @@ async fn chargeback_that_is_won_after_a_cancellation_does_not_cancel_again() {
     check!(email(&server, ANN, "Your refund").await.text(TEXT) => has "$240.00");
 }
 
+const MOVED_DATES: &str =
+    "moved from Tuesday, 15 December 2099, 19:00 UTC to Tuesday, 22 December 2099";
+
+/// Returns the calendar entries of a move's email: for the new date, and for the old one.
+fn calendar_entries(email: &Part) -> [&Part; 2] {
+    let entries = email.all(CALENDAR);
+    assert_eq!(entries.len(), 2);
+    [entries[0], entries[1]]
+}
+
 #[tokio::test]
-async fn move_names_the_new_date_cancels_the_old_entry_and_promises_no_refund() {
-    for (version, options) in [
-        (ClusterVersion::V2, json!({})),
-        (ClusterVersion::V3, json!({})),
-        (ClusterVersion::V3, json!({"carryPayment": true})),
-    ] {
-        let server = Server::resumed(Cluster::at_version(version), "");
+async fn move_brings_the_tickets_cancels_the_old_entry_and_promises_no_refund() {
+    for options in [json!({}), json!({"carryPayment": true})] {
+        let server = Server::resumed(Cluster::at_version(ClusterVersion::V3), "");
         let order = Order::new(&server).await;
         let first = email(&server, ANN, "Your tickets").await;
+
         move_order(&order, 3, &options).await;
-        let dates = "moved from Tuesday, 15 December 2099, 19:00 UTC to Tuesday, 22 December 2099";
-        let moved = email(&server, ANN, "Your change of date").await;
-        check!(moved.text(TEXT) => has [dates, "\nTuesday, 22 December", "$240.00 was set against", "View your new order", "\nOld order "],
-            lacks ["refund", "You get", "\nTuesday, 15 December", order.token.as_str()]);
-        check!(moved.text(CALENDAR) => has ["STATUS:CANCELLED", "Moved to Tue 22 Dec 2099"]);
-        assert_eq!(property(&moved, "UID:"), property(&first, "UID:"));
+
+        let moved = email(&server, ANN, "Your tickets for the new date").await;
+        assert_eq!(emails_to(&server, ANN).len(), 2, "{options}");
+        assert_eq!(moved.all("image/png").len(), 3);
+        check!(moved.text(TEXT) => has [MOVED_DATES, "\nTuesday, 22 December", "$240.00 was set against", "\nOld order "],
+            lacks ["You get", "has refunded", "separate email", "\nTuesday, 15 December", order.token.as_str()]);
+
+        let [new, old] = calendar_entries(&moved);
+        assert_eq!(property(new, "STATUS:"), "CONFIRMED");
+        check!(old.text(CALENDAR) => has ["STATUS:CANCELLED", "Moved to Tue 22 Dec 2099"]);
+        assert_eq!(property(old, "UID:"), property(&first, "UID:"));
         let sequence = |email| property(email, "SEQUENCE:").parse::<u32>().unwrap();
-        assert!(sequence(&moved) > sequence(&first));
-        let tickets = emails(&server, ANN, "Your tickets").await;
-        assert!(tickets.iter().any(|it| it.text(TEXT).contains(dates)), "{options}");
-        assert!(emails(&server, ANN, "Your refund").await.is_empty(), "{options}");
+        assert!(sequence(old) > sequence(&first));
     }
+}
+
+#[tokio::test]
+async fn move_before_version_3_announces_its_return_and_its_sale() {
+    let server = Server::resumed(Cluster::at_version(ClusterVersion::V2), "");
+    let order = Order::new(&server).await;
+
+    move_order(&order, 3, &json!({})).await;
+
+    let moved = email(&server, ANN, "Your change of date").await;
+    check!(moved.text(TEXT) => has [MOVED_DATES, "$240.00 was set against", "View your new order", "\nOld order "],
+        lacks ["refund", "You get", order.token.as_str()]);
+    check!(moved.text(CALENDAR) => has ["STATUS:CANCELLED", "Moved to Tue 22 Dec 2099"]);
+    let tickets = emails(&server, ANN, "Your tickets").await;
+    assert!(tickets.iter().any(|it| it.text(TEXT).contains(MOVED_DATES)));
+    assert!(emails(&server, ANN, "Your refund").await.is_empty());
 }
 
 #[tokio::test]
 async fn move_to_cheaper_tickets_names_only_the_money_that_goes_back() {
     for (options, money) in [
         (json!({"tender": "cash"}), ["$160.00 was set against", "organiser has refunded $80.00"]),
-        (json!({"carryPayment": true}), ["$160.00 was set against", "$80.00"]),
+        (json!({"carryPayment": true}), ["$160.00 was set against", "You get $80.00 back"]),
+        (
+            json!({"carryPayment": true, "tender": "cash"}),
+            ["$160.00 was set against", "organiser has refunded $80.00"],
+        ),
         (json!({"tender": "cash", "refundSeparately": true}), ["$240.00", "the payment method"]),
     ] {
         let server = Server::new();
         move_order(&Order::new(&server).await, 2, &options).await;
-        check!(email(&server, ANN, "Your change of date").await.text(TEXT) => has [money[0], money[1]]);
+
+        let moved = email(&server, ANN, "Your tickets for the new date").await;
+        check!(moved.text(TEXT) => has [money[0], money[1]]);
+        assert_eq!(emails_to(&server, ANN).len(), 1, "{options}");
     }
 }
 
@@ -138,9 +170,9 @@ async fn move_to_cheaper_tickets_names_only_the_money_that_goes_back() {
 async fn move_of_some_tickets_keeps_the_calendar_entry_for_the_rest() {
     let server = Server::new();
     move_order(&Order::new(&server).await, 1, &json!({"places": [0]})).await;
-    let moved = email(&server, ANN, "Your change of date").await;
-    check!(moved.text(TEXT) => has ["Some of your tickets have been moved", "stay valid for Tuesday, 15 December"]);
-    assert_eq!(property(&moved, "STATUS:"), "CONFIRMED");
+    let moved = email(&server, ANN, "Your tickets for the new date").await;
+    check!(moved.text(TEXT) => has ["Some of your tickets have been moved", "stay valid for Tuesday, 15 December", "View your old order"]);
+    assert_eq!(property(calendar_entries(&moved)[1], "STATUS:"), "CONFIRMED");
 }
 
 #[tokio::test]

@@ -166,7 +166,7 @@ impl<'a> Model<'a> {
                 self.outdate(&order.buyer);
                 // A refund that is paid by the time of writing gets only the email that says so.
                 self.email(&order.buyer, REFUND, if order.by_shop { duty } else { Duty::Allowed });
-                self.refund(order, duty);
+                self.refund(order, duty, duty);
             }
             Op::Settle(order) => {
                 self.outdate(&order.buyer);
@@ -206,16 +206,17 @@ impl<'a> Model<'a> {
                 self.outdate(holder);
                 self.email(holder, "Cancelled: Tosca", duty.max(sale));
             }
-            self.refund(order, duty.max(sale));
+            // That email promises the refund, so only a late payment gets another.
+            self.refund(order, duty.max(sale), Duty::Allowed);
         }
     }
 
-    fn refund(&mut self, order: &'a TwoSeatOrder, duty: Duty) {
+    fn refund(&mut self, order: &'a TwoSeatOrder, duty: Duty, confirmation: Duty) {
         self.about(order, "booking.refunded", duty);
         if order.by_shop {
             self.about(order, "refund.owed", duty);
         } else {
-            self.email(&order.buyer, PAID_BACK, duty);
+            self.email(&order.buyer, PAID_BACK, confirmation);
         }
     }
 

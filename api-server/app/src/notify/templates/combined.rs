@@ -7,39 +7,46 @@ use api_domain::owner::StoredOrder;
 use api_domain::ticket::Action;
 
 use super::Notification;
+use super::words::Words;
 use crate::app::App;
 use crate::brand::email_body::{self, Block};
 use crate::events::refund_rule;
 use crate::money::bill::Bill;
+use crate::notify::details::Details;
+use crate::notify::people::Person;
 use crate::notify::trigger::Trigger;
 use crate::tickets::printed::Printer;
 
 /// Files of later dates are left out once there are so many bytes. Their links remain.
 const ATTACHED_BYTES_MAX: usize = 4 << 20;
 
-/// Returns `None` without any date. It shows no codes, among which a visitor would have to find the day's.
+/// Returns `None` without any date. It shows no codes, among which a visitor would have to find the day's. `people` has
+/// the recipient on each date, and whether they can sign in.
 pub(in crate::notify) fn combined_email(
     app: &App,
     trigger: Trigger,
     to: String,
     dates: &[(StoredOrder, Printer, Bill)],
+    people: Vec<(Person, bool)>,
 ) -> Option<Email> {
-    let notifications = Vec::from_iter(dates.iter().map(|(order, printer, _)| {
-        Notification::new(
-            app,
-            trigger,
-            (order, &printer.event),
-            order.user,
-            &printer.brand.base_url,
-        )
-    }));
+    let mut notifications = Vec::new();
+    for ((order, printer, _), (person, can_sign_in)) in dates.iter().zip(people) {
+        let (order, base_url) = ((order, &printer.event), &printer.brand.base_url);
+        let notification = Notification::new(app, trigger, order, person.user, base_url);
+        let details = Details { other_users: person.other_users, ..Details::default() };
+        notifications.push(Notification { can_sign_in, ..notification }.with_details(app, details));
+    }
     let (first, (order, printer, bill)) = notifications.first().zip(dates.first())?;
     if dates.len() == 1 {
         return Some(first.email(to, printer, bill, &app.tickets));
     }
+    let is_reinstated = matches!(trigger, Trigger::Reinstated { .. });
     let all_dates = t!("Your tickets for {0} dates", dates.len());
     let (heading, intro) = if let Trigger::Changed(change) = trigger {
         let (heading, intro) = change.words();
+        (heading.to_owned(), intro)
+    } else if is_reinstated {
+        let Words { heading, intro, .. } = first.words();
         (heading.to_owned(), intro)
     } else if trigger == Trigger::Sold {
         let total = money::display(dates.iter().map(|it| it.0.total).sum::<u64>(), &order.currency);
@@ -48,10 +55,13 @@ pub(in crate::notify) fn combined_email(
         (all_dates, t!("Each date has its own tickets.").to_owned())
     };
     let subject = format!("{heading}: {}", printer.event.spec.name);
-    let dedup_key = Some(trigger.dedup_key(order, order.user));
+    let dedup_key = Some(trigger.dedup_key(order, first.recipient));
     let mut email = Email { dedup_key, to, subject, ..Email::default() };
     let mut blocks = vec![Block::Heading(heading), Block::Text(intro)];
-    if trigger != Trigger::Sold && dates.iter().any(|date| date.0.ledger.season.is_some()) {
+    if trigger != Trigger::Sold
+        && !is_reinstated
+        && dates.iter().any(|date| date.0.ledger.season.is_some())
+    {
         blocks.push(Block::Text(
             t!("Show these tickets at the door instead of your season card.").to_owned(),
         ));
@@ -65,7 +75,9 @@ pub(in crate::notify) fn combined_email(
         };
         blocks.extend([Block::Rule, date.event_block(printer), button, places]);
         blocks.extend(manage.into_iter().chain(date.receipt_link()));
-        blocks.push(Block::Small(refund_rule::text(order, &printer.event)));
+        if date.is_buyer() {
+            blocks.push(Block::Small(refund_rule::text(order, &printer.event)));
+        }
         valid.retain(|it| it.allows(Action::Show));
         if email.attachments.iter().map(|it| it.bytes.len()).sum::<usize>() < ATTACHED_BYTES_MAX {
             email.attachments.extend(date.files(printer, &valid, &app.tickets));

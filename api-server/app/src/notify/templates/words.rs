@@ -9,7 +9,7 @@ use api_domain::ticket::{Action, Ticket};
 use rowlock_client::types::Event;
 
 use super::Notification;
-use crate::notify::details::OtherOrder;
+use crate::notify::details::{Kept, OtherOrder};
 use crate::notify::purchases::chargeback_caveat;
 use crate::notify::trigger::{Reschedule, Trigger, is_set_against};
 
@@ -69,9 +69,10 @@ impl Notification<'_> {
                 if !self.is_buyer() && !money.is_empty() {
                     t!("The buyer gets the refund.").clone_into(&mut money);
                 }
-                let others = match self.is_buyer() && self.ledger.combined.is_some() {
-                    true => t!("This does not affect your tickets or cards for other dates."),
-                    false => "",
+                let others = match self.details.kept {
+                    Some(Kept::SeasonCard) => t!("Your season card stays valid for the other dates."),
+                    Some(Kept::Tickets) => t!("This does not affect your tickets or cards for other dates."),
+                    None => "",
                 };
                 (t!("Cancelled"), paragraph(&[cancelled, &money, others]))
             }
@@ -83,6 +84,10 @@ impl Notification<'_> {
             Trigger::Changed(change) if change.place().is_none() && !has_tickets => {
                 (change.words().0, t!("You hold no valid tickets of this order.").to_owned())
             }
+            Trigger::Changed(_) if self.refunded_places().len() > 1 => (
+                t!("Your tickets are no longer valid"),
+                t!("Tickets that were sent to you have been refunded to their buyer. They no longer work.").to_owned(),
+            ),
             Trigger::Changed(change) => change.words(),
             Trigger::TooLate => (
                 t!("Your payment came too late"),
@@ -149,7 +154,7 @@ impl Notification<'_> {
             // The till rounds cash.
             let payout = self.ledger.payout(part.number).filter(|_| credited == 0);
             let rest = amount(payout.map_or(part.amount - credited, |payout| payout.amount));
-            // The provider's payment has an email of its own.
+            // Only the email about the provider's payment may say that it was made.
             let is_confirmation = matches!(self.trigger, Trigger::PaidBack { .. });
             sentences.push(match (part.is_at_desk(), part.is_owed()) {
                 (true, true) => t!("You get {0} back from the organiser.", rest),
@@ -185,8 +190,22 @@ impl Notification<'_> {
         }
     }
 
+    /// Returns the words above the new tickets of a move. `old` is about the return of the old ones.
+    pub(super) fn words_after_move(&self, old: &Notification<'_>) -> Words {
+        let Some(new) = old.new_order() else { return self.words() };
+        let tickets = if self.tickets().is_empty() { "" } else { t!("Here are the new ones.") };
+
+        let heading = t!("Your tickets for the new date");
+        Words {
+            heading,
+            subject: format!("{heading}: {}", self.event.spec.name),
+            intro: paragraph(&[&old.move_sentence(new), tickets, &old.money_back()]),
+        }
+    }
+
     fn move_words(&self, new: &OtherOrder) -> Words {
         let order = match new.path {
+            _ if !new.has_tickets => t!("Your new order is {0}.", new.reference),
             Some(_) => {
                 t!("Your new order is {0}. Its tickets come in a separate email.", new.reference)
             }

@@ -1,0 +1,138 @@
+//! One change causes one email to each person, and that email is complete.
+
+use std::time::Duration;
+
+use serde_json::json;
+
+use super::wording::{email, emails};
+use crate::harness::{Server, cash};
+use crate::orders::moves::hold;
+use crate::support::seasons::Season;
+use crate::support::transfers::{ANN, BEN, Order, emails_to};
+
+const TEXT: &str = "text/plain";
+const PDF: &str = "application/pdf";
+const ALICE: &str = "alice@example.com";
+const CY: &str = "cy@example.org";
+
+/// Ann's order, of which she has sent two tickets to Ben and one to Cy.
+async fn shared_order(server: &Server) -> Order<'_> {
+    let order = Order::new(server).await;
+    for (place, friend) in [(0, BEN), (1, CY), (2, BEN)] {
+        check!(order.send(place, friend).await => success);
+    }
+    order
+}
+
+#[tokio::test]
+async fn friend_gets_all_their_tickets_and_no_others_for_a_new_date() {
+    let server = &Server::new();
+    let order = shared_order(server).await;
+
+    http!(server, "organiser" PATCH ("/events/{}", order.event) {"date": "2099-12-22T19:00:00Z"} => 200);
+
+    for (friend, count) in [(BEN, 2), (CY, 1)] {
+        let moved = email(server, friend, "New date").await;
+        assert_eq!(moved.all("image/png").len(), count);
+
+        let text = moved.text(TEXT);
+        let link = text.split_once("/t/").unwrap().1.split_whitespace().next().unwrap();
+        assert_eq!(
+            http!(server, anyone GET "/ticket-links/{link}" => 200).list("/tickets").len(),
+            count
+        );
+        check!(text => lacks "sent on");
+    }
+}
+
+#[tokio::test]
+async fn friend_hears_once_of_a_refund_that_names_their_seats() {
+    for body in [json!({"reason": "ill"}), json!({"reason": "ill", "places": [0, 2]})] {
+        let server = &Server::new();
+        let order = shared_order(server).await;
+
+        http!(server, "organiser" POST ("{}/refund", order.path()) with body => 200);
+
+        let refunded = email(server, BEN, "Your tickets are no longer valid").await;
+        assert_eq!(refunded.text(TEXT).matches(", seat ").count(), 2);
+        check!(refunded.text("text/calendar") => has "STATUS:CANCELLED");
+        assert_eq!(emails_to(server, BEN).len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn cancellation_that_is_refunded_at_once_sends_one_email_to_each_person() {
+    let server = &Server::new();
+    let order = shared_order(server).await;
+
+    http!(server, "organiser" POST ("/events/{}/cancel", order.event) => 200);
+    server
+        .reconcile_until(Duration::from_secs(60), async || {
+            let seen = http!(server, "organiser" GET ("{}", order.path()));
+            seen.texts("/refunds/*/status").first().is_some_and(|status| status != "OWED")
+        })
+        .await;
+
+    check!(email(server, ANN, "Cancelled").await.text(TEXT)
+        => has "You get $240.00 back", lacks ["We have refunded", "other dates"]);
+    for address in [ANN, BEN, CY] {
+        assert_eq!(emails_to(server, address).len(), 1, "{address}");
+    }
+}
+
+#[tokio::test]
+async fn cancelled_date_says_that_the_card_stays_valid_unless_it_was_the_last() {
+    let server = &Server::new();
+    server.add_user("alice").await;
+    let season = Season::open(server).await;
+    let ticket = season.buy("alice", &[0]).await;
+
+    for (date, booking) in ticket.texts("/dates/*/bookingId").iter().enumerate() {
+        season.cancel(date).await;
+
+        let cancelled = emails(server, ALICE, "Cancelled").await;
+        let mut texts = cancelled.iter().map(|email| email.text(TEXT));
+        let text = texts.find(|text| text.contains(booking)).expect("an email about this date");
+        let says_so = text.contains("Your season card stays valid for the other dates.");
+        assert_eq!(says_so, date < 2, "{text}");
+    }
+}
+
+#[tokio::test]
+async fn reversed_chargeback_brings_each_person_the_tickets_of_all_their_dates() {
+    let server = &Server::new();
+    server.add_user("alice").await;
+    let ticket = Season::open(server).await.buy("alice", &[0, 1]).await;
+    for date in &ticket.texts("/dates/*/bookingId")[..2] {
+        let order = http!(server, "alice" GET "/bookings/{date}");
+        http!(server, "alice" POST ("/tickets/{}/send", order.text_at("/tickets/1/ticketId")) {"email": BEN} => success);
+    }
+    http!(server, "organiser" POST "/bookings/{ticket}/chargebacks"
+        {"reference": "case", "amount": 200, "reason": "fraud", "voidTickets": true} => 200);
+
+    http!(server, "organiser" POST "/bookings/{ticket}/chargebacks/case/reverse" => 200);
+
+    for (address, dates) in [(ALICE, 3), (BEN, 2)] {
+        let valid = email(server, address, "Your tickets are valid again").await;
+        assert_eq!(valid.all(PDF).len(), dates, "{address}");
+        assert_eq!(valid.text(TEXT).matches("/t/").count(), dates, "{address}");
+        check!(valid.text(TEXT) => lacks "instead of your season card");
+    }
+}
+
+#[tokio::test]
+async fn move_to_another_buyer_tells_the_old_one_and_sends_the_tickets_to_the_new_one() {
+    let server = &Server::new();
+    let (old, new) = (hold(server, &[0]).await, hold(server, &[0]).await);
+    for (order, address) in [(&old, ANN), (&new, BEN)] {
+        http!(server, "organiser" PUT "/bookings/{order}/buyer" {"email": address} => 200);
+    }
+    http!(server, "organiser" POST "/bookings/{old}/confirm-direct" with cash(80) => 200);
+
+    http!(server, "organiser" POST "/bookings/{old}/move" {"toBookingId": new.id(), "carryPayment": true} => 200);
+
+    assert!(email(server, ANN, "Your change of date").await.all(PDF).is_empty());
+    let tickets = email(server, BEN, "Your tickets").await;
+    assert_eq!(tickets.all(PDF).len(), 1);
+    check!(tickets.text(TEXT) => lacks "Old order");
+}
