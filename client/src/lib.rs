@@ -76,6 +76,8 @@ pub use self::directory::{
 pub use self::feed::watch::{Watch, WatchError};
 #[doc(inline)]
 pub use self::feed::{audit, consume, consumers, messages, restores, user_lists};
+#[doc(hidden)]
+pub use self::inventory::shared_attributes;
 #[doc(inline)]
 pub use self::inventory::{attributes, blocked, life, seat_map, terms};
 pub use self::model::error::{ConnectError, Error, Refusal, UnavailableCode};

@@ -1004,7 +1004,8 @@ pub struct SettleRefund {
     #[prost(string, tag = "3")]
     pub reference: ::prost::alloc::string::String,
 }
-/// `version` counts the transfers of the ticket; any other than the current one is refused.
+/// `version` rises with each transfer of the ticket, after a restore by more than one. Any other than the current one is
+/// refused.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct TransferTicket {
     #[prost(bytes = "bytes", tag = "1")]
@@ -3006,6 +3007,15 @@ pub struct Blocked {
     pub seats: ::prost::alloc::vec::Vec<BlockedSeats>,
     #[prost(message, repeated, tag = "2")]
     pub places: ::prost::alloc::vec::Vec<BlockedPlaces>,
+    /// Nodes before 0.3.0 leave it out. For them, the reason "removed from the plan" marks a removed seat.
+    #[prost(message, optional, tag = "3")]
+    pub removed: ::core::option::Option<RemovedSeats>,
+}
+/// Blocked seats that a change of the plan has removed.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RemovedSeats {
+    #[prost(uint32, repeated, tag = "1")]
+    pub seats: ::prost::alloc::vec::Vec<u32>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct BlockedSeats {

@@ -12,7 +12,8 @@ use super::connect::Engine;
 use super::error::{Error, Pending, Raw, Work};
 use super::event::Event;
 use super::identity::Key;
-use crate::inventory::attributes::{AttributePatch, SOLD_BY_API};
+use crate::inventory::attributes::SOLD_BY_API;
+use crate::inventory::shared_attributes::set_flag;
 use crate::model::error::Error as CallError;
 use crate::model::key::request_key;
 use crate::model::principal::CLUSTER;
@@ -436,7 +437,7 @@ async fn put_event(client: &Client, id: EventId, venue: VenueId, new: &NewEvent)
     // The draft exists, so an outage from here on must not be reported as "not done".
     let partly = |error: CallError| if error.code().is_some() { error } else { CallError::Unknown };
     if !new.is_public {
-        let patch = AttributePatch::default().set(SOLD_BY_API, "true");
+        let patch = set_flag(SOLD_BY_API);
         client.set_attributes(id.into(), patch, CLUSTER, request_key()).await.map_err(partly)?;
     }
     if !new.is_draft {

@@ -1,6 +1,9 @@
 //! Blocked places of an event, which are not for sale: seats by name, and places of areas by number, each with a
 //! reason.
 
+use std::collections::BTreeSet;
+
+use rowlock_proto::seat_map::REMOVED_REASON;
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
@@ -10,10 +13,10 @@ use crate::model::error::Error;
 use crate::model::types::Answered;
 use crate::transport::calls::commands;
 use crate::transport::client::Client;
-use crate::transport::wire::{FromWire, IntoWire, case, done};
+use crate::transport::wire::{FromWire, IntoWire, UNEXPECTED, case, decode, done};
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
-#[wire(message = Blocked)]
+#[wire(message = Blocked, except(removed))]
 pub struct Blocked {
     pub seats: Vec<BlockedSeats>,
     pub places: Vec<BlockedPlaces>,
@@ -41,7 +44,8 @@ impl Client {
     commands! {
         principal: UserId;
 
-        /// Takes free seats out of sale, all or none.
+        /// Takes free seats out of sale, all or none. From cluster version 4, seats that a change of the plan has
+        /// removed keep their reason.
         ///
         /// Rights: the cluster checks none; the caller must.
         pub async fn block_seats(event: EventId, seats: &[u32], reason: &str) -> () {
@@ -50,7 +54,7 @@ impl Client {
             Kind::BlockSeats(v1::BlockSeats { event: event.into_wire(), seats, reason })
         } => done;
 
-        /// Puts blocked seats back on sale.
+        /// Puts blocked seats back on sale, also those that a change of the plan has removed.
         ///
         /// Rights: the cluster checks none; the caller must.
         pub async fn unblock_seats(event: EventId, seats: &[u32]) -> () {
@@ -71,5 +75,30 @@ impl Client {
     pub async fn blocked(&self, event: EventId) -> Result<Answered<Blocked>, Error> {
         let query = Query::GetBlocked(v1::GetBlocked { event: event.into_wire() });
         self.read(event.slot(), query, case!(Found::Blocked)).await
+    }
+
+    /// Like [`Self::blocked`], and also returns those of the seats that a change of the plan has removed.
+    pub async fn blocked_with_removed(
+        &self,
+        event: EventId,
+    ) -> Result<Answered<(Blocked, BTreeSet<u32>)>, Error> {
+        let query = Query::GetBlocked(v1::GetBlocked { event: event.into_wire() });
+        self.read(event.slot(), query, |found| {
+            let Found::Blocked(blocked) = found else { return Err(UNEXPECTED) };
+            let removed = removed_seats(&blocked);
+            Ok((decode(blocked)?, removed))
+        })
+        .await
+    }
+}
+
+fn removed_seats(blocked: &v1::Blocked) -> BTreeSet<u32> {
+    match &blocked.removed {
+        Some(removed) => removed.seats.iter().copied().collect(),
+        // Nodes of earlier releases have only the reason.
+        None => {
+            let groups = blocked.seats.iter().filter(|group| group.reason == REMOVED_REASON);
+            groups.flat_map(|group| &group.seats).copied().collect()
+        }
     }
 }

@@ -7,5 +7,7 @@ pub mod blocked;
 mod events;
 pub mod life;
 pub mod seat_map;
+#[doc(hidden)]
+pub mod shared_attributes;
 pub mod terms;
 mod venues;

@@ -5,10 +5,10 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_plan::change::PlanChange;
-use rowlock_proto::seat_map::{REMOVED_REASON, SeatMap};
+use rowlock_proto::seat_map::SeatMap;
 use rowlock_proto::{BookingId, BookingState, ErrorCode, EventId, RequestKey, UserId};
 
-use crate::inventory::attributes::AttributePatch;
+use crate::inventory::shared_attributes;
 use crate::model::error::Error;
 use crate::model::key::request_key;
 use crate::model::types::{Answered, Event, SeatMapHash};
@@ -17,7 +17,7 @@ use crate::transport::client::Client;
 /// Name in the feed of the command that changes a plan.
 pub const COMMAND: &str = "replace-map";
 /// The event's attribute with the hash of the map whose labels ticket holders have been told.
-pub const ANNOUNCED_MAP: &str = "announced-map";
+pub const ANNOUNCED_MAP: &str = shared_attributes::ANNOUNCED_MAP;
 /// Limit of the seats that one change removes.
 pub const SEATS_MAX: usize = 10_000;
 
@@ -84,8 +84,8 @@ pub fn renamed_seats(before: &SeatMap, after: &SeatMap) -> BTreeSet<u32> {
 impl Client {
     /// Returns the seats that changes of the plan have removed. They are still in the map, and blocked.
     pub async fn removed_seats(&self, event: EventId) -> Result<BTreeSet<u32>, Error> {
-        let blocked = self.blocked(event).await?.value.seats.into_iter();
-        Ok(blocked.filter(|it| it.reason == REMOVED_REASON).flat_map(|it| it.seats).collect())
+        let (_, removed) = self.blocked_with_removed(event).await?.value;
+        Ok(removed)
     }
 
     /// Finds the bookings that a change of this event's map affects. It changes nothing.
@@ -148,8 +148,7 @@ impl Client {
         let bytes = change.map.encode().map_err(|error| Error::unavailable(error.to_string()))?;
         let to = self.put_seat_map(event.slot(), &bytes, user).await?;
         if self.attributes(event.into()).await?.get(ANNOUNCED_MAP).is_none() {
-            let first =
-                AttributePatch::default().only_if(ANNOUNCED_MAP, None).set(ANNOUNCED_MAP, from);
+            let first = shared_attributes::set_first_announced_map(from);
             match self.set_attributes(event.into(), first, user, request_key()).await {
                 Err(error) if error.code() != Some(ErrorCode::AlreadyExists) => return Err(error),
                 Ok(_) | Err(_) => {}

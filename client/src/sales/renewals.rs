@@ -5,15 +5,9 @@ use std::time::{Duration, SystemTime};
 
 use rowlock_proto::{BookingId, BookingState, ErrorCode, EventId};
 
-use crate::inventory::attributes::Holder;
+use crate::inventory::shared_attributes::{renewals, season_holder, season_ids};
 use crate::model::error::Error;
 use crate::transport::client::Client;
-
-// The attributes in which API servers store a season. They never change.
-const SEASON_ID_PREFIX: &str = "ssn-";
-const SEASON_HOLDER: &str = "season";
-const RENEWAL_DATE: &str = "renewal-date";
-const RENEW_UNTIL: &str = "renew-until";
 
 const PAGE_BOOKINGS: u32 = 500;
 
@@ -27,11 +21,8 @@ impl Client {
 
         let seats = BTreeSet::from_iter(seats.iter().copied());
         let attributes = self.attributes(event.into()).await?;
-        let seasons = Vec::from_iter(
-            attributes.iter().map(|(key, _)| key).filter(|key| key.starts_with(SEASON_ID_PREFIX)),
-        );
 
-        for season in seasons {
+        for season in season_ids(&attributes) {
             if let Some(date) = self.date_of_renewals(season).await?
                 && date != event
                 && let Some((renewal, seat)) =
@@ -50,10 +41,11 @@ impl Client {
 
     /// Returns the date that holds a season's renewals, until their deadline.
     async fn date_of_renewals(&self, season: &str) -> Result<Option<EventId>, Error> {
-        let stored = self.attributes(Holder::name(SEASON_HOLDER, season)).await?;
-        let deadline = Duration::from_millis(stored.parse(RENEW_UNTIL).unwrap_or(0));
+        let stored = self.attributes(season_holder(season)).await?;
+        let Some((date, deadline_ms)) = renewals(&stored)? else { return Ok(None) };
+
         let now = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-        Ok(stored.parse(RENEWAL_DATE).filter(|_| now < deadline))
+        Ok((now < Duration::from_millis(deadline_ms)).then_some(date))
     }
 
     /// Returns an unpaid renewal that has one of `seats`, and that seat. One in payment has a hold on every date.

@@ -43,6 +43,9 @@ impl Client {
 
         /// Records the verdict on an order. Safe to repeat, and can be reversed.
         ///
+        /// To reject an order, refund it first under the same key. From cluster version 4, that gives its refund the
+        /// kind `Rejection`.
+        ///
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn judge_order(id: BookingId, fine: bool) -> Booking {
             let judge = v1::JudgeOrder { booking: id.into_wire(), fine };

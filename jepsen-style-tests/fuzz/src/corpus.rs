@@ -51,6 +51,7 @@ const GOLDENS: &[&str] = &[
     include_str!("../../../raft-store/core/tests/goldens/v3-plan-changes.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-requests.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-seasons.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v4-removed-and-restored.txt"),
 ];
 
 /// Golden files without a state: a batch for every command, and a feed row for every kind of change.

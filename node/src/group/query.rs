@@ -493,7 +493,8 @@ fn blocked(blocked: Blocked) -> v1::Blocked {
         let (area, reason) = (u32::from(*area), String::from(&**reason));
         v1::BlockedPlaces { reason, area, count }
     });
-    v1::Blocked { seats: seats.collect(), places: places.collect() }
+    let removed = Some(v1::RemovedSeats { seats: blocked.removed.iter().copied().collect() });
+    v1::Blocked { seats: seats.collect(), places: places.collect(), removed }
 }
 
 fn revenue(sums: Revenue) -> v1::EventMoney {

@@ -89,7 +89,7 @@ pub struct Replacement {
 }
 
 /// Replaced codes of one ticket whose causes are kept.
-const REPLACEMENTS_MAX: u32 = 4;
+const REPLACEMENTS_MAX: usize = 4;
 
 /// The links and codes of a booking that have ended.
 #[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
@@ -115,8 +115,15 @@ impl BookingAccess {
 
     #[doc(hidden)]
     pub fn note_replacement(&mut self, place: u32, version: u32, cause: ReplacementCause) {
-        self.replacements
-            .retain(|it| it.place != place || it.version.abs_diff(version) < REPLACEMENTS_MAX);
+        // Versions skip ahead after a restore, so the entries are counted. The oldest comes first.
+        let is_own = |replaced: &Replacement| replaced.place == place;
+        let count = self.replacements.iter().filter(|replaced| is_own(replaced)).count();
+        if count >= REPLACEMENTS_MAX
+            && let Some(oldest) = self.replacements.iter().position(is_own)
+        {
+            self.replacements.remove(oldest);
+        }
+
         self.replacements.push(Replacement { place, version, cause });
     }
 }

@@ -52,6 +52,7 @@ impl Model {
             return Response::Refused(ErrorCode::SeatNotBlocked, owned, 0);
         }
         event.blocked.retain(|seat| !seats.contains(seat));
+        event.removed.retain(|seat| !seats.contains(seat));
         Response::Done
     }
 

@@ -18,6 +18,7 @@ impl Event {
             focus_mm: (0, 0),
             areas: Vec::new(),
             blocked: BTreeSet::new(),
+            removed: BTreeSet::new(),
             blocked_places: BTreeMap::new(),
             bookings: Vec::new(),
             pause_reason: String::new(),

@@ -4,6 +4,7 @@ use std::fmt::Display;
 use std::str::FromStr;
 
 use hex::FromHex;
+use rowlock_client::shared_attributes;
 use rowlock_proto::SeatMapHash;
 use serde_json::{Map, Value, json};
 
@@ -35,7 +36,7 @@ fn join(items: impl Iterator<Item = String>) -> String {
 
 // Any text sets these two flags, as it does in earlier releases.
 pub(super) const TRUE: Encoding<()> =
-    Encoding { encode: |()| "true".to_owned(), decode: |_| Some(()) };
+    Encoding { encode: |()| shared_attributes::TRUE.to_owned(), decode: |_| Some(()) };
 pub(super) const ONE: Encoding<()> = Encoding { encode: |()| "1".to_owned(), decode: |_| Some(()) };
 
 pub(super) const OFF: Encoding<()> =

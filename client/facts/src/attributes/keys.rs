@@ -10,7 +10,7 @@
 //! [`Erasure`], [`Copying`] and [`Restoring`] list the choices. Never edit the golden text of a released row: if its test
 //! fails, the code has broken the format.
 
-use rowlock_client::{attributes, plan_changes};
+use rowlock_client::{attributes, shared_attributes as shared};
 use rowlock_proto::{BookingId, BookingReference, EventId, OrganisationId, SeatMapHash, UserId};
 use serde_json::{Map, Value};
 
@@ -24,7 +24,7 @@ use super::row::{Copying, Erasure, Restoring, Row, table};
 use super::values::{Identity, NameClaim};
 
 /// Begins the id of every season.
-pub const SEASON_ID_PREFIX: &str = "ssn-";
+pub const SEASON_ID_PREFIX: &str = shared::SEASON_ID_PREFIX;
 
 table! {
     mod organisation for OrganisationId {
@@ -63,8 +63,14 @@ table! {
 
     mod event for EventId {
         /// The map whose labels the ticket holders know. The client crate sets it before the first change of the plan.
-        ANNOUNCED_MAP: Key<SeatMapHash> = (plan_changes::ANNOUNCED_MAP, MAP_HASH), Kept, NotCopied, Unchanged,
+        ANNOUNCED_MAP: Key<SeatMapHash> = (shared::ANNOUNCED_MAP, MAP_HASH), Kept, NotCopied, Unchanged,
             SeatMapHash([0x0a; 32]) => &format!("announced-map={}", "0a".repeat(32));
+        /// The channel that sells online after the event has begun.
+        LATE_SALE_CHANNEL: Key<String> = ("late-sale.channel", plain()), Kept, NotCopied, Unchanged,
+            "Late sale 0A1B2C3D".into() => "late-sale.channel=Late sale 0A1B2C3D";
+        /// The access code of that channel.
+        LATE_SALE_CODE: Key<String> = ("late-sale.code", plain()), Kept, NotCopied, Unchanged,
+            "late-sale-0a1b2c3d".into() => "late-sale.code=late-sale-0a1b2c3d";
         /// The event's run, which has the id of the event that was copied first.
         RUN: Key<EventId> = ("run", plain()), Kept, NotCopied, Reconciled,
             EventId(7) => "run=evt-00000000000000000000000007";
@@ -199,10 +205,10 @@ table! {
         PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
             vec![18_000, 0, 9_000] => "prices=18000 0 9000";
         /// The latest deadline of the renewals. The client crate reads it too.
-        RENEW_UNTIL: Key<u64> = ("renew-until", plain()), Kept, NotCopied, Unchanged,
+        RENEW_UNTIL: Key<u64> = (shared::RENEW_UNTIL, plain()), Kept, NotCopied, Unchanged,
             1_500 => "renew-until=1500";
         /// The date that holds the renewals. The client crate reads it too.
-        RENEWAL_DATE: Key<EventId> = ("renewal-date", plain()), Kept, NotCopied, Unchanged,
+        RENEWAL_DATE: Key<EventId> = (shared::RENEWAL_DATE, plain()), Kept, NotCopied, Unchanged,
             EventId(7) => "renewal-date=evt-00000000000000000000000007";
         /// The id of the request that created the season.
         REQUEST: Key<u128> = ("request", plain()), Kept, NotCopied, Unchanged,

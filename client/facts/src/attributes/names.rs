@@ -1,13 +1,14 @@
 //! Holders that are no object, but the hash of a kind and a text. Both are part of the stored format.
 
 use rowlock_client::attributes as stored;
+use rowlock_client::shared_attributes as shared;
 use rowlock_client::types::ShardId;
 use rowlock_proto::{EventId, OrganisationId, UserId};
 
 use super::key::Holder;
 
 macro_rules! names {
-    ($($(#[$doc:meta])* $name:ident = $kind:literal;)+) => {$(
+    ($($(#[$doc:meta])* $name:ident = $kind:expr;)+) => {$(
         $(#[$doc])*
         #[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
         pub struct $name(stored::Holder);
@@ -45,7 +46,7 @@ names! {
     /// One time in the calendar of a run, which one date can claim.
     RunTimeClaim = "run-time";
     SeasonList = "seasons";
-    SeasonRecord = "season";
+    SeasonRecord = shared::SEASON_KIND;
     /// The customer of an organiser's own shop who has joined a waitlist.
     ShopCustomer = "shop-customer";
     /// Such a shop's id of an order, which one booking can claim.
@@ -164,7 +165,7 @@ impl SeasonList {
 
 impl SeasonRecord {
     pub fn of(season: &str) -> Self {
-        Self(hash(Self::KIND, season))
+        Self(shared::season_holder(season))
     }
 }
 

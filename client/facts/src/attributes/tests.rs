@@ -2,8 +2,9 @@ use std::collections::BTreeSet;
 use std::fmt::Debug;
 
 use rowlock_client::attributes::{self as stored, AttributePatch, Attributes};
+use rowlock_client::shared_attributes as shared;
 use rowlock_client::types::ShardId;
-use rowlock_proto::{EventId, OrganisationId, UserId};
+use rowlock_proto::{EventId, OrganisationId, SeatMapHash, UserId};
 
 use super::values::Identity;
 use super::{
@@ -100,6 +101,39 @@ fn unreadable_price_is_an_error_that_is_no_refusal() {
     assert_eq!(error.to_string(), "unavailable: the season attribute prices is unreadable");
     assert_eq!(error.code(), None);
     assert_eq!(season.get(keys::season::OPENS), Ok(None));
+}
+
+#[test]
+fn client_crate_writes_what_the_table_does() {
+    use keys::event::{ANNOUNCED_MAP, SOLD_BY_API};
+
+    let flag = Patch::default().set_flag(SOLD_BY_API, true);
+    assert_eq!(shared::set_flag(stored::SOLD_BY_API), flag.stored);
+
+    let map = SeatMapHash([0x0a; 32]);
+    let first = Patch::default().only_if(ANNOUNCED_MAP, None).set(ANNOUNCED_MAP, map);
+    assert_eq!(shared::set_first_announced_map(map), first.stored);
+}
+
+#[test]
+fn client_crate_reads_what_the_table_does() {
+    let event = attributes(&["run=a", "ssn-0a1b=Sundays", "ssn-0c=Fridays"]);
+    assert_eq!(event.ids(keys::event::SEASONS).unwrap(), shared::season_ids(&event.stored));
+
+    let date = "renewal-date=evt-00000000000000000000000007";
+    for pairs in [
+        &[date, "renew-until=1500"][..],
+        &[date],
+        &[],
+        &[date, "renew-until=soon"],
+        &["renewal-date=7th", "renew-until=1500"],
+    ] {
+        let season = attributes(pairs);
+        let typed = season
+            .get(keys::season::RENEWAL_DATE)
+            .and_then(|date| Ok(date.zip(season.get(keys::season::RENEW_UNTIL)?)));
+        assert_eq!(shared::renewals(&season.stored), typed, "{pairs:?}");
+    }
 }
 
 #[test]

@@ -354,8 +354,11 @@ async fn plan(it: &Runner, client: &Client) -> Result<(), Stop> {
     refused(hold(0).await, ErrorCode::SeatTaken)?;
     let (held, removed) = join(hold(29), it.send(|key| remove(maps[2], key))).await;
     let mut answers = [refusal(held)?, refusal(removed)?];
+    let is_removed = answers[1].is_none();
     answers.sort_unstable();
     expect("P1: a hold and a removal", answers, [None, Some(ErrorCode::SeatTaken)])?;
+    let removed = Vec::from_iter(ask(|| client.removed_seats(event)).await?);
+    expect("removed seats", removed, Vec::from_iter(is_removed.then_some(29)))?;
     let counts = ask(|| client.event(event)).await?.value.counts;
     expect("seats", (counts.total, counts.available), (30, 28))
 }

@@ -132,7 +132,8 @@ impl BlockOfBookings {
     }
 }
 
-/// Seats that are not for sale, by reason. Version 2 appends the places in areas.
+/// Seats that are not for sale, by reason. Version 2 appends the places in areas. Version 3 appends the seats that have
+/// the reason of removed seats without being removed, so an older record means what it always did.
 #[derive(Debug)]
 pub struct BlockedRecord;
 
@@ -143,16 +144,27 @@ impl BlockedRecord {
             by_reason.entry(reason).or_default().push(seat);
         }
         let places: Vec<_> = blocked.places.iter().collect();
-        Writer::new(by_reason, blocked.seats.len() * 4 + 64).list(&places).finish()
+        let in_plan = Vec::from_iter(&blocked.with_removed_reason() - &blocked.removed);
+        Writer::new(by_reason, blocked.seats.len() * 4 + 64).list(&places).list(&in_plan).finish()
     }
 
     pub fn decode(bytes: &[u8]) -> Result<Blocked, Error> {
-        let (by_reason, lists) = Reader::new::<Vec<(Arc<str>, Vec<u32>)>>(bytes, 2)?;
-        let places = lists.last_list()?.into_iter().collect();
+        let (by_reason, mut lists) = Reader::new::<Vec<(Arc<str>, Vec<u32>)>>(bytes, 3)?;
+        let places = lists.list()?.into_iter().collect();
+        let in_plan: Vec<u32> = lists.last_list()?;
+
         let seats = by_reason.into_iter().flat_map(|(reason, seats)| {
             seats.into_iter().map(move |seat| (seat, Arc::clone(&reason)))
         });
-        Ok(Blocked { seats: seats.collect(), places })
+        let mut blocked = Blocked { seats: seats.collect(), places, ..Blocked::default() };
+
+        blocked.removed = blocked.with_removed_reason();
+        for seat in in_plan {
+            if !blocked.removed.remove(&seat) {
+                return Err(Error::Meaning);
+            }
+        }
+        Ok(blocked)
     }
 }
 

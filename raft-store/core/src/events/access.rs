@@ -43,7 +43,8 @@ impl Context<'_> {
         to: UserId,
         cause: ReplacementCause,
     ) {
-        let (seq, version) = (booking.locator().seq(), old.saturating_add(1));
+        let seq = booking.locator().seq();
+        let version = self.next_ticket_version(seq, old);
         self.change_extras(seq, |extras| {
             let ticket = extras.tickets.entry(place).or_default();
             (ticket.holder, ticket.version) = (Some(to), version);

@@ -172,6 +172,23 @@ impl Context<'_> {
         self.event.seats.next_seq()
     }
 
+    /// Returns the version that follows `old` for a ticket of the booking `seq`.
+    pub(super) fn next_ticket_version(&mut self, seq: u32, old: u32) -> u32 {
+        let next = old.saturating_add(1);
+
+        // A restore may have lost later codes of a booking that is older than it.
+        let restore = self.outbox.lossless.last_lossy(self.outbox.revision);
+        let is_older = self.event.numbering().restore_before(seq) < restore;
+        if self.outbox.version < ClusterVersion::V4 || !is_older {
+            return next;
+        }
+
+        if self.event.version_floor.raise(restore, self.outbox.clock.now_ms) {
+            self.outbox.touch(RecordKey::VersionFloor(self.event.no()));
+        }
+        next.max(self.event.version_floor.version)
+    }
+
     /// Returns the block that stores a booking, its terms, extras and money. Blocks follow the booking's index, not its
     /// number, so skipped numbers leave no gaps in them.
     pub(crate) fn block_of_booking(&self, seq: u32) -> u32 {

@@ -40,6 +40,7 @@ use super::waitlist::Waitlist;
 use crate::dirty::Marks;
 use crate::record_key::EventNo;
 use crate::request::require;
+use crate::restores::VersionFloor;
 use crate::seats::blocked::{AreaReason, Blocked};
 use crate::seats::booking::{Booking, Place, Places, is_lapsed};
 use crate::seats::bookings::Bookings;
@@ -81,6 +82,8 @@ pub struct Event {
     pub(crate) booking_attributes: BookingAttributes,
     /// Links and codes that are no longer valid, by booking number.
     pub(crate) access: BTreeMap<u32, BookingAccess>,
+    /// The version that a ticket's next code has at least, if a restore may have lost some of its codes.
+    pub(crate) version_floor: VersionFloor,
     /// Fraud thresholds, and risk notes on orders.
     pub risk: Risk,
     /// Remembered refusals, oldest first; `refusals_from` is the number of the first.
@@ -157,6 +160,7 @@ impl Event {
             attributes: Attributes::default(),
             booking_attributes: BookingAttributes::default(),
             access: BTreeMap::new(),
+            version_floor: VersionFloor::default(),
             risk: Risk::default(),
             refusals: VecDeque::new(),
             refusals_from: 0,
@@ -338,6 +342,11 @@ impl Event {
         if self.seats.block(seat, reason) {
             self.update_free_allocated_counts(&[seat], false);
         }
+    }
+
+    /// Records whether a blocked seat was removed from the plan.
+    pub(crate) fn set_removed(&mut self, seat: u32, is_removed: bool) {
+        self.seats.set_removed(seat, is_removed);
     }
 
     /// Unblocks a seat. Returns false if it was not blocked.

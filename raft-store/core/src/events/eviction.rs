@@ -92,6 +92,7 @@ impl Event {
             + bookings * (size_of::<Booking>() + 3 * ENTRY_BYTES)
             + owned * (size_of::<u32>() + size_of::<u64>())
             + (self.blocked().seats.len() + self.blocked().places.len()) * ENTRY_BYTES
+            + self.blocked().removed.len() * size_of::<u64>()
             + self
                 .waiting_room
                 .as_ref()

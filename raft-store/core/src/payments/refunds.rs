@@ -13,6 +13,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::shard::hash64;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::ledger::RefundKind;
 use rowlock_types::legacy::REJECTED_REASON;
 use rowlock_types::terms::{Price, TaxLine};
@@ -178,8 +179,10 @@ impl Context<'_> {
 
         let seq = booking.seq();
         let reason = order.reason.clone();
-        // A review refunds before it records its verdict, with a command that has no field for the kind.
-        let is_rejected = reason == REJECTED_REASON && self.event.risk.notes.contains_key(&seq);
+        // From version 4 the reason is ordinary text, and the verdict marks its refund (`mark_rejection`).
+        let is_rejected = self.outbox.version < ClusterVersion::V4
+            && reason == REJECTED_REASON
+            && self.event.risk.notes.contains_key(&seq);
         let kind = if is_rejected { RefundKind::Rejection } else { RefundKind::Places };
         let cause = Cause::new(kind, &wanted);
         let new_refund = NewRefund { key, reason, price, taxes, cause, settle_if_zero: false };
@@ -199,6 +202,27 @@ impl Context<'_> {
             amount,
         });
         Ok(refund)
+    }
+
+    /// Marks the refund that a fraud review made before its verdict. Both commands have the key of the review's request.
+    pub(crate) fn mark_rejection(&mut self, key: RequestKey, id: BookingId) -> Answer {
+        let booking = self.event.find_booking(id)?;
+        let seq = booking.seq();
+        let of_review = (0..).zip(booking.refunds()).filter(|(_, refund)| refund.key == key);
+        let numbers: Vec<u32> = of_review.map(|(number, _)| number).collect();
+
+        // Key 0 belongs to no request.
+        if self.outbox.version >= ClusterVersion::V4 && key != RequestKey(0) && !numbers.is_empty()
+        {
+            self.change_money(seq, |money| {
+                for detail in &mut money.links.refunds {
+                    if detail.kind == RefundKind::Places && numbers.contains(&detail.refund) {
+                        detail.kind = RefundKind::Rejection;
+                    }
+                }
+            });
+        }
+        self.booking_answer(id)
     }
 
     /// Frees sold places and records their refund. `whole` means that the booking keeps no place. Returns the freed

@@ -307,6 +307,11 @@ macro_rules! record_table {
                 save: unless_default(event.numbering()).map(encode_value),
                 load: event.loading.get_or_insert_default().numbering = decode(bytes)?,
             }
+            /// The version to which tickets skip after a restore.
+            113 VersionFloor: Retained {
+                save: unless_default(&event.version_floor).map(encode_value),
+                load: event.version_floor = decode(bytes)?,
+            }
             /// A pending cancellation.
             38 GracePeriod: Retained {
                 save: event.grace_period.map(codec::GracePeriodRecord::encode),

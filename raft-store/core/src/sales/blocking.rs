@@ -8,10 +8,14 @@
 //! - A place in an area is free on only one day: it can't be blocked, since a block covers all days. A refunded place
 //!   can.
 //! - Every refund gives another reason: beyond [`REASONS_MAX`] reasons, its places are blocked under a common reason.
+//! - Somebody types the reason of removed seats, or gives a removed seat another: from version 4, only a change of the
+//!   plan removes a seat, and only unblocking brings it back. Released clients restore removed seats that way.
 
 use std::sync::Arc;
 
 use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::seat_map::REMOVED_REASON;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, ChangeKind, Refusal, Reply};
 
 use super::hold::check_seats_free;
@@ -33,22 +37,41 @@ impl Blocked {
 }
 
 impl Context<'_> {
-    /// Blocks free seats, all or none. Seats that are blocked already take the new reason.
+    /// Blocks free seats, all or none. Seats that are blocked already take the new reason, unless they were removed.
     pub(crate) fn block_seats(&mut self, seats: &[u32], reason: &str) -> Answer {
+        if self.outbox.version < ClusterVersion::V4 {
+            return self.block_as(seats, reason, reason == REMOVED_REASON);
+        }
+
+        let removed = &self.event.blocked().removed;
+        let in_plan: Vec<u32> =
+            seats.iter().copied().filter(|seat| !removed.contains(seat)).collect();
+        self.block_as(&in_plan, reason, false)
+    }
+
+    /// Blocks the seats that a change of the plan removes.
+    pub(super) fn remove_seats(&mut self, seats: &[u32]) -> Answer {
+        self.block_as(seats, REMOVED_REASON, true)
+    }
+
+    fn block_as(&mut self, seats: &[u32], reason: &str, is_removed: bool) -> Answer {
         self.retire_due_owners(seats);
-        let fresh: Vec<u32> = seats
-            .iter()
-            .copied()
-            .filter(|seat| !self.event.blocked().seats.contains_key(seat))
-            .collect();
+        let blocked = self.event.blocked();
+        let fresh: Vec<u32> =
+            seats.iter().copied().filter(|seat| !blocked.seats.contains_key(seat)).collect();
         check_seats_free(self.event, &fresh)?;
+
         let reason: Arc<str> = reason.into();
-        let same = |seat: &u32| self.event.blocked().seats.get(seat) == Some(&reason);
-        if seats.iter().all(same) {
+        let is_unchanged = |seat: &u32| {
+            blocked.seats.get(seat) == Some(&reason) && blocked.removed.contains(seat) == is_removed
+        };
+        if seats.iter().all(is_unchanged) {
             return Ok(Reply::Done);
         }
+
         for &seat in seats {
             self.event.block(seat, Arc::clone(&reason));
+            self.event.set_removed(seat, is_removed);
         }
         self.outbox.touch(RecordKey::Blocked(self.event.no()));
         let (seats, reason) = (seats.to_vec(), reason.as_ref().to_owned());

@@ -15,7 +15,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::seat_map::REMOVED_REASON;
 use rowlock_types::{Answer, MapChange, Refusal, Reply, SEATS_PER_HOLD_MAX};
 
 use crate::events::context::Context;
@@ -47,7 +46,7 @@ impl Context<'_> {
         check_areas(self.event, &layout)?;
         check_quotas(self.event, &layout, removed)?;
 
-        self.block_seats(removed, REMOVED_REASON)?;
+        self.remove_seats(removed)?;
         if to != from {
             // The last record of owners becomes longer.
             let last = self.event.counts().total.checked_sub(1);

@@ -55,6 +55,11 @@ impl Numbering {
         self.index_after(seq).checked_sub(1).filter(|&index| self.seq_at(index) == seq)
     }
 
+    /// Returns the number of the last restore that is known to precede the booking `seq`, or 0.
+    pub(crate) fn restore_before(&self, seq: u32) -> u64 {
+        self.0.iter().rfind(|start| start.seq <= seq).unwrap_or(&FIRST).restore
+    }
+
     /// Leaves a gap before the booking at `index`. Returns false if this restore has its gap already.
     pub(super) fn skip(&mut self, restore: u64, index: u32, now_ms: u64) -> bool {
         if restore <= self.0.last().unwrap_or(&FIRST).restore {

@@ -295,8 +295,18 @@ impl Seats {
         is_new
     }
 
+    /// Records whether a blocked seat was removed from the plan.
+    pub(crate) fn set_removed(&mut self, seat: u32, is_removed: bool) {
+        if is_removed {
+            self.blocked.removed.insert(seat);
+        } else {
+            self.blocked.removed.remove(&seat);
+        }
+    }
+
     /// Unblocks a seat. Returns false if it was not blocked.
     pub(crate) fn unblock(&mut self, seat: u32) -> bool {
+        self.set_removed(seat, false);
         let was_blocked = self.blocked.seats.remove(&seat).is_some();
         if was_blocked {
             self.counts.blocked -= 1;

@@ -468,7 +468,9 @@ impl State {
             }
             RiskCommand::Judge { booking, fine } => {
                 allowed?;
-                self.booking_context(found)?.review_order(*booking, *fine)
+                let mut context = self.booking_context(found)?;
+                let reply = context.review_order(*booking, *fine)?;
+                if *fine { Ok(reply) } else { context.mark_rejection(command.key, *booking) }
             }
         }
     }

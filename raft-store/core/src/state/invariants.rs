@@ -258,6 +258,10 @@ pub(crate) fn audit_event(event: &Event) -> Vec<String> {
 
 /// P1 and P2: each seat and each live booking point at one another; the counts are the sums.
 fn audit_seats(event: &Event, found: &mut Vec<String>) {
+    if !event.blocked().removed.is_subset(&event.blocked().with_removed_reason()) {
+        found.push(format!("{}: a removed seat is not blocked as removed", event.id));
+    }
+
     let mut counts = SeatCounts { total: event.counts().total, ..SeatCounts::default() };
     let mut owned: BTreeMap<u32, u32> = BTreeMap::new();
     for (seat, owner) in (0_u32..).zip(event.seats().owners()) {

@@ -107,6 +107,11 @@ impl Context<'_> {
         Ok(over)
     }
 
+    fn last_replaced_version(&self, seq: u32, place: u32) -> Option<u32> {
+        let replacements = &self.event.access.get(&seq)?.replacements;
+        replacements.iter().rfind(|replaced| replaced.place == place).map(|last| last.version)
+    }
+
     pub(crate) fn transfer_ticket(
         &mut self,
         principal: UserId,
@@ -117,7 +122,11 @@ impl Context<'_> {
     ) -> Answer {
         let Valid { seq, buyer, ticket } = self.valid_ticket(id, place)?;
         let holder = ticket.holder.unwrap_or(buyer);
-        if holder == to && ticket.version == version.saturating_add(1) {
+
+        // Versions skip ahead after a restore, so the one before the present is not always lower by one.
+        let is_previous = ticket.version == version.saturating_add(1)
+            || self.last_replaced_version(seq, place) == Some(version);
+        if holder == to && is_previous {
             // This is a retry: the transfer already happened.
             return self.booking_answer(id);
         }

@@ -14,6 +14,7 @@
 //! - `budgets`: daily counters of sellers
 //! - `collection`: expired sessions and links
 //! - `risk`: fraud review of orders
+//! - `restored_codes`: the versions of tickets after a restore
 //! - `rows`: users on disk, behind a bounded cache
 //! - `shifts`: tills and shifts at the desk
 //! - `waiting_room`: admission, and the draw recomputed from the feed alone
@@ -38,6 +39,7 @@ mod promises;
 mod receipts;
 mod recorded;
 mod requests;
+mod restored_codes;
 mod risk;
 mod rows;
 mod script;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use rowlock_core::seat_state::{AVAILABLE, BLOCKED, SOLD};
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{EventId, SeatMapHash, UserId};
-use rowlock_proto::seat_map::SeatMap;
+use rowlock_proto::seat_map::{REMOVED_REASON, SeatMap};
 use rowlock_types::money::DirectSale;
 use rowlock_types::{
     Answer, Cart, CommandKind, LifeCommand, MapChange, MoneyCommand, Reply, SYSTEM, Tender,
@@ -156,4 +156,49 @@ fn map_stays_before_version_3_and_once_a_cancellation_has_begun() {
     assert_eq!(refused(&mut world, map_bytes(5), &[]).0, ErrorCode::CancellationPending);
     world.done(CommandKind::CancelEvent { event: EVENT });
     assert_eq!(refused(&mut world, map_bytes(5), &[]).0, ErrorCode::EventStateConflict);
+}
+
+fn block(world: &mut World, seats: &[u32], reason: &str) {
+    let (seats, reason) = (seats.to_vec(), reason.to_owned());
+    world.done(CommandKind::BlockSeats { event: EVENT, seats, reason });
+}
+
+/// Returns the removed seats, which a restart must find too.
+fn removed(world: &World) -> Vec<u32> {
+    let blocked = world.state.blocked(EVENT).unwrap();
+    assert_eq!(world.reloaded().blocked(EVENT), Some(blocked));
+    blocked.removed.iter().copied().collect()
+}
+
+#[test]
+fn reason_decides_which_seats_are_removed_only_before_version_4() {
+    for (version, expected) in [(3, [2]), (4, [1])] {
+        let mut world = world();
+        world.done(CommandKind::RaiseVersion { version });
+        replace(&mut world, map_bytes(4), &[1]).unwrap();
+
+        block(&mut world, &[2], REMOVED_REASON);
+        block(&mut world, &[1, 3], "camera");
+
+        assert_eq!(removed(&world), expected, "version {version}");
+        assert_eq!(world.state.seats(EVENT).unwrap(), [SOLD, BLOCKED, BLOCKED, BLOCKED]);
+    }
+}
+
+#[test]
+fn seat_that_was_removed_before_version_4_stays_removed_until_it_is_unblocked() {
+    let mut world = world();
+    replace(&mut world, map_bytes(4), &[1]).unwrap();
+    world.done(CommandKind::RaiseVersion { version: 4 });
+    world.state = world.reloaded();
+
+    block(&mut world, &[1, 2, 3], REMOVED_REASON);
+    assert_eq!(removed(&world), [1]);
+    replace(&mut world, map_bytes(4), &[2]).unwrap();
+    assert_eq!(removed(&world), [1, 2]);
+
+    // Released clients restore a seat by unblocking it.
+    world.done(CommandKind::UnblockSeats { event: EVENT, seats: vec![1] });
+    assert_eq!(removed(&world), [2]);
+    world.held(2, EVENT, &[1]);
 }

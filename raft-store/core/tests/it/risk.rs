@@ -3,9 +3,11 @@
 use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, UserId};
+use rowlock_types::ledger::RefundKind;
+use rowlock_types::legacy::REJECTED_REASON;
 use rowlock_types::money::DirectSale;
 use rowlock_types::risk::{Reason, RiskCommand, RiskLimits};
-use rowlock_types::{CommandKind, MoneyCommand, SYSTEM, Tender};
+use rowlock_types::{CommandKind, MoneyCommand, RefundOrder, SYSTEM, Tender};
 
 use super::fixture::{World, booking};
 
@@ -86,4 +88,36 @@ fn risk_limits_and_notes_are_listed_in_pages() {
     let rest = state.risk_of(GALA, page.next_seq, 2).unwrap();
     let listed: Vec<BookingId> = page.notes.iter().chain(&rest.notes).map(|(id, _)| *id).collect();
     assert_eq!((listed, rest.next_seq), (noted, 0));
+}
+
+#[test]
+fn refund_is_a_rejection_by_its_verdict_from_version_4_and_by_its_reason_before() {
+    const REFUND_KEY: u128 = 77;
+
+    for (version, reason, verdict, expected) in [
+        (3, REJECTED_REASON, None, RefundKind::Rejection),
+        (3, "stolen card", Some((REFUND_KEY, false)), RefundKind::Places),
+        (4, REJECTED_REASON, None, RefundKind::Places),
+        (4, REJECTED_REASON, Some((REFUND_KEY, true)), RefundKind::Places),
+        (4, REJECTED_REASON, Some((78, false)), RefundKind::Places),
+        (4, "stolen card", Some((REFUND_KEY, false)), RefundKind::Rejection),
+    ] {
+        let mut world = World::on_sale(GALA, 6, |_| ());
+        world.done(CommandKind::RaiseVersion { version });
+        let id = world.held(1, GALA, &[0]);
+        world.answer(SYSTEM, 0, note(id, true)).unwrap();
+        pay(&mut world, id);
+
+        let (places, seats) = (Vec::new(), Vec::new());
+        let refund = Box::new(RefundOrder { places, seats, reason: reason.into(), block: false });
+        world
+            .answer(SYSTEM, REFUND_KEY, CommandKind::RefundPlaces { booking: id, refund })
+            .unwrap();
+        if let Some((key, is_fine)) = verdict {
+            world.answer(SYSTEM, key, review(id, is_fine)).unwrap();
+        }
+
+        let ledger = world.reloaded().booking(id).unwrap().ledger.unwrap();
+        assert_eq!(ledger.refund_details[0].kind, expected, "{version} {reason} {verdict:?}");
+    }
 }

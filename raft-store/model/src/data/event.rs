@@ -31,6 +31,8 @@ pub struct Event {
     /// Category and capacity of each general admission area.
     pub areas: Vec<(usize, u32)>,
     pub blocked: BTreeSet<u32>,
+    /// The blocked seats that a change of the plan has removed.
+    pub removed: BTreeSet<u32>,
     /// Number of blocked places, by area and reason.
     pub blocked_places: BTreeMap<(u16, String), u32>,
     pub bookings: Vec<Booking>,

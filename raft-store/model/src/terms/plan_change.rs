@@ -52,6 +52,7 @@ impl Event {
             ..self.clone()
         };
         new.blocked.extend(removed);
+        new.removed.extend(removed);
 
         let named = self.bookings.iter().filter(|it| !it.collected).flat_map(Booking::all_places);
         let repriced: Vec<Place> = named

@@ -39,6 +39,7 @@ use rowlock_core::{Config, RecordKey, State, codec, seat_state};
 use rowlock_proto::BookingState as RealBookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, EventId, RequestKey, SeatMapHash, UserId, VenueId};
+use rowlock_proto::seat_map::REMOVED_REASON;
 use rowlock_types::{
     Answer, Batch, BookingView, Cart as RealCart, Change, Command, CommandKind, EventPatch,
     EventSpec, EventState as RealEventState, LifeCommand, RefundOrder, Reply, SYSTEM,
@@ -429,7 +430,9 @@ impl Harness {
                 (SYSTEM, 0, CommandKind::BlockPlaces { event, area, count, reason })
             }
             Request::Block { event_no, seats } => {
-                let reason = HOUSE_REASON.to_owned();
+                // The model knows no reasons of seats, so that of removed seats must make no difference.
+                let is_odd = seats.first().is_some_and(|seat| seat % 2 == 1);
+                let reason = if is_odd { REMOVED_REASON } else { HOUSE_REASON }.to_owned();
                 let event = event_id(event_no);
                 (SYSTEM, 0, CommandKind::BlockSeats { event, seats, reason })
             }
@@ -524,6 +527,7 @@ impl Harness {
             let taken: Vec<u32> =
                 view.areas.iter().map(|area| area.capacity - area.available()).collect();
             assert_eq!(taken, [event.taken(0)]);
+            assert_eq!(self.state.blocked(id).unwrap().removed, event.removed);
             let blocked = self.state.blocked(id).unwrap().places.iter();
             let blocked =
                 blocked.map(|((area, reason), &count)| ((*area, reason.to_string()), count));
