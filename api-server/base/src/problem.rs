@@ -124,13 +124,13 @@ impl Problem {
     /// would assume that nothing happened.
     #[must_use]
     pub fn after_side_effect(self) -> Self {
-        match self.code {
-            ErrorCode::Unavailable | ErrorCode::Overloaded | ErrorCode::DiskLow => Self::new(
-                ErrorCode::UnknownOutcome,
-                "the request may have taken effect; send it again with the same Idempotency-Key until it succeeds or is refused",
-            ),
-            _ => self,
+        if !is_outage(self.code) {
+            return self;
         }
+        Self::new(
+            ErrorCode::UnknownOutcome,
+            "the request may have taken effect; send it again with the same Idempotency-Key until it succeeds or is refused",
+        )
     }
 
     pub fn status(&self) -> StatusCode {
@@ -461,6 +461,11 @@ impl From<Problem> for Response {
     fn from(problem: Problem) -> Self {
         problem.into_response()
     }
+}
+
+/// True if this code says that the request could not be served now, and had no effect.
+pub const fn is_outage(code: ErrorCode) -> bool {
+    matches!(code, ErrorCode::Unavailable | ErrorCode::Overloaded | ErrorCode::DiskLow)
 }
 
 impl IntoResponse for Problem {

@@ -7,6 +7,7 @@
 //! - The repeat fails, even in part, because the resource or the caller's right is gone: it gets the first response.
 //! - Another attempt finishes while this one runs: this one gets that response.
 //! - Another attempt has acted but not finished, and this one is refused: its outcome is unknown, so the caller repeats it.
+//! - The cluster fails after a command of this attempt: the outcome is unknown, whether or not the use case says so.
 //! - The key comes with another body or query: that is another request here. Routes may refuse it.
 //! - The response can't be stored: it is sent anyway, since the recorded steps prevent a second effect.
 //! - The response has secrets: it is encrypted, under the servers' keys and the request itself.
@@ -17,7 +18,7 @@ use std::pin::{Pin, pin};
 
 use api_app::app::App;
 use api_app::tokens::cipher::Cipher;
-use api_base::problem::Problem;
+use api_base::problem::{Problem, is_outage};
 use axum::body::{Body, to_bytes};
 use axum::http::response::Parts;
 use axum::response::{IntoResponse as _, Response};
@@ -26,7 +27,7 @@ use flate2::read::{DeflateDecoder, DeflateEncoder};
 use rowlock_client::subject;
 use rowlock_client::transport::requests::{Attempt, OUTCOME_BYTES_MAX};
 use rowlock_client::types::{BookingReference, OrganisationId, VenueId};
-use rowlock_proto::{BookingId, EventId, RequestKey, Slot, TicketId};
+use rowlock_proto::{BookingId, ErrorCode, EventId, RequestKey, Slot, TicketId};
 use serde::{Deserialize, Serialize};
 use serde_json::{Map, Value, json};
 use sha2::{Digest as _, Sha256};
@@ -196,9 +197,13 @@ impl Keyed {
             // A refusal tells the caller that the request had no effect, which is wrong if another attempt has acted.
             let may_be_wrong = response.status().is_client_error()
                 && again.as_ref().ok().is_none_or(|again| attempt.is_overtaken(again));
+            // So does "unavailable", which is wrong if this attempt has.
+            let code = response.extensions().get::<ErrorCode>();
+            let hides_effect =
+                attempt.may_have_effect() && code.is_some_and(|&code| is_outage(code));
             return match again.as_ref().ok().and_then(stored) {
                 Some(first) => first.response(),
-                None if may_be_wrong || (attempt.is_replay() && !is_success) => {
+                None if may_be_wrong || hides_effect || (attempt.is_replay() && !is_success) => {
                     Err(rowlock_client::Error::Unknown.into())
                 }
                 None => Ok(response),

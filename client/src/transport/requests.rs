@@ -39,6 +39,7 @@ struct Inner {
     /// Progress of earlier attempts, read from the home slot when this one began. `None` before cluster version 3.
     earlier: Option<RequestProgress>,
     is_replay: AtomicBool,
+    may_have_effect: AtomicBool,
     /// The slots to which steps were sent.
     slots: Mutex<BTreeSet<Slot>>,
     /// The keys of those steps.
@@ -69,6 +70,7 @@ impl Attempt {
             number,
             earlier,
             is_replay,
+            may_have_effect: AtomicBool::default(),
             slots: Mutex::default(),
             keys: Mutex::default(),
         })))
@@ -117,6 +119,12 @@ impl Attempt {
         self.0.is_replay.load(Ordering::Relaxed)
     }
 
+    /// True once a command of this attempt has succeeded, or its outcome is unknown. From then on, a failure must not
+    /// be reported as if nothing had happened.
+    pub fn may_have_effect(&self) -> bool {
+        self.0.may_have_effect.load(Ordering::Relaxed)
+    }
+
     /// Stores 1 to [`OUTCOME_BYTES_MAX`] bytes for later attempts, and stops those that are still running.
     pub async fn finish(&self, client: &Client, outcome: Vec<u8>) -> Result<(), Error> {
         let Inner { request: key, home, earlier: Some(_), .. } = *self.0 else { return Ok(()) };
@@ -148,9 +156,22 @@ impl Attempt {
         self.0.keys.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Sends a command as a step.
+    /// Sends a command as a step, and notes whether it may have taken effect.
     pub(crate) async fn send(
         self,
+        client: &Client,
+        slot: Slot,
+        command: v1::Command,
+    ) -> Result<(Decided, Position), Error> {
+        let answer = self.send_step(client, slot, command).await;
+        if matches!(answer, Ok(_) | Err(Error::Unknown)) {
+            self.0.may_have_effect.store(true, Ordering::Relaxed);
+        }
+        answer
+    }
+
+    async fn send_step(
+        &self,
         client: &Client,
         slot: Slot,
         command: v1::Command,

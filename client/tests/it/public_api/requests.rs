@@ -21,6 +21,7 @@ functions! { requests::Attempt:
     fn is_resumed(it: &requests::Attempt) -> bool;
     fn is_overtaken(it: &requests::Attempt, later: &requests::Attempt) -> bool;
     fn is_replay(it: &requests::Attempt) -> bool;
+    fn may_have_effect(it: &requests::Attempt) -> bool;
     async finish(it: &requests::Attempt, client: &Client, outcome: Vec<u8>) -> Result<(), Error>;
 }
 
