@@ -4,8 +4,6 @@ use std::collections::BTreeSet;
 
 use api_base::problem::Problem;
 use api_base::time;
-use api_domain::legacy::RefundCause;
-use rowlock_proto::seat_map::REMOVED_REASON;
 
 /// Maximum bytes of a name.
 pub const NAME_BYTES_MAX: usize = 255;
@@ -27,30 +25,6 @@ pub fn check_length(field: &str, value: &str, max: usize) -> Result<(), Problem>
         return Err(Problem::field(field, format!("must be at most {max} bytes long")));
     }
     Ok(())
-}
-
-/// Checks the reason that a person gives for a refund. With `blocks_seats`, it also becomes the reason of that block.
-pub fn check_refund_reason(reason: &str, blocks_seats: bool) -> Result<(), Problem> {
-    check_text("reason", reason, REASON_BYTES_MAX)?;
-
-    let is_reserved = match RefundCause::of(reason) {
-        // The core would record a fraud review's rejection.
-        RefundCause::Rejected => true,
-        // The provider's refunds that the text names would count as the payment of this one.
-        RefundCause::Restored { .. } => true,
-        // People have cause to write these, and the refund's stored kind takes precedence.
-        RefundCause::EventCancelled
-        | RefundCause::Returned
-        | RefundCause::Exchanged
-        | RefundCause::ChargebackWon
-        | RefundCause::Moved { .. } => false,
-        RefundCause::Other => blocks_seats && reason == REMOVED_REASON,
-    };
-    if is_reserved { Err(reserved_reason()) } else { Ok(()) }
-}
-
-pub(crate) fn reserved_reason() -> Problem {
-    Problem::field("reason", "is reserved for the server's own records; use other words")
 }
 
 /// Checks an id from another system. Ids are compared exactly, and a query would lose outer spaces.

@@ -493,8 +493,13 @@ impl Server {
 
     /// Sends the emails for the whole feed.
     pub(crate) async fn send_emails(&self) {
+        self.send_emails_after(0).await;
+    }
+
+    /// Sends the emails for the changes after a revision. The feed of a restored cluster has no earlier ones.
+    pub(crate) async fn send_emails_after(&self, revision: u64) {
         let mut notifier = Notifier::new(self.app.clone(), Transport::Email);
-        notifier.changes(ShardId(0), &self.cluster.changes(0).await).await.unwrap();
+        notifier.changes(ShardId(0), &self.cluster.changes(revision).await).await.unwrap();
     }
 
     /// Runs one round of the reconciler, with its clock `ahead`.

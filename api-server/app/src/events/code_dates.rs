@@ -8,8 +8,6 @@ use rowlock_facts::assumed_length;
 use serde::Serialize;
 use utoipa::ToSchema;
 
-use super::late_sales;
-
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
@@ -57,7 +55,7 @@ pub(crate) fn periods(terms: &EventTerms) -> impl Iterator<Item = (CodeKind, &st
     let promotions =
         promotions.map(|it| (CodeKind::Promotion, &*it.code, (it.from_ms, it.until_ms)));
     let channels = terms.channels.iter().map(|(it, ..)| it);
-    let channels = channels.filter(|it| !it.released && it.name != late_sales::CHANNEL);
+    let channels = channels.filter(|it| !it.released);
     promotions.chain(channels.map(|it| (CodeKind::Channel, &*it.name, (it.opens_ms, it.closes_ms))))
 }
 

@@ -1,163 +1,184 @@
-//! Ticket sales after an event has started, as at festivals.
+//! Online sales after an event has started, as at a festival.
 //!
 //! The cluster ends the public sale when an event starts, but a channel can stay open longer. An
 //! end of sale that is later than the start therefore opens a channel, whose access code is applied
 //! automatically for every buyer.
 //!
-//! The channel's name and code are reserved. An organiser may still have one of them, from an earlier release or through
-//! the client crate. That channel stays theirs, and the event can have no late sale.
-
-use std::collections::BTreeSet;
+//! The event's attributes say which channel and code those are. Their names contain a hash of the event's id, so that
+//! they are not the organiser's. Late sales from before cluster version 4 have no such attributes, and are recognised
+//! by the names that earlier releases use. The code handles these failures:
+//! - The organiser has a channel or a code of those earlier names: it stays theirs, and the late sale gets its own.
+//! - The request fails after it has stored the end: the attributes were stored before, so its repeat can't take the
+//!   organiser's channel for an earlier late sale.
+//! - Two requests set the first late end at once: both derive the same names.
 
 use api_base::problem::Problem;
 use rowlock_client::Error;
 use rowlock_client::terms::Channel;
 use rowlock_client::types::{Event, EventId};
+use rowlock_facts::attributes::keys::event::{LATE_SALE_CHANNEL, LATE_SALE_CODE};
+use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::shard::hash64;
+use rowlock_proto::version::ClusterVersion;
 
 use crate::access::find;
 use crate::app::{App, Call};
 
-pub const CHANNEL: &str = "Late sale";
-pub const CODE: &str = "late-sale";
+const LEGACY_CHANNEL: &str = "Late sale";
+const LEGACY_CODE: &str = "late-sale";
 
-/// An event's use of the reserved name and code.
-enum Usage {
-    Unused,
-    /// The late sale's channel, and the seats that an earlier release let the organiser keep in it.
-    LateSale(Channel, Vec<u32>),
-    OrganisersChannel,
-    /// The code opens a channel of another name.
-    OrganisersCode,
+/// The channel of a late sale, and its access code.
+#[derive(Debug)]
+pub(crate) struct Names {
+    pub(crate) channel: String,
+    code: String,
 }
 
-impl Usage {
-    async fn read(app: &App, id: EventId) -> Result<Self, Error> {
-        let channels = app.inventory.terms(id, 0, 0).await?.value.channels;
-        let named = channels.into_iter().find(|(channel, ..)| channel.name == CHANNEL);
-        let codes = find::access_codes(app, id).await?;
-        let reserved_code = codes.iter().find(|known| known.code == CODE);
-
-        let Some((channel, _, seats)) = named else {
-            return Ok(if reserved_code.is_some() { Self::OrganisersCode } else { Self::Unused });
-        };
-        let is_late_sale = match reserved_code {
-            Some(code) => code.channel == CHANNEL,
-            // A request may have failed between creating the channel and adding its code.
-            None => {
-                channel == channel_until(channel.closes_ms)
-                    && seats.is_empty()
-                    && codes.iter().all(|code| code.channel != CHANNEL)
-                    && channel.closes_ms > app.inventory.event(id).await?.value.spec.date_ms
-            }
-        };
-        Ok(if is_late_sale { Self::LateSale(channel, seats) } else { Self::OrganisersChannel })
-    }
-}
-
-fn channel_until(closes_ms: u64) -> Channel {
-    Channel { name: CHANNEL.to_owned(), closes_ms, ..Channel::default() }
-}
-
-/// Returns true if the event may have a late sale. The cluster checks its code, and whether it is still open.
-pub async fn has_channel(app: &App, event: EventId) -> Result<bool, Error> {
-    // Every late hold asks this, so it does not page through the codes.
-    let terms = app.inventory.terms(event, 0, 1).await?.value;
-    let may_have_code = terms.more_codes
-        || terms.codes.iter().any(|known| known.code == CODE && known.channel == CHANNEL);
-
-    Ok(may_have_code && terms.channels.iter().any(|(channel, ..)| channel.name == CHANNEL))
-}
-
-/// Refuses an end of sale that would need the organiser's own channel or code. Call it before the end is stored.
-pub(crate) async fn check_end(app: &App, event: &Event, ends_ms: u64) -> Result<(), Problem> {
-    if ends_ms <= event.spec.date_ms {
-        return Ok(());
+impl Names {
+    fn legacy() -> Self {
+        Self { channel: LEGACY_CHANNEL.to_owned(), code: LEGACY_CODE.to_owned() }
     }
 
-    match Box::pin(Usage::read(app, event.id)).await? {
-        Usage::Unused | Usage::LateSale(..) => Ok(()),
-        Usage::OrganisersChannel | Usage::OrganisersCode => {
-            let detail = format!(
-                "the online sale can't end after the start, because this event has its own channel \"{CHANNEL}\" or \
-                 access code \"{CODE}\""
-            );
-            Err(Problem::new(ErrorCode::EventStateConflict, detail))
+    fn derived(event: EventId) -> Self {
+        let hash = hash64(&event.to_bytes()) >> 32;
+        Self {
+            channel: format!("{LEGACY_CHANNEL} {hash:08X}"),
+            code: format!("{LEGACY_CODE}-{hash:08x}"),
         }
     }
+
+    fn stored(attributes: &AttributesOf<EventId>) -> Result<Option<Self>, Error> {
+        let names = attributes.get(LATE_SALE_CHANNEL)?.zip(attributes.get(LATE_SALE_CODE)?);
+        Ok(names.map(|(channel, code)| Self { channel, code }))
+    }
+
+    /// Returns the names of the event's late sale, if it has ever had one.
+    pub(crate) async fn find(
+        app: &App,
+        event: &Event,
+        attributes: &AttributesOf<EventId>,
+    ) -> Result<Option<Self>, Error> {
+        if let Some(stored) = Self::stored(attributes)? {
+            return Ok(Some(stored));
+        }
+
+        Ok(Box::pin(has_legacy_sale(app, event)).await?.then(Self::legacy))
+    }
 }
 
-/// Opens the late-sale channel until `ends_ms`, or closes it if `ends_ms` is not after the event's start.
-pub async fn set_end(call: &Call, event: &Event, ends_ms: u64) -> Result<(), Error> {
+/// True if an event without the attributes has a late sale under the names of earlier releases.
+async fn has_legacy_sale(app: &App, event: &Event) -> Result<bool, Error> {
+    let channels = app.inventory.terms(event.id, 0, 0).await?.value.channels;
+    let named = channels.into_iter().find(|(channel, ..)| channel.name == LEGACY_CHANNEL);
+    let Some((channel, _, seats)) = named else { return Ok(false) };
+    if !may_have_legacy_sale(app, event).await? {
+        return Ok(false);
+    }
+
+    let codes = find::access_codes(app, event.id).await?;
+    Ok(match codes.iter().find(|known| known.code == LEGACY_CODE) {
+        Some(code) => code.channel == LEGACY_CHANNEL,
+        // A request may have failed between creating the channel and adding its code.
+        None => {
+            channel == channel_until(LEGACY_CHANNEL, channel.closes_ms)
+                && seats.is_empty()
+                && codes.iter().all(|code| code.channel != LEGACY_CHANNEL)
+                && channel.closes_ms > event.spec.date_ms
+        }
+    })
+}
+
+async fn are_legacy_names_free(app: &App, event: EventId) -> Result<bool, Error> {
+    let channels = app.inventory.terms(event, 0, 0).await?.value.channels;
+    let codes = find::access_codes(app, event).await?;
+    Ok(channels.iter().all(|(channel, ..)| channel.name != LEGACY_CHANNEL)
+        && codes.iter().all(|known| known.code != LEGACY_CODE))
+}
+
+/// From version 4, a late end is stored only after the attributes. So a late end without them is older.
+async fn may_have_legacy_sale(app: &App, event: &Event) -> Result<bool, Error> {
+    let is_late = event.life.sale_ends_ms > event.spec.date_ms;
+    Ok(is_late || app.version_of(event.id).await? < ClusterVersion::V4)
+}
+
+fn channel_until(name: &str, closes_ms: u64) -> Channel {
+    Channel { name: name.to_owned(), closes_ms, ..Channel::default() }
+}
+
+/// Returns the code to try for a buyer who comes after the start. The cluster checks whether its channel is still open.
+pub(crate) async fn code(app: &App, id: EventId) -> Result<Option<String>, Error> {
+    // Every late hold asks this, so it does not page through the codes.
+    let terms = app.inventory.terms(id, 0, 1).await?.value;
+    if terms.channels.is_empty() {
+        return Ok(None);
+    }
+    let has_channel = |name: &str| terms.channels.iter().any(|(channel, ..)| channel.name == name);
+
+    if let Some(names) = Names::stored(&app.fresh_attributes(id).await?)? {
+        return Ok(has_channel(&names.channel).then_some(names.code));
+    }
+
+    let may_have_code = terms.more_codes
+        || terms
+            .codes
+            .iter()
+            .any(|known| known.code == LEGACY_CODE && known.channel == LEGACY_CHANNEL);
+    let is_legacy = has_channel(LEGACY_CHANNEL)
+        && may_have_code
+        && may_have_legacy_sale(app, &app.inventory.event(id).await?.value).await?;
+    Ok(is_legacy.then(|| LEGACY_CODE.to_owned()))
+}
+
+/// Returns the names to pass to [`set_end`], and records new ones. Call it before the end of sale is stored.
+pub(crate) async fn prepare_end(
+    call: &Call,
+    event: &Event,
+    ends_ms: u64,
+) -> Result<Option<Names>, Problem> {
     let Call { app, caller, request } = call;
+    let known = Names::find(app, event, &app.fresh_attributes(event.id).await?).await?;
+    if known.is_some() || ends_ms <= event.spec.date_ms {
+        return Ok(known);
+    }
+
+    // Until version 4, API servers may run that know only the earlier names.
+    let version = app.version_of(event.id).await?;
+    if version < ClusterVersion::V4 && are_legacy_names_free(app, event.id).await? {
+        return Ok(Some(Names::legacy()));
+    }
+    if version < ClusterVersion::V2 {
+        let detail = format!(
+            "this event has its own channel \"{LEGACY_CHANNEL}\" or access code \"{LEGACY_CODE}\", so a sale after \
+             its start needs cluster version 2: an operator has to run `rowctl upgrade finalize`"
+        );
+        return Err(Problem::new(ErrorCode::UpgradeNotFinalized, detail));
+    }
+
+    let names = Names::derived(event.id);
+    let patch = Patch::default()
+        .set(LATE_SALE_CHANNEL, names.channel.clone())
+        .set(LATE_SALE_CODE, names.code.clone());
+    app.set_attributes(event.id, patch, caller.user, request.step_key()).await?;
+    Ok(Some(names))
+}
+
+/// Opens the late sale's channel until `ends_ms`, or closes it if `ends_ms` is not after the event's start.
+pub(crate) async fn set_end(
+    call: &Call,
+    event: &Event,
+    names: Option<Names>,
+    ends_ms: u64,
+) -> Result<(), Error> {
+    let Call { app, caller, request } = call;
+    let Some(Names { channel: name, code }) = names else { return Ok(()) };
     let begins_ms = event.spec.date_ms;
-    let is_late = ends_ms > begins_ms;
-    if !is_late && !has_channel(app, event.id).await? {
-        return Ok(());
-    }
-    match Box::pin(Usage::read(app, event.id)).await? {
-        Usage::Unused | Usage::LateSale(..) => {}
-        Usage::OrganisersChannel | Usage::OrganisersCode => return Ok(()),
-    }
 
-    let channel = channel_until(ends_ms.max(begins_ms));
+    let channel = channel_until(&name, ends_ms.max(begins_ms));
     app.inventory.put_channel(event.id, channel, caller.user, request.step_key()).await?;
-    if is_late {
-        let codes = vec![CODE.to_owned()];
-        app.inventory
-            .add_codes(event.id, CHANNEL, 0, codes, caller.user, request.step_key())
-            .await?;
-    }
-    Ok(())
-}
-
-pub(crate) fn reserved(field: &str, text: &str) -> Problem {
-    Problem::field(
-        field,
-        format!("can't be \"{text}\", which is reserved for the sale after the event's start"),
-    )
-}
-
-/// Refuses to create or change the late sale's channel. A caller may send back what it has read.
-pub(crate) async fn check_channel(app: &App, event: EventId, new: &Channel) -> Result<(), Problem> {
-    if new.name != CHANNEL {
-        return Ok(());
-    }
-
-    let is_allowed = match Box::pin(Usage::read(app, event)).await? {
-        Usage::OrganisersChannel => true,
-        Usage::LateSale(stored, _) => Channel { released: false, ..stored } == *new,
-        Usage::Unused | Usage::OrganisersCode => false,
-    };
-    if is_allowed { Ok(()) } else { Err(reserved("channel", CHANNEL)) }
-}
-
-/// Refuses to keep further seats in the late sale's channel, where anybody could buy them.
-pub(crate) async fn check_seats(
-    app: &App,
-    event: EventId,
-    channel: &str,
-    seats: &[u32],
-) -> Result<(), Problem> {
-    if channel == CHANNEL
-        && let Usage::LateSale(_, kept) = Box::pin(Usage::read(app, event)).await?
-        && !BTreeSet::from_iter(seats).is_subset(&BTreeSet::from_iter(&kept))
-    {
-        return Err(reserved("channel", CHANNEL));
-    }
-    Ok(())
-}
-
-/// Refuses the late sale's code, unless the event has it already.
-pub(crate) async fn check_codes(
-    app: &App,
-    event: EventId,
-    codes: &[String],
-) -> Result<(), Problem> {
-    if codes.iter().any(|code| code == CODE)
-        && find::access_codes(app, event).await?.iter().all(|known| known.code != CODE)
-    {
-        return Err(reserved("codes", CODE));
+    if ends_ms > begins_ms {
+        let key = request.step_key();
+        app.inventory.add_codes(event.id, &name, 0, vec![code], caller.user, key).await?;
     }
     Ok(())
 }

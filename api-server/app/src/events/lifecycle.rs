@@ -117,8 +117,12 @@ pub async fn set_end(call: &Call, event: &Event, new: SaleEnd) -> Result<(), Pro
     let desk_ms = desk_ms.transpose()?;
     if ends_ms != 0 {
         Box::pin(require_sale_until_deadline(app, event.id, ends_ms)).await?;
-        late_sales::check_end(app, event, ends_ms).await?;
     }
+    let late_sale = match is_desk_only {
+        true => None,
+        false => Box::pin(late_sales::prepare_end(call, event, ends_ms)).await?,
+    };
+
     // The desk comes first, so that a cluster of version 1 refuses the request before it changes anything.
     if let Some(desk_ms) = desk_ms
         && desk_ms != app.inventory.event_details(event.id).await?.value.desk_ends_ms
@@ -128,7 +132,8 @@ pub async fn set_end(call: &Call, event: &Event, new: SaleEnd) -> Result<(), Pro
         position_of(event.id, set)?;
     }
     if !is_desk_only {
-        position_of(event.id, set_online_end(call, event, ends_ms, desk_ms.is_none()).await)?;
+        let set = set_online_end(call, event, late_sale, ends_ms, desk_ms.is_none()).await;
+        position_of(event.id, set)?;
     }
     Ok(())
 }
@@ -136,6 +141,7 @@ pub async fn set_end(call: &Call, event: &Event, new: SaleEnd) -> Result<(), Pro
 async fn set_online_end(
     call: &Call,
     event: &Event,
+    late_sale: Option<late_sales::Names>,
     ends_ms: u64,
     desk_may_follow: bool,
 ) -> Result<Answered<()>, Error> {
@@ -156,7 +162,7 @@ async fn set_online_end(
         // A sale that ended before the upgrade has no copy of its end, and takes one only now that it is open.
         follow(0).await?;
     }
-    late_sales::set_end(call, event, ends_ms).await?;
+    late_sales::set_end(call, event, late_sale, ends_ms).await?;
     Ok(set)
 }
 

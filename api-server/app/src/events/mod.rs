@@ -4,7 +4,7 @@ pub mod clashes;
 pub mod code_dates;
 pub mod details;
 pub mod imports;
-pub mod late_sales;
+pub(crate) mod late_sales;
 pub mod lifecycle;
 pub mod live;
 pub mod managed;

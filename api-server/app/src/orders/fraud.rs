@@ -129,7 +129,8 @@ pub async fn review(
             if !fine {
                 refund(call, other).await?;
             }
-            if is_waiting {
+            // The verdict also marks the refund as a rejection.
+            if is_waiting || (!fine && other.extras.risk.is_some()) {
                 // A season ticket has one email.
                 judge(call, other, fine, other.ledger.season.is_none()).await?;
             }

@@ -22,7 +22,7 @@ use rowlock_client::{Client, Error};
 use rowlock_facts::attributes::keys::event::{RUN, SEASONS};
 use rowlock_facts::attributes::{self, AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
-use rowlock_proto::seat_map::REMOVED_REASON;
+use rowlock_proto::version::ClusterVersion;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
@@ -105,6 +105,10 @@ pub(super) struct Settings {
     pub(super) risk: RiskLimits,
     pub(super) waitlist: WaitlistRules,
     blocked: Blocked,
+    /// The blocked seats that a change of the plan has removed.
+    removed: BTreeSet<u32>,
+    /// The channel of the late sale, if the event has one.
+    late_channel: Option<String>,
     /// `None` if the event has no waiting room, or has closed it.
     waiting_room: Option<QueueRules>,
 }
@@ -124,7 +128,7 @@ impl Settings {
             inventory.event_details(id),
             app.fresh_attributes(id),
             inventory.terms_with_price_rules(id, 0, 0),
-            inventory.blocked(id),
+            inventory.blocked_with_removed(id),
         ));
         let buyers = Box::pin(try_join4(
             inventory.buyer_rules(id),
@@ -141,6 +145,12 @@ impl Settings {
             .channels
             .retain(|(channel, ..)| seasons.iter().all(|(_, name)| *name != channel.name));
         let has_codes = !terms.channels.is_empty();
+        let late_sale = match has_codes {
+            true => late_sales::Names::find(app, &details.value.event, &attributes).await?,
+            false => None,
+        };
+        let (blocked, removed) = blocked.value;
+
         Ok(Box::new(Self {
             now: time::now(details.at),
             keeps_code_dates: false,
@@ -152,7 +162,9 @@ impl Settings {
             buyer_rules,
             risk: risk.value.limits,
             waitlist: waitlist.value.rules,
-            blocked: blocked.value,
+            blocked,
+            removed,
+            late_channel: late_sale.map(|names| names.channel),
             waiting_room,
         }))
     }
@@ -187,19 +199,28 @@ impl Settings {
         let (own, other) =
             (app.layout_of(&self.details.event).await?, app.layout_of(&to.details.event).await?);
         let is_same = self.spec().map == to.spec().map;
-        let removed = to.blocked.seats.iter().filter(|it| it.reason == REMOVED_REASON);
-        let removed = BTreeSet::from_iter(removed.flat_map(|it| &it.seats));
         let find = |&seat: &u32| match own.place(seat).filter(|_| !is_same) {
             Some(it) => other.find(&it.section.name, &it.row.label, &it.seat.label),
             None => Some(seat),
         };
         let mut matched = Box::new(self.clone());
-        let Self { terms, blocked, .. } = &mut *matched;
+        let match_seats = |seats: &[u32]| -> Vec<u32> {
+            seats.iter().filter_map(find).filter(|seat| !to.removed.contains(seat)).collect()
+        };
+        let Self { terms, blocked, removed, .. } = &mut *matched;
+
         let is_new = !to.attributes.has(RUN);
-        blocked.seats.retain(|it| is_new || it.reason != REMOVED_REASON);
+        if !is_new {
+            for group in &mut blocked.seats {
+                group.seats.retain(|seat| !removed.contains(seat));
+            }
+            removed.clear();
+        }
+
+        *removed = match_seats(&Vec::from_iter(removed.iter().copied())).into_iter().collect();
         let allocated = terms.channels.iter_mut().map(|(.., seats)| seats);
         for seats in allocated.chain(blocked.seats.iter_mut().map(|it| &mut it.seats)) {
-            *seats = seats.iter().filter_map(find).filter(|it| !removed.contains(it)).collect();
+            *seats = match_seats(seats);
         }
         blocked.places.retain_mut(|it| {
             let name = own.area_name(it.area);
@@ -348,8 +369,9 @@ impl Copying<'_> {
         let ends_ms = self.shift().with_date(from.event.life.sale_ends_ms)?;
         if ends_ms != 0 {
             Box::pin(require_sale_until_deadline(app, id, ends_ms)).await?;
-            late_sales::check_end(app, &to.event, ends_ms).await?;
         }
+        let late_sale = Box::pin(late_sales::prepare_end(self.call, &to.event, ends_ms)).await?;
+
         let times = (from.event.life.doors_before_ms, from.event.life.lasts_ms);
         if times != (to.event.life.doors_before_ms, to.event.life.lasts_ms) {
             app.inventory.set_event_times(id, times, user, self.key()).await?;
@@ -361,7 +383,7 @@ impl Copying<'_> {
         if ends_ms != to.event.life.sale_ends_ms {
             app.inventory.set_sale_end(id, ends_ms, user, self.key()).await?;
         }
-        Ok(late_sales::set_end(self.call, &to.event, ends_ms).await?)
+        Ok(late_sales::set_end(self.call, &to.event, late_sale, ends_ms).await?)
     }
 
     async fn capacities(&self) -> Result<(), Problem> {
@@ -452,7 +474,9 @@ impl Copying<'_> {
             let known = to.terms.channels.iter().find(|(known, ..)| known.name == it.name);
             let has_ended = it.released || known.is_some_and(|(known, ..)| known.released);
             // The late sale follows from the end of sale.
-            if has_ended || it.name == late_sales::CHANNEL {
+            let is_late_sale =
+                from.late_channel.iter().chain(&to.late_channel).any(|name| *name == it.name);
+            if has_ended || is_late_sale {
                 continue;
             }
             let period = self.period(CodeKind::Channel, (it.opens_ms, it.closes_ms))?;
@@ -511,11 +535,28 @@ impl Copying<'_> {
                 set.map_err(|error| Problem::of_event(error, id))?;
             }
         }
+        self.removed_seats().await?;
+
         for it in &from.blocked.places {
             if !to.blocked.places.contains(it) {
                 let key = self.key();
                 app.inventory.block_places(id, it.area, it.count, &it.reason, user, key).await?;
             }
+        }
+        Ok(())
+    }
+
+    /// Marks a new date's blocked seats as removed. Before version 4, their reason has done that.
+    async fn removed_seats(&self) -> Result<(), Problem> {
+        let Self { app, from, to, id, user, .. } = *self;
+        if from.removed.is_empty() || app.version_of(id).await? < ClusterVersion::V4 {
+            return Ok(());
+        }
+
+        let map = to.spec().map;
+        for seats in Vec::from_iter(from.removed.iter().copied()).chunks(SEATS_PER_COMMAND_MAX) {
+            let marked = app.inventory.replace_map(id, map, map, seats, user, self.key()).await;
+            marked.map_err(|error| Problem::of_event(error, id))?;
         }
         Ok(())
     }

@@ -35,7 +35,6 @@ use super::{Season, stock};
 use crate::access::{self, Permission};
 use crate::app::{App, Call};
 use crate::events::details::parse_prices;
-use crate::events::late_sales;
 use crate::fields::{CODE_BYTES_MAX, check_id, parse_time, parse_time_or_zero};
 use crate::layout::{Layout, SeatLabel, indexes_of_sections};
 
@@ -178,10 +177,6 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
             )
             .with("field", "name".into()));
         }
-    }
-    // Each date gets a channel with the season's name.
-    if new.name == late_sales::CHANNEL {
-        return Err(late_sales::reserved("name", late_sales::CHANNEL));
     }
     let layouts = try_join_all(Vec::from_iter(dates.iter().map(|it| app.layout_of(it)))).await?;
     let fewest = |count: fn(&Layout) -> usize| {

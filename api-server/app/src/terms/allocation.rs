@@ -8,15 +8,13 @@ use rowlock_client::buyers::BuyerRules;
 use rowlock_client::terms::{Capacity, Channel, EventTerms, Limits};
 use rowlock_client::types::EventId;
 use rowlock_client::{Answered, Position};
-use rowlock_proto::seat_map::REMOVED_REASON;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
 use super::reading;
 use crate::app::{App, Call};
-use crate::events::late_sales;
 use crate::events::managed::position_of;
-use crate::fields::{CODE_BYTES_MAX, check_text, check_unique, reserved_reason};
+use crate::fields::{CODE_BYTES_MAX, check_text, check_unique};
 use crate::seasons::guards;
 use crate::terms::codes::{self, ExistingCodes};
 
@@ -72,7 +70,6 @@ pub async fn put_channel(
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
     guards::require_ordinary_channel(app, event, &channel.name).await?;
-    late_sales::check_channel(app, event, &channel).await?;
     let changed = app.inventory.put_channel(event, channel, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -92,7 +89,6 @@ pub async fn allocate_seats(
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
     guards::require_no_renewal(app, event, seats).await?;
-    late_sales::check_seats(app, event, channel, seats).await?;
     let changed = app.inventory.keep_seats(event, channel, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -156,7 +152,6 @@ pub async fn add_codes(
     let mut codes = codes.collect::<Result<Vec<_>, _>>()?;
     let mut seen = BTreeSet::new();
     codes.retain(|code| seen.insert(code.clone()));
-    late_sales::check_codes(app, event, &codes).await?;
     let generated = count.map(|_| codes.clone());
     let changed =
         app.inventory.add_codes(event, channel, uses_max, codes, caller.user, request.key()).await;
@@ -183,27 +178,8 @@ pub async fn block_seats(
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
     guards::require_no_renewal(app, event, seats).await?;
-    check_block_reason(app, event, seats, reason).await?;
     let changed = app.inventory.block_seats(event, seats, reason, caller.user, request.key());
     position_of(event, changed.await)
-}
-
-/// Refuses the reason that marks seats as removed, because the next change of the plan would put them on sale. A caller
-/// may send back the removed seats that it has read.
-async fn check_block_reason(
-    app: &App,
-    event: EventId,
-    seats: &[u32],
-    reason: &str,
-) -> Result<(), Problem> {
-    if reason != REMOVED_REASON {
-        return Ok(());
-    }
-
-    let groups = blocked(app, event).await?.value.seats.into_iter();
-    let removed: BTreeSet<u32> =
-        groups.filter(|group| group.reason == reason).flat_map(|group| group.seats).collect();
-    if seats.iter().all(|seat| removed.contains(seat)) { Ok(()) } else { Err(reserved_reason()) }
 }
 
 pub async fn unblock_seats(
@@ -229,6 +205,9 @@ pub async fn block_places(
     position_of(event, changed.await)
 }
 
-pub async fn blocked(app: &App, event: EventId) -> Result<Answered<Blocked>, Problem> {
-    app.inventory.blocked(event).await.map_err(|error| Problem::of_event(error, event))
+pub async fn blocked(
+    app: &App,
+    event: EventId,
+) -> Result<Answered<(Blocked, BTreeSet<u32>)>, Problem> {
+    app.inventory.blocked_with_removed(event).await.map_err(|error| Problem::of_event(error, event))
 }

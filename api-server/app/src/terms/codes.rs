@@ -79,7 +79,7 @@ pub async fn code_for_retry(
         // `refusal.limit` is the time at which the sale ended. It is 0 if the organiser ended the sale manually, in
         // which case there is no late sale.
         ErrorCode::SaleClosed if typed.is_empty() && refusal.limit != 0 => {
-            late_sales::has_channel(app, event).await?.then(|| late_sales::CODE.to_owned())
+            Box::pin(late_sales::code(app, event)).await?
         }
         _ => None,
     };

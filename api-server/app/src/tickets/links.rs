@@ -22,24 +22,46 @@ use rowlock_client::types::{BookingId, Event};
 use crate::access::{find, load};
 use crate::app::App;
 
-const PREFIX: &str = "rwt1.";
-const PURPOSE: &str = "ticket-link";
-/// A ticket is listed by the number of its place (one byte) and its version (two).
-const ENTRY_BYTES: usize = 3;
-/// The token of the largest order has 469 characters.
-const TOKEN_CHARS_MAX: usize = 512;
+/// The token of the largest order has 736 characters.
+const TOKEN_CHARS_MAX: usize = 768;
 
-fn entry(Ticket { place, .. }: &Ticket<'_>) -> Option<[u8; ENTRY_BYTES]> {
-    let [high, low] = u16::try_from(place.version()).ok()?.to_be_bytes();
-    Some([ticket_item(place.number), high, low])
+/// A format of tokens. A ticket is listed by the number of its place (one byte) and its version.
+#[derive(Clone, Copy, Debug)]
+struct Format {
+    prefix: &'static str,
+    /// Differs between formats, so that a signed list can't be read in another one.
+    purpose: &'static str,
+    version_bytes: usize,
 }
 
-/// Returns the token for these tickets: `rwt1.`, then the base64url of the order, the signature and the list.
+const SHORT: Format = Format { prefix: "rwt1.", purpose: "ticket-link", version_bytes: 2 };
+/// For the high versions that tickets get after a restore.
+const LONG: Format = Format { prefix: "rwt2.", purpose: "ticket-link-2", version_bytes: 4 };
+
+impl Format {
+    const fn entry_bytes(self) -> usize {
+        1 + self.version_bytes
+    }
+
+    /// Returns `None` if the ticket's version does not fit.
+    fn entry(self, Ticket { place, .. }: &Ticket<'_>) -> Option<Vec<u8>> {
+        let version = place.version().to_be_bytes();
+        let (high, low) = version.split_at(version.len() - self.version_bytes);
+        high.iter().all(|&byte| byte == 0).then(|| [&[ticket_item(place.number)], low].concat())
+    }
+}
+
+/// Returns the token for these tickets: a prefix, then the base64url of the order, the signature and the list.
 pub fn token(app: &App, booking: BookingId, tickets: &[Ticket<'_>]) -> String {
-    let list: Vec<u8> = tickets.iter().filter_map(entry).flatten().collect();
+    let is_short = tickets.iter().all(|ticket| SHORT.entry(ticket).is_some());
+    let format = if is_short { SHORT } else { LONG };
+
+    let list: Vec<u8> =
+        tickets.iter().filter_map(|ticket| format.entry(ticket)).flatten().collect();
     let id = booking.to_bytes();
-    let signature = app.tokens.derive_secret(PURPOSE, &[&id, &list]);
-    format!("{PREFIX}{}", URL_SAFE_NO_PAD.encode([id.as_slice(), &signature, &list].concat()))
+    let signature = app.tokens.derive_secret(format.purpose, &[&id, &list]);
+    let text = URL_SAFE_NO_PAD.encode([id.as_slice(), &signature, &list].concat());
+    format!("{}{text}", format.prefix)
 }
 
 /// The order of a link, as it is now.
@@ -48,14 +70,15 @@ pub struct LinkedTickets {
     pub order: Order,
     /// The order's event, if it was read with it.
     pub event: Option<Box<Event>>,
+    format: Format,
     list: Vec<u8>,
 }
 
 impl LinkedTickets {
     /// Returns the link's tickets whose codes have not been replaced, whether they may be shown or not.
     fn unchanged(&self) -> impl Iterator<Item = Ticket<'_>> {
-        let is_listed = |own: [u8; ENTRY_BYTES]| self.list.chunks(ENTRY_BYTES).any(|it| it == own);
-        self.order.tickets().filter(move |ticket| entry(ticket).is_some_and(is_listed))
+        let is_listed = |own: Vec<u8>| self.list.chunks(own.len()).any(|entry| entry == own);
+        self.order.tickets().filter(move |ticket| self.format.entry(ticket).is_some_and(is_listed))
     }
 
     /// Returns the tickets whose codes the link shows.
@@ -70,18 +93,18 @@ impl LinkedTickets {
 
     /// Returns the number of the link's tickets that are void, have left the order, or have new codes.
     pub fn no_longer_valid(&self) -> usize {
-        (self.list.len() / ENTRY_BYTES)
+        (self.list.len() / self.format.entry_bytes())
             .saturating_sub(self.unchanged().filter(|it| !it.is_void()).count())
     }
 }
 
 /// Reads the order of a token. A token that is not ours costs no read.
 pub async fn open(app: &App, token: &str) -> Result<Answered<LinkedTickets>, Problem> {
-    let (id, list) = verify(app, token).ok_or_else(Problem::ticket_not_found)?;
+    let (id, format, list) = verify(app, token).ok_or_else(Problem::ticket_not_found)?;
     let found =
         find::optional(app.inventory.order(id).await)?.ok_or_else(Problem::ticket_not_found)?;
     let (order, event) = load::order_with_event(app, found).await?;
-    let linked = order.map(|order| LinkedTickets { order, event, list });
+    let linked = order.map(|order| LinkedTickets { order, event, format, list });
     if has_recipient(app, &linked.value).await? {
         Ok(linked)
     } else {
@@ -99,11 +122,12 @@ async fn has_recipient(app: &App, linked: &LinkedTickets) -> Result<bool, Proble
     })
 }
 
-fn verify(app: &App, token: &str) -> Option<(BookingId, Vec<u8>)> {
-    let text = token.strip_prefix(PREFIX).filter(|_| token.len() <= TOKEN_CHARS_MAX)?;
+fn verify(app: &App, token: &str) -> Option<(BookingId, Format, Vec<u8>)> {
+    let format = [SHORT, LONG].into_iter().find(|format| token.starts_with(format.prefix))?;
+    let text = token.strip_prefix(format.prefix).filter(|_| token.len() <= TOKEN_CHARS_MAX)?;
     let bytes = URL_SAFE_NO_PAD.decode(text).ok()?;
     let (id, rest) = bytes.split_first_chunk::<16>()?;
     let (signature, list) = rest.split_first_chunk::<32>()?;
-    let is_ours = app.tokens.is_derived_secret(signature, PURPOSE, &[id, list]);
-    is_ours.then(|| (BookingId::from_bytes(*id), list.to_vec()))
+    let is_ours = app.tokens.is_derived_secret(signature, format.purpose, &[id, list]);
+    is_ours.then(|| (BookingId::from_bytes(*id), format, list.to_vec()))
 }

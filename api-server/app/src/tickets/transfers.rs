@@ -79,7 +79,7 @@ pub async fn transfer(
             .unwrap_or(version == 1 && acts_as == booking.user)
     {
         // This is a retry of a successful transfer. Other callers must not learn who holds the
-        // ticket.
+        // ticket. The cluster takes this version for a retry even if the transfer skipped it.
         version - 1
     } else {
         return Err(Problem::ticket_not_found());

@@ -2,7 +2,7 @@
 //!
 //! ```text
 //! RWL1.<payload>.<signature>            each base64url, no padding; a ticket that was never transferred
-//! RWL2.<payload><version:4>.<signature> one that was transferred `version` times
+//! RWL2.<payload><version:4>.<signature> one that was transferred, or got a new code
 //! payload = ticket:16 event:16 seat:4 flags:1 kid:8     flag 1: paid in the sandbox
 //! ```
 //!
@@ -44,7 +44,7 @@ pub struct Payload {
     pub ticket: TicketId,
     pub event: EventId,
     pub seat: u32,
-    /// Number of times that the ticket was transferred. Codes with a lower version are no longer valid.
+    /// Rises with each transfer or new code, after a restore by more than one. Codes with a lower version are no longer valid.
     pub version: u32,
     /// True if the ticket was paid in test mode. A shop that takes real money refuses such tickets at the door.
     pub test: bool,

@@ -9,6 +9,7 @@ mod decision;
 use std::ops::Deref;
 
 use rowlock_client::ledger::Ledger;
+use rowlock_client::moves::RefundKind;
 use rowlock_client::types::{
     self, Booking, BookingReference, BookingState, Chargeback, Receipt, TaxLine, Tender,
 };
@@ -185,11 +186,11 @@ impl<'a> Refund<'a> {
     }
 
     /// Returns the ids of the provider's refunds that are known to have paid this one.
-    pub fn provider_ids(self) -> impl Iterator<Item = &'a str> {
-        let restored = if let RefundCause::Restored { provider_ids } = self.cause() {
-            provider_ids
-        } else {
-            Vec::new()
+    pub fn provider_ids(self, ledger: &Ledger) -> impl Iterator<Item = &'a str> + use<'a> {
+        // People can write the reason of a restored refund too, so its kind must agree.
+        let restored = match (self.cause(), self.kind(ledger)) {
+            (RefundCause::Restored { provider_ids }, RefundKind::Restored) => provider_ids,
+            _ => Vec::new(),
         };
         legacy::provider_ids(&self.stored.reference).chain(restored)
     }

@@ -2,7 +2,7 @@
 
 use api_app::access::order::OrderAccess;
 use api_app::app::Call;
-use api_app::fields::{REASON_BYTES_MAX, check_refund_reason, check_text};
+use api_app::fields::{REASON_BYTES_MAX, check_text};
 use api_app::money::refunds;
 use api_app::orders::remaining_dates;
 use api_app::places::{parse_seat_ids, validate_places};
@@ -95,7 +95,7 @@ const DESK_REFERENCE: &str = "paid at the desk";
 
 impl NewRefund {
     fn validate(self, booking: &Booking) -> Result<BookingRefund, Problem> {
-        check_refund_reason(&self.reason, self.block)?;
+        check_text("reason", &self.reason, REASON_BYTES_MAX)?;
         let mut order = BookingRefund::default();
         if self.amount.is_some() && self.amount_minor.is_some() {
             return Err(Problem::field(

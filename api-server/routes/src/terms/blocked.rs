@@ -13,7 +13,6 @@ use rowlock_client::Answered;
 use rowlock_client::blocked::{BlockedPlaces, BlockedSeats};
 use rowlock_client::types::Event;
 use rowlock_proto::SeatId;
-use rowlock_proto::seat_map::REMOVED_REASON;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -41,7 +40,8 @@ pub(crate) struct SeatsToBlock {
 
 /// Take free seats out of sale.
 ///
-/// Either all seats are blocked or none are. Seats that are blocked already get the new reason.
+/// Either all seats are blocked or none are. Seats that are blocked already get the new reason, unless a change of
+/// the seating plan has removed them.
 #[utoipa::path(post, path = "/events/{eventId}/block-seats", tag = "events", request_body = SeatsToBlock,
     responses((status = 204, description = "They are blocked"),
         (status = 409, description = "seat-taken"),
@@ -131,7 +131,7 @@ struct BlockedPlacesView {
 #[derive(Serialize, ToSchema)]
 #[schema(as = BlockedPlacesAndSeats)]
 struct BlockedView {
-    /// Grouped by reason.
+    /// Grouped by reason. Removed seats are a group of their own.
     seats: Vec<BlockedSeatsView>,
     /// Grouped by reason and area.
     places: Vec<BlockedPlacesView>,
@@ -146,19 +146,29 @@ pub(crate) async fn list(
 ) -> Result<Response, Problem> {
     let event = event.id;
     let found = allocation::blocked(&app, event).await?;
-    let seats = |BlockedSeats { reason, seats }| {
-        let ids = seats.into_iter().map(|seat| SeatId::new(event, seat).to_string());
-        BlockedSeatsView { removed: reason == REMOVED_REASON, reason, seat_ids: ids.collect() }
-    };
+    let (blocked, removed) = found.value;
+
+    let mut seats = Vec::new();
+    for BlockedSeats { reason, seats: with_reason } in blocked.seats {
+        for is_removed in [true, false] {
+            let group = with_reason.iter().filter(|seat| removed.contains(seat) == is_removed);
+            let seat_ids = Vec::from_iter(group.map(|&seat| SeatId::new(event, seat).to_string()));
+            if !seat_ids.is_empty() {
+                seats.push(BlockedSeatsView {
+                    reason: reason.clone(),
+                    seat_ids,
+                    removed: is_removed,
+                });
+            }
+        }
+    }
+
     let places = |BlockedPlaces { reason, area, count }| BlockedPlacesView {
         reason,
         area_id: AreaId::new(event, area).to_string(),
         name: layout.area_name(area).to_owned(),
         quantity: count,
     };
-    let view = BlockedView {
-        seats: found.value.seats.into_iter().map(seats).collect(),
-        places: found.value.places.into_iter().map(places).collect(),
-    };
+    let view = BlockedView { seats, places: blocked.places.into_iter().map(places).collect() };
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }

@@ -72,7 +72,8 @@ struct DoorListTicketView {
     /// ticket for any value, also an unknown one. Missing if only its days, its version and its use matter.
     #[serde(skip_serializing_if = "Option::is_none")]
     refusal: Option<String>,
-    /// Number of times that the ticket was transferred. Codes with a lower version are no longer valid.
+    /// Rises with each transfer or new code, after a restore by more than one. Codes with a lower version are no
+    /// longer valid.
     version: u32,
     /// Only while an old barcode or a season card admits instead: the first 16 bytes, in hexadecimal, of the SHA-256 of
     /// the event's id, a colon and the barcode.

@@ -133,7 +133,6 @@ async fn season_with_unfit_dates_is_refused_and_changes_nothing() {
         http!(server, "organiser" POST "/seasons" {..body(&events), "eventIds": [events[0], second]} => 422 "invalid", .field == "eventIds");
     }
     http!(server, "organiser" POST "/seasons" {..body(&events), "keepSections": ["FLOOR"]} => 422 "invalid", .field == "keepUntil");
-    http!(server, "organiser" POST "/seasons" {..body(&events), "name": "Late sale"} => 422 "invalid", .field == "name");
     assert_eq!(server.cluster.revision().await, revision);
     http!(server, anyone GET "/seasons" => .seasons len 0);
     let season = http!(server, "organiser" POST "/seasons" with body(&events) => 201);

@@ -1,5 +1,6 @@
 //! Emails that carry tickets, and their link that needs no password.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
 
 use api_documents::tickets;
@@ -36,6 +37,35 @@ async fn p7_email_written_in_the_middle_of_a_renewal_is_followed_by_one_with_all
     assert_eq!(later.len(), 1);
     let order = http!(theatre.server, "ann" GET "/bookings/{paid}" => success);
     assert_carries(&later[0], &[order.at("/tickets/0"), order.at("/tickets/1")]);
+}
+
+#[tokio::test]
+async fn p7_code_and_link_of_a_transfer_that_a_restore_lost_stay_invalid_after_the_next() {
+    let before = Theatre::new("Tosca").await;
+    let paid = before.buy(&[0]).await;
+    let ticket = paid.text_at("/tickets/0/ticketId");
+    let backup = before.server.cluster.restored().await;
+
+    // The mistyped address gets the ticket, and the restore undoes that.
+    http!(before.server, "ann" POST "/tickets/{ticket}/send" {"email": "cy@example.net"} => success);
+    let lost_link = token(&before.email("cy@example.net", "A ticket for you").await);
+    let lost = http!(before.server, anyone GET "/ticket-links/{lost_link}" => success);
+
+    let server = Server::over(backup, Arc::clone(&before.server.app.provider));
+    let restored_at = server.cluster.revision().await;
+    for _ in 0..2 {
+        http!(server, "ann" POST "/tickets/{ticket}/send" key "k" {"email": "cy@example.org"} => success);
+    }
+    server.send_emails_after(restored_at).await;
+    let mut emails = server.emails().into_iter().map(|email| Part::parse(&email));
+    let link = token(&emails.find(|email| email.header("To") == "<cy@example.org>").unwrap());
+    let sent = http!(server, anyone GET "/ticket-links/{link}" => success, .tickets len 1);
+
+    http!(server, anyone GET "/ticket-links/{lost_link}" => .tickets[0] == null);
+    for code in [lost.at("/tickets/0/code"), paid.at("/tickets/0/code")] {
+        http!(server, "organiser" POST "/tickets/redeem" {"code": code, "door": "A"} => 409 "ticket-replaced");
+    }
+    http!(server, "organiser" POST "/tickets/redeem" {"code": sent.at("/tickets/0/code"), "door": "A"} => 200);
 }
 
 #[tokio::test]

@@ -350,7 +350,7 @@ functions! { plan::change::Renames:
 
 functions! { Client:
     async removed_seats(it: &Client, event: EventId) -> Result<BTreeSet<u32>, Error>;
-    async blocked_with_removed(it: &Client, event: EventId) -> Answer<(rowlock_client::blocked::Blocked, BTreeSet<u32>)>;
+    async blocked_with_removed(it: &Client, event: EventId) -> Answer<(blocked::Blocked, BTreeSet<u32>)>;
     async preview_plan(it: &Client, event: &Event, change: plan::change::PlanChange) -> Result<plan_changes::PlanPreview, Error>;
     async change_plan(it: &Client, preview: &plan_changes::PlanPreview, user: UserId, key: RequestKey) -> Answer<()>;
     async restore_seats(it: &Client, preview: &plan_changes::PlanPreview, user: UserId) -> Result<(), Error>;

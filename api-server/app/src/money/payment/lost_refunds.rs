@@ -22,8 +22,9 @@ use rowlock_client::types::{Booking, BookingState, Named};
 use rowlock_client::{CLUSTER, Error};
 use rowlock_proto::ErrorCode;
 
+use super::recorded_refunds;
 use super::refund_note::Note;
-use super::refunds::{pay_owed, prior_refunds, recorded_refunds};
+use super::refunds::{pay_owed, prior_refunds};
 use super::shares::{Shares, key_prefix, provider_refunds};
 use crate::app::App;
 use crate::request::Request;
@@ -69,7 +70,11 @@ struct Ours<'a> {
 }
 
 /// Returns the refunds that we requested for the booking, in the order in which they were decided.
-fn our_refunds<'a>(booking: &Booking, charge: &'a Charge) -> Vec<Ours<'a>> {
+fn our_refunds<'a>(
+    booking: &Booking,
+    recorded: &[(String, u32)],
+    charge: &'a Charge,
+) -> Vec<Ours<'a>> {
     let prefix = key_prefix(booking);
     let number_of = |entry: &Entry| entry.name.strip_prefix(&prefix)?.parse::<u32>().ok();
     let effective = charge.refunds.iter().filter(|entry| entry.is_effective);
@@ -80,18 +85,23 @@ fn our_refunds<'a>(booking: &Booking, charge: &'a Charge) -> Vec<Ours<'a>> {
         let places = note.as_ref().and_then(|note| note.places_to_void(booking));
         let is_owed = places.as_ref().is_none_or(Vec::is_empty)
             && provider_refunds(booking).any(|it| it.number == number && it.is_owed());
-        let is_lost = !is_owed && recorded_refunds(booking).all(|(id, _)| id != entry.id);
+        let is_lost = !is_owed && recorded.iter().all(|(id, _)| *id != entry.id);
         Ours { entry, is_lost, has_note: note.is_some(), places }
     };
     numbered.into_iter().map(describe).collect()
 }
 
 /// Returns the first difference between a confirmed booking and its charge.
-fn compare<'a>(booking: &Booking, charge: &'a Charge, since_ms: u64) -> Finding<'a> {
+fn compare<'a>(
+    booking: &Booking,
+    recorded: &[(String, u32)],
+    charge: &'a Charge,
+    since_ms: u64,
+) -> Finding<'a> {
     let prior = prior_refunds(booking, u32::MAX);
     let decided = prior.refunded + if charge.lists_chargebacks { prior.charged_back } else { 0 };
     let excess = charge.refunded().saturating_sub(decided);
-    let ours = our_refunds(booking, charge);
+    let ours = our_refunds(booking, recorded, charge);
     let lost = |of: &[Ours<'a>]| -> Vec<&'a Entry> {
         of.iter().filter(|it| it.is_lost).map(|it| it.entry).collect()
     };
@@ -101,7 +111,7 @@ fn compare<'a>(booking: &Booking, charge: &'a Charge, since_ms: u64) -> Finding<
         // A note also covers the earlier refunds, which lack one if they were paid together.
         let paid_by = lost(&ours[..=at]);
         let unpaid = provider_refunds(booking)
-            .filter(|it| it.is_owed() && recorded_refunds(booking).all(|(_, of)| of != it.number));
+            .filter(|it| it.is_owed() && recorded.iter().all(|(_, of)| *of != it.number));
         let settled = decided.saturating_sub(unpaid.map(|it| it.amount).sum());
         // The provider rounds down to its smallest unit, so what it paid may fall short by less than one.
         let unrecorded = (charge.refunded() + charge.amount_step - 1).saturating_sub(settled);
@@ -166,7 +176,8 @@ async fn record_own(
         if booking.state != BookingState::Confirmed {
             break;
         }
-        let lost = match compare(&booking, charge, since_ms) {
+        let recorded = Box::pin(recorded_refunds::read(app, &booking)).await?;
+        let lost = match compare(&booking, &recorded, charge, since_ms) {
             Finding::Nothing => break,
             Finding::Refund(lost) => lost,
             Finding::Manual => {

@@ -19,6 +19,7 @@ pub mod pay;
 pub mod provider_webhooks;
 pub mod quota;
 pub mod reconcile;
+mod recorded_refunds;
 pub mod refund_note;
 pub mod refunds;
 mod shares;

@@ -31,9 +31,9 @@ use rowlock_client::types::{Booking, BookingId, BookingState, RequestKey};
 use rowlock_client::{Answered, CLUSTER};
 use rowlock_proto::ErrorCode;
 
-use super::ownership;
 use super::refund_note::Note;
 use super::shares::{Shares, key_prefix, provider_refunds};
+use super::{ownership, recorded_refunds};
 use crate::app::App;
 use crate::money::receipts;
 
@@ -85,12 +85,6 @@ pub(crate) fn refund_key(booking: &Booking, number: u32) -> String {
     format!("{}{number}", key_prefix(booking))
 }
 
-/// Returns the ids of the provider's refunds that the booking has recorded, each with its number in the booking.
-pub(super) fn recorded_refunds(booking: &Booking) -> impl Iterator<Item = (&str, u32)> {
-    provider_refunds(booking)
-        .flat_map(|refund| refund.provider_ids().map(move |id| (id, refund.number)))
-}
-
 /// Asks the provider to pay a refund. Returns the provider's id of the refund, once it is paid, or `None` if it is
 /// withheld.
 async fn request_refund(
@@ -111,10 +105,11 @@ async fn request_refund(
         return Ok(None);
     }
 
+    let recorded = Box::pin(recorded_refunds::read(app, booking)).await;
     let new = NewRefund {
         key: refund_key(booking, number),
         note: if is_latest { Note::of(booking).to_string() } else { String::new() },
-        recorded: recorded_refunds(booking).map(|(id, number)| (id.to_owned(), number)).collect(),
+        recorded: recorded.map_err(|error| Error::no_response(error.to_string()))?,
         is_last: is_latest && booking.state == BookingState::Refunded,
         intent: booking.intent.clone(),
         amount: Some(refund.amount),

@@ -6,6 +6,7 @@ use api_domain::movements::{self, Refund, Totals};
 use api_domain::purchase::Purchase;
 use api_payments::provider::SharedCharge;
 use rowlock_client::Error;
+use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, BookingId};
 
 use super::chargeback_shifts;
@@ -27,6 +28,8 @@ pub(super) fn key_prefix(booking: &Booking) -> String {
 pub(super) struct Shares {
     /// The bookings that have or had a share of the charge.
     pub(super) others: Vec<Booking>,
+    /// The ledger of each of `others`, in their order.
+    ledgers: Vec<Ledger>,
     /// See [`Purchase::must_withhold_refunds`].
     pub(super) withholds_refunds: bool,
 }
@@ -68,7 +71,9 @@ impl Shares {
         }
 
         let others = purchase.sharing_charge().filter(|order| order.id != id);
-        Ok(Self { others: others.map(|order| order.booking.clone()).collect(), withholds_refunds })
+        let (others, ledgers) =
+            others.map(|order| (order.booking.clone(), Ledger::clone(&order.ledger))).unzip();
+        Ok(Self { others, ledgers, withholds_refunds })
     }
 
     /// Returns the other bookings that owe a refund which follows one that `booking` owes, the latest first.
@@ -96,13 +101,13 @@ impl Shares {
         let others = &self.others;
         let rank = paying.map(|it| (it.decided_ms, booking.id));
         let (mut earlier_amount, mut earlier_names) = (0, Vec::new());
-        for other in others {
+        for (other, ledger) in others.iter().zip(&self.ledgers) {
             for refund in provider_refunds(other)
                 .filter(|it| !it.is_owed() || Some((it.decided_ms, other.id)) < rank)
             {
                 earlier_amount += refund.amount;
                 earlier_names.push(format!("{}{}", key_prefix(other), refund.number));
-                earlier_names.extend(refund.provider_ids().map(str::to_owned));
+                earlier_names.extend(refund.provider_ids(ledger).map(str::to_owned));
             }
         }
         (!others.is_empty()).then(|| SharedCharge {

@@ -277,7 +277,7 @@ impl Inputs<'_> {
             (None, false, true) => t!("To be refunded the way it was paid"),
             (None, false, false) => t!("Refunded the way it was paid"),
         };
-        let (payment, reason) = (payment.to_owned(), reason_text(refund).to_owned());
+        let (payment, reason) = (payment.to_owned(), reason_text(refund, decision.kind).to_owned());
         let mut taxes = Vec::new();
         for it in decision.taxes_of(refund.number) {
             add_tax(&mut taxes, &it.name, it.rate, (it.gross, it.tax));

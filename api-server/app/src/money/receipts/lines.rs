@@ -248,16 +248,17 @@ impl History<'_> {
     }
 }
 
-/// Translates the reason of a refund, unless a person wrote it.
-pub(super) fn reason_text<'a>(refund: &'a Refund<'_>) -> &'a str {
-    match refund.cause() {
-        RefundCause::EventCancelled => t!("The event was cancelled"),
-        RefundCause::Returned => t!("Returned by the customer"),
-        RefundCause::Exchanged => t!("Exchanged for cheaper tickets"),
-        RefundCause::ChargebackWon => t!("A chargeback was reversed"),
-        RefundCause::Rejected => t!("The order was not accepted"),
+/// Translates the reason of a refund, unless a person wrote it. People can write the same words, so the kind must agree.
+pub(super) fn reason_text<'a>(refund: &'a Refund<'_>, kind: RefundKind) -> &'a str {
+    match (refund.cause(), kind) {
+        (RefundCause::EventCancelled, RefundKind::Cancellation) => t!("The event was cancelled"),
+        (RefundCause::Returned, RefundKind::Return) => t!("Returned by the customer"),
+        (RefundCause::Exchanged, RefundKind::Exchange) => t!("Exchanged for cheaper tickets"),
+        (RefundCause::ChargebackWon, RefundKind::ChargebackWon) => t!("A chargeback was reversed"),
+        // These are the reason's own words, and the credit note may be issued before the verdict gives the kind.
+        (RefundCause::Rejected, _) => t!("The order was not accepted"),
         // The cluster's own history, and the provider's ids that follow, mean nothing to the buyer.
-        RefundCause::Restored { .. } => "",
-        RefundCause::Moved { .. } | RefundCause::Other => &refund.reason,
+        (RefundCause::Restored { .. }, RefundKind::Restored) => "",
+        _ => &refund.reason,
     }
 }
