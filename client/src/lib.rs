@@ -87,8 +87,8 @@ pub use self::model::types::{Answered, Position};
 pub use self::model::{key, load_test, subject, types};
 #[doc(inline)]
 pub use self::sales::{
-    buyers, combined, doors, exchange, ledger, money, moves, queue, refunds, returns, risk,
-    seasons, seat_history, waitlist,
+    buyers, combined, doors, exchange, ledger, money, moves, purchases, queue, refunds, returns,
+    risk, seasons, seat_history, waitlist,
 };
 pub use self::transport::client::{Client, Config};
 pub use self::transport::feed_message::SharedBatch;

@@ -209,7 +209,7 @@ pub struct Command {
     pub by: ::prost::bytes::Bytes,
     #[prost(
         oneof = "command::Kind",
-        tags = "10, 11, 12, 13, 14, 15, 280, 281, 20, 21, 22, 23, 24, 25, 26, 27, 28, 50, 51, 52, 53, 54, 55, 301, 302, 170, 171, 330, 350, 60, 61, 62, 172, 173, 174, 220, 221, 321, 30, 31, 240, 320, 300, 340, 360, 363, 400, 420, 200, 201, 202, 203, 205, 290, 291, 204, 260, 180, 40, 41, 150, 151, 152"
+        tags = "10, 11, 12, 13, 14, 15, 280, 281, 20, 21, 22, 23, 24, 25, 26, 27, 28, 50, 51, 52, 53, 54, 55, 301, 302, 170, 171, 330, 350, 60, 61, 62, 172, 173, 174, 220, 221, 321, 30, 31, 240, 320, 300, 340, 360, 363, 400, 420, 460, 200, 201, 202, 203, 205, 290, 291, 204, 260, 180, 40, 41, 150, 151, 152"
     )]
     pub kind: ::core::option::Option<command::Kind>,
 }
@@ -321,6 +321,9 @@ pub mod command {
         /// Orders that may be fraud.
         #[prost(message, tag = "420")]
         Risk(super::RiskCommand),
+        /// Changes to all bookings of a purchase, and season cards. Needs cluster version 4.
+        #[prost(message, tag = "460")]
+        Purchase(super::PurchaseCommand),
         #[prost(message, tag = "200")]
         PauseSales(super::PauseSales),
         #[prost(message, tag = "201")]
@@ -459,6 +462,172 @@ pub struct Replacement {
     pub version: u32,
     #[prost(enumeration = "ReplacementCause", tag = "3")]
     pub cause: i32,
+}
+/// Changes the buyer or the codes of all bookings of a purchase. Its root, the lead of its first payment, decides each
+/// change. Only for sellers. Each command is answered with its booking, and is safe to repeat.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PurchaseCommand {
+    #[prost(oneof = "purchase_command::Kind", tags = "1, 2, 3, 4")]
+    pub kind: ::core::option::Option<purchase_command::Kind>,
+}
+/// Nested message and enum types in `PurchaseCommand`.
+pub mod purchase_command {
+    #[derive(Clone, PartialEq, ::prost::Oneof)]
+    pub enum Kind {
+        #[prost(message, tag = "1")]
+        BeginChange(super::BeginChange),
+        #[prost(message, tag = "2")]
+        FollowChange(super::FollowChange),
+        #[prost(message, tag = "3")]
+        FinishChange(super::FinishChange),
+        #[prost(message, tag = "4")]
+        CarryCards(super::CarryCards),
+    }
+}
+/// Stores a change on the root. Refused as `payment-fenced` if another is pending, or the root's epoch is not `seen`. The
+/// feed shows it as `IntentAttached`, with the root's attempt and intent as they are.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct BeginChange {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(uint32, tag = "2")]
+    pub seen: u32,
+    #[prost(message, optional, tag = "3")]
+    pub change: ::core::option::Option<PendingChange>,
+}
+/// Applies a change to a paid booking whose epoch is lower. It gets `cards` if the action ends its cards.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FollowChange {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(uint32, tag = "2")]
+    pub epoch: u32,
+    #[prost(enumeration = "ChangeAction", tag = "3")]
+    pub action: i32,
+    #[prost(message, optional, tag = "4")]
+    pub buyer: ::core::option::Option<Buyer>,
+    #[prost(message, repeated, tag = "5")]
+    pub cards: ::prost::alloc::vec::Vec<NewCard>,
+}
+/// Removes the root's pending change, if it has this epoch.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FinishChange {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(uint32, tag = "2")]
+    pub epoch: u32,
+}
+/// Gives season cards to a hold that waits for a move. It has no effect on any other booking.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct CarryCards {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(message, repeated, tag = "2")]
+    pub cards: ::prost::alloc::vec::Vec<NewCard>,
+}
+/// A change that is decided, and may not have reached all bookings.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PendingChange {
+    /// The epoch that all bookings reach. It is higher than any of theirs.
+    #[prost(uint32, tag = "1")]
+    pub epoch: u32,
+    /// The request's idempotency key, the booking that it named, and its caller.
+    #[prost(bytes = "bytes", tag = "2")]
+    pub key: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub named: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", tag = "4")]
+    pub by: ::prost::bytes::Bytes,
+    /// The caller came with the named booking's secret link.
+    #[prost(bool, tag = "5")]
+    pub by_link: bool,
+    /// The named booking's buyer before and after the change.
+    #[prost(message, optional, tag = "6")]
+    pub old_buyer: ::core::option::Option<Buyer>,
+    #[prost(message, optional, tag = "7")]
+    pub new_buyer: ::core::option::Option<Buyer>,
+    /// All bookings that the purchase had when the change was decided; at most 2,048.
+    #[prost(message, repeated, tag = "8")]
+    pub targets: ::prost::alloc::vec::Vec<ChangeTarget>,
+    /// The booking that stores the change.
+    #[prost(bytes = "bytes", tag = "9")]
+    pub root: ::prost::bytes::Bytes,
+}
+/// `recalled` are the users who lose tickets by a recall.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ChangeTarget {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(enumeration = "ChangeAction", tag = "2")]
+    pub action: i32,
+    #[prost(bytes = "bytes", repeated, tag = "3")]
+    pub recalled: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+}
+/// What a booking records about its purchase.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PurchaseRecord {
+    /// The epoch of the last change that the booking has followed.
+    #[prost(uint32, tag = "1")]
+    pub epoch: u32,
+    /// In a root, the keys of the last eight changes.
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub change_keys: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    /// The last four versions of each season card. If there are none, a card stands for its ticket's first code.
+    #[prost(message, repeated, tag = "3")]
+    pub cards: ::prost::alloc::vec::Vec<SeasonCard>,
+    #[prost(message, repeated, tag = "4")]
+    pub departures: ::prost::alloc::vec::Vec<Departure>,
+}
+/// A move to `booking`, with the old booking's epoch at that moment, and the numbers of the moved places' cards.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct Departure {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(uint32, tag = "2")]
+    pub epoch: u32,
+    #[prost(uint32, repeated, tag = "3")]
+    pub cards: ::prost::alloc::vec::Vec<u32>,
+}
+/// `number` is the card's position in its season ticket, and `version` the epoch in which it was issued. `hash` is that of
+/// its code for the booking's event.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct NewCard {
+    #[prost(uint32, tag = "1")]
+    pub number: u32,
+    #[prost(uint32, tag = "2")]
+    pub version: u32,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub hash: ::prost::bytes::Bytes,
+}
+/// Unless it has ended, a card admits while the buyer holds the ticket of its place.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct SeasonCard {
+    #[prost(uint32, tag = "1")]
+    pub number: u32,
+    #[prost(uint32, tag = "2")]
+    pub version: u32,
+    #[prost(bytes = "bytes", tag = "3")]
+    pub hash: ::prost::bytes::Bytes,
+    #[prost(uint32, tag = "4")]
+    pub place: u32,
+    #[prost(bool, tag = "5")]
+    pub ended: bool,
+}
+/// Bookings that have or had any of these season cards, which are at most 1,000 hashes.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct FindCards {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub event: ::prost::bytes::Bytes,
+    #[prost(bytes = "bytes", repeated, tag = "2")]
+    pub cards: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+}
+/// The roots in the whole shard that have a pending change; at most 1,000.
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ListPendingChanges {}
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PendingChanges {
+    #[prost(bytes = "bytes", repeated, tag = "1")]
+    pub roots: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
 }
 /// The address has several lines, as on an envelope.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -2222,6 +2391,14 @@ pub struct Booking {
     /// Missing unless a link or a code has ended.
     #[prost(message, optional, tag = "170")]
     pub access: ::core::option::Option<BookingAccess>,
+    /// Missing before cluster version 4, and until a change or a season card is recorded.
+    #[prost(message, optional, boxed, tag = "460")]
+    pub purchase: ::core::option::Option<::prost::alloc::boxed::Box<PurchaseRecord>>,
+    /// Only the root of a purchase has one.
+    #[prost(message, optional, boxed, tag = "461")]
+    pub pending_change: ::core::option::Option<
+        ::prost::alloc::boxed::Box<PendingChange>,
+    >,
     /// Signs of fraud, if there are any.
     #[prost(message, optional, tag = "420")]
     pub risk: ::core::option::Option<RiskNote>,
@@ -2334,7 +2511,7 @@ pub struct Query {
     pub age_max_ms: ::core::option::Option<u32>,
     #[prost(
         oneof = "query::Kind",
-        tags = "10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 362, 440, 441, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 156, 320, 430, 330, 331, 332, 260, 180, 261, 300, 340, 301, 302, 360, 361, 365, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
+        tags = "10, 11, 12, 13, 14, 15, 16, 17, 18, 19, 362, 440, 441, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 156, 320, 430, 330, 331, 460, 461, 332, 260, 180, 261, 300, 340, 301, 302, 360, 361, 365, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
     )]
     pub kind: ::core::option::Option<query::Kind>,
 }
@@ -2400,6 +2577,10 @@ pub mod query {
         ListImportedOrders(super::ListImportedOrders),
         #[prost(message, tag = "331")]
         FindBarcodes(super::FindBarcodes),
+        #[prost(message, tag = "460")]
+        FindCards(super::FindCards),
+        #[prost(message, tag = "461")]
+        ListPendingChanges(super::ListPendingChanges),
         #[prost(message, tag = "332")]
         CheckImportRoom(super::CheckImportRoom),
         #[prost(message, tag = "260")]
@@ -2707,7 +2888,7 @@ pub struct ListWaiters {
 pub struct QueryReply {
     #[prost(
         oneof = "query_reply::Kind",
-        tags = "10, 11, 12, 13, 14, 157, 15, 16, 17, 19, 440, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 320, 430, 330, 332, 260, 180, 261, 300, 340, 301, 302, 360, 361, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
+        tags = "10, 11, 12, 13, 14, 157, 15, 16, 17, 19, 440, 20, 270, 21, 22, 240, 241, 200, 220, 321, 322, 155, 320, 430, 330, 332, 461, 260, 180, 261, 300, 340, 301, 302, 360, 361, 364, 363, 400, 401, 170, 402, 410, 411, 276, 150, 412, 413, 65, 350, 420"
     )]
     pub kind: ::core::option::Option<query_reply::Kind>,
 }
@@ -2767,6 +2948,8 @@ pub mod query_reply {
         ImportedOrders(super::EarlierImports),
         #[prost(message, tag = "332")]
         ImportRoom(super::ImportOutcome),
+        #[prost(message, tag = "461")]
+        PendingChanges(super::PendingChanges),
         #[prost(message, tag = "260")]
         Consumers(super::ConsumerList),
         #[prost(message, tag = "180")]
@@ -5490,6 +5673,51 @@ impl ReplacementCause {
             "REPLACEMENT_CAUSE_RENEWED" => Some(Self::Renewed),
             "REPLACEMENT_CAUSE_ADDRESS_CHANGED" => Some(Self::AddressChanged),
             "REPLACEMENT_CAUSE_RECALLED" => Some(Self::Recalled),
+            _ => None,
+        }
+    }
+}
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash, PartialOrd, Ord, ::prost::Enumeration)]
+#[repr(i32)]
+pub enum ChangeAction {
+    Unspecified = 0,
+    /// The booking takes only the epoch, since it has another buyer.
+    Skip = 1,
+    /// Ends the buyer's links, cards and unused codes.
+    NewCodes = 2,
+    /// A replaced email address ends the links, the cards and the buyer's unused codes.
+    SetBuyer = 3,
+    SetBuyerKeepingCodes = 4,
+    /// Tickets that others hold return to the buyer. The links, the cards and all unused codes end.
+    SetBuyerAndRecall = 5,
+    Erase = 6,
+}
+impl ChangeAction {
+    /// String value of the enum field names used in the ProtoBuf definition.
+    ///
+    /// The values are not transformed in any way and thus are considered stable
+    /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+    pub fn as_str_name(&self) -> &'static str {
+        match self {
+            Self::Unspecified => "CHANGE_ACTION_UNSPECIFIED",
+            Self::Skip => "CHANGE_ACTION_SKIP",
+            Self::NewCodes => "CHANGE_ACTION_NEW_CODES",
+            Self::SetBuyer => "CHANGE_ACTION_SET_BUYER",
+            Self::SetBuyerKeepingCodes => "CHANGE_ACTION_SET_BUYER_KEEPING_CODES",
+            Self::SetBuyerAndRecall => "CHANGE_ACTION_SET_BUYER_AND_RECALL",
+            Self::Erase => "CHANGE_ACTION_ERASE",
+        }
+    }
+    /// Creates an enum from field names used in the ProtoBuf definition.
+    pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+        match value {
+            "CHANGE_ACTION_UNSPECIFIED" => Some(Self::Unspecified),
+            "CHANGE_ACTION_SKIP" => Some(Self::Skip),
+            "CHANGE_ACTION_NEW_CODES" => Some(Self::NewCodes),
+            "CHANGE_ACTION_SET_BUYER" => Some(Self::SetBuyer),
+            "CHANGE_ACTION_SET_BUYER_KEEPING_CODES" => Some(Self::SetBuyerKeepingCodes),
+            "CHANGE_ACTION_SET_BUYER_AND_RECALL" => Some(Self::SetBuyerAndRecall),
+            "CHANGE_ACTION_ERASE" => Some(Self::Erase),
             _ => None,
         }
     }

@@ -22,6 +22,9 @@ fn main() -> Result<(), Box<dyn std::error::Error>> {
     let mut builder = tonic_prost_build::configure().boxed(".rowlock.v1.Call.trace");
     // It would be the largest answer, and make every other one as large.
     builder = builder.boxed(".rowlock.v1.QueryReply.kind.booking_with_event");
+    // Few bookings have these, and every answer to a hold would carry their size.
+    builder =
+        builder.boxed(".rowlock.v1.Booking.purchase").boxed(".rowlock.v1.Booking.pending_change");
     // `proto/src/v1/rounded_share.rs` defines these, and says why.
     for name in ["Fee", "Promotion", "RefundPolicy", "RefundPolicySet"] {
         builder = builder.extern_path(format!(".rowlock.v1.{name}"), format!("crate::v1::{name}"));

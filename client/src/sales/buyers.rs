@@ -8,6 +8,7 @@ use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::{BookingId, BookingLocator, EventId, UserId, v1};
 pub use rowlock_types::BuyerRules;
 pub use rowlock_types::access::{BookingAccess, Correction, Replacement, ReplacementCause};
+use rowlock_types::purchases::{PendingChange, PurchaseRecord};
 
 use crate::inventory::attributes::Attributes;
 use crate::inventory::life::EventDetails;
@@ -32,6 +33,9 @@ pub struct Order {
     pub desk: bool,
     pub ledger: Box<Ledger>,
     pub access: Box<BookingAccess>,
+    pub purchase: Box<PurchaseRecord>,
+    /// Only the root of a purchase has one, until all bookings have followed it.
+    pub pending_change: Option<Box<PendingChange>>,
     /// Present only from [`Client::order_with_event`].
     pub related: Option<Box<Related>>,
 }
@@ -58,8 +62,12 @@ impl FromWire<v1::Booking> for Order {
     fn from_wire(mut wire: v1::Booking) -> Result<Self, Malformed> {
         let ledger = Box::new(Ledger::from_wire(wire.ledger.take())?);
         let access = FromWire::from_wire(wire.access.take())?;
+        let purchase = FromWire::from_wire(wire.purchase.take().map(|record| *record))?;
+        let pending_change = FromWire::from_wire(wire.pending_change.take().map(|change| *change))?;
         let desk = wire.desk;
-        Ok(Self { booking: Booking::from_wire(wire)?, desk, ledger, access, related: None })
+
+        let booking = Booking::from_wire(wire)?;
+        Ok(Self { booking, desk, ledger, access, purchase, pending_change, related: None })
     }
 }
 

@@ -210,6 +210,13 @@ queries! {
         Scan(Some(*event)),
         state(|it| Ok((it.orders_with_barcodes(event, &barcodes).ok_or(EventNotFound)?, false)))
         => ImportedOrders(EarlierImports { orders, more });
+    FindCards =>
+        Cards(event: EventId, cards: Vec<BarcodeHash> = list("cards", wire.cards, BATCH_TICKETS_MAX)?),
+        Scan(Some(*event)),
+        state(|it| Ok((it.bookings_with_cards(event, &cards).ok_or(EventNotFound)?, false)))
+        => Bookings(BookingList { bookings, more });
+    ListPendingChanges => PendingChanges, Memory,
+        state(|it| Ok(it.pending_changes())) => PendingChanges(PendingChanges { roots });
     CheckImportRoom =>
         ImportRoom(event: EventId, tickets: Vec<ImportedTicket> = list("tickets", wire.tickets, ROOM_TICKETS_MAX)?),
         Scan(Some(*event)),

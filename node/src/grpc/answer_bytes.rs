@@ -101,6 +101,8 @@ fn write_booking(view: &BookingView, out: &mut Writer<'_>) -> bool {
         buyer,
         desk,
         access,
+        purchase,
+        pending_change,
         risk,
     } = view;
 
@@ -115,6 +117,8 @@ fn write_booking(view: &BookingView, out: &mut Writer<'_>) -> bool {
         && refund_policy.is_none()
         && buyer.is_none()
         && access.is_none()
+        && purchase.is_none()
+        && pending_change.is_none()
         && risk.is_none();
     if !is_flat {
         return false;

@@ -34,6 +34,7 @@ use crate::limits::{
 };
 use crate::money::MoneyCommand;
 use crate::money::seasons::{SeasonHold, check_link};
+use crate::purchases::PurchaseCommand;
 use crate::refusal::{Refusal, invalid};
 use crate::requests::{RequestId, StepOrigin, check_outcome};
 use crate::risk::RiskCommand;
@@ -320,6 +321,8 @@ pub enum CommandKind {
     },
     /// Fraud review of orders.
     Risk(RiskCommand),
+    /// Changes to all bookings of a purchase, and season cards.
+    Purchase(PurchaseCommand),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Default, FromWire)]
@@ -587,6 +590,14 @@ commands! {
         262 "judge-order" 2 => Judge { booking, fine }, Upkeep, of_booking(booking), [];
     }
 
+    group 103 => Purchase(PurchaseCommand) {
+        460 "begin-change" 0 => BeginChange { booking, seen, change } since V4, Upkeep, of_booking(booking), [];
+        461 "follow-change" 1 => FollowChange { booking, epoch, action, buyer, cards } since V4,
+            Upkeep, of_booking(booking), [];
+        462 "finish-change" 2 => FinishChange { booking, epoch } since V4, Upkeep, of_booking(booking), [];
+        463 "carry-cards" 3 => CarryCards { booking, cards } since V4, Upkeep, of_booking(booking), [];
+    }
+
     // The layouts of these commands are in the core's `codec/legacy`. Each line reserves a pair of tags: the tag of the
     // command or its group, and the tag within the group.
     legacy {
@@ -747,6 +758,7 @@ impl CommandKind {
                 text("reference", reference, NAME_BYTES_MAX)
             }
             Self::Risk(risk) => risk.check(),
+            Self::Purchase(purchase) => purchase.check(),
             Self::SetBuyer { buyer, .. } => buyer.as_ref().map_or(Ok(()), |buyer| buyer.check()),
             Self::CorrectBuyer { buyer, .. } => buyer.check(),
             Self::AddUser { name, kind, .. } => kind.check_added(name),

@@ -32,6 +32,7 @@ pub mod legacy;
 pub mod lifecycle;
 mod limits;
 pub mod money;
+pub mod purchases;
 mod refusal;
 mod reply;
 pub mod requests;

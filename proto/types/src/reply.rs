@@ -162,6 +162,11 @@ pub struct BookingView {
     pub desk: bool,
     /// `None` unless a link or a code has ended.
     pub access: Option<Box<crate::access::BookingAccess>>,
+    /// `None` until a change of the purchase or a season card is recorded.
+    #[wire(into = boxed_wire)]
+    pub purchase: Option<Box<crate::purchases::PurchaseRecord>>,
+    #[wire(into = boxed_wire)]
+    pub pending_change: Option<Box<crate::purchases::PendingChange>>,
     /// Signs of fraud, if there are any.
     pub risk: Option<Box<RiskNote>>,
 }
@@ -276,4 +281,9 @@ pub struct ShardStats {
     pub venues: u64,
     /// Events in the archive, which are not among `events`.
     pub archived: u64,
+}
+
+#[cfg(feature = "grpc")]
+fn boxed_wire<T: IntoWire<W>, W>(value: Option<Box<T>>) -> Option<Box<W>> {
+    value.map(|value| Box::new(T::into_wire(*value)))
 }

@@ -10,7 +10,11 @@ use rowlock_proto::shard::hash64;
 use serde::{Deserialize, Serialize};
 
 /// Names of the commands that change a buyer.
-const SET_BUYER: [&str; 2] = ["set-buyer", rowlock_client::buyers::CORRECT_COMMAND];
+const SET_BUYER: [&str; 3] = [
+    "set-buyer",
+    rowlock_client::buyers::CORRECT_COMMAND,
+    rowlock_client::purchases::FOLLOW_COMMAND,
+];
 /// Names of the commands with which organisers refund places. Buyers can't return a ticket that they have passed on.
 const REFUNDS: [&str; 2] = ["refund-places", "refund-booking"];
 

@@ -197,7 +197,7 @@ fn booking_extras(booking: rowlock_proto::v1::Booking) -> Result<BookingExtras, 
     let is_plain = matches!(&booking, rowlock_proto::v1::Booking {
         booking: _, event: _, user: _, state: _, seats: _, prices: _, total: _, currency: _,
         created_ms: _, expires_ms: _, payment_deadline_ms: _, attempt: _, intent: _,
-        confirmed_ms: _, decline_reason: _, desk: _, ledger: _, access: _,
+        confirmed_ms: _, decline_reason: _, desk: _, ledger: _, access: _, purchase: _, pending_change: _,
         extended: false, discount: 0, fees: 0, charged: 0,
         money: None, waiter: None, refund_policy: None, buyer: None, risk: None,
         areas, gone, numbers, refunds, tickets, voids, promotion, channel, types, taxes,
@@ -212,7 +212,7 @@ fn booking_extras(booking: rowlock_proto::v1::Booking) -> Result<BookingExtras, 
 #[derive(Clone, Debug, Default, PartialEq, Eq, FromWire)]
 #[wire(message = Booking,
     except(booking, event, user, state, seats, prices, total, currency, created_ms, expires_ms),
-    except(desk, access),
+    except(desk, access, purchase, pending_change),
     except(ledger),
     except(payment_deadline_ms, attempt, intent, confirmed_ms, decline_reason))]
 pub struct BookingExtras {

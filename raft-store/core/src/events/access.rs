@@ -45,6 +45,7 @@ impl Context<'_> {
     ) {
         let seq = booking.locator().seq();
         let version = self.next_ticket_version(seq, old);
+        self.record_cards(seq);
         self.change_extras(seq, |extras| {
             let ticket = extras.tickets.entry(place).or_default();
             (ticket.holder, ticket.version) = (Some(to), version);

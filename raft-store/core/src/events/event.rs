@@ -17,6 +17,7 @@ use rowlock_proto::ids::{BookingId, EventId, RequestKey, SeatMapHash, UserId};
 use rowlock_proto::shard::Slot;
 use rowlock_types::access::BookingAccess;
 use rowlock_types::attributes::Attributes;
+use rowlock_types::purchases::PendingChange;
 use rowlock_types::terms::KeptPlaces;
 use rowlock_types::{AreaCounts, BookingTerms, EventSpec, EventState, Refusal, SYSTEM, SeatCounts};
 
@@ -29,6 +30,7 @@ use super::grace_period::GracePeriod;
 use super::imports::Imports;
 use super::keys::{KeyOwner, Keys};
 use super::lifecycle::Lifecycle;
+use super::purchases::Purchases;
 use super::requests::Requests;
 use super::retention::Retention;
 use super::revenue::Revenue;
@@ -84,6 +86,10 @@ pub struct Event {
     pub(crate) access: BTreeMap<u32, BookingAccess>,
     /// The version that a ticket's next code has at least, if a restore may have lost some of its codes.
     pub(crate) version_floor: VersionFloor,
+    /// Epochs and season cards of bookings.
+    pub(crate) purchases: Purchases,
+    /// Changes of purchases that are not finished, by the number of their root. A cold event keeps them.
+    pub(crate) pending_changes: BTreeMap<u32, PendingChange>,
     /// Fraud thresholds, and risk notes on orders.
     pub risk: Risk,
     /// Remembered refusals, oldest first; `refusals_from` is the number of the first.
@@ -171,6 +177,8 @@ impl Event {
             retention: Retention::default(),
             doors: DoorLog::default(),
             imports: Imports::default(),
+            purchases: Purchases::default(),
+            pending_changes: BTreeMap::new(),
             waitlist: None,
             terms: None,
             revenue: Revenue::default(),

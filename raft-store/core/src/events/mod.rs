@@ -10,6 +10,7 @@
 mod access;
 pub(crate) mod attributes;
 pub(crate) mod buyers;
+mod cards;
 pub(crate) mod catalogue;
 pub(crate) mod context;
 pub(crate) mod deadlines;
@@ -22,6 +23,7 @@ pub(crate) mod grace_period;
 pub(crate) mod imports;
 pub(crate) mod keys;
 pub(crate) mod lifecycle;
+pub(crate) mod purchases;
 pub mod requests;
 pub(crate) mod reschedule;
 pub mod retention;

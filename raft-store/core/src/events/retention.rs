@@ -130,11 +130,12 @@ impl Event {
         cleanup.into_iter().chain(archive).chain(of.closes_ms).min()
     }
 
-    /// Returns true if the event has no holds, nothing left to collect, no pending cancellation and no unpaid refunds.
+    /// Returns true if the event has no holds, nothing left to collect, no pending cancellation or change, and no unpaid
+    /// refunds.
     fn is_settled(&self) -> bool {
         let held = self.counts().held > 0 || self.areas().iter().any(|area| area.held > 0);
         let is_cancelling = self.grace_period.is_some() || self.has_pending_refund_scan();
-        if held || is_cancelling || self.retention.lapsed > 0 {
+        if held || is_cancelling || self.retention.lapsed > 0 || !self.pending_changes.is_empty() {
             return false;
         }
         // This check comes last, since it scans every booking. Most events reach it only once.

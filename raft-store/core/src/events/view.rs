@@ -41,6 +41,8 @@ impl Event {
         let seq = booking.id.locator().seq();
         view.buyer = self.buyers.get(seq).cloned().map(Box::new);
         view.access = self.access_view(seq);
+        view.purchase = self.purchases.get(seq).cloned().map(Box::new);
+        view.pending_change = self.pending_changes.get(&seq).cloned().map(Box::new);
         view.risk = self.risk.notes.get(&seq).cloned().map(Box::new);
         let terms = self.terms.as_ref();
         let promotion = terms.and_then(|terms| terms.promotion(booking.terms.promotion));
@@ -164,6 +166,8 @@ pub(crate) fn view_as_granted(event: &Event, booking: &Booking) -> BookingView {
         buyer: None,
         desk: booking.terms.desk || booking.held_by().is_some(),
         access: None,
+        purchase: None,
+        pending_change: None,
         risk: None,
     };
     let granted = || (0..).zip(booking.granted_places());

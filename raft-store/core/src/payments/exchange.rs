@@ -337,6 +337,7 @@ impl Context<'_> {
         self.touch_seats(&going.seats);
         self.touch_seats(&places.seats);
         let came: Vec<u32> = (next..).take(added.len()).collect();
+        self.exchange_cards(seq, &given, &came);
         let passed_on: Vec<(u32, UserId)> =
             came.iter().zip(holders).filter_map(|(&place, to)| Some((place, to?))).collect();
         self.change_extras(seq, |extras| {

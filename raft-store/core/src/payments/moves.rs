@@ -136,6 +136,7 @@ impl Context<'_> {
                 money.links.moves.clear();
                 money.adjustments.reduction = 0;
             });
+            self.drop_carried_cards(seq);
             return self.fail_payment(principal, id, attempt, ABANDONED_REASON);
         };
         if handover.funds.total() != plan.carried {
@@ -268,6 +269,7 @@ impl Context<'_> {
             let remaining = self.event.price_of(self.event.find_booking(id)?).reduction;
             self.change_money(seq, |money| money.adjustments.reduction = remaining);
         }
+        self.note_departure(seq, plan.new, &numbers);
         let cause =
             Cause { kind: RefundKind::Move, places: numbers.clone(), counterpart: Some(plan.new) };
         let reason = plan.reason.clone();

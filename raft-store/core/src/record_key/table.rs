@@ -302,6 +302,20 @@ macro_rules! record_table {
                 load: event.access.extend(decode_numbered(bytes)?),
                 evict: access, event.access.len() * 3 * ENTRY_BYTES,
             }
+            /// Epochs and season cards of some of 64 bookings, by booking number.
+            105 Purchases(block: u32): Body {
+                blocks: event.purchases.blocks(),
+                save: encode_list(event.purchases.of_block(block)),
+                load: for (seq, record) in decode_numbered(bytes)? {
+                    event.purchases.insert(seq, record);
+                },
+                evict: purchases, event.purchases.entries() * 3 * ENTRY_BYTES,
+            }
+            /// Unfinished changes of purchases, by the number of their root.
+            106 PendingChanges: Summary {
+                save: encode_list(&event.pending_changes),
+                load: event.pending_changes.extend(decode_numbered(bytes)?),
+            }
             /// Gaps that restores left in the numbers of bookings.
             86 Numbering: Retained {
                 save: unless_default(event.numbering()).map(encode_value),

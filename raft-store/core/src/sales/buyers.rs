@@ -44,6 +44,22 @@ pub(crate) enum Step {
     Exchange(u32),
 }
 
+/// A new buyer, or `None` to delete them.
+#[derive(Clone, Copy, Debug)]
+pub(super) struct BuyerChange<'a> {
+    pub buyer: Option<&'a Buyer>,
+    pub codes: Codes,
+}
+
+/// What a change of the buyer does to the unused tickets.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Codes {
+    /// The buyer's codes are replaced if their email address is.
+    FollowAddress,
+    Keep,
+    Recall,
+}
+
 /// Counts of the other bookings with an address.
 #[derive(Debug, Default)]
 struct Others {
@@ -93,25 +109,43 @@ impl Context<'_> {
         let booking = self.event.owned_booking(principal, id)?;
         let seq = booking.seq();
         let is_desk_sale = booking.terms.desk;
-        let was_sold = booking.state().was_sold();
-        let version = self.outbox.version;
-        let old_buyer = self.event.buyers.get(seq);
 
-        let had_buyer = old_buyer.is_some()
-            || (version >= ClusterVersion::V3 && self.event.buyers.is_address_deleted(seq));
+        let had_buyer = self.event.buyers.get(seq).is_some()
+            || (self.outbox.version >= ClusterVersion::V3
+                && self.event.buyers.is_address_deleted(seq));
         require(principal != SYSTEM || is_desk_sale || had_buyer, ErrorCode::NotAllowed)?;
         require(is_desk_sale || correction != Some(Correction::KeepCodes), ErrorCode::NotAllowed)?;
 
+        let codes = match correction {
+            None => Codes::FollowAddress,
+            Some(Correction::RecallTickets) => Codes::Recall,
+            Some(_) => Codes::Keep,
+        };
+        self.replace_buyer(id, BuyerChange { buyer, codes }).map(drop)
+    }
+
+    /// Changes the buyer for a caller whose right was checked. Returns true if that has ended the buyer's codes.
+    pub(super) fn replace_buyer(
+        &mut self,
+        id: BookingId,
+        BuyerChange { buyer, codes }: BuyerChange<'_>,
+    ) -> Result<bool, Refusal> {
+        let booking = self.event.find_booking(id)?;
+        let seq = booking.seq();
+        let was_sold = booking.state().was_sold();
+
         let email = buyer.map_or("", |buyer| &buyer.email);
-        let old_email = old_buyer.map_or("", |buyer| &buyer.email);
+        let old_email = self.event.buyers.get(seq).map_or("", |buyer| &buyer.email);
         let is_changed = old_email != email;
-        let is_replaced =
-            is_changed && version >= ClusterVersion::V2 && self.change_address(id, email)?;
+        let is_replaced = is_changed
+            && self.outbox.version >= ClusterVersion::V2
+            && self.change_address(id, email)?;
 
         // The tickets may have gone to a wrong address, so a new address renews their codes, unless a seller has asked
         // to keep them.
-        let recalls = correction == Some(Correction::RecallTickets);
-        if recalls || (is_replaced && correction.is_none()) {
+        let recalls = codes == Codes::Recall;
+        let renews = recalls || (is_replaced && codes == Codes::FollowAddress);
+        if renews {
             let cause = if is_replaced {
                 ReplacementCause::AddressChanged
             } else {
@@ -127,7 +161,7 @@ impl Context<'_> {
         }
 
         self.put_buyer(seq, buyer);
-        Ok(())
+        Ok(renews)
     }
 
     /// Checks a new address against the limits, or notes a deleted one. Returns true if it replaces another address.
@@ -146,7 +180,10 @@ impl Context<'_> {
         let is_replaced = !old_email.is_empty() || old_address.is_some_and(|note| note.key != key);
 
         let address = AddressNote { key, of_account: false };
-        if !state.was_sold() {
+        // From version 4 on, a late payment that is being refunded counts as sold, so that it can follow its purchase.
+        let is_past_limits = state.was_sold()
+            || (state == BookingState::RefundDue && self.outbox.version >= ClusterVersion::V4);
+        if !is_past_limits {
             self.check_address(booking, address, Step::Identify)?;
         }
         // `BeginPayment` has not checked the new address, so its check is repeated here.
@@ -159,8 +196,8 @@ impl Context<'_> {
     }
 
     /// Gives new codes to the buyer's unused tickets and, if it `recalls`, to those of others. The feed shows each as a
-    /// transfer to the buyer.
-    fn renew_codes(
+    /// transfer to the buyer. The booking's season cards end.
+    pub(super) fn renew_codes(
         &mut self,
         id: BookingId,
         cause: ReplacementCause,
@@ -187,6 +224,7 @@ impl Context<'_> {
         for (place, version, cause) in renewals {
             self.replace_code((id, place), version, owner, cause);
         }
+        self.end_all_cards(id.locator().seq());
         Ok(())
     }
 

@@ -10,6 +10,7 @@ pub(crate) mod buyers;
 pub(crate) mod cart;
 pub(crate) mod hold;
 mod plan_change;
+mod purchase_changes;
 pub mod risk;
 pub mod terms;
 pub mod waiting_room;

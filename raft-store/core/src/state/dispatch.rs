@@ -10,6 +10,7 @@ use rowlock_proto::shard::hash64;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::doors::DoorCommand;
 use rowlock_types::money::combined::OrderShare;
+use rowlock_types::purchases::PurchaseCommand;
 use rowlock_types::risk::RiskCommand;
 use rowlock_types::{
     Answer, Command, CommandKind, LifeCommand, MapChange, MoneyCommand, QueueCommand, Refusal,
@@ -139,6 +140,10 @@ impl State {
             CommandKind::Waitlist(waitlist) => self.dispatch_waitlist(found, command, waitlist),
             CommandKind::Money(money) => self.dispatch_money(found, command, money),
             CommandKind::Risk(risk) => self.dispatch_risk(found, command, risk),
+            CommandKind::Purchase(purchase) => {
+                check_seller(principal)?;
+                self.dispatch_purchase(found, purchase)
+            }
             CommandKind::PutSeatMapPart { map, part, parts, data } => {
                 self.venues.put_map_part(outbox, *map, *part, *parts, data)
             }
@@ -443,6 +448,22 @@ impl State {
             MoneyCommand::KeepPaper { booking, paper } => {
                 context.store_document(principal, *booking, paper)
             }
+        }
+    }
+
+    fn dispatch_purchase(&mut self, found: Option<Handle>, purchase: &PurchaseCommand) -> Answer {
+        let mut context = self.booking_context(found)?;
+        match purchase {
+            PurchaseCommand::BeginChange { booking, seen, change } => {
+                context.begin_change(*booking, *seen, change)
+            }
+            PurchaseCommand::FollowChange { booking, epoch, action, buyer, cards } => {
+                context.follow_change((*booking, *epoch), *action, buyer.as_deref(), cards)
+            }
+            PurchaseCommand::FinishChange { booking, epoch } => {
+                context.finish_change(*booking, *epoch)
+            }
+            PurchaseCommand::CarryCards { booking, cards } => context.carry_cards(*booking, cards),
         }
     }
 

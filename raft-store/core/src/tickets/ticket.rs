@@ -148,6 +148,7 @@ impl Context<'_> {
         self.replace_code((id, place), version, to, cause);
         if to == holder && holder == buyer {
             self.end_links(seq, Some(self.outbox.key));
+            self.end_card_of(seq, place);
         }
         self.booking_answer(id)
     }

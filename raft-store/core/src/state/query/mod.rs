@@ -3,6 +3,7 @@
 pub(crate) mod bookings;
 pub(crate) mod directory;
 pub(crate) mod imports;
+mod purchases;
 pub(crate) mod terms;
 pub(crate) mod waiting_room;
 pub(crate) mod waitlist;

@@ -78,6 +78,8 @@ fn flat_booking() -> impl Strategy<Value = BookingView> {
             buyer: None,
             desk,
             access: None,
+            purchase: None,
+            pending_change: None,
             risk: None,
         }
     })
