@@ -184,6 +184,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     tokio::spawn(lost_sales::run(app.clone(), background.clone()));
     tokio::spawn(after_restore::run(app.clone(), repair::check_for_search, background.clone()));
     tokio::spawn(repair::run(app.clone(), background.clone()));
+    tokio::spawn(api_app::orders::pending_changes::run(&app, &background));
     let watched = app.clone();
     let watch = move |_| watched.clone().watch_load().boxed();
     tokio::spawn(supervise(app.clone(), "overload", watch));

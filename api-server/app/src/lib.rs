@@ -27,6 +27,7 @@ pub mod availability;
 pub mod brand;
 pub mod broadcasters;
 pub mod caches;
+mod card_codes;
 pub mod delivery;
 pub mod doors;
 pub mod download;

@@ -4,6 +4,7 @@
 #![expect(clippy::disallowed_methods, reason = "this is the place for them")]
 
 use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
 use api_domain::purchase::{Command, DateCommand, PurchaseChange, Step};
 use futures_util::future::BoxFuture;
 use rowlock_client::types::{Booking, BookingId, Named, RefundDecided, RequestKey};
@@ -88,6 +89,7 @@ async fn send(
         refund: Some(decided.value.refund),
         booking: decided.map(|decided| decided.booking),
     };
+    let as_booking = |order: Answered<StoredOrder>| order.map(|order| order.booking);
 
     let booking = match command {
         Command::SetBuyer(buyer) => client.set_buyer(id, buyer, by).await,
@@ -101,12 +103,23 @@ async fn send(
             client.reverse_chargeback(id, &reference, by, key).await
         }
         Command::ShiftChargeback(shift) => client.shift_chargeback(id, shift, by, key).await,
+        Command::Begin { seen, change } => {
+            client.begin_change(id, seen, *change, by, key).await.map(as_booking)
+        }
+        Command::Follow(part) => client.follow_change(id, part, by, key).await.map(as_booking),
+        Command::Finish { epoch } => client.finish_change(id, epoch, by, key).await.map(as_booking),
 
         Command::Date(DateCommand::Transfer { place, version, to }) => {
             client.transfer_ticket(id, place, version, to, by.rights_of, key).await
         }
         Command::Date(DateCommand::Void { place, reason }) => {
             client.void_ticket(id, place, &reason, by.rights_of, key).await
+        }
+        Command::Date(DateCommand::MoveOut(plan)) => {
+            client.move_out(id, *plan, by, key).await.map(as_booking)
+        }
+        Command::Date(DateCommand::CarryCards(cards)) => {
+            client.carry_cards(id, cards, by, key).await.map(as_booking)
         }
         Command::Date(DateCommand::Judge { is_fine }) => {
             client.judge_order(id, is_fine, by, key).await

@@ -124,6 +124,8 @@ dimension! {
     enum Recovery {
         /// The caller repeats the request with its `Idempotency-Key`.
         Repeat,
+        /// Nobody repeats it. The server's background work finishes it.
+        NoRepeat,
     }
 }
 

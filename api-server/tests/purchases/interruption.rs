@@ -3,10 +3,13 @@
 use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::atomic::{AtomicBool, AtomicU64};
+use std::time::Duration;
 
+use api_app::orders::pending_changes;
 use api_testing::transcript::Reply;
+use axum::http::StatusCode;
 use rowlock_client::transport::{Broken, Carried, Feed, Status, Transport};
-use rowlock_proto::v1;
+use rowlock_proto::{ShardId, v1};
 use rowlock_testkit::node::LocalNode;
 use tokio::time::Instant;
 
@@ -30,7 +33,7 @@ impl Interruption {
     ) -> Reply {
         let transport = &server.transport;
         transport.commands_left.store(self.after_commands, SeqCst);
-        let reply = server.send(request).await;
+        let mut reply = server.send(request).await;
         transport.commands_left.store(u64::MAX, SeqCst);
 
         if !transport.has_failed.swap(false, SeqCst) {
@@ -42,12 +45,46 @@ impl Interruption {
             self.after_commands, reply.status
         ));
 
-        match self.recovery {
+        let is_repeated = match self.recovery {
             // Nobody repeats a request that has succeeded.
-            Recovery::Repeat if reply.status.is_success() => reply,
-            Recovery::Repeat => server.send(request).await,
+            Recovery::Repeat => !reply.status.is_success(),
+            // If no command has arrived, nothing was decided, and nothing is left to finish.
+            Recovery::NoRepeat => !has_pending_change(server).await,
+        };
+        if is_repeated {
+            return server.send(request).await;
+        }
+
+        finish_in_background(server).await;
+        if !reply.status.is_success() {
+            // The rules are checked as after a success, which the caller never saw.
+            reply.status = StatusCode::OK;
+        }
+        reply
+    }
+}
+
+async fn has_pending_change(server: &Server) -> bool {
+    let inventory = &server.app.inventory;
+    for shard in (0..inventory.shard_count()).map(ShardId) {
+        if !inventory.pending_changes(shard).await.unwrap().value.is_empty() {
+            return true;
         }
     }
+    false
+}
+
+/// Runs the background work until it has heard of the pending change from the feed, and finished it.
+async fn finish_in_background(server: &Server) {
+    let finishing = async {
+        while has_pending_change(server).await {
+            pending_changes::round(&server.app, Duration::from_secs(60)).await;
+            tokio::task::yield_now().await;
+        }
+    };
+    tokio::time::timeout(Duration::from_secs(60), finishing)
+        .await
+        .expect("the change stays pending");
 }
 
 /// A transport that fails all commands once a number of them have passed.

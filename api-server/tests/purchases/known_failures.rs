@@ -34,8 +34,8 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
         detail: "Stranger is admitted",
     },
     KnownFailure {
-        cause: "new codes leave the link of a date whose tickets are all with friends",
-        cells: &["NewCodes/AllSent"],
+        cause: "at version 3, new codes leave the link of a date whose tickets are all with friends",
+        cells: &["NewCodes/AllSent/V3"],
         rules: &[Exclusion, OldLink],
         detail: "Stranger",
     },

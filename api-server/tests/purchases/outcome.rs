@@ -1,7 +1,7 @@
 //! Gives each cell an outcome, or a reason why it is excluded. A new variant does not compile until it has one.
 
 use crate::cell::Operation::*;
-use crate::cell::{Cell, Channel, Entry, Product, Recovery, State};
+use crate::cell::{Cell, Channel, Entry, Product, Recovery, State, Version};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Outcome {
@@ -116,6 +116,11 @@ fn check_recovery(cell: Cell) -> Result<(), Exclusion> {
     match cell.recovery {
         None => return Ok(()),
         Some(Recovery::Repeat) => {}
+        Some(Recovery::NoRepeat) => {
+            let is_decided = matches!(cell.operation, CorrectAddress | NewCodes | Erase);
+            exclude_if(!is_decided, "each date's money is decided on its own")?;
+            exclude_if(cell.version == Version::V3, "the root decides from version 4 on")?;
+        }
     }
 
     match cell.operation {

@@ -12,6 +12,7 @@ const PINNED: &[&str] = &[
     "Season/Guest/NewCodes/Used/ViaLater/V3",
     "Season/Guest/NewCodes/TakenBack/ViaFirst/V3",
     "Season/Guest/NewCodes/AllSent/ViaFirst/Newest",
+    "Season/Guest/NewCodes/AllSent/ViaFirst/V3",
     "Season/Guest/NewCodes/Moved/ViaFirst/Newest",
     "Season/Account/NewCodes/Recoded/ViaLater/Newest",
     "ThreeDates/Guest/NewCodes/Fresh/ViaFirst/Newest",
@@ -33,8 +34,11 @@ const PINNED: &[&str] = &[
 ];
 
 /// Each interrupted cell runs once for each of its commands, so there are few of them.
-const INTERRUPTED: &[&str] =
-    &["Season/Guest/Fresh/ViaLater/Newest", "ThreeDates/Guest/Fresh/ViaFirst/V3/NewCodes|Erase"];
+const INTERRUPTED: &[&str] = &[
+    "Season/Guest/Fresh/ViaLater/Newest/Repeat",
+    "Season/Guest/Sent/ViaLater/Newest/NoRepeat",
+    "ThreeDates/Guest/Fresh/ViaFirst/V3/NewCodes|Erase",
+];
 const INTERRUPTED_LONG: &str = "ThreeDates|Season/Guest|DeskNoEmail/Fresh|Sent|Moved";
 
 /// Two values, each with the index of its dimension.

@@ -1,6 +1,7 @@
 //! State that all routes share.
 
 pub mod attributes;
+mod change_backlog;
 pub(crate) mod payment_state;
 pub(crate) mod quorum;
 pub mod restores;
@@ -31,6 +32,7 @@ use rowlock_proto::{SeatMapHash, Slot, UserId};
 use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
+use self::change_backlog::ChangeBacklog;
 use crate::app::payment_state::{PendingRefunds, PendingRestore, RunningPayments};
 use crate::app::quorum::QuorumCheck;
 use crate::broadcasters::Broadcasters;
@@ -249,6 +251,7 @@ pub struct Parts {
     pub recent_requests: RecentRequests,
     pub idempotency_cache: IdempotencyCache,
     pub running_payments: RunningPayments,
+    pub(crate) change_backlog: ChangeBacklog,
     pub(crate) pending_refunds: PendingRefunds,
     pub(crate) pending_restore: PendingRestore,
     restore_times: tokio::sync::OnceCell<restores::RestoreTimes>,
@@ -372,6 +375,7 @@ impl App {
             recent_requests: RecentRequests::default(),
             idempotency_cache: IdempotencyCache::default(),
             running_payments: RunningPayments::default(),
+            change_backlog: ChangeBacklog::default(),
             pending_refunds: PendingRefunds::default(),
             pending_restore: PendingRestore::default(),
             restore_times: tokio::sync::OnceCell::new(),

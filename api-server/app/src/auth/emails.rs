@@ -108,6 +108,36 @@ where
     Ok(())
 }
 
+/// The way in which an email gets into the queue.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Delivery {
+    /// The caller goes on at once. The email is lost if the server dies before it is queued.
+    Background,
+    /// The caller waits, and learns of a failure.
+    Awaited,
+}
+
+impl Delivery {
+    pub(crate) async fn send<F>(
+        self,
+        app: &App,
+        job: impl FnOnce(App) -> F + Clone + Send + 'static,
+    ) -> Result<(), Problem>
+    where
+        F: Future<Output = Result<(), Problem>> + Send + 'static,
+    {
+        match self {
+            Self::Awaited if app.mailer.is_configured() => job(app.clone()).boxed().await,
+            Self::Awaited => Ok(()),
+            Self::Background => {
+                // An email that is refused here is counted as given up.
+                drop(send_in_background(app, job));
+                Ok(())
+            }
+        }
+    }
+}
+
 type SendFuture = BoxFuture<'static, Result<(), Problem>>;
 
 async fn retry(
@@ -237,14 +267,15 @@ pub struct AddressChange {
 }
 
 /// Tells the previous address of a booking's buyer, `before`, that it was replaced or deleted.
-pub fn send_address_change(
+pub(crate) async fn send_address_change(
     app: &App,
     booking: &Booking,
     before: &str,
     AddressChange { by_staff, keeps_codes, has_other_dates }: AddressChange,
-) {
+    delivery: Delivery,
+) -> Result<(), Problem> {
     let (booking, to) = (booking.clone(), before.to_owned());
-    drop(send_in_background(app, move |app| async move {
+    let job = move |app: App| async move {
         if !sold_by::notifies(&app, &booking).await? {
             return Ok(());
         }
@@ -285,7 +316,8 @@ pub fn send_address_change(
             email_body::with_html(email, &brand, &app.public_url)
         });
         app.email_queue.submit_for(by_staff.then(|| seller_of(&event)), email).await
-    }));
+    };
+    delivery.send(app, job).await
 }
 
 /// Tells a friend without an account that the sender has taken their ticket back.
@@ -301,30 +333,48 @@ pub fn send_taken_back(app: &App, to: String, event: &Event, by_staff: bool) {
     }));
 }
 
-/// Tells the former holders of a booking's tickets that the organiser has recalled them.
-pub(crate) fn send_recalled(app: &App, booking: &Booking, addresses: Vec<String>) {
-    for to in addresses {
-        let booking = booking.clone();
-        drop(send_in_background(app, move |app| async move {
-            if !sold_by::notifies(&app, &booking).await? {
-                return Ok(());
+/// Tells a former holder that the organiser has recalled their tickets for these dates.
+pub(crate) async fn send_recalled(
+    app: &App,
+    dates: Vec<Booking>,
+    to: String,
+    delivery: Delivery,
+) -> Result<(), Problem> {
+    let job = move |app: App| async move {
+        let Some(first) = dates.first() else { return Ok(()) };
+        if !sold_by::notifies(&app, first).await? {
+            return Ok(());
+        }
+
+        let mut events = Vec::new();
+        for date in &dates {
+            events.push(app.cached_event(date.event).await?);
+        }
+        let event = &events[0];
+        let brand = app.brand(event.spec.organisation).await;
+
+        let email = language::order_language(&app, event, first, None).await.sync_scope(|| {
+            let name = &event.spec.name;
+            let subject = t!("Your ticket was taken back: {0}", name);
+            let mut text = t!(
+                "The organiser has returned a ticket for {0} that was sent to you to its buyer. Its code no longer \
+                 works. If that is a mistake, contact the organiser.\n",
+                name
+            );
+            if events.len() > 1 {
+                text += &format!("\n{}\n", t!("This applies to your tickets for these dates:"));
+                for Event { spec, .. } in events.iter().map(|event| &**event) {
+                    let date = time::display_at_venue(spec.date_ms, &spec.time_zone);
+                    text += &format!("{date} · {}\n", spec.name);
+                }
             }
-            let event = app.cached_event(booking.event).await?;
-            let (name, brand) = (&event.spec.name, app.brand(event.spec.organisation).await);
-            let language = language::order_language(&app, &event, &booking, None).await;
-            let email = language.sync_scope(|| {
-                let subject = t!("Your ticket was taken back: {0}", name);
-                let text = t!(
-                    "The organiser has returned a ticket for {0} that was sent to you to its buyer. Its code no longer \
-                     works. If that is a mistake, contact the organiser.\n",
-                    name
-                );
-                let email = Email { to, subject, text, ..Email::default() };
-                email_body::with_html(email, &brand, &app.public_url)
-            });
-            app.email_queue.submit_for(Some(seller_of(&event)), email).await
-        }));
-    }
+
+            let email = Email { to, subject, text, ..Email::default() };
+            email_body::with_html(email, &brand, &app.public_url)
+        });
+        app.email_queue.submit_for(Some(seller_of(event)), email).await
+    };
+    delivery.send(app, job).await
 }
 
 /// Sends the links of all guest bookings with this address, if there are any.

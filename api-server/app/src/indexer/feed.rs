@@ -133,6 +133,7 @@ async fn replay_recent_changes(app: &App, shard: ShardId, revision: u64) {
 async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reconciler) {
     // The feed doesn't report refunds that were owed before `revision`, so the shard is scanned for them.
     reconciler.schedule_shard_scan(shard);
+    app.change_backlog.schedule_scan(shard);
     app.report_index.with(shard, |it| it.follow_from(revision));
     let mut feed = app.inventory.watch(shard, revision);
     let mut pending = Pending::new(app.index.is_persistent());
@@ -149,6 +150,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
                     apply_change(app, change, &mut changed, &mut pending);
                     app.broadcasters.observe(&change.kind);
                     reconciler.observe(change);
+                    app.change_backlog.observe(change);
                     app.idempotency_cache.observe(change);
                     app.metrics.count_expired_holds(app.expiry_tracker.observe(&change.kind));
                     app.buyer_rules.observe(&change.kind);

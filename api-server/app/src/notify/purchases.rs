@@ -20,39 +20,55 @@ use rowlock_client::types::{
 };
 use rowlock_proto::shard::hash64;
 
-use super::Notifier;
 use super::notice::address_of;
 use super::people::{Person, PersonsDate};
 use super::ticket_change::TicketChange;
 use super::trigger::Trigger;
+use super::{NOBODY, Notifier};
 use crate::access::{moves, purchases, sold_by};
 use crate::app::App;
+use crate::auth::emails::Delivery;
 use crate::auth::{emails, orders};
 use crate::brand::email_body::{self, Block};
 use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
 
 /// Sends the buyer the tickets of all dates after new codes. `date` is any of them that has a valid ticket.
-pub(crate) fn send_new_codes(app: &App, date: &Booking, key: RequestKey) {
-    let request = hash64(&key.to_bytes());
-    send_change(
-        app,
-        date.id,
-        TicketChange::Renewed { holder: date.user, version: 0, request },
-        date.user,
-    );
+pub(crate) async fn send_new_codes(
+    app: &App,
+    date: &Booking,
+    key: RequestKey,
+    delivery: Delivery,
+) -> Result<(), Problem> {
+    let (id, holder) = (date.id, date.user);
+    let change = TicketChange::Renewed { holder, version: 0, request: hash64(&key.to_bytes()) };
+    delivery.send(app, move |app| notify_now(app, id, Trigger::Changed(change), holder)).await
 }
 
-pub(crate) fn send_new_seats(app: &App, date: BookingId, by: UserId, key: RequestKey) {
-    send_change(app, date, TicketChange::Exchanged { index: hash64(&key.to_bytes()) }, by);
+/// Sends the buyer the tickets of all dates after a correction.
+pub(crate) async fn send_tickets(
+    app: &App,
+    date: BookingId,
+    key: RequestKey,
+    delivery: Delivery,
+) -> Result<(), Problem> {
+    let trigger = Trigger::Resent { nonce: hash64(&key.to_bytes()) };
+    delivery.send(app, move |app| notify_now(app, date, trigger, NOBODY)).await
+}
+
+async fn notify_now(
+    app: App,
+    date: BookingId,
+    trigger: Trigger,
+    by: UserId,
+) -> Result<(), Problem> {
+    Ok(Box::pin(Notifier::without_feed(&app).notify(date, trigger, by)).await?)
 }
 
 /// A failure leaves the change as it is, and the tickets can be sent again.
-fn send_change(app: &App, date: BookingId, change: TicketChange, by: UserId) {
-    drop(emails::send_in_background(app, move |app| async move {
-        Ok(Box::pin(Notifier::without_feed(&app).notify(date, Trigger::Changed(change), by))
-            .await?)
-    }));
+pub(crate) fn send_new_seats(app: &App, date: BookingId, by: UserId, key: RequestKey) {
+    let trigger = Trigger::Changed(TicketChange::Exchanged { index: hash64(&key.to_bytes()) });
+    drop(emails::send_in_background(app, move |app| notify_now(app, date, trigger, by)));
 }
 
 /// One date's part of a refund.

@@ -1,37 +1,38 @@
 //! Corrects or erases the buyer of a purchase. `api_domain::purchase` decides which bookings that reaches.
 //!
-//! The code handles these failures:
-//! - One booking is over a limit, or has transfers off: all are checked before the first changes.
+//! All bookings are checked before the first changes, since one may be over a limit, or have transfers off. From cluster
+//! version 4 on, the root of several bookings decides the change (`pending_changes`). Otherwise they are changed one by
+//! one, and the code handles these failures:
 //! - A move is under way: it is finished first. One that begins meanwhile is found by a second reading at the end.
-//! - A shard does not answer: the emails wait for the repeat that changes the named booking, which comes last.
-
-use std::collections::BTreeSet;
+//! - A shard does not answer: the buyer's emails wait for the repeat that changes the named booking, which comes last.
 
 use api_base::problem::Problem;
-use api_domain::owner::{Owner, StoredOrder, buyer_email};
-use api_domain::purchase::{BuyerChange, BuyerRequest, Code, PurchaseChange};
+use api_domain::owner::{Owner, buyer_email};
+use api_domain::purchase::{BuyerChange, BuyerRequest, Code, Purchase, PurchaseChange};
 use api_domain::ticket::{Action, Ticket};
 use rowlock_client::buyers::Correction;
+use rowlock_client::purchases::ChangeAction;
 use rowlock_client::types::{Booking, BookingState, Buyer};
-use rowlock_client::{Answered, Position};
+use rowlock_client::{Answered, Error, Position};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 
 use super::buyer_details::{of_account, require_email, set_guest_buyer};
-use super::corrections::{self, Choice};
-use super::personal_data;
+use super::buyer_notices::{Changed, ChangedDate};
+use super::corrections::Choice;
+use super::new_codes::link_replaced;
+use super::pending_changes::{self, current_purchase, decision};
 use crate::access::order::OrderAccess;
 use crate::access::{Permission, find, purchases};
 use crate::app::{App, Call};
-use crate::auth::emails::AddressChange;
-use crate::auth::{emails, orders};
+use crate::auth::emails::Delivery;
+use crate::auth::orders;
 use crate::delivery::email_budget::BookingEmail;
 use crate::delivery::email_queue::Recipient;
 use crate::limits::rate_limit::{self, Policy};
 use crate::money::payment::unfinished::settled_purchase;
-use crate::seasons::holds::is_open_renewal;
+use crate::purchase;
 use crate::tickets::friends;
-use crate::{notify, purchase};
 
 /// Sets the buyer of a purchase. A guest also gets a new token, since it depends on the email address.
 pub async fn set(
@@ -53,7 +54,7 @@ pub async fn set(
     }
 
     let request = BuyerRequest { before, buyer: Some(&buyer), correction };
-    Ok((Box::pin(Progress::new(call, request, is_staff).run()).await?, None))
+    Ok((Box::pin(change(call, request, is_staff)).await?, None))
 }
 
 /// Erases the buyer of a purchase that the caller owns or sells.
@@ -64,10 +65,66 @@ pub async fn delete(call: &Call, access: OrderAccess) -> Result<Position, Proble
     }
 
     let request = BuyerRequest { before: &found.value, buyer: None, correction: None };
-    Ok(Box::pin(Progress::new(call, request, is_staff).run()).await?.at)
+    Ok(Box::pin(change(call, request, is_staff)).await?.at)
 }
 
-/// A request, and the bookings that it has changed so far.
+/// Returns the named booking as it is afterwards.
+async fn change(
+    call: &Call,
+    request: BuyerRequest<'_>,
+    is_staff: bool,
+) -> Result<Answered<Booking>, Problem> {
+    let app = &call.app;
+    let purchase = Box::pin(current_purchase(app, request.before.clone())).await?;
+    if !pending_changes::is_decided_by_root(app, &purchase).await? {
+        return Box::pin(Progress::new(call, request, is_staff).run(purchase)).await;
+    }
+
+    if !purchase.has_begun(call.request.key()) {
+        let request = BuyerRequest { before: purchase.named(), ..request };
+        Box::pin(change_through_root(call, &purchase, request, is_staff)).await?;
+    }
+    let named = app.inventory.booking(request.before.id).await;
+    named.map_err(|error| Problem::from(error).after_side_effect())
+}
+
+async fn change_through_root(
+    call: &Call,
+    purchase: &Purchase,
+    request: BuyerRequest<'_>,
+    is_staff: bool,
+) -> Result<(), Problem> {
+    let Call { app, caller, .. } = call;
+    if caller.order.is_some() && purchase.named().access.link_version != caller.link_version {
+        return Err(link_replaced());
+    }
+
+    let actor = purchases::actor(app, caller, purchase, (Permission::Sell, is_staff)).await?;
+    let (parts, _) = purchase.change_buyer(&actor, request, &[]);
+    let key = call.request.key();
+    let begins = purchase.begin_buyer_change(&actor, request.buyer, &parts, decision(key));
+    let begins = begins.map_err(Error::Refused)?;
+
+    Box::pin(prepare(call, &parts, true)).await?;
+    pending_changes::carry_out(app, purchase.root().id, begins, key).await
+}
+
+/// Checks all parts, and drops the queued emails of a buyer who is erased. `is_first` is true once for each request.
+async fn prepare(call: &Call, parts: &[BuyerChange], is_first: bool) -> Result<(), Problem> {
+    for part in parts {
+        match &part.buyer {
+            Some(buyer) => Box::pin(check(call, part, buyer)).await?,
+            None => call.app.email_queue.erase(Recipient::Buyer(part.before.id)).await?,
+        }
+    }
+
+    match parts.iter().rfind(|part| is_first && sends_tickets(part)) {
+        Some(part) => Box::pin(count_email(&call.app, part)).await,
+        None => Ok(()),
+    }
+}
+
+/// A request that changes bookings one by one, and those that it has changed so far.
 struct Progress<'a> {
     call: &'a Call,
     request: BuyerRequest<'a>,
@@ -83,13 +140,12 @@ impl<'a> Progress<'a> {
     }
 
     /// Returns the named booking as it is afterwards.
-    async fn run(mut self) -> Result<Answered<Booking>, Problem> {
-        let changed = Box::pin(self.change_all()).await;
+    async fn run(mut self, purchase: Purchase) -> Result<Answered<Booking>, Problem> {
+        let changed = Box::pin(self.change_all(purchase)).await;
 
         // Whatever was changed is followed up, since a repeat no longer knows what it was before.
         let renewed = Box::pin(self.renew_codes_at_version_1()).await;
-        self.send_emails();
-        let listed = Box::pin(self.update_lists()).await;
+        let listed = Box::pin(self.follow_up()).await;
 
         match changed.and(renewed).and(listed) {
             Ok(()) => self.named_after().cloned().ok_or_else(Problem::internal),
@@ -102,35 +158,24 @@ impl<'a> Progress<'a> {
         self.after.iter().find(|booking| booking.value.id == self.request.before.id)
     }
 
-    async fn change_all(&mut self) -> Result<(), Problem> {
-        let before = self.request.before;
-        Box::pin(self.change_purchase_of(before.clone())).await?;
+    async fn change_all(&mut self, purchase: Purchase) -> Result<(), Problem> {
+        Box::pin(self.change_purchase(purchase)).await?;
 
+        let (app, before) = (&self.call.app, self.request.before);
         if before.state.was_sold() {
-            let now = self.call.app.inventory.order(before.id).await?.value;
-            Box::pin(self.change_purchase_of(now)).await?;
+            let now = app.inventory.order(before.id).await?.value;
+            let purchase = Box::pin(settled_purchase(app, now)).await?;
+            Box::pin(self.change_purchase(purchase)).await?;
         }
         Ok(())
     }
 
-    async fn change_purchase_of(&mut self, named: StoredOrder) -> Result<(), Problem> {
+    async fn change_purchase(&mut self, purchase: Purchase) -> Result<(), Problem> {
         let Call { app, caller, request } = self.call;
-        let purchase = Box::pin(settled_purchase(app, named)).await?;
         let actor =
             purchases::actor(app, caller, &purchase, (Permission::Sell, self.is_staff)).await?;
         let (parts, change) = purchase.change_buyer(&actor, self.request, &self.done);
-
-        for part in &parts {
-            match &part.buyer {
-                Some(buyer) => Box::pin(check(self.call, part, buyer)).await?,
-                None => app.email_queue.erase(Recipient::Buyer(part.before.id)).await?,
-            }
-        }
-        if self.done.is_empty()
-            && let Some(part) = parts.iter().rfind(|part| sends_tickets(part))
-        {
-            Box::pin(count_email(app, part)).await?;
-        }
+        Box::pin(prepare(self.call, &parts, self.done.is_empty())).await?;
 
         let applied = purchase::apply(app, change, request.key()).await;
         for part in parts {
@@ -167,65 +212,34 @@ impl<'a> Progress<'a> {
         Ok(())
     }
 
-    /// Writes once to the old address, and once to the new one.
-    fn send_emails(&self) {
-        let Call { app, caller, .. } = self.call;
-        let BuyerRequest { before, correction, .. } = self.request;
-        let Some(Answered { value: named, .. }) = self.named_after() else { return };
+    async fn follow_up(&self) -> Result<(), Problem> {
+        let Call { app, caller, request } = self.call;
+        let before = self.request.before;
+        let named = self.named_after().map(|after| {
+            let mut named = before.clone();
+            named.booking = after.value.clone();
+            named
+        });
 
-        // If all tickets of the named booking were moved, the emails are about the booking that has them.
-        let bookings = self.after.iter().map(|after| &after.value);
-        let sold: Vec<_> =
-            bookings.filter(|booking| booking.state == BookingState::Confirmed).collect();
-        let subject = sold.last().copied().unwrap_or(named);
-
-        let is_changed = buyer_email(before) != buyer_email(named);
-        if is_changed {
-            let by_link = caller.order.is_some();
-            tracing::info!(booking = %named.id, by = %caller.user, by_link, "a buyer's email address was changed");
-
-            // A clerk who corrects a typo before the sale has sent nothing to the wrong address.
-            let is_draft = Owner::of(before).is_organiser() && !named.state.was_paid();
-            if let Some(old) = buyer_email(before).filter(|_| !by_link && !is_draft) {
-                let change = AddressChange {
-                    by_staff: Owner::of(before).customer() != Some(caller.user),
-                    keeps_codes: correction == Some(Correction::KeepCodes),
-                    has_other_dates: sold.len() > 1,
-                };
-                emails::send_address_change(app, subject, old, change);
-            }
+        let mut dates = Vec::new();
+        for (part, after) in self.done.iter().zip(&self.after) {
+            dates.push(ChangedDate { booking: &after.value, holders: part.holders_to_recall() });
         }
+        let named_part = self.done.iter().find(|part| part.is_named);
+        let changed = Changed {
+            key: request.key(),
+            by: caller.user,
+            by_link: caller.order.is_some(),
+            action: named_part.map_or(ChangeAction::SetBuyer, BuyerChange::action),
+            old_address: buyer_email(before),
+            named: named.as_ref(),
+            dates,
+        };
 
-        let needs_link = is_open_renewal(before) && caller.user != before.user;
-        let is_outdated = is_changed || correction == Some(Correction::RecallTickets);
-        if is_outdated && buyer_email(named).is_some() && (needs_link || !sold.is_empty()) {
-            // If this fails, the seller can send the tickets again.
-            drop(notify::send_tickets(app, subject.id));
-        }
-    }
-
-    /// Updates the lists of the old address, of the new one, and of those who lost tickets by a recall.
-    async fn update_lists(&self) -> Result<(), Problem> {
-        let app = &self.call.app;
-        let mut notified = BTreeSet::new();
-        for (part, Answered { value: after, .. }) in self.done.iter().zip(&self.after) {
-            if part.correction == Some(Correction::RecallTickets) {
-                corrections::follow_recall(self.call, &part.before, after, &mut notified).await?;
-            }
-            // Even an unchanged address is listed: this may be the repeat of a request that failed here.
-            if after.state == BookingState::Confirmed && buyer_email(after).is_some() {
-                app.inventory.list_again(after.id).await?;
-            }
-        }
-
-        if let Some(old) = buyer_email(self.request.before)
-            && let Some(Answered { value: named, .. }) = self.named_after()
-            && buyer_email(named) != Some(old)
-            && (named.state.was_paid() || self.request.buyer.is_none())
-        {
-            personal_data::forget_unused_address(app, old).await;
-        }
-        Ok(())
+        let sent = changed.send_emails(app, Delivery::Background).await;
+        changed.update_lists(app).await?;
+        sent?;
+        changed.forget_addresses(app).await
     }
 }
 

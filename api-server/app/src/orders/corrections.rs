@@ -1,22 +1,13 @@
 //! Options for staff who correct a buyer: printed codes stay, or sent tickets come back.
-//!
-//! The cluster changes buyer and tickets in one command. If the server dies right after a recall, the former holders get
-//! no email, and their lists keep a row that opens nothing.
-
-use std::collections::BTreeSet;
 
 use api_base::problem::Problem;
 use api_domain::owner::{Owner, StoredOrder};
-use api_domain::ticket::{Ticket, last_holder};
 use rowlock_client::buyers::Correction;
-use rowlock_client::types::{Booking, UserId};
 use rowlock_proto::ErrorCode;
 
-use crate::access::{self, Permission, find};
+use crate::access::{self, Permission};
 use crate::app::Call;
-use crate::auth::emails;
 use crate::organisations;
-use crate::tickets::friends;
 
 #[derive(Clone, Copy, Debug, Default)]
 pub struct Choice {
@@ -61,31 +52,4 @@ impl Choice {
         };
         Ok(keeps.then_some(Correction::KeepCodes))
     }
-}
-
-/// Tells those who lost tickets by a recall, updates their lists, and deletes the addresses of friends. `notified` collects
-/// the addresses that were written to, so that each gets one email for all dates.
-pub(super) async fn follow_recall(
-    call: &Call,
-    before: &Booking,
-    after: &Booking,
-    notified: &mut BTreeSet<String>,
-) -> Result<(), Problem> {
-    let app = &call.app;
-    let is_recalled =
-        |it: &Ticket<'_>| !it.is_with_buyer() && last_holder(after, it.place.number) == after.user;
-    let mut holders: Vec<UserId> =
-        Ticket::as_stored(before).filter(is_recalled).map(|it| it.holder()).collect();
-    holders.sort_unstable();
-    holders.dedup();
-    app.inventory.list_again_for(after.id, &holders).await?;
-    let mut addresses = Vec::new();
-    for holder in holders {
-        let person = find::optional(app.inventory.person(holder).await)?;
-        addresses.extend(person.map(|it| it.value.address().to_owned()));
-        friends::forget_if_friend(app, holder).await?;
-    }
-    addresses.retain(|address| notified.insert(address.clone()));
-    emails::send_recalled(app, after, addresses);
-    Ok(())
 }

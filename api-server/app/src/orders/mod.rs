@@ -2,6 +2,7 @@
 
 pub mod buyer_changes;
 pub mod buyer_details;
+mod buyer_notices;
 pub mod buyers;
 pub mod checkout;
 pub mod corrections;
@@ -14,6 +15,7 @@ pub mod imports;
 pub mod moves;
 pub mod new_codes;
 pub mod own;
+pub mod pending_changes;
 pub mod personal_data;
 pub mod purchase_overview;
 pub mod quotes;

@@ -10,13 +10,14 @@ use api_domain::ticket::Action;
 use rowlock_client::types::{BookingId, TicketId, UserId};
 use rowlock_proto::ErrorCode;
 
+use super::pending_changes;
 use crate::access::holding::Holding;
 use crate::access::order::VisibleOrder;
 use crate::access::{Permission, load, purchases};
 use crate::app::{App, Call};
+use crate::auth::emails::Delivery;
 use crate::auth::orders;
 use crate::limits::rate_limit::{self, Policy};
-use crate::money::payment::unfinished::settled_purchase;
 use crate::tickets::transfers::was_sent_by;
 use crate::{notify, purchase};
 
@@ -72,10 +73,14 @@ fn require_link(
     if is_valid || caller.order.is_none() {
         return Ok(());
     }
-    Err(Problem::new(
+    Err(link_replaced())
+}
+
+pub(super) fn link_replaced() -> Problem {
+    Problem::new(
         ErrorCode::NotSignedIn,
         "the link to this order was replaced; use the one in the newest email",
-    ))
+    )
 }
 
 async fn renew_booking(call: &Call, holding: &Holding) -> Result<(), Problem> {
@@ -106,9 +111,13 @@ async fn renew_booking(call: &Call, holding: &Holding) -> Result<(), Problem> {
 async fn renew_purchase(call: &Call, holding: &Holding) -> Result<bool, Problem> {
     let Call { app, caller, request } = call;
     let named = app.inventory.order(holding.order.id).await?.value;
-    // The link of a used date is ended by writing its buyer again, which must not undo a correction.
-    require_link(call, holding, &named, false)?;
-    let purchase = Box::pin(settled_purchase(app, named)).await?;
+    let purchase = Box::pin(pending_changes::current_purchase(app, named)).await?;
+
+    // Another change may have ended the caller's link since it was checked.
+    require_link(call, holding, purchase.named(), false)?;
+    if purchase.has_begun(request.key()) {
+        return Ok(true);
+    }
 
     // The holding shows that anybody but the buyer is a seller.
     let is_staff = caller.order.is_none() && holding.order.owner.customer() != Some(caller.user);
@@ -125,13 +134,19 @@ async fn renew_purchase(call: &Call, holding: &Holding) -> Result<bool, Problem>
         count_email(app, purchase.root().id, purchase.root().user).await?;
     }
 
+    if pending_changes::is_decided_by_root(app, &purchase).await? {
+        let begins = purchase.begin_new_codes(&actor, pending_changes::decision(request.key()));
+        pending_changes::carry_out(app, purchase.root().id, begins, request.key()).await?;
+        return Ok(true);
+    }
+
     let applied = purchase::apply(app, change, request.key()).await;
     applied.check()?;
 
     let has_ticket =
         |order: &&Order| order.tickets_of(order.user).any(|ticket| ticket.allows(Action::Send));
     if let Some(date) = orders.iter().rfind(has_ticket) {
-        notify::purchases::send_new_codes(app, date, request.key());
+        notify::purchases::send_new_codes(app, date, request.key(), Delivery::Background).await?;
     }
     Ok(applied.booking(holding.order.id).is_some())
 }

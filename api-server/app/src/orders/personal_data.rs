@@ -15,11 +15,11 @@ use futures_util::future::BoxFuture;
 use rowlock_client::types::{BookingId, Event, EventId, ShardId, UserId};
 use tokio_util::sync::CancellationToken;
 
+use super::pending_changes::{self, current_purchase};
 use crate::app::App;
 use crate::app::supervisor::supervise;
 use crate::auth::orders;
 use crate::delivery::email_queue::Recipient;
-use crate::money::payment::unfinished::settled_purchase;
 use crate::purchase;
 use crate::request::Request;
 use crate::tickets::friends;
@@ -32,15 +32,33 @@ const RETRY_AFTER: Duration = Duration::from_secs(10 * 60);
 const PAUSE: Duration = Duration::from_millis(20);
 const PAGE_ITEMS: u32 = 500;
 
+/// The reason for an erasure that nobody has asked for directly.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Erasure {
+    WithAccount,
+    /// The daily run repeats what is left. A pending change would take each old event out of the archive.
+    Expired,
+}
+
 /// Erases a purchase's buyer, and returns the bookings that had them.
-async fn forget_buyer(app: &App, purchase: &Purchase) -> Result<Vec<BookingId>, Problem> {
+async fn forget_buyer(
+    app: &App,
+    purchase: &Purchase,
+    erasure: Erasure,
+) -> Result<Vec<BookingId>, Problem> {
     let bookings: Vec<_> = purchase.buyers_bookings().map(|order| order.id).collect();
     for &id in &bookings {
         app.email_queue.erase(Recipient::Buyer(id)).await?;
     }
 
     let key = Request::of_erasure(purchase.named().id).key();
-    purchase::apply(app, purchase.forget_buyer(), key).await.check()?;
+    if erasure == Erasure::WithAccount && pending_changes::is_decided_by_root(app, purchase).await?
+    {
+        let begins = purchase.begin_forgetting_buyer(pending_changes::decision(key));
+        pending_changes::carry_out(app, purchase.root().id, begins, key).await?;
+    } else {
+        purchase::apply(app, purchase.forget_buyer(), key).await.check()?;
+    }
     Ok(bookings)
 }
 
@@ -81,8 +99,8 @@ pub(crate) async fn delete_buyers_of_account(app: &App, user: UserId) -> Result<
     for (_, order) in listed {
         addresses.extend(buyer_email(&order).map(str::to_owned));
         if !erased.contains(&order.id) {
-            let purchase = Box::pin(settled_purchase(app, order)).await?;
-            erased.extend(forget_buyer(app, &purchase).await?);
+            let purchase = Box::pin(current_purchase(app, order)).await?;
+            erased.extend(Box::pin(forget_buyer(app, &purchase, Erasure::WithAccount)).await?);
         }
     }
 
@@ -185,7 +203,7 @@ async fn expire_purchase(
     order: &StoredOrder,
     before_ms: u64,
 ) -> Result<Vec<BookingId>, Problem> {
-    let purchase = Box::pin(settled_purchase(app, order.clone())).await?;
+    let purchase = Box::pin(current_purchase(app, order.clone())).await?;
     let bookings: Vec<_> = purchase.buyers_bookings().collect();
 
     // The last date is the most likely to keep the buyer.
@@ -200,7 +218,7 @@ async fn expire_purchase(
         }
     }
 
-    forget_buyer(app, &purchase).await?;
+    Box::pin(forget_buyer(app, &purchase, Erasure::Expired)).await?;
     if let Some(email) = buyer_email(order) {
         forget_unused_address(app, email).await;
     }

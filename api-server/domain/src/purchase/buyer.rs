@@ -1,7 +1,8 @@
 //! Finds the bookings of a purchase that have one buyer, and decides how that buyer is changed or erased.
 //!
 //! The bookings lie in several shards, so they change one by one. The code handles these failures:
-//! - The server dies between two: the named booking changes last, so a repeat finds the rest by its old address.
+//! - The server dies between two: from version 4 on, any server goes on (`pending.rs`). Before that, the
+//!   named booking changes last, so a repeat finds the rest by its old address.
 //! - The desk has moved tickets to another buyer: that booking stays as it is.
 //! - The caller has a link that new codes were meant to end: other bookings with tickets stay as they are.
 
@@ -9,6 +10,7 @@ use std::collections::BTreeSet;
 
 use rowlock_client::Principal;
 use rowlock_client::buyers::{Correction, ReplacementCause};
+use rowlock_client::purchases::ChangeAction;
 use rowlock_client::types::{Booking, BookingId, BookingState, Buyer, EventId, UserId};
 
 use super::{Command, Purchase, PurchaseChange, Step, is_part_key};
@@ -60,6 +62,27 @@ pub struct BuyerChange {
     pub correction: Option<Correction>,
     pub is_by_staff: bool,
     pub is_named: bool,
+}
+
+impl BuyerChange {
+    pub fn action(&self) -> ChangeAction {
+        match (&self.buyer, self.correction) {
+            (None, _) => ChangeAction::Erase,
+            (Some(_), None) => ChangeAction::SetBuyer,
+            (Some(_), Some(Correction::RecallTickets)) => ChangeAction::SetBuyerAndRecall,
+            (Some(_), Some(_)) => ChangeAction::SetBuyerKeepingCodes,
+        }
+    }
+
+    /// Returns the other people who hold tickets of the booking, if the change recalls them.
+    pub fn holders_to_recall(&self) -> Vec<UserId> {
+        let recalls = self.action() == ChangeAction::SetBuyerAndRecall;
+        let sent =
+            Ticket::as_stored(&self.before).filter(|ticket| recalls && !ticket.is_with_buyer());
+
+        let holders: BTreeSet<UserId> = sent.map(|ticket| ticket.holder()).collect();
+        holders.into_iter().collect()
+    }
 }
 
 impl Purchase {
@@ -165,7 +188,7 @@ impl Purchase {
 
     /// True if an address was deleted from this booking or the named one, or from one that they were moved from. That one
     /// may have got the `new` address already.
-    fn had_address(&self, order: &StoredOrder, new: &str) -> bool {
+    pub(super) fn had_address(&self, order: &StoredOrder, new: &str) -> bool {
         let mut history = self.history_of(order.id).chain(self.history_of(self.named().id));
         history.any(|earlier| earlier.access.address_deleted || buyer_email(earlier) == Some(new))
     }
@@ -267,15 +290,17 @@ impl BuyerRequest<'_> {
         };
         let correction = self.correction.filter(|correction| is_named || fits(correction));
 
-        let buyer = self.buyer.map(|new| changed_buyer(order, self.before, new));
+        let buyer =
+            self.buyer.map(|new| changed_buyer(order, self.before.extras.buyer.as_deref(), new));
         BuyerChange { before: order.clone(), buyer, correction, is_by_staff, is_named }
     }
 }
 
-/// Returns the buyer of `order` when that of `named` becomes `new`. A detail in which the two differ stays.
-fn changed_buyer(order: &StoredOrder, named: &StoredOrder, new: &Buyer) -> Buyer {
+/// Returns the buyer of `order` when that of the named booking changes from `old` to `new`. A detail in which the two
+/// differ stays.
+pub(super) fn changed_buyer(order: &StoredOrder, old: Option<&Buyer>, new: &Buyer) -> Buyer {
     let own = order.extras.buyer.as_deref().cloned().unwrap_or_default();
-    let old = named.extras.buyer.as_deref().cloned().unwrap_or_default();
+    let old = old.cloned().unwrap_or_default();
 
     let pick = |own: String, old: &str, new: &str| if own == old { new.to_owned() } else { own };
     Buyer {

@@ -6,6 +6,8 @@
 use rowlock_client::Principal;
 use rowlock_client::buyers::Correction;
 use rowlock_client::ledger::ChargebackShift;
+use rowlock_client::moves::MovePlan;
+use rowlock_client::purchases::{ChangePart, NewCard, PendingChange};
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::{
     BookingId, Buyer, ChargebackOrder, EventId, ExchangeOrder, RequestKey, Tender, UserId,
@@ -49,6 +51,10 @@ pub enum DateCommand {
         tender: Option<Tender>,
     },
     Exchange(EventId, Box<ExchangeOrder>),
+    /// Commits a move, before its cards are read.
+    MoveOut(Box<MovePlan>),
+    /// Gives season cards to the hold of a committed move.
+    CarryCards(Vec<NewCard>),
 }
 
 #[derive(Clone, Debug)]
@@ -60,6 +66,15 @@ pub enum Command {
     Chargeback(ChargebackOrder),
     ReverseChargeback(String),
     ShiftChargeback(ChargebackShift),
+    /// Decides a change on the root, whose epoch was `seen`.
+    Begin {
+        seen: u32,
+        change: Box<PendingChange>,
+    },
+    Follow(ChangePart),
+    Finish {
+        epoch: u32,
+    },
 }
 
 #[derive(Clone, Debug)]

@@ -18,6 +18,7 @@ mod change;
 mod chargeback_shifts;
 mod chargebacks;
 mod codes;
+mod pending;
 mod remaining;
 mod walk;
 
@@ -27,6 +28,7 @@ use rowlock_client::types::{Booking, BookingId, BookingState};
 pub use self::buyer::{Actor, BuyerChange, BuyerRequest};
 pub use self::change::{Command, DateCommand, PurchaseChange, Step, is_part_key, part_key};
 pub use self::codes::Code;
+pub use self::pending::Decision;
 pub use self::remaining::{DateRefusal, Dates, RemainingDate, Reseating};
 pub use self::walk::{Progress, Walk, Wanted};
 use crate::moves::{Link, moved_from, moved_to};

@@ -2,12 +2,14 @@
 
 use api_domain::movements;
 use api_domain::owner::StoredOrder;
-use api_domain::purchase::Purchase;
-use rowlock_client::{Error, Refusal};
+use api_domain::purchase::{DateCommand, Purchase};
+use rowlock_client::moves::MovePlan;
+use rowlock_client::{Error, Principal, Refusal, key};
 
 use super::refunds;
 use crate::access::{find, purchases};
 use crate::app::App;
+use crate::{card_codes, purchase};
 
 /// Returns the purchase of an order that was just read, once its parts are sold and its decided moves have arrived.
 pub(crate) async fn settled_purchase(app: &App, order: StoredOrder) -> Result<Purchase, Error> {
@@ -30,10 +32,16 @@ pub(crate) async fn settled_purchase(app: &App, order: StoredOrder) -> Result<Pu
 /// Finishes the pending move onto `hold`, and pays what it refunds. Returns the reason if it had to be abandoned.
 pub(crate) async fn finish_move(app: &App, hold: &StoredOrder) -> Result<Option<Refusal>, Error> {
     let Some(plan) = hold.pending_move() else { return Ok(None) };
-    let before = find::optional(app.inventory.booking(plan.old).await)?;
+    let before = find::optional(app.inventory.order(plan.old).await)?.map(|found| found.value);
+    let may_have_cards =
+        |old: &StoredOrder| old.ledger.season.is_some() || !old.purchase.cards.is_empty();
+    if before.as_ref().is_some_and(may_have_cards) {
+        Box::pin(carry_cards(app, hold, plan)).await?;
+    }
+
     let refusal = Box::pin(app.inventory.finish_move(hold)).await?;
     // The move stands whatever happens here, and the reconciler pays a refund that stays owed.
-    if let Some(before) = before.map(|it| it.value)
+    if let Some(before) = before
         && let Ok(after) = app.inventory.order(plan.old).await
     {
         let next = movements::refunds(&after.value).nth(before.extras.refunds.len());
@@ -42,4 +50,28 @@ pub(crate) async fn finish_move(app: &App, hold: &StoredOrder) -> Result<Option<
         }
     }
     Ok(refusal)
+}
+
+/// Commits a move, and gives the cards of the moved places to the hold. That stays pending until it has them, so a crash
+/// loses no card.
+async fn carry_cards(app: &App, hold: &StoredOrder, plan: &MovePlan) -> Result<(), Error> {
+    let clerk = Principal::seller(plan.clerk);
+    let commit = DateCommand::MoveOut(Box::new(plan.clone()));
+    match purchase::apply_to_date(app, plan.old, commit, clerk, key::request_key()).await {
+        // The caller decides what a refusal means.
+        Err(Error::Refused(_)) => return Ok(()),
+        committed => committed?,
+    };
+
+    // Cards that were read earlier may have been replaced since.
+    let purchase = purchases::read(app, plan.old).await?;
+    let cards = purchase.cards_to_carry(hold).into_iter();
+    let cards: Vec<_> =
+        cards.filter_map(|card| card_codes::card_for(app, &purchase, hold.event, card)).collect();
+
+    if !cards.is_empty() {
+        let carry = DateCommand::CarryCards(cards);
+        purchase::apply_to_date(app, hold.id, carry, clerk, key::request_key()).await?;
+    }
+    Ok(())
 }

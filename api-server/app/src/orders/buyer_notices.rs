@@ -1,0 +1,209 @@
+//! What follows a change of a purchase's buyer or codes: emails, users' lists, and the deletion of unused addresses.
+//!
+//! Each person gets one email for all dates. Every step can be repeated.
+
+use std::collections::BTreeMap;
+
+use api_base::problem::Problem;
+use api_domain::owner::{Owner, StoredOrder, buyer_email};
+use api_domain::purchase::Purchase;
+use api_domain::ticket::{Action, Ticket};
+use rowlock_client::CLUSTER;
+use rowlock_client::purchases::{ChangeAction, PendingChange};
+use rowlock_client::types::{Booking, BookingState, RequestKey, UserId};
+
+use super::personal_data;
+use crate::access::find;
+use crate::app::App;
+use crate::auth::emails::{self, AddressChange, Delivery};
+use crate::notify;
+use crate::seasons::holds::is_open_renewal;
+use crate::tickets::friends;
+
+/// A change, as far as it has been applied.
+#[derive(Debug)]
+pub(super) struct Changed<'a> {
+    pub(super) key: RequestKey,
+    pub(super) by: UserId,
+    pub(super) by_link: bool,
+    /// The named booking's action, and its email address before.
+    pub(super) action: ChangeAction,
+    pub(super) old_address: Option<&'a str>,
+    /// `None` until the named booking is changed.
+    pub(super) named: Option<&'a StoredOrder>,
+    /// The bookings that were changed, the named one last.
+    pub(super) dates: Vec<ChangedDate<'a>>,
+}
+
+#[derive(Debug)]
+pub(super) struct ChangedDate<'a> {
+    pub(super) booking: &'a Booking,
+    /// Those who held its tickets before a recall.
+    pub(super) holders: Vec<UserId>,
+}
+
+impl ChangedDate<'_> {
+    /// Returns those who have lost their tickets. A used ticket stays with its holder.
+    fn recalled(&self) -> Vec<UserId> {
+        let still_holds =
+            |user: &UserId| Ticket::as_stored(self.booking).any(|ticket| ticket.holder() == *user);
+        self.holders.iter().copied().filter(|user| !still_holds(user)).collect()
+    }
+}
+
+impl<'a> Changed<'a> {
+    /// Describes a change that all bookings of the purchase have followed.
+    pub(super) fn by(purchase: &'a Purchase, change: &'a PendingChange) -> Self {
+        let mut dates = Vec::new();
+        for (order, action) in purchase.actions_of(change) {
+            let target = change.targets.iter().find(|target| target.booking == order.id);
+
+            // A booking that was moved meanwhile is the buyer's too, also if it has inherited the change.
+            if action != ChangeAction::Skip || target.is_none() {
+                let holders = target.map(|target| target.recalled.clone()).unwrap_or_default();
+                dates.push(ChangedDate { booking: &order.booking, holders });
+            }
+        }
+        let named = purchase.booking(change.named);
+        dates.retain(|date| {
+            named.is_none_or(|named| buyer_email(date.booking) == buyer_email(named))
+        });
+        dates.sort_by_key(|date| date.booking.id == change.named);
+
+        let old_address = change.old_buyer.as_ref().map(|buyer| buyer.email.as_str());
+        Self {
+            key: change.key,
+            by: change.by,
+            by_link: change.by_link,
+            action: change.action_for(change.named).unwrap_or(ChangeAction::Skip),
+            old_address: old_address.filter(|address| !address.is_empty()),
+            named,
+            dates,
+        }
+    }
+
+    fn sold(&self) -> impl DoubleEndedIterator<Item = &'a Booking> {
+        let bookings = self.dates.iter().map(|date| date.booking);
+        bookings.filter(|booking| booking.state == BookingState::Confirmed)
+    }
+
+    /// Updates the lists of the buyer's address, and of those who lost tickets by a recall.
+    pub(super) async fn update_lists(&self, app: &App) -> Result<(), Problem> {
+        if self.action == ChangeAction::NewCodes {
+            return Ok(());
+        }
+
+        for date in &self.dates {
+            let ChangedDate { booking, holders } = date;
+            if !holders.is_empty() {
+                app.inventory.list_again_for(booking.id, &date.recalled()).await?;
+            }
+            // Even an unchanged address is listed: this may be the repeat of a request that failed here.
+            if booking.state == BookingState::Confirmed && buyer_email(booking).is_some() {
+                app.inventory.list_again(booking.id).await?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Writes to the buyer, to their old address, and to those who lost tickets. A failure keeps none of the others back.
+    pub(super) async fn send_emails(&self, app: &App, delivery: Delivery) -> Result<(), Problem> {
+        let to_friends = Box::pin(self.write_to_former_holders(app, delivery)).await;
+        let Some(named) = self.named.filter(|_| self.by != CLUSTER) else { return to_friends };
+
+        let to_old_address = Box::pin(self.write_to_old_address(app, named, delivery)).await;
+        let to_buyer = Box::pin(self.write_to_buyer(app, named, delivery)).await;
+        to_buyer.and(to_old_address).and(to_friends)
+    }
+
+    async fn write_to_old_address(
+        &self,
+        app: &App,
+        named: &StoredOrder,
+        delivery: Delivery,
+    ) -> Result<(), Problem> {
+        if self.old_address == buyer_email(named) {
+            return Ok(());
+        }
+        tracing::info!(booking = %named.id, by = %self.by, by_link = self.by_link, "a buyer's email address was changed");
+
+        // A clerk who corrects a typo before the sale has sent nothing to the wrong address.
+        let is_draft = Owner::of(named).is_organiser() && !named.state.was_paid();
+        let Some(old) = self.old_address.filter(|_| !self.by_link && !is_draft) else {
+            return Ok(());
+        };
+
+        let change = AddressChange {
+            by_staff: Owner::of(named).customer() != Some(self.by),
+            keeps_codes: self.action == ChangeAction::SetBuyerKeepingCodes,
+            has_other_dates: self.sold().count() > 1,
+        };
+        // If all tickets of the named booking were moved, the email is about the booking that has them.
+        let subject = self.sold().next_back().unwrap_or(&named.booking);
+        emails::send_address_change(app, subject, old, change, delivery).await
+    }
+
+    async fn write_to_buyer(
+        &self,
+        app: &App,
+        named: &StoredOrder,
+        delivery: Delivery,
+    ) -> Result<(), Problem> {
+        if self.action == ChangeAction::NewCodes {
+            let has_ticket = |booking: &&Booking| {
+                Ticket::as_stored(booking)
+                    .any(|ticket| ticket.is_with_buyer() && ticket.allows(Action::Send))
+            };
+            let Some(date) = self.sold().rfind(has_ticket) else { return Ok(()) };
+            return notify::purchases::send_new_codes(app, date, self.key, delivery).await;
+        }
+
+        let is_outdated = self.old_address != buyer_email(named)
+            || self.action == ChangeAction::SetBuyerAndRecall;
+        let needs_link = is_open_renewal(named) && self.by != named.user;
+        match self.sold().next_back().or(needs_link.then_some(&named.booking)) {
+            Some(subject) if is_outdated && buyer_email(named).is_some() => {
+                notify::purchases::send_tickets(app, subject.id, self.key, delivery).await
+            }
+            Some(_) | None => Ok(()),
+        }
+    }
+
+    async fn write_to_former_holders(&self, app: &App, delivery: Delivery) -> Result<(), Problem> {
+        // A friend is another user for each ticket, so only addresses tell people apart.
+        let mut dates_of: BTreeMap<String, Vec<Booking>> = BTreeMap::new();
+        for date in &self.dates {
+            for holder in date.recalled() {
+                let Some(person) = find::optional(app.inventory.person(holder).await)? else {
+                    continue;
+                };
+                let dates = dates_of.entry(person.value.address().to_owned()).or_default();
+                if dates.last().is_none_or(|last| last.id != date.booking.id) {
+                    dates.push(date.booking.clone());
+                }
+            }
+        }
+
+        for (address, dates) in dates_of {
+            emails::send_recalled(app, dates, address, delivery).await?;
+        }
+        Ok(())
+    }
+
+    /// Deletes the addresses of friends who lost their tickets, and the list of the buyer's old address.
+    pub(super) async fn forget_addresses(&self, app: &App) -> Result<(), Problem> {
+        for date in &self.dates {
+            for holder in date.recalled() {
+                friends::forget_if_friend(app, holder).await?;
+            }
+        }
+
+        if let Some((old, named)) = self.old_address.zip(self.named)
+            && buyer_email(named) != Some(old)
+            && (named.state.was_paid() || self.action == ChangeAction::Erase)
+        {
+            personal_data::forget_unused_address(app, old).await;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,264 @@
+//! Changes of the buyer or the codes that the root decides, from cluster version 4 on.
+//!
+//! The root stores such a change until all bookings have followed it, so any server can finish it. A booking's *epoch* is
+//! that of the last change which it has followed. The core's `sales/purchase_changes.rs` has the protocol.
+
+use rowlock_client::purchases::{
+    ChangeAction, ChangePart, ChangeTarget, Departure, NewCard, PendingChange,
+};
+use rowlock_client::types::{Booking, Buyer, RequestKey, UserId};
+use rowlock_client::{CLUSTER, Principal, Refusal};
+use rowlock_proto::ErrorCode;
+
+use super::buyer::changed_buyer;
+use super::{Actor, BuyerChange, Command, Member, Purchase, PurchaseChange, Step};
+use crate::owner::{StoredOrder, buyer_email};
+
+/// The request that decides a change.
+#[derive(Clone, Copy, Debug)]
+pub struct Decision {
+    pub key: RequestKey,
+    pub now_ms: u64,
+}
+
+impl Purchase {
+    pub fn pending_change(&self) -> Option<&PendingChange> {
+        self.root().pending_change.as_deref()
+    }
+
+    /// True if the request with this key has decided its change already.
+    pub fn has_begun(&self, key: RequestKey) -> bool {
+        self.root().purchase.change_keys.contains(&key)
+    }
+
+    /// True if the root decides changes, where the cluster allows it. One command changes a single booking whole, and the
+    /// dates of an unpaid season ticket get their buyer when they are paid.
+    pub fn is_decided_by_root(&self) -> bool {
+        let has_parts = self.members.len() > 1 || self.root().ledger.season.is_some();
+        let is_paid = self.bookings().all(|order| order.state.was_paid());
+        has_parts && is_paid && self.named().state.was_sold()
+    }
+
+    /// True if a booking lacks a change that the root has. Either the bookings were read while that change went on, or a
+    /// restore has lost a part of it.
+    pub fn has_booking_behind_root(&self) -> bool {
+        let root_epoch = self.root().purchase.epoch;
+        self.members.iter().any(|member| self.epoch_of(member) < root_epoch)
+    }
+
+    /// Returns the last change that a booking has, also from those that it was moved from.
+    fn epoch_of(&self, member: &Member) -> u32 {
+        let inherited = member.origin.as_ref().map_or(0, |origin| {
+            let old = &self.members[origin.member];
+            match self.departure_of(member) {
+                Some(departure) if departure.epoch > 0 => departure.epoch,
+                // The old booking had followed no change itself, but may have inherited one.
+                Some(_) | None => self.departure_of(old).map_or(0, |departure| departure.epoch),
+            }
+        });
+        member.order.purchase.epoch.max(inherited)
+    }
+
+    fn departure_of(&self, member: &Member) -> Option<&Departure> {
+        let old = &self.members[member.origin.as_ref()?.member];
+        old.order.purchase.departure_of(member.order.id)
+    }
+
+    /// Decides new codes for the bookings of [`Self::reached_by_new_codes`].
+    pub fn begin_new_codes(&self, actor: &Actor, decision: Decision) -> PurchaseChange {
+        let reached = self.reached_by_new_codes(actor);
+        let targets =
+            reached.iter().map(|order| ChangeTarget::new(order.id, ChangeAction::NewCodes));
+        self.begin((actor.user, actor.by_link), None, targets.collect(), decision)
+    }
+
+    /// Decides the `parts` that [`Self::change_buyer`] has returned.
+    pub fn begin_buyer_change(
+        &self,
+        actor: &Actor,
+        buyer: Option<&Buyer>,
+        parts: &[BuyerChange],
+        decision: Decision,
+    ) -> Result<PurchaseChange, Refusal> {
+        // Staff would otherwise get the tickets of any account. The cluster can't check this for a decided change.
+        let named = self.named();
+        let is_first_buyer =
+            |buyer: &Buyer| named.extras.buyer.is_none() && !self.had_address(named, &buyer.email);
+        if !named.desk && named.user != actor.user && buyer.is_some_and(is_first_buyer) {
+            let (code, seats, detail) = (ErrorCode::NotAllowed, Vec::new(), String::new());
+            return Err(Refusal { code, limit: 0, seats, detail, at: None });
+        }
+
+        let targets = parts.iter().map(target_of).collect();
+        Ok(self.begin((actor.user, actor.by_link), buyer.cloned(), targets, decision))
+    }
+
+    /// Decides an erasure for which nobody has asked directly, and of which nobody is told.
+    pub fn begin_forgetting_buyer(&self, decision: Decision) -> PurchaseChange {
+        let bookings = self.buyers_bookings();
+        let targets = bookings.map(|order| ChangeTarget::new(order.id, ChangeAction::Erase));
+        self.begin((CLUSTER, false), None, targets.collect(), decision)
+    }
+
+    fn begin(
+        &self,
+        (by, by_link): (UserId, bool),
+        new_buyer: Option<Buyer>,
+        mut targets: Vec<ChangeTarget>,
+        Decision { key, now_ms }: Decision,
+    ) -> PurchaseChange {
+        for order in self.bookings() {
+            if targets.iter().all(|target| target.booking != order.id) {
+                targets.push(ChangeTarget::new(order.id, ChangeAction::Skip));
+            }
+        }
+
+        // A card's code follows from the epoch. With the time in it, a change after a restore gets another epoch than one
+        // that the restore has lost, so that the cards of the lost one stay invalid.
+        let highest = self.bookings().map(|order| order.purchase.epoch).max().unwrap_or(0);
+        let now_s = u32::try_from(now_ms / 1_000).unwrap_or(0);
+        let epoch = highest.saturating_add(1).max(now_s);
+
+        let (root, named) = (self.root(), self.named());
+        let mut change = PendingChange::new(root.id, epoch, key, named.id, by);
+        change.by_link = by_link;
+        change.old_buyer = named.extras.buyer.as_deref().cloned();
+        change.new_buyer = new_buyer;
+        change.targets = targets;
+
+        let begin = Command::Begin { seen: root.purchase.epoch, change: Box::new(change) };
+        PurchaseChange::under_one_key(vec![Step::new(root.id, Principal::seller(by), begin)])
+    }
+
+    /// Returns what a change does to each booking.
+    pub fn actions_of(&self, change: &PendingChange) -> Vec<(&StoredOrder, ChangeAction)> {
+        let mut actions: Vec<(&StoredOrder, ChangeAction)> = Vec::new();
+        for member in &self.members {
+            let action = change.action_for(member.order.id).unwrap_or_else(|| {
+                let origin = member.origin.as_ref().map(|origin| actions[origin.member].1);
+                self.action_after_move(member, origin.unwrap_or(ChangeAction::Skip), change)
+            });
+            actions.push((&member.order, action));
+        }
+        actions
+    }
+
+    /// Returns the action for a booking that was moved after the change was decided.
+    fn action_after_move(
+        &self,
+        member: &Member,
+        of_origin: ChangeAction,
+        change: &PendingChange,
+    ) -> ChangeAction {
+        let order = &member.order;
+        let has_inherited =
+            self.departure_of(member).is_some_and(|departure| departure.epoch >= change.epoch);
+
+        // The desk can move its own sales to another buyer.
+        let old_address = change.old_buyer.as_ref().map_or("", |buyer| &buyer.email);
+        let has_same_buyer = match buyer_email(order) {
+            Some(address) => address == old_address,
+            None => !order.desk || order.extras.buyer.as_deref() == change.old_buyer.as_ref(),
+        };
+
+        // The move may have read the old booking after the change. It then has the new buyer, but no cards yet.
+        let new_address = change.new_buyer.as_ref().map(|buyer| buyer.email.as_str());
+        let lacks_cards = buyer_email(order).is_some_and(|address| Some(address) == new_address)
+            && may_end_cards(of_origin);
+
+        match (has_inherited, has_same_buyer) {
+            (false, true) => of_origin,
+            (false, false) if lacks_cards => ChangeAction::NewCodes,
+            (false, false) | (true, _) => ChangeAction::Skip,
+        }
+    }
+
+    /// Returns the commands for the bookings that have not followed `change`; `None` if there are none. `card_for` makes
+    /// the new card with a number for a booking.
+    ///
+    /// The named booking is last, so that its link can repeat an interrupted request.
+    pub fn follow(
+        &self,
+        change: &PendingChange,
+        card_for: impl Fn(&Booking, u32) -> Option<NewCard>,
+    ) -> Option<PurchaseChange> {
+        let mut steps = Vec::new();
+        for (member, (order, action)) in self.members.iter().zip(self.actions_of(change)) {
+            // A hold whose move has just been decided is finished by the next reading.
+            if order.purchase.epoch >= change.epoch || !order.state.was_paid() {
+                continue;
+            }
+
+            let mut part = ChangePart::new(change.epoch, action);
+            if let Some(new) = change.new_buyer.as_ref().filter(|_| action.sets_buyer()) {
+                part.buyer = Some(changed_buyer(order, change.old_buyer.as_ref(), new));
+            }
+            if may_end_cards(action) {
+                let numbers = self.card_numbers_of(member).into_iter();
+                part.cards = numbers.filter_map(|number| card_for(order, number)).collect();
+            }
+            steps.push(Step::new(order.id, Principal::seller(change.by), Command::Follow(part)));
+        }
+        steps.sort_by_key(|step| step.booking == change.named);
+
+        let is_moving = self.bookings().any(|order| order.pending_move().is_some());
+        (is_moving || !steps.is_empty()).then(|| PurchaseChange::in_parts(steps))
+    }
+
+    /// Returns the number and the version of each card that goes along in the named booking's move onto `hold`.
+    pub fn cards_to_carry(&self, hold: &StoredOrder) -> Vec<(u32, u32)> {
+        let old = self.named();
+        let Some(departure) = old.purchase.departure_of(hold.id) else { return Vec::new() };
+
+        // The desk can move its own sales to another buyer.
+        let is_other = |named: &Buyer| match buyer_email(old) {
+            Some(address) => named.email != address,
+            None => old.extras.buyer.as_deref() != Some(named),
+        };
+        if old.desk && hold.extras.buyer.as_deref().is_some_and(is_other) {
+            return Vec::new();
+        }
+
+        // A later card comes with its change, which the hold has yet to follow.
+        let valid =
+            old.purchase.cards.iter().filter(|card| !card.ended && card.version <= departure.epoch);
+        let moved = |number: &u32| valid.clone().find(|card| card.number == *number);
+        departure.cards.iter().filter_map(moved).map(|card| (card.number, card.version)).collect()
+    }
+
+    /// Returns the numbers of the season cards that stand for a booking's places.
+    fn card_numbers_of(&self, member: &Member) -> Vec<u32> {
+        let count = self.root().ledger.season.as_ref().map_or(0, |date| date.place_count());
+        let all = (0..).take(count);
+        let Some(origin) = &member.origin else { return all.collect() };
+
+        // A move before version 4 recorded only places. Those of the sale have the numbers of their cards.
+        let moved = match self.departure_of(member) {
+            Some(departure) if !departure.cards.is_empty() => &departure.cards,
+            Some(_) | None => &origin.link.places,
+        };
+        let known: Vec<u32> = all.clone().filter(|number| moved.contains(number)).collect();
+        if known.is_empty() { all.collect() } else { known }
+    }
+}
+
+const fn may_end_cards(action: ChangeAction) -> bool {
+    matches!(
+        action,
+        ChangeAction::NewCodes | ChangeAction::SetBuyer | ChangeAction::SetBuyerAndRecall
+    )
+}
+
+fn target_of(part: &BuyerChange) -> ChangeTarget {
+    let mut target = ChangeTarget::new(part.before.id, part.action());
+    target.recalled = part.holders_to_recall();
+    target
+}
+
+impl PurchaseChange {
+    /// Ends a change that all bookings have followed.
+    pub fn finish(change: &PendingChange) -> Self {
+        let finish = Command::Finish { epoch: change.epoch };
+        Self::under_one_key(vec![Step::new(change.root, Principal::seller(change.by), finish)])
+    }
+}
