@@ -87,8 +87,10 @@ impl Client {
             command(Step::FinishChange(v1::FinishChange { booking: root.into_wire(), epoch }))
         } => case!(Reply::Booking);
 
-        /// Gives season cards to a hold that waits for a move. Take them from the answer of [`Self::move_out`], since
-        /// earlier ones may have been replaced. It has no effect on any other booking.
+        /// Gives season cards to a hold that waits for a move. It has no effect on any other booking.
+        ///
+        /// Send it before [`Self::settle_move`], with the departure's cards that have not ended, whatever their version.
+        /// Take them from the answer of [`Self::move_out`] or a later reading, since earlier ones may have been replaced.
         ///
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn carry_cards(hold: BookingId, cards: Vec<NewCard>) -> Order {

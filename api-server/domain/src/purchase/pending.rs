@@ -219,9 +219,9 @@ impl Purchase {
             return Vec::new();
         }
 
-        // A later card comes with its change, which the hold has yet to follow.
-        let valid =
-            old.purchase.cards.iter().filter(|card| !card.ended && card.version <= departure.epoch);
+        // Cards that were issued after the departure go along too. The hold may get the new buyer with its sale, and
+        // their change would then replace nothing.
+        let valid = old.purchase.cards.iter().filter(|card| !card.ended);
         let moved = |number: &u32| valid.clone().find(|card| card.number == *number);
         departure.cards.iter().filter_map(moved).map(|card| (card.number, card.version)).collect()
     }

@@ -12,7 +12,10 @@
 //!
 //! The code handles these failures:
 //! - A card had ended under an earlier version, perhaps because it was lost: it is recorded as ended.
-//! - A delayed `CarryCards` brings a card that was replaced since: only a hold that waits for its move takes cards.
+//! - A delayed `CarryCards` brings a card that was replaced since: only a hold that waits for its move takes cards,
+//!   and only later versions than it has.
+//! - A change reaches the old booking during a move, whose hold may then be sold with the new buyer. It would see no new
+//!   address when it follows, so it takes the new cards by `CarryCards`. A change does not end its own cards.
 //!
 //! Invariants: no command makes an ended card valid again. No place has two valid cards.
 
@@ -69,6 +72,10 @@ impl Context<'_> {
         self.change_cards(seq, |card| card.ended = true);
     }
 
+    pub(crate) fn end_cards_before(&mut self, seq: u32, version: u32) {
+        self.change_cards(seq, |card| card.ended |= card.version < version);
+    }
+
     /// Ends the card of a ticket whose code the buyer has replaced. The cards of tickets that friends hold end too,
     /// because the buyer can't replace those codes, and may take the tickets back.
     pub(crate) fn end_card_of(&mut self, seq: u32, place: u32) {
@@ -108,12 +115,8 @@ impl Context<'_> {
 
     pub(crate) fn carry_cards(&mut self, id: BookingId, cards: &[NewCard]) -> Answer {
         let hold = self.event.find_booking(id)?;
-        let seq = hold.seq();
-        let has_cards =
-            self.event.purchases.get(seq).is_some_and(|record| !record.cards.is_empty());
-
-        if hold.awaits_move() && !has_cards {
-            self.issue_cards(seq, cards);
+        if hold.awaits_move() {
+            self.issue_cards(hold.seq(), cards);
         }
         self.booking_answer(id)
     }
@@ -125,44 +128,53 @@ impl Context<'_> {
         }
     }
 
-    /// Gives a booking new cards, once it has no valid ones.
-    pub(crate) fn issue_cards(&mut self, seq: u32, new_cards: &[NewCard]) {
-        let Some(booking) = self.event.booking(seq).filter(|_| !new_cards.is_empty()) else {
-            return;
-        };
+    /// Gives a booking new cards, and ends their earlier versions.
+    pub(crate) fn issue_cards(&mut self, seq: u32, cards: &[NewCard]) {
+        let Some(booking) = self.event.booking(seq) else { return };
         let known = self.event.purchases.get(seq).map_or(&[][..], |record| &record.cards);
-        let placed = place_cards(booking, known, new_cards);
 
-        self.change_purchase(seq, |record| {
-            for card in placed {
-                let is_earlier = |other: &Card| other.number == card.number;
-                let versions = record.cards.iter().filter(|other| is_earlier(other)).count();
-                if let Some(oldest) = record.cards.iter().position(is_earlier)
-                    && versions >= VERSIONS_MAX
-                {
-                    record.cards.remove(oldest);
-                }
-                record.cards.push(card);
+        // A card that the booking has had before is left out, since it may have ended.
+        let is_new = |new: &NewCard| {
+            known.iter().all(|card| card.number != new.number || card.version < new.version)
+        };
+        let new_cards: Vec<NewCard> = cards.iter().copied().filter(is_new).collect();
+        if new_cards.is_empty() {
+            return;
+        }
+
+        let mut cards = known.to_vec();
+        for card in &mut cards {
+            card.ended |= new_cards.iter().any(|new| new.number == card.number);
+        }
+
+        for card in place_cards(booking, &cards, &new_cards) {
+            let is_earlier = |other: &Card| other.number == card.number;
+            let versions = cards.iter().filter(|other| is_earlier(other)).count();
+            if let Some(oldest) = cards.iter().position(is_earlier)
+                && versions >= VERSIONS_MAX
+            {
+                cards.remove(oldest);
             }
-        });
+            cards.push(card);
+        }
+        self.change_purchase(seq, |record| record.cards = cards);
     }
 }
 
 /// Gives each new card the place of its predecessor. The others get the places that are left, in order: those of a moved
 /// booking, and those that came by an exchange before version 4.
 fn place_cards(booking: &Booking, known: &[Card], new_cards: &[NewCard]) -> Vec<Card> {
-    // A card that the booking has had before is left out, since it may have ended.
-    let is_new = |new: &&NewCard| {
-        known.iter().all(|card| card.number != new.number || card.version < new.version)
-    };
     let last_place =
         |new: &NewCard| Some(known.iter().rfind(|card| card.number == new.number)?.place);
 
-    let mut free: BTreeSet<u32> =
-        (0..booking.place_count()).filter(|&place| !booking.is_gone(place)).collect();
+    let has_valid_card = |place: &u32| known.iter().any(|card| !card.ended && card.place == *place);
+    let (mut gone, mut free): (BTreeSet<u32>, BTreeSet<u32>) = (0..booking.place_count())
+        .filter(|place| !has_valid_card(place))
+        .partition(|&place| booking.is_gone(place));
+
     let mut placed = Vec::new();
     let mut unplaced = Vec::new();
-    for new in new_cards.iter().filter(is_new) {
+    for new in new_cards {
         match last_place(new).filter(|place| free.remove(place)) {
             Some(place) => placed.push(Card::new(*new, place)),
             None => unplaced.push(new),
@@ -170,10 +182,9 @@ fn place_cards(booking: &Booking, known: &[Card], new_cards: &[NewCard]) -> Vec<
     }
 
     // A card whose place is gone is recorded too, so that the door can say what became of its ticket.
-    let mut gone = BTreeSet::new();
     for new in unplaced {
-        let former = last_place(new).filter(|&place| booking.is_gone(place) && gone.insert(place));
-        placed.extend(free.pop_first().or(former).map(|place| Card::new(*new, place)));
+        let place = free.pop_first().or_else(|| last_place(new).filter(|place| gone.remove(place)));
+        placed.extend(place.map(|place| Card::new(*new, place)));
     }
     placed
 }

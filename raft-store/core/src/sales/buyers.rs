@@ -121,7 +121,10 @@ impl Context<'_> {
             Some(Correction::RecallTickets) => Codes::Recall,
             Some(_) => Codes::Keep,
         };
-        self.replace_buyer(id, BuyerChange { buyer, codes }).map(drop)
+        if self.replace_buyer(id, BuyerChange { buyer, codes })? {
+            self.end_all_cards(seq);
+        }
+        Ok(())
     }
 
     /// Changes the buyer for a caller whose right was checked. Returns true if that has ended the buyer's codes.
@@ -196,7 +199,7 @@ impl Context<'_> {
     }
 
     /// Gives new codes to the buyer's unused tickets and, if it `recalls`, to those of others. The feed shows each as a
-    /// transfer to the buyer. The booking's season cards end.
+    /// transfer to the buyer. The caller must end the season cards.
     pub(super) fn renew_codes(
         &mut self,
         id: BookingId,
@@ -224,7 +227,6 @@ impl Context<'_> {
         for (place, version, cause) in renewals {
             self.replace_code((id, place), version, owner, cause);
         }
-        self.end_all_cards(id.locator().seq());
         Ok(())
     }
 

@@ -108,13 +108,15 @@ impl Context<'_> {
         }
 
         if self.apply_action(id, action, buyer)? {
+            // A moved booking may have this change's cards already.
+            self.end_cards_before(seq, epoch);
             self.issue_cards(seq, cards);
         }
         self.change_purchase(seq, |record| record.epoch = epoch);
         self.booking_answer(id)
     }
 
-    /// Returns true if the action has ended the booking's codes and cards.
+    /// Returns true if the action has ended the booking's codes.
     fn apply_action(
         &mut self,
         id: BookingId,
