@@ -16,6 +16,7 @@ pub mod maintenance;
 pub mod majority;
 pub mod members;
 pub mod nodes;
+pub mod purchases;
 pub mod rebalance;
 pub mod repair;
 pub mod shards;

@@ -18,28 +18,21 @@ use tonic::Code;
 
 /// Limit of one shard's list. It allows more than ten million shares.
 const REPLY_BYTES_MAX: usize = 1 << 30;
-const PROBLEMS_MAX: usize = 100;
+pub(super) const PROBLEMS_MAX: usize = 100;
 const ADVICE: &str = "A restore can divide a move, or an order for several dates. API servers repair that when they start, so verify again then. \
                       If a booking still has money that it was not given, refund it.";
 
-/// Describes each share that only one of its two bookings has.
-pub(super) async fn unmatched(endpoints: &[String]) -> anyhow::Result<Vec<String>> {
-    let first = differences(&read(endpoints, 1).await?);
-    if first.is_empty() {
-        return Ok(Vec::new());
-    }
-    let second = differences(&read(endpoints, usize::MAX).await?);
-    Ok(first.intersection(&second).cloned().collect())
-}
-
 /// Returns the first of the unmatched shares, and what to do about them.
-pub(super) fn problems(unmatched: Vec<String>) -> Vec<String> {
+pub(super) fn problems(unmatched: BTreeSet<String>) -> Vec<String> {
     let advice = (!unmatched.is_empty()).then(|| ADVICE.to_owned());
     unmatched.into_iter().take(PROBLEMS_MAX).chain(advice).collect()
 }
 
 /// Returns each shard's latest list among the first `replicas_max` that answer. A replica may just have moved away.
-async fn read(endpoints: &[String], replicas_max: usize) -> anyhow::Result<Vec<v1::SharesReply>> {
+pub(super) async fn read(
+    endpoints: &[String],
+    replicas_max: usize,
+) -> anyhow::Result<Vec<v1::SharesReply>> {
     let map = &crate::map(endpoints).await?;
     let reads = map.shards.iter().map(|entry| async move {
         let (mut replies, mut failure) = (Vec::new(), anyhow!("it has no replica"));
@@ -52,7 +45,8 @@ async fn read(endpoints: &[String], replicas_max: usize) -> anyhow::Result<Vec<v
                 }
             }
         }
-        let latest = replies.into_iter().max_by_key(|it| it.revision).ok_or(failure);
+        let latest =
+            replies.into_iter().max_by_key(|it| (it.revision, it.applied_index)).ok_or(failure);
         latest.with_context(|| format!("list the shares of charges in shard {}", entry.shard))
     });
     try_join_all(reads).await
@@ -66,6 +60,7 @@ async fn list(addr: &str, shard: u32) -> anyhow::Result<v1::SharesReply> {
     }
 }
 
+/// Describes each share that only one of its two bookings has.
 pub fn differences(shards: &[v1::SharesReply]) -> BTreeSet<String> {
     // A booking receives at most one share.
     let mut received =

@@ -7,7 +7,7 @@ use rowlock_cluster_base::error::causes;
 use rowlock_proto::v1;
 use serde::Serialize;
 
-use crate::{integrity, majority, shares};
+use crate::{integrity, majority, purchases, shares};
 
 /// Timeout for the replicas of a shard to reach one revision.
 const AGREE_WAIT: Duration = Duration::from_secs(30);
@@ -24,6 +24,8 @@ pub struct Report {
     pub problems: Vec<String>,
     /// Shares of moves and combined orders that only one booking has. They are compared only if there is no other problem.
     pub unmatched_shares: usize,
+    /// Purchases in which a change has reached only some bookings. They are compared together with the shares.
+    pub divided_purchases: usize,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -48,8 +50,13 @@ pub async fn run(context: &Context) -> anyhow::Result<Report> {
             Err(_) => tokio::time::sleep(POLL).await,
         }
     };
-    let mut report =
-        Report { ok: true, shards: Vec::new(), problems: Vec::new(), unmatched_shares: 0 };
+    let mut report = Report {
+        ok: true,
+        shards: Vec::new(),
+        problems: Vec::new(),
+        unmatched_shares: 0,
+        divided_purchases: 0,
+    };
     let checking = Instant::now();
     // First, since an audit that reads a damaged block stops its node.
     report.problems = integrity::check_now(&map.nodes).await;
@@ -79,20 +86,38 @@ pub async fn run(context: &Context) -> anyhow::Result<Report> {
         report.problems.extend(problems);
     }
     // A shard that is missing or damaged would make the shares of the others look wrong.
-    if report.problems.is_empty() {
-        match shares::unmatched(&endpoints).await {
-            Ok(unmatched) => {
-                report.unmatched_shares = unmatched.len();
-                report.problems = shares::problems(unmatched);
-            }
-            Err(error) => report.problems.push(causes(&error)),
-        }
+    if report.problems.is_empty()
+        && let Err(error) = compare_bookings(&endpoints, &mut report).await
+    {
+        report.problems.push(causes(&error));
     }
     report.ok = report.problems.is_empty();
     if !report.ok {
         report.problems.extend(majority::advice(&majority::find(&endpoints).await));
     }
     Ok(report)
+}
+
+/// Compares the bookings that belong together across shards. They are not read at one moment, so a difference counts
+/// only if a second round shows it too.
+async fn compare_bookings(endpoints: &[String], report: &mut Report) -> anyhow::Result<()> {
+    let round = |replicas_max| async move {
+        let lists = shares::read(endpoints, replicas_max).await?;
+        anyhow::Ok((shares::differences(&lists), purchases::divided(&lists)))
+    };
+
+    let (mut unmatched, mut divided) = round(1).await?;
+    if !unmatched.is_empty() || !divided.is_empty() {
+        let (still_unmatched, still_divided) = round(usize::MAX).await?;
+        unmatched.retain(|share| still_unmatched.contains(share));
+        divided.retain(|purchase| still_divided.contains(purchase));
+    }
+
+    report.unmatched_shares = unmatched.len();
+    report.divided_purchases = divided.len();
+    report.problems.extend(shares::problems(unmatched));
+    report.problems.extend(purchases::problems(&divided));
+    Ok(())
 }
 
 struct Place {

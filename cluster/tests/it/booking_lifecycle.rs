@@ -3,6 +3,8 @@
 
 use rowlock_client::key::request_key;
 use rowlock_client::moves::MovePlan;
+use rowlock_client::purchases::{ChangeAction, ChangePart};
+use rowlock_client::types::BookingId;
 use rowlock_client::{CLUSTER, subject};
 use rowlock_testing::Deadline;
 use serde_json::{Value, json};
@@ -129,26 +131,59 @@ async fn verify_accepts_each_step_of_a_move_and_names_a_share_that_does_not_add_
     assert_eq!(cluster.run("verify --output json").exits(1).json()["unmatched_shares"], 1);
 }
 
+/// Buys a seat at each of two new events with one payment. Returns the lead and the part.
+async fn two_dates(shop: &Shop, organiser: &str, buyer: &str) -> [BookingId; 2] {
+    let mut holds = Vec::new();
+    for _ in 0..2 {
+        let event = event(shop, organiser).await;
+        let wanted = json!({"eventId": event, "seatIds": [shop.seats(&event).await[0]]});
+        holds
+            .push(text(&shop.post("/bookings", buyer, wanted, 201).await, "/bookingId").to_owned());
+    }
+
+    let payment =
+        json!({"paymentMethodId": "pm_card_visa", "amount": 160, "withBookingIds": [holds[1]]});
+    shop.post(&format!("/bookings/{}/payment", holds[0]), buyer, payment, 200).await;
+    [0, 1].map(|at| holds[at].parse().unwrap())
+}
+
 #[tokio::test]
 async fn p11_verify_accepts_a_whole_order_and_names_a_divided_one() {
     let (cluster, shop) = Shop::open();
-    let (organiser, mut holds) = (cluster.token("organiser", "organiser"), Vec::new());
     let anna = signed_in(&shop, "anna@example.org").await;
-    for _ in 0..2 {
-        let event = event(&shop, &organiser).await;
-        let wanted = json!({"eventId": event, "seatIds": [shop.seats(&event).await[0]]});
-        holds
-            .push(text(&shop.post("/bookings", &anna, wanted, 201).await, "/bookingId").to_owned());
-    }
-    let payment =
-        json!({"paymentMethodId": "pm_card_visa", "amount": 160, "withBookingIds": [holds[1]]});
-    shop.post(&format!("/bookings/{}/payment", holds[0]), &anna, payment, 200).await;
+    let [lead, part] = two_dates(&shop, &cluster.token("organiser", "organiser"), &anna).await;
     cluster.run("verify").exits(0);
 
     // The lead no longer knows its part, as if a restore had cut its shard earlier.
-    let [lead, part] = [0, 1].map(|at| holds[at].parse().unwrap());
     cluster.client().await.refund_part(lead, part, CLUSTER, request_key()).await.unwrap();
     let verify = cluster.run("verify").exits(1);
     let problem = format!("from booking {lead} to {part} was received but not given up: 8000");
     assert!(verify.stdout.contains(&problem), "{verify}");
+}
+
+#[tokio::test]
+async fn verify_names_a_divided_purchase_until_a_correction_has_reached_all_dates() {
+    let (cluster, shop) = Shop::open();
+    let organiser = cluster.token("organiser", "organiser");
+    let anna = signed_in(&shop, "anna@example.org").await;
+    let [lead, part] = two_dates(&shop, &organiser, &anna).await;
+    shop.put(&format!("/bookings/{lead}/buyer"), &anna, json!({"email": "bea@example.org"})).await;
+    cluster.run("verify").exits(0);
+
+    // Only the lead has the change, as if a restore had cut the part's shard earlier.
+    let client = cluster.client().await;
+    let epoch = client.order(lead).await.unwrap().value.purchase.epoch;
+    let new_codes = ChangePart::new(epoch + 1, ChangeAction::NewCodes);
+    client.follow_change(lead, new_codes, CLUSTER, request_key()).await.unwrap();
+    let verify = cluster.run("verify").exits(1);
+    let problem = format!("booking {part} has missed a change of its purchase");
+    assert!(
+        verify.stdout.contains(&problem) && verify.stdout.contains("recallTickets"),
+        "{verify}"
+    );
+    assert_eq!(cluster.run("verify --output json").exits(1).json()["divided_purchases"], 1);
+
+    let correction = json!({"email": "bea@example.org", "recallTickets": true});
+    shop.put(&format!("/bookings/{part}/buyer"), &organiser, correction).await;
+    assert_eq!(cluster.run("verify --output json").exits(0).json()["divided_purchases"], 0);
 }

@@ -1,6 +1,7 @@
 //! Checks the invariants of a replica's state, for `rowctl verify` and for backups.
 
 use rowlock_core::State;
+use rowlock_core::payments::members::Member;
 use rowlock_core::payments::shares::{Share, Shares};
 use rowlock_proto::v1;
 use rowlock_proto::wire::IntoWire as _;
@@ -27,10 +28,12 @@ pub(crate) fn audit(handle: &StateHandle) -> Result<v1::AuditReply, residency::E
     })
 }
 
-/// Lists a state's shares of charges, which only a reader of all shards can check.
+/// Lists a state's shares of charges and members of purchases, which only a reader of all shards can check.
 pub(crate) fn shares(handle: &StateHandle) -> Result<v1::SharesReply, residency::Error> {
     let revision = handle.read_of(None, State::revision)?;
-    let Shares { given, received } = handle.shares()?;
+    let applied_index = handle.applied_index().unwrap_or(0);
+    let Shares { given, received, members } = handle.shares()?;
+
     let encode = |it: Share| v1::ChargeShare {
         from: it.from.into_wire(),
         to: it.to.into_wire(),
@@ -41,7 +44,26 @@ pub(crate) fn shares(handle: &StateHandle) -> Result<v1::SharesReply, residency:
         is_refunded: it.is_refunded,
     };
     let [given, received] = [given, received].map(|all| all.into_iter().map(encode).collect());
-    Ok(v1::SharesReply { revision, given, received })
+    let members = members.into_iter().map(encode_member).collect();
+    Ok(v1::SharesReply { revision, given, received, members, applied_index })
+}
+
+fn encode_member(member: Member) -> v1::PurchaseMember {
+    let parts = member.parts.into_iter().map(|part| (part, false, 0));
+    let moves = member.moves.into_iter().map(|(new, epoch)| (new, true, epoch));
+    let links = parts.chain(moves).map(|(booking, is_move, epoch)| v1::PurchaseLink {
+        booking: booking.into_wire(),
+        is_move,
+        epoch,
+    });
+
+    v1::PurchaseMember {
+        booking: member.booking.into_wire(),
+        epoch: member.epoch,
+        has_pending_change: member.has_pending_change,
+        origin: member.origin.into_wire(),
+        links: links.collect(),
+    }
 }
 
 /// Held and sold seats of all events, due holds left out.

@@ -10,6 +10,7 @@ mod maintenance;
 mod majority;
 mod members;
 mod nodes;
+mod purchases;
 mod rebalance;
 mod repair;
 mod shards;

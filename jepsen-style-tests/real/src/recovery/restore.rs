@@ -111,10 +111,11 @@ impl Restored {
     }
 }
 
-/// Each shard is restored to its own end, so a move between two may keep only one half. That is for API servers and
-/// operators to repair. `verify` compares shares only if it has found nothing else.
+/// Each shard is restored to its own end, so a move between two or a change of a purchase may keep only one half. That is
+/// for API servers and operators to repair. `verify` looks for those only if it has found nothing else.
 pub fn has_only_divided_moves(report: &Value) -> bool {
-    report["unmatched_shares"].as_u64().is_some_and(|count| count > 0)
+    let counts = [&report["unmatched_shares"], &report["divided_purchases"]];
+    counts.iter().any(|count| count.as_u64().is_some_and(|count| count > 0))
 }
 
 /// Kills nodes. Fails if any has crashed before.

@@ -24,6 +24,7 @@ pub(crate) mod fence;
 mod if_held;
 pub(crate) mod imports;
 pub(crate) mod lost_refunds;
+pub mod members;
 pub(crate) mod moves;
 pub(crate) mod organiser_refunds;
 pub(crate) mod receipts;

@@ -5,6 +5,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::ids::BookingId;
 use rowlock_types::moves::MoveState;
 
+use super::members::Member;
 use crate::events::event::Event;
 use crate::seats::booking::Booking;
 
@@ -27,6 +28,8 @@ pub struct Share {
 pub struct Shares {
     pub given: Vec<Share>,
     pub received: Vec<Share>,
+    /// Listed in the same pass, so that cold events are read only once.
+    pub members: Vec<Member>,
 }
 
 impl Shares {
@@ -63,6 +66,7 @@ impl Shares {
     /// Adds the shares of an event, which must not be cold.
     pub fn add(&mut self, event: &Event) {
         for booking in event.bookings().iter() {
+            self.members.extend(Member::of(event, booking));
             self.add_order(event, booking);
             for known in booking.moves().iter().filter(|it| it.plan.carried > 0) {
                 let mut share = Share {

@@ -1,0 +1,55 @@
+//! How far the bookings of a purchase have followed its changes (`sales/purchase_changes.rs`). They may lie in different
+//! shards, so each shard only lists its own, and `rowctl verify` compares them.
+
+use rowlock_proto::ids::BookingId;
+use rowlock_types::moves::MoveState;
+
+use crate::events::event::Event;
+use crate::seats::booking::Booking;
+
+/// A paid booking of a purchase that has several.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct Member {
+    pub booking: BookingId,
+    pub epoch: u32,
+    pub has_pending_change: bool,
+    /// The lead of its payment, or the booking from which it was moved.
+    pub origin: Option<BookingId>,
+    /// The other bookings of its payment, if it is the lead.
+    pub parts: Vec<BookingId>,
+    /// The bookings to which places were moved, each with the epoch that it took along.
+    pub moves: Vec<(BookingId, u32)>,
+}
+
+impl Member {
+    pub(super) fn of(event: &Event, booking: &Booking) -> Option<Self> {
+        if !booking.state().was_sold() {
+            return None;
+        }
+
+        let order = booking.combined();
+        let lead = order.map(|order| order.lead).filter(|&lead| lead != booking.id);
+        let origin = lead.or(booking.incoming_move().map(|known| known.plan.old));
+        let own_order = order.filter(|order| order.lead == booking.id);
+        let parts: Vec<_> =
+            own_order.iter().flat_map(|order| order.parts()).map(|part| part.booking).collect();
+
+        let record = event.purchases.get(booking.seq());
+        let epoch_at_move_to =
+            |new| record.and_then(|record| record.departure_of(new)).map_or(0, |known| known.epoch);
+        let moves: Vec<_> = (booking.moves().iter())
+            .filter(|known| known.plan.old == booking.id && known.state == MoveState::Done)
+            .map(|known| (known.plan.new, epoch_at_move_to(known.plan.new)))
+            .collect();
+
+        let is_linked = origin.is_some() || !parts.is_empty() || !moves.is_empty();
+        is_linked.then(|| Self {
+            booking: booking.id,
+            epoch: event.purchases.epoch_of(booking.seq()),
+            has_pending_change: event.pending_changes.contains_key(&booking.seq()),
+            origin,
+            parts,
+            moves,
+        })
+    }
+}
