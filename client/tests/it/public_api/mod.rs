@@ -33,6 +33,7 @@ mod imports;
 mod ledgers;
 mod moves;
 mod plans;
+mod purchases;
 mod requests;
 mod retries;
 mod sales;

@@ -16,6 +16,9 @@ use rowlock_types::money::{
 };
 use rowlock_types::moves::{Handover, MovePlan};
 use rowlock_types::organisations::{Invite, Legal, Membership};
+use rowlock_types::purchases::{
+    ChangeAction, ChangeTarget, NewCard, PendingChange, PurchaseCommand,
+};
 use rowlock_types::requests::{RequestId, StepOrigin};
 use rowlock_types::risk::{Reason, RiskCommand, RiskLimits};
 use rowlock_types::shifts::{Opening, Till};
@@ -148,6 +151,7 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         Account(command) for command in account(f),
         Organisation(command) for command in organisation(f),
         Risk(command) for command in risk(f),
+        Purchase(command) for command in purchase(f),
     }
 }
 
@@ -640,5 +644,37 @@ fn risk(f: Fill) -> Named<RiskCommand> {
         SetLimits { event: f.at(1), limits },
         Note { booking: f.at(1), reasons: f.list([reason(10), reason(20)]), look: f.at(2) },
         Judge { booking: f.at(1), fine: f.at(2) },
+    }
+}
+
+fn purchase(f: Fill) -> Named<PurchaseCommand> {
+    let buyer =
+        |n| Buyer { name: f.at(n), email: f.at(n + 1), phone: f.at(n + 2), address: f.at(n + 3) };
+    let card = |n| NewCard::new(f.at(n), f.at(n + 1), f.at(n + 2));
+    let cards = || f.list([card(40), card(50)]);
+    let actions = named([
+        ("skip", ChangeAction::Skip),
+        ("new-codes", ChangeAction::NewCodes),
+        ("set-buyer", ChangeAction::SetBuyer),
+        ("keep", ChangeAction::SetBuyerKeepingCodes),
+        ("recall", ChangeAction::SetBuyerAndRecall),
+        ("erase", ChangeAction::Erase),
+    ]);
+
+    let mut target = ChangeTarget::new(f.at(10), ChangeAction::SetBuyerAndRecall);
+    target.recalled = f.at(11);
+    let mut change = Box::new(PendingChange::new(f.at(3), f.at(4), f.at(5), f.at(6), f.at(7)));
+    change.by_link = f.at(8);
+    change.old_buyer = f.some(buyer(20));
+    change.new_buyer = f.some(buyer(30));
+    change.targets = f.list([target]);
+
+    variants! { PurchaseCommand:
+        BeginChange { booking: f.at(1), seen: f.at(2), change },
+        FollowChange {
+            booking: f.at(1), epoch: f.at(2), action, buyer: f.some(Box::new(buyer(20))), cards: cards(),
+        } for action in actions,
+        FinishChange { booking: f.at(1), epoch: f.at(2) },
+        CarryCards { booking: f.at(1), cards: cards() },
     }
 }

@@ -34,7 +34,8 @@ use self::events::{
 };
 use self::file::{LINES, hex, unhex};
 use self::payments::{
-    adjustments, chargeback_shifts, combined, exchange, imports, money, moves, returns, seasons,
+    adjustments, chargeback_shifts, combined, exchange, imports, money, moves, purchases, returns,
+    seasons,
 };
 use self::sales::{buyers, desk, risk, terms, waiting_room, waitlist};
 use crate::fixture::{World, booking, map_hash, spec};
@@ -295,7 +296,7 @@ macro_rules! golden {
     };
 }
 
-const GOLDENS: [Golden; 33] = [
+const GOLDENS: [Golden; 35] = [
     Golden { file: "v1.txt", commands, changes, world, kinds: &[0, 1, 2, 3, 4, 5, 6, 7] },
     Golden {
         file: "v1-places.txt",
@@ -326,6 +327,11 @@ const GOLDENS: [Golden; 33] = [
     golden!("v3-combined.txt", combined, &[0, 1, 4, 5, 6, 9, 15, 35, 36]),
     golden!("v4-chargeback-shifts.txt", chargeback_shifts, &[0, 1, 4, 5, 6, 13, 15, 35, 36]),
     golden!("v3-seasons.txt", seasons, &[0, 1, 4, 5, 6, 9, 11, 13, 15, 35, 36, 53]),
+    golden!(
+        "v4-purchases.txt",
+        purchases,
+        &[0, 1, 4, 5, 6, 9, 11, 13, 15, 29, 35, 36, 53, 80, 105, 106]
+    ),
     golden!("v3-plan-changes.txt", plan_changes, &[0, 1, 4, 5, 6, 8, 28, 35]),
     golden!("v1-returns.txt", returns, &[0, 1, 4, 5, 6, 9, 11, 15]),
     golden!("v1-texts.txt", sms, &[0, 1, 3, 4, 12]),

@@ -38,6 +38,7 @@ mod lifecycle;
 mod money;
 mod moves;
 mod organisations;
+mod purchases;
 mod terms;
 mod user_lists;
 mod waiting_room;
@@ -475,6 +476,14 @@ impl Script {
                 let (by, command) = (self.user(by), self.move_command(words));
                 self.apply(by, key, command);
             }
+            [user, "subscribes", seats @ ..] => self.subscribe(user, numbers(seats)),
+            [by, "changes", words @ ..] => {
+                let (by, command) = (self.user(by), self.purchase_command(words));
+                self.apply(by, key, command);
+            }
+            ["purchase?", id] => self.show_purchase(id),
+            ["pending?"] => self.show_pending_changes(),
+            ["card?", card] => self.find_card(card),
             [by, "serves", seller, wishes @ ..] => self.hold_at_desk(by, seller, wishes, key),
             [user, "wants", wishes @ ..] => {
                 let (user, cart) = (self.user(user), Box::new(cart(wishes)));

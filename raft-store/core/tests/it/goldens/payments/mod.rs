@@ -7,6 +7,7 @@ pub(super) mod exchange;
 pub(super) mod imports;
 pub(super) mod money;
 pub(super) mod moves;
+pub(super) mod purchases;
 pub(super) mod receipts;
 pub(super) mod returns;
 pub(super) mod seasons;

@@ -11,7 +11,7 @@ use crate::fixture::{World, booking};
 use crate::goldens::numbered_commands;
 
 const CHANNEL: &str = "Sundays";
-const SHARE: u64 = 500;
+pub(super) const SHARE: u64 = 500;
 const SOLD_SEAT: u8 = 1;
 const RENEWED_SEAT: u8 = 2;
 
@@ -34,7 +34,7 @@ fn link([lead, part]: [BookingId; 2], seat: u8) -> CommandKind {
     CommandKind::LinkSeason { booking: lead, parts: vec![part], cards: vec![[seat; 16]] }
 }
 
-fn hold_both_dates(world: &mut World, seat: u8) -> [BookingId; 2] {
+pub(super) fn hold_both_dates(world: &mut World, seat: u8) -> [BookingId; 2] {
     let lead = booking(world.answer(SYSTEM, 1, hold(DATES[0], seat, None))).booking;
     let part = booking(world.answer(SYSTEM, 2, hold(DATES[1], seat, Some(lead)))).booking;
     apply_all(world, [link([lead, part], seat)]);
@@ -46,14 +46,19 @@ pub(crate) fn commands() -> Vec<Command> {
     numbered_commands([hold(DATES[1], RENEWED_SEAT, Some(order[0])), link(order, RENEWED_SEAT)])
 }
 
-/// A state with an open renewal, and a season ticket whose second date was refunded.
-pub(crate) fn world() -> World {
+/// A state in which both dates have the season's channel.
+pub(super) fn season_on_sale() -> World {
     let mut world = two_dates();
     for event in DATES {
         let channel = Channel { name: CHANNEL.to_owned(), ..Channel::default() }.into();
         world.done(CommandKind::Terms(TermsCommand::PutChannel { event, channel }));
     }
+    world
+}
 
+/// A state with an open renewal, and a season ticket whose second date was refunded.
+pub(crate) fn world() -> World {
+    let mut world = season_on_sale();
     hold_both_dates(&mut world, RENEWED_SEAT);
     let sold = hold_both_dates(&mut world, SOLD_SEAT);
     apply_all(&mut world, pay_online(sold, SHARE));
