@@ -334,6 +334,12 @@ impl Model {
                 after.tickets.insert(number, (Some(holder), 1, None));
             }
         }
+        for card in &mut after.purchase.cards {
+            let mut pairs = removed.iter().zip(first..first + added.len());
+            if let Some((_, new)) = pairs.find(|(old, _)| **old == card.place) {
+                card.place = u32::try_from(new).unwrap_or(u32::MAX);
+            }
+        }
         let mut refund = None;
         after.ledger.return_fees += return_fees;
         if paid && old_total - return_fees > new_total {

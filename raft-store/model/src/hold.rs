@@ -6,7 +6,7 @@ use rowlock_proto::error_code::ErrorCode;
 
 use crate::data::{
     Booking, BookingState, BookingTerms, Cart, CheckIns, Event, EventState, Exchanges, Ledger,
-    Model, PastRequests, Place, REFUSAL_TTL_MS, REFUSALS_PER_USER_MAX, Response,
+    Model, PastRequests, Place, Purchase, REFUSAL_TTL_MS, REFUSALS_PER_USER_MAX, Response,
     SEATS_PER_HOLD_MAX, refuse,
 };
 
@@ -165,7 +165,9 @@ impl Model {
             collected: false,
             cart: cart.clone(),
             address: None,
+            deleted_address: None,
             link_version: 0,
+            purchase: Purchase::default(),
             past_requests: PastRequests::default(),
         };
         event.bookings.push(booking.clone());
@@ -181,7 +183,9 @@ fn as_granted(booking: &Booking) -> Booking {
         user: clerk.unwrap_or(booking.user),
         cart: Cart { desk: booking.cart.desk || clerk.is_some(), ..booking.cart.clone() },
         address: None,
+        deleted_address: None,
         link_version: 0,
+        purchase: Purchase::default(),
         state: BookingState::Held,
         payment_until_ms: 0,
         attempt: 0,

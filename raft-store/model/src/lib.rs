@@ -26,6 +26,7 @@ mod lifecycle;
 mod moves;
 pub mod organisations;
 mod payments;
+mod purchases;
 mod refunds;
 pub mod retention;
 mod terms;

@@ -24,7 +24,7 @@ pub(super) fn carried_reference(other: BookingNo) -> String {
 }
 
 impl Booking {
-    fn was_sold(&self) -> bool {
+    pub(super) fn was_sold(&self) -> bool {
         matches!(self.state, BookingState::Confirmed | BookingState::Refunded)
     }
 
@@ -104,6 +104,7 @@ impl Booking {
             return require(known.state == MoveState::Done, ErrorCode::PaymentFenced, 0);
         }
         let going = self.movable_places(plan)?;
+        self.purchase.note_departure(plan.new, &going);
         if going.len() == self.places().len() {
             self.record_refund_taxes(&self.tax_lines(&[]), &[]);
             self.state = BookingState::Refunded;
@@ -224,6 +225,9 @@ impl Model {
         user: u64,
         action: &SellerAction,
     ) -> Response {
+        if user != 0 && matches!(action, SellerAction::Purchase(_)) {
+            return refuse(ErrorCode::NotAllowed);
+        }
         let now_ms = self.clock_ms;
         let paused = self.events[event_no].grace.map(|_| refuse(ErrorCode::SalePaused));
         let closed = self.closed_for_hold(event_no, number, true).or(paused);
@@ -266,6 +270,7 @@ impl Model {
                     (Some(plan), Some(handover)) => booking.take_over(plan, handover, now_ms),
                     (Some(_), None) => {
                         (booking.ledger.move_in, booking.ledger.reduction) = (None, 0);
+                        booking.purchase.cards.clear();
                         let reason = "the move was not possible";
                         return self.fail_payment(event_no, number, 0, *attempt, reason);
                     }
@@ -274,6 +279,7 @@ impl Model {
             SellerAction::CorrectBuyer { address, recalls } => {
                 return self.correct_buyer((event_no, number), address, *recalls);
             }
+            SellerAction::Purchase(step) => return self.apply_purchase((event_no, number), step),
         };
         outcome.map_or_else(
             |refusal| *refusal,
@@ -289,14 +295,15 @@ impl Model {
     ) -> Response {
         let booking = self.find_booking(event_no, number, 0).expect("was found before");
         // A seller must not get at a customer's codes, nor at the tickets of an account.
-        if !(booking.cart.desk || (recalls && booking.address.is_some())) {
+        let had_buyer = booking.address.is_some() || booking.deleted_address.is_some();
+        if !(booking.cart.desk || (recalls && had_buyer)) {
             return refuse(ErrorCode::NotAllowed);
         }
-        let is_new = booking.address.replace(address.to_owned()).as_deref() != Some(address);
-        booking.link_version += u32::from(booking.was_sold() && (is_new || recalls));
-        let buyer = booking.user;
-        for (place, ..) in booking.places().into_iter().filter(|_| recalls) {
-            self.recall((event_no, number, place), buyer);
+
+        booking.set_address(Some(address), recalls);
+        if recalls {
+            booking.purchase.cards.iter_mut().for_each(|card| card.ended = true);
+            self.renew_codes((event_no, number), true);
         }
         Response::Done
     }

@@ -25,13 +25,14 @@ impl Event {
         !self.was_offered(at) && self.bookings.get(at).is_some_and(Booking::is_abandoned)
     }
 
-    /// Returns true if no booking is open or awaits collection, and no refund is owed.
+    /// Returns true if no booking is open or awaits collection, no change is pending, and no refund is owed.
     fn is_settled(&self) -> bool {
         let open = self.bookings.iter().any(|booking| {
             matches!(
                 booking.state,
                 BookingState::Held | BookingState::Paying | BookingState::Capturing
             ) || booking.owes_full_refund()
+                || booking.purchase.pending.is_some()
                 || booking.refunds.iter().any(|(_, amount, name)| *amount > 0 && name.is_empty())
         });
         let collectable = (0..self.bookings.len()).any(|at| self.is_collectable(at));
@@ -81,6 +82,7 @@ impl Model {
         event.retention.cursor = if more { to } else { 0 };
         if !more && over_ms <= now && event.state != EventState::Draft && event.is_settled() {
             event.retention.archived_ms = now;
+            event.bookings.iter_mut().for_each(|booking| booking.deleted_address = None);
             event.close_waiting_room();
             if matches!(event.state, EventState::OnSale | EventState::Paused) {
                 event.before_end = Some(event.state);

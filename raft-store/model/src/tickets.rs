@@ -142,7 +142,10 @@ impl Model {
             }
         }
         let booking = self.find_booking(event_no, number, 0).expect("its ticket was found");
-        booking.link_version += u32::from(to == holder && to == booking.user);
+        if to == holder && to == booking.user {
+            booking.link_version += 1;
+            booking.end_cards_with_code_of(place);
+        }
         self.store_ticket(event_no, number, place, (Some(to), version + 1, ticket.2))
     }
 

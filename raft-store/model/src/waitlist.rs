@@ -7,8 +7,8 @@ use rowlock_proto::error_code::ErrorCode;
 use super::terms::Purpose;
 use crate::data::{
     Adjacency, Booking, BookingState, BookingTerms, Cart, CheckIns, Criteria, Entry, EntryView,
-    Event, EventState, Exchanges, Ledger, Model, Outcome, Party, PastRequests, Place, Response,
-    Waitlist, WaitlistRequest, refuse,
+    Event, EventState, Exchanges, Ledger, Model, Outcome, Party, PastRequests, Place, Purchase,
+    Response, Waitlist, WaitlistRequest, refuse,
 };
 
 const PARTY_SIZE_MAX: u32 = 32;
@@ -204,7 +204,9 @@ impl Event {
             exchanges: Exchanges::default(),
             collected: false,
             address: None,
+            deleted_address: None,
             link_version: 0,
+            purchase: Purchase::default(),
             cart: Cart {
                 seats_only: true,
                 seats: Vec::new(),

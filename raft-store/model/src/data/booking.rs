@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{Amount, BookingNo, BookingTerms, ChargebackShift, Move, Party, TaxLine};
+use super::{Amount, BookingNo, BookingTerms, ChargebackShift, Move, Party, Purchase, TaxLine};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum BookingState {
@@ -55,8 +55,11 @@ pub struct Booking {
     pub past_requests: PastRequests,
     /// The buyer's email address.
     pub address: Option<String>,
+    /// The address that was deleted, until another is set or the event is archived.
+    pub deleted_address: Option<String>,
     /// Number of times that the booking's secret links were ended.
     pub link_version: u32,
+    pub purchase: Purchase,
 }
 
 /// A booking in a response: event number, booking number (from 1), and the booking.

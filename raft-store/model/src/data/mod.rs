@@ -4,6 +4,7 @@ mod booking;
 mod directory;
 mod event;
 mod moves;
+mod purchases;
 mod terms;
 mod waiting;
 
@@ -13,6 +14,7 @@ pub use self::booking::*;
 pub use self::directory::*;
 pub use self::event::*;
 pub use self::moves::*;
+pub use self::purchases::*;
 pub use self::terms::*;
 pub use self::waiting::*;
 

@@ -1,6 +1,6 @@
 //! Moves of places to another booking, and changes of a booking's owner and buyer.
 
-use super::Tender;
+use super::{PurchaseStep, Tender};
 
 /// An event's number, and a booking's number in it.
 pub type BookingNo = (usize, u32);
@@ -76,4 +76,5 @@ pub enum SellerAction {
         address: String,
         recalls: bool,
     },
+    Purchase(PurchaseStep),
 }

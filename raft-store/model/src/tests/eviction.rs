@@ -254,6 +254,11 @@ fn evicted_moves_are_unchanged_after_reload() {
 }
 
 #[test]
+fn evicted_cards_and_pending_changes_are_unchanged_after_reload() {
+    check_eviction(200, &purchases::purchase_history());
+}
+
+#[test]
 fn evicted_user_lists_are_unchanged_after_reload() {
     check_row_eviction(&user_lists::user_list_history());
 }

@@ -82,6 +82,11 @@ fn p4_p6_random_moves_match_the_model() {
 }
 
 #[test]
+fn random_changes_of_purchases_match_the_model() {
+    compare_histories(0xca4d, 100_000, purchases::purchase_history);
+}
+
+#[test]
 fn random_organisations_match_the_model() {
     compare_histories(0x0f_f1ce, 50_000, organisations::organisation_history);
 }

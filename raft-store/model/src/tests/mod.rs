@@ -21,6 +21,7 @@ mod ops;
 mod organisations;
 mod payments;
 mod plan_changes;
+mod purchases;
 mod retention;
 mod terms;
 mod user_lists;
@@ -328,6 +329,10 @@ impl Harness {
                 Some(request) => request,
                 None => return,
             },
+            Op::Purchase(dice) => match purchases::resolve(&self.model, dice) {
+                Some(request) => request,
+                None => return,
+            },
             Op::Waitlist { event_no, op } => Request::Waitlist {
                 event_no,
                 request: waitlists::resolve(&self.model, event_no, op),
@@ -573,6 +578,7 @@ impl Harness {
         self.compare_consumers();
         self.compare_emails();
         moves::compare_shares(&self.model, &self.state);
+        purchases::compare(self);
         user_lists::compare(&self.model, &self.state);
         accounts::compare(&self.model, &self.state);
         organisations::compare(&self.model, &self.state);

@@ -14,26 +14,26 @@ use crate::moves::{MOVE_KEY, TILL, carried_reference};
 
 /// The random numbers from which a request is made, once the state is known.
 #[derive(Clone, Copy, Debug)]
-pub(super) struct Dice(u64);
+pub(super) struct Dice(pub(super) u64);
 
 impl Dice {
-    fn below(&mut self, count: u64) -> u64 {
+    pub(super) fn below(&mut self, count: u64) -> u64 {
         self.0 = rowlock_proto::shard::mix64(self.0.wrapping_add(1));
         self.0 % count
     }
 
-    fn rarely(&mut self) -> bool {
+    pub(super) fn rarely(&mut self) -> bool {
         self.below(16) == 0
     }
 
-    fn any<T>(&mut self, all: impl IntoIterator<Item = T>) -> Option<T> {
+    pub(super) fn any<T>(&mut self, all: impl IntoIterator<Item = T>) -> Option<T> {
         let all = Vec::from_iter(all);
         let at = usize::try_from(self.below(all.len().max(1) as u64)).unwrap();
         all.into_iter().nth(at)
     }
 
     /// Returns a booking that `fits`, or rarely any other.
-    fn booking<'a>(
+    pub(super) fn booking<'a>(
         &mut self,
         model: &'a Model,
         fits: impl Fn(&Booking) -> bool,
@@ -43,7 +43,7 @@ impl Dice {
     }
 }
 
-fn bookings(model: &Model) -> impl Iterator<Item = (BookingNo, &Booking)> {
+pub(super) fn bookings(model: &Model) -> impl Iterator<Item = (BookingNo, &Booking)> {
     model.events.iter().enumerate().flat_map(|(event_no, event)| {
         (1..).map(move |number| (event_no, number)).zip(&event.bookings)
     })
@@ -166,7 +166,7 @@ pub(super) fn resolve(model: &Model, mut dice: Dice) -> Option<Request> {
     })
 }
 
-fn real_buyer(email: String) -> Buyer {
+pub(super) fn real_buyer(email: String) -> Buyer {
     Buyer { email, ..Buyer::default() }
 }
 
@@ -223,11 +223,12 @@ pub(super) fn command(
             let buyer = Box::new(real_buyer(address));
             return (0, CommandKind::CorrectBuyer { booking, buyer, correction });
         }
+        SellerAction::Purchase(step) => return (0, purchases::command(booking, step)),
     };
     (MOVE_KEY, CommandKind::Money(command))
 }
 
-fn booking_no(locator: BookingLocator) -> BookingNo {
+pub(super) fn booking_no(locator: BookingLocator) -> BookingNo {
     let mut in_slot = (0..2).filter(|&it| event_id(it).slot() == locator.slot());
     (in_slot.nth(locator.event_no() as usize - 1).unwrap(), locator.seq())
 }

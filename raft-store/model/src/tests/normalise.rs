@@ -32,6 +32,7 @@ pub(super) fn normalise(booking: &Booking) -> Booking {
         prices: Vec::new(),
         areas: Vec::new(),
         exchanges: Exchanges::default(),
+        deleted_address: booking.deleted_address.as_ref().map(|_| String::new()),
         extended_from_ms: u64::from(booking.extended_from_ms != 0),
         ledger: Ledger {
             reduction: booking.full_total(&[]) - booking.total(),
@@ -195,7 +196,13 @@ pub(super) fn from_view(view: BookingView) -> BookingSnapshot {
         cart: Cart { desk: view.desk, ..seats_only_cart(Vec::new()) },
         past_requests: PastRequests::default(),
         address: view.buyer.map(|it| it.email),
+        deleted_address: view
+            .access
+            .as_ref()
+            .is_some_and(|it| it.address_deleted)
+            .then(String::new),
         link_version: view.access.map_or(0, |it| it.link_version),
+        purchase: purchases::from_view(view.purchase, view.pending_change),
     };
     if let Some(ledger) = view.ledger {
         moves::add_from_view(&mut booking, view.booking, *ledger);

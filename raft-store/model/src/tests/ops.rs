@@ -17,6 +17,7 @@ pub(super) enum Op {
     Door(DoorOp),
     Payment(PaymentOp),
     Seller(moves::Dice),
+    Purchase(moves::Dice),
     Consumer(ConsumerOp),
     Email(EmailRequest),
     Waitlist { event_no: usize, op: WaitlistOp },
