@@ -1,9 +1,10 @@
 //! Small models of what must never go wrong, explored exhaustively.
 //!
 //! Owns: the [`explore()`] of a model, and the models: [`payment`] drives the product's own inventory and saga through
-//! every order of events, [`date_change`] does so for a move to another date, [`combined`] for one order of several, and
-//! [`moving`] is the design of how a shard's replica moves. Must not: sample. The limits of
-//! each model are listed in its own file and in `docs/test/simulation.md`.
+//! every order of events, [`date_change`] does so for a move to another date, [`combined`] for one order of several,
+//! [`purchase_change`] for changes that must reach all its dates, and [`moving`] is the design of how a shard's replica
+//! moves. Must not: sample. The limits of each model are listed in its own file and in
+//! `docs/test/simulation.md`.
 //!
 //! Invariants:
 //! - A model is finite: possible faults are counted, and each count is a part of the state.
@@ -17,6 +18,7 @@ pub mod explore;
 mod group;
 pub mod moving;
 pub mod payment;
+pub mod purchase_change;
 mod shard;
 
 use std::time::{Duration, Instant};
@@ -28,6 +30,7 @@ use self::date_change::DateChange;
 use self::explore::{Explored, Model, explore};
 use self::moving::Moving;
 use self::payment::{Payment, Word};
+use self::purchase_change::PurchaseChange;
 
 /// Limit of a search, which takes about a kilobyte a state.
 const STATES_MAX: usize = 4_000_000;
@@ -109,6 +112,12 @@ pub const MODELS: &[Named] = &[
         about: "two attempts to pay for two dates",
         promises: combined::PROMISES,
         run: |search| seen(Combined::new(2, 2, None), search),
+    },
+    Named {
+        name: "purchase",
+        about: "new codes and a corrected address for a season ticket, of which one date is moved",
+        promises: purchase_change::PROMISES,
+        run: |search| seen(PurchaseChange::new(None), search),
     },
     Named {
         name: "moving",

@@ -73,6 +73,17 @@ impl Shard {
     /// Returns a shard whose event has one seat at `price`, which `holder` has taken with the command `hold`.
     pub(super) fn new(
         now_ms: u64,
+        seat: (EventId, u64),
+        holder: UserId,
+        hold: CommandKind,
+    ) -> Self {
+        Self::after(Vec::new(), now_ms, seat, holder, hold)
+    }
+
+    /// Like [`Self::new`], with commands that the hold needs first.
+    pub(super) fn after(
+        preparations: Vec<CommandKind>,
+        now_ms: u64,
         (event, price): (EventId, u64),
         holder: UserId,
         hold: CommandKind,
@@ -87,6 +98,9 @@ impl Shard {
         apply(SYSTEM, CommandKind::PutSeatMapPart { map, part: 0, parts: 1, data });
         apply(SYSTEM, CommandKind::CreateEvent { event, spec: Box::new(spec(map, price)) });
         apply(SYSTEM, CommandKind::PublishEvent { event });
+        for kind in preparations {
+            apply(SYSTEM, kind);
+        }
         let held = apply(holder, hold);
         let Reply::Booking(held) = held else { panic!("a hold is answered by its booking") };
         let mut table = Table::default();

@@ -6,6 +6,7 @@ use rowlock_jepsen_model::date_change::{self, DateChange};
 use rowlock_jepsen_model::explore::{Explored, explore};
 use rowlock_jepsen_model::moving::{self, Moving};
 use rowlock_jepsen_model::payment::{self, Payment, Word};
+use rowlock_jepsen_model::purchase_change::{self, PurchaseChange};
 use rowlock_jepsen_model::{MODELS, Named, Search, by_stateright};
 
 use crate::machine;
@@ -106,6 +107,25 @@ fn date_change_that_skips_a_step_is_found() {
     use date_change::Bug::{AbandonAssumed, RefusalIsFinal, Unprepared};
     for bug in [RefusalIsFinal, AbandonAssumed, Unprepared] {
         found(&explore(&DateChange::new(2_500, Some(bug)), STATES_MAX), date_change::KEPT);
+    }
+}
+
+#[test]
+fn purchase_change_reaches_all_dates_whatever_happens() {
+    holds("purchase", &["corrected", "new codes", "new codes, and then corrected", "unchanged"]);
+}
+
+#[test]
+fn purchase_change_that_skips_a_step_is_found() {
+    use purchase_change::{Bug, CARD, LINK, REACHED};
+    for (bug, promise) in [
+        (Bug::NoSecondReading, REACHED),
+        (Bug::EpochNotCompared, LINK),
+        (Bug::StaleReadingAccepted, LINK),
+        (Bug::CardReadEarly, CARD),
+        (Bug::LaterCardLeftBehind, CARD),
+    ] {
+        found(&explore(&PurchaseChange::new(Some(bug)), STATES_MAX), promise);
     }
 }
 
