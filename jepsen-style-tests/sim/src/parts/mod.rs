@@ -9,6 +9,7 @@ mod dates;
 mod desk;
 mod lists;
 mod people;
+mod purchases;
 mod room;
 pub mod script;
 mod settings;
@@ -72,6 +73,8 @@ named_enum! {
         Desk = "desk",
         /// Organisers who change settings and repeat old requests.
         Settings = "settings",
+        /// Servers that change the buyer and the codes of season tickets, while clerks move their dates.
+        Purchases = "purchases",
         /// Operators who change the cluster record at the same time.
         Upkeep = "upkeep",
         ..Standalone
@@ -81,7 +84,7 @@ named_enum! {
 impl Part {
     /// The parts that a seed picks from. [`Self::Accounts`] comes with a tiny user cache instead, and
     /// those after it are added to some plans.
-    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 6).0;
+    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 7).0;
 
     /// Returns true if its check may need all changes since the beginning.
     pub(super) const fn needs_whole_feed(self) -> bool {
@@ -142,6 +145,7 @@ impl Parts {
             Part::Shops => return Ok(Playing::Callers(shops::open(people).await?)),
             Part::Desk => return Ok(Playing::Callers(desk::open(people))),
             Part::Settings => return Ok(Playing::Callers(settings::open(people))),
+            Part::Purchases => return Ok(Playing::Callers(purchases::open(people))),
             Part::Upkeep => return Ok(Playing::Callers(upkeep::open(people))),
             Part::Waitlist => waitlist::open(&mut people).await?,
             Part::Room => room::open(&mut people).await?,
@@ -200,7 +204,7 @@ impl Parts {
                         }
                         [accounts::check(&lines), witness::calls(&lines)].concat()
                     }
-                    Part::Desk | Part::Settings => {
+                    Part::Desk | Part::Settings | Part::Purchases => {
                         script::check(part, record.lines()?, &mut found.cases)
                     }
                     Part::Waitlist
@@ -219,6 +223,7 @@ impl Parts {
                 part,
                 Part::Desk
                     | Part::Settings
+                    | Part::Purchases
                     | Part::Feed
                     | Part::Waitlist
                     | Part::Room
