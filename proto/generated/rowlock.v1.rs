@@ -6942,6 +6942,37 @@ pub struct SharesReply {
     pub given: ::prost::alloc::vec::Vec<ChargeShare>,
     #[prost(message, repeated, tag = "3")]
     pub received: ::prost::alloc::vec::Vec<ChargeShare>,
+    /// The paid bookings that belong to a purchase of several.
+    #[prost(message, repeated, tag = "4")]
+    pub members: ::prost::alloc::vec::Vec<PurchaseMember>,
+    /// The list is at least as recent as this log index. Not every command raises the revision.
+    #[prost(uint64, tag = "5")]
+    pub applied_index: u64,
+}
+/// How far a booking has followed the changes of its purchase.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct PurchaseMember {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(uint32, tag = "2")]
+    pub epoch: u32,
+    #[prost(bool, tag = "3")]
+    pub has_pending_change: bool,
+    /// The lead of its payment, or the booking from which it was moved. A root has none.
+    #[prost(bytes = "bytes", tag = "4")]
+    pub origin: ::prost::bytes::Bytes,
+    #[prost(message, repeated, tag = "5")]
+    pub links: ::prost::alloc::vec::Vec<PurchaseLink>,
+}
+/// A part of a booking's payment, or a move away from it. A moved booking has all changes up to `epoch`.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct PurchaseLink {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(bool, tag = "2")]
+    pub is_move: bool,
+    #[prost(uint32, tag = "3")]
+    pub epoch: u32,
 }
 /// Money that went from one booking to another, as one of the two records it.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
