@@ -2,6 +2,7 @@
 
 mod chargebacks;
 mod operations;
+mod pending_changes;
 mod remaining_dates;
 mod renewals;
 mod sales;

@@ -284,8 +284,12 @@ impl FaultyTransport {
                 gate.pass().await;
             }
         }
-        if let Some(Command::SetBuyer(_) | Command::BeginPayment(_) | Command::Money(_)) =
-            command_of(body)
+        if let Some(
+            Command::SetBuyer(_)
+            | Command::Purchase(_)
+            | Command::BeginPayment(_)
+            | Command::Money(_),
+        ) = command_of(body)
         {
             let gate = self.cluster.faults.before_order_change.lock().unwrap().take();
             if let Some(gate) = gate {

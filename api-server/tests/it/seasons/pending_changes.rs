@@ -1,0 +1,126 @@
+//! Changes of a subscriber's address or codes that are interrupted, or that meet each other.
+
+use std::sync::atomic::Ordering::SeqCst;
+use std::time::Duration;
+
+use api_app::orders::pending_changes;
+
+use crate::crash_points::CrashPoint;
+use crate::harness::wait_for;
+use crate::harness::{Reply, Server};
+use crate::support::seasons::Season;
+use crate::support::transfers::emails_to;
+
+const FIRST: &str = "first@example.org";
+const SECOND: &str = "second@example.org";
+const THIRD: &str = "third@example.org";
+
+/// Returns the three bookings of a season ticket that was sent to the first address.
+async fn subscription(server: &Server) -> Vec<String> {
+    server.add_user("alice").await;
+    let season = Season::open(server).await;
+    let ticket = season.buy("alice", &[0]).await;
+    http!(server, "alice" PUT "/bookings/{ticket}/buyer" {"email": FIRST} => 200);
+    (0..3).map(|date| ticket.text_at(&format!("/dates/{date}/bookingId")).to_owned()).collect()
+}
+
+async fn correct(server: &Server, booking: &str, address: &str, key: &str) -> Reply {
+    http!(server, "organiser" PUT "/bookings/{booking}/buyer" key key {"email": address})
+}
+
+async fn addresses(server: &Server, dates: &[String]) -> Vec<String> {
+    let mut addresses = Vec::new();
+    for date in dates {
+        let booking = server.cluster.booking_now(date.parse().unwrap()).await;
+        addresses.push(booking.extras.buyer.unwrap().email);
+    }
+    addresses
+}
+
+/// Lets a correction to the second address reach the root alone.
+async fn interrupt_correction(server: &Server, dates: &[String]) {
+    let faults = &server.cluster.faults;
+    for commands in 1..10 {
+        // Once the change is decided, a repeat's first command is for the root.
+        let root = server.app.inventory.order(dates[0].parse().unwrap()).await.unwrap().value;
+        faults
+            .commands_left
+            .store(if root.pending_change.is_some() { 1 } else { commands }, SeqCst);
+        let reply = correct(server, &dates[2], SECOND, "interrupted").await;
+        faults.commands_left.store(u64::MAX, SeqCst);
+
+        assert!(reply.status.is_server_error(), "{}", reply.json);
+        if addresses(server, dates).await[0] == SECOND {
+            break;
+        }
+    }
+    assert_eq!(addresses(server, dates).await, [SECOND, FIRST, FIRST]);
+}
+
+#[tokio::test]
+async fn server_that_starts_later_finishes_an_abandoned_correction() {
+    let crashed = &Server::new();
+    let dates = subscription(crashed).await;
+    interrupt_correction(crashed, &dates).await;
+
+    let server = &Server::resumed(crashed.cluster.copy(), "");
+    wait_for("the correction", async || {
+        pending_changes::round(&server.app, Duration::from_secs(60)).await;
+        (addresses(server, &dates).await == [SECOND; 3]).then_some(())
+    })
+    .await;
+}
+
+#[tokio::test]
+async fn p4_repeat_of_an_interrupted_correction_does_not_undo_a_later_one() {
+    let server = &Server::new();
+    let dates = subscription(server).await;
+    interrupt_correction(server, &dates).await;
+
+    check!(correct(server, &dates[1], THIRD, "later").await => 200);
+    assert_eq!(addresses(server, &dates).await, [THIRD; 3]);
+
+    check!(correct(server, &dates[2], SECOND, "interrupted").await => 200);
+    assert_eq!(addresses(server, &dates).await, [THIRD; 3]);
+}
+
+#[tokio::test]
+async fn correction_that_was_overtaken_changes_nothing_and_can_be_repeated() {
+    let server = &Server::new();
+    let dates = subscription(server).await;
+    let gate = CrashPoint::new(0);
+    *server.cluster.faults.before_order_change.lock().unwrap() = Some(gate.clone());
+
+    let (slow, ()) = tokio::join!(correct(server, &dates[0], SECOND, "slow"), async {
+        gate.stopped().await;
+        check!(correct(server, &dates[2], THIRD, "quick").await => 200);
+        gate.open();
+    });
+
+    check!(slow => 503);
+    assert_eq!(addresses(server, &dates).await, [THIRD; 3]);
+    check!(correct(server, &dates[0], SECOND, "slow").await => 200);
+    assert_eq!(addresses(server, &dates).await, [SECOND; 3]);
+}
+
+#[tokio::test]
+async fn recall_tells_a_friend_of_all_their_dates_in_one_email() {
+    const FRIEND: &str = "friend@example.org";
+    let server = &Server::new();
+    let dates = subscription(server).await;
+    for date in &dates[1..] {
+        let order = http!(server, "alice" GET "/bookings/{date}");
+        http!(server, "alice" POST ("/tickets/{}/send", order.text_at("/tickets/0/ticketId")) {"email": FRIEND} => success);
+    }
+
+    http!(server, "organiser" PUT ("/bookings/{}/buyer", dates[0]) {"email": FIRST, "recallTickets": true} => 200);
+
+    let recalls = wait_for("the recall", async || {
+        let mut emails = emails_to(server, FRIEND);
+        emails.retain(|email| email.contains("was taken back"));
+        (!emails.is_empty()).then_some(emails)
+    })
+    .await;
+    assert_eq!(recalls.len(), 1);
+    assert!(recalls[0].contains("for these dates"), "{}", recalls[0]);
+}
