@@ -6,7 +6,8 @@
 use api_domain::purchase::Purchase;
 use rowlock_client::imports::{BarcodeHash, barcode_hash};
 use rowlock_client::purchases::NewCard;
-use rowlock_client::types::EventId;
+use rowlock_client::seasons::SeasonDate;
+use rowlock_client::types::{Booking, BookingId, EventId};
 use sha2::{Digest, Sha256};
 
 use crate::app::App;
@@ -31,17 +32,32 @@ pub(crate) fn card_for(
     Some(NewCard::new(number, version, barcode_hash(event, &code)))
 }
 
+/// Returns the code of each place of a season ticket that is being held; none if the key is gone.
+pub(crate) fn codes_of_sale(app: &App, lead: &Booking, date: &SeasonDate) -> Vec<String> {
+    let stored = date.cards.first().map(|&hash| (lead.event, 0, hash));
+    let Some(secret) = secret_of(app, lead.id, 0, stored) else { return Vec::new() };
+    (0..).take(date.place_count()).map(|number| code_of(secret, number)).collect()
+}
+
 fn secret(app: &App, purchase: &Purchase, version: u32) -> Option<[u8; 32]> {
     let root = purchase.root();
-    let lead = root.ledger.season.as_ref()?.lead.unwrap_or(root.id).to_bytes();
+    let lead = root.ledger.season.as_ref()?.lead.unwrap_or(root.id);
+    secret_of(app, lead, version, stored_card(purchase, version))
+}
 
+fn secret_of(
+    app: &App,
+    lead: BookingId,
+    version: u32,
+    stored: Option<(EventId, u32, BarcodeHash)>,
+) -> Option<[u8; 32]> {
     // The cards of the sale are older than versions.
+    let lead = lead.to_bytes();
     let secrets = match version {
         0 => app.tokens.derive_secrets("season card", &[&lead]),
         _ => app.tokens.derive_secrets("season card", &[&lead, &version.to_be_bytes()]),
     };
 
-    let stored = stored_card(purchase, version);
     secrets.into_iter().find(|&secret| {
         stored.is_none_or(|(event, number, hash)| {
             hash == barcode_hash(event, &code_of(secret, number))

@@ -54,20 +54,20 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
     },
     // Season cards.
     KnownFailure {
-        cause: "a card is not replaced",
-        cells: &["NewCodes|Recoded|CorrectAddress", "CorrectWhileVoid/Newest"],
+        cause: "at version 3, a card is not replaced",
+        cells: &["NewCodes|Recoded|CorrectAddress/V3"],
         rules: &[Card],
         detail: "",
     },
     KnownFailure {
-        cause: "a card does not follow an exchange or a move",
-        cells: &["Exchange|ExchangeRemaining|Exchanged|Move|Moved"],
+        cause: "at version 3, a card does not follow an exchange or a move",
+        cells: &["Exchange|ExchangeRemaining|Exchanged|Move|Moved/V3"],
         rules: &[Card],
         detail: "",
     },
     KnownFailure {
-        cause: "a card does not follow a ticket that is taken back",
-        cells: &["Send|TakenBack"],
+        cause: "at version 3, a card does not follow a ticket that is taken back",
+        cells: &["Send|TakenBack/V3"],
         rules: &[Card],
         detail: "",
     },

@@ -67,7 +67,11 @@ impl<'a> Season<'a> {
 
     /// Three dates, whose seats are also sold singly.
     pub(crate) async fn open(server: &'a Server) -> Self {
-        Self::of(server, dates(server, &server.venue().await, 3).await, json!({})).await
+        Self::of_dates(server, 3).await
+    }
+
+    pub(crate) async fn of_dates(server: &'a Server, count: u64) -> Self {
+        Self::of(server, dates(server, &server.venue().await, count).await, json!({})).await
     }
 
     /// Three dates, whose balcony is kept for twenty days.
@@ -110,5 +114,81 @@ impl<'a> Season<'a> {
             dates.push(all.iter().map(|it| &it[..1]).collect());
         }
         dates
+    }
+}
+
+/// Alice, who has bought a season ticket with her account. Dates are given by their position in the season.
+pub(crate) struct Subscriber<'a> {
+    season: &'a Season<'a>,
+    pub(crate) ticket: Reply,
+}
+
+impl<'a> Subscriber<'a> {
+    pub(crate) async fn new(season: &'a Season<'a>, seats: &[usize]) -> Self {
+        season.server.add_user("alice").await;
+        Self { season, ticket: season.buy("alice", seats).await }
+    }
+
+    pub(crate) fn booking(&self, date: usize) -> &str {
+        self.ticket.text_at(&format!("/dates/{date}/bookingId"))
+    }
+
+    /// Returns the season ticket as she sees it now.
+    pub(crate) async fn view(&self) -> Reply {
+        http!(self.season.server, "alice" GET ("/bookings/{}/season", self.booking(0)) => 200)
+    }
+
+    pub(crate) async fn card(&self) -> String {
+        self.view().await.text_at("/cards/0/code").to_owned()
+    }
+
+    /// Asks for new codes, and returns her cards.
+    pub(crate) async fn report_loss(&self, date: usize) -> Vec<String> {
+        http!(self.season.server, "alice" POST ("/bookings/{}/new-codes", self.booking(date)) => 200);
+        let view = self.view().await;
+        view.list("/cards").iter().map(|card| card["code"].as_str().unwrap().to_owned()).collect()
+    }
+
+    pub(crate) async fn exchange(&self, date: usize, seat: usize) {
+        let server = self.season.server;
+        let seats = server.seats(&self.season.events[date]).await;
+        http!(server, "organiser" POST ("/bookings/{}/exchange", self.booking(date)) {"seatIds": [seats[seat]]} => 200);
+    }
+
+    /// Sends her first ticket to a friend, and returns its id.
+    pub(crate) async fn send(&self, date: usize) -> String {
+        let server = self.season.server;
+        let order = http!(server, "alice" GET ("/bookings/{}", self.booking(date)));
+        let ticket = order.text_at("/tickets/0/ticketId");
+        http!(server, "alice" POST "/tickets/{ticket}/send" {"email": "bo@example.org"} => success);
+        ticket.to_owned()
+    }
+
+    pub(crate) async fn refund(&self, date: usize) {
+        http!(self.season.server, "organiser" POST ("/bookings/{}/refund", self.booking(date)) {"reason": "ill"} => 200);
+    }
+
+    /// Returns the id of the new booking.
+    pub(crate) async fn move_to(&self, date: usize, event: &str, seat: usize) -> String {
+        let (server, booking) = (self.season.server, self.booking(date));
+        let seats = server.seats(event).await;
+        let new = http!(server, "organiser" POST "/events/{event}/bookings" {"seatIds": [seats[seat]]} => 201);
+        http!(server, "organiser" POST "/bookings/{booking}/move"
+            {"toBookingId": new.id(), "carryPayment": true, "tender": "cash", "reference": "till"} => 200);
+        new.id()
+    }
+
+    pub(crate) async fn scan(&self, card: &str, date: usize) -> Reply {
+        self.scan_at(card, &self.season.events[date]).await
+    }
+
+    /// Undoes an admission again.
+    pub(crate) async fn scan_at(&self, card: &str, event: &str) -> Reply {
+        let server = self.season.server;
+        let answer = http!(server, "organiser" POST "/tickets/redeem" {"code": card, "eventId": event, "door": "North"});
+        if answer.status.is_success() {
+            http!(server, "organiser" POST ("/tickets/{}/unredeem", answer.text_at("/ticketId")) => 200);
+        }
+        answer
     }
 }

@@ -64,7 +64,7 @@ pub async fn read_page(
 }
 
 /// Gives an empty buyer to a desk sale that has none, so that lists don't name the clerk in its place.
-fn without_clerk(order: StoredOrder) -> Booking {
+pub(crate) fn without_clerk(order: StoredOrder) -> Booking {
     let owner = Owner::of(&order);
     let mut booking = order.booking;
     if owner.is_organiser() {

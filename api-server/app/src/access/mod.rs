@@ -215,7 +215,16 @@ pub async fn booking(
     caller: &Caller,
     permission: Permission,
 ) -> Result<Answered<Booking>, Problem> {
-    let found = find::booking(app, id).await;
+    require_booking(app, find::booking(app, id).await, caller, permission).await
+}
+
+/// Like [`booking`], for one that was just looked up.
+pub(crate) async fn require_booking(
+    app: &App,
+    found: Result<Answered<Booking>, Problem>,
+    caller: &Caller,
+    permission: Permission,
+) -> Result<Answered<Booking>, Problem> {
     authorise_resource(
         app,
         caller,

@@ -6,21 +6,24 @@
 use api_base::problem::Problem;
 use api_base::time;
 use api_documents::tickets::{self, Payload};
+use api_domain::card::CardRefusal;
 use api_domain::moves::was_moved;
 use api_domain::places::{PlaceKind, ticket_item, ticket_type_name};
 use api_domain::purchase::DateCommand;
 use api_domain::ticket::{Refusal, Ticket};
 use rowlock_client::buyers::ReplacementCause;
 use rowlock_client::doors::{Attendance, RecordedScan};
-use rowlock_client::types::{Booking, BookingId, EventId, TicketId};
+use rowlock_client::types::{Booking, BookingId, BookingState, EventId, TicketId};
 use rowlock_client::{Answered, Error, Position};
 use rowlock_proto::ErrorCode;
 use serde_json::json;
 
 use crate::access::holding::StaffTicket;
-use crate::access::{self, Permission, find, load, moves};
+use crate::access::{self, Permission, find, load, moves, purchases};
 use crate::app::{App, Call, Unchecked};
-use crate::doors::old_barcodes;
+use crate::doors::cards::{KnownCard, Subscriber};
+use crate::doors::names::read_name;
+use crate::doors::old_barcodes::{self, Resolved};
 use crate::identity::caller::Caller;
 use crate::layout::SeatLabel;
 use crate::money::payment::after_restore;
@@ -85,7 +88,7 @@ impl Scanned {
 pub async fn redeem(call: &Call<Unchecked>, scan: DoorScan<'_>) -> Result<Scanned, Problem> {
     let call = &call.to_check();
     match admit(call, scan).await.and_then(Scanned::of) {
-        Err(problem) => Box::pin(repeat_or_refuse(call, scan, problem)).await,
+        Err(problem) => Box::pin(answer_refused(call, scan, problem)).await,
         scanned => scanned,
     }
 }
@@ -98,9 +101,51 @@ pub async fn leave(
 ) -> Result<Scanned, Problem> {
     let call = &call.to_check();
     match check_out(call, scan, seen_ms).await.and_then(Scanned::of) {
-        Err(problem) => Box::pin(repeat_or_refuse(call, scan, problem)).await,
+        Err(problem) => Box::pin(answer_refused(call, scan, problem)).await,
         scanned => scanned,
     }
+}
+
+async fn answer_refused(
+    call: &Call,
+    scan: DoorScan<'_>,
+    problem: Problem,
+) -> Result<Scanned, Problem> {
+    match Box::pin(repeat_or_refuse(call, scan, problem)).await {
+        Err(problem) => Err(Box::pin(name_subscriber(call, scan, problem)).await),
+        repeated => repeated,
+    }
+}
+
+/// Adds the name and the seat to the refusal of a season card, since door staff can't read them from its code. They are left
+/// out if they can't be read.
+async fn name_subscriber(
+    Call { app, caller, .. }: &Call,
+    scan: DoorScan<'_>,
+    mut problem: Problem,
+) -> Problem {
+    let Presented::Code { code, .. } = scan.ticket else { return problem };
+    // Any other status means that the code is unknown, or that the cluster can't answer.
+    if problem.status().as_u16() != 409 {
+        return problem;
+    }
+    let event = scan.expected_event(caller);
+    let found = ticket_by_code(app, caller, code, false, event.as_deref()).await;
+    let Ok(Resolved { payload, card: Some(card) }) = found else { return problem };
+
+    let name = match card.subscriber {
+        Subscriber::Named(name) => name,
+        Subscriber::Account(user) => {
+            read_name(app, user).await.map(|(_, name)| name).unwrap_or_default()
+        }
+    };
+    if !name.is_empty() {
+        problem = problem.with("name", json!(name));
+    }
+    if let (Some(place), Ok(layout)) = (card.place, find::layout_of(app, payload.event).await) {
+        problem = problem.with("seat", json!(SeatLabel::of_place(&layout, place)));
+    }
+    problem
 }
 
 /// Returns the ticket if this request has scanned it before, and `problem` otherwise.
@@ -118,11 +163,14 @@ async fn repeat_or_refuse(
     {
         return Err(problem);
     }
+    let event = scan.expected_event(caller);
+    let mut is_card = false;
     let (named, booking) = match scan.ticket {
         Presented::Code { code, looks_like_card } => {
-            let event = scan.expected_event(caller);
-            let id =
-                ticket_by_code(app, caller, code, looks_like_card, event.as_deref()).await?.ticket;
+            let found =
+                ticket_by_code(app, caller, code, looks_like_card, event.as_deref()).await?;
+            let id = found.payload.ticket;
+            is_card = found.card.is_some();
             (Some(id), access::booking_of_ticket(app, id, caller, Permission::Admit).await?)
         }
         Presented::TicketId(id) => {
@@ -130,14 +178,17 @@ async fn repeat_or_refuse(
             (Some(found.id), found.booking)
         }
         Presented::BookingReference(reference) => {
-            (None, access::booking(app, reference.trim(), caller, Permission::Admit).await?)
+            (None, booking_by_reference(app, caller, reference, event.as_deref()).await?)
         }
     };
     // A reference names no ticket of a booking that has several.
     let is_single = Ticket::as_stored(&booking.value).filter(Ticket::is_issued).count() <= 1;
     let mut earlier = earlier_scans(call, booking.value.id).await?.into_iter();
-    let (ticket, first) =
-        earlier.find(|it| named.map_or(is_single, |named| named == it.0)).ok_or(problem)?;
+    // A card may have followed an exchange since.
+    let is_exchanged =
+        |id: TicketId| is_card && booking.value.extras.gone.contains(&id.item().into());
+    let is_meant = |id: TicketId| named.map_or(is_single, |named| named == id || is_exchanged(id));
+    let (ticket, first) = earlier.find(|it| is_meant(it.0)).ok_or(problem)?;
     Ok(Scanned {
         ticket,
         booking,
@@ -207,21 +258,52 @@ async fn explain_move(app: &App, id: BookingId, place: Option<u32>, problem: Pro
 /// Returns the refusal of an old code, with the reason for its replacement if that is known.
 async fn replaced_problem(app: &App, id: TicketId, version: u32) -> Problem {
     let order = find::order_of_ticket(app, id).await;
-    let (reason, detail) = match order.map(|it| it.value.access.cause(id.item().into(), version)) {
-        Ok(ReplacementCause::Transferred) => ("TRANSFERRED", "the ticket was passed on"),
-        Ok(ReplacementCause::Renewed) => ("NEW_CODES", "the ticket got a new code on request"),
-        Ok(ReplacementCause::AddressChanged) => (
+    let cause = order.map(|it| it.value.access.cause(id.item().into(), version));
+    match cause.ok().and_then(describe_cause) {
+        Some((reason, detail)) => {
+            Problem::new(ErrorCode::TicketReplaced, detail).with("reason", json!(reason))
+        }
+        None => Problem::new(ErrorCode::TicketReplaced, "the ticket has a newer code"),
+    }
+}
+
+/// Returns the published name of a cause, and its description.
+const fn describe_cause(cause: ReplacementCause) -> Option<(&'static str, &'static str)> {
+    Some(match cause {
+        ReplacementCause::Transferred => ("TRANSFERRED", "the ticket was passed on"),
+        ReplacementCause::Renewed => ("NEW_CODES", "the ticket got a new code on request"),
+        ReplacementCause::AddressChanged => (
             "ADDRESS_CHANGED",
             "the ticket got a new code when the buyer's email address was changed",
         ),
-        Ok(ReplacementCause::Recalled) => {
+        ReplacementCause::Recalled => {
             ("RECALLED", "the organiser returned the ticket to its buyer")
         }
-        Ok(_) | Err(_) => {
-            return Problem::new(ErrorCode::TicketReplaced, "the ticket has a newer code");
+        _ => return None,
+    })
+}
+
+async fn card_problem(app: &App, card: &KnownCard, refusal: &CardRefusal) -> Problem {
+    let detail = match refusal {
+        CardRefusal::Replaced => "the season card was replaced by a newer one",
+        CardRefusal::Ended => "the season card has ended for this date; its ticket has a new code",
+        CardRefusal::WithFriend => "the season card's ticket for this date was passed on",
+        CardRefusal::Refunded => "the season card's ticket for this date was refunded",
+        CardRefusal::Moved => "the season card's ticket was moved to another date",
+        CardRefusal::Exchanged => {
+            "the season card's seat was exchanged for this date, and the card stands for no new one"
         }
+        CardRefusal::Ticket(refusal) => return refusal.clone().into(),
     };
-    Problem::new(ErrorCode::TicketReplaced, detail).with("reason", json!(reason))
+
+    let mut problem = Problem::new(refusal.code(), detail);
+    if *refusal == CardRefusal::Moved {
+        problem = explain_move(app, card.booking, Some(card.ticket.item().into()), problem).await;
+    }
+    if let Some((reason, _)) = describe_cause(card.cause) {
+        problem = problem.with("reason", json!(reason));
+    }
+    problem.with("cardReason", json!(refusal.name()))
 }
 
 async fn check_out(
@@ -312,9 +394,17 @@ async fn resolve_scan(call: &Call, scan: DoorScan<'_>) -> Result<(Payload, Booki
     let Call { app, caller, .. } = call;
     let expected = scan.expected_event(caller);
     let event_id = expected.as_deref();
+    let mut may_have_followed = matches!(scan.ticket, Presented::BookingReference(_));
     let stub = match scan.ticket {
         Presented::Code { code, looks_like_card } => {
-            ticket_by_code(app, caller, code, looks_like_card, event_id).await?
+            let found = ticket_by_code(app, caller, code, looks_like_card, event_id).await?;
+            if let Some(card) = &found.card {
+                if let Some(refusal) = &card.refusal {
+                    return Err(Box::pin(card_problem(app, card, refusal)).await);
+                }
+                may_have_followed = card.may_have_followed;
+            }
+            found.payload
         }
         Presented::TicketId(id) => {
             let found = StaffTicket::find(app, id.trim(), caller, Permission::Admit).await?;
@@ -329,7 +419,7 @@ async fn resolve_scan(call: &Call, scan: DoorScan<'_>) -> Result<(Payload, Booki
             }
         }
         Presented::BookingReference(reference) => {
-            ticket_by_reference(app, caller, reference, event_id).await?
+            Box::pin(ticket_by_reference(app, caller, reference, event_id)).await?
         }
     };
     if let Some(id) = event_id {
@@ -339,8 +429,8 @@ async fn resolve_scan(call: &Call, scan: DoorScan<'_>) -> Result<(Payload, Booki
     after_restore::check_booking(app, &found).await;
     let booking = found.value;
     load::payment_mode(app).check(&booking, stub.test)?;
-    // After an exchange, a reference stands for a new ticket, which the repeat of an earlier scan must not use up.
-    let is_for_earlier = matches!(scan.ticket, Presented::BookingReference(_))
+    // After an exchange, a reference or a card stands for a new ticket, which the repeat of an earlier scan must not use up.
+    let is_for_earlier = may_have_followed
         && Box::pin(earlier_scans(call, booking.id)).await?.iter().any(|it| it.0 != stub.ticket);
     if is_for_earlier || names_old_seat(&stub, &booking) || booking.event != stub.event {
         return Err(Problem::new(
@@ -358,9 +448,9 @@ async fn ticket_by_code(
     code: &str,
     looks_like_card: bool,
     event: Option<&str>,
-) -> Result<Payload, Problem> {
+) -> Result<Resolved, Problem> {
     match (read_code(app, code), event) {
-        (Some(stub), _) => Ok(stub),
+        (Some(payload), _) => Ok(Resolved { payload, card: None }),
         (None, Some(event)) => Box::pin(ticket_by_old_barcode(app, caller, code, event)).await,
         (None, None) if looks_like_card => {
             let detail = "the code looks like a card number; the barcode of an imported ticket needs eventId";
@@ -370,22 +460,28 @@ async fn ticket_by_code(
     }
 }
 
-/// Finds an imported ticket by the barcode that another system printed. Such a code does not name its event.
+/// Finds a ticket by a season card, or by the barcode that another system printed. Such a code does not name its event.
 async fn ticket_by_old_barcode(
     app: &App,
     caller: &Caller,
     code: &str,
     event: &str,
-) -> Result<Payload, Problem> {
+) -> Result<Resolved, Problem> {
     // Everybody else learns nothing about which barcodes exist.
     let Ok(event) = find::event_id(event) else { return Err(invalid_code(code)) };
-    match access::is_allowed_for_event(app, caller, Permission::Admit, event).await {
-        Ok(true) => {}
-        Err(problem) if problem.code() != ErrorCode::EventNotFound => return Err(problem),
-        Ok(false) | Err(_) => return Err(invalid_code(code)),
+    if !may_admit_to(app, caller, event).await? {
+        return Err(invalid_code(code));
     }
     let found = old_barcodes::resolve(app, event, &[code]).await?;
     found.into_iter().flatten().next().ok_or_else(|| invalid_code(code))
+}
+
+/// False also if the event does not exist.
+async fn may_admit_to(app: &App, caller: &Caller, event: EventId) -> Result<bool, Problem> {
+    match access::is_allowed_for_event(app, caller, Permission::Admit, event).await {
+        Err(problem) if problem.code() == ErrorCode::EventNotFound => Ok(false),
+        allowed => allowed,
+    }
 }
 
 fn invalid_code(code: &str) -> Problem {
@@ -397,6 +493,32 @@ fn invalid_code(code: &str) -> Problem {
     Problem::new(ErrorCode::TicketNotFound, detail)
 }
 
+/// Finds a booking by its reference. A season card has the reference of its first date, so on another date that stands for
+/// the buyer's booking of that date.
+async fn booking_by_reference(
+    app: &App,
+    caller: &Caller,
+    reference: &str,
+    event: Option<&str>,
+) -> Result<Answered<Booking>, Problem> {
+    let named = find::order(app, reference.trim()).await;
+
+    if let (Ok(named), Some(Ok(event))) = (&named, event.map(find::event_id))
+        && named.value.ledger.season.is_some()
+        && (named.value.event != event || named.value.state == BookingState::Refunded)
+        // A door link has no right to the first date.
+        && may_admit_to(app, caller, event).await?
+    {
+        let purchase = purchases::of(app, named.value.clone()).await?;
+        if let Some(id) = purchase.buyers_booking_of(event).map(|order| order.id) {
+            return Ok(app.inventory.booking(id).await?);
+        }
+    }
+
+    let named = named.map(|named| named.map(|order| order.booking));
+    access::require_booking(app, named, caller, Permission::Admit).await
+}
+
 /// Finds a booking by its reference and returns its only ticket. If it has several, the request
 /// must name one: otherwise a retry would admit the next ticket.
 async fn ticket_by_reference(
@@ -405,7 +527,7 @@ async fn ticket_by_reference(
     reference: &str,
     event: Option<&str>,
 ) -> Result<Payload, Problem> {
-    let booking = access::booking(app, reference.trim(), caller, Permission::Admit).await?.value;
+    let booking = booking_by_reference(app, caller, reference, event).await?.value;
     if let Some(id) = event {
         require_event(app, caller, booking.event, id).await?;
     }

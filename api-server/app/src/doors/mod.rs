@@ -1,6 +1,8 @@
 //! The work of door staff: admissions, scans that were made offline, and the list of visitors.
 
 pub mod admission;
+mod cards;
 pub mod list;
+pub mod names;
 pub mod offline;
-pub mod old_barcodes;
+mod old_barcodes;

@@ -84,7 +84,7 @@ pub async fn merge(
     Ok((verdicts, Some(merged.at)))
 }
 
-/// Decodes our own codes, and looks up the others among the old barcodes of the event's imported tickets.
+/// Decodes our own codes, and looks up the others among the event's old barcodes and season cards.
 async fn read_codes(
     app: &App,
     event: EventId,
@@ -96,7 +96,9 @@ async fn read_codes(
     let (codes, unread): (Vec<_>, Vec<_>) = unread.unzip();
     if !codes.is_empty() {
         let found = old_barcodes::resolve(app, event, &codes).await?;
-        unread.into_iter().zip(found).for_each(|(stub, found)| *stub = found);
+        unread.into_iter().zip(found).for_each(|(stub, found)| {
+            *stub = found.map(|found| found.payload);
+        });
     }
     Ok(stubs)
 }

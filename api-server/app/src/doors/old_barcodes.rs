@@ -1,7 +1,7 @@
-//! Barcodes that another system printed on imported tickets, and season cards.
+//! Barcodes that are not signed: those that another system printed on imported tickets, and season cards.
 //!
 //! An old barcode stands for its ticket's first code, of version 0. So it ends exactly when that code does, and the
-//! two admit once together.
+//! two admit once together. Season cards have their own rule (`cards`).
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,64 +14,89 @@ use rowlock_client::types::{Booking, BookingId, EventId};
 use rowlock_proto::ErrorCode;
 
 use crate::app::App;
-use crate::seasons::holds::may_be_of_season;
+use crate::doors::cards::{self, KnownCard};
 
-/// Returns what each code stands for, if it is an old barcode of the event. There may be 1,000 codes.
-pub async fn resolve(
+/// What a scanned code stands for.
+#[derive(Clone, Debug)]
+pub(super) struct Resolved {
+    pub payload: Payload,
+    /// Present if the code is a season card.
+    pub card: Option<Box<KnownCard>>,
+}
+
+/// Returns what each code stands for, if it is an old barcode or a season card of the event. There may be 1,000 codes.
+pub(super) async fn resolve(
     app: &App,
     event: EventId,
     codes: &[&str],
-) -> Result<Vec<Option<Payload>>, Problem> {
+) -> Result<Vec<Option<Resolved>>, Problem> {
     let hashes: Vec<BarcodeHash> = codes.iter().map(|code| barcode_hash(event, code)).collect();
-    let distinct: BTreeSet<BarcodeHash> = hashes.iter().copied().collect();
-    let orders =
-        match app.inventory.orders_with_barcodes(event, distinct.into_iter().collect()).await {
-            Ok(found) => found.value,
-            // Nodes of the previous release don't know the query, and have no imported orders.
-            Err(error) if error.code() == Some(ErrorCode::Malformed) => Vec::new(),
-            Err(error) => return Err(error.into()),
-        };
-    let mut payloads = BTreeMap::new();
-    for order in &orders {
-        for (number, ticket) in (0..).zip(&order.tickets) {
-            let kind = if ticket.standing {
-                PlaceKind::Area(ticket.index)
-            } else {
-                PlaceKind::Seat(ticket.index)
-            };
-            let payload = Payload {
-                ticket: order.booking.ticket(ticket_item(number)),
-                event,
-                seat: kind.seat_in_code(),
-                version: 0,
-                test: false,
-            };
-            payloads.extend(ticket.barcode.map(|hash| (hash, payload)));
-        }
+    let mut unknown: BTreeSet<BarcodeHash> = hashes.iter().copied().collect();
+    let distinct = unknown.iter().copied().collect();
+    let orders = match app.inventory.orders_with_barcodes(event, distinct).await {
+        Ok(found) => found.value,
+        // Nodes of the previous release don't know the query, and have no imported orders.
+        Err(error) if error.code() == Some(ErrorCode::Malformed) => Vec::new(),
+        Err(error) => return Err(error.into()),
+    };
+
+    // The cluster lists a season ticket's first cards too, without an order number, and even after they were replaced.
+    let (seasons, imported): (Vec<_>, Vec<_>) =
+        orders.iter().partition(|order| order.number.is_empty());
+    let mut resolved: BTreeMap<_, _> =
+        imported.into_iter().flat_map(|order| barcodes_of(event, order)).collect();
+
+    unknown.retain(|hash| !resolved.contains_key(hash));
+    let sold: Vec<BookingId> = seasons.iter().map(|order| order.booking).collect();
+    for (hash, (payload, card)) in Box::pin(cards::find(app, event, &unknown, &sold)).await? {
+        resolved.insert(hash, Resolved { payload, card: Some(Box::new(card)) });
     }
-    Ok(hashes.iter().map(|hash| payloads.get(hash).copied()).collect())
+    Ok(hashes.iter().map(|hash| resolved.get(hash).cloned()).collect())
+}
+
+fn barcodes_of(event: EventId, order: &EarlierImport) -> Vec<(BarcodeHash, Resolved)> {
+    let mut barcodes = Vec::new();
+    for (number, ticket) in (0..).zip(&order.tickets) {
+        let kind = if ticket.standing {
+            PlaceKind::Area(ticket.index)
+        } else {
+            PlaceKind::Seat(ticket.index)
+        };
+        let payload = Payload {
+            ticket: order.booking.ticket(ticket_item(number)),
+            event,
+            seat: kind.seat_in_code(),
+            version: 0,
+            test: false,
+        };
+        barcodes.extend(ticket.barcode.map(|hash| (hash, Resolved { payload, card: None })));
+    }
+    barcodes
 }
 
 /// The old barcodes of some bookings of one event.
 #[derive(Debug)]
-pub struct OldBarcodes(BTreeMap<BookingId, EarlierImport>);
+pub(super) struct OldBarcodes(BTreeMap<BookingId, EarlierImport>);
 
 impl OldBarcodes {
     /// Asks the cluster only if one of the bookings may have such a barcode.
-    pub async fn of(app: &App, event: EventId, bookings: &[Booking]) -> Result<Self, Problem> {
-        let imported = bookings
-            .iter()
-            .filter(|booking| booking.old_order_number().is_some() || may_be_of_season(booking));
+    pub(super) async fn of(
+        app: &App,
+        event: EventId,
+        bookings: &[Booking],
+    ) -> Result<Self, Problem> {
+        let imported = bookings.iter().filter(|booking| booking.old_order_number().is_some());
         let numbers: BTreeSet<u32> = imported.map(|booking| booking.id.locator().seq()).collect();
         let orders = match numbers.first().zip(numbers.last()) {
             Some((first, &last)) => app.inventory.imported_orders(event, first - 1, last).await?,
             None => Vec::new(),
         };
-        Ok(Self(orders.into_iter().map(|order| (order.booking, order)).collect()))
+        let imported = orders.into_iter().filter(|order| !order.number.is_empty());
+        Ok(Self(imported.map(|order| (order.booking, order)).collect()))
     }
 
     /// Returns the hash of a ticket's old barcode in hexadecimal, while that barcode is valid.
-    pub fn hash_of(&self, ticket: Ticket<'_>) -> Option<String> {
+    pub(super) fn hash_of(&self, ticket: Ticket<'_>) -> Option<String> {
         let Ticket { booking, place, .. } = ticket;
         self.issued_hash(booking.id, place.number)
             .filter(|_| place.version() == 0 && !ticket.is_void())

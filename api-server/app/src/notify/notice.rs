@@ -25,7 +25,8 @@ use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
 use crate::delivery::email_queue::{Job, Outcome, Priority};
 use crate::money::bill::Bill;
-use crate::seasons::holds::{SeasonTicket, is_open_renewal};
+use crate::seasons::cards::SeasonCards;
+use crate::seasons::holds::is_open_renewal;
 use crate::seasons::{Season, cards};
 use crate::tickets::printed::Printer;
 
@@ -202,10 +203,7 @@ impl Notice {
             let mut dates = Box::pin(dates_with_tickets(app, order.clone(), trigger)).await?;
             dates.retain(|(date, _)| have_one_buyer(order, date));
 
-            // A ticket that was used keeps its first code when all others are replaced, but its card is of no use.
-            let has_cards =
-                cards::cover(order) && dates.iter().any(|(date, _)| cards::admit_to(date));
-            if has_cards && matches!(trigger, Trigger::Resent { .. }) {
+            if brings_cards(trigger, order, &dates) {
                 return Box::pin(write_season(app, (order, event), trigger, to, dates)).await;
             }
             if !matches!(dates.as_slice(), [(only, _)] if only.id == order.id) {
@@ -326,6 +324,20 @@ async fn read_old_order(
     Ok(Some(Box::new((old, printer, details))))
 }
 
+/// True if an email about all `dates` of the order's buyer has their season cards instead of their tickets.
+fn brings_cards(trigger: Trigger, order: &StoredOrder, dates: &[(StoredOrder, Event)]) -> bool {
+    let has_new_cards = dates.iter().any(|(date, _)| cards::were_replaced_for(date));
+    match trigger {
+        Trigger::Changed(TicketChange::Renewed { .. }) => has_new_cards,
+        // A ticket that was used keeps its first code when all others are replaced, but its card is of no use.
+        Trigger::Resent { .. } => {
+            has_new_cards
+                || (cards::cover(order) && dates.iter().any(|(date, _)| cards::admit_to(date)))
+        }
+        _ => false,
+    }
+}
+
 /// Writes the offer of a renewal, or the cards of a season ticket that is sold. The email links to the `linked` dates.
 async fn write_season(
     app: &App,
@@ -342,10 +354,10 @@ async fn write_season(
         let season = Season::cached(app, &record.season).await?;
         season.and_then(|it| language.sync_scope(|| renewal_email(app, to, &it, (order, &printer))))
     } else {
-        let (ticket, own, order) =
-            (SeasonTicket::read(app, order).await?, app.clone(), order.clone());
+        let season = Box::pin(SeasonCards::of(app, order.clone())).await?;
+        let own = app.clone();
         let write =
-            move || ticket.map(|it| season_email(&own, to, &it, (&order, &printer), &linked));
+            move || season.map(|it| season_email(&own, trigger, to, (&it, &printer), &linked));
         app.render(move || language.sync_scope(write))
             .await
             .map_err(|problem| unavailable(problem.code().as_str()))?

@@ -1,70 +1,208 @@
-//! Season cards: one code for each place, which admits on every date.
+//! The season cards that a subscriber is shown: one code for each place, which admits on every date.
 //!
-//! Each date stores the code's hash, like an old barcode. So a card stands for its ticket's first code: it works at
-//! offline doors, and ends for one date when that ticket is sent on, exchanged, moved or refunded.
+//! Each date stores the hashes of its cards, and `api_domain::card` says which of them admit. A code is shown only if it
+//! has such a hash. The code handles these failures:
+//! - New cards have reached only some dates: the link of any other date is still the old one, and does not get them.
+//! - Dates have different addresses: a card that admits to both is shown for neither.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use api_base::i18n::t;
 use api_base::time;
 use api_documents::tickets::png_data_url;
+use api_domain::card::{self, SeasonCard};
+use api_domain::moves::moved_from;
 use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::places::PlaceKind;
+use api_domain::purchase::Purchase;
 use api_domain::status::RiskStatus;
-use api_domain::ticket::{Ticket, are_tickets_withheld};
+use api_domain::ticket::Ticket;
+use rowlock_client::Error;
 use rowlock_client::imports::barcode_hash;
-use rowlock_client::seasons::SeasonDate;
-use rowlock_client::types::{Booking, BookingState, Event};
-use sha2::{Digest, Sha256};
+use rowlock_client::ledger::Ledger;
+use rowlock_client::types::{Booking, BookingState, Event, TicketId};
 
-use super::holds::{SeasonTicket, places};
+use super::holds::SeasonTicket;
+use crate::access::find::event_with;
+use crate::access::purchases;
 use crate::app::App;
+use crate::card_codes;
 use crate::identity::caller::Caller;
-
-/// Letters that a scanner types alike on English, French and German keyboards.
-const LETTERS: &[u8; 16] = b"BCDEFGHJKLNPRSTU";
-const CODE_LETTERS: usize = 28;
-
-/// Returns the code of each place; none if the token key from which they were derived is gone.
-pub(super) fn codes(app: &App, lead: &Booking, record: &SeasonDate) -> Vec<String> {
-    let code = |secret: [u8; 32], place: usize| -> String {
-        let hash = Sha256::new()
-            .chain_update(secret)
-            .chain_update((place as u64).to_be_bytes())
-            .finalize();
-        hash.iter().take(CODE_LETTERS).map(|it| char::from(LETTERS[usize::from(it % 16)])).collect()
-    };
-    let is_used = |&secret: &[u8; 32]| {
-        record.cards.first().is_none_or(|it| *it == barcode_hash(lead.event, &code(secret, 0)))
-    };
-    let secret =
-        app.tokens.derive_secrets("season card", &[&lead.id.to_bytes()]).into_iter().find(is_used);
-    secret
-        .into_iter()
-        .flat_map(|secret| (0..record.place_count()).map(move |place| code(secret, place)))
-        .collect()
-}
+use crate::layout::SeatLabel;
 
 #[expect(missing_debug_implementations, reason = "the code admits")]
-pub struct Card<'a> {
-    pub place: PlaceKind,
+pub struct Card {
+    /// The seat that it stands for on most of the dates to come.
+    pub seat: SeatLabel,
     pub code: String,
     /// The dates on which it is valid; at least one.
-    pub dates: Vec<&'a Event>,
+    pub dates: Vec<Arc<Event>>,
+    version: u32,
+    tickets: BTreeSet<TicketId>,
 }
 
-fn has_first_code(order: &StoredOrder, place: u32) -> bool {
-    order.state == BookingState::Confirmed
-        && !are_tickets_withheld(order)
-        && Ticket::as_stored(order)
-            .any(|it| (it.place.number, it.place.version()) == (place, 0) && !it.is_void())
+/// A season ticket with its current cards, as the buyer of one of its bookings has them.
+#[expect(missing_debug_implementations, reason = "the codes admit")]
+pub struct SeasonCards {
+    pub ticket: SeasonTicket,
+    /// The season's dates, and those to which cards were moved, the earliest first.
+    pub dates: Vec<(StoredOrder, Arc<Event>)>,
+    purchase: Purchase,
+    cards: Vec<Card>,
 }
 
-/// True if the order is a date of a season ticket, and its cards stand for all its tickets.
+impl SeasonCards {
+    /// Returns the cards of a date of a season ticket, or of a booking that has taken cards along in a move.
+    pub async fn read(
+        app: &App,
+        booking: &Booking,
+        ledger: &Ledger,
+    ) -> Result<Option<Self>, Error> {
+        if ledger.season.is_none() && moved_from(booking, ledger).is_none() {
+            return Ok(None);
+        }
+
+        let named = app.inventory.order_with_event(booking.id).await?.value;
+        if !card::is_of_subscriber(&named) {
+            return Ok(None);
+        }
+        Box::pin(Self::of(app, named)).await
+    }
+
+    /// Returns the cards of the season ticket with which an order's purchase began.
+    pub(crate) async fn of(app: &App, named: StoredOrder) -> Result<Option<Self>, Error> {
+        let purchase = purchases::of(app, named).await?;
+        let Some(ticket) = Box::pin(SeasonTicket::of(app, &purchase)).await? else {
+            return Ok(None);
+        };
+
+        let mut dates = ticket.dates.clone();
+        for order in purchase.bookings() {
+            if order.ledger.season.is_none() && card::is_of_subscriber(order) {
+                dates.push((order.clone(), Arc::new(event_with(app, order).await?)));
+            }
+        }
+        dates.sort_by_key(|(_, event)| event.spec.date_ms);
+
+        let cards = match dates.iter().any(|(order, _)| waits_for_review(order)) {
+            true => Vec::new(),
+            false => Box::pin(current_cards(app, &purchase, &dates)).await?,
+        };
+        Ok(Some(Self { ticket, dates, purchase, cards }))
+    }
+
+    /// Returns the booking through which the cards were found.
+    pub fn named(&self) -> &StoredOrder {
+        self.purchase.named()
+    }
+
+    /// Returns the cards for a message to the buyer's address.
+    pub(crate) fn all(&self) -> &[Card] {
+        &self.cards
+    }
+
+    /// Returns the cards for the owner or a seller of the named booking. Sellers get only those of a season ticket that
+    /// was paid at the desk.
+    pub fn shown_to(&self, caller: &Caller) -> Vec<&Card> {
+        let (own, sold) = (self.named(), self.purchase.original());
+        let is_shown = |card: &&Card| match caller.order {
+            Some(_) => self.has_current_link(caller) && card.version <= card::newest_version(own),
+            None => {
+                sold.user == caller.user
+                    || sold.extras.money.as_ref().is_some_and(|money| money.direct)
+            }
+        };
+        self.cards.iter().filter(is_shown).collect()
+    }
+
+    /// True if a caller who came with the named booking's secret link may have that of another date.
+    pub fn may_link_to(&self, caller: &Caller, date: &StoredOrder) -> bool {
+        self.has_current_link(caller) && card::may_lead_to(self.named(), date)
+    }
+
+    /// The link may have ended since the request was authenticated.
+    fn has_current_link(&self, caller: &Caller) -> bool {
+        caller.link_version == self.named().access.link_version
+    }
+
+    /// True if the buyer needs the code of one of this booking's tickets, because none of the cards admits instead.
+    pub(crate) fn leave_out_ticket_of(&self, order: &StoredOrder) -> bool {
+        let has_card = |id| self.cards.iter().any(|card| card.tickets.contains(&id));
+        Ticket::as_stored(order)
+            .any(|ticket| ticket.is_with_buyer() && !ticket.is_void() && !has_card(ticket.id()))
+    }
+}
+
+fn waits_for_review(order: &StoredOrder) -> bool {
+    let risk = order.extras.risk.as_ref().filter(|_| order.state == BookingState::Confirmed);
+    risk.is_some_and(|note| RiskStatus::of(note) == RiskStatus::Waiting)
+}
+
+/// A date on which a card is valid.
+struct Night<'a> {
+    card: SeasonCard<'a>,
+    place: PlaceKind,
+    event: &'a Arc<Event>,
+}
+
+async fn current_cards(
+    app: &App,
+    purchase: &Purchase,
+    dates: &[(StoredOrder, Arc<Event>)],
+) -> Result<Vec<Card>, Error> {
+    // While a change is under way, the dates have different versions of a card.
+    let mut versions = BTreeMap::<(u32, u32), Vec<Night<'_>>>::new();
+    for card in SeasonCard::by_hash(dates.iter().map(|(order, _)| order)).into_values() {
+        let date = dates.iter().find(|(order, _)| order.id == card.order.id);
+        if let (Some(ticket), Some((_, event))) = (card.valid_ticket(), date) {
+            let night = Night { card, place: ticket.place.kind, event };
+            versions.entry((card.number, card.version)).or_default().push(night);
+        }
+    }
+
+    let address = buyer_email(purchase.named());
+    let mut cards = Vec::new();
+    for ((number, version), mut nights) in versions {
+        let Some(code) = card_codes::code(app, purchase, number, version) else { continue };
+        let is_own = nights.iter().all(|night| {
+            buyer_email(night.card.order) == address
+                && barcode_hash(night.event.id, &code) == night.card.hash
+        });
+
+        nights.sort_by_key(|night| night.event.spec.date_ms);
+        let Some(usual) = usual_night(&nights, app.index.now().ms()).filter(|_| is_own) else {
+            continue;
+        };
+        let layout = app.layout_of(usual.event).await?;
+        cards.push(Card {
+            seat: SeatLabel::of_place(&layout, usual.place),
+            code,
+            dates: nights.iter().map(|night| Arc::clone(night.event)).collect(),
+            version,
+            tickets: nights.iter().map(|night| night.card.ticket_id()).collect(),
+        });
+    }
+    Ok(cards)
+}
+
+/// Returns the next date with the seat that a card stands for most often. So it shows the new seat of a subscriber who has
+/// changed for good, and not that of one evening.
+fn usual_night<'a, 'b>(nights: &'a [Night<'b>], now_ms: u64) -> Option<&'a Night<'b>> {
+    let is_to_come = |night: &&Night<'_>| night.event.spec.date_ms > now_ms;
+    let count = |place| nights.iter().filter(is_to_come).filter(|it| it.place == place).count();
+
+    // Of several that are equal, the last is chosen.
+    nights.iter().rev().max_by_key(|night| {
+        (night.card.order.ledger.season.is_some(), count(night.place), is_to_come(night))
+    })
+}
+
+/// True if the order is a date of a season ticket, and its buyer needs nothing but cards for it.
 pub(crate) fn cover(order: &StoredOrder) -> bool {
-    order
-        .ledger
-        .season
-        .as_ref()
-        .is_some_and(|date| (0..).zip(places(date)).all(|it| has_first_code(order, it.0)))
+    order.ledger.season.is_some()
+        && SeasonCard::all(order).iter().any(|card| card.valid_ticket().is_some())
+        && !card::has_ticket_without_card(order)
 }
 
 /// True if cards stand for all tickets of the order, and one of those is unused.
@@ -72,44 +210,17 @@ pub(crate) fn admit_to(order: &StoredOrder) -> bool {
     cover(order) && Ticket::as_stored(order).any(|ticket| !ticket.is_used())
 }
 
-/// Returns the cards for the buyer of `own`, which is one of the dates. A card that admits to a date with another
-/// address is left out. There are none while a date waits for a fraud review.
-pub fn of<'a>(app: &App, ticket: &'a SeasonTicket, own: &Booking) -> Vec<Card<'a>> {
-    if ticket
-        .dates
-        .iter()
-        .filter_map(|it| {
-            it.0.extras.risk.as_ref().filter(|_| it.0.state == BookingState::Confirmed)
-        })
-        .any(|it| RiskStatus::of(it) == RiskStatus::Waiting)
-    {
-        return Vec::new();
+/// True if a card that has replaced an earlier one is valid for the order.
+pub(crate) fn were_replaced_for(order: &StoredOrder) -> bool {
+    SeasonCard::all(order).iter().any(|card| card.version > 0 && card.valid_ticket().is_some())
+}
+
+impl Card {
+    /// True if the subscriber had another card for this place before.
+    pub(crate) const fn is_replacement(&self) -> bool {
+        self.version > 0
     }
-    let card = |((number, place), code)| {
-        let valid = Vec::from_iter(ticket.dates.iter().filter(|it| has_first_code(&it.0, number)));
-        let is_own =
-            !valid.is_empty() && valid.iter().all(|it| buyer_email(&it.0) == buyer_email(own));
-        is_own.then(|| Card { place, code, dates: valid.iter().map(|it| &*it.1).collect() })
-    };
-    (0..)
-        .zip(places(&ticket.record))
-        .zip(codes(app, ticket.lead(), &ticket.record))
-        .filter_map(card)
-        .collect()
-}
 
-/// Like [`of`], for the booking's owner or seller. Sellers get the cards only of what was paid at the desk.
-pub fn shown_to<'a>(
-    app: &App,
-    ticket: &'a SeasonTicket,
-    own: &Booking,
-    caller: &Caller,
-) -> Vec<Card<'a>> {
-    let may_see = own.user == caller.user || own.extras.money.as_ref().is_some_and(|it| it.direct);
-    if may_see { of(app, ticket, own) } else { Vec::new() }
-}
-
-impl Card<'_> {
     /// Returns its QR code as a data URL.
     pub fn picture(&self) -> String {
         png_data_url(&self.code)

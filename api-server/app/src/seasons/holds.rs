@@ -20,11 +20,12 @@ use rowlock_client::types::{Booking, BookingId, BookingState, Event, EventId, Re
 use rowlock_client::{CLUSTER, Error, Position};
 use rowlock_proto::ErrorCode;
 
+use super::Season;
 use super::stock::Plans;
-use super::{Season, cards};
 use crate::access::find::{event_with, optional};
 use crate::access::purchases;
 use crate::app::{App, Call};
+use crate::card_codes;
 use crate::request::Request;
 
 /// True for every date of a season ticket, and for few other bookings. Only [`StoredOrder::ledger`] can tell them apart.
@@ -171,7 +172,7 @@ pub(crate) async fn complete(
 ) -> Result<SeasonTicket, Problem> {
     let record = lead.ledger.season.as_deref().ok_or_else(Problem::internal)?;
     let request = Request::of_season(&season.id, lead.id.to_string());
-    let codes = cards::codes(app, lead, record);
+    let codes = card_codes::codes_of_sale(app, lead, record);
     let cards_of =
         |event: EventId| Vec::from_iter(codes.iter().map(|code| barcode_hash(event, code)));
     let dates = Vec::from_iter(further_dates(season, lead));

@@ -23,7 +23,7 @@ mod remaining;
 mod walk;
 
 use rowlock_client::ledger::Ledger;
-use rowlock_client::types::{Booking, BookingId, BookingState};
+use rowlock_client::types::{Booking, BookingId, BookingState, EventId};
 
 pub use self::buyer::{Actor, BuyerChange, BuyerRequest};
 pub use self::change::{Command, DateCommand, PurchaseChange, Step, is_part_key, part_key};
@@ -116,6 +116,18 @@ impl Purchase {
     /// Returns the buyer's bookings that have tickets.
     pub fn buyers_dates(&self) -> impl Iterator<Item = &StoredOrder> {
         self.buyers_bookings().filter(|order| order.state == BookingState::Confirmed)
+    }
+
+    /// Returns the buyer's oldest booking of an event that has tickets, or else the newest that had some.
+    pub fn buyers_booking_of(&self, event: EventId) -> Option<&StoredOrder> {
+        let mut sold: Vec<_> = self
+            .buyers_bookings()
+            .filter(|order| order.event == event && order.state.was_sold())
+            .collect();
+        sold.sort_by_key(|order| order.id.locator().seq());
+
+        let confirmed = sold.iter().find(|order| order.state == BookingState::Confirmed);
+        confirmed.or(sold.last()).copied()
     }
 
     fn is_of_first_payment(&self, member: &Member) -> bool {

@@ -6,8 +6,9 @@ use api_app::identity::caller::Caller;
 use api_app::layout::SeatLabel;
 use api_app::orders::holds::Customer;
 use api_app::orders::season_sales::{self, Sold};
+use api_app::seasons::cards::{Card, SeasonCards};
 use api_app::seasons::holds::{self, SeasonTicket};
-use api_app::seasons::{Season, cards, no_season_ticket};
+use api_app::seasons::{Season, no_season_ticket};
 use api_app::tickets::season_cards;
 use api_base::money::Amount;
 use api_base::problem::Problem;
@@ -18,7 +19,7 @@ use api_http::{Json, Path, reply};
 use axum::http::StatusCode;
 use axum::response::Response;
 use rowlock_client::Answered;
-use rowlock_client::types::{Booking, Cart};
+use rowlock_client::types::Cart;
 use rowlock_proto::{ErrorCode, SeatId};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -120,28 +121,21 @@ struct DateView {
 #[serde(rename_all = "camelCase")]
 #[schema(as = SeasonCard)]
 struct CardView {
+    /// The seat that it stands for on most of the dates to come.
     seat: SeatLabel,
-    /// The content of its QR code. Doors send it with their `eventId`.
+    /// The content of its QR code. Doors send it with their `eventId`. New codes for the order replace it.
     code: String,
-    /// The dates on which it is valid.
+    /// The dates on which it is valid, also those to which its tickets were moved.
     event_ids: Vec<String>,
 }
 
 impl TicketView {
-    /// `own` is the date by which the caller has access; `None` shows no cards.
-    async fn of(
-        call: &Call,
-        ticket: &SeasonTicket,
-        own: Option<&Booking>,
-    ) -> Result<Self, Problem> {
-        let (lead, event) = &ticket.dates[0];
-        let layout = call.app.layout_of(event).await?;
-        let cards =
-            own.into_iter().flat_map(|own| cards::shown_to(&call.app, ticket, own, &call.caller));
-        let cards = cards.map(|it| CardView {
-            seat: SeatLabel::of_place(&layout, it.place),
-            code: it.code,
-            event_ids: it.dates.iter().map(|it| it.id.to_string()).collect(),
+    fn of(ticket: &SeasonTicket, cards: &[&Card]) -> Self {
+        let lead = ticket.lead();
+        let cards = cards.iter().map(|card| CardView {
+            seat: card.seat.clone(),
+            code: card.code.clone(),
+            event_ids: card.dates.iter().map(|event| event.id.to_string()).collect(),
         });
         let dates = ticket.dates.iter().map(|(order, event)| DateView {
             booking_id: order.id.to_string(),
@@ -151,7 +145,7 @@ impl TicketView {
             status: BookingStatus::of(order.state),
             total_minor: order.total,
         });
-        Ok(Self {
+        Self {
             booking_id: lead.id.to_string(),
             booking_reference: lead.id.reference().to_string(),
             season_id: ticket.record.season.clone(),
@@ -164,18 +158,14 @@ impl TicketView {
             dates: dates.collect(),
             cards: cards.collect(),
             order_token: None,
-        })
+        }
     }
 }
 
-async fn held_response(
-    call: &Call,
-    held: Answered<SeasonTicket>,
-    order_token: Option<String>,
-) -> Result<Response, Problem> {
-    let view = TicketView::of(call, &held.value, None).await.map_err(Problem::after_side_effect)?;
+fn held_response(held: &Answered<SeasonTicket>, order_token: Option<String>) -> Response {
+    let view = TicketView::of(&held.value, &[]);
     let path = format!("/bookings/{}/season", view.booking_id);
-    Ok(reply::created(held.at, &TicketView { order_token, ..view }, &path))
+    reply::created(held.at, &TicketView { order_token, ..view }, &path)
 }
 
 /// Hold a season ticket.
@@ -203,7 +193,7 @@ pub(crate) async fn hold(
     let season = Season::visible(&call.app, &id, Some(&call.caller)).await?.value;
     let (held, token) =
         Box::pin(customer.hold_season(&season, &new.cart(call, &season).await?)).await?;
-    held_response(call, held, token).await
+    Ok(held_response(&held, token))
 }
 
 /// Hold a season ticket at the desk.
@@ -224,24 +214,27 @@ pub(crate) async fn hold_at_desk(
     let buyer = body.value.buyer.map(NewBuyer::validate).transpose()?;
     let held =
         Box::pin(season_sales::hold(&call, &season.value, &cart, buyer, Sold::AtDesk)).await?;
-    held_response(&call, held, None).await
+    Ok(held_response(&held, None))
 }
 
 /// Get the season ticket of a booking.
 ///
-/// The booking may be that of any date. The first read of a renewal turns its kept seats into holds, which gives its total.
+/// The booking may be that of any date, also one to which a card was moved. The first read of a renewal turns its kept seats into holds, which gives its total.
 #[utoipa::path(get, path = "/bookings/{bookingId}/season", tag = "bookings",
     responses((status = 200, description = "Its dates and cards", body = TicketView),
         (status = 404, description = "booking-not-found, season-not-found"),
         (status = 409, description = "seat-taken, sale-closed: a date of a renewal can't be held")))]
 pub(crate) async fn get(call: Call, access: OrderAccess) -> Result<Response, Problem> {
     let Answered { value: own, at } = &access.order;
-    let ticket = SeasonTicket::open(&call.app, own).await?.ok_or_else(no_season_ticket)?;
-    Ok(reply::private(reply::json_at(
-        StatusCode::OK,
-        *at,
-        &TicketView::of(&call, &ticket, Some(own)).await?,
-    )))
+    let view = if own.state.was_paid() {
+        let season = SeasonCards::read(&call.app, own, &own.ledger).await?;
+        season.map(|season| TicketView::of(&season.ticket, &season.shown_to(&call.caller)))
+    } else {
+        SeasonTicket::open(&call.app, own).await?.map(|ticket| TicketView::of(&ticket, &[]))
+    };
+
+    let view = view.ok_or_else(no_season_ticket)?;
+    Ok(reply::private(reply::json_at(StatusCode::OK, *at, &view)))
 }
 
 /// Release an unpaid season ticket.
@@ -265,7 +258,8 @@ pub(crate) async fn release(call: Call, access: OrderAccess) -> Result<Response,
         (status = 404, description = "booking-not-found, season-not-found"),
         (status = 409, description = "booking-state-conflict")))]
 pub(crate) async fn download(call: Call, access: OrderAccess) -> Result<Response, Problem> {
-    Box::pin(season_cards::download(&call.app, &access.order.value, &call.caller))
+    let own = &access.order.value;
+    Box::pin(season_cards::download(&call.app, (own, &own.ledger), &call.caller))
         .await
         .map(reply::download)
 }

@@ -1,7 +1,7 @@
 //! The door list: lets door staff find visitors by name and recognise used and invalid tickets while offline.
 
 use api_app::app::Call;
-use api_app::doors::list::{DoorList, Ended, refusal};
+use api_app::doors::list::{DoorList, Ended, RefusedCard, refusal};
 use api_app::layout::SeatLabel;
 use api_app::tickets::printed::code_payload;
 use api_base::problem::Problem;
@@ -56,6 +56,9 @@ struct ListView {
 struct DoorListTicketView {
     ticket_id: String,
     booking_reference: String,
+    /// The reference that is printed on the buyer's season cards. Missing if they have none, or it is `bookingReference`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    season_reference: Option<String>,
     /// Name of the ticket's current holder. If the name is unknown, this is the part of the email address before the
     /// `@`, or empty.
     name: String,
@@ -75,10 +78,13 @@ struct DoorListTicketView {
     /// Rises with each transfer or new code, after a restore by more than one. Codes with a lower version are no
     /// longer valid.
     version: u32,
-    /// Only while an old barcode or a season card admits instead: the first 16 bytes, in hexadecimal, of the SHA-256 of
-    /// the event's id, a colon and the barcode.
+    /// Only while the ticket has version 0, and an old barcode or a season card admits instead: the first 16 bytes, in
+    /// hexadecimal, of the SHA-256 of the event's id, a colon and the barcode.
     #[serde(skip_serializing_if = "Option::is_none")]
     old_barcode_hash: Option<String>,
+    /// Only while a season card admits instead, whatever the ticket's version: its hash, computed like `oldBarcodeHash`.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    card_hash: Option<String>,
     /// True if it was paid in test mode, which a season card or a name does not show. Missing otherwise.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     is_test: bool,
@@ -102,14 +108,24 @@ struct DoorListTicketView {
 #[serde(rename_all = "camelCase")]
 #[schema(as = DoorListEnded)]
 struct EndedView {
-    /// Missing if the ticket is still among `tickets`, and only its card has ended.
+    /// Missing for a season card, and for an old barcode whose ticket is still among `tickets`.
     #[serde(skip_serializing_if = "Option::is_none")]
     ticket_id: Option<String>,
-    /// The hash of its season card or old barcode, computed like `oldBarcodeHash`. Missing if it had none.
+    /// The hash of a season card or an old barcode, computed like `oldBarcodeHash`. Missing for a ticket that had neither.
     #[serde(skip_serializing_if = "Option::is_none")]
     card_hash: Option<String>,
     /// The reason as an error code, such as `ticket-void` or `ticket-replaced`.
     refusal: String,
+    /// For a season card, what became of it or its ticket: REPLACED, ENDED, TRANSFERRED, REFUNDED, MOVED or EXCHANGED.
+    /// Missing if `refusal` says it all. Further values may be added.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    card_reason: Option<&'static str>,
+    /// For a season card, the name of its subscriber, if that is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    name: Option<String>,
+    /// For a season card, the seat that it stands or stood for on this date, if that is known.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    seat: Option<SeatLabel>,
 }
 
 impl EndedView {
@@ -118,6 +134,20 @@ impl EndedView {
             ticket_id: ended.ticket.map(|id| id.to_string()),
             card_hash: ended.card_hash,
             refusal: ended.refusal.as_str().to_owned(),
+            card_reason: None,
+            name: None,
+            seat: None,
+        }
+    }
+
+    fn of_card(card: RefusedCard<'_>, list: &DoorList) -> Self {
+        Self {
+            ticket_id: None,
+            card_hash: Some(card.hash),
+            refusal: card.refusal.code().as_str().to_owned(),
+            card_reason: card.refusal.name(),
+            name: (!card.name.is_empty()).then(|| card.name.to_owned()),
+            seat: card.place.map(|place| SeatLabel::of_place(&list.layout, place)),
         }
     }
 }
@@ -149,6 +179,7 @@ impl DoorListTicketView {
         Self {
             ticket_id: ticket.id().to_string(),
             booking_reference: booking.id.reference().to_string(),
+            season_reference: list.season_lead(ticket).map(|lead| lead.reference().to_string()),
             folded_name: name
                 .contains(|it: char| it.is_alphabetic() && !it.is_ascii())
                 .then(|| words::fold(&name)),
@@ -158,7 +189,8 @@ impl DoorListTicketView {
             status: ticket.status_for(holder),
             refusal: refusal(ticket).map(|code| code.as_str().to_owned()),
             version: place.version(),
-            old_barcode_hash: list.old_barcodes.hash_of(ticket),
+            old_barcode_hash: list.first_code_hash(ticket),
+            card_hash: list.card_hash(ticket),
             is_test: code_payload(ticket).test,
             redeemed_at: ticket.admission().map(|it| time::rfc3339(it.at_ms)),
             door: ticket.admission().map(|it| it.door.to_owned()),
@@ -191,7 +223,8 @@ pub(crate) async fn list(
     let list = DoorList::read(&app, event, after, limit).await?;
     let next_cursor = list.next.map(|next| next.to_string());
     let tickets = list.tickets().map(|ticket| DoorListTicketView::of(ticket, &list)).collect();
-    let ended = list.ended().into_iter().map(EndedView::of).collect();
+    let cards = list.refused_cards().map(|card| EndedView::of_card(card, &list));
+    let ended = list.ended().into_iter().map(EndedView::of).chain(cards).collect();
     let accepts_test_tickets = list.accepts_test_tickets;
     let types = list.terms.ticket_types.iter();
     let types =

@@ -38,7 +38,7 @@ pub(crate) struct Scan {
     /// The id of the ticket, for visitors who can't show their code.
     ticket_id: Option<String>,
     /// The reference of the booking, for visitors who can't show their code. If the booking has several
-    /// tickets, the answer lists them.
+    /// tickets, the answer lists them. With `eventId`, the reference on a season card finds its buyer's booking of that date.
     booking_reference: Option<String>,
     /// Name of the door.
     door: String,
@@ -109,6 +109,9 @@ struct AdmissionView {
 ///
 /// The refusal `ticket-replaced` has a `reason` if that is known: TRANSFERRED, NEW_CODES, ADDRESS_CHANGED, RECALLED or
 /// EXCHANGED.
+///
+/// The refusal of a season card has the subscriber's `name` and their `seat`, if those are known. If the card is at fault, or
+/// its ticket is gone, it also has a `cardReason`: REPLACED, ENDED, TRANSFERRED, REFUNDED, MOVED or EXCHANGED.
 #[utoipa::path(post, path = "/tickets/redeem", tag = "tickets", request_body = Scan,
     responses((status = 200, description = "The ticket is redeemed", body = AdmissionView),
         (status = 404, description = "ticket-not-found, booking-not-found, event-not-found"),

@@ -23,7 +23,7 @@ fn form_content(visitor: &Visitor, id: BookingId) -> Markup {
             (t!("If you lost your tickets, or others have seen their codes, get new ones. Tickets that you have \
                  printed or saved then stop working."))
         }
-        p { (t!("If you bought several dates together, this applies to all of them, and to your season card. You get the new tickets by email.")) }
+        p { (t!("If you bought several dates together, this applies to all of them, and to your season card. You get the replacements by email.")) }
         form method="post" action={ "/bookings/" (id) "/new-codes" } {
             (template::form_token_field(visitor))
             (template::nonce_field())

@@ -60,8 +60,9 @@ async fn other_dates(
     (visitor, caller): (&Visitor, &Caller),
     order: &Order,
 ) -> Option<Markup> {
-    if order.ledger.season.is_some() {
-        return season_cards::render(app, (visitor, caller), order).await;
+    let season = Box::pin(season_cards::render(app, (visitor, caller), order)).await;
+    if season.is_some() || order.ledger.season.is_some() {
+        return season;
     }
     order.ledger.combined.as_ref()?;
     let mut dates = Vec::new();

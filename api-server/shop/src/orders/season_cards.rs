@@ -3,42 +3,40 @@
 use api_app::app::App;
 use api_app::auth::orders;
 use api_app::identity::caller::Caller;
-use api_app::layout::SeatLabel;
-use api_app::seasons::cards;
-use api_app::seasons::holds::SeasonTicket;
+use api_app::seasons::cards::SeasonCards;
 use api_app::tickets::season_cards;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::time;
-use api_domain::owner::{StoredOrder, buyer_email};
+use api_domain::order::Order;
+use api_domain::owner::StoredOrder;
 use api_http::reply;
 use axum::response::Response;
 use maud::{Markup, html};
-use rowlock_client::types::{Booking, EventState};
+use rowlock_client::types::EventState;
 
 use crate::orders::extractors::OwnOrder;
 use crate::orders::ticket_cards::{OFFLINE_MS, link_hash};
 use crate::session::visitor::Visitor;
 
-/// A guest's link also leads to the other dates, unless their address or their link was changed.
-fn path_of(app: &App, caller: &Caller, own: &Booking, date: &StoredOrder) -> Option<String> {
+/// A guest's link also leads to the other dates, unless they have another address or a newer link.
+fn path_of(app: &App, caller: &Caller, season: &SeasonCards, date: &StoredOrder) -> Option<String> {
     if caller.order.is_none() {
         return Some(format!("/bookings/{}", date.id));
     }
-    let is_same = buyer_email(date) == buyer_email(own) && date.access.link_version == 0;
-    Some(format!("/orders/{}", orders::current_token(app, date).filter(|_| is_same)?))
+    let token = orders::current_token(app, date).filter(|_| season.may_link_to(caller, date))?;
+    Some(format!("/orders/{token}"))
 }
 
 /// Only the page of the first date shows the cards at once, so that the others begin with their own tickets.
 pub(super) async fn render(
     app: &App,
     (visitor, caller): (&Visitor, &Caller),
-    own: &Booking,
+    own: &Order,
 ) -> Option<Markup> {
-    let ticket = SeasonTicket::read(app, own).await.ok()??;
-    let layout = app.layout_of(&ticket.dates[0].1).await.ok()?;
-    let cards = cards::of(app, &ticket, own);
-    let until_ms = ticket
+    let season = SeasonCards::read(app, own, &own.ledger).await.ok()??;
+    let (ticket, cards) = (&season.ticket, season.shown_to(caller));
+    let until_ms = season
         .dates
         .iter()
         .map(|it| it.1.spec.date_ms.saturating_add(it.1.life.lasts_ms + OFFLINE_MS))
@@ -51,7 +49,7 @@ pub(super) async fn render(
                     div.stack {
                         ul.plain.tickets tabindex="0" aria-label=(t!("Season card")) data-offline-until=[until_ms] data-link=[link_hash(visitor, own.id)] {
                             @for card in &cards {
-                                @let seat = SeatLabel::of_place(&layout, card.place);
+                                @let seat = &card.seat;
                                 li.ticket {
                                     div.ticket-event { h2 { (t!("Season card")) } p { (card.period()) } }
                                     div.ticket-seat {
@@ -70,10 +68,10 @@ pub(super) async fn render(
                     h2 { (t!("Dates of this season")) }
                     p.small.soft { (t!("Can't come on a date? Open it in your order, and send its ticket to a friend.")) }
                     ul.plain.stack.tight {
-                        @for (date, event) in &ticket.dates {
+                        @for (date, event) in &season.dates {
                             @let words = format!("{} · {}", time::display_at_venue(event.spec.date_ms, &event.spec.time_zone), event.spec.name);
                             li aria-current=[(date.id == own.id).then_some("page")] {
-                                @match path_of(app, caller, own, date).filter(|_| date.id != own.id) {
+                                @match path_of(app, caller, &season, date).filter(|_| date.id != own.id) {
                                     Some(path) => { a href=(path) { (words) } }
                                     None => { (words) }
                                 }
@@ -95,5 +93,6 @@ pub(crate) async fn pdf(
     app: App,
     OwnOrder { order, caller, .. }: OwnOrder,
 ) -> Result<Response, Problem> {
-    Box::pin(season_cards::download(&app, &order.value, &caller)).await.map(reply::download)
+    let own = &order.value;
+    Box::pin(season_cards::download(&app, (own, &own.ledger), &caller)).await.map(reply::download)
 }

@@ -51,7 +51,6 @@ export default async function exchange({ order: id, me, signal }) {
       el("fieldset", el("legend", t("Current seats")), old.map(({ words, input }) => el("label.check", input, words))),
       el("h2", t("New seats")),
       coming.length === 0 ? el("p.soft", t("Choose {0} on the map.", count(gives, "seat"))) : el("table.bill", el("tbody", coming.map(row))),
-      booking.seasonId && el("p", t("The season cards of these seats stop working on this date.")),
       coming.length > 0 && gives > 0 && (more > 0 ? difference(more, event, cashStep, send) : [more < 0 && el("p", t("{0} less. The difference is refunded.", money(-more, event.currency))), doing(gets < gives ? t("Change, and refund {0}", count(gives - gets, "ticket")) : t("Change seats"), () => send(), "main")]),
     );
   }

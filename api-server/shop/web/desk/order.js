@@ -137,7 +137,7 @@ async function startAmountRefund(opened) {
   if (dates === "remaining") await refundRemainingAmount(booking);
 }
 
-const cardsEndText = () => t("New codes also end the season cards. The buyer then needs a separate ticket for each date.");
+const cardsEndText = () => t("With new codes, the old season cards stop working. Print or send their replacements.");
 
 async function renewCodes(booking) {
   const effects = [

@@ -119,8 +119,6 @@ function effects(dates, going) {
         t("These dates have other seats or used tickets, and stay as they are: {0}.", staying.map(dateName).join("; ")),
       ),
     el("p", t("The old tickets stop working, and each date gets new ones.")),
-    changing.some((date) => date.booking.seasonId) &&
-      el("p", t("The season cards of these seats stop working on these dates.")),
   ];
 }
 

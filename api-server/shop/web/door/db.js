@@ -84,6 +84,7 @@ export const keep = () => navigator.storage?.persist?.().catch(() => false);
 export const forgetNames = () =>
   transact(["settings", "list", "history"], "readwrite", (settings, ...stores) => {
     settings.delete("listed");
+    settings.delete("subscribers");
     for (const store of stores) store.clear();
   });
 

@@ -50,8 +50,10 @@ let ticketTypes = [];
 /** Tickets of the door list, and the last known use of each ticket; both by ticket id. */
 let list = new Map();
 const used = new Map();
-/** Ids of imported tickets, by the hashes of their old barcodes. */
+/** Ids of tickets, by the hashes of their old barcodes and season cards. */
 let oldBarcodes = new Map();
+/** Name and seat of each season card that does not admit, by its hash. */
+let subscribers = new Map();
 /**
  * Reasons to refuse, by ticket id and by the hash of an ended card. They have no names, and so outlast the door list
  * when a session ends.
@@ -86,6 +88,7 @@ export async function restore(resumes) {
 /** Removes visitors' names from this phone, whose user may no longer see them. Codes can still be checked. */
 export async function forget() {
   keepList([]);
+  subscribers = new Map();
   listFrom = at.listedAt = 0;
   await db.forgetNames();
 }
@@ -113,6 +116,7 @@ export async function open(event, door) {
   used.clear();
   for (const one of await db.all("used")) if (one.eventId === event.id) used.set(one.ticketId, one);
   keepList(await db.all("list"));
+  subscribers = new Map(await db.get("settings", "subscribers"));
   const stored = await db.get("settings", "checks");
   keepChecks(stored?.eventId === event.id ? stored.rows : []);
   db.keep();
@@ -127,7 +131,8 @@ export function close() {
 
 function keepList(tickets) {
   list = new Map(tickets.map((ticket) => [ticket.ticketId, ticket]));
-  oldBarcodes = new Map(tickets.filter((ticket) => ticket.oldBarcodeHash).map((ticket) => [ticket.oldBarcodeHash, ticket.ticketId]));
+  const hashOf = (ticket) => ticket.cardHash ?? ticket.oldBarcodeHash;
+  oldBarcodes = new Map(tickets.filter(hashOf).map((ticket) => [hashOf(ticket), ticket.ticketId]));
 }
 
 function keepChecks(rows) {
@@ -160,10 +165,15 @@ async function readAll() {
   ticketTypes = page.ticketTypes ?? [];
   listFrom = from;
   at.listedAt = Date.now();
-  const rows = [...tickets.map(({ ticketId, refusal, status, version, days }) => ({ ticketId, refusal, status, version, days })), ...ended];
+  const rows = [
+    ...tickets.map(({ ticketId, refusal, status, version, days }) => ({ ticketId, refusal, status, version, days })),
+    ...ended.map(({ ticketId, cardHash, refusal, cardReason }) => ({ ticketId, cardHash, refusal, cardReason })),
+  ];
   keepChecks(rows);
   await db.put("settings", { eventId: event.id, rows }, "checks");
   await db.replace("list", tickets);
+  subscribers = new Map(ended.filter((row) => row.name || row.seat).map(({ cardHash, name, seat }) => [cardHash, { name, seat }]));
+  await db.put("settings", [...subscribers], "subscribers");
   await db.put("settings", { at: at.listedAt, from, takesTests, ticketTypes }, "listed");
   keepList(tickets);
   changed();
@@ -224,20 +234,28 @@ export async function admit(text, typed = false) {
   const ticket = parse(text);
   if (ticket && (await isSigned(ticket, keys))) return record(await ask({ code: ticket.code }, ticket));
   const imported = await withOldBarcode(text);
-  // An old barcode stands for the first code of its ticket.
-  if (imported) return record(await ask({ code: text.trim() }, { ...imported, eventId: at.event.id, version: 0 }));
+  if (imported) {
+    // A season card stands for its ticket's present code, and an old barcode for the first.
+    const version = imported.cardHash ? imported.version : 0;
+    const verdict = await ask({ code: text.trim() }, { ...imported, eventId: at.event.id, version });
+    return record({ ...verdict, name: verdict.name ?? imported.name, seat: verdict.seat ?? imported.seat });
+  }
   const endedCard = await withEndedCard(text);
-  if (endedCard && !at.online) return record(refusedFor(endedCard.refusal));
+  if (endedCard) {
+    // The card may admit again, for example because its ticket was taken back.
+    const answer = at.online && (await ask({ code: text.trim() }, null));
+    return record(answer && at.online ? answer : refusedCard(endedCard));
+  }
   // The server can correct letters that a keyboard changed, and knows keys and old barcodes that are newer than this phone's.
   if (at.online && text.trim()) return record(await ask({ code: text.trim() }, null));
   if (ticket) return record(refused(t("This ticket was not signed by this shop.")));
   return record(refused(typed ? t("Not readable. Check the scanner's keyboard settings.") : t("This isn't one of our tickets.")));
 }
 
-/** True if the door list has `text` as the barcode of a ticket that was sold in another system. */
+/** True if the door list has `text` as a season card, or as the barcode of a ticket that was sold in another system. */
 export const isOldBarcode = async (text) => Boolean((await withOldBarcode(text)) ?? (await withEndedCard(text)));
 
-/** True if tickets of the door list have barcodes of another system. */
+/** True if tickets of the door list have season cards, or barcodes of another system. */
 export const hasOldBarcodes = () => oldBarcodes.size > 0 || endedCards.size > 0;
 
 /** Returns the ticket of the door list whose old barcode is `text`. The list has only hashes. */
@@ -316,7 +334,11 @@ async function decide(scan, what, ticket) {
     return await way.done(await api.call("POST", way.path, { body, id: scan.id, patience: PATIENCE_MS }));
   } catch (error) {
     const isDecided = error instanceof api.Refused && error.status !== 401;
-    if (isDecided) return explain(error, list.get(ticket?.ticketId));
+    if (isDecided) {
+      // The server names the subscriber and the seat of a season card.
+      const verdict = explain(error, list.get(ticket?.ticketId));
+      return { ...verdict, name: error.problem.name ?? verdict.name, seat: error.problem.seat ?? verdict.seat };
+    }
     lose(error);
     const verdict = ticket ? await way.alone(ticket, scan) : refused(t("There is no network. Only whole codes and names of the list can be checked."));
     verdict.waits = verdict.kind === "welcome" || verdict.kind === "out";
@@ -389,6 +411,12 @@ function refusedFor(refusal, row) {
   return refused(why[refusal] ?? t("This ticket is no longer valid."));
 }
 
+/** Puts the offline refusal of a season card or an old barcode into words. */
+function refusedCard({ cardHash, refusal, cardReason }) {
+  const why = cardFault(cardReason);
+  return { ...(why ? refused(why) : refusedFor(refusal)), ...subscribers.get(cardHash) };
+}
+
 /** The door list lacks tickets that were sold since it was read, but has the conditions of all ticket types. */
 function welcome(ticketId, seat, ticketType = list.get(ticketId)?.ticketType) {
   const condition = ticketTypes.find(({ name }) => name === ticketType)?.condition;
@@ -404,6 +432,14 @@ const replaced = (reason) => ({
   RECALLED: t("This is an old code. The organiser returned the ticket to its buyer."),
   EXCHANGED: t("This is an old code. The ticket was exchanged for another seat."),
 })[reason] ?? t("This is an old code. The ticket was sent to a friend, exchanged or given a new code.");
+const cardFault = (reason) => ({
+  REPLACED: t("This season card was replaced by a newer one."),
+  ENDED: t("This season card no longer works on this date. Ask for the ticket."),
+  TRANSFERRED: t("This season card's ticket for this date went to somebody else."),
+  REFUNDED: t("This season card's ticket for this date was refunded."),
+  MOVED: t("This season card's ticket was moved to another date."),
+  EXCHANGED: t("This season card's seat was exchanged for this date. Ask for the new ticket."),
+})[reason];
 const underReview = () => t("This order is under review. Its tickets are not valid now.");
 const notToday = (from) => refused(from ? t("This ticket is valid from {0}.", day(from, at.event.timeZone)) : t("This ticket was for another day."));
 const again = (first, listed) => ({ kind: "again", time: first.at, door: first.door, seat: listed?.seat, name: listed?.name, ticketType: listed?.ticketType });
@@ -424,7 +460,7 @@ function explain({ code, message, problem }, listed) {
     "booking-not-found": t("There is no order with this reference."),
     "not-allowed": t("You may not admit visitors to this event. Ask the organiser."),
   };
-  return refused(why[code] ?? message);
+  return refused(cardFault(problem.cardReason) ?? why[code] ?? message);
 }
 
 async function record(verdict) {
@@ -510,9 +546,9 @@ async function tellLate(scan, what) {
 
 function foldedOf(ticket) {
   if (!folded.has(ticket)) {
-    const { name, foldedName = "", bookingReference, seat } = ticket;
+    const { name, foldedName = "", bookingReference, seasonReference = "", seat } = ticket;
     const place = [seat.section, seat.row, seat.seatNumber].join(" ").replaceAll("-", " ");
-    folded.set(ticket, { person: words.record([name, foldedName], [bookingReference]), seat: words.record([place]) });
+    folded.set(ticket, { person: words.record([name, foldedName], [bookingReference, seasonReference]), seat: words.record([place]) });
   }
   return folded.get(ticket);
 }

@@ -138,7 +138,8 @@ export function scanning({ leave }) {
     const { code, reference, barcodes = [], unknown } = typed.read(text, keys.take());
     // The field is cleared before anything is awaited, since the next scan may follow at once.
     clear();
-    if (reference) return judge(gate.admitBooking(reference));
+    // Without a network, a reference that the list has is a search.
+    if (reference && (gate.at.online || gate.find(text, 1).length === 0)) return judge(gate.admitBooking(reference));
     if (code) return judge(gate.admit(code, true));
     const known = await Promise.all(barcodes.map((barcode) => gate.isOldBarcode(barcode).catch(() => false)));
     const barcode = barcodes[known.indexOf(true)] ?? (gate.find(text, 1).length === 0 && unknown);

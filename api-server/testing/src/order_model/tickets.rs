@@ -18,12 +18,16 @@ pub struct DoorCase {
     pub shown: Value,
     /// The server's error code. It is empty if the visitor was admitted.
     pub refusal: String,
+    /// The server's `cardReason`, or empty.
+    pub card_reason: String,
 }
 
 impl DoorCase {
     pub fn new(event: &str, list: Value, now_ms: u64, shown: Value, answer: &Reply) -> Self {
         let refusal = if answer.status.is_success() { "" } else { answer.text_at("/code") };
-        Self { event: event.to_owned(), list, now_ms, shown, refusal: refusal.to_owned() }
+        let card_reason = answer.json["cardReason"].as_str().unwrap_or_default().to_owned();
+        let (event, refusal) = (event.to_owned(), refusal.to_owned());
+        Self { event, list, now_ms, shown, refusal, card_reason }
     }
 }
 
@@ -154,16 +158,16 @@ impl History<'_> {
             cases.push(DoorCase::new(event, list.clone(), server.servers.now_ms(), shown, answer));
         };
 
+        // Whether a card follows its ticket depends on the cluster version. The purchase matrix checks that.
         for (ticket, card) in order.tickets.iter().zip(&order.cards) {
-            let admits = order.status(ticket) == "VALID" && ticket.old_codes.is_empty();
             let answer = scan(json!({"code": card, "eventId": self.dates[order.date].id})).await;
             record(json!({"code": card}), &answer);
-            answer.expect_status(
-                answer.status.is_success() == admits,
-                &"that of the ticket's first code",
-            );
-            if admits {
-                http!(server, bearer(self.theatre.staff) POST ("/tickets/{}/unredeem", ticket.id) => 200);
+            if order.status(ticket) == "VALID" && !ticket.is_used() && ticket.old_codes.is_empty() {
+                check!(answer => 200, .ticketId == ticket.id);
+            }
+            if answer.status.is_success() {
+                let admitted = answer.text_at("/ticketId");
+                http!(server, bearer(self.theatre.staff) POST "/tickets/{admitted}/unredeem" => 200);
             }
         }
         for ticket in &order.tickets {

@@ -1,5 +1,6 @@
 //! Seasons: their sale, their cards, their renewals, and how they meet the other operations.
 
+mod cards;
 mod chargebacks;
 mod operations;
 mod pending_changes;

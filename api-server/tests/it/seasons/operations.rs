@@ -45,7 +45,7 @@ async fn date_that_is_sent_or_moved_ends_the_card_for_that_date_only() {
     let new = http!(server, "organiser" POST "/events/{other}/bookings" {"seatIds": server.seats(&other).await[..1]} => 201);
     http!(server, "organiser" POST ("/bookings/{}/move", booking(&ticket, 1)) {"toBookingId": new.id(), "carryPayment": true, "tender": "cash", "reference": "till"} => 200);
     assert_eq!(season.states().await, ["SBBAA", "ABBAA", "SBBAA"]);
-    http!(server, "alice" GET "/bookings/{ticket}/season" => .cards[0].eventIds == [&season.events[2]]);
+    http!(server, "alice" GET "/bookings/{ticket}/season" => .cards[0].eventIds len 2);
     for date in [0, 1] {
         check!(scan(&season, &ticket, date).await => 409);
     }
@@ -64,7 +64,7 @@ async fn customer_cannot_return_a_date_and_exchanges_only_to_public_seats() {
     http!(server, "organiser" POST "/events/{first}/free-seats" {"seatIds": [seats[1]]} => success);
     http!(server, "alice" POST "/bookings/{ticket}/exchange" {"seatIds": [seats[1]]} => 200, .totalMinor == 3_334);
     assert_eq!(season.states().await[..2], ["ASBAA", "SBBAA"]);
-    check!(scan(&season, &ticket, 0).await => 409);
+    check!(scan(&season, &ticket, 0).await => 200, .seat.seatNumber == "2");
 }
 
 #[tokio::test]

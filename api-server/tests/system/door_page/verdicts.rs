@@ -8,26 +8,37 @@ use std::path::Path;
 use std::process::Command;
 
 use api_testing::order_model::{DoorCase, Theatre};
+use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
+use crate::cluster::Cluster;
 use crate::harness::Server;
 use crate::support::multi_day_events::Festival;
 use crate::support::order_model::InProcess;
+use crate::support::seasons::{Season, Subscriber};
 
 /// Together, these histories have every change and every answer that the test asks for.
 const SEEDS: [u64; 3] = [0, 1, 7];
 /// Each takes seconds, and a test is ended after ten minutes.
 const HISTORIES_LONG: u64 = 30;
 
-/// Returns the beginnings of the page's verdicts that agree with the server's error code.
-fn agreeing_verdicts(refusal: &str) -> &'static [&'static str] {
+/// Returns the beginnings of the page's verdicts that agree with the server's answer.
+fn agreeing_verdicts(case: &DoorCase) -> &'static [&'static str] {
     const OLD_CODE: &str = "refused: This is an old code";
-    match refusal {
+    let reason = if case.card_reason.is_empty() { &case.refusal } else { &case.card_reason };
+    match reason.as_str() {
+        "REPLACED" => &["refused: This season card was replaced"],
+        "ENDED" => &["refused: This season card no longer works"],
+        "TRANSFERRED" => &["refused: This season card's ticket for this date went to somebody"],
+        "REFUNDED" => &["refused: This season card's ticket for this date was refunded"],
+        "MOVED" => &["refused: This season card's ticket was moved"],
+        "EXCHANGED" => &["refused: This season card's seat was exchanged"],
         "" => &["welcome"],
         // For an old code of a used ticket, both reasons are true.
         "ticket-redeemed" => &["again", OLD_CODE],
         "ticket-replaced" => &[OLD_CODE],
         "ticket-void" => &["refused: This ticket is no longer valid"],
+        "ticket-not-found" => &["refused: This isn't one of our tickets"],
         "order-under-review" => &["refused: This order is under review"],
         "ticket-not-today" => {
             &["refused: This ticket is valid from", "refused: This ticket was for another day"]
@@ -52,8 +63,7 @@ async fn check_page_agrees(server: &Server, cases: &[DoorCase]) {
 
     for (index, case) in cases.iter().enumerate() {
         let verdict = verdicts[index].as_str().unwrap();
-        let agrees =
-            agreeing_verdicts(&case.refusal).iter().any(|start| verdict.starts_with(start));
+        let agrees = agreeing_verdicts(case).iter().any(|start| verdict.starts_with(start));
         assert!(
             agrees,
             "the page says {verdict:?}, and the server {:?}: {}",
@@ -128,4 +138,41 @@ async fn p7_offline_door_agrees_with_the_server_on_each_day_of_a_festival() {
 
     assert_eq!(cases.len(), 12);
     check_page_agrees(server, &cases).await;
+}
+
+#[tokio::test]
+async fn p7_offline_door_agrees_with_the_server_on_season_cards() {
+    let mut reasons = BTreeSet::new();
+    for version in [ClusterVersion::V3, ClusterVersion::V4] {
+        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
+        let season = Season::of_dates(server, 5).await;
+        let alice = Subscriber::new(&season, &[0]).await;
+        let other = server.event().await;
+        alice.exchange(0, 2).await;
+        alice.send(1).await;
+        alice.refund(2).await;
+        alice.move_to(3, &other, 0).await;
+
+        let mut cards = vec![alice.card().await];
+        let mut cases = Vec::new();
+        for is_lost in [false, true] {
+            if is_lost {
+                cards.extend(alice.report_loss(4).await);
+            }
+            for event in season.events.iter().chain([&other]) {
+                for card in &cards {
+                    let list = http!(server, "organiser" GET "/events/{event}/door-list").json;
+                    let answer = alice.scan_at(card, event).await;
+                    let (shown, now_ms) = (json!({"code": card}), server.cluster.clock_ms());
+                    cases.push(DoorCase::new(event, list, now_ms, shown, &answer));
+                }
+            }
+        }
+
+        reasons.extend(cases.iter().map(|case| case.card_reason.clone()));
+        check_page_agrees(server, &cases).await;
+    }
+
+    let all = ["", "ENDED", "EXCHANGED", "MOVED", "REFUNDED", "REPLACED", "TRANSFERRED"];
+    assert_eq!(Vec::from_iter(reasons), all);
 }

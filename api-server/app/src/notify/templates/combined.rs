@@ -3,6 +3,7 @@
 use api_base::email::Email;
 use api_base::i18n::t;
 use api_base::money;
+use api_domain::card;
 use api_domain::owner::StoredOrder;
 use api_domain::ticket::Action;
 
@@ -60,11 +61,14 @@ pub(in crate::notify) fn combined_email(
     let mut blocks = vec![Block::Heading(heading), Block::Text(intro)];
     if trigger != Trigger::Sold
         && !is_reinstated
-        && dates.iter().any(|date| date.0.ledger.season.is_some())
+        && dates.iter().any(|date| card::is_of_subscriber(&date.0))
     {
-        blocks.push(Block::Text(
-            t!("Show these tickets at the door instead of your season card.").to_owned(),
-        ));
+        let note = if dates.iter().any(|date| card::has_ticket_without_card(&date.0)) {
+            t!("Show these tickets at the door instead of your season card.")
+        } else {
+            t!("You can also show your season card at the door.")
+        };
+        blocks.push(Block::Text(note.to_owned()));
     }
     for (date, (order, printer, bill)) in notifications.iter().zip(dates) {
         let mut valid = date.tickets();

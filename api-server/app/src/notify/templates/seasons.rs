@@ -6,6 +6,7 @@ use api_base::email::{Attachment, Email};
 use api_base::i18n::t;
 use api_base::{money, time};
 use api_documents::tickets::pdf::PageSize;
+use api_documents::tickets::printed::PrintedTicket;
 use api_domain::owner::StoredOrder;
 use api_domain::places::places;
 use rowlock_client::types::Event;
@@ -18,8 +19,8 @@ use crate::events::refund_rule;
 use crate::money::bill::tax_name;
 use crate::notify::purchases::date_line;
 use crate::notify::trigger::Trigger;
-use crate::seasons::holds::SeasonTicket;
-use crate::seasons::{Season, cards};
+use crate::seasons::Season;
+use crate::seasons::cards::{Card, SeasonCards};
 use crate::tickets::printed::Printer;
 use crate::tickets::season_cards;
 
@@ -85,11 +86,12 @@ pub(in crate::notify) fn renewal_email(
 
 pub(in crate::notify) fn season_email(
     app: &App,
+    trigger: Trigger,
     to: String,
-    ticket: &SeasonTicket,
-    (order, printer): (&StoredOrder, &Printer),
+    (season, printer): (&SeasonCards, &Printer),
     linked: &[(StoredOrder, Event)],
 ) -> Email {
+    let (ticket, order) = (&season.ticket, season.named());
     let notification = Notification::new(
         app,
         Trigger::Sold,
@@ -97,22 +99,27 @@ pub(in crate::notify) fn season_email(
         order.user,
         &printer.brand.base_url,
     );
-    let cards = Vec::from_iter(
-        cards::of(app, ticket, order).iter().map(|it| season_cards::printed(it, ticket, printer)),
-    );
+    let cards =
+        Vec::from_iter(season.all().iter().map(|it| season_cards::printed(it, ticket, printer)));
     let (heading, amount) =
         (t!("Your season ticket"), |minor: u64| money::display(minor, &order.currency));
     let mut email =
         Email { to, subject: format!("{heading}: {}", ticket.name()), ..Email::default() };
-    let mut blocks = vec![
-        Block::Heading(heading.to_owned()),
-        Block::Event(ticket.name().to_owned(), vec![printer.location()]),
-    ];
+    let mut blocks = vec![Block::Heading(heading.to_owned())];
+    if let Trigger::Changed(change) = trigger {
+        blocks.push(Block::Text(change.words().1));
+    }
+    if season.all().iter().any(Card::is_replacement) {
+        let note = t!("Your season card was replaced. Earlier cards no longer work.");
+        blocks.push(Block::Text(note.to_owned()));
+    }
+    blocks.push(Block::Event(ticket.name().to_owned(), vec![printer.location()]));
+
     if !cards.is_empty() {
         blocks.push(Block::Codes {
             tickets: cards.iter().take(CODES_MAX).cloned().collect(),
             note: t!("Show the same card at the door on every date.").to_owned(),
-            instead: places(order).map(|it| printer.place(it)).collect(),
+            instead: cards.iter().map(PrintedTicket::place).collect(),
         });
         match printer.pdf_of(cards, true, PageSize::A4)() {
             Ok(bytes) => email.attachments.push(Attachment {
@@ -146,10 +153,10 @@ pub(in crate::notify) fn season_email(
         },
     ]);
 
-    // The order's page leads only to dates whose first link is still valid.
+    // The order's page does not lead to every date: not to one whose link was ended alone.
     for (date, event) in linked {
         blocks.extend([Block::Rule, Block::Text(date_line(event))]);
-        if !cards::cover(date) {
+        if season.leave_out_ticket_of(date) {
             blocks.push(Block::Small(
                 t!("Show these tickets at the door instead of your season card.").to_owned(),
             ));

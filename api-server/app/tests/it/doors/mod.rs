@@ -1,3 +1,3 @@
 //! Tests of `src/doors`.
 
-mod list;
+mod names;

@@ -1,6 +1,6 @@
-//! Tests of `src/doors/list.rs`.
+//! Tests of `src/doors/names.rs`.
 
-use rowlock_api_server_app::doors::list::display_name;
+use rowlock_api_server_app::doors::names::display_name;
 
 #[test]
 fn display_name_falls_back_to_local_part_of_email() {
