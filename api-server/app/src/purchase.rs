@@ -118,6 +118,12 @@ async fn send(
         Command::Date(DateCommand::MoveOut(plan)) => {
             client.move_out(id, *plan, by, key).await.map(as_booking)
         }
+        Command::Date(DateCommand::AbandonMove(plan)) => {
+            client.abandon_move(id, *plan, by, key).await.map(as_booking)
+        }
+        Command::Date(DateCommand::SettleMove { attempt, handover }) => {
+            client.settle_move(id, attempt, Some(*handover), by, key).await.map(as_booking)
+        }
         Command::Date(DateCommand::CarryCards(cards)) => {
             client.carry_cards(id, cards, by, key).await.map(as_booking)
         }

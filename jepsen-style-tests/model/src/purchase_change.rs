@@ -53,6 +53,8 @@ pub enum Bug {
     CardReadEarly,
     /// A move does not carry a card that was issued after `MoveOut`.
     LaterCardLeftBehind,
+    /// A move takes its buyer from a later reading than its card.
+    BuyerReadLate,
 }
 
 /// A booking of the purchase. Each has a shard of its own.
@@ -436,7 +438,11 @@ impl PurchaseChange {
                 let mut handover = Box::<Handover>::default();
                 (handover.funds.provider, handover.intent) = (PRICE, INTENT.to_owned());
                 (handover.charged_for, handover.owner) = (Some(self.id(Date::Root)), Some(BUYER));
-                handover.buyer = Some(buyer(is_corrected));
+                handover.buyer = if self.has(Bug::BuyerReadLate) {
+                    self.look(state, Date::Part).booking.buyer.as_deref().cloned()
+                } else {
+                    Some(buyer(is_corrected))
+                };
                 let settle = MoneyCommand::SettleMove {
                     booking: hold,
                     attempt: 1,

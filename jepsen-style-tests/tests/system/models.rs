@@ -124,6 +124,7 @@ fn purchase_change_that_skips_a_step_is_found() {
         (Bug::StaleReadingAccepted, LINK),
         (Bug::CardReadEarly, CARD),
         (Bug::LaterCardLeftBehind, CARD),
+        (Bug::BuyerReadLate, CARD),
     ] {
         found(&explore(&PurchaseChange::new(Some(bug)), STATES_MAX), promise);
     }

@@ -6,7 +6,7 @@
 use rowlock_client::Principal;
 use rowlock_client::buyers::Correction;
 use rowlock_client::ledger::ChargebackShift;
-use rowlock_client::moves::MovePlan;
+use rowlock_client::moves::{Handover, MovePlan};
 use rowlock_client::purchases::{ChangePart, NewCard, PendingChange};
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::{
@@ -55,6 +55,13 @@ pub enum DateCommand {
     MoveOut(Box<MovePlan>),
     /// Gives season cards to the hold of a committed move.
     CarryCards(Vec<NewCard>),
+    /// Makes the old booking refuse a move for good, unless it has committed it.
+    AbandonMove(Box<MovePlan>),
+    /// Sells the hold of a committed move, once it has its cards.
+    SettleMove {
+        attempt: u32,
+        handover: Box<Handover>,
+    },
 }
 
 #[derive(Clone, Debug)]

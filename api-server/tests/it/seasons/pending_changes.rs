@@ -1,5 +1,6 @@
 //! Changes of a subscriber's address or codes that are interrupted, or that meet each other.
 
+use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
@@ -8,7 +9,7 @@ use api_app::orders::pending_changes;
 use crate::crash_points::CrashPoint;
 use crate::harness::wait_for;
 use crate::harness::{Reply, Server};
-use crate::support::seasons::Season;
+use crate::support::seasons::{Season, Subscriber};
 use crate::support::transfers::emails_to;
 
 const FIRST: &str = "first@example.org";
@@ -123,4 +124,52 @@ async fn recall_tells_a_friend_of_all_their_dates_in_one_email() {
     .await;
     assert_eq!(recalls.len(), 1);
     assert!(recalls[0].contains("for these dates"), "{}", recalls[0]);
+}
+
+/// Returns a gate at which the next command on an order stops.
+fn stop_next_command(server: &Server) -> Arc<CrashPoint> {
+    let gate = CrashPoint::new(0);
+    *server.cluster.faults.before_order_change.lock().unwrap() = Some(gate.clone());
+    gate
+}
+
+#[tokio::test]
+async fn correction_during_any_step_of_a_move_replaces_the_card_on_the_new_date() {
+    // A move begins, frees the old seat, carries the card, and sells the hold.
+    for steps_done in 0..4 {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let alice = Subscriber::new(&season, &[0]).await;
+        http!(server, "alice" PUT ("/bookings/{}/buyer", alice.booking(0)) {"email": FIRST} => 200);
+        let (old_card, new_date) = (alice.card().await, server.event().await);
+
+        // The correction has read the purchase before the move begins.
+        let correction_gate = stop_next_command(server);
+        let finished = tokio::sync::Notify::new();
+        let correction = async {
+            check!(correct(server, alice.booking(0), SECOND, "correction").await => 200);
+            finished.notify_one();
+        };
+        let paused_move = async {
+            correction_gate.stopped().await;
+            let mut gate = stop_next_command(server);
+            let pause = async {
+                for _ in 0..steps_done {
+                    gate.stopped().await;
+                    std::mem::replace(&mut gate, stop_next_command(server)).open();
+                }
+                gate.stopped().await;
+                correction_gate.open();
+                finished.notified().await;
+                gate.open();
+            };
+            tokio::join!(alice.move_to(1, &new_date, 1), pause).0
+        };
+        let ((), moved) = tokio::join!(correction, paused_move);
+
+        assert_eq!(addresses(server, &[moved]).await, [SECOND], "after {steps_done} steps");
+        check!(alice.scan_at(&alice.card().await, &new_date).await => 200);
+        let old_scan = alice.scan_at(&old_card, &new_date).await;
+        assert!(old_scan.status.is_client_error(), "after {steps_done} steps");
+    }
 }

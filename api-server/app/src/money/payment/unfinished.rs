@@ -35,11 +35,12 @@ pub(crate) async fn finish_move(app: &App, hold: &StoredOrder) -> Result<Option<
     let before = find::optional(app.inventory.order(plan.old).await)?.map(|found| found.value);
     let may_have_cards =
         |old: &StoredOrder| old.ledger.season.is_some() || !old.purchase.cards.is_empty();
-    if before.as_ref().is_some_and(may_have_cards) {
-        Box::pin(carry_cards(app, hold, plan)).await?;
-    }
+    let refusal = if before.as_ref().is_some_and(may_have_cards) {
+        Box::pin(finish_move_with_cards(app, hold, plan)).await?
+    } else {
+        Box::pin(app.inventory.finish_move(hold)).await?
+    };
 
-    let refusal = Box::pin(app.inventory.finish_move(hold)).await?;
     // The move stands whatever happens here, and the reconciler pays a refund that stays owed.
     if let Some(before) = before
         && let Ok(after) = app.inventory.order(plan.old).await
@@ -52,26 +53,45 @@ pub(crate) async fn finish_move(app: &App, hold: &StoredOrder) -> Result<Option<
     Ok(refusal)
 }
 
-/// Commits a move, and gives the cards of the moved places to the hold. That stays pending until it has them, so a crash
-/// loses no card.
-async fn carry_cards(app: &App, hold: &StoredOrder, plan: &MovePlan) -> Result<(), Error> {
+/// Finishes a move whose places may have season cards. The hold stays pending until it has them, so a crash loses no card.
+async fn finish_move_with_cards(
+    app: &App,
+    hold: &StoredOrder,
+    plan: &MovePlan,
+) -> Result<Option<Refusal>, Error> {
     let clerk = Principal::seller(plan.clerk);
-    let commit = DateCommand::MoveOut(Box::new(plan.clone()));
-    match purchase::apply_to_date(app, plan.old, commit, clerk, key::request_key()).await {
-        // The caller decides what a refusal means.
-        Err(Error::Refused(_)) => return Ok(()),
-        committed => committed?,
+    let send = |id, command| purchase::apply_to_date(app, id, command, clerk, key::request_key());
+
+    let refusal = match send(plan.old, DateCommand::MoveOut(Box::new(plan.clone()))).await {
+        Ok(_) => None,
+        Err(Error::Refused(refusal)) => Some(refusal),
+        Err(error) => return Err(error),
+    };
+    if refusal.is_some() {
+        // The obstacle may go, and a later attempt must not commit the move without its cards.
+        match send(plan.old, DateCommand::AbandonMove(Box::new(plan.clone()))).await {
+            Ok(_) | Err(Error::Refused(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+
+    // The cards and the buyer come from one reading, after the decision. Earlier cards may have been replaced, and a
+    // later buyer would hide a change of address from the hold, which would then keep its old cards.
+    let purchase = purchases::read(app, plan.old).await?;
+    let Some(handover) = purchase.named().handover(hold) else {
+        // This makes the hold an ordinary one again. It learns only that the move was abandoned, and not why.
+        let fenced = app.inventory.finish_move(hold).await?;
+        return Ok(refusal.or(fenced));
     };
 
-    // Cards that were read earlier may have been replaced since.
-    let purchase = purchases::read(app, plan.old).await?;
     let cards = purchase.cards_to_carry(hold).into_iter();
     let cards: Vec<_> =
         cards.filter_map(|card| card_codes::card_for(app, &purchase, hold.event, card)).collect();
-
     if !cards.is_empty() {
-        let carry = DateCommand::CarryCards(cards);
-        purchase::apply_to_date(app, hold.id, carry, clerk, key::request_key()).await?;
+        send(hold.id, DateCommand::CarryCards(cards)).await?;
     }
-    Ok(())
+
+    let handover = Box::new(handover);
+    send(hold.id, DateCommand::SettleMove { attempt: plan.attempt, handover }).await?;
+    Ok(None)
 }
