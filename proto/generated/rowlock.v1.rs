@@ -577,6 +577,9 @@ pub struct PurchaseRecord {
     pub cards: ::prost::alloc::vec::Vec<SeasonCard>,
     #[prost(message, repeated, tag = "4")]
     pub departures: ::prost::alloc::vec::Vec<Departure>,
+    /// The epoch of the change that erased the buyer; 0 if none has, or a later one has set a buyer.
+    #[prost(uint32, tag = "5")]
+    pub erased_in: u32,
 }
 /// A move to `booking`, with the old booking's epoch at that moment, and the numbers of the moved places' cards.
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
@@ -5691,6 +5694,8 @@ pub enum ChangeAction {
     /// Tickets that others hold return to the buyer. The links, the cards and all unused codes end.
     SetBuyerAndRecall = 5,
     Erase = 6,
+    /// The links, the cards and the buyer's unused codes end, whatever the old address was.
+    SetBuyerAndRenew = 7,
 }
 impl ChangeAction {
     /// String value of the enum field names used in the ProtoBuf definition.
@@ -5706,6 +5711,7 @@ impl ChangeAction {
             Self::SetBuyerKeepingCodes => "CHANGE_ACTION_SET_BUYER_KEEPING_CODES",
             Self::SetBuyerAndRecall => "CHANGE_ACTION_SET_BUYER_AND_RECALL",
             Self::Erase => "CHANGE_ACTION_ERASE",
+            Self::SetBuyerAndRenew => "CHANGE_ACTION_SET_BUYER_AND_RENEW",
         }
     }
     /// Creates an enum from field names used in the ProtoBuf definition.
@@ -5718,6 +5724,7 @@ impl ChangeAction {
             "CHANGE_ACTION_SET_BUYER_KEEPING_CODES" => Some(Self::SetBuyerKeepingCodes),
             "CHANGE_ACTION_SET_BUYER_AND_RECALL" => Some(Self::SetBuyerAndRecall),
             "CHANGE_ACTION_ERASE" => Some(Self::Erase),
+            "CHANGE_ACTION_SET_BUYER_AND_RENEW" => Some(Self::SetBuyerAndRenew),
             _ => None,
         }
     }

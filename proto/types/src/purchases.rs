@@ -55,6 +55,8 @@ pub enum ChangeAction {
     SetBuyerAndRecall,
     /// Deletes the buyer.
     Erase,
+    /// Sets the buyer, and ends the links, the cards and the buyer's unused codes, whatever the old address was.
+    SetBuyerAndRenew,
     /// An action of a later release.
     #[wire(other)]
     Unspecified,
@@ -63,7 +65,13 @@ pub enum ChangeAction {
 impl ChangeAction {
     /// True if the action comes with a buyer.
     pub const fn sets_buyer(self) -> bool {
-        matches!(self, Self::SetBuyer | Self::SetBuyerKeepingCodes | Self::SetBuyerAndRecall)
+        matches!(
+            self,
+            Self::SetBuyer
+                | Self::SetBuyerKeepingCodes
+                | Self::SetBuyerAndRecall
+                | Self::SetBuyerAndRenew
+        )
     }
 }
 
@@ -173,6 +181,9 @@ pub struct PurchaseRecord {
     pub cards: Vec<Card>,
     /// The moves away from the booking, unless its epoch was 0 and it had no cards.
     pub departures: Vec<Departure>,
+    /// The epoch of the change that erased the buyer; 0 if none has, or a later one has set a buyer. Bookings that were
+    /// erased by different changes had different buyers.
+    pub erased_in: u32,
 }
 
 impl PurchaseRecord {

@@ -3,7 +3,7 @@
 //! Each date stores the hashes of its cards, and `api_domain::card` says which of them admit. A code is shown only if it
 //! has such a hash. The code handles these failures:
 //! - New cards have reached only some dates: the link of any other date is still the old one, and does not get them.
-//! - Dates have different addresses: a card that admits to both is shown for neither.
+//! - Dates have different buyers: a card that admits to both is shown for neither.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
@@ -13,7 +13,7 @@ use api_base::time;
 use api_documents::tickets::png_data_url;
 use api_domain::card::{self, SeasonCard};
 use api_domain::moves::moved_from;
-use api_domain::owner::{StoredOrder, buyer_email};
+use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
 use api_domain::purchase::Purchase;
 use api_domain::status::RiskStatus;
@@ -161,12 +161,12 @@ async fn current_cards(
         }
     }
 
-    let address = buyer_email(purchase.named());
+    let own: BTreeSet<_> = purchase.buyers_bookings().map(|order| order.id).collect();
     let mut cards = Vec::new();
     for ((number, version), mut nights) in versions {
         let Some(code) = card_codes::code(app, purchase, number, version) else { continue };
         let is_own = nights.iter().all(|night| {
-            buyer_email(night.card.order) == address
+            own.contains(&night.card.order.id)
                 && barcode_hash(night.event.id, &code) == night.card.hash
         });
 

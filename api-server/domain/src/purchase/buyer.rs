@@ -208,7 +208,8 @@ impl Purchase {
             (Some(_), Some(_)) => has_same_details && (was_erased(one) || was_erased(other)),
             // One person has paid, whatever the clerk typed into each hold.
             (None, None) => {
-                has_same_details || self.last_handover(one) == self.last_handover(other)
+                (has_same_details && one.extras.buyer.is_some())
+                    || self.last_handover(one) == self.last_handover(other)
             }
             (Some(_), None) | (None, Some(_)) => false,
         }
@@ -217,7 +218,28 @@ impl Purchase {
     /// Returns the booking by which the desk last moved these tickets to another person; `None` if the payer has them.
     fn last_handover(&self, order: &StoredOrder) -> Option<BookingId> {
         let mut moves = self.history_of(order.id).zip(self.history_of(order.id).skip(1));
-        moves.find(|(new, old)| !names_same_person(new, old)).map(|(new, _)| new.id)
+        let is_handover = |(new, old): &(&StoredOrder, &StoredOrder)| {
+            !names_same_person(new, old) || self.erased_in(new) != self.erased_in(old)
+        };
+        moves.find(is_handover).map(|(new, _)| new.id)
+    }
+
+    /// Returns the epoch of the change that erased a booking's buyer, here or before a move; 0 if none did. Once the names
+    /// are gone, only this tells two buyers apart.
+    fn erased_in(&self, order: &StoredOrder) -> u32 {
+        if order.extras.buyer.is_some() {
+            return 0;
+        }
+
+        let mut new = order;
+        for old in self.history_of(order.id).skip(1) {
+            let left_in = old.purchase.departure_of(new.id).map_or(0, |departure| departure.epoch);
+            if new.purchase.erased_in != 0 || old.purchase.erased_in > left_in {
+                break;
+            }
+            new = old;
+        }
+        new.purchase.erased_in
     }
 
     fn is_open_to(&self, actor: &Actor, named: &StoredOrder, order: &StoredOrder) -> bool {

@@ -89,7 +89,18 @@ impl Purchase {
             return Err(Refusal { code, limit: 0, seats, detail, at: None });
         }
 
-        let targets = parts.iter().map(target_of).collect();
+        // A booking renews its codes if it knows that it had another address. One that was moved after the address was
+        // deleted does not, although the old reader's card has come along. All then renew, so that there is one new card.
+        let has_forgotten_address = |part: &BuyerChange| {
+            let mut history = self.history_of(part.before.id);
+            buyer_email(&part.before).is_none()
+                && !part.before.access.address_deleted
+                && history.any(|earlier| earlier.access.address_deleted)
+        };
+        let renews = buyer.is_some_and(|buyer| !buyer.email.is_empty())
+            && parts.iter().any(has_forgotten_address);
+
+        let targets = parts.iter().map(|part| target_of(part, renews)).collect();
         Ok(self.begin((actor.user, actor.by_link), buyer.cloned(), targets, decision))
     }
 
@@ -182,8 +193,19 @@ impl Purchase {
         change: &PendingChange,
         card_for: impl Fn(&Booking, u32) -> Option<NewCard>,
     ) -> Option<PurchaseChange> {
+        let actions = self.actions_of(change);
+
+        // A change for somebody who was given one date does not reach the date that theirs was moved from.
+        let is_subscribers = |order: &StoredOrder| {
+            let sold = self.history_of(order.id).last().unwrap_or(order);
+            let is_reached = |&(date, action): &(&StoredOrder, _)| {
+                date.id == sold.id && action != ChangeAction::Skip
+            };
+            !order.purchase.cards.is_empty() || actions.iter().any(is_reached)
+        };
+
         let mut steps = Vec::new();
-        for (member, (order, action)) in self.members.iter().zip(self.actions_of(change)) {
+        for (member, &(order, action)) in self.members.iter().zip(&actions) {
             // A hold whose move has just been decided is finished by the next reading.
             if order.purchase.epoch >= change.epoch || !order.state.was_paid() {
                 continue;
@@ -193,7 +215,7 @@ impl Purchase {
             if let Some(new) = change.new_buyer.as_ref().filter(|_| action.sets_buyer()) {
                 part.buyer = Some(changed_buyer(order, change.old_buyer.as_ref(), new));
             }
-            if may_end_cards(action) {
+            if may_end_cards(action) && is_subscribers(order) {
                 let numbers = self.card_numbers_of(member).into_iter();
                 part.cards = numbers.filter_map(|number| card_for(order, number)).collect();
             }
@@ -245,12 +267,20 @@ impl Purchase {
 const fn may_end_cards(action: ChangeAction) -> bool {
     matches!(
         action,
-        ChangeAction::NewCodes | ChangeAction::SetBuyer | ChangeAction::SetBuyerAndRecall
+        ChangeAction::NewCodes
+            | ChangeAction::SetBuyer
+            | ChangeAction::SetBuyerAndRenew
+            | ChangeAction::SetBuyerAndRecall
     )
 }
 
-fn target_of(part: &BuyerChange) -> ChangeTarget {
-    let mut target = ChangeTarget::new(part.before.id, part.action());
+fn target_of(part: &BuyerChange, renews: bool) -> ChangeTarget {
+    let action = match part.action() {
+        ChangeAction::SetBuyer if renews => ChangeAction::SetBuyerAndRenew,
+        action => action,
+    };
+
+    let mut target = ChangeTarget::new(part.before.id, action);
     target.recalled = part.holders_to_recall();
     target
 }

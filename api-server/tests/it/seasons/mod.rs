@@ -3,6 +3,7 @@
 mod cards;
 mod chargebacks;
 mod operations;
+mod other_buyers;
 mod pending_changes;
 mod remaining_dates;
 mod renewals;

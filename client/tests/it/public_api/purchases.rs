@@ -20,7 +20,7 @@ implements! {
 }
 
 open_enum! { ChangeAction:
-    Skip, NewCodes, SetBuyer, SetBuyerKeepingCodes, SetBuyerAndRecall, Erase, Unspecified,
+    Skip, NewCodes, SetBuyer, SetBuyerKeepingCodes, SetBuyerAndRecall, Erase, SetBuyerAndRenew, Unspecified,
 }
 
 constants! {
@@ -39,7 +39,7 @@ public_fields! {
         root: BookingId, epoch: u32, key: RequestKey, named: BookingId, by: UserId, by_link: bool,
         old_buyer: Option<Buyer>, new_buyer: Option<Buyer>, targets: Vec<ChangeTarget>,
     }
-    PurchaseRecord { epoch: u32, change_keys: Vec<RequestKey>, cards: Vec<Card>, departures: Vec<Departure> }
+    PurchaseRecord { epoch: u32, change_keys: Vec<RequestKey>, cards: Vec<Card>, departures: Vec<Departure>, erased_in: u32 }
 }
 
 functions! { ChangeAction:

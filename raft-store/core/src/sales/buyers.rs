@@ -57,6 +57,8 @@ pub(super) enum Codes {
     /// The buyer's codes are replaced if their email address is.
     FollowAddress,
     Keep,
+    /// The buyer's codes are replaced.
+    Renew,
     Recall,
 }
 
@@ -147,9 +149,13 @@ impl Context<'_> {
         // The tickets may have gone to a wrong address, so a new address renews their codes, unless a seller has asked
         // to keep them.
         let recalls = codes == Codes::Recall;
-        let renews = recalls || (is_replaced && codes == Codes::FollowAddress);
+        let renews = match codes {
+            Codes::FollowAddress => is_replaced,
+            Codes::Keep => false,
+            Codes::Renew | Codes::Recall => true,
+        };
         if renews {
-            let cause = if is_replaced {
+            let cause = if is_replaced || (is_changed && codes == Codes::Renew) {
                 ReplacementCause::AddressChanged
             } else {
                 ReplacementCause::Renewed
@@ -159,7 +165,7 @@ impl Context<'_> {
 
         // Links are derived from the address, so an old link would otherwise work again if its address came back, and
         // would outlast a recall that keeps the address.
-        if was_sold && (is_changed || recalls) {
+        if was_sold && (is_changed || renews) {
             self.end_links(seq, None);
         }
 

@@ -112,7 +112,14 @@ impl Context<'_> {
             self.end_cards_before(seq, epoch);
             self.issue_cards(seq, cards);
         }
-        self.change_purchase(seq, |record| record.epoch = epoch);
+        self.change_purchase(seq, |record| {
+            record.epoch = epoch;
+            if action == ChangeAction::Erase {
+                record.erased_in = epoch;
+            } else if action.sets_buyer() {
+                record.erased_in = 0;
+            }
+        });
         self.booking_answer(id)
     }
 
@@ -133,6 +140,7 @@ impl Context<'_> {
             ChangeAction::SetBuyer => (buyer, Codes::FollowAddress),
             ChangeAction::SetBuyerKeepingCodes => (buyer, Codes::Keep),
             ChangeAction::SetBuyerAndRecall => (buyer, Codes::Recall),
+            ChangeAction::SetBuyerAndRenew => (buyer, Codes::Renew),
             ChangeAction::Erase => (None, Codes::FollowAddress),
             _ => return Err(invalid("unknown action of a change")),
         };
