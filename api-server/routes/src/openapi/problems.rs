@@ -74,7 +74,7 @@ const ENGINE_MEMBERS: &[(&str, Type, &str)] = &[
     ("maxSeats", Integer, "too-many-seats: the limit."),
     ("maxSeatsPerUser", Integer, "limit-exceeded: the limit."),
     ("maxUses", Integer, "access-code-used-up, promotion-used-up: the limit."),
-    ("name", Text, "The channel, code, ticket type or capacity that the problem is about."),
+    ("name", Text, "The channel, code, ticket type or capacity that the problem is about, or a season card's subscriber."),
     ("opensAt", Time, "sale-not-open, queue-not-open: the opening."),
     ("place", Integer, "The number of the booking's place that the problem is about."),
     ("problemCount", Integer, "seat-map-invalid: the number of mistakes."),
@@ -93,6 +93,7 @@ const ENGINE_MEMBERS: &[(&str, Type, &str)] = &[
 /// Members that the engine's document leaves out.
 #[rustfmt::skip]
 pub(super) const OTHER_MEMBERS: &[(&str, Type, &str)] = &[
+    ("cardReason", Text, "ticket-replaced, ticket-void: why a season card does not admit, such as REPLACED."),
     ("challenge", Object(&["algorithm", "challenge", "salt", "signature"]), "proof-needed: the task, with `maxnumber`."),
     ("changedBookingIds", Texts, "The bookings that a change of the remaining dates has reached before it was refused."),
     ("column", Text, "The column of an imported file that is wrong."),
@@ -119,6 +120,7 @@ pub(super) const OTHER_MEMBERS: &[(&str, Type, &str)] = &[
     ("redeemedAt", Time, "ticket-redeemed: the admission."),
     ("refundable", Decimal, "refund-too-much: the amount that is left."),
     ("scan", Integer, "The index of the scan that is wrong."),
+    ("seat", Object(&["section", "row", "seatNumber"]), "The seat of a season card that was refused."),
     ("ticketStatus", Text, "The status of a ticket that has no valid code."),
     ("tickets", Any, "The tickets to choose from, with `ticketId`, `seat`, `ticketType` and `status`. For an import, their number."),
     ("totalAmount", Decimal, "amount-mismatch: the booking's total."),

@@ -232,9 +232,13 @@ mod tests {
             }
         }
         assert!(EVENT_TAGS.is_sorted());
-        let apart =
-            [RecordKey::Event(no), RecordKey::Retention(no), RecordKey::EventAttributes(no)]
-                .map(|key| key.to_bytes().first().copied());
+        let apart = [
+            RecordKey::Event(no),
+            RecordKey::Retention(no),
+            RecordKey::EventAttributes(no),
+            RecordKey::PendingChanges(no),
+        ]
+        .map(|key| key.to_bytes().first().copied());
         let body = EVENT_TAGS.iter().copied().filter(|tag| !apart.contains(&Some(*tag)));
         assert_eq!(body.collect::<Vec<u8>>(), BODY_TAGS);
         let listed = event_prefixes(no).zip(EVENT_TAGS);

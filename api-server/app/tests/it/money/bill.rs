@@ -2,9 +2,10 @@
 
 use rowlock_api_server_app::layout::Layout;
 use rowlock_api_server_app::money::bill::lines;
+use rowlock_client::money::{BookingMoney, Receipt};
 use rowlock_client::terms::{Fee, Sum};
 use rowlock_client::types::{
-    AreaLine, Booking, BookingExtras, BookingId, BookingState, EventId, UserId,
+    AreaLine, Booking, BookingExtras, BookingId, BookingState, EventId, Tender, UserId,
 };
 use rowlock_proto::seat_map::{Area, Category, Row, Seat, SeatMap, Section, Shape};
 
@@ -112,5 +113,11 @@ fn fees_with_unknown_split_share_one_line() {
 
 #[test]
 fn complimentary_booking_deducts_the_full_price() {
-    assert_lines(&Booking { total: 0, ..booking(0, 0) }, &[], &["Complimentary -£115.50"]);
+    let (reference, reason) = (String::new(), "press".to_owned());
+    let sale = Receipt { tender: Tender::Complimentary, amount: 0, reference, reason, at_ms: 0 };
+    let money = BookingMoney { direct: true, receipts: vec![sale], ..BookingMoney::default() };
+    let mut given = Booking { total: 0, ..booking(0, 0) };
+    given.extras.money = Some(Box::new(money));
+
+    assert_lines(&given, &[], &["Complimentary -£115.50"]);
 }
