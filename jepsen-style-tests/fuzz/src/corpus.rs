@@ -51,6 +51,8 @@ const GOLDENS: &[&str] = &[
     include_str!("../../../raft-store/core/tests/goldens/v3-plan-changes.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-requests.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v3-seasons.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v4-chargeback-shifts.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v4-purchases.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v4-removed-and-restored.txt"),
 ];
 

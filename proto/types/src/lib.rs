@@ -32,7 +32,6 @@ pub mod legacy;
 pub mod lifecycle;
 mod limits;
 pub mod money;
-pub mod purchases;
 mod refusal;
 mod reply;
 pub mod requests;
@@ -60,7 +59,7 @@ pub use self::directory::{
 pub use self::documents::*;
 pub use self::lifecycle::{COLLECT_MAX, LifeCommand, PendingCancellation, TEND_MAX};
 pub use self::limits::*;
-pub use self::money::{MoneyChange, MoneyCommand, Tender, moves};
+pub use self::money::{MoneyChange, MoneyCommand, Tender, moves, purchases};
 pub use self::refusal::*;
 pub use self::reply::*;
 pub use self::rows::Subject;

@@ -4,8 +4,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use rowlock_client::purchases;
 use rowlock_client::types::{BookingId, Change, ChangeKind, ShardId};
-use rowlock_client::{key, purchases};
 use tokio::time::Instant;
 
 /// Time for which a change is left to the request that began it.
@@ -62,6 +62,6 @@ impl ChangeBacklog {
 }
 
 fn next_check() -> Instant {
-    let spread_ms = u64::try_from(key::request_key().0 % u128::from(SPREAD_MS)).unwrap_or(0);
+    let spread_ms = rand::random_range(0..SPREAD_MS);
     Instant::now() + ABANDONED_AFTER + Duration::from_millis(spread_ms)
 }

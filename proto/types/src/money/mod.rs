@@ -3,6 +3,7 @@
 mod chargeback_shift;
 pub mod combined;
 pub mod moves;
+pub mod purchases;
 pub mod seasons;
 
 use bincode::{Decode, Encode};

@@ -1,7 +1,7 @@
 //! The barcodes of an event's imported bookings and sold season tickets (`payments/imports.rs`, `payments/seasons.rs`).
 //!
 //! Invariants: every imported booking has an entry, with one item for each place that it was granted. No barcode is
-//! there twice. Entries never change: whether a barcode admits is decided by its ticket, or by `cards.rs`.
+//! there twice. Entries never change: whether a barcode admits is decided by its ticket, or by `purchases/cards.rs`.
 
 use std::collections::BTreeMap;
 use std::ops::Bound;

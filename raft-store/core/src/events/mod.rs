@@ -10,7 +10,6 @@
 mod access;
 pub(crate) mod attributes;
 pub(crate) mod buyers;
-mod cards;
 pub(crate) mod catalogue;
 pub(crate) mod context;
 pub(crate) mod deadlines;

@@ -10,7 +10,7 @@
 //! - A lead is paid only with exactly its parts, and a part only with its lead.
 //! - Such a hold takes no promotion, and keeps its places. Its buyer can't return them.
 //! - A card admits only once its booking is sold, and stands for the first code of its place, until
-//!   `events/cards.rs` records it.
+//!   `events/purchases/cards.rs` records it.
 //!
 //! The code handles these failures:
 //! - The server crashes before the link: the lead can't be paid. A repeat finds the holds by their keys, or they expire.

@@ -17,7 +17,7 @@
 //! - Two requests begin at once: one is refused. It finishes the other's change, and decides again.
 //! - A request is repeated, even after later changes: the root remembers its key.
 //! - A delayed `FollowChange` or `FinishChange` arrives during a later change: it has no effect.
-//! - Places are moved meanwhile: the old booking notes its epoch (`events/cards.rs`), so the server knows whether the new
+//! - Places are moved meanwhile: the old booking notes its epoch (`events/purchases/cards.rs`), so the server knows whether the new
 //!   one still has to follow. That refuses until its move is finished.
 //!
 //! The feed gets no buyer. It shows the beginning as `IntentAttached`, with the booking's attempt and intent as they are.

@@ -3,6 +3,8 @@
 //! Invariants: only bookings whose payment was begun have a record, so none is ever collected. There are none before
 //! version 4. The index of cards has exactly the cards of the records.
 
+mod cards;
+
 use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_types::imports::BarcodeHash;

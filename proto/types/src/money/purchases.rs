@@ -1,6 +1,6 @@
 //! Changes that reach all bookings of a purchase, and season cards. They are stored from cluster version 4 on.
 //!
-//! The core's `sales/purchase_changes.rs` has the protocol, and its `events/cards.rs` the rules for cards.
+//! The core's `sales/purchase_changes.rs` has the protocol, and its `events/purchases/cards.rs` the rules for cards.
 
 use std::collections::BTreeSet;
 

@@ -1,6 +1,6 @@
 //! Season cards from cluster version 4 on: each stands for whatever ticket its buyer holds on a date.
 //!
-//! A card is sold as a second code for its ticket's first version (`imports.rs`). It is recorded with its place just
+//! A card is sold as a second code for its ticket's first version (`events/imports.rs`). It is recorded with its place just
 //! before anything changes that ticket. From then on, only the record says whether it admits.
 //!
 //! | what happens | the card |
@@ -26,7 +26,7 @@ use rowlock_proto::version::ClusterVersion;
 use rowlock_types::Answer;
 use rowlock_types::purchases::{Card, Departure, NewCard};
 
-use super::context::Context;
+use crate::events::context::Context;
 use crate::seats::booking::Booking;
 
 /// Versions of one card that a booking remembers, so that a door can say why it refuses them.
