@@ -670,7 +670,7 @@ class ProblemDocument(TypedDict):
     maxUses: NotRequired[int]
     """access-code-used-up, promotion-used-up: the limit."""
     name: NotRequired[str]
-    """The channel, code, ticket type or capacity that the problem is about."""
+    """The channel, code, ticket type or capacity that the problem is about, or a season card's subscriber."""
     opensAt: NotRequired[str]
     """sale-not-open, queue-not-open: the opening."""
     place: NotRequired[int]

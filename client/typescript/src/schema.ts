@@ -917,7 +917,7 @@ export interface components {
              * @description access-code-used-up, promotion-used-up: the limit.
              */
             maxUses?: number;
-            /** @description The channel, code, ticket type or capacity that the problem is about. */
+            /** @description The channel, code, ticket type or capacity that the problem is about, or a season card's subscriber. */
             name?: string;
             /**
              * Format: date-time

@@ -33,8 +33,8 @@ use crate::limits::{
     prices, required, text,
 };
 use crate::money::MoneyCommand;
+use crate::money::purchases::PurchaseCommand;
 use crate::money::seasons::{SeasonHold, check_link};
-use crate::purchases::PurchaseCommand;
 use crate::refusal::{Refusal, invalid};
 use crate::requests::{RequestId, StepOrigin, check_outcome};
 use crate::risk::RiskCommand;

@@ -164,9 +164,9 @@ pub struct BookingView {
     pub access: Option<Box<crate::access::BookingAccess>>,
     /// `None` until a change of the purchase or a season card is recorded.
     #[wire(into = boxed_wire)]
-    pub purchase: Option<Box<crate::purchases::PurchaseRecord>>,
+    pub purchase: Option<Box<crate::money::purchases::PurchaseRecord>>,
     #[wire(into = boxed_wire)]
-    pub pending_change: Option<Box<crate::purchases::PendingChange>>,
+    pub pending_change: Option<Box<crate::money::purchases::PendingChange>>,
     /// Signs of fraud, if there are any.
     pub risk: Option<Box<RiskNote>>,
 }
