@@ -86,8 +86,11 @@ impl DoorList {
 
         let context = load::context(app, &bookings).await?;
         let cards = Box::pin(cards::of_page(app, event, &orders, &context)).await?;
+        // The card of a test ticket stays with its ticket, whose entry says that nobody paid for it.
         let (valid_cards, refused_cards): (Vec<_>, Vec<_>) =
-            cards.into_iter().partition(|(_, card)| card.refusal.is_none());
+            cards.into_iter().partition(|(_, card)| {
+                matches!(card.refusal, None | Some(CardRefusal::Ticket(Refusal::PaidInTestMode)))
+            });
 
         let tickets = bookings.iter().flat_map(Ticket::as_stored);
         // The name of a guest or a desk buyer is in the booking.
