@@ -47,7 +47,8 @@ impl Interruption {
 
         let is_repeated = match self.recovery {
             // Nobody repeats a request that has succeeded.
-            Recovery::Repeat => !reply.status.is_success(),
+            _ if reply.status.is_success() => false,
+            Recovery::Repeat => true,
             // If no command has arrived, nothing was decided, and nothing is left to finish.
             Recovery::NoRepeat => !has_pending_change(server).await,
         };

@@ -5,8 +5,8 @@
 //!   finishes it. So does the next request for this purchase, before it decides its own.
 //! - Another change ends the caller's link while the bookings are read: the reading is repeated, or the root refuses.
 //! - Places are moved meanwhile: the purchase is read again until no booking is left behind.
-//! - The emails can't be queued: the request succeeds, and the change stays pending until they are. They are given up
-//!   only if the next change needs the root.
+//! - All bookings have followed, but the emails can't be queued: the request succeeds, and the change stays pending until
+//!   they are. They are given up only if the next change needs the root.
 //! - Two servers finish at once: each booking follows once, but an email may be sent twice.
 
 use std::collections::BTreeSet;
@@ -116,7 +116,7 @@ fn busy() -> Problem {
     Problem::new(ErrorCode::Unavailable, "another change to this order is in progress; try again")
 }
 
-/// Finishes the pending change of a root, if it has one. Returns false if only its emails are left.
+/// Finishes the pending change of a root, if it has one. Returns false if all bookings have followed it, but it stays pending.
 ///
 /// This is a task of its own. It thus outlives a caller who hangs up, and its commands don't count as steps of a request
 /// that may be another one.
@@ -138,7 +138,15 @@ async fn follow_and_finish(app: &App, root: BookingId, unsent: Unsent) -> Result
             card_codes::card_for(app, &purchase, date.event, (number, change.epoch))
         };
         let Some(steps) = purchase.follow(&change, card_for) else {
-            return Box::pin(announce_and_finish(app, &purchase, &change, unsent)).await;
+            return match Box::pin(announce_and_finish(app, &purchase, &change, unsent)).await {
+                // The change has reached every booking. A guest whose link it has ended could not repeat the request.
+                Err(problem) if unsent == Unsent::StaysPending => {
+                    let code = problem.code().as_str();
+                    tracing::info!(booking = %root, code, "a change to a purchase is applied, and stays pending");
+                    Ok(false)
+                }
+                finished => finished.map(|()| true),
+            };
         };
         purchase::apply(app, steps, change.key).await.check()?;
 
@@ -156,21 +164,20 @@ async fn announce_and_finish(
     purchase: &Purchase,
     change: &PendingChange,
     unsent: Unsent,
-) -> Result<bool, Problem> {
+) -> Result<(), Problem> {
     let changed = Changed::by(purchase, change);
     Box::pin(changed.update_lists(app)).await?;
 
     if let Err(problem) = Box::pin(changed.send_emails(app, Delivery::Awaited)).await {
         if problem.code().http_status() >= 500 && unsent == Unsent::StaysPending {
-            return Ok(false);
+            return Err(problem);
         }
         // Only the code is logged, since the detail may name the recipient.
         app.email_queue.give_up(problem.code().as_str());
     }
     Box::pin(changed.forget_addresses(app)).await?;
 
-    purchase::apply(app, PurchaseChange::finish(change), change.key).await.check()?;
-    Ok(true)
+    purchase::apply(app, PurchaseChange::finish(change), change.key).await.check()
 }
 
 /// Returns the loop that finishes abandoned changes.
