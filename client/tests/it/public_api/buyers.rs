@@ -1,5 +1,7 @@
 //! Desk sales and the rules for buyers. `Order` may gain fields.
 
+mod purchases;
+
 use rowlock_client::buyers::{
     self, BookingAccess, BuyerRules, Correction, Order, Related, Replacement, ReplacementCause,
 };

@@ -33,7 +33,6 @@ mod imports;
 mod ledgers;
 mod moves;
 mod plans;
-mod purchases;
 mod requests;
 mod retries;
 mod sales;

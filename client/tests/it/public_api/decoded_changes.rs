@@ -1,6 +1,6 @@
 //! The values that a caller gets for the golden wire bytes of every kind of change.
 
-#[path = "../../../../../raft-store/core/tests/it/goldens/file.rs"]
+#[path = "../../../../raft-store/core/tests/it/goldens/file.rs"]
 mod goldens_file;
 
 use std::path::Path;
@@ -11,7 +11,7 @@ use self::goldens_file::{LINES, unhex};
 
 /// The node's tests write this file.
 const WIRE: &str = "../node/tests/goldens/wire-changes.txt";
-const DECODED: &str = "tests/it/public_api/decoded_changes/decoded_changes.txt";
+const DECODED: &str = "tests/it/public_api/decoded_changes.txt";
 
 #[test]
 fn golden_wire_bytes_decode_to_their_golden_changes() {
