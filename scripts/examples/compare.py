@@ -11,8 +11,8 @@ MASKS = {
     "<hex>": re.compile(r"\b[0-9a-f]{16,}\b"),
     "<time>": re.compile(r"\b\d{4}-\d\d-\d\d[T ]\d\d:\d\d(:\d\d(\.\d+)?)?(Z|[+-]\d\d:\d\d)?"),
 }
-# The API writes an amount as 48.00, which jq prints as 48 before version 1.7.
-TRAILING_ZEROS = re.compile(r"(?<![\d.])(\d+)(?:\.0+|(\.\d*[1-9])0+)(?![\d.])")
+# The API writes an amount as 48.00, which jq prints as 48 before version 1.7. A code such as RWL1.0m is no amount.
+TRAILING_ZEROS = re.compile(r"(?<![\w.])(\d+)(?:\.0+|(\.\d*[1-9])0+)(?![\d.])")
 NUMBER = r"\d+(?:[.,]\d+)*"
 
 
