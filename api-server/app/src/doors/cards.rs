@@ -39,7 +39,7 @@ pub(super) enum Subscriber {
     Account(UserId),
 }
 
-/// What a door knows about a card.
+/// Describes a season card for a door.
 #[derive(Clone, Debug)]
 pub(super) struct KnownCard {
     pub booking: BookingId,

@@ -16,7 +16,7 @@ use rowlock_proto::ErrorCode;
 use crate::app::App;
 use crate::doors::cards::{self, KnownCard};
 
-/// What a scanned code stands for.
+/// The result of looking up a scanned code.
 #[derive(Clone, Debug)]
 pub(super) struct Resolved {
     pub payload: Payload,

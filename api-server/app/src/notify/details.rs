@@ -24,7 +24,7 @@ pub struct Details {
     pub(super) other_dates: Vec<Event>,
     /// The further users of a friend who has several tickets.
     pub(super) other_users: Vec<UserId>,
-    /// What the buyer of a cancelled date has for the coming ones.
+    /// Says whether the buyer of a cancelled date keeps valid access to the coming dates.
     pub(super) kept: Option<Kept>,
 }
 

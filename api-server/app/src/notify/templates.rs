@@ -65,7 +65,7 @@ pub struct Notification<'a> {
     pub receipts: Vec<Subject>,
 }
 
-/// What an email adds about another order, above its small print.
+/// Describes another order in an email, above the small print.
 #[derive(Default)]
 struct Appendix {
     blocks: Vec<Block>,

@@ -1,4 +1,4 @@
-//! What follows a change of a purchase's buyer or codes: emails, users' lists, and the deletion of unused addresses.
+//! Sends emails, updates users' lists and deletes unused addresses after a purchase's buyer or codes have changed.
 //!
 //! Each person gets one email for all dates. Every step can be repeated.
 
@@ -38,7 +38,7 @@ pub(super) struct Changed<'a> {
 #[derive(Debug)]
 pub(super) struct ChangedDate<'a> {
     pub(super) booking: &'a Booking,
-    /// Those who held its tickets before a recall.
+    /// These users held the booking's tickets before a recall.
     pub(super) holders: Vec<UserId>,
 }
 

@@ -40,7 +40,7 @@ const READINGS_MAX: usize = 8;
 /// The number of roots at which a shard's answer may be incomplete.
 const SCAN_PAGE: usize = 1_000;
 
-/// What becomes of a change whose emails can't be queued.
+/// Decides whether a change stays pending if its emails can't be queued.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 enum Unsent {
     StaysPending,
