@@ -137,7 +137,7 @@ struct Move<'a> {
     is_recorded: bool,
     /// True if the new price is lowered by what refunds of an amount took off the old places, as in an exchange.
     keeps_goodwill: bool,
-    /// That amount, once the old places are priced.
+    /// The goodwill refund that the move carries. It is known once the old places are priced.
     goodwill: u64,
 }
 
