@@ -89,7 +89,7 @@ impl Client {
         let command = wire::command(principal.into(), key, kind);
 
         // Within a request of several commands, the shard also records the command as one of its steps.
-        let call = match Attempt::current() {
+        let call = match self.attempt().cloned().or_else(Attempt::current) {
             None => self.call(slot, &v1::call::Body::Command(command)),
             Some(attempt) => Box::pin(attempt.send(self, slot, command)),
         };

@@ -21,6 +21,7 @@ use crate::trace::{Called, followed};
 use crate::transport::connection::{Connection, EncodedCall, endpoint};
 use crate::transport::freshness::Freshness;
 use crate::transport::link::{Broken, Link, Transport};
+use crate::transport::requests::Attempt;
 use crate::transport::route::{Outcome, Route, Step};
 use crate::transport::shard_map::ShardMap;
 use crate::transport::shared_feed::SharedFeeds;
@@ -114,6 +115,8 @@ pub struct Client {
     call_timeout: Duration,
     /// If set, queries go to any replica, and their answers may be this old.
     age_max: Option<Duration>,
+    /// If set, commands are sent as its steps.
+    attempt: Option<Attempt>,
 }
 
 impl Client {
@@ -184,13 +187,18 @@ impl Client {
             feeds: SharedFeeds::default(),
             freshness: Freshness::new(),
         };
-        Ok(Self { inner: Arc::new(inner), call_timeout: config.call_timeout, age_max: None })
+        Ok(Self {
+            inner: Arc::new(inner),
+            call_timeout: config.call_timeout,
+            age_max: None,
+            attempt: None,
+        })
     }
 
     /// The same client with another limit on the length of its calls.
     #[must_use]
     pub fn with_call_timeout(&self, call_timeout: Duration) -> Self {
-        Self { inner: Arc::clone(&self.inner), call_timeout, age_max: self.age_max }
+        Self { call_timeout, ..self.clone() }
     }
 
     /// The same client with queries that followers answer, so that they cost the leaders next to nothing. An answer has
@@ -200,6 +208,18 @@ impl Client {
     #[must_use]
     pub fn from_replicas(&self, age_max: Duration) -> Self {
         Self { age_max: Some(age_max), ..self.clone() }
+    }
+
+    /// The same client with commands that are steps of `attempt`, or with `None` of no request. Its clones keep the
+    /// attempt, so give work that outlives the request a client without one.
+    #[must_use]
+    pub fn for_attempt(&self, attempt: Option<Attempt>) -> Self {
+        Self { attempt, ..self.clone() }
+    }
+
+    /// Returns the attempt that [`Self::for_attempt`] gave this client.
+    pub const fn attempt(&self) -> Option<&Attempt> {
+        self.attempt.as_ref()
     }
 
     /// Returns the time since this client, or a clone of it, last changed something in `slot`; `None`: never. An

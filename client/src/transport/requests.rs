@@ -1,7 +1,8 @@
 //! Idempotency for requests that consist of several commands. A repeat at any server has no second effect.
 //!
-//! Begin an [`Attempt`] for each arrival, do the work in its scope, and finish it before you report success. The shards
-//! skip a command that another attempt has applied with the same key or content, and remember a request for a day.
+//! Begin an [`Attempt`] for each arrival, do the work with the client that [`Client::for_attempt`] returns, and finish the
+//! attempt before you report success. The shards skip a command that another attempt has applied with the same key or
+//! content, and remember a request for a day.
 //! Until cluster version 3 is in force, commands are sent as they are, and nothing is remembered.
 
 use std::collections::BTreeSet;
@@ -81,7 +82,8 @@ impl Attempt {
         CURRENT.try_with(Clone::clone).ok().flatten()
     }
 
-    /// Sends the commands of `work` as steps of `attempt`, or of no request. Tasks that it spawns are not included.
+    /// Sends the commands of `work` as steps of `attempt`, or of no request. Tasks that it spawns are not included,
+    /// nor is a client that has an attempt of its own.
     pub fn scope<F: Future>(attempt: Option<Self>, work: F) -> impl Future<Output = F::Output> {
         CURRENT.scope(attempt, work)
     }
@@ -129,6 +131,8 @@ impl Attempt {
     pub async fn finish(&self, client: &Client, outcome: Vec<u8>) -> Result<(), Error> {
         let Inner { request: key, home, earlier: Some(_), .. } = *self.0 else { return Ok(()) };
 
+        // The command that ends a request is no step of it.
+        let client = &client.for_attempt(None);
         let finish_in = |slot, outcome: Vec<u8>| {
             let request = RequestId::new(slot, key).0.into_wire();
             let kind = Kind::FinishRequest(v1::FinishRequest { request, outcome: outcome.into() });

@@ -30,6 +30,8 @@ implements! {
 }
 
 functions! { Client:
+    fn for_attempt(it: &Client, attempt: Option<requests::Attempt>) -> Client;
+    fn attempt(it: &Client) -> Option<&requests::Attempt>;
     async has_hold(it: &Client, event: EventId, user: UserId, key: RequestKey) -> Result<Answered<bool>, Error>;
     async recorded_scans(it: &Client, id: BookingId, key: RequestKey) -> Result<Answered<Vec<doors::RecordedScan>>, Error>;
 }
