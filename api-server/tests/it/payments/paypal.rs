@@ -588,13 +588,11 @@ async fn p6_listed_chargeback_of_a_carried_payment_is_not_deducted_as_a_refund()
     fake.refund_by_hand("40.00");
     http!(server, "organiser" POST "/bookings/{old}/chargebacks" {"reference": "c", "amount": 40, "reason": "r"} => 200);
 
-    // The bank's 40.00 and this order's 60.00 would be more than its seat cost, so the refund waits for the other's.
-    check!(moves::refund(&server, &new).await => .refunds[0].status == "OWED");
-    assert_eq!(fake.account(&old.id()).await.refunded, 4_000);
-
-    check!(moves::refund(&server, &old).await => lacks ["OWED", "elsewhere"]);
-    http!(server, "organiser" GET "/bookings/{new}" => lacks ["OWED", "elsewhere"]);
-    assert_eq!(fake.account(&old.id()).await.refunded, 16_000);
+    // Each seat cost 80.00. The bank's 40.00 count towards the first refund, and only once.
+    for (order, returned) in [(&new, 8_000), (&old, 16_000)] {
+        check!(moves::refund(&server, order).await => lacks ["OWED", "elsewhere"]);
+        assert_eq!(fake.account(&old.id()).await.refunded, returned);
+    }
 }
 
 #[tokio::test]
