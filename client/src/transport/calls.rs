@@ -89,13 +89,22 @@ impl Client {
         let command = wire::command(principal.into(), key, kind);
 
         // Within a request of several commands, the shard also records the command as one of its steps.
-        let call = match self.attempt().cloned().or_else(Attempt::current) {
+        let attempt = self.attempt().cloned().or_else(Attempt::current);
+        let call = match &attempt {
             None => self.call(slot, &v1::call::Body::Command(command)),
-            Some(attempt) => Box::pin(attempt.send(self, slot, command)),
+            Some(attempt) => attempt.call(self, slot, command),
         };
 
         async move {
-            let (answer, at) = call.await?;
+            if let Some(attempt) = &attempt {
+                attempt.note_command();
+            }
+            let decided = call.await;
+            if let (Some(attempt), Err(error)) = (&attempt, &decided) {
+                attempt.note_error(error);
+            }
+
+            let (answer, at) = decided?;
             let reply = match answer.body {
                 Some(v1::answer::Body::Reply(v1::Reply { kind: Some(reply) })) => read(reply),
                 Some(

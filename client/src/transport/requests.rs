@@ -6,10 +6,10 @@
 //! Until cluster version 3 is in force, commands are sent as they are, and nothing is remembered.
 
 use std::collections::BTreeSet;
-use std::sync::atomic::{AtomicBool, Ordering};
+use std::sync::atomic::{AtomicBool, AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 
-use futures_util::future::try_join_all;
+use futures_util::future::{BoxFuture, try_join_all};
 use rowlock_proto::v1::command::Kind;
 use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
@@ -30,17 +30,22 @@ tokio::task_local! {
 
 /// One arrival of a request. Clones share it.
 #[derive(Clone, Debug)]
-pub struct Attempt(Arc<Inner>);
+pub struct Attempt {
+    /// The number of commands that were sent, less those that are known to have changed nothing.
+    possible_effects: Arc<AtomicUsize>,
+    /// `None` if commands are sent as they are.
+    record: Option<Arc<Record>>,
+}
 
+/// An attempt's part in the cluster's record of its request.
 #[derive(Debug)]
-struct Inner {
+struct Record {
     request: RequestKey,
     home: Slot,
     number: u64,
-    /// Progress of earlier attempts, read from the home slot when this one began. `None` before cluster version 3.
-    earlier: Option<RequestProgress>,
+    /// Progress of earlier attempts, read from the home slot when this one began.
+    earlier: RequestProgress,
     is_replay: AtomicBool,
-    may_have_effect: AtomicBool,
     /// The slots to which steps were sent.
     slots: Mutex<BTreeSet<Slot>>,
     /// The keys of those steps.
@@ -53,28 +58,44 @@ impl Attempt {
     pub async fn begin(client: &Client, home: Slot, request: RequestKey) -> Result<Self, Error> {
         let id = RequestId::new(home, request).0.into_wire();
         let query = Query::GetRequest(v1::GetRequest { request: id });
-        let earlier = match client.read::<RequestProgress>(home, query, case!(Found::Request)).await
-        {
-            Ok(found) => Some(found.value),
+        let found = client.read::<RequestProgress>(home, query, case!(Found::Request)).await;
+        let earlier = match found {
+            Ok(found) => found.value,
             // Nodes of earlier releases don't know the query.
-            Err(error) if error.code() == Some(ErrorCode::Malformed) => None,
-            Err(error) if error.code() == Some(ErrorCode::UpgradeNotFinalized) => None,
+            Err(error)
+                if matches!(
+                    error.code(),
+                    Some(ErrorCode::Malformed | ErrorCode::UpgradeNotFinalized)
+                ) =>
+            {
+                return Ok(Self::unrecorded());
+            }
             Err(error) => return Err(error),
         };
 
-        let is_replay =
-            earlier.as_ref().is_some_and(|progress| !progress.outcome.is_empty()).into();
-        let number = rowlock_proto::shard::hash64(&request_key().to_bytes());
-        Ok(Self(Arc::new(Inner {
+        let record = Record {
             request,
             home,
-            number,
+            number: rowlock_proto::shard::hash64(&request_key().to_bytes()),
+            is_replay: AtomicBool::new(!earlier.outcome.is_empty()),
             earlier,
-            is_replay,
-            may_have_effect: AtomicBool::default(),
             slots: Mutex::default(),
             keys: Mutex::default(),
-        })))
+        };
+        Ok(Self { possible_effects: Arc::default(), record: Some(Arc::new(record)) })
+    }
+
+    /// Returns an attempt that the cluster does not record, for a request that has no key or recognises its own
+    /// repeats. Its commands are sent as they are, and count only for [`Self::may_have_effect`].
+    pub fn unrecorded() -> Self {
+        Self { possible_effects: Arc::default(), record: None }
+    }
+
+    /// Returns an [unrecorded](Self::unrecorded) attempt that shares [`Self::may_have_effect`] with this one. It is for
+    /// commands of the request that the shards must neither skip nor refuse as repeats.
+    #[must_use]
+    pub fn without_record(&self) -> Self {
+        Self { possible_effects: Arc::clone(&self.possible_effects), record: None }
     }
 
     /// Returns the attempt in whose scope the caller runs.
@@ -90,46 +111,47 @@ impl Attempt {
 
     /// Returns the outcome with which the request was finished before this attempt began.
     pub fn outcome(&self) -> Option<&[u8]> {
-        self.0
-            .earlier
-            .as_ref()
-            .map(|earlier| &*earlier.outcome)
-            .filter(|outcome| !outcome.is_empty())
+        self.earlier().map(|earlier| &*earlier.outcome).filter(|outcome| !outcome.is_empty())
     }
 
     /// True if a command with this key was applied in the home slot before this attempt began.
     pub fn has_applied(&self, key: RequestKey) -> bool {
-        self.0.earlier.as_ref().is_some_and(|progress| progress.applied.contains(&key))
+        self.earlier().is_some_and(|progress| progress.applied.contains(&key))
     }
 
     /// True if any command was applied in the home slot before this attempt began.
     pub fn is_resumed(&self) -> bool {
-        self.0.earlier.as_ref().is_some_and(|progress| !progress.applied.is_empty())
+        self.earlier().is_some_and(|progress| !progress.applied.is_empty())
     }
 
     /// True if another attempt applied a command in the home slot after this one began, and before `later` began. This
     /// one may then have been refused because of the request's own effect, so don't report its refusal.
     pub fn is_overtaken(&self, later: &Self) -> bool {
-        let own = self.keys();
-        let mut applied = later.0.earlier.iter().flat_map(|progress| &progress.applied);
-        applied.any(|&key| !self.has_applied(key) && !own.contains(key.to_bytes().as_slice()))
+        let own_keys = self.record.as_deref().map(Record::keys);
+        let is_own = |key: RequestKey| {
+            own_keys.as_ref().is_some_and(|keys| keys.contains(key.to_bytes().as_slice()))
+        };
+
+        let mut applied = later.earlier().into_iter().flat_map(|progress| &progress.applied);
+        applied.any(|&key| !self.has_applied(key) && !is_own(key))
     }
 
     /// True once another attempt is known to have finished. From then on, commands change nothing: those that were
     /// applied before are answered from the current state, and others are refused with `request-finished`.
     pub fn is_replay(&self) -> bool {
-        self.0.is_replay.load(Ordering::Relaxed)
+        self.record.as_deref().is_some_and(Record::is_replay)
     }
 
-    /// True once a command of this attempt has succeeded, or its outcome is unknown. From then on, a failure must not
-    /// be reported as if nothing had happened.
+    /// True if a command of this attempt has succeeded, or its outcome is unknown, as it is when its future was dropped.
+    /// A failure must then not be reported as if nothing had happened.
     pub fn may_have_effect(&self) -> bool {
-        self.0.may_have_effect.load(Ordering::Relaxed)
+        self.possible_effects.load(Ordering::Relaxed) > 0
     }
 
     /// Stores 1 to [`OUTCOME_BYTES_MAX`] bytes for later attempts, and stops those that are still running.
     pub async fn finish(&self, client: &Client, outcome: Vec<u8>) -> Result<(), Error> {
-        let Inner { request: key, home, earlier: Some(_), .. } = *self.0 else { return Ok(()) };
+        let Some(record) = self.record.as_deref() else { return Ok(()) };
+        let (key, home) = (record.request, record.home);
 
         // The command that ends a request is no step of it.
         let client = &client.for_attempt(None);
@@ -146,32 +168,53 @@ impl Attempt {
         finish_in(home, outcome).await?;
 
         // Outcomes are read only from the home slot. An empty one is not allowed, so the others get one byte.
-        let mut others = self.slots().clone();
+        let mut others = record.slots().clone();
         others.remove(&home);
         let finishing: Vec<_> = others.into_iter().map(|slot| finish_in(slot, vec![0])).collect();
         try_join_all(finishing).await.map(drop)
     }
 
+    fn earlier(&self) -> Option<&RequestProgress> {
+        self.record.as_deref().map(|record| &record.earlier)
+    }
+
+    /// Returns the call that sends a command: as a step, if this attempt is recorded.
+    pub(crate) fn call<'a>(
+        &self,
+        client: &'a Client,
+        slot: Slot,
+        command: v1::Command,
+    ) -> BoxFuture<'a, Result<(Decided, Position), Error>> {
+        match self.record.clone() {
+            Some(record) => Box::pin(async move { record.send_step(client, slot, command).await }),
+            None => client.call(slot, &v1::call::Body::Command(command)),
+        }
+    }
+
+    /// Counts a command as an effect before it is sent, because it goes on if its future is dropped.
+    pub(crate) fn note_command(&self) {
+        self.possible_effects.fetch_add(1, Ordering::Relaxed);
+    }
+
+    /// Takes that count back if the command's error says that it changed nothing.
+    pub(crate) fn note_error(&self, error: &Error) {
+        if matches!(error, Error::Refused(_) | Error::Unavailable { .. }) {
+            self.possible_effects.fetch_sub(1, Ordering::Relaxed);
+        }
+    }
+}
+
+impl Record {
+    fn is_replay(&self) -> bool {
+        self.is_replay.load(Ordering::Relaxed)
+    }
+
     fn slots(&self) -> MutexGuard<'_, BTreeSet<Slot>> {
-        self.0.slots.lock().unwrap_or_else(PoisonError::into_inner)
+        self.slots.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn keys(&self) -> MutexGuard<'_, BTreeSet<Vec<u8>>> {
-        self.0.keys.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    /// Sends a command as a step, and notes whether it may have taken effect.
-    pub(crate) async fn send(
-        self,
-        client: &Client,
-        slot: Slot,
-        command: v1::Command,
-    ) -> Result<(Decided, Position), Error> {
-        let answer = self.send_step(client, slot, command).await;
-        if matches!(answer, Ok(_) | Err(Error::Unknown)) {
-            self.0.may_have_effect.store(true, Ordering::Relaxed);
-        }
-        answer
+        self.keys.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     async fn send_step(
@@ -180,29 +223,27 @@ impl Attempt {
         slot: Slot,
         command: v1::Command,
     ) -> Result<(Decided, Position), Error> {
-        if self.0.earlier.is_some() {
-            self.slots().insert(slot);
-            self.keys().insert(command.key.to_vec());
+        self.slots().insert(slot);
+        self.keys().insert(command.key.to_vec());
 
-            let mut outer = command.clone();
-            let inner = v1::Command { kind: outer.kind.take(), ..v1::Command::default() };
-            outer.kind = Some(Kind::RequestStep(Box::new(v1::RequestStep {
-                request: RequestId::new(slot, self.0.request).0.into_wire(),
-                attempt: self.0.number,
-                is_replay: self.is_replay(),
-                command: Some(Box::new(inner)),
-            })));
+        let mut outer = command.clone();
+        let inner = v1::Command { kind: outer.kind.take(), ..v1::Command::default() };
+        outer.kind = Some(Kind::RequestStep(Box::new(v1::RequestStep {
+            request: RequestId::new(slot, self.request).0.into_wire(),
+            attempt: self.number,
+            is_replay: self.is_replay(),
+            command: Some(Box::new(inner)),
+        })));
 
-            let answer = client.call(slot, &v1::call::Body::Command(outer)).await;
-            let code = answer.as_ref().err().and_then(Error::code);
-            if code == Some(ErrorCode::RequestFinished) {
-                self.0.is_replay.store(true, Ordering::Relaxed);
-            }
+        let answer = client.call(slot, &v1::call::Body::Command(outer)).await;
+        let code = answer.as_ref().err().and_then(Error::code);
+        if code == Some(ErrorCode::RequestFinished) {
+            self.is_replay.store(true, Ordering::Relaxed);
+        }
 
-            // Shards are finalised one by one, so this one may be behind the home slot's.
-            if code != Some(ErrorCode::UpgradeNotFinalized) || self.is_replay() {
-                return answer;
-            }
+        // Shards are finalised one by one, so this one may be behind the home slot's.
+        if code != Some(ErrorCode::UpgradeNotFinalized) || self.is_replay() {
+            return answer;
         }
 
         // Before cluster version 3, a shard takes only the plain command.

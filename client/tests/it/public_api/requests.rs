@@ -14,6 +14,8 @@ constants! {
 
 functions! { requests::Attempt:
     async begin(client: &Client, home: Slot, request: RequestKey) -> Result<requests::Attempt, Error>;
+    fn unrecorded() -> requests::Attempt;
+    fn without_record(it: &requests::Attempt) -> requests::Attempt;
     fn current() -> Option<requests::Attempt>;
     async scope[T](attempt: Option<requests::Attempt>, work: impl Future<Output = T> + Send) -> T;
     fn outcome(it: &requests::Attempt) -> Option<&[u8]>;
