@@ -55,10 +55,11 @@ impl Booking {
         }
     }
 
-    /// Sets or deletes the address. Returns true if it takes the place of another.
-    pub(super) fn set_address(&mut self, address: Option<&str>, recalls: bool) -> bool {
+    /// Sets or deletes the address. Returns true if it takes the place of another. If it `renews`, the links end even
+    /// if the address stays.
+    pub(super) fn set_address(&mut self, address: Option<&str>, renews: bool) -> bool {
         let old = std::mem::replace(&mut self.address, address.map(str::to_owned));
-        self.link_version += u32::from(self.was_sold() && (old != self.address || recalls));
+        self.link_version += u32::from(self.was_sold() && (old != self.address || renews));
 
         let last_known = old.or(self.deleted_address.take());
         if address.is_none() {
@@ -175,6 +176,15 @@ impl Model {
 
         booking.purchase.epoch = epoch;
         booking.purchase.pending.take_if(|pending| *pending < epoch);
+        match action {
+            ChangeAction::Skip | ChangeAction::NewCodes => {}
+            ChangeAction::Erase => booking.purchase.erased_in = epoch,
+            ChangeAction::SetBuyer(_)
+            | ChangeAction::KeepCodes(_)
+            | ChangeAction::Renew(_)
+            | ChangeAction::Recall(_) => booking.purchase.erased_in = 0,
+        }
+
         if self.apply_action(id, action) {
             self.renew_codes(id, matches!(action, ChangeAction::Recall(_)));
 
@@ -200,7 +210,7 @@ impl Model {
                 booking.set_address(Some(address), false);
                 false
             }
-            ChangeAction::Recall(address) => {
+            ChangeAction::Renew(address) | ChangeAction::Recall(address) => {
                 booking.set_address(Some(address), true);
                 true
             }

@@ -13,6 +13,8 @@ pub struct Purchase {
     pub cards: Vec<Card>,
     /// The new booking, the epoch and the numbers of the cards of each move away.
     pub departures: Vec<(BookingNo, u32, Vec<u32>)>,
+    /// The epoch of the change that erased the buyer, until a later change sets one. Otherwise 0.
+    pub erased_in: u32,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -33,6 +35,8 @@ pub enum ChangeAction {
     NewCodes,
     SetBuyer(String),
     KeepCodes(String),
+    /// Replaces the buyer's codes even if the address stays.
+    Renew(String),
     Recall(String),
     Erase,
 }

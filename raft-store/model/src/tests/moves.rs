@@ -290,6 +290,24 @@ pub(super) fn compare_shares(model: &Model, state: &State) {
             assert!(shares.given.contains(&Share { is_refunded: false, ..*share }), "{shares:?}");
         }
     }
+    compare_members(model, &shares);
+}
+
+/// Checks that each sold booking that a move has linked to another is listed, with its epoch and its pending change.
+fn compare_members(model: &Model, shares: &Shares) {
+    let mut expected = Vec::new();
+    for (number, booking) in bookings(model) {
+        let Booking { ledger, purchase, .. } = booking;
+        let has_moved_out = ledger.moves_out.iter().any(|known| known.state == MoveState::Done);
+        if booking.was_sold() && (ledger.move_in.is_some() || has_moved_out) {
+            expected.push((number, purchase.epoch, purchase.pending.is_some()));
+        }
+    }
+
+    let listed = shares.members.iter().map(|member| {
+        (booking_no(member.booking.locator()), member.epoch, member.has_pending_change)
+    });
+    assert_eq!(listed.collect::<Vec<_>>(), expected);
 }
 
 /// Histories in which bookings are moved within and between two events, and are refunded, disputed and scanned meanwhile.

@@ -26,12 +26,13 @@ fn cards(version: u32, dice: &mut Dice) -> Vec<NewCard> {
 
 fn action(dice: &mut Dice) -> ChangeAction {
     let address = accounts::address(dice.any(0..2).unwrap());
-    match dice.below(8) {
+    match dice.below(9) {
         0 => ChangeAction::Skip,
         1 => ChangeAction::Erase,
         2 => ChangeAction::KeepCodes(address),
         3 => ChangeAction::Recall(address),
         4 | 5 => ChangeAction::SetBuyer(address),
+        6 => ChangeAction::Renew(address),
         _ => ChangeAction::NewCodes,
     }
 }
@@ -87,6 +88,7 @@ pub(super) fn command(booking: BookingId, step: PurchaseStep) -> CommandKind {
                 ChangeAction::NewCodes => (real::ChangeAction::NewCodes, None),
                 ChangeAction::SetBuyer(to) => (real::ChangeAction::SetBuyer, Some(to)),
                 ChangeAction::KeepCodes(to) => (real::ChangeAction::SetBuyerKeepingCodes, Some(to)),
+                ChangeAction::Renew(to) => (real::ChangeAction::SetBuyerAndRenew, Some(to)),
                 ChangeAction::Recall(to) => (real::ChangeAction::SetBuyerAndRecall, Some(to)),
                 ChangeAction::Erase => (real::ChangeAction::Erase, None),
             };
@@ -123,6 +125,7 @@ pub(super) fn from_view(
         pending: pending.map(|change| change.epoch),
         cards: record.cards.into_iter().map(card).collect(),
         departures: record.departures.into_iter().map(departure).collect(),
+        erased_in: record.erased_in,
     }
 }
 
@@ -182,16 +185,20 @@ fn histories_reach_each_way_of_a_card_and_the_archive() {
     for _ in 0..200 {
         let model = play(histories.new_tree(&mut random).unwrap().current(), None).model;
         for ((event_no, _), booking) in bookings(&model) {
-            let Purchase { epoch, cards, departures, .. } = &booking.purchase;
+            let Purchase { epoch, cards, departures, erased_in, .. } = &booking.purchase;
             let is_archived = model.events[event_no].retention.archived_ms != 0;
             let cases = [
                 ("archived", is_archived && *epoch > 0),
                 ("carried", *epoch == 0 && !cards.is_empty()),
                 ("departed", departures.iter().any(|(_, _, cards)| !cards.is_empty())),
+                ("erased earlier", (1..*epoch).contains(erased_in)),
                 ("exchanged", !booking.exchanges.added.is_empty() && !cards.is_empty()),
             ];
             seen.extend(cases.into_iter().filter(|(_, is_met)| *is_met).map(|(name, _)| name));
         }
     }
-    assert_eq!(Vec::from_iter(seen), ["archived", "carried", "departed", "exchanged"]);
+    assert_eq!(
+        Vec::from_iter(seen),
+        ["archived", "carried", "departed", "erased earlier", "exchanged"]
+    );
 }
