@@ -3,6 +3,7 @@
 //! Owns: their callers, and the checks that callers can make themselves. Must not: check anything that only the feed
 //! shows; the ledger does that.
 
+mod buyer_changes;
 mod calls;
 mod combined;
 mod dates;

@@ -16,18 +16,18 @@ use rowlock_jepsen_workload::driver::RunningWorkload;
 use rowlock_jepsen_workload::stage::{self, PRICE};
 use rowlock_proto::{BookingId, ErrorCode, RequestKey, UserId};
 
-use super::Part;
 use super::people::People;
 use super::script::{self, Runner, STAFF, Script, Stop, ask, cash, expect, refusal, refused};
+use super::{Part, buyer_changes};
 
 const CHANNEL: &str = "Season";
 const WRONG_ADDRESS: &str = "wrong@example.org";
 const RIGHT_ADDRESS: &str = "right@example.org";
-const CALLERS: usize = 3;
 
 pub(super) fn open(people: People) -> RunningWorkload {
-    let script: Script = |runner, client| Box::pin(change_during_move(runner, client));
-    script::start(people, Part::Purchases, 0x6361_7264_0000_0000, &[script; CALLERS])
+    let competing: Script = |runner, client| Box::pin(change_during_move(runner, client));
+    let in_turn: Script = |runner, client| Box::pin(buyer_changes::flagged_order(runner, client));
+    script::start(people, Part::Purchases, 0x6361_7264_0000_0000, &[competing, competing, in_turn])
 }
 
 fn buyer(email: &str) -> Buyer {
@@ -48,6 +48,11 @@ async fn change_during_move(runner: &Runner, client: &Client) -> Result<(), Stop
     let purchase = Box::pin(Purchase::open(runner, client)).await?;
     Box::pin(purchase.check_only_sellers_may_change()).await?;
 
+    let correction = match runner.id() % 4 {
+        0 => ChangeAction::SetBuyerAndRenew,
+        1 => ChangeAction::SetBuyerAndRecall,
+        _ => ChangeAction::SetBuyer,
+    };
     let late_move = async {
         // Each read lets the changes get a step further.
         for _ in 0..runner.id() % 24 {
@@ -57,7 +62,7 @@ async fn change_during_move(runner: &Runner, client: &Client) -> Result<(), Stop
     };
     let (renewed, corrected, moved) = Box::pin(join3(
         purchase.change(ChangeAction::NewCodes),
-        purchase.change(ChangeAction::SetBuyer),
+        purchase.change(correction),
         late_move,
     ))
     .await;
