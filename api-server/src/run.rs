@@ -245,9 +245,9 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     };
     let emails = async {
         // An email that waits for one shard may use up the time, and must not keep the others here.
-        app.email_queue.hand_over().await;
+        app.email_queue.hand_over(&app.inventory).await;
         app.until_emails_are_queued().await;
-        app.email_queue.hand_over().await;
+        app.email_queue.hand_over(&app.inventory).await;
     };
     let (leases, emails) = tokio::join!(
         tokio::time::timeout(YIELD_TIME_MAX, leases),

@@ -14,7 +14,6 @@ use std::sync::{Arc, Mutex, PoisonError};
 
 use api_base::problem::Problem;
 use rowlock_client::Error;
-use rowlock_client::transport::requests::Attempt;
 use rowlock_proto::{BookingId, ErrorCode, RequestKey};
 use sha2::{Digest, Sha256};
 
@@ -170,11 +169,6 @@ impl Request {
         send(self.step_key()).await
     }
 
-    /// True if the cluster has recorded that an earlier attempt applied a command under [`Self::key`].
-    pub(crate) fn was_applied(&self) -> bool {
-        Attempt::current().is_some_and(|attempt| attempt.has_applied(self.key()))
-    }
-
     /// Returns an identity that also depends on the body's hash, so that a different body gives a different key.
     #[must_use]
     pub fn with_body(&self, body: &[u8; 32]) -> Self {
@@ -211,11 +205,6 @@ impl Request {
         head.copy_from_slice(&hash[..16]);
         u128::from_be_bytes(head)
     }
-}
-
-/// True while a request that has succeeded before runs again. It must then do nothing outside the cluster.
-pub(crate) fn is_replay() -> bool {
-    Attempt::current().is_some_and(|attempt| attempt.is_replay())
 }
 
 pub fn digest(parts: &[&str]) -> [u8; 32] {

@@ -122,6 +122,9 @@ impl Problem {
 
     /// Turns "unavailable" into "outcome unknown" once a part of the request has taken effect. Otherwise the caller
     /// would assume that nothing happened.
+    ///
+    /// The router does this for the commands of the request's attempt. Call it only for what the router can't see: an
+    /// effect outside the cluster, in another task or of an earlier request, or a problem inside a success or a page.
     #[must_use]
     pub fn after_side_effect(self) -> Self {
         if !is_outage(self.code) {

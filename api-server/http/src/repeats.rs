@@ -1,7 +1,9 @@
 //! Gives a request with an `Idempotency-Key` one effect, and its repeats a success (P4).
 //!
-//! The handler runs as an [`Attempt`], so the cluster records each command with its effect. A success is stored before
-//! it is sent. A repeat runs the handler again, but its commands change nothing, so it shows the current state.
+//! A handler that may change something gets an [`App`] that carries an [`Attempt`]. With or without a key, the attempt
+//! notes whether a command may have had an effect. With a key, the cluster also records each command with its effect, and
+//! a success is stored before it is sent. A repeat runs the handler again, but its commands change nothing, so it shows
+//! the current state.
 //!
 //! The core's `state/requests.rs` handles late and interrupted attempts. This file handles these failures:
 //! - The repeat fails, even in part, because the resource or the caller's right is gone: it gets the first response.
@@ -14,9 +16,9 @@
 //! - The response is too large: its largest members are not stored.
 
 use std::io::Read as _;
-use std::pin::{Pin, pin};
+use std::ops::ControlFlow;
 
-use api_app::app::App;
+use api_app::app::{App, Call};
 use api_app::tokens::cipher::Cipher;
 use api_base::problem::{Problem, is_outage};
 use axum::body::{Body, to_bytes};
@@ -34,9 +36,22 @@ use sha2::{Digest as _, Sha256};
 
 use crate::body::UploadHash;
 use crate::incoming::{Incoming, Token};
-use crate::rules::{BodyLimit, Keys, OnRepeat};
+use crate::rules::{BodyLimit, Idempotency, Keys, OnRepeat};
 
-type Work<'a> = Pin<&'a mut (dyn Future<Output = Response> + Send)>;
+/// One arrival of a request, from before its audience is asked until its handler has answered.
+pub(crate) struct Arrival {
+    /// `None` if the route only reads.
+    attempt: Option<Attempt>,
+    storage: Storage,
+}
+
+/// The way in which a success is stored for its repeats.
+enum Storage {
+    None,
+    Journal(Box<Entry>),
+    /// Only the upload tells which request this is, so the journal is read after the handler has run.
+    AfterUpload(Box<Keyed>),
+}
 
 /// The repeats of one request. The router serves them, unless the route declares [`OnRepeat::ByHandler`].
 #[derive(Debug)]
@@ -54,6 +69,18 @@ struct Keyed {
     may_have_password: bool,
 }
 
+/// A request's entry in the cluster's journal, as one attempt found it.
+struct Entry {
+    app: App,
+    home: Slot,
+    key: RequestKey,
+    cipher: Cipher,
+    attempt: Attempt,
+    /// The response with which an earlier attempt finished.
+    first: Option<Stored>,
+    on_repeat: OnRepeat,
+}
+
 #[derive(Clone, Copy)]
 struct Unfinished;
 
@@ -65,9 +92,69 @@ pub fn unfinished_if(has_failures: bool, mut response: Response) -> Response {
     response
 }
 
+impl Arrival {
+    /// Begins an attempt, and gives it to the request's `App`. Call it after the inputs are read. Breaks with the
+    /// response if the handler must not run.
+    pub(crate) async fn begin(incoming: &mut Incoming) -> ControlFlow<Response, Self> {
+        let only_reads = incoming.route.rules.idempotency == Idempotency::Safe;
+        let served_by_router = Repeats::of_router(incoming);
+
+        let arrival = match served_by_router {
+            None if only_reads => Self { attempt: None, storage: Storage::None },
+            None => Self::unrecorded(Storage::None),
+            Some((keyed, _)) if keyed.upload.is_some() => {
+                Self::unrecorded(Storage::AfterUpload(keyed))
+            }
+            Some((keyed, body)) => Box::pin(Self::recorded(*keyed, &body)).await?,
+        };
+
+        arrival.give_attempt_to(&mut incoming.app);
+        ControlFlow::Continue(arrival)
+    }
+
+    fn unrecorded(storage: Storage) -> Self {
+        Self { attempt: Some(Attempt::unrecorded()), storage }
+    }
+
+    async fn recorded(keyed: Keyed, content: &[u8]) -> ControlFlow<Response, Self> {
+        let mut entry = match keyed.read_entry(content).await {
+            Ok(entry) => entry,
+            Err(problem) => return ControlFlow::Break(problem.into_response()),
+        };
+        if let Some(first) = entry.take_final_response() {
+            return ControlFlow::Break(first);
+        }
+
+        let attempt = Some(entry.attempt.clone());
+        ControlFlow::Continue(Self { attempt, storage: Storage::Journal(Box::new(entry)) })
+    }
+
+    fn give_attempt_to(&self, app: &mut App) {
+        if let Some(attempt) = &self.attempt {
+            app.set_attempt(attempt.clone());
+        }
+    }
+
+    /// Returns the response to send, given that of the handler.
+    pub(crate) async fn finish(self, mut response: Response) -> Response {
+        // An outage tells the caller that the request had no effect, which is wrong once a command may have had one.
+        let reports_outage =
+            response.extensions().get::<ErrorCode>().is_some_and(|&code| is_outage(code));
+        if reports_outage && self.attempt.as_ref().is_some_and(Attempt::may_have_effect) {
+            response = Problem::from(rowlock_client::Error::Unknown).into_response();
+        }
+
+        match self.storage {
+            Storage::None => response,
+            Storage::Journal(entry) => Box::pin(entry.finish(response)).await.into_response(),
+            Storage::AfterUpload(keyed) => Box::pin(keyed.finish_upload(response)).await,
+        }
+    }
+}
+
 impl Repeats {
-    /// Returns the repeats that the router serves, and the hash of the body. Call it after the inputs are read.
-    pub(crate) fn of_router(incoming: &Incoming) -> Option<(Self, [u8; 32])> {
+    /// Returns the request and the hash of its body, if the router serves its repeats.
+    fn of_router(incoming: &Incoming) -> Option<(Box<Keyed>, [u8; 32])> {
         let rules = &incoming.route.rules;
         if incoming.key.is_none()
             || !rules.idempotency.reads_header()
@@ -80,7 +167,7 @@ impl Repeats {
             rules.body == BodyLimit::NoBody || rules.on_repeat == OnRepeat::AfterHandler;
         let body = incoming.fingerprint.or(is_unread.then_some([0; 32]));
         Some((
-            Self::of(incoming),
+            Self::of(incoming).0?,
             body.expect("a route that reads its own body declares AfterHandler or ByHandler"),
         ))
     }
@@ -118,12 +205,31 @@ impl Repeats {
         })))
     }
 
-    /// Runs `work` as one attempt. `content` tells this request from others with the same key and address.
-    pub async fn serve(self, content: &[u8], work: Work<'_>) -> Response {
-        match self.0 {
-            Some(keyed) if keyed.upload.is_some() => Box::pin(keyed.serve_upload(work)).await,
-            Some(keyed) => Box::pin(keyed.serve(content, work)).await.into_response(),
-            None => work.await,
+    /// Runs `work` as one attempt, which it gets with its call. `content` tells this request from others with the same
+    /// key and address.
+    pub async fn serve<F: Future<Output = Response>>(
+        self,
+        mut call: Call,
+        content: &[u8],
+        work: impl FnOnce(Call) -> F,
+    ) -> Response {
+        let Some(keyed) = self.0 else { return work(call).await };
+        let arrival = match Box::pin(Arrival::recorded(*keyed, content)).await {
+            ControlFlow::Continue(arrival) => arrival,
+            ControlFlow::Break(response) => return response,
+        };
+
+        arrival.give_attempt_to(&mut call.app);
+        let response = work(call).await;
+        arrival.finish(response).await
+    }
+
+    /// Returns `refusal`, unless the request has succeeded before.
+    pub(crate) async fn refuse(self, content: &[u8], refusal: Response) -> Response {
+        let Some(keyed) = self.0 else { return refusal };
+        match Box::pin(Arrival::recorded(*keyed, content)).await {
+            ControlFlow::Continue(arrival) => arrival.finish(refusal).await,
+            ControlFlow::Break(response) => response,
         }
     }
 }
@@ -146,21 +252,22 @@ fn resource(parameter: &str, text: &str) -> Option<(Slot, String)> {
 }
 
 impl Keyed {
-    /// Runs `work` outside any attempt, since only its upload tells which request this is.
-    async fn serve_upload(self, work: Work<'_>) -> Response {
-        let response = work.await;
+    async fn finish_upload(self, response: Response) -> Response {
         let Some(&hash) = self.upload.as_ref().and_then(|upload| upload.0.get()) else {
             return response;
         };
 
-        let mut own = Some(response);
-        let served = self.serve(&hash, pin!(async { own.take().expect("it runs once") })).await;
         // The work is done, so its response counts even if the journal can't be read.
-        served.unwrap_or_else(|problem| own.unwrap_or_else(|| problem.into_response()))
+        let Ok(mut entry) = self.read_entry(&hash).await else { return response };
+        if let Some(first) = entry.take_final_response() {
+            return first;
+        }
+        entry.finish(response).await.into_response()
     }
 
-    async fn serve(self, content: &[u8], work: Work<'_>) -> Result<Response, Problem> {
-        let app = &self.app;
+    /// Begins an attempt that the cluster records.
+    async fn read_entry(self, content: &[u8]) -> Result<Entry, Problem> {
+        let app = self.app;
         let identity: [u8; 32] = self.identity.chain_update(content).finalize().into();
 
         // A backup must not help to guess a password. Other names need no secret, and so outlast a key rotation.
@@ -172,17 +279,23 @@ impl Keyed {
         let home = self.home.unwrap_or_else(|| Slot::of(&name));
 
         let cipher = Cipher::new(&app.tokens, "response to a request", &[&identity]);
-        let stored = |attempt: &Attempt| Stored::open(&cipher, attempt.outcome()?);
-
         let attempt = Attempt::begin(&app.inventory, home, key).await?;
-        let first = match stored(&attempt) {
-            Some(first) if first.body.is_empty() || self.on_repeat == OnRepeat::FirstResponse => {
-                return first.response();
-            }
-            first => first,
-        };
+        let first = Stored::open(&cipher, &attempt);
+        Ok(Entry { app, home, key, cipher, attempt, first, on_repeat: self.on_repeat })
+    }
+}
 
-        let response = Attempt::scope(Some(attempt.clone()), work).await;
+impl Entry {
+    /// Returns the first response if a repeat gets it whatever the current state is.
+    fn take_final_response(&mut self) -> Option<Response> {
+        let always_first = self.on_repeat == OnRepeat::FirstResponse;
+        let first = self.first.take_if(|first| always_first || first.body.is_empty())?;
+        Some(first.response().into_response())
+    }
+
+    /// Stores a success, or replaces a failure that another attempt has made wrong.
+    async fn finish(self, response: Response) -> Result<Response, Problem> {
+        let Self { app, home, key, cipher, attempt, first, .. } = self;
         let is_success = response.status().is_success();
         let is_unfinished = response.extensions().get::<Unfinished>().is_some();
 
@@ -197,13 +310,9 @@ impl Keyed {
             // A refusal tells the caller that the request had no effect, which is wrong if another attempt has acted.
             let may_be_wrong = response.status().is_client_error()
                 && again.as_ref().ok().is_none_or(|again| attempt.is_overtaken(again));
-            // So does "unavailable", which is wrong if this attempt has.
-            let code = response.extensions().get::<ErrorCode>();
-            let hides_effect =
-                attempt.may_have_effect() && code.is_some_and(|&code| is_outage(code));
-            return match again.as_ref().ok().and_then(stored) {
+            return match again.as_ref().ok().and_then(|again| Stored::open(&cipher, again)) {
                 Some(first) => first.response(),
-                None if may_be_wrong || hides_effect || (attempt.is_replay() && !is_success) => {
+                None if may_be_wrong || (attempt.is_replay() && !is_success) => {
                     Err(rowlock_client::Error::Unknown.into())
                 }
                 None => Ok(response),
@@ -263,7 +372,9 @@ impl Stored {
         }
     }
 
-    fn open(cipher: &Cipher, sealed: &[u8]) -> Option<Self> {
+    /// Returns the response with which the request was finished before `attempt` began.
+    fn open(cipher: &Cipher, attempt: &Attempt) -> Option<Self> {
+        let sealed = attempt.outcome()?;
         let mut text = Vec::new();
         DeflateDecoder::new(&*cipher.decrypt(sealed)?.0).read_to_end(&mut text).ok()?;
         serde_json::from_slice(&text).ok()

@@ -14,6 +14,8 @@
 //!   reused key        422
 //! ```
 
+use std::ops::ControlFlow;
+
 use axum::http::Method;
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
@@ -23,7 +25,7 @@ use crate::body::Upload;
 use crate::customers;
 use crate::incoming::{Declaration, Incoming, Token};
 use crate::input::Input;
-use crate::repeats::Repeats;
+use crate::repeats::{Arrival, Repeats};
 use crate::rules::{OnRepeat, Rules};
 
 /// The callers that a route is for.
@@ -124,7 +126,7 @@ async fn refuse_unread(mut incoming: Incoming, refusal: Response) -> Response {
 
     let Some(hash) = Upload::take(&mut incoming).hash_and_discard().await else { return refusal };
     let repeats = Repeats::of(&incoming);
-    repeats.serve(&hash, std::pin::pin!(async { refusal })).await
+    repeats.refuse(&hash, refusal).await
 }
 
 /// An async function of the arguments `Grant` and then `Inputs`.
@@ -152,21 +154,22 @@ macro_rules! handlers {
                         Err(problem) => return problem.into_response(),
                     };)*
 
-                    // The audience is asked inside `work`, so the repeat of a success still succeeds after its caller
-                    // has lost the right.
-                    let repeats = Repeats::of_router(&incoming);
-                    let work = std::pin::pin!(async {
+                    let arrival = match Arrival::begin(&mut incoming).await {
+                        ControlFlow::Continue(arrival) => arrival,
+                        ControlFlow::Break(response) => return response,
+                    };
+
+                    // The audience is asked within the attempt, so the repeat of a success still succeeds after its
+                    // caller has lost the right.
+                    let response = 'handled: {
                         let ($($grant,)*) = match A::admit(&mut incoming).await {
                             Ok(grant) => grant,
-                            Err(refusal) => return refusal.into_response(),
+                            Err(refusal) => break 'handled refusal.into_response(),
                         };
                         self($($grant,)* $($input,)*).await.into_response()
-                    });
+                    };
 
-                    match repeats {
-                        Some((repeats, body)) => repeats.serve(&body, work).await,
-                        None => work.await,
-                    }
+                    arrival.finish(response).await
                 })
             }
         }

@@ -141,7 +141,7 @@ pub(crate) async fn note_waiting(Call { app, caller, request }: &Call) -> Result
         caller.user,
         request.step_key(),
     ));
-    stored.await.map_err(|error| Problem::from(error).after_side_effect())
+    Ok(stored.await?)
 }
 
 /// Returns `None` unless the order is that of a shop's customer. A moved order has the data of the first one.

@@ -284,7 +284,7 @@ pub async fn create(
         if problem.code() == ErrorCode::SessionEnded {
             app.inventory.set_api_key(caller.user, id, None).await?;
         }
-        return Err(problem.after_side_effect());
+        return Err(problem);
     }
     emails::send_change_alert(app, caller.user, Change::ApiKeyCreated);
     Ok((Key { id, grant, quota: None }, ApiKeyToken { user: caller.user, key: id, secret }.text()))

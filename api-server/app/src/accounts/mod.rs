@@ -7,7 +7,6 @@ mod key_quotas;
 
 use api_base::problem::Problem;
 use rowlock_client::accounts::{Account, PasswordProof};
-use rowlock_client::transport::requests::Attempt;
 use rowlock_client::types::{User, UserEntry};
 use rowlock_client::{Answered, Error, key};
 use rowlock_proto::{ErrorCode, UserId};
@@ -174,7 +173,7 @@ pub async fn change_password(
     let hash = app.passwords.hash(new, request.salt(&user.to_bytes())).await?;
     // The salt is derived from the request, so an equal hash means that this is a retry of a completed request.
     if entry.user.password_hash != hash {
-        if Attempt::current().is_some_and(|attempt| attempt.is_resumed()) {
+        if app.is_resumed() {
             let detail =
                 "the password was changed again after this request; sign in with the latest one";
             return Err(Problem::new(ErrorCode::CredentialsChanged, detail));
@@ -222,7 +221,7 @@ pub async fn delete(call: &Call, password: String) -> Result<(), Problem> {
         let buyers = Box::pin(personal_data::delete_buyers_of_account(app, user)).await;
         buyers.map_err(Problem::after_side_effect)?;
         for recipient in [Recipient::Address(entry.user.email), Recipient::User(user)] {
-            let erased = app.email_queue.erase(recipient).await;
+            let erased = app.email_queue.erase(&app.inventory, recipient).await;
             erased.map_err(|error| Problem::from(error).after_side_effect())?;
         }
         let deleted = app.inventory.delete_user(user).await;

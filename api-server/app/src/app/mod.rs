@@ -1,5 +1,6 @@
 //! State that all routes share.
 
+mod attempt;
 pub mod attributes;
 mod change_backlog;
 pub(crate) mod payment_state;
@@ -168,7 +169,11 @@ impl Default for Options {
 
 /// A cheap handle to the server's state, which all clones share.
 #[derive(Clone, Debug)]
-pub struct App(Arc<dyn HasParts>);
+pub struct App {
+    /// The client for commands. In a request that may change something, it carries the attempt (`attempt.rs`).
+    pub inventory: Client,
+    shared: Arc<dyn HasParts>,
+}
 
 /// Hides the fields of [`Parts`] from the compiler, which would walk them all to prove each handler `Send`.
 trait HasParts: std::fmt::Debug + Send + Sync {
@@ -215,10 +220,11 @@ impl Call<Unchecked> {
 
 #[derive(Debug)]
 pub struct Parts {
-    pub inventory: Client,
-    /// Client that reads from followers to take load off the leaders. Its reads are still linearizable.
+    /// Client that reads from followers to take load off the leaders. Its reads are still linearizable. It carries no
+    /// attempt, so send no commands through it.
     pub replicas: Client,
-    /// Serves shops with their own provider. It repeats no call, since they do that themselves.
+    /// Serves shops with their own provider. It repeats no call, since they do that themselves. It carries no
+    /// attempt, so its users report the effects of its commands themselves.
     pub(crate) engine: Engine,
     pub provider: Arc<dyn Provider>,
     pub index: Index,
@@ -334,21 +340,20 @@ impl App {
                 (inventory.map().cluster, tokens.derive_secret("rate limits", &[]));
             Arc::new(Store::start(config, cluster, secret, StoreMetrics::new(&mut metrics)))
         });
-        let email_budget = Arc::new(EmailBudget::new(inventory.clone(), options.email_limits));
+        let email_budget = Arc::new(EmailBudget::new(options.email_limits));
         let email_queue = EmailQueue::new(
-            (inventory.clone(), &tokens),
+            &tokens,
             mailer,
             Arc::clone(&email_budget),
             metrics.email.clone(),
             options.email_queue_dir,
         );
         let cores = std::thread::available_parallelism().map_or(1, usize::from);
-        Self(Arc::new(Parts {
+        let shared = Arc::new(Parts {
             email_queue: Arc::new(email_queue),
             email_budget,
             engine: Engine::from(inventory.clone()).with_timeout(Duration::ZERO),
             replicas: inventory.from_replicas(Duration::ZERO),
-            inventory,
             provider,
             index,
             events: EventCache::default(),
@@ -409,7 +414,8 @@ impl App {
             body_budget: Arc::default(),
             overload: Overload::default(),
             stopping: CancellationToken::new(),
-        }))
+        });
+        Self { inventory, shared }
     }
 
     /// Returns an event from the cache, or else from the cluster.
@@ -468,6 +474,6 @@ async fn run_blocking<T: Send + 'static>(
 impl Deref for App {
     type Target = Parts;
     fn deref(&self) -> &Parts {
-        self.0.parts()
+        self.shared.parts()
     }
 }

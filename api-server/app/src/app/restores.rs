@@ -65,7 +65,9 @@ impl App {
                 .only_if(FIRST_SEEN.of(&number), None)
                 .set(FIRST_SEEN.of(&number), api_base::time::now(consumers.at).ms())
                 .remove(FIRST_SEEN.of(&number.saturating_sub(KEPT)));
-            match self.set_attributes(holder, patch, CLUSTER, request_key()).await {
+            // All requests share this record, so it is no step of the one that happens to write it.
+            let app = self.for_attempt(None);
+            match app.set_attributes(holder, patch, CLUSTER, request_key()).await {
                 Err(Error::Refused(it))
                     if [ErrorCode::AlreadyExists, ErrorCode::UpgradeNotFinalized]
                         .contains(&it.code) => {}

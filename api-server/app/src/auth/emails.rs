@@ -93,7 +93,7 @@ pub(crate) fn send_in_background<F>(
 where
     F: Future<Output = Result<(), Problem>> + Send + 'static,
 {
-    if !app.mailer.is_configured() || crate::request::is_replay() {
+    if !app.mailer.is_configured() || app.is_replay() {
         return Ok(());
     }
     let permit = std::sync::Arc::clone(&app.email_permits).try_acquire_owned();
@@ -102,9 +102,9 @@ where
         Problem::new(ErrorCode::Overloaded, "too many emails are being sent; try again later")
     })?;
     // Boxed, so that tokio's task code is not compiled again for each kind of job.
-    let sending = retry(app.clone(), permit, Box::new(move |app| job.clone()(app).boxed()));
+    let attempt = Box::new(move |app: App| job.clone()(app).boxed());
     // Uses the request's language, since the requester is most likely the recipient.
-    tokio::spawn(Language::current().scope(sending).boxed());
+    app.spawn(|app| Language::current().scope(retry(app, permit, attempt)).boxed());
     Ok(())
 }
 
@@ -315,7 +315,7 @@ pub(crate) async fn send_address_change(
             let email = Email { to, subject: subject.to_owned(), text, ..Email::default() };
             email_body::with_html(email, &brand, &app.public_url)
         });
-        app.email_queue.submit_for(by_staff.then(|| seller_of(&event)), email).await
+        app.email_queue.submit_for(&app.inventory, by_staff.then(|| seller_of(&event)), email).await
     };
     delivery.send(app, job).await
 }
@@ -372,7 +372,7 @@ pub(crate) async fn send_recalled(
             let email = Email { to, subject, text, ..Email::default() };
             email_body::with_html(email, &brand, &app.public_url)
         });
-        app.email_queue.submit_for(Some(seller_of(event)), email).await
+        app.email_queue.submit_for(&app.inventory, Some(seller_of(event)), email).await
     };
     delivery.send(app, job).await
 }
@@ -404,7 +404,9 @@ pub async fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
             lines
         );
         let links = write_email(&app, email.clone(), t!("Your orders"), text).await;
-        app.email_queue.submit_to(Recipient::Guest(email), links, Priority::Personal).await
+        app.email_queue
+            .submit_to(&app.inventory, Recipient::Guest(email), links, Priority::Personal)
+            .await
     })
 }
 
@@ -561,7 +563,9 @@ async fn send_email_for(
     subject: &str,
     text: String,
 ) -> Result<(), Problem> {
-    app.email_queue.submit_for(seller, write_email(app, to, subject, text).await).await
+    app.email_queue
+        .submit_for(&app.inventory, seller, write_email(app, to, subject, text).await)
+        .await
 }
 
 async fn write_email(app: &App, to: String, subject: &str, text: String) -> Email {

@@ -90,7 +90,7 @@ pub async fn refresh(app: &App, text: &str, request: &Request) -> Result<Session
             Ok(Session::new(app, found.value, &RefreshToken { secret: next, ..presented }))
         }
         Err(Error::Refused(_)) => Err(refused("the account was deleted")),
-        Err(error) => Err(Problem::from(error).after_side_effect()),
+        Err(error) => Err(error.into()),
     }
 }
 

@@ -124,7 +124,7 @@ pub(crate) async fn change(
 ) -> Result<(), Problem> {
     let Call { app, caller, request } = call;
     let mut patch = change.patch()?;
-    if request.was_applied() {
+    if app.was_applied(request.key()) {
         return Ok(());
     }
     let now = app.fresh_attributes(id).await?;
@@ -160,7 +160,6 @@ pub(crate) async fn change(
         app.set_attributes(id, patch, principal, request.key()).await.map_err(Problem::from)
     };
     let done: Result<(), Problem> = attempt.await;
-    let done = done.map_err(|it| if claimed.is_empty() { it } else { it.after_side_effect() });
     let unused = match &done {
         Ok(()) if replaced.is_empty() => replaced,
         // The patch is skipped if a concurrent attempt has applied it, so an old name may be in use again.
@@ -173,8 +172,7 @@ pub(crate) async fn change(
         }
         // Another request of this organisation may have noted the name in the meantime.
         Err(problem) if problem.code() == ErrorCode::AlreadyExists => {
-            let now = app.fresh_attributes(id).await;
-            let now = now.map_err(|error| Problem::from(error).after_side_effect())?;
+            let now = app.fresh_attributes(id).await?;
             claimed.retain(|(name, text, _)| name.is_in(&now, text) == Ok(false));
             claimed
         }

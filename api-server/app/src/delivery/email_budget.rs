@@ -81,21 +81,21 @@ pub(super) fn hash(bytes: &[u8]) -> u64 {
 
 #[derive(Debug)]
 pub struct EmailBudget {
-    inventory: Client,
     limits: EmailLimits,
     /// Today's counters, by day, seller and id, while the cluster can't keep them.
     local: Mutex<HashMap<(u64, OrganisationId, u64), Counter>>,
 }
 
 impl EmailBudget {
-    pub(crate) fn new(inventory: Client, limits: EmailLimits) -> Self {
-        Self { inventory, limits, local: Mutex::default() }
+    pub(crate) fn new(limits: EmailLimits) -> Self {
+        Self { limits, local: Mutex::default() }
     }
 
     /// Charges for a part of a message. `text` identifies the message, and `part` these `emails` recipients of it, so
     /// that a repeated request is free.
     pub async fn spend_on_message(
         &self,
+        inventory: &Client,
         event: &Event,
         text: &[u8],
         part: &[u8],
@@ -108,12 +108,13 @@ impl EmailBudget {
             Cost::new(of_seller, (&[], text), 1, self.limits.seller_messages),
             self.emails(&[text, part].concat(), u32::try_from(emails).unwrap_or(u32::MAX)),
         ];
-        self.spend(event, &costs).await
+        self.spend(inventory, event, &costs).await
     }
 
     /// Charges for an email that staff have sent to the buyer of a booking.
     pub async fn spend_on_booking(
         &self,
+        inventory: &Client,
         event: &Event,
         booking: BookingId,
         kind: BookingEmail,
@@ -129,16 +130,21 @@ impl EmailBudget {
         };
         let item = rand::random::<[u8; 8]>();
         let cost = Cost::new(policy, (&booking.to_bytes(), &item), 1, limit);
-        self.spend(event, &[cost, self.emails(&item, 1)]).await
+        self.spend(inventory, event, &[cost, self.emails(&item, 1)]).await
     }
 
     /// Charges for the email with this key, or returns false if it has to wait.
-    pub(crate) async fn admit(&self, seller: OrganisationId, key: &str) -> bool {
+    pub(crate) async fn admit(
+        &self,
+        inventory: &Client,
+        seller: OrganisationId,
+        key: &str,
+    ) -> bool {
         if self.limits.seller_emails == u32::MAX {
             return true;
         }
         let charges = [self.emails(key.as_bytes(), 1).charge];
-        match self.inventory.spend_budget(seller, &charges).await {
+        match inventory.spend_budget(seller, &charges).await {
             Ok(_) => true,
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::RateLimited => false,
             // The feeds of other shards must go on while the seller's is down or sealed.
@@ -151,10 +157,15 @@ impl EmailBudget {
         Cost::new(policy, (&[], item), count, self.limits.seller_emails)
     }
 
-    async fn spend(&self, event: &Event, costs: &[Cost]) -> Result<(), Problem> {
+    async fn spend(
+        &self,
+        inventory: &Client,
+        event: &Event,
+        costs: &[Cost],
+    ) -> Result<(), Problem> {
         let seller = seller_of(event);
         let charges: Vec<Charge> = costs.iter().map(|cost| cost.charge).collect();
-        let over = match self.inventory.spend_budget(seller, &charges).await {
+        let over = match inventory.spend_budget(seller, &charges).await {
             Ok(_) => None,
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::RateLimited => {
                 usize::try_from(refusal.limit).ok()

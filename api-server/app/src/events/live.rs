@@ -46,10 +46,11 @@ pub fn subscribe_to_seats(
         .subscribe(event, || SeatBroadcaster::new(event), subscribe)
         .ok_or_else(too_many_viewers)?;
     if let Some(broadcaster) = new {
-        let of = app.clone();
-        tokio::spawn(supervise(app.clone(), "seats", move |_| {
-            refresh_seats(of.clone(), Arc::clone(&broadcaster)).boxed()
-        }));
+        app.spawn(|app| {
+            supervise(app.clone(), "seats", move |_| {
+                refresh_seats(app.clone(), Arc::clone(&broadcaster)).boxed()
+            })
+        });
     }
     Ok(viewer)
 }
@@ -70,10 +71,11 @@ pub fn subscribe_to_waiting_room(
         .subscribe(event, || WaitingRoomBroadcaster::new(event), subscribe)
         .ok_or_else(too_many_viewers)?;
     if let Some(broadcaster) = new {
-        let of = app.clone();
-        tokio::spawn(supervise(app.clone(), "queue", move |_| {
-            refresh_waiting_room(of.clone(), Arc::clone(&broadcaster)).boxed()
-        }));
+        app.spawn(|app| {
+            supervise(app.clone(), "queue", move |_| {
+                refresh_waiting_room(app.clone(), Arc::clone(&broadcaster)).boxed()
+            })
+        });
     }
     Ok(waiter)
 }

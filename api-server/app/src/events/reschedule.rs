@@ -33,7 +33,7 @@ pub(super) async fn update_event(
     let before = terms().await?.value;
     Box::pin(run_times::move_date(call, event, date_ms, Box::pin(apply(call, event, patch))))
         .await?;
-    let after = terms().await.map_err(|error| Problem::from(error).after_side_effect())?.value;
+    let after = terms().await?.value;
     Ok(code_dates::warnings(event, &before, |kind, name, _| {
         let (.., (_, ends_ms)) =
             code_dates::periods(&after).find(|it| (it.0, it.1) == (kind, name))?;
@@ -56,12 +56,12 @@ async fn apply(call: &Call, event: &Event, patch: EventPatch) -> Result<(), Prob
         .once("update", |key| inventory.update_event(event.id, others.clone(), caller.user, key))
         .await?;
     let dates = (event.spec.date_ms, to_ms);
-    let moved = request
+    request
         .once("reschedule", |key| {
             inventory.reschedule_event(event.id, dates, days.clone(), caller.user, key)
         })
-        .await;
-    moved.map(drop).map_err(|error| Problem::from(error).after_side_effect())
+        .await?;
+    Ok(())
 }
 
 /// Returns the new date and the moves of the event's days. `None` if the date stays, the event has no days, or the

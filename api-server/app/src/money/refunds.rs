@@ -54,11 +54,11 @@ pub async fn refund(
         let detail = "only organisers can set block, amount, includeUsed and tender";
         return Err(Problem::new(ErrorCode::NotAllowed, detail));
     }
-    if order.amount != 0 && !request.was_applied() {
+    if order.amount != 0 && !app.was_applied(request.key()) {
         // The receipt of the sale lists the price as it was before.
         receipts::store_due(app, found.value.id).await?;
     }
-    if order.paid.is_some() && is_linked && !request.was_applied() {
+    if order.paid.is_some() && is_linked && !app.was_applied(request.key()) {
         require_undisputed(&purchases::read(app, booking.id).await?, booking.id)?;
     }
 

@@ -77,7 +77,7 @@ pub async fn open(call: &Call<Unchecked>, drawer: &Drawer) -> Result<Answered<Ba
     let Call { app, caller, request } = call;
     let (seller, float) = drawer.check(call, Permission::Sell, "cashFloat").await?;
     app.inventory.open_shift(seller, caller.user, &drawer.currency, float, request.key()).await?;
-    read(app, seller, caller.user, request.key()).await.map_err(Problem::after_side_effect)
+    read(app, seller, caller.user, request.key()).await
 }
 
 pub async fn close(
@@ -99,7 +99,7 @@ pub async fn close(
         Problem::new(ErrorCode::ShiftNotOpen, detail)
     })?;
     app.inventory.close_shift(seller, shift, counted, request.key()).await?;
-    read(app, seller, clerk, shift.id).await.map_err(Problem::after_side_effect)
+    read(app, seller, clerk, shift.id).await
 }
 
 async fn read(

@@ -18,7 +18,6 @@ use api_domain::status::BookingStatus;
 use futures_util::future::try_join_all;
 use futures_util::stream::{self, StreamExt, TryStreamExt};
 use rowlock_client::organisations::MemberRole;
-use rowlock_client::transport::requests::Attempt;
 use rowlock_client::types::{BookingId, Event, EventId, EventState, UserId};
 use rowlock_client::{Answered, Error};
 use serde::{Deserialize, Serialize};
@@ -271,7 +270,7 @@ impl Mailing<'_> {
             ..Email::default()
         };
         let email = self.language.sync_scope(|| with_html(email, &self.brand, &app.public_url));
-        app.email_queue.submit_to(owner, email, Priority::Bulk).await?;
+        app.email_queue.submit_to(&app.inventory, owner, email, Priority::Bulk).await?;
 
         for other in &other_orders {
             self.audience.mark_holder(other, subject).await?;
@@ -313,8 +312,8 @@ pub async fn send(
     message: &NewMessage,
 ) -> Result<Progress, Problem> {
     // The bookings record the progress. The journal only keeps the repeat of a success from writing to later buyers.
-    let replay = Attempt::current().filter(Attempt::is_replay);
-    Attempt::scope(replay, Box::pin(send_batch(call, found, message))).await
+    let call = Call { app: call.app.without_record_unless_replay(), ..call.clone() };
+    Box::pin(send_batch(&call, found, message)).await
 }
 
 async fn send_batch(
@@ -349,7 +348,9 @@ async fn send_batch(
     if !message.dry_run && sent > 0 {
         let part: Vec<u8> = due.iter().flat_map(|(booking, _)| booking.to_bytes()).collect();
         let emails = due.iter().map(|(_, recipients)| recipients.len()).sum();
-        app.email_budget.spend_on_message(event, &message.hash(), &part, emails).await?;
+        app.email_budget
+            .spend_on_message(&app.inventory, event, &message.hash(), &part, emails)
+            .await?;
         let sends = stream::iter(due).map(|(booking, to)| mailing.send(app, booking, to));
         let queued = sends.buffer_unordered(CONCURRENT_SENDS_MAX).try_collect::<()>().await;
         queued.map_err(Problem::after_side_effect)?;

@@ -386,7 +386,7 @@ impl Notifier {
         let queue = &self.app.email_queue;
         let full = |problem: Problem| unavailable(problem.code().as_str());
         if !self.follows_feed {
-            return queue.submit_as(email, job).await.map_err(full);
+            return queue.submit_as(&self.app.inventory, email, job).await.map_err(full);
         }
         match queue.attempt(email).await {
             Ok(()) => {}
@@ -394,7 +394,7 @@ impl Notifier {
                 self.queue(job, Outcome::Deferred).await
             }
             Err(unsent) if unsent.fails_alone => {
-                queue.add(job, Outcome::Outage).await.map_err(full)?
+                queue.add(&self.app.inventory, job, Outcome::Outage).await.map_err(full)?
             }
             Err(unsent) => return Err(unavailable(unsent.failure)),
         }
@@ -403,7 +403,7 @@ impl Notifier {
 
     /// Queues a job that may wait for days. Without room it is dropped, since everybody else would wait for it.
     async fn queue(&self, job: Job, outcome: Outcome) {
-        if self.app.email_queue.add(job, outcome).await.is_err() {
+        if self.app.email_queue.add(&self.app.inventory, job, outcome).await.is_err() {
             self.app.email_queue.give_up("the queue is full");
         }
     }
@@ -576,7 +576,9 @@ pub async fn send_tickets_again(
     }
     if by_staff {
         let event = app.cached_event(order.event).await?;
-        app.email_budget.spend_on_booking(&event, order.id, BookingEmail::Resent).await?;
+        app.email_budget
+            .spend_on_booking(&app.inventory, &event, order.id, BookingEmail::Resent)
+            .await?;
     }
     send_tickets(app, order.id)
 }
@@ -610,12 +612,16 @@ pub async fn send_queued(app: &App, ahead: Duration) {
     let ahead_ms = ahead.as_secs() * 1_000;
     let send = |json| retry_notice(app.clone(), json).boxed();
     for place in queue_places(app) {
-        app.email_queue.retry_due(place, ahead_ms, &send, &CancellationToken::new()).await;
+        app.email_queue
+            .retry_due(&app.inventory, place, ahead_ms, &send, &CancellationToken::new())
+            .await;
     }
 }
 
 async fn run_queue(app: App, place: Place, stop: CancellationToken) {
-    app.email_queue.run(place, &|json| retry_notice(app.clone(), json).boxed(), &stop).await;
+    app.email_queue
+        .run(&app.inventory, place, &|json| retry_notice(app.clone(), json).boxed(), &stop)
+        .await;
 }
 
 /// Starts one consumer loop for each shard and transport, and the retries of queued emails. Each consumer releases its

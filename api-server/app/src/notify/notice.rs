@@ -191,7 +191,10 @@ impl Notice {
 
         self.is_admitted = self.is_admitted
             || !self.is_caused_by_staff(order)
-            || app.email_budget.admit(seller_of(event), &trigger.dedup_key(order, recipient)).await;
+            || app
+                .email_budget
+                .admit(&app.inventory, seller_of(event), &trigger.dedup_key(order, recipient))
+                .await;
         if !self.is_admitted {
             return Ok(Written::OverBudget);
         }

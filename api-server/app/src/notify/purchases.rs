@@ -127,7 +127,7 @@ async fn email_refund(
             ("", &brand, None),
         )
     });
-    app.email_queue.submit_for(Some(seller_of(event)), email).await
+    app.email_queue.submit_for(&app.inventory, Some(seller_of(event)), email).await
 }
 
 fn refund_blocks(

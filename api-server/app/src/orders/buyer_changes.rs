@@ -114,7 +114,12 @@ async fn prepare(call: &Call, parts: &[BuyerChange], is_first: bool) -> Result<(
     for part in parts {
         match &part.buyer {
             Some(buyer) => Box::pin(check(call, part, buyer)).await?,
-            None => call.app.email_queue.erase(Recipient::Buyer(part.before.id)).await?,
+            None => {
+                call.app
+                    .email_queue
+                    .erase(&call.app.inventory, Recipient::Buyer(part.before.id))
+                    .await?
+            }
         }
     }
 
@@ -261,7 +266,7 @@ async fn count_email(app: &App, part: &BuyerChange) -> Result<(), Problem> {
     }
 
     let event = app.cached_event(event).await?;
-    app.email_budget.spend_on_booking(&event, id, BookingEmail::NewAddress).await
+    app.email_budget.spend_on_booking(&app.inventory, &event, id, BookingEmail::NewAddress).await
 }
 
 /// Refuses what the caller may not do to one booking.

@@ -102,7 +102,7 @@ pub(super) async fn set_on_new_hold(
         // The buyer's address is over a limit. If the release fails, the hold expires by itself.
         drop(app.inventory.release(held.value.id, held.value.user, request.step_key()).await);
     }
-    updated.map_err(|error| Problem::from(error).after_side_effect())
+    Ok(updated?)
 }
 
 /// Sets the buyer of a guest's hold.

@@ -169,7 +169,10 @@ pub async fn pay(
     amount: Decimal,
     fingerprint: [u8; 32],
 ) -> Result<Paid, Problem> {
+    // The notes that prepare a payment are no effect for the buyer: after an outage, nothing was charged.
+    let call = &Call { app: call.app.for_attempt(None), ..call.clone() };
     let Call { app, caller, request } = call;
+
     buyers::before_purchase(call, &hold.value).await?;
     if parts.is_empty() {
         let dates = Box::pin(seasons::holds::parts_to_pay(app, &hold.value)).await?;

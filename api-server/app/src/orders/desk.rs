@@ -43,9 +43,7 @@ pub async fn hold(
     };
     let mut held = with_metrics(app, caller, event, attempt).await?;
     if !layout.covers(&held.value) {
-        layout = Box::pin(find::layout_for(app, &held.value))
-            .await
-            .map_err(Problem::after_side_effect)?;
+        layout = Box::pin(find::layout_for(app, &held.value)).await?;
     }
     if without_fees {
         held.value = Box::pin(waive_fees(call, &held.value)).await?;
@@ -67,7 +65,7 @@ async fn waive_fees(Call { app, request, .. }: &Call, held: &Booking) -> Result<
                 // If the release fails, the hold expires by itself.
                 drop(app.inventory.release(held.id, held.user, request.step_key()).await);
             }
-            Err(Problem::from(error).after_side_effect())
+            Err(error.into())
         }
     }
 }

@@ -81,7 +81,7 @@ pub async fn set_limits(
     let (limits, seller) = (RiskLimits { look_from, refuse_from }, Principal::seller(caller.user));
     let set = app.inventory.set_risk_limits(event, limits, seller, request.key()).await;
     set.map_err(|error| Problem::of_event(error, event))?;
-    summary(app, event).await.map_err(Problem::after_side_effect)
+    summary(app, event).await
 }
 
 /// Returns a page of the orders that a rule has flagged.
@@ -182,8 +182,7 @@ async fn judge(
             .await;
     let reviewed = reviewed.map_err(|error| Problem::of_booking(error, booking))?;
     if fine && sends_tickets && booking.state == BookingState::Confirmed {
-        let sent = notify::send_approved_tickets(app, booking.id).await;
-        sent.map_err(|error| Problem::from(error).after_side_effect())?;
+        notify::send_approved_tickets(app, booking.id).await?;
     }
     Ok(reviewed.booking)
 }

@@ -143,9 +143,8 @@ impl Customer {
             // If the release fails, the hold expires by itself.
             if problem.code() == ErrorCode::LimitExceeded || !request.repeatable {
                 drop(Box::pin(release(&self.call, &held.value)).await);
-                return Err(problem);
             }
-            return Err(problem.after_side_effect());
+            return Err(problem);
         }
 
         if let Some(buyer) = &self.buyer {
@@ -154,9 +153,7 @@ impl Customer {
 
         // The seating plan may have grown since the event was cached.
         if !layout.covers(&held.value) {
-            layout = Box::pin(find::layout_for(app, &held.value))
-                .await
-                .map_err(Problem::after_side_effect)?;
+            layout = Box::pin(find::layout_for(app, &held.value)).await?;
         }
 
         let order_token = email.map(|email| orders::token(app, held.value.id, email));

@@ -121,10 +121,10 @@ fn busy() -> Problem {
 /// This is a task of its own. It thus outlives a caller who hangs up, and its commands don't count as steps of a request
 /// that may be another one.
 async fn finish(app: &App, root: BookingId, unsent: Unsent) -> Result<bool, Problem> {
-    let app = app.clone();
-    let finishing = async move { follow_and_finish(&app, root, unsent).await }.boxed();
-
-    let task = tokio::spawn(Language::current().scope(finishing).boxed());
+    let task = app.spawn(|app| {
+        let finishing = async move { follow_and_finish(&app, root, unsent).await }.boxed();
+        Language::current().scope(finishing).boxed()
+    });
     task.await.map_err(|_| Problem::internal())?
 }
 

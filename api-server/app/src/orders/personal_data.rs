@@ -48,7 +48,7 @@ async fn forget_buyer(
 ) -> Result<Vec<BookingId>, Problem> {
     let bookings: Vec<_> = purchase.buyers_bookings().map(|order| order.id).collect();
     for &id in &bookings {
-        app.email_queue.erase(Recipient::Buyer(id)).await?;
+        app.email_queue.erase(&app.inventory, Recipient::Buyer(id)).await?;
     }
 
     let key = Request::of_erasure(purchase.named().id).key();
@@ -69,7 +69,7 @@ pub async fn forget_unused_address(app: &App, email: &str) {
         if orders::bookings_of_address(app, email, 1).await?.is_empty()
             && let Some(guest) = app.inventory.guest(email).await?
         {
-            app.email_queue.erase(Recipient::Guest(email.to_owned())).await?;
+            app.email_queue.erase(&app.inventory, Recipient::Guest(email.to_owned())).await?;
             // The user goes first, so that a later purchase gets a new list.
             app.inventory.delete_user(guest).await?;
             app.inventory.forget_user_list(guest).await?;

@@ -250,14 +250,14 @@ pub async fn offer(
         return Err(holds::on_date(late, date));
     }
     if !is_dry_run && season.status() == SeasonStatus::Interrupted {
-        Box::pin(release_orphans(call, season)).await.map_err(Problem::after_side_effect)?;
+        Box::pin(release_orphans(call, season)).await?;
     }
     let (plans, dates) =
         (Plans::read(&call.app, season).await?, seats_by_date(&call.app, season).await?);
     let mut batch = Batch { season, plans, dates, until_ms, claimed: BTreeSet::new() };
     let mut renewals = Vec::from_iter(new.subscribers.into_iter().map(|it| batch.prepare(it)));
     if !is_dry_run && renewals.iter().any(Result::is_ok) {
-        let lost = Box::pin(batch.keep(call)).await.map_err(Problem::after_side_effect)?;
+        let lost = Box::pin(batch.keep(call)).await?;
         for renewal in renewals.iter_mut().flatten().filter(|it| it.obstacle.is_none()) {
             renewal.obstacle = renewal
                 .hold
@@ -270,7 +270,7 @@ pub async fn offer(
     }
     let offers = Vec::from_iter(renewals.into_iter().map(|renewal| async move {
         match async { Box::pin(renewal?.offer(call, season, is_dry_run)).await }.await {
-            Err(problem) if problem.status().is_server_error() => Err(problem.after_side_effect()),
+            Err(problem) if problem.status().is_server_error() => Err(problem),
             outcome => Ok(outcome),
         }
     }));

@@ -39,7 +39,7 @@ pub async fn set_logo(
     let id = found.organisation.id;
     let patch = Patch::default().set_or_remove(LOGO, logo.map(|logo| logo.name().to_owned()));
     call.app.set_attributes(id, patch, found.principal, call.request.key()).await?;
-    read(&call.app, id).await.map_err(Problem::after_side_effect)
+    read(&call.app, id).await
 }
 
 /// Stores a picture. It counts against the daily budget of an organisation, or of a user who names none. No file is

@@ -194,7 +194,7 @@ pub async fn create(call: &Call, name: String) -> Result<Answered<Organisation>,
     // The organisation may be cached as missing, if it was requested before it was created.
     app.members.invalidate(id);
     record_membership(app, caller.user, id, made.at, true).await;
-    find::organisation(app, id).await.map_err(Problem::after_side_effect)
+    find::organisation(app, id).await
 }
 
 /// A change of an organisation's settings. `None` keeps a setting as it is.
@@ -232,23 +232,20 @@ pub async fn update(
     }
     if legal != found.organisation.legal {
         let order = OrganisationOrder::SetLegal(Box::new(legal.clone()));
-        let changed = found.change(app, order, request.key()).await;
-        found.at = changed.map_err(Problem::after_side_effect)?;
+        found.at = found.change(app, order, request.key()).await?;
         found.organisation.legal = legal;
     }
     if language != found.organisation.language {
         let order = OrganisationOrder::SetLanguage(language.clone());
-        let changed = found.change(app, order, request.step_key()).await;
-        found.at = changed.map_err(Problem::after_side_effect)?;
+        found.at = found.change(app, order, request.step_key()).await?;
         found.organisation.language = language;
     }
     let id = found.organisation.id;
     if let Some(keeps) = keep_codes
-        && keeps != keeps_codes(app, id).await.map_err(Problem::after_side_effect)?
+        && keeps != keeps_codes(app, id).await?
     {
         let patch = Patch::default().set_flag(KEEP_CODES, keeps);
-        let changed = app.set_attributes(id, patch, found.principal, request.step_key()).await;
-        changed.map_err(|error| Problem::from(error).after_side_effect())?;
+        app.set_attributes(id, patch, found.principal, request.step_key()).await?;
     }
     Ok(found)
 }
@@ -355,7 +352,7 @@ pub async fn invite(
     let language = Language::parse(language).unwrap_or_else(Language::current);
     let sent =
         emails::send_invitation(app, email.clone(), (organisation, name), role_name(role), &token);
-    language.scope(sent).await.map_err(Problem::after_side_effect)?;
+    language.scope(sent).await?;
     let until_ms = at.log_time_ms.saturating_add(INVITATION_MS);
     Ok((Invitation { id: invitation, email, role, until_ms }, at))
 }

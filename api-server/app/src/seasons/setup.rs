@@ -210,7 +210,7 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
         app.set_attributes(SeasonRecord::of(&id), patch, caller.user, request.step_key()).await?;
         Season::read(app, &id).await
     };
-    Box::pin(finish).await.map_err(Problem::after_side_effect)
+    Box::pin(finish).await
 }
 
 async fn seats_to_keep(
@@ -277,7 +277,7 @@ pub(crate) async fn put_channels(
             Err(error) if error.code() == Some(ErrorCode::ChannelExists) => {
                 return Err(no_longer_kept());
             }
-            Err(error) => return Err(Problem::of_event(error, date.id).after_side_effect()),
+            Err(error) => return Err(Problem::of_event(error, date.id)),
         }
     }
     Ok(())
@@ -357,9 +357,6 @@ pub async fn change(
         put_channels(call, season, until_ms).await?;
         patch = patch.set(key::KEPT_UNTIL, until_ms);
     }
-    let finish = async {
-        app.set_attributes(SeasonRecord::of(&season.id), patch, caller.user, request.key()).await?;
-        Season::read(app, &season.id).await
-    };
-    finish.await.map_err(Problem::after_side_effect)
+    app.set_attributes(SeasonRecord::of(&season.id), patch, caller.user, request.key()).await?;
+    Season::read(app, &season.id).await
 }

@@ -56,7 +56,7 @@ pub async fn hold(
         Call { app: app.clone(), caller: Some(caller.clone()), request: request.clone() };
     let customer = Customer::identify(customer, buyer)?;
     let held = Box::pin(customer.hold(event, cart, access_code.as_deref())).await?.held;
-    Box::pin(complete(call, held, &facts, claim)).await.map_err(Problem::after_side_effect)
+    Box::pin(complete(call, held, &facts, claim)).await
 }
 
 async fn complete(

@@ -236,10 +236,7 @@ impl CustomerOrder {
             };
             let sold = app.inventory.confirm_direct(id, sale, caller.user, key).await;
             sold.map_err(|error| Problem::of_booking(error, &self.order.details))?;
-            return Ok(Self {
-                order: read_order(app, id).await.map_err(Problem::after_side_effect)?,
-                ..self
-            });
+            return Ok(Self { order: read_order(app, id).await?, ..self });
         }
         self.step(None, Step::Begin { key: key.into(), amount }).await
     }

@@ -48,7 +48,6 @@ pub async fn set_limits(
     }
     let changed = app.inventory.set_limits(event, limits, caller.user, request.key()).await;
     position_of(event, changed)
-        .map_err(|problem| if has_new_rules { problem.after_side_effect() } else { problem })
 }
 
 pub async fn set_capacities(

@@ -45,5 +45,5 @@ pub(super) async fn after_change(
     app: &App,
     event: EventId,
 ) -> Result<Answered<EventTerms>, Problem> {
-    app.inventory.terms(event, 0, 0).await.map_err(|error| Problem::from(error).after_side_effect())
+    Ok(app.inventory.terms(event, 0, 0).await?)
 }

@@ -147,7 +147,7 @@ pub(super) async fn take_back(
 /// Deletes a user with their address, if it is a friend.
 pub(crate) async fn forget_if_friend(app: &App, user: UserId) -> Result<(), Problem> {
     if let Some(friend) = find(app, user).await? {
-        app.email_queue.erase(Recipient::User(user)).await?;
+        app.email_queue.erase(&app.inventory, Recipient::User(user)).await?;
         app.inventory.delete_user(user).await?;
         app.inventory.forget_user_list(user).await?;
         set_indexed(app, &friend, false).await?;

@@ -4,7 +4,6 @@ use api_base::problem::Problem;
 use api_domain::purchase::DateCommand;
 use api_domain::ticket::Action;
 use rowlock_client::people::UserKind;
-use rowlock_client::transport::requests::Attempt;
 use rowlock_client::types::{Position, RequestKey, TicketId, UserId};
 use rowlock_client::{Answered, Error, key, subject};
 use rowlock_proto::ErrorCode;
@@ -41,7 +40,7 @@ pub async fn transfer(
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
     let acts_as = named.sender(caller)?;
-    if request.was_applied() {
+    if app.was_applied(request.key()) {
         return Ok(named.holding.at);
     }
     let held = named.ticket()?;
@@ -93,7 +92,7 @@ pub async fn transfer(
 async fn is_repeat(call: &Call, named: &NamedTicket, key: RequestKey) -> bool {
     call.request.repeatable
         && named.ticket().is_ok_and(|ticket| ticket.place.version() > 0)
-        && (Attempt::current().is_some_and(|attempt| attempt.has_applied(key))
+        && (call.app.was_applied(key)
             || call.app.idempotency_cache.was_applied(key, named.holding.at).await.unwrap_or(false))
 }
 

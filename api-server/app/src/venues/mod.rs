@@ -143,7 +143,11 @@ pub async fn create(
     let seats = u32::try_from(map.seat_count()).unwrap_or(u32::MAX);
     let capacity = map.areas.iter().fold(seats, |sum, area| sum.saturating_add(area.capacity));
     let id = VenueId(request.id());
-    let hash = app.inventory.put_seat_map(id.slot(), &bytes, caller.user).await?;
+
+    // A seat map that no venue uses is no effect for the caller.
+    let outside_request = app.inventory.for_attempt(None);
+    let hash = outside_request.put_seat_map(id.slot(), &bytes, caller.user).await?;
+
     let venue = Venue {
         name: new.name,
         city: new.city,
@@ -233,7 +237,7 @@ pub async fn update(
         0 => VenueEntry { id, venue },
         _ => app.inventory.venue(id).await?.value,
     };
-    details::apply_venue_change(call, &entry).await.map_err(Problem::after_side_effect)?;
+    details::apply_venue_change(call, &entry).await?;
     Ok(put.map(|()| entry))
 }
 

@@ -15,7 +15,6 @@ use utoipa::ToSchema;
 use super::seating_plans::{Source, invalid_plan};
 use crate::app::{App, Call};
 use crate::layout::Layout;
-use crate::request::is_replay;
 
 const CLOSED: &str = "the event is cancelled or over, so its plan can't change";
 
@@ -115,10 +114,10 @@ pub async fn change(
     edited: EditedPlan,
 ) -> Result<Position, Problem> {
     let (Call { app, caller, request }, Answered { value: event, at }) = (call, event);
-    if is_replay() {
+    if app.is_replay() {
         return Ok(at);
     }
-    if request.was_applied() {
+    if app.was_applied(request.key()) {
         // The seats have their new labels, so only the last step is left.
         let edited = EditedPlan { renames: Vec::new(), based_on: None, ..edited };
         let rest = preview(app, &event, edited).await.map_err(Problem::after_side_effect)?;
@@ -140,8 +139,7 @@ pub async fn change(
                 "a standing area would have fewer places than are held, sold or blocked"
             }
             Some(ErrorCode::EventStateConflict) => CLOSED,
-            // An earlier step may have noted the announced map.
-            _ => return Problem::of_event(error, event.id).after_side_effect(),
+            _ => return Problem::of_event(error, event.id),
         };
         let mut problem = Problem::of_event(error, event.id);
         detail.clone_into(&mut problem.detail);

@@ -42,7 +42,7 @@ pub async fn open(
     let Call { app, caller, request } = call;
     let changed = app.inventory.open_queue(event, rules, caller.user, request.key()).await;
     let found = read_after(app, event, changed).await?;
-    if found.value.phase == QueuePhase::Closed && !request.was_applied() {
+    if found.value.phase == QueuePhase::Closed && !app.was_applied(request.key()) {
         let detail =
             "a closed waiting room can't be reopened; open a new one with different settings";
         return Err(Problem::new(ErrorCode::QueueClosed, detail));
@@ -92,5 +92,5 @@ async fn read_after<T>(
     changed: Result<T, Error>,
 ) -> Result<Answered<Queue>, Problem> {
     changed.map_err(|error| Problem::of_event(error, event))?;
-    app.inventory.queue(event).await.map_err(|error| Problem::from(error).after_side_effect())
+    Ok(app.inventory.queue(event).await?)
 }

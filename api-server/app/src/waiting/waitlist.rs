@@ -105,7 +105,7 @@ pub async fn set_rules(
     }
     let rules = WaitlistRules { offer_ms: offer_seconds * 1_000, closed: !open };
     app.inventory.set_waitlist(event, rules, caller.user, request.key()).await?;
-    app.inventory.waitlist(event).await.map_err(|error| Problem::from(error).after_side_effect())
+    Ok(app.inventory.waitlist(event).await?)
 }
 
 /// Returns the waitlist and a page of its entries. With `all`, the page includes entries that are over.

@@ -223,13 +223,13 @@ pub(crate) async fn logout(
     repeats: Repeats,
 ) -> Result<Response, Problem> {
     let everywhere = query.flag("everywhere")?;
-    let end = async {
+    let end = |call: Call| async move {
         let ended = sessions::end(&call.app, &call.caller, everywhere).await;
         ended.map(|()| StatusCode::NO_CONTENT).into_response()
     };
     // The same key from another session must end that one too.
     let session = call.caller.session.unwrap_or(0).to_be_bytes();
-    Ok(repeats.serve(&session, std::pin::pin!(end)).await)
+    Ok(repeats.serve(call, &session, end).await)
 }
 
 #[derive(Deserialize, ToSchema)]

@@ -80,7 +80,7 @@ pub(crate) async fn update(call: Call, body: Json<UserChange>) -> Result<Respons
     let patch = UserPatch { first_name, last_name, phone, password_hash: None };
     let code = phone_code.as_deref().unwrap_or("");
     phones::update_user(&call, patch, text_messages, code).await?;
-    me(call).await.map_err(Problem::after_side_effect)
+    me(call).await
 }
 
 /// Send a code to my phone number.

@@ -185,8 +185,7 @@ async fn shift_response(
     status: StatusCode,
     found: Answered<Balance>,
 ) -> Result<Response, Problem> {
-    let clerk = PersonView::of(&call.app, found.value.shift.clerk).await;
-    let clerk = clerk.map_err(|error| Problem::from(error).after_side_effect())?;
+    let clerk = PersonView::of(&call.app, found.value.shift.clerk).await?;
     Ok(reply::json_at(status, found.at, &ShiftView::of(&found.value, clerk, call.caller.user())))
 }
 

@@ -121,10 +121,11 @@ pub(crate) async fn put_logo(
     mut body: Upload,
 ) -> Result<Response, Problem> {
     let logo = brands::upload(&call, Some(found.organisation.id), Kind::Logo, body.bytes()).await?;
-    let set = async {
-        brands::set_logo(&call, &found, Some(&logo)).await.map(brand_response).into_response()
+    let (found, logo) = (&found, &logo);
+    let set = |call: Call| async move {
+        brands::set_logo(&call, found, Some(logo)).await.map(brand_response).into_response()
     };
-    Ok(repeats.serve(logo.name().as_bytes(), std::pin::pin!(set)).await)
+    Ok(repeats.serve(call, logo.name().as_bytes(), set).await)
 }
 
 /// Remove the logo.

@@ -256,9 +256,7 @@ pub(crate) async fn update(
     };
 
     let now = organisations::update(&call, found, change).await?;
-    let view = OrganisationView::with_settings(&call, &now.organisation)
-        .await
-        .map_err(Problem::after_side_effect)?;
+    let view = OrganisationView::with_settings(&call, &now.organisation).await?;
     Ok(reply::json_at(StatusCode::OK, now.at, &view))
 }
 
@@ -316,7 +314,7 @@ pub(crate) async fn set_role(
     let role = organisations::parse_role(&body.value.role)?;
     let user = subject::user_id(&user);
     let at = organisations::set_role(&call, &found, user, role).await?;
-    let member = MemberView::of(&call.app, user, role).await.map_err(Problem::after_side_effect)?;
+    let member = MemberView::of(&call.app, user, role).await?;
     Ok(reply::json_at(StatusCode::OK, at, &member))
 }
 

@@ -179,8 +179,7 @@ pub(crate) async fn update(
     body: Json<SeasonChange>,
 ) -> Result<Response, Problem> {
     let changed = setup::change(&call, &season.value, body.value).await?;
-    let view =
-        SeasonView::of(&call.app, &changed.value).await.map_err(Problem::after_side_effect)?;
+    let view = SeasonView::of(&call.app, &changed.value).await?;
     Ok(reply::json_at(StatusCode::OK, changed.at, &view))
 }
 

@@ -209,8 +209,7 @@ pub(crate) async fn create(
     let labelled = |problem| with_labels(problem, event.id, &layout);
     let order = body.value.validate(&call, event.id, &layout).await.map_err(labelled)?;
     let held = holds::hold(&call, shop, &event, order).await.map_err(labelled)?;
-    let view =
-        build_view(&call.app, &call.caller, &held).await.map_err(Problem::after_side_effect)?;
+    let view = build_view(&call.app, &call.caller, &held).await?;
     Ok(reply::created(held.at, &view, &format!("/bookings/{}", held.value.id)))
 }
 

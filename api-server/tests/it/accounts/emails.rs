@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use serde_json::json;
 
+use crate::crash_points::CrashPoint;
 use crate::harness::{Reply, Server, pass};
 
 async fn register(server: &Server) -> Reply {
@@ -33,6 +34,24 @@ async fn reset_that_is_accepted_during_an_outage_is_sent_after_it() {
     pass(Duration::from_secs(30)).await;
     server.app.until_emails_are_queued().await;
     check!(server.emails().concat() => has "Subject: Reset your password");
+}
+
+#[tokio::test]
+async fn email_of_a_request_with_a_key_is_written_after_the_request_has_finished() {
+    let server = Server::new().without_search();
+    register(&server).await;
+    server.app.until_emails_are_queued().await;
+
+    // The task that stores the link stops before it sends that command.
+    let gate = CrashPoint::new(0);
+    *server.cluster.faults.before_link.lock().unwrap() = Some(gate.clone());
+    http!(server, anyone POST "/auth/password-reset" key "k" {"email": "ann@example.org"} => 202);
+    gate.stopped().await;
+    gate.open();
+
+    server.app.until_emails_are_queued().await;
+    let token = token(&server.emails(), "reset-password");
+    http!(server, anyone POST "/auth/password-reset/confirm" {"token": token, "password": "battery staple"} => 204);
 }
 
 #[tokio::test]

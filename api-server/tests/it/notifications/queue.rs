@@ -60,7 +60,7 @@ async fn successor(cluster: &Cluster) -> Server {
 
 async fn submit(server: &Server, to: &str) {
     let email = Email { to: to.to_owned(), text: LINK.to_owned(), ..Email::default() };
-    server.app.email_queue.submit(email, Priority::Personal).await.unwrap();
+    server.app.email_queue.submit(&server.app.inventory, email, Priority::Personal).await.unwrap();
 }
 
 async fn queued(cluster: &Cluster) -> u64 {
@@ -225,7 +225,7 @@ async fn email_that_is_too_large_for_the_queue_keeps_its_text() {
     let server = deferring(&Cluster::new(), None).await;
     let (to, text, html) = (ANN.to_owned(), LINK.to_owned(), Some("x".repeat(1 << 20)));
     let email = Email { to, text, html, ..Email::default() };
-    server.app.email_queue.submit(email, Priority::Personal).await.unwrap();
+    server.app.email_queue.submit(&server.app.inventory, email, Priority::Personal).await.unwrap();
     check!(successor(&server.cluster).await.emails().concat() => has LINK, lacks "text/html");
 }
 
@@ -347,7 +347,12 @@ async fn fill_three_quarters(server: &Server) {
 async fn messages_are_refused_before_they_fill_the_queue() {
     let server = deferring(&Cluster::new(), None).await;
     fill_three_quarters(&server).await;
-    server.app.email_queue.submit(Email::default(), Priority::Bulk).await.unwrap_err();
+    server
+        .app
+        .email_queue
+        .submit(&server.app.inventory, Email::default(), Priority::Bulk)
+        .await
+        .unwrap_err();
     submit(&server, ANN).await;
     assert_eq!(queued(&server.cluster).await, 97);
 }

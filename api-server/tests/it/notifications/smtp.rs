@@ -235,7 +235,12 @@ async fn email_in_the_folder_is_sent_after_a_restart_before_the_upgrade() {
     let (down, smtp) = Post::start().await;
     down.set(Some(("", "421 busy")));
     let first = start(smtp).await;
-    first.app.email_queue.submit(message("ann@example.org"), Priority::Personal).await.unwrap();
+    first
+        .app
+        .email_queue
+        .submit(&first.app.inventory, message("ann@example.org"), Priority::Personal)
+        .await
+        .unwrap();
     std::fs::write(dir.path().join("queue/torn.json"), "{\"email\":").unwrap();
     let (post, smtp) = Post::start().await;
     let second = start(smtp).await;

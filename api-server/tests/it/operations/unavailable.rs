@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use axum::http::Method;
 
+use crate::harness::Server;
 use crate::route_cases::route_cases;
 use crate::world::World;
 
@@ -38,5 +39,22 @@ async fn p4_unavailable_response_means_nothing_was_done() {
             }
         }
         assert!(ended, "{what} never came to its end");
+    }
+}
+
+#[tokio::test]
+async fn p4_outage_in_a_request_without_a_key_is_unknown_only_after_a_command() {
+    let server = Server::new();
+    let made = http!(server, "organiser" POST "/organisations" {"name": "Apex"} => 201);
+    let path = format!("/organisations/{}", made.text_at("/id"));
+    let commands_left = &server.cluster.faults.commands_left;
+
+    // The name and the language are one command each.
+    for (commands, code, name) in [(0, "unavailable", "Apex"), (1, "unknown-outcome", "Zenith")] {
+        commands_left.store(commands, Ordering::SeqCst);
+        http!(server, "organiser" PATCH path {"name": "Zenith", "language": "de"} => 503, .code == code);
+
+        commands_left.store(u64::MAX, Ordering::SeqCst);
+        http!(server, "organiser" GET path => 200, .name == name);
     }
 }

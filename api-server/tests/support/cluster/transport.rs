@@ -10,6 +10,7 @@ use rowlock_client::transport::{Broken, Carried, Feed, Status, Transport};
 use rowlock_client::types::ShardId;
 use rowlock_client::user_lists::UserLists;
 use rowlock_proto::v1;
+use rowlock_proto::v1::account_command::Kind as Account;
 use rowlock_proto::v1::call::Body;
 use rowlock_proto::v1::command::Kind as Command;
 use rowlock_proto::v1::money_command::Kind as Money;
@@ -67,6 +68,8 @@ pub(crate) struct Faults {
     pub(crate) before_step: Mutex<Option<Arc<CrashPoint>>>,
     /// The next command that sets a buyer, begins a payment or moves money stops here before it is sent.
     pub(crate) before_order_change: Mutex<Option<Arc<CrashPoint>>>,
+    /// The next command that stores the link of an email stops here before it is sent.
+    pub(crate) before_link: Mutex<Option<Arc<CrashPoint>>>,
     /// While set, the outcomes of requests can't be stored.
     pub(crate) lose_outcomes: AtomicBool,
     /// Largest number of changes that feeds send together.
@@ -92,6 +95,7 @@ impl Default for Faults {
             after_begin: Mutex::new(None),
             before_step: Mutex::new(None),
             before_order_change: Mutex::new(None),
+            before_link: Mutex::new(None),
             lose_outcomes: AtomicBool::new(false),
             maps_down: AtomicBool::new(false),
             readable: AtomicU32::new(u32::MAX),
@@ -292,6 +296,14 @@ impl FaultyTransport {
         ) = command_of(body)
         {
             let gate = self.cluster.faults.before_order_change.lock().unwrap().take();
+            if let Some(gate) = gate {
+                gate.pass().await;
+            }
+        }
+        if let Some(Command::Account(account)) = command_of(body)
+            && matches!(account.kind, Some(Account::IssueLink(_)))
+        {
+            let gate = self.cluster.faults.before_link.lock().unwrap().take();
             if let Some(gate) = gate {
                 gate.pass().await;
             }

@@ -42,6 +42,7 @@ use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, join_all};
 use rowlock_client::budgets::DAY_MS;
 use rowlock_client::email_queue::QueuedEmail;
+use rowlock_client::transport::requests::Attempt;
 use rowlock_client::types::OrganisationId;
 use rowlock_client::{Client, Error};
 use rowlock_facts::attributes::keys::email_backlog::{DELAYED, DROPPED};
@@ -127,6 +128,7 @@ impl Outcome {
 pub(crate) type SendNotice<'a> =
     &'a (dyn Fn(String) -> BoxFuture<'static, (Outcome, Option<String>)> + Sync);
 
+/// The queue keeps no client. It uses its caller's, so that the commands for a request's emails are steps of its attempt.
 #[derive(Debug)]
 pub struct EmailQueue {
     sender: Sender,
@@ -145,7 +147,7 @@ fn full_problem() -> Problem {
 
 impl EmailQueue {
     pub(crate) fn new(
-        (inventory, tokens): (Client, &Tokens),
+        tokens: &Tokens,
         mailer: Arc<dyn Mailer>,
         budget: Arc<EmailBudget>,
         metrics: EmailMetrics,
@@ -153,7 +155,7 @@ impl EmailQueue {
     ) -> Self {
         Self {
             sender: Sender::new(mailer, metrics.clone()),
-            store: Store::new(inventory, tokens, directory, metrics.clone()),
+            store: Store::new(tokens, directory, metrics.clone()),
             budget,
             metrics,
             retries: Semaphore::new(RETRIES_MAX),
@@ -169,8 +171,8 @@ impl EmailQueue {
     }
 
     /// Moves the emails that only this server has to the cluster, as far as it takes them.
-    pub async fn hand_over(&self) {
-        self.store.hand_over().await;
+    pub async fn hand_over(&self, inventory: &Client) {
+        self.store.hand_over(inventory).await;
     }
 
     /// Returns the number of emails that only this server has.
@@ -179,57 +181,78 @@ impl EmailQueue {
     }
 
     /// Deletes the emails of a recipient.
-    pub(crate) async fn erase(&self, recipient: Recipient) -> Result<(), Error> {
-        Box::pin(self.store.erase(recipient.key())).await
+    pub(crate) async fn erase(
+        &self,
+        inventory: &Client,
+        recipient: Recipient,
+    ) -> Result<(), Error> {
+        Box::pin(self.store.erase(inventory, recipient.key())).await
     }
 
     /// Sends an email, or else queues it. Fails only if the queue is full.
-    pub async fn submit(self: &Arc<Self>, email: Email, priority: Priority) -> Result<(), Problem> {
-        self.submit_to(Recipient::Address(email.to.clone()), email, priority).await
+    pub async fn submit(
+        self: &Arc<Self>,
+        inventory: &Client,
+        email: Email,
+        priority: Priority,
+    ) -> Result<(), Problem> {
+        self.submit_to(inventory, Recipient::Address(email.to.clone()), email, priority).await
     }
 
     /// Like [`Self::submit`], for an email that is erased with `recipient`.
     pub(crate) async fn submit_to(
         self: &Arc<Self>,
+        inventory: &Client,
         recipient: Recipient,
         mut email: Email,
         priority: Priority,
     ) -> Result<(), Problem> {
         email.dedup_key.get_or_insert_with(unique_name);
         let job = Job { recipient: recipient.key(), ..Job::email(email.clone(), priority, None) };
-        Box::pin(self.submit_as(email, job)).await
+        Box::pin(self.submit_as(inventory, email, job)).await
     }
 
     /// Like [`Self::submit`]. If a `seller`'s staff have caused the email, it waits until their budget allows it.
     pub async fn submit_for(
         self: &Arc<Self>,
+        inventory: &Client,
         seller: Option<OrganisationId>,
         mut email: Email,
     ) -> Result<(), Problem> {
-        if self.is_within_budget(seller, &mut email).await {
-            return self.submit(email, Priority::Personal).await;
+        if self.is_within_budget(inventory, seller, &mut email).await {
+            return self.submit(inventory, email, Priority::Personal).await;
         }
         let job = Job::email(email, Priority::Delayed, seller);
-        self.add(job, Outcome::OverBudget).await
+        self.add(inventory, job, Outcome::OverBudget).await
     }
 
-    async fn is_within_budget(&self, seller: Option<OrganisationId>, email: &mut Email) -> bool {
+    async fn is_within_budget(
+        &self,
+        inventory: &Client,
+        seller: Option<OrganisationId>,
+        email: &mut Email,
+    ) -> bool {
         let Some(seller) = seller else { return true };
-        self.budget.admit(seller, email.dedup_key.get_or_insert_with(unique_name)).await
+        self.budget.admit(inventory, seller, email.dedup_key.get_or_insert_with(unique_name)).await
     }
 
     /// Sends an email, or else queues `job` in its place.
-    pub(crate) async fn submit_as(self: &Arc<Self>, email: Email, job: Job) -> Result<(), Problem> {
-        if crate::request::is_replay() {
+    pub(crate) async fn submit_as(
+        self: &Arc<Self>,
+        inventory: &Client,
+        email: Email,
+        job: Job,
+    ) -> Result<(), Problem> {
+        if inventory.attempt().is_some_and(Attempt::is_replay) {
             return Ok(());
         }
         let deadline = Instant::now() + SUBMIT_TIME_MAX;
         let permits = if job.priority == Priority::Bulk { &self.messages } else { &self.personal };
         if self.sender.is_failing() {
-            return self.add(job, Outcome::Continued).await;
+            return self.add(inventory, job, Outcome::Continued).await;
         }
         let Ok(permit) = timeout_at(deadline, Arc::clone(permits).acquire_owned()).await else {
-            return self.add(job, Outcome::Continued).await;
+            return self.add(inventory, job, Outcome::Continued).await;
         };
         let queue = Arc::clone(self);
         let attempt = async move {
@@ -238,12 +261,19 @@ impl EmailQueue {
         };
         let mut attempt = tokio::spawn(attempt.boxed()).map(|it| it.unwrap_or(Outcome::Outage));
         if let Ok(outcome) = timeout_at(deadline, &mut attempt).await {
-            return self.add(job, outcome).await;
+            return self.add(inventory, job, outcome).await;
         }
-        let entry =
-            self.store.add(job, time::now_ms() + LEASE_MS).await.ok_or_else(full_problem)?;
-        let queue = Arc::clone(self);
-        tokio::spawn(async move { queue.finish(entry, attempt.await, None).await }.boxed());
+        let entry = self
+            .store
+            .add(inventory, job, time::now_ms() + LEASE_MS)
+            .await
+            .ok_or_else(full_problem)?;
+
+        // The rest outlives the request, so it is no step of it.
+        let (queue, inventory) = (Arc::clone(self), inventory.for_attempt(None));
+        tokio::spawn(
+            async move { queue.finish(&inventory, entry, attempt.await, None).await }.boxed(),
+        );
         Ok(())
     }
 
@@ -253,19 +283,24 @@ impl EmailQueue {
     }
 
     /// Queues a job for the attempt that follows `outcome`. Fails only if the queue is full.
-    pub(crate) async fn add(&self, job: Job, outcome: Outcome) -> Result<(), Problem> {
+    pub(crate) async fn add(
+        &self,
+        inventory: &Client,
+        job: Job,
+        outcome: Outcome,
+    ) -> Result<(), Problem> {
         let now_ms = time::now_ms();
         if let Some(due_ms) = outcome.next_ms(now_ms, now_ms) {
             let holder = backlog::holder_of(&job.content);
-            if Box::pin(self.store.add(job, due_ms)).await.is_none() {
+            if Box::pin(self.store.add(inventory, job, due_ms)).await.is_none() {
                 // After an outage, the feed delivers the email's change again.
                 if outcome != Outcome::Outage {
-                    backlog::record(&self.store.inventory, holder, DROPPED).await;
+                    backlog::record(inventory, holder, DROPPED).await;
                 }
                 return Err(full_problem());
             }
             if outcome == Outcome::OverBudget {
-                backlog::record(&self.store.inventory, holder, DELAYED).await;
+                backlog::record(inventory, holder, DELAYED).await;
             }
         }
         if outcome == Outcome::Continued {
@@ -280,10 +315,16 @@ impl EmailQueue {
     }
 
     /// Retries the emails of one place until `stop`.
-    pub(crate) async fn run(&self, place: Place, send: SendNotice<'_>, stop: &CancellationToken) {
+    pub(crate) async fn run(
+        &self,
+        inventory: &Client,
+        place: Place,
+        send: SendNotice<'_>,
+        stop: &CancellationToken,
+    ) {
         while !stop.is_cancelled() {
             let added = self.added.notified();
-            if !self.retry_due(place, 0, send, stop).await {
+            if !self.retry_due(inventory, place, 0, send, stop).await {
                 stop.run_until_cancelled(tokio::time::timeout(POLL, added).map(drop)).await;
             }
         }
@@ -292,24 +333,34 @@ impl EmailQueue {
     /// Retries the first emails that are due within `ahead_ms`. Returns true if this server got any of them.
     pub(crate) async fn retry_due(
         &self,
+        inventory: &Client,
         place: Place,
         ahead_ms: u64,
         send: SendNotice<'_>,
         stop: &CancellationToken,
     ) -> bool {
-        let due = stop.run_until_cancelled(self.store.due(place, time::now_ms() + ahead_ms)).await;
+        let due = stop
+            .run_until_cancelled(self.store.due(inventory, place, time::now_ms() + ahead_ms))
+            .await;
         let retry = |entry| async move {
             let _permit = self.retries.acquire().await;
-            !stop.is_cancelled() && self.retry(entry, time::now_ms() + ahead_ms, send).await
+            !stop.is_cancelled()
+                && self.retry(inventory, entry, time::now_ms() + ahead_ms, send).await
         };
         join_all(due.unwrap_or_default().into_iter().map(retry)).await.contains(&true)
     }
 
-    async fn retry(&self, mut entry: QueuedEmail, now_ms: u64, send: SendNotice<'_>) -> bool {
+    async fn retry(
+        &self,
+        inventory: &Client,
+        mut entry: QueuedEmail,
+        now_ms: u64,
+        send: SendNotice<'_>,
+    ) -> bool {
         let is_outdated = entry.due_ms.saturating_add(DEFERRED_MS_MAX) < now_ms;
         let found = self.store.decrypt(&entry);
         let renewed = found.as_ref().filter(|(_, has_older_key)| *has_older_key).map(|it| &it.0);
-        if !self.store.postpone(&mut entry, now_ms + LEASE_MS, renewed).await {
+        if !self.store.postpone(inventory, &mut entry, now_ms + LEASE_MS, renewed).await {
             return false;
         }
         let holder = found.as_ref().and_then(|it| backlog::holder_of(&it.0));
@@ -323,7 +374,7 @@ impl EmailQueue {
                 (outcome, changed.map(|json| Content::Notice { json, event }))
             }
             Some(Content::Email { mut email, seller }) => {
-                if self.is_within_budget(seller.map(OrganisationId), &mut email).await {
+                if self.is_within_budget(inventory, seller.map(OrganisationId), &mut email).await {
                     let outcome = Outcome::of(&self.attempt(Email::clone(&email)).await);
                     (outcome, seller.map(|_| Content::Email { email, seller: None }))
                 } else {
@@ -337,10 +388,9 @@ impl EmailQueue {
         };
         if is_outdated || outcome == Outcome::OverBudget {
             let waits = outcome.next_ms(entry.queued_ms, time::now_ms()).is_some();
-            backlog::record(&self.store.inventory, holder, if waits { DELAYED } else { DROPPED })
-                .await;
+            backlog::record(inventory, holder, if waits { DELAYED } else { DROPPED }).await;
         }
-        self.finish(entry, outcome, changed).await;
+        self.finish(inventory, entry, outcome, changed).await;
         if outcome == Outcome::Outage {
             // The permit is kept for a moment, so that a long queue doesn't flood a server that is in trouble.
             tokio::time::sleep(Duration::from_millis(PAUSE_MS_MIN)).await;
@@ -348,14 +398,20 @@ impl EmailQueue {
         true
     }
 
-    async fn finish(&self, mut entry: QueuedEmail, outcome: Outcome, changed: Option<Content>) {
+    async fn finish(
+        &self,
+        inventory: &Client,
+        mut entry: QueuedEmail,
+        outcome: Outcome,
+        changed: Option<Content>,
+    ) {
         if let Some(due_ms) = outcome.next_ms(entry.queued_ms, time::now_ms()) {
-            self.store.postpone(&mut entry, due_ms, changed.as_ref()).await;
+            self.store.postpone(inventory, &mut entry, due_ms, changed.as_ref()).await;
             return;
         }
         if outcome != Outcome::Done {
             self.give_up("it has waited too long");
         }
-        self.store.remove(&entry).await;
+        self.store.remove(inventory, &entry).await;
     }
 }

@@ -41,21 +41,15 @@ struct PlainFile {
 
 #[derive(Debug)]
 pub(super) struct Store {
-    pub(super) inventory: Client,
     cipher: Cipher,
     local: Mutex<Local>,
     metrics: EmailMetrics,
 }
 
 impl Store {
-    pub(super) fn new(
-        inventory: Client,
-        tokens: &Tokens,
-        directory: Option<PathBuf>,
-        metrics: EmailMetrics,
-    ) -> Self {
+    pub(super) fn new(tokens: &Tokens, directory: Option<PathBuf>, metrics: EmailMetrics) -> Self {
         let local = Mutex::new(Local::new(directory, metrics.clone()));
-        Self { inventory, cipher: Cipher::new(tokens, "email queue", &[]), local, metrics }
+        Self { cipher: Cipher::new(tokens, "email queue", &[]), local, metrics }
     }
 
     /// Loads the folder, and encrypts the files of earlier releases.
@@ -98,10 +92,15 @@ impl Store {
     }
 
     /// Stores a job. `None`: there is no room.
-    pub(super) async fn add(&self, mut job: Job, due_ms: u64) -> Option<QueuedEmail> {
+    pub(super) async fn add(
+        &self,
+        inventory: &Client,
+        mut job: Job,
+        due_ms: u64,
+    ) -> Option<QueuedEmail> {
         let mut entry = self.entry(&mut job, due_ms);
         if keep_only_text(&mut job) {
-            if self.put(&entry, 1).await {
+            if self.put(inventory, &entry, 1).await {
                 return Some(entry);
             }
             entry.content = self.encrypt(&job.content);
@@ -111,16 +110,12 @@ impl Store {
             Priority::Bulk => 3,
             Priority::Delayed => 2,
         };
-        self.put(&entry, quarters).await.then_some(entry)
-    }
-
-    fn shard_bytes_max(&self) -> u64 {
-        (BYTES_MAX / u64::from(self.inventory.shard_count().max(1))).max(SHARD_BYTES_MIN)
+        self.put(inventory, &entry, quarters).await.then_some(entry)
     }
 
     /// Stores an entry unless that fills more than these `quarters` of the queue.
-    async fn put(&self, entry: &QueuedEmail, quarters: u64) -> bool {
-        match self.inventory.queue_email(entry, self.shard_bytes_max() / 4 * quarters).await {
+    async fn put(&self, inventory: &Client, entry: &QueuedEmail, quarters: u64) -> bool {
+        match inventory.queue_email(entry, shard_bytes_max(inventory) / 4 * quarters).await {
             Ok(_) => true,
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::RateLimited => false,
             Err(_) => {
@@ -135,11 +130,11 @@ impl Store {
     }
 
     /// Moves this server's emails to the cluster, until it refuses one.
-    pub(super) async fn hand_over(&self) {
+    pub(super) async fn hand_over(&self, inventory: &Client) {
         loop {
             let next = self.local.lock().await.all().next().cloned();
             let Some(entry) = next else { return };
-            if self.inventory.queue_email(&entry, self.shard_bytes_max()).await.is_err() {
+            if inventory.queue_email(&entry, shard_bytes_max(inventory)).await.is_err() {
                 return;
             }
             self.local.lock().await.remove(&entry).await;
@@ -147,16 +142,21 @@ impl Store {
     }
 
     /// Returns the first entries that are due, and updates the metrics.
-    pub(super) async fn due(&self, place: Place, now_ms: u64) -> Vec<QueuedEmail> {
+    pub(super) async fn due(
+        &self,
+        inventory: &Client,
+        place: Place,
+        now_ms: u64,
+    ) -> Vec<QueuedEmail> {
         let Place::Shard(shard) = place else {
-            self.hand_over().await;
+            self.hand_over(inventory).await;
             let local = self.local.lock().await;
             let mut due: Vec<_> = local.all().filter(|it| it.due_ms <= now_ms).collect();
             due.sort_unstable_by_key(|it| (it.priority, it.due_ms));
             return due.into_iter().take(PAGE_EMAILS as usize).cloned().collect();
         };
         // Nodes of earlier releases refuse the query, and a shard that is down is reported elsewhere.
-        let Ok(found) = self.inventory.email_queue(shard, now_ms, PAGE_EMAILS).await else {
+        let Ok(found) = inventory.email_queue(shard, now_ms, PAGE_EMAILS).await else {
             return Vec::new();
         };
         let counts = &found.value.counts;
@@ -168,6 +168,7 @@ impl Store {
     /// Sets the time of the next attempt. Returns false if somebody else has the entry, or may have it.
     pub(super) async fn postpone(
         &self,
+        inventory: &Client,
         entry: &mut QueuedEmail,
         due_ms: u64,
         content: Option<&Content>,
@@ -185,35 +186,39 @@ impl Store {
             return true;
         }
         drop(local);
-        let Ok(done) = self.inventory.postpone_email(entry, due_ms, content).await else {
+        let Ok(done) = inventory.postpone_email(entry, due_ms, content).await else {
             return false;
         };
         entry.token = done.value;
         true
     }
 
-    pub(super) async fn remove(&self, entry: &QueuedEmail) {
+    pub(super) async fn remove(&self, inventory: &Client, entry: &QueuedEmail) {
         let was_local = self.local.lock().await.remove(entry).await;
         if !was_local
-            && let Err(error) = self.inventory.remove_email(entry).await
+            && let Err(error) = inventory.remove_email(entry).await
             && !matches!(error, Error::Refused(_))
         {
             tracing::warn!(%error, "removing an email from the queue failed: it will be repeated");
         }
     }
 
-    pub(super) async fn erase(&self, recipient: u64) -> Result<(), Error> {
+    pub(super) async fn erase(&self, inventory: &Client, recipient: u64) -> Result<(), Error> {
         let mut local = self.local.lock().await;
         for entry in Vec::from_iter(local.all().filter(|it| it.recipient == recipient).cloned()) {
             local.remove(&entry).await;
         }
         drop(local);
-        match self.inventory.erase_emails(recipient).await {
+        match inventory.erase_emails(recipient).await {
             // Before version 3 the cluster has no emails.
             Ok(_) | Err(Error::Refused(_)) => Ok(()),
             Err(error) => Err(error),
         }
     }
+}
+
+fn shard_bytes_max(inventory: &Client) -> u64 {
+    (BYTES_MAX / u64::from(inventory.shard_count().max(1))).max(SHARD_BYTES_MIN)
 }
 
 /// Drops the HTML and the attachments. Returns false if the job has none.

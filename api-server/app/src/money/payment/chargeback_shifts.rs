@@ -9,7 +9,6 @@
 use api_domain::purchase::Purchase;
 use rowlock_client::Error;
 use rowlock_client::key::request_key;
-use rowlock_client::transport::requests::Attempt;
 use rowlock_proto::version::ClusterVersion;
 
 use crate::access::purchases;
@@ -25,6 +24,9 @@ pub(crate) async fn shift(app: &App, mut purchase: Purchase) -> Result<Purchase,
         return Ok(purchase);
     }
 
+    // A shift belongs to no request, so the journal must neither skip it nor refuse it as too late.
+    let app = &app.for_attempt(None);
+
     for _ in 0..ROUNDS_MAX {
         let changes = purchase.next_shifts();
         if changes.is_empty() {
@@ -32,8 +34,7 @@ pub(crate) async fn shift(app: &App, mut purchase: Purchase) -> Result<Purchase,
         }
 
         for change in changes {
-            // A shift belongs to no request, so the journal must neither skip it nor refuse it as too late.
-            let applied = Attempt::scope(None, purchase::apply(app, change, request_key())).await;
+            let applied = purchase::apply(app, change, request_key()).await;
             if let Some((_, error)) = applied.failure {
                 return Err(error);
             }

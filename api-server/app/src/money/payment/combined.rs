@@ -6,7 +6,6 @@ use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::places::places;
 use rowlock_client::combined::{BOOKINGS_MAX, CombinedOrder, JoinError, OrderShare};
 use rowlock_client::key::request_key;
-use rowlock_client::transport::requests::Attempt;
 use rowlock_client::types::{Booking, BookingState, DirectSale, Tender};
 use rowlock_client::{Answered, Error, Principal};
 use rowlock_proto::ErrorCode;
@@ -152,38 +151,34 @@ pub(crate) async fn sell(
     sale: DirectSale,
     principal: Principal,
 ) -> Result<Answered<Booking>, Problem> {
+    // The request's journal would answer the commands of a new payment attempt like those of a failed one.
+    let app = &app.without_record();
     let inventory = &app.inventory;
     let shares = shares(lead, parts);
     let of_lead = |error| Problem::of_booking(error, lead);
 
-    let work = async {
-        let mut found: StoredOrder = inventory.order(lead.id).await?.value;
-        let total = total(lead, parts);
-        if !found.state.was_sold() && sale.tender != Tender::Complimentary && sale.amount != total {
-            return Err(amount_mismatch(total, &lead.currency));
-        }
+    let mut found: StoredOrder = inventory.order(lead.id).await?.value;
+    let total = total(lead, parts);
+    if !found.state.was_sold() && sale.tender != Tender::Complimentary && sale.amount != total {
+        return Err(amount_mismatch(total, &lead.currency));
+    }
 
-        if found.as_lead().is_none_or(|order| !order.has_bookings(&shares)) {
-            found = inventory
-                .begin_order(lead.id, &shares, principal, request_key())
-                .await
-                .map_err(of_lead)?
-                .value;
-        }
+    if found.as_lead().is_none_or(|order| !order.has_bookings(&shares)) {
+        found = inventory
+            .begin_order(lead.id, &shares, principal, request_key())
+            .await
+            .map_err(of_lead)?
+            .value;
+    }
 
-        let order = found.as_lead().ok_or(Error::Unknown)?;
-        if !order.prepared {
-            abort_unless(app, order, check_unchanged(lead, &found)).await?;
-            join(app, order, parts).await?;
-        }
+    let order = found.as_lead().ok_or(Error::Unknown)?;
+    if !order.prepared {
+        abort_unless(app, order, check_unchanged(lead, &found)).await?;
+        join(app, order, parts).await?;
+    }
 
-        let sold =
-            inventory.sell_order(lead.id, order.attempt, sale, principal, request_key()).await;
-        let sold = sold.map_err(|error| of_lead(error).after_side_effect())?;
-        inventory.settle_parts(order).await.map_err(|_| Error::Unknown)?;
-        Ok(sold.map(|order| order.booking))
-    };
-
-    // This runs outside the request's journal, which would answer a new attempt's commands like those of a failed one.
-    Attempt::scope(None, Box::pin(work)).await
+    let sold = inventory.sell_order(lead.id, order.attempt, sale, principal, request_key()).await;
+    let sold = sold.map_err(|error| of_lead(error).after_side_effect())?;
+    inventory.settle_parts(order).await.map_err(|_| Error::Unknown)?;
+    Ok(sold.map(|order| order.booking))
 }

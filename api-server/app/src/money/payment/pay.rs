@@ -77,10 +77,11 @@ pub enum Paid {
 }
 
 /// Pays for a booking and returns it. The payment runs in its own task, so it continues if the caller disconnects.
+///
+/// The router does not see its commands. Its errors say themselves whether the customer may have been charged.
 pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
-    let app = app.clone();
     let trace = trace::current();
-    let work = async move {
+    let work = |app: App| async move {
         let started = Instant::now();
         let paid = match pay_in_current_task(&app, payment).await {
             Ok(Paid::Done(paid)) => Ok(Paid::Done(risk_checks::after_payment(&app, paid).await)),
@@ -90,8 +91,8 @@ pub async fn pay(app: &App, payment: Payment) -> Result<Paid, Problem> {
         paid
     };
 
-    let work = tokio::spawn(trace::within(trace, work));
-    work.await.unwrap_or_else(|error| {
+    let task = app.spawn(|app| trace::within(trace, work(app)));
+    task.await.unwrap_or_else(|error| {
         tracing::error!(%error, "a payment's task failed");
         Err(Problem::internal())
     })

@@ -20,7 +20,6 @@ use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use api_domain::places::place_count;
 use api_domain::ticket::{Action, Refusal};
 use rowlock_client::moves::{DeskPayment, MovePlan};
-use rowlock_client::transport::requests::Attempt;
 use rowlock_client::types::{Booking, BookingId, DirectSale, Event, Tender};
 use rowlock_client::{Answered, Error, Principal};
 use rowlock_proto::ErrorCode;
@@ -107,6 +106,10 @@ pub async fn move_order(
         }
     }
     let keeps_goodwill = instruction.payment == Payment::Carried && version >= ClusterVersion::V4;
+
+    // A move records its own steps, and after it was abandoned it begins again under the same key. So only a finished
+    // request is left to the journal.
+    let app = &app.without_record_unless_replay();
     let mut moving = Move {
         app,
         caller,
@@ -119,10 +122,7 @@ pub async fn move_order(
         keeps_goodwill,
         goodwill: 0,
     };
-    // A move records its own steps, and after it was abandoned it begins again under the same key. So only a finished
-    // request is left to the journal.
-    Attempt::scope(Attempt::current().filter(Attempt::is_replay), Box::pin(moving.carry_out()))
-        .await
+    Box::pin(moving.carry_out()).await
 }
 
 struct Move<'a> {
@@ -427,7 +427,7 @@ impl Move<'_> {
             goodwill => app.inventory.begin_reduced_move(new.id, plan, goodwill, seller, key).await,
         };
         let hold = hold.map_err(|error| Problem::of_booking(error, new))?.value;
-        self.finish(&hold).await.map_err(Problem::after_side_effect)
+        self.finish(&hold).await
     }
 }
 

@@ -116,7 +116,7 @@ async fn update_endpoint(
     change: impl Fn(&mut Endpoint) + Send + Sync,
 ) -> Result<StoredWebhook, Problem> {
     let Call { app, caller, request } = call;
-    if request.was_applied() {
+    if app.was_applied(request.key()) {
         return find(&found, id);
     }
     for attempt in 0..ATTEMPTS_MAX {
@@ -158,7 +158,7 @@ pub async fn update(
         None => None,
     };
     concurrency::validate(&call.app, at_once).await?;
-    if let Some(at_once) = at_once.filter(|_| !call.request.was_applied()) {
+    if let Some(at_once) = at_once.filter(|_| !call.app.was_applied(call.request.key())) {
         let setting = (find(&found, id)?.id, at_once);
         concurrency::set(&call.app, &found, setting, call.request.step_key()).await?;
     }
@@ -171,8 +171,7 @@ pub async fn update(
         }
         endpoint.enabled = enabled.unwrap_or(endpoint.enabled);
     };
-    let updated = update_endpoint(call, found, id, change).await;
-    if at_once.is_some() { updated.map_err(Problem::after_side_effect) } else { updated }
+    update_endpoint(call, found, id, change).await
 }
 
 pub async fn rotate_secret(
