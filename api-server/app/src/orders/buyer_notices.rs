@@ -7,13 +7,13 @@ use std::collections::BTreeMap;
 use api_base::problem::Problem;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use api_domain::purchase::Purchase;
-use api_domain::ticket::{Action, Ticket};
+use api_domain::ticket::Ticket;
 use rowlock_client::CLUSTER;
 use rowlock_client::purchases::{ChangeAction, PendingChange};
 use rowlock_client::types::{Booking, BookingState, RequestKey, UserId};
 
 use super::personal_data;
-use crate::access::find;
+use crate::access::{find, load};
 use crate::app::App;
 use crate::auth::emails::{self, AddressChange, Delivery};
 use crate::notify;
@@ -150,12 +150,7 @@ impl<'a> Changed<'a> {
         delivery: Delivery,
     ) -> Result<(), Problem> {
         if self.action == ChangeAction::NewCodes {
-            let has_ticket = |booking: &&Booking| {
-                Ticket::as_stored(booking)
-                    .any(|ticket| ticket.is_with_buyer() && ticket.allows(Action::Send))
-            };
-            let Some(date) = self.sold().rfind(has_ticket) else { return Ok(()) };
-            return notify::purchases::send_new_codes(app, date, self.key, delivery).await;
+            return Box::pin(self.send_new_codes(app, delivery)).await;
         }
 
         let is_outdated = self.old_address != buyer_email(named)
@@ -167,6 +162,21 @@ impl<'a> Changed<'a> {
             }
             Some(_) | None => Ok(()),
         }
+    }
+
+    async fn send_new_codes(&self, app: &App, delivery: Delivery) -> Result<(), Problem> {
+        let sold: Vec<&Booking> = self.sold().collect();
+        let mut dates = Vec::new();
+        for booking in sold {
+            let context = Box::pin(load::context(app, std::slice::from_ref(booking))).await?;
+            dates.push((booking, context));
+        }
+
+        let date = Purchase::date_announcing_new_codes(
+            dates.iter().flat_map(|(booking, context)| Ticket::all(booking, context)),
+        );
+        let Some(date) = date else { return Ok(()) };
+        notify::purchases::send_new_codes(app, date, self.key, delivery).await
     }
 
     async fn write_to_former_holders(&self, app: &App, delivery: Delivery) -> Result<(), Problem> {

@@ -6,7 +6,6 @@ use api_base::problem::Problem;
 use api_domain::order::Order;
 use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::purchase::{Code, Purchase, PurchaseChange, has_links, part_key};
-use api_domain::ticket::Action;
 use rowlock_client::types::{BookingId, TicketId, UserId};
 use rowlock_proto::ErrorCode;
 
@@ -129,7 +128,9 @@ async fn renew_purchase(call: &Call, holding: &Holding) -> Result<bool, Problem>
         orders.push(Order::new(order.clone(), context));
     }
     let renewed = renewed_earlier(call, &orders).await?;
-    let change = Purchase::new_codes(&actor, &orders, &renewed).ok_or_else(no_tickets)?;
+    if !Purchase::has_codes_to_replace(&orders, &renewed) {
+        return Err(no_tickets());
+    }
     if renewed.is_empty() {
         count_email(app, purchase.root().id, purchase.root().user).await?;
     }
@@ -140,12 +141,12 @@ async fn renew_purchase(call: &Call, holding: &Holding) -> Result<bool, Problem>
         return Ok(true);
     }
 
+    let change = Purchase::new_codes(&actor, &orders, &renewed);
     let applied = purchase::apply(app, change, request.key()).await;
     applied.check()?;
 
-    let has_ticket =
-        |order: &&Order| order.tickets_of(order.user).any(|ticket| ticket.allows(Action::Send));
-    if let Some(date) = orders.iter().rfind(has_ticket) {
+    let date = Purchase::date_announcing_new_codes(orders.iter().flat_map(Order::tickets));
+    if let Some(date) = date {
         notify::purchases::send_new_codes(app, date, request.key(), Delivery::Background).await?;
     }
     Ok(applied.booking(holding.order.id).is_some())

@@ -57,31 +57,45 @@ impl Purchase {
         others.chain([named]).collect()
     }
 
-    /// Ends the buyer's unused codes and their links. `orders` are those of [`Self::reached_by_new_codes`], and `renewed`
-    /// has the tickets that an earlier attempt has changed. Returns `None` if there is no code to replace.
+    /// True if new codes have something to replace, or an earlier attempt has replaced it. `orders` are those of
+    /// [`Self::reached_by_new_codes`], and `renewed` has the tickets that such an attempt has changed.
+    pub fn has_codes_to_replace(orders: &[Order], renewed: &BTreeSet<TicketId>) -> bool {
+        !renewed.is_empty()
+            || orders.iter().flat_map(Order::tickets).any(|ticket| gets_new_code(&ticket))
+    }
+
+    /// Returns the booking for which the email about new codes is written. `tickets` are those of all bookings that were
+    /// reached, the named one last, each with its context. The email brings the other dates too.
+    pub fn date_announcing_new_codes<'a>(
+        tickets: impl Iterator<Item = Ticket<'a>>,
+    ) -> Option<&'a Booking> {
+        tickets.filter(gets_new_code).last().map(|ticket| ticket.booking)
+    }
+
+    /// Ends the buyer's unused codes and their links booking by booking, where the root does not decide that. The arguments
+    /// are as for [`Self::has_codes_to_replace`].
     pub fn new_codes(
         actor: &Actor,
         orders: &[Order],
         renewed: &BTreeSet<TicketId>,
-    ) -> Option<PurchaseChange> {
+    ) -> PurchaseChange {
         let mut steps = Vec::new();
-        let mut has_codes = false;
-
         for order in orders {
-            let (own, with_friends): (Vec<_>, Vec<_>) = order
-                .tickets()
-                .filter(|ticket| ticket.allows(Action::Send) || renewed.contains(&ticket.id()))
-                .partition(Ticket::is_with_buyer);
-            has_codes |= !own.is_empty();
+            let is_renewed = |ticket: &Ticket<'_>| renewed.contains(&ticket.id());
+            let due = order.tickets().filter(|ticket| gets_new_code(ticket) && !is_renewed(ticket));
+            steps.extend(due.map(|ticket| Code::of(&ticket).renewal(order.id, order.user)));
 
-            let due = own.iter().filter(|ticket| !renewed.contains(&ticket.id()));
-            steps.extend(due.map(|ticket| Code::of(ticket).renewal(order.id, order.user)));
-            if own.is_empty() && with_friends.is_empty() {
+            if !order.tickets().any(|ticket| ticket.allows(Action::Send) || is_renewed(&ticket)) {
                 steps.extend(end_link(order, actor));
             }
         }
-        has_codes.then(|| PurchaseChange::in_parts(steps))
+        PurchaseChange::in_parts(steps)
     }
+}
+
+/// True if the buyer holds the ticket, and can still use it.
+fn gets_new_code(ticket: &Ticket<'_>) -> bool {
+    ticket.is_with_buyer() && ticket.allows(Action::Send)
 }
 
 /// Ends the link of a booking that has no unused ticket. A recall with the same buyer does just that.
