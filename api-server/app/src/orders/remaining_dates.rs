@@ -200,7 +200,11 @@ async fn reseating(
     wanted: &[u32],
 ) -> Result<Reseating, Problem> {
     let layout = find::layout_for(app, &date.order).await?;
-    let states = app.inventory.seats(date.order.event).await?.value.states;
+    let seats = match date.channel_for_exchange() {
+        Some(channel) => app.inventory.channel_seats(date.order.event, channel).await?,
+        None => app.inventory.seats(date.order.event).await?,
+    };
+    let states = seats.value.states;
 
     let new_seats: Option<Vec<u32>> =
         wanted.iter().map(|&seat| layout.same_seat(named_layout, seat)).collect();

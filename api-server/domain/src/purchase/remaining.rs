@@ -42,6 +42,13 @@ pub struct RemainingDate {
 }
 
 impl RemainingDate {
+    /// Returns the sales channel whose kept seats an exchange may take, by the cluster's rule. That is the booking's own,
+    /// except that one date must not take a seat which is kept for a whole season.
+    pub fn channel_for_exchange(&self) -> Option<&str> {
+        let channel = self.order.extras.channel.as_str();
+        (!channel.is_empty() && self.order.ledger.season.is_none()).then_some(channel)
+    }
+
     fn chosen_tickets(&self) -> impl Iterator<Item = Ticket<'_>> {
         self.order.tickets().filter(|ticket| match (&self.seats, ticket.place.kind) {
             (None, _) => true,
@@ -64,7 +71,7 @@ pub struct Reseating {
     pub date: RemainingDate,
     /// `None` if the date's plan lacks one of them.
     pub new_seats: Option<Vec<u32>>,
-    /// The new seats that are on sale.
+    /// The new seats that are on sale, or kept for [`RemainingDate::channel_for_exchange`].
     pub free: BTreeSet<u32>,
     /// The price category of each old and new seat.
     pub categories: BTreeMap<u32, u32>,

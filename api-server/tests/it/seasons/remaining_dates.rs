@@ -7,7 +7,7 @@ use serde_json::json;
 
 use crate::harness::{Server, cash, wait_for};
 use crate::pdf;
-use crate::support::seasons::{DAY_MS, Season, in_days};
+use crate::support::seasons::{DAY_MS, Season, dates, in_days};
 
 #[tokio::test]
 async fn refund_of_a_seat_leaves_out_the_date_that_has_begun() {
@@ -50,6 +50,57 @@ async fn refused_change_of_remaining_dates_changes_no_date() {
     http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[2]], "paid": cash(1)} => 422);
 
     assert_eq!(server.cluster.changed_since(&before).await, []);
+}
+
+/// Keeps one seat of each event for a channel, whose access code is its name.
+async fn keep_seat(server: &Server, events: &[String], channel: &str, seat: usize) {
+    for event in events {
+        let seats = server.seats(event).await;
+        let path = format!("/events/{event}/channels/{channel}");
+        http!(server, "organiser" PUT path {} => 200);
+        http!(server, "organiser" POST "{path}/seats" {"seatIds": [seats[seat]]} => 204);
+        http!(server, "organiser" POST "{path}/codes" {"codes": [channel]} => 204);
+    }
+}
+
+#[tokio::test]
+async fn reseating_takes_the_seats_of_the_bookings_own_channel_and_of_no_other() {
+    let server = &Server::new();
+    let events = dates(server, &server.venue().await, 3).await;
+    keep_seat(server, &events, "Club", 1).await;
+    keep_seat(server, &events, "Press", 2).await;
+
+    let mut holds = Vec::new();
+    for event in &events {
+        let seats = server.seats(event).await;
+        let held = http!(server, "alice" POST "/bookings" {"eventId": event, "seatIds": [seats[0]], "accessCode": "Club"} => 201);
+        holds.push(held.id());
+    }
+    http!(server, "alice" POST ("/bookings/{}/payment", holds[0])
+        {"paymentMethodId": "pm_card_visa", "amount": 240, "withBookingIds": holds[1..]} => 200);
+
+    let seats = server.seats(&events[0]).await;
+    let exchange = format!("/bookings/{}/exchange", holds[0]);
+    http!(server, "organiser" POST exchange {"seatIds": [seats[2]]} => 409 "seat-kept");
+    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[2]]} => 409 "seat-taken");
+
+    http!(server, "organiser" POST exchange {"seatIds": [seats[1]]} => 200);
+    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[1]]} => 200);
+    for booking in &holds {
+        http!(server, "alice" GET "/bookings/{booking}" => .seats[*].seatNumber == ["2"]);
+    }
+}
+
+#[tokio::test]
+async fn neither_exchange_nor_reseating_takes_a_seat_that_is_kept_for_subscribers() {
+    let server = &Server::new();
+    let season = Season::kept(server).await;
+    let seats = server.seats(&season.events[0]).await;
+    let ticket = season.buy("alice", &[0]).await;
+
+    let exchange = format!("/bookings/{ticket}/exchange");
+    http!(server, "organiser" POST exchange {"seatIds": [seats[1]]} => 409 "seat-kept");
+    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[1]]} => 409 "seat-taken");
 }
 
 #[tokio::test]
