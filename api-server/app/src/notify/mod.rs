@@ -6,7 +6,8 @@
 //! ```
 //!
 //! Owns: who is notified, and by which transport. `trigger` selects the changes that cause a notification, and
-//! `templates` has the texts. Must not: affect a booking, except that `risk_checks` scores a sale before its tickets leave.
+//! `templates` has the texts. Must not: affect a booking, except that `risk_checks` scores a sale before its tickets leave,
+//! and that a refund deducts the chargebacks of other dates before its amount is named.
 //!
 //! Email and SMS have separate consumers, so that an outage of one doesn't delay the other. The code handles these
 //! failures:

@@ -13,7 +13,7 @@ use super::combined::{dates_with_tickets, have_one_buyer};
 use super::details::Details;
 use super::moves::OldOrder;
 use super::people::{Person, PersonsDate};
-use super::purchases::DisputedDates;
+use super::purchases::{DisputedDates, deduct_chargebacks};
 use super::templates::{Notification, combined_email, renewal_email, season_email};
 use super::ticket_change::{StoredUser, TicketChange};
 use super::trigger::{Reschedule, Trigger};
@@ -180,6 +180,9 @@ impl Notice {
         event: &Event,
     ) -> Result<Written, Error> {
         let Self { trigger, recipient, by, .. } = *self;
+        let deducted = Box::pin(deduct_chargebacks(app, order, trigger)).await;
+        let order = deducted.as_deref().unwrap_or(order);
+
         let (to, can_sign_in) = self.address(app, order).await?;
         if to.is_empty() {
             return Ok(Written::Nothing);
@@ -221,12 +224,14 @@ impl Notice {
 
         let person = self.person();
         let mut other_dates = disputed.others;
-        if matches!(trigger, Trigger::Reinstated { .. }) && !other_dates.is_empty() {
+        let may_bring_cards = recipient == order.user && cards::were_replaced_for(order);
+        if matches!(trigger, Trigger::Reinstated { .. })
+            && (may_bring_cards || !other_dates.is_empty())
+        {
             let own =
                 PersonsDate { order: order.clone(), event: event.clone(), person, can_sign_in };
             other_dates.push(own);
-            other_dates.sort_by_key(|date| date.event.spec.date_ms);
-            return Box::pin(write_combined(app, (order, event), trigger, to, other_dates)).await;
+            return Box::pin(write_reinstated(app, (order, event), trigger, to, other_dates)).await;
         }
         let old = match self.with_old_order {
             true => Box::pin(read_old_order(app, order, by, &to)).await?,
@@ -339,6 +344,26 @@ fn brings_cards(trigger: Trigger, order: &StoredOrder, dates: &[(StoredOrder, Ev
         }
         _ => false,
     }
+}
+
+/// Writes the email about a reversed chargeback, for all `dates` of its recipient. A season card that was replaced while
+/// the tickets were void has not been sent yet, so the subscriber gets their cards.
+async fn write_reinstated(
+    app: &App,
+    first: (&StoredOrder, &Event),
+    trigger: Trigger,
+    to: String,
+    mut dates: Vec<PersonsDate>,
+) -> Result<Written, Error> {
+    dates.sort_by_key(|date| date.event.spec.date_ms);
+
+    let is_buyer = dates.iter().all(|date| date.person.user == date.order.user);
+    let has_new_cards = dates.iter().any(|date| cards::were_replaced_for(&date.order));
+    if is_buyer && has_new_cards {
+        let linked: Vec<_> = dates.into_iter().map(|date| (date.order, date.event)).collect();
+        return Box::pin(write_season(app, first, trigger, to, linked)).await;
+    }
+    Box::pin(write_combined(app, first, trigger, to, dates)).await
 }
 
 /// Writes the offer of a renewal, or the cards of a season ticket that is sold. The email links to the `linked` dates.

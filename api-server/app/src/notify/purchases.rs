@@ -32,6 +32,7 @@ use crate::auth::{emails, orders};
 use crate::brand::email_body::{self, Block};
 use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
+use crate::money::payment::chargeback_shifts;
 
 /// Sends the buyer the tickets of all dates after new codes. `date` is any of them that has a valid ticket.
 pub(crate) async fn send_new_codes(
@@ -173,13 +174,38 @@ fn refund_blocks(
     vec![Block::Heading(t!("Your refund").to_owned()), Block::Text(sentences.join(" ")), bill]
 }
 
+/// True if the booking owes a refund, and has a part of a chargeback. The other dates of its payment then have parts too.
+fn owes_disputed_refund(booking: &Booking) -> bool {
+    refunds(booking).any(|refund| refund.is_owed())
+        && standing_chargebacks(booking).next().is_some()
+}
+
 /// Qualifies the promise of a refund that may be withheld, for a booking that is one of several.
 pub(super) fn chargeback_caveat(booking: &Booking) -> Option<String> {
-    let is_owed = refunds(booking).any(|refund| refund.is_owed());
     let caveat = t!(
         "Your bank has already returned money for this order, so the refund may be lower or come later."
     );
-    (is_owed && standing_chargebacks(booking).next().is_some()).then(|| caveat.to_owned())
+    owes_disputed_refund(booking).then(|| caveat.to_owned())
+}
+
+/// Returns the order once the refund that an email promises has deducted the chargebacks of other dates. A cancellation
+/// decides its refunds inside the cluster, so nobody may have done that yet.
+///
+/// Returns `None` if there is nothing to deduct, or if another date can't be reached. The news must not wait for that
+/// date, and has the [`chargeback_caveat`].
+pub(super) async fn deduct_chargebacks(
+    app: &App,
+    order: &StoredOrder,
+    trigger: Trigger,
+) -> Option<Box<StoredOrder>> {
+    let promises_refund = matches!(trigger, Trigger::Refunded { .. });
+    if !promises_refund || !owes_disputed_refund(order) || !has_links(order, &order.ledger) {
+        return None;
+    }
+
+    let purchase = purchases::read(app, order.id).await.ok()?;
+    let purchase = Box::pin(chargeback_shifts::shift(app, purchase)).await.ok()?;
+    Some(Box::new(purchase.named().clone()))
 }
 
 pub(super) fn date_line(event: &Event) -> String {

@@ -7,7 +7,7 @@ use serde_json::json;
 use super::wording::{email, emails};
 use crate::harness::{Server, cash};
 use crate::orders::moves::hold;
-use crate::support::seasons::Season;
+use crate::support::seasons::{Season, Subscriber};
 use crate::support::transfers::{ANN, BEN, Order, emails_to};
 
 const TEXT: &str = "text/plain";
@@ -118,6 +118,46 @@ async fn reversed_chargeback_brings_each_person_the_tickets_of_all_their_dates()
         assert_eq!(valid.text(TEXT).matches("/t/").count(), dates, "{address}");
         check!(valid.text(TEXT) => lacks "instead of your season card");
     }
+}
+
+#[tokio::test]
+async fn reversed_chargeback_brings_the_season_card_that_was_replaced_meanwhile() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let (booking, old_card) = (alice.booking(0), alice.card().await);
+    http!(server, "alice" PUT "/bookings/{booking}/buyer" {"email": CY} => 200);
+    http!(server, "organiser" POST "/bookings/{booking}/chargebacks"
+        {"reference": "case", "amount": 100, "reason": "fraud", "voidTickets": true} => 200);
+    http!(server, "organiser" PUT "/bookings/{booking}/buyer" {"email": ANN} => 200);
+
+    http!(server, "organiser" POST "/bookings/{booking}/chargebacks/case/reverse" => 200);
+
+    let new_card = alice.card().await;
+    assert_ne!(new_card, old_card);
+    check!(alice.scan(&new_card, 1).await => 200);
+
+    let valid = email(server, ANN, "Your tickets are valid again").await;
+    let picture = api_documents::tickets::png(&new_card).unwrap();
+    assert!(valid.all("image/png").iter().any(|part| part.bytes == picture));
+    check!(valid.text(TEXT) => has "Your season card was replaced.");
+}
+
+#[tokio::test]
+async fn cancelled_date_names_the_refund_that_the_whole_chargeback_leaves() {
+    let server = &Server::new();
+    server.add_user("alice").await;
+    let season = Season::open(server).await;
+    let ticket = season.buy("alice", &[3]).await;
+    // Each date cost 100.00, and records 20.00 of this.
+    http!(server, "organiser" POST "/bookings/{ticket}/chargebacks"
+        {"reference": "case", "amount": 60, "reason": "fraud", "voidTickets": false} => 200);
+
+    season.cancel(2).await;
+
+    check!(email(server, ALICE, "Cancelled").await.text(TEXT) => has "You get $40.00 back");
+    http!(server, "organiser" GET ("/bookings/{}", ticket.text_at("/dates/2/bookingId"))
+        => .refunds[*].amountMinor == [4_000]);
 }
 
 #[tokio::test]

@@ -11,6 +11,7 @@ use api_domain::owner::StoredOrder;
 use api_domain::places::places;
 use rowlock_client::types::Event;
 
+use super::words::Words;
 use super::{CODES_MAX, Notification, PDF};
 use crate::app::App;
 use crate::auth::orders;
@@ -101,14 +102,23 @@ pub(in crate::notify) fn season_email(
     );
     let cards =
         Vec::from_iter(season.all().iter().map(|it| season_cards::printed(it, ticket, printer)));
-    let (heading, amount) =
-        (t!("Your season ticket"), |minor: u64| money::display(minor, &order.currency));
+    let amount = |minor: u64| money::display(minor, &order.currency);
+
+    let usual_heading = t!("Your season ticket");
+    let (heading, intro) = match trigger {
+        Trigger::Changed(change) => (usual_heading, Some(change.words().1)),
+        Trigger::Reinstated { .. } => {
+            let (date, base_url) = ((order, &printer.event), &printer.brand.base_url);
+            let Words { heading, intro, .. } =
+                Notification::new(app, trigger, date, order.user, base_url).words();
+            (heading, Some(intro))
+        }
+        _ => (usual_heading, None),
+    };
     let mut email =
         Email { to, subject: format!("{heading}: {}", ticket.name()), ..Email::default() };
     let mut blocks = vec![Block::Heading(heading.to_owned())];
-    if let Trigger::Changed(change) = trigger {
-        blocks.push(Block::Text(change.words().1));
-    }
+    blocks.extend(intro.map(Block::Text));
     if season.all().iter().any(Card::is_replacement) {
         let note = t!("Your season card was replaced. Earlier cards no longer work.");
         blocks.push(Block::Text(note.to_owned()));
