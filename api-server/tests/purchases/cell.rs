@@ -85,6 +85,7 @@ dimension! {
         /// The first night was 38 days ago.
         Archived,
         Sent,
+        /// A friend has both tickets of one night, and seat 1 of the next.
         AllSent,
         TakenBack,
         /// The buyer has asked for new codes before.

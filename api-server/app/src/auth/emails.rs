@@ -85,7 +85,8 @@ pub fn require_mailer(app: &App) -> Result<(), Problem> {
     Err(Problem::new(ErrorCode::Unavailable, "email is not configured on this server"))
 }
 
-/// Runs a job that sends at most one email. Its request has been answered, so it is repeated while the cluster is down.
+/// Runs a job that sends at most one email, or remembers those that it has sent. Its request has been answered, so it is
+/// repeated while the cluster is down.
 pub(crate) fn send_in_background<F>(
     app: &App,
     job: impl FnOnce(App) -> F + Clone + Send + 'static,

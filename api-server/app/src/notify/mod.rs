@@ -29,6 +29,7 @@ pub mod announcements;
 mod audience;
 mod combined;
 pub mod details;
+pub(crate) mod holders;
 mod moves;
 pub mod notice;
 mod people;

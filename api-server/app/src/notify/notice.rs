@@ -83,6 +83,9 @@ pub struct Notice {
     /// True if it also tells of the order that these tickets were moved from.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub(super) with_old_order: bool,
+    /// The notices of the same change to the same person in other bookings. They share this one's email.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub(super) other_notices: Vec<Notice>,
 }
 
 /// The result of writing a notice's email.
@@ -104,6 +107,7 @@ impl Notice {
             with_other_dates: false,
             other_users: person.other_users.into_iter().map(|user| user.0).collect(),
             with_old_order: false,
+            other_notices: Vec::new(),
         }
     }
 
@@ -141,7 +145,12 @@ impl Notice {
             // It says that the codes stay, so it must not replace news of new ones.
             Trigger::Changed(TicketChange::Renamed { .. }) => merged("renamed"),
             Trigger::Changed(_) if self.with_other_dates => merged("purchase"),
-            Trigger::Changed(change) if change.place().is_none() => merged("tickets"),
+            // Later news of one booking must not replace that of the others.
+            Trigger::Changed(change)
+                if change.place().is_none() && self.other_notices.is_empty() =>
+            {
+                merged("tickets")
+            }
             other => other.dedup_key(order, self.recipient),
         };
         Job::notice(&key, priority, order.event, Queued::Order(self.clone()).json())
@@ -172,6 +181,15 @@ impl Notice {
         }
     }
 
+    /// Charges the seller's budget, unless that was done or is not needed. Returns false if the email has to wait.
+    async fn admit(&mut self, app: &App, order: &StoredOrder, event: &Event) -> bool {
+        let name = self.trigger.dedup_key(order, self.recipient);
+        self.is_admitted = self.is_admitted
+            || !self.is_caused_by_staff(order)
+            || app.email_budget.admit(&app.inventory, seller_of(event), &name).await;
+        self.is_admitted
+    }
+
     /// Charges the budget, and writes the email.
     pub(super) async fn write(
         &mut self,
@@ -179,6 +197,10 @@ impl Notice {
         order: &StoredOrder,
         event: &Event,
     ) -> Result<Written, Error> {
+        if !self.other_notices.is_empty() {
+            return Box::pin(self.write_with_other_notices(app, order, event)).await;
+        }
+
         let Self { trigger, recipient, by, .. } = *self;
         let deducted = Box::pin(deduct_chargebacks(app, order, trigger)).await;
         let order = deducted.as_deref().unwrap_or(order);
@@ -192,13 +214,7 @@ impl Notice {
             return Ok(Written::Nothing);
         }
 
-        self.is_admitted = self.is_admitted
-            || !self.is_caused_by_staff(order)
-            || app
-                .email_budget
-                .admit(&app.inventory, seller_of(event), &trigger.dedup_key(order, recipient))
-                .await;
-        if !self.is_admitted {
+        if !self.admit(app, order, event).await {
             return Ok(Written::OverBudget);
         }
 
@@ -215,10 +231,10 @@ impl Notice {
             if !matches!(dates.as_slice(), [(only, _)] if only.id == order.id) {
                 let of_buyer = |(order, event): (StoredOrder, Event)| {
                     let person = Person::of(order.user);
-                    PersonsDate { order, event, person, can_sign_in: true }
+                    PersonsDate { order, event, trigger, person, can_sign_in: true }
                 };
                 let dates = dates.into_iter().map(of_buyer).collect();
-                return Box::pin(write_combined(app, (order, event), trigger, to, dates)).await;
+                return Box::pin(write_combined(app, (order, event), to, dates)).await;
             }
         }
 
@@ -228,8 +244,13 @@ impl Notice {
         if matches!(trigger, Trigger::Reinstated { .. })
             && (may_bring_cards || !other_dates.is_empty())
         {
-            let own =
-                PersonsDate { order: order.clone(), event: event.clone(), person, can_sign_in };
+            let own = PersonsDate {
+                order: order.clone(),
+                event: event.clone(),
+                trigger,
+                person,
+                can_sign_in,
+            };
             other_dates.push(own);
             return Box::pin(write_reinstated(app, (order, event), trigger, to, other_dates)).await;
         }
@@ -265,6 +286,51 @@ impl Notice {
         Ok(Written::Email(Box::new(email)))
     }
 
+    /// Writes one email for those of this notice and its others that still apply.
+    async fn write_with_other_notices(
+        &mut self,
+        app: &App,
+        order: &StoredOrder,
+        event: &Event,
+    ) -> Result<Written, Error> {
+        let mut notices = vec![&*self];
+        notices.extend(&self.other_notices);
+
+        let mut to = String::new();
+        let mut dates: Vec<PersonsDate> = Vec::new();
+        for notice in notices {
+            let Some((address, date)) = Box::pin(notice.read_date(app)).await? else { continue };
+            if dates.is_empty() {
+                to.clone_from(&address);
+            }
+            // The address of an account may have changed since the notice was queued.
+            if address == to {
+                dates.push(date);
+            }
+        }
+        dates.sort_by_key(|date| date.event.spec.date_ms);
+
+        if dates.is_empty() {
+            return Ok(Written::Nothing);
+        }
+        if !self.admit(app, order, event).await {
+            return Ok(Written::OverBudget);
+        }
+        Box::pin(write_combined(app, (order, event), to, dates)).await
+    }
+
+    /// Returns the recipient's address and their booking as they are now; `None` if there is nothing or nobody to tell.
+    async fn read_date(&self, app: &App) -> Result<Option<(String, PersonsDate)>, Error> {
+        let Some((order, event)) = read_order(app, self.booking).await? else { return Ok(None) };
+        let (address, can_sign_in) = self.address(app, &order).await?;
+        if address.is_empty() || !self.applies(&order, &event) {
+            return Ok(None);
+        }
+
+        let (trigger, person) = (self.trigger, self.person());
+        Ok(Some((address, PersonsDate { order, event, trigger, person, can_sign_in })))
+    }
+
     /// Sends a notice from the queue, if it still applies.
     pub(super) async fn retry(&mut self, app: &App) -> Result<Outcome, Error> {
         let Some((mut order, mut event)) = read_order(app, self.booking).await? else {
@@ -281,7 +347,8 @@ impl Notice {
             (order, event) = (old.order, old.event);
         }
 
-        if !self.with_other_dates && !self.applies(&order, &event) {
+        let has_one_date = !self.with_other_dates && self.other_notices.is_empty();
+        if has_one_date && !self.applies(&order, &event) {
             return Ok(Outcome::Done);
         }
         Ok(match Box::pin(self.write(app, &order, &event)).await? {
@@ -363,7 +430,7 @@ async fn write_reinstated(
         let linked: Vec<_> = dates.into_iter().map(|date| (date.order, date.event)).collect();
         return Box::pin(write_season(app, first, trigger, to, linked)).await;
     }
-    Box::pin(write_combined(app, first, trigger, to, dates)).await
+    Box::pin(write_combined(app, first, to, dates)).await
 }
 
 /// Writes the offer of a renewal, or the cards of a season ticket that is sold. The email links to the `linked` dates.
@@ -397,22 +464,20 @@ async fn write_season(
 async fn write_combined(
     app: &App,
     (first, event): (&StoredOrder, &Event),
-    trigger: Trigger,
     to: String,
     orders: Vec<PersonsDate>,
 ) -> Result<Written, Error> {
-    let (mut dates, mut people) = (Vec::new(), Vec::new());
-    for PersonsDate { order, event, person, can_sign_in } in orders {
-        people.push((person, can_sign_in));
+    let (mut dates, mut news) = (Vec::new(), Vec::new());
+    for PersonsDate { order, event, trigger, person, can_sign_in } in orders {
+        news.push((trigger, person, can_sign_in));
         let printer = read_printer(app, &order, event).await?;
         let bill = Bill::read(app, &printer.event, &order, &printer.layout).await;
         dates.push((order, printer, bill));
     }
     let (language, own) =
         (order_language(app, event, first, attributes_of(first)).await, app.clone());
-    let written = app
-        .render(move || language.sync_scope(|| combined_email(&own, trigger, to, &dates, people)))
-        .await;
+    let written =
+        app.render(move || language.sync_scope(|| combined_email(&own, to, &dates, news))).await;
     let email = written.map_err(|problem| unavailable(problem.code().as_str()))?;
     Ok(email.map_or(Written::Nothing, |it| Written::Email(Box::new(it))))
 }

@@ -44,6 +44,8 @@ impl Person {
 pub(super) struct PersonsDate {
     pub(super) order: StoredOrder,
     pub(super) event: Event,
+    /// What has happened to this booking.
+    pub(super) trigger: Trigger,
     pub(super) person: Person,
     pub(super) can_sign_in: bool,
 }

@@ -1,8 +1,9 @@
 //! The one email that a person gets for a change to several dates of a purchase.
 //!
-//! The request sends it, and the feed's consumers skip the change's parts. Only chargebacks are announced from the feed,
-//! because programs record them too. Each person hears of one from the first booking in which they have tickets, and of
-//! its reversal from the last, when the tickets of all dates are valid again.
+//! The request sends it, and the feed's consumers skip the change's parts. `holders` writes to the friends of a buyer whose
+//! dates are refunded or reseated. Only chargebacks are announced from the feed, because programs record them too. Each
+//! person hears of one from the first booking in which they have tickets, and of its reversal from the last, when the
+//! tickets of all dates are valid again.
 
 use std::collections::BTreeSet;
 
@@ -264,7 +265,7 @@ impl DisputedDates {
             };
             if !is_reversal || !chargebacks(other).any(voids_tickets) {
                 let (order, event) = (other.clone(), Event::clone(&event));
-                dates.others.push(PersonsDate { order, event, person, can_sign_in });
+                dates.others.push(PersonsDate { order, event, trigger, person, can_sign_in });
             }
         }
         Ok(dates)

@@ -139,14 +139,19 @@ impl Batch {
     }
 
     fn add(&mut self, change: &Change, booking: BookingId, trigger: Trigger) {
-        // A request that changes several dates sends the buyer one email for all (`purchases`).
-        let is_for_buyer = matches!(
+        // A request that changes several dates sends each person one email for all (`purchases` and `holders`).
+        let is_sent_by_request = matches!(
             trigger,
             Trigger::Refunded { .. }
                 | Trigger::PaidBack { .. }
-                | Trigger::Changed(TicketChange::Renewed { .. } | TicketChange::Exchanged { .. })
+                | Trigger::Changed(
+                    TicketChange::Renewed { .. }
+                        | TicketChange::Exchanged { .. }
+                        | TicketChange::ExchangedForHolder { .. }
+                        | TicketChange::Refunded { .. }
+                )
         );
-        if !(is_for_buyer && change.key.is_some_and(is_part_key)) {
+        if !(is_sent_by_request && change.key.is_some_and(is_part_key)) {
             let cause = Cause { by: author(change), at_ms: change.time_ms };
             self.bookings.insert((booking, trigger), cause);
         }

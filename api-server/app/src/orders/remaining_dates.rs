@@ -11,7 +11,7 @@ use api_domain::places::PlaceKind;
 use api_domain::purchase::{DateRefusal, Purchase, RemainingDate, Reseating, part_key};
 use api_domain::status::is_upcoming;
 use rowlock_client::refunds::BookingRefund;
-use rowlock_client::types::{Booking, EventId, ExchangeOrder, SeatState, Tender};
+use rowlock_client::types::{Booking, BookingId, EventId, ExchangeOrder, SeatState, Tender};
 use rowlock_client::{Answered, Error, Principal, Refusal};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::{cash_step, round_cash};
@@ -24,6 +24,7 @@ use crate::layout::Layout;
 use crate::money::payment::unfinished::settled_purchase;
 use crate::money::payment::{after_restore, refunds};
 use crate::money::receipts;
+use crate::notify::holders::{self, DateChange};
 use crate::notify::purchases::{self as notices, RefundedDate};
 use crate::purchase::{self, Applied, Outcome};
 use crate::seasons::holds::on_date;
@@ -73,6 +74,12 @@ pub async fn refund(
     applied.outcomes.splice(..0, earlier.outcomes);
     Box::pin(pay_out(call, &purchase, &mut applied)).await;
 
+    // Friends are told even after an outage. Their tickets have ended, whether or not the caller repeats the request.
+    let keeps_tickets = order.amount != 0;
+    if !keeps_tickets {
+        holders::send(app, refunds_of(&applied), caller.user, request.step_key());
+    }
+
     if is_final(&applied) {
         // The till rounds each date's refund, and the email names what the buyer was handed.
         let mut refunded = refunded_dates(&applied.outcomes);
@@ -82,7 +89,6 @@ pub async fn refund(
             }
         }
 
-        let keeps_tickets = order.amount != 0;
         notices::send_refund(app, refunded, keeps_tickets, request.key());
     }
     Box::pin(finish(app, &purchase, applied)).await
@@ -111,6 +117,9 @@ pub async fn reseat(
 
     let mut applied = purchase::apply(app, change, request.key()).await;
     Box::pin(pay_out(call, &purchase, &mut applied)).await;
+
+    let reseated = reseated_dates(&reseatings, &applied, app.is_resumed());
+    holders::send(app, reseated, caller.user, request.step_key());
 
     // A repeat may have found all dates changed, by an attempt that died before its email.
     if is_final(&applied)
@@ -234,6 +243,31 @@ async fn pay_out(Call { app, request, .. }: &Call, purchase: &Purchase, applied:
             }
         }
     }
+}
+
+fn refunds_of(applied: &Applied) -> Vec<(BookingId, DateChange)> {
+    let refund_of =
+        |outcome: &Outcome| Some((outcome.booking.value.id, DateChange::Refund(outcome.refund?)));
+    applied.outcomes.iter().filter_map(refund_of).collect()
+}
+
+/// Returns the dates that have got their new seats. A resumed request also counts those that had them already, since its
+/// earlier attempt may have told nobody.
+fn reseated_dates(
+    reseatings: &[Reseating],
+    applied: &Applied,
+    is_resumed: bool,
+) -> Vec<(BookingId, DateChange)> {
+    let mut dates = Vec::new();
+    for reseating in reseatings {
+        let id = reseating.date.order.id;
+        if let Some(seats) = &reseating.new_seats
+            && (applied.booking(id).is_some() || (is_resumed && reseating.is_finished()))
+        {
+            dates.push((id, DateChange::NewSeats(seats.clone())));
+        }
+    }
+    dates
 }
 
 fn refunded_dates(outcomes: &[Outcome]) -> Vec<RefundedDate> {

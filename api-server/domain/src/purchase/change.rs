@@ -134,9 +134,9 @@ impl PurchaseChange {
 /// Returns the idempotency key for one booking's part of a change. Two bookings may be of one event, which takes a key
 /// only once.
 ///
-/// The key's lower half is a checksum of its upper half, by which readers of the feed recognise a part. They send the
-/// buyer no email about it, because the request sends one for the whole change. Servers of different releases must agree
-/// on this formula.
+/// The key's lower half is a checksum of its upper half, by which readers of the feed recognise a part. They send no
+/// email about it, because the request sends each person one for the whole change. Servers of different releases must
+/// agree on this formula.
 pub fn part_key(request: RequestKey, booking: BookingId) -> RequestKey {
     with_checksum(hash64(&[request.to_bytes(), booking.to_bytes()].concat()))
 }

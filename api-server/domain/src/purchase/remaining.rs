@@ -217,7 +217,7 @@ fn split_in_coins(amount: u64, limits: &[u64], coin: u64) -> Vec<u64> {
 
 impl Reseating {
     /// True if the booking has all new seats, and no other place that was to be given up.
-    fn is_finished(&self) -> bool {
+    pub fn is_finished(&self) -> bool {
         let Some(new_seats) = &self.new_seats else { return false };
         let is_new =
             |ticket: &Ticket<'_>| seat_of(ticket).is_some_and(|seat| new_seats.contains(&seat));

@@ -1,5 +1,6 @@
 //! One change causes one email to each person, and that email is complete.
 
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use serde_json::json;
@@ -58,6 +59,82 @@ async fn friend_hears_once_of_a_refund_that_names_their_seats() {
         check!(refunded.text("text/calendar") => has "STATUS:CANCELLED");
         assert_eq!(emails_to(server, BEN).len(), 1);
     }
+}
+
+/// Sells Alice two seats for three dates. She sends the first to Ben on two dates, and to Cy on the third. Returns her first
+/// booking, and the seats of its event.
+async fn shared_season(server: &Server) -> (String, Vec<String>) {
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0, 1]).await;
+    for (date, friend) in [(0, BEN), (1, CY), (2, BEN)] {
+        let order = http!(server, "alice" GET ("/bookings/{}", alice.booking(date)));
+        http!(server, "alice" POST ("/tickets/{}/send", order.text_at("/tickets/0/ticketId")) {"email": friend} => success);
+    }
+    (alice.booking(0).to_owned(), server.seats(&season.events[0]).await)
+}
+
+#[tokio::test]
+async fn friend_hears_once_of_a_refund_of_all_remaining_dates() {
+    for is_one_seat in [false, true] {
+        let server = &Server::new();
+        let (booking, seats) = shared_season(server).await;
+        let mut refund = json!({"dates": "remaining", "reason": "ill"});
+        if is_one_seat {
+            refund["seatIds"] = json!([seats[0]]);
+        }
+
+        http!(server, "organiser" POST "/bookings/{booking}/refund" with refund => 200);
+
+        server.app.until_emails_are_queued().await;
+        let refunded = email(server, BEN, "Your tickets are no longer valid").await;
+        assert_eq!(refunded.text(TEXT).matches(", seat ").count(), 2);
+        assert_eq!(refunded.all("text/calendar").len(), 2);
+        check!(refunded.text(TEXT) => lacks ["season card", "/orders/", "/bookings/"]);
+
+        assert_eq!(emails(server, CY, "A ticket is no longer valid").await.len(), 1);
+        assert!(emails(server, BEN, "A ticket is no longer valid").await.is_empty());
+    }
+}
+
+#[tokio::test]
+async fn friend_gets_the_new_seats_of_all_remaining_dates_in_one_email() {
+    let server = &Server::new();
+    let (booking, seats) = shared_season(server).await;
+
+    http!(server, "organiser" POST "/bookings/{booking}/exchange"
+        {"dates": "remaining", "give": [seats[0]], "seatIds": [seats[2]]} => 200);
+
+    server.app.until_emails_are_queued().await;
+    for (friend, dates) in [(BEN, 2), (CY, 1)] {
+        let reseated = email(server, friend, "Your seats have changed").await;
+        assert_eq!(reseated.all(PDF).len(), dates, "{friend}");
+
+        let text = reseated.text(TEXT);
+        assert_eq!(text.matches("/t/").count(), dates, "{friend}");
+        for rest in text.split("/t/").skip(1) {
+            let link = rest.split_whitespace().next().unwrap();
+            http!(server, anyone GET "/ticket-links/{link}" => 200, .tickets len 1);
+        }
+        check!(text => lacks "season card");
+    }
+    assert_eq!(emails(server, ALICE, "Your seats have changed").await.len(), 1);
+}
+
+#[tokio::test]
+async fn friend_hears_of_a_refunded_date_although_the_refund_of_the_others_fails() {
+    let server = &Server::new();
+    let (booking, _) = shared_season(server).await;
+    let commands_left = &server.cluster.faults.commands_left;
+
+    // The first command refunds the first date.
+    commands_left.store(1, Ordering::SeqCst);
+    let reply = http!(server, "organiser" POST "/bookings/{booking}/refund" {"dates": "remaining", "reason": "ill"});
+    commands_left.store(u64::MAX, Ordering::SeqCst);
+    assert!(reply.status.is_server_error(), "{}", reply.json);
+
+    server.app.until_emails_are_queued().await;
+    assert_eq!(emails(server, BEN, "A ticket is no longer valid").await.len(), 1);
+    assert!(emails(server, CY, "A ticket is no longer valid").await.is_empty());
 }
 
 #[tokio::test]

@@ -43,6 +43,8 @@ impl Scenario<'_> {
             }
             State::Sent => self.send_to_friend(seat).await,
             State::AllSent => {
+                // With a second night, a change of several dates could write to the friend twice.
+                self.send_to_friend(Seat { night: night + 1, number: 1 }).await?;
                 self.send_to_friend(Seat { night, number: 1 }).await?;
                 self.send_to_friend(seat).await
             }

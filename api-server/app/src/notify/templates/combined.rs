@@ -1,4 +1,4 @@
-//! The email with the tickets for several dates.
+//! The email with the tickets for several dates, or with those that a friend has lost.
 
 use api_base::email::Email;
 use api_base::i18n::t;
@@ -8,30 +8,30 @@ use api_domain::owner::StoredOrder;
 use api_domain::ticket::Action;
 
 use super::Notification;
-use super::words::Words;
+use super::words::{Words, words_for_refunded_tickets};
 use crate::app::App;
 use crate::brand::email_body::{self, Block};
 use crate::events::refund_rule;
 use crate::money::bill::Bill;
 use crate::notify::details::Details;
 use crate::notify::people::Person;
+use crate::notify::ticket_change::TicketChange;
 use crate::notify::trigger::Trigger;
 use crate::tickets::printed::Printer;
 
 /// Files of later dates are left out once there are so many bytes. Their links remain.
 const ATTACHED_BYTES_MAX: usize = 4 << 20;
 
-/// Returns `None` without any date. It shows no codes, among which a visitor would have to find the day's. `people` has
-/// the recipient on each date, and whether they can sign in.
+/// Returns `None` without any date. It shows no codes, among which a visitor would have to find the day's. `news` has the
+/// trigger of each date, all of one kind, with the recipient there and whether they can sign in.
 pub(in crate::notify) fn combined_email(
     app: &App,
-    trigger: Trigger,
     to: String,
     dates: &[(StoredOrder, Printer, Bill)],
-    people: Vec<(Person, bool)>,
+    news: Vec<(Trigger, Person, bool)>,
 ) -> Option<Email> {
     let mut notifications = Vec::new();
-    for ((order, printer, _), (person, can_sign_in)) in dates.iter().zip(people) {
+    for ((order, printer, _), (trigger, person, can_sign_in)) in dates.iter().zip(news) {
         let (order, base_url) = ((order, &printer.event), &printer.brand.base_url);
         let notification = Notification::new(app, trigger, order, person.user, base_url);
         let details = Details { other_users: person.other_users, ..Details::default() };
@@ -41,9 +41,15 @@ pub(in crate::notify) fn combined_email(
     if dates.len() == 1 {
         return Some(first.email(to, printer, bill, &app.tickets));
     }
+
+    let trigger = first.trigger;
+    let is_refunded = matches!(trigger, Trigger::Changed(TicketChange::Refunded { .. }));
     let is_reinstated = matches!(trigger, Trigger::Reinstated { .. });
     let all_dates = t!("Your tickets for {0} dates", dates.len());
-    let (heading, intro) = if let Trigger::Changed(change) = trigger {
+    let (heading, intro) = if is_refunded {
+        let (heading, intro) = words_for_refunded_tickets();
+        (heading.to_owned(), intro)
+    } else if let Trigger::Changed(change) = trigger {
         let (heading, intro) = change.words();
         (heading.to_owned(), intro)
     } else if is_reinstated {
@@ -56,11 +62,14 @@ pub(in crate::notify) fn combined_email(
         (all_dates, t!("Each date has its own tickets.").to_owned())
     };
     let subject = format!("{heading}: {}", printer.event.spec.name);
-    let dedup_key = Some(trigger.dedup_key(order, first.recipient));
+    let name = trigger.dedup_key(order, first.recipient);
+    // The repeat of an interrupted refund tells of more dates, so its email must not look like a duplicate.
+    let dedup_key = Some(if is_refunded { format!("{name}-{}", dates.len()) } else { name });
     let mut email = Email { dedup_key, to, subject, ..Email::default() };
     let mut blocks = vec![Block::Heading(heading), Block::Text(intro)];
     if trigger != Trigger::Sold
         && !is_reinstated
+        && first.is_buyer()
         && dates.iter().any(|date| card::is_of_subscriber(&date.0))
     {
         let note = if dates.iter().any(|date| card::has_ticket_without_card(&date.0)) {
@@ -75,7 +84,11 @@ pub(in crate::notify) fn combined_email(
         let (button, manage) = date.links(!valid.is_empty());
         let places = match date.has_bill() {
             true => date.bill(printer, bill),
-            false => Block::List(date.place_lines(printer)),
+            false => {
+                let mut lines = date.former_place_lines(printer, &date.refunded_places());
+                lines.extend(date.place_lines(printer));
+                Block::List(lines)
+            }
         };
         blocks.extend([Block::Rule, date.event_block(printer), button, places]);
         blocks.extend(manage.into_iter().chain(date.receipt_link()));
@@ -87,7 +100,7 @@ pub(in crate::notify) fn combined_email(
             email.attachments.extend(date.files(printer, &valid, &app.tickets));
         }
     }
-    blocks.extend(first.small_print(printer, true, None));
+    blocks.extend(first.small_print(printer, trigger.delivers_tickets(), None));
     Some(email_body::write(
         email,
         &blocks,

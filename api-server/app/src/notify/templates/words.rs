@@ -23,6 +23,13 @@ pub(super) fn date_of(event: &Event) -> String {
     time::display_long(event.spec.date_ms, &event.spec.time_zone)
 }
 
+/// Returns the heading and the first paragraph for a holder of several tickets that were refunded to their buyer.
+pub(super) fn words_for_refunded_tickets() -> (&'static str, String) {
+    let intro =
+        t!("Tickets that were sent to you have been refunded to their buyer. They no longer work.");
+    (t!("Your tickets are no longer valid"), intro.to_owned())
+}
+
 fn paragraph(sentences: &[&str]) -> String {
     Vec::from_iter(sentences.iter().copied().filter(|it| !it.is_empty())).join(" ")
 }
@@ -70,8 +77,12 @@ impl Notification<'_> {
                     t!("The buyer gets the refund.").clone_into(&mut money);
                 }
                 let others = match self.details.kept {
-                    Some(Kept::SeasonCard) => t!("Your season card stays valid for the other dates."),
-                    Some(Kept::Tickets) => t!("This does not affect your tickets or cards for other dates."),
+                    Some(Kept::SeasonCard) => {
+                        t!("Your season card stays valid for the other dates.")
+                    }
+                    Some(Kept::Tickets) => {
+                        t!("This does not affect your tickets or cards for other dates.")
+                    }
                     None => "",
                 };
                 (t!("Cancelled"), paragraph(&[cancelled, &money, others]))
@@ -84,10 +95,7 @@ impl Notification<'_> {
             Trigger::Changed(change) if change.place().is_none() && !has_tickets => {
                 (change.words().0, t!("You hold no valid tickets of this order.").to_owned())
             }
-            Trigger::Changed(_) if self.refunded_places().len() > 1 => (
-                t!("Your tickets are no longer valid"),
-                t!("Tickets that were sent to you have been refunded to their buyer. They no longer work.").to_owned(),
-            ),
+            Trigger::Changed(_) if self.refunded_places().len() > 1 => words_for_refunded_tickets(),
             Trigger::Changed(change) => change.words(),
             Trigger::TooLate => (
                 t!("Your payment came too late"),
