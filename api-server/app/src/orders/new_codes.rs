@@ -9,6 +9,7 @@ use api_domain::purchase::{Code, Purchase, PurchaseChange, has_links, part_key};
 use rowlock_client::types::{BookingId, TicketId, UserId};
 use rowlock_proto::ErrorCode;
 
+use super::one_date::transfers::was_sent_by;
 use super::pending_changes;
 use crate::access::holding::Holding;
 use crate::access::order::VisibleOrder;
@@ -17,7 +18,6 @@ use crate::app::{App, Call};
 use crate::auth::emails::Delivery;
 use crate::auth::orders;
 use crate::limits::rate_limit::{self, Policy};
-use crate::tickets::transfers::was_sent_by;
 use crate::{notify, purchase};
 
 #[derive(Debug)]

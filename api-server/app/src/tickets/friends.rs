@@ -87,7 +87,7 @@ pub async fn address_sent_to(app: &App, ticket: Ticket<'_>) -> Option<String> {
 }
 
 /// Sends a ticket from its holder to an address.
-pub(super) async fn send(
+pub(crate) async fn send(
     call: &Call,
     ticket: Ticket<'_>,
     address: &str,
@@ -122,12 +122,12 @@ pub(super) async fn send(
 }
 
 /// Limits how often a ticket changes hands, since each time sends an email.
-pub(super) async fn count_transfer(app: &App, ticket: Ticket<'_>) -> Result<(), Problem> {
+pub(crate) async fn count_transfer(app: &App, ticket: Ticket<'_>) -> Result<(), Problem> {
     rate_limit::check_account(&app.limiter, Policy::MailAccount, &ticket.id().to_string()).await
 }
 
 /// Gives a ticket back to its sender, with a new code, and deletes the friend's address.
-pub(super) async fn take_back(
+pub(crate) async fn take_back(
     Call { app, request, .. }: &Call,
     ticket: Ticket<'_>,
     friend: &Friend,

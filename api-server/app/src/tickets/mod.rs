@@ -1,4 +1,4 @@
-//! Tickets: lists, downloads, new codes and transfers.
+//! Tickets: lists, downloads, links, and the friends to whom they are sent.
 
 pub mod downloads;
 pub mod friends;
@@ -9,4 +9,3 @@ pub mod people;
 pub mod printed;
 pub mod season_cards;
 pub mod transfer_rule;
-pub mod transfers;

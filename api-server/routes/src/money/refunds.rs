@@ -4,7 +4,7 @@ use api_app::access::order::OrderAccess;
 use api_app::app::Call;
 use api_app::fields::{REASON_BYTES_MAX, check_text};
 use api_app::money::refunds;
-use api_app::orders::remaining_dates;
+use api_app::orders::{one_date, remaining_dates};
 use api_app::places::{parse_seat_ids, validate_places};
 use api_base::money::{Amount, Decimal};
 use api_base::problem::Problem;
@@ -162,7 +162,7 @@ pub(crate) async fn refund(
     let order = body.value.validate(&access.order.value)?;
 
     let booking = match dates {
-        Dates::One => refunds::refund(&call, access, order).await?,
+        Dates::One => one_date::refunds::refund(&call, access, order).await?,
         Dates::Remaining => Box::pin(remaining_dates::refund(&call, access, order)).await?,
     };
     booking_response(&call.app, &call.caller, booking).await

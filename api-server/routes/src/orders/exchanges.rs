@@ -3,7 +3,8 @@
 use api_app::access::order::OrderAccess;
 use api_app::app::Call;
 use api_app::money::tender::NewSale;
-use api_app::orders::{exchanges, remaining_dates};
+use api_app::orders::one_date::exchanges;
+use api_app::orders::remaining_dates;
 use api_app::places::parse_seat_ids;
 use api_base::problem::Problem;
 use api_domain::purchase::Dates;

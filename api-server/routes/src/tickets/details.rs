@@ -3,7 +3,7 @@
 use api_app::access::find;
 use api_app::access::holding::{Holding, NamedTicket};
 use api_app::app::Call;
-use api_app::tickets::transfers::{self, Recipient};
+use api_app::orders::one_date::transfers::{self, Recipient};
 use api_base::problem::Problem;
 use api_domain::status::TicketStatus;
 use api_http::{Json, reply};

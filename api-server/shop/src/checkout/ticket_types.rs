@@ -2,7 +2,7 @@
 
 use api_app::app::Call;
 use api_app::events::prices::PriceList;
-use api_app::orders::exchanges::change_hold;
+use api_app::orders::one_date::exchanges::change_hold;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_domain::places::BookedPlace;

@@ -3,7 +3,8 @@
 use api_app::access::{self, find, load};
 use api_app::app::App;
 use api_app::events::refund_rule;
-use api_app::money::refunds::{self, quote};
+use api_app::money::refunds::quote;
+use api_app::orders::one_date::refunds;
 use api_app::places::SEATS_MAX;
 use api_base::i18n::t;
 use api_base::problem::Problem;
