@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
-use api_domain::purchase::{Actor, Progress, Purchase, Walk, Wanted};
+use api_domain::purchase::{Actor, MOVED_BOOKINGS_MAX, Progress, Purchase, Walk, Wanted};
 use futures_util::FutureExt as _;
 use futures_util::future::{BoxFuture, try_join_all};
 use rowlock_client::types::BookingId;
@@ -56,6 +56,26 @@ pub(crate) async fn sold(app: &App, order: StoredOrder) -> Result<Purchase, Erro
         Box::pin(app.inventory.settle_parts(part)).await?;
     }
     read(app, purchase.named().id).await
+}
+
+/// Returns the order's root if that has a pending change which the order has not followed. It reads only the bookings on
+/// the way to the root, so the shards of other dates may be down.
+pub(crate) async fn root_ahead_of(
+    app: &App,
+    order: &StoredOrder,
+) -> Result<Option<BookingId>, Error> {
+    let mut earlier: Option<Box<StoredOrder>> = None;
+    for _ in 0..=MOVED_BOOKINGS_MAX {
+        let current = earlier.as_deref().unwrap_or(order);
+        if let Some(change) = &current.pending_change {
+            return Ok((change.epoch > order.purchase.epoch).then_some(current.id));
+        }
+
+        let Some(wanted) = Wanted::towards_root(current) else { break };
+        let Some(next) = Box::pin(read_member(app, wanted, false)).await? else { break };
+        earlier = Some(Box::new(next));
+    }
+    Ok(None)
 }
 
 /// Returns `None` if the booking does not exist. Any other refusal is an error, or a change would silently miss a member.

@@ -122,6 +122,14 @@ pub async fn authenticate_for(
     Ok(Some(GuestAccess { caller, is_read_only, order }))
 }
 
+/// Returns the refusal of a request whose secret link was ended after it had been checked.
+pub(crate) fn link_replaced() -> Problem {
+    Problem::new(
+        ErrorCode::NotSignedIn,
+        "the link to this order was replaced; use the one in the newest email",
+    )
+}
+
 /// Returns the booking of a token, whether the token is valid or not.
 pub fn booking_of_token(text: &str) -> Option<BookingId> {
     OrderToken::parse(text).map(|token| token.booking)

@@ -20,7 +20,6 @@ use rowlock_proto::version::ClusterVersion;
 use super::buyer_details::{of_account, require_email, set_guest_buyer};
 use super::buyer_notices::{Changed, ChangedDate};
 use super::corrections::Choice;
-use super::new_codes::link_replaced;
 use super::pending_changes::{self, current_purchase, decision};
 use crate::access::order::OrderAccess;
 use crate::access::{Permission, find, purchases};
@@ -96,7 +95,7 @@ async fn change_through_root(
 ) -> Result<(), Problem> {
     let Call { app, caller, .. } = call;
     if caller.order.is_some() && purchase.named().access.link_version != caller.link_version {
-        return Err(link_replaced());
+        return Err(orders::link_replaced());
     }
 
     let actor = purchases::actor(app, caller, purchase, (Permission::Sell, is_staff)).await?;

@@ -7,6 +7,7 @@ use rowlock_client::types::{Booking, BookingState, Buyer};
 use rowlock_client::{Answered, Error, key};
 use rowlock_proto::ErrorCode;
 
+use super::pending_changes::current_order;
 use crate::access::order::OrderAccess;
 use crate::access::purchases;
 use crate::app::{App, Call};
@@ -125,6 +126,7 @@ pub async fn resend_tickets(call: &Call, access: OrderAccess) -> Result<(), Prob
     let app = &call.app;
     let (found, is_staff) = access.resolve(false)?;
     emails::require_mailer(app)?;
+    let found = Box::pin(current_order(call, found)).await?;
     if !is_staff {
         let user = found.value.user.to_string();
         let to = buyer_email(&found.value).unwrap_or(&user);

@@ -11,6 +11,7 @@ use rowlock_client::types::{Booking, BookingState, EventId};
 use rowlock_client::{Answered, Principal};
 use rowlock_proto::ErrorCode;
 
+use super::pending_changes::current_order;
 use crate::access::{self, Permission, purchases};
 use crate::app::{App, Call};
 use crate::money::payment::refunds::pay_owed;
@@ -112,8 +113,9 @@ pub async fn review(
         let detail = "only paid orders that a fraud rule has flagged can be reviewed";
         return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
     }
-    let purchase =
-        Box::pin(purchases::sold(app, app.inventory.order(booking.id).await?.value)).await?;
+    let named = app.inventory.order(booking.id).await?;
+    let named = Box::pin(current_order(call, named)).await?;
+    let purchase = Box::pin(purchases::sold(app, named.value)).await?;
     let others: Vec<_> = purchase
         .holding_payment()
         .filter(|order| order.id != booking.id && order.state.was_paid())

@@ -72,14 +72,7 @@ fn require_link(
     if is_valid || caller.order.is_none() {
         return Ok(());
     }
-    Err(link_replaced())
-}
-
-pub(super) fn link_replaced() -> Problem {
-    Problem::new(
-        ErrorCode::NotSignedIn,
-        "the link to this order was replaced; use the one in the newest email",
-    )
+    Err(orders::link_replaced())
 }
 
 async fn renew_booking(call: &Call, holding: &Holding) -> Result<(), Problem> {

@@ -2,7 +2,7 @@
 //!
 //! The request that begins a change also finishes it. The code handles these failures:
 //! - The server dies, or a shard does not answer: every server learns of the change from the feed or by a scan, and
-//!   finishes it. So does the next request for this purchase, before it decides its own.
+//!   finishes it. So does the next request that changes this purchase, or one of its dates.
 //! - Another change ends the caller's link while the bookings are read: the reading is repeated, or the root refuses.
 //! - Places are moved meanwhile: the purchase is read again until no booking is left behind.
 //! - All bookings have followed, but the emails can't be queued: the request succeeds, and the change stays pending until
@@ -15,22 +15,24 @@ use std::time::Duration;
 use api_base::i18n::Language;
 use api_base::problem::Problem;
 use api_base::time;
-use api_domain::owner::StoredOrder;
+use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::purchase::{Decision, Purchase, PurchaseChange};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
-use rowlock_client::Error;
 use rowlock_client::purchases::PendingChange;
 use rowlock_client::types::{Booking, BookingId, RequestKey, ShardId};
+use rowlock_client::{Answered, Error};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::buyer_notices::Changed;
-use crate::app::App;
+use crate::access::purchases;
 use crate::app::supervisor::supervise;
+use crate::app::{App, Call};
 use crate::auth::emails::Delivery;
+use crate::auth::orders;
 use crate::money::payment::unfinished::settled_purchase;
 use crate::{card_codes, purchase};
 
@@ -72,6 +74,28 @@ pub(super) async fn current_purchase(
         named = app.inventory.order(id).await?.value;
     }
     Err(busy())
+}
+
+/// Like [`current_purchase`], for a request that concerns one booking. Its email would otherwise go to an address that is
+/// being corrected, and a link that is being ended could still give tickets away. An order without links costs no query.
+pub(super) async fn current_order(
+    Call { app, caller, .. }: &Call,
+    found: Answered<StoredOrder>,
+) -> Result<Answered<StoredOrder>, Problem> {
+    if !found.value.state.was_sold() {
+        return Ok(found);
+    }
+    let Some(root) = purchases::root_ahead_of(app, &found.value).await? else { return Ok(found) };
+
+    finish(app, root, Unsent::IsFinished).await?;
+    let now = app.inventory.order(found.value.id).await?;
+
+    let has_other_link = now.value.access.link_version != caller.link_version
+        || buyer_email(&now.value) != buyer_email(&found.value);
+    if caller.order.is_some() && has_other_link {
+        return Err(orders::link_replaced());
+    }
+    Ok(now)
 }
 
 /// True if changes of this purchase go through its root. Otherwise they are sent booking by booking.

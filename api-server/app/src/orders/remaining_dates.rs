@@ -17,11 +17,11 @@ use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::{cash_step, round_cash};
 use serde_json::json;
 
+use super::pending_changes::current_purchase;
 use crate::access::order::OrderAccess;
 use crate::access::{Permission, find, load, purchases};
 use crate::app::{App, Call};
 use crate::layout::Layout;
-use crate::money::payment::unfinished::settled_purchase;
 use crate::money::payment::{after_restore, refunds};
 use crate::money::receipts;
 use crate::notify::holders::{self, DateChange};
@@ -146,7 +146,7 @@ async fn read(
 
     let layout = find::layout_for(app, &found.value).await?;
     require_known(&layout, seats)?;
-    let purchase = Box::pin(settled_purchase(app, found.value)).await?;
+    let purchase = Box::pin(current_purchase(app, found.value)).await?;
     let actor = purchases::actor(app, caller, &purchase, (permission, true)).await?;
 
     let mut dates = Vec::new();

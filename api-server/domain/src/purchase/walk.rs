@@ -25,6 +25,14 @@ impl Wanted {
         link.id.map_or(Self::Reference { reference: link.order, event }, Self::Id)
     }
 
+    /// Returns the next booking on the way from `order` to its root; `None` if it has no such link.
+    pub fn towards_root(order: &StoredOrder) -> Option<Self> {
+        match moved_from(order, &order.ledger) {
+            Some(link) => Some(Self::of_link(&link, order.event)),
+            None => lead_of(order).map(Self::Id),
+        }
+    }
+
     /// Ids have a key of their own, because a restore can give a lost booking's reference to a new one.
     fn key(self) -> (u64, Option<BookingId>) {
         match self {
@@ -121,8 +129,7 @@ impl<'a> Pass<'a> {
 
     /// Returns the bookings of the order's season ticket or payment, the lead first.
     fn dates_of(&mut self, order: &'a StoredOrder) -> Vec<&'a StoredOrder> {
-        let season_lead = order.ledger.season.as_ref().and_then(|date| date.lead);
-        let lead = match season_lead.or(order.as_part().map(|payment| payment.lead)) {
+        let lead = match lead_of(order) {
             Some(id) => self.get(Wanted::Id(id)),
             None => Some(order),
         };
@@ -139,7 +146,7 @@ impl<'a> Pass<'a> {
         if dates.iter().all(|date| date.id != order.id) {
             // After a restore, the lead may have been paid without this order. A season's hold stays with its lead,
             // which lists it only once all dates are held.
-            if season_lead.is_none() {
+            if order.ledger.season.as_ref().is_none_or(|date| date.lead.is_none()) {
                 dates.clear();
             }
             dates.push(order);
@@ -164,6 +171,12 @@ impl<'a> Pass<'a> {
             }
         }
     }
+}
+
+/// Returns the lead of the order's season ticket or payment, unless that is the order itself.
+fn lead_of(order: &StoredOrder) -> Option<BookingId> {
+    let season_lead = order.ledger.season.as_ref().and_then(|date| date.lead);
+    season_lead.or(order.as_part().map(|payment| payment.lead))
 }
 
 /// True if `part` has joined the payment attempt that `lead` records.

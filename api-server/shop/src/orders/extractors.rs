@@ -9,6 +9,7 @@ use api_http::audience;
 use api_http::incoming::Incoming;
 use axum::response::Response;
 use rowlock_client::Answered;
+use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, Event};
 
 use crate::checkout::cart::OtherDate;
@@ -22,6 +23,7 @@ use crate::session::visitor::{SubmittedForm, Visitor};
 #[derive(Debug)]
 pub(crate) struct BookingForm {
     pub(crate) booking: Booking,
+    pub(crate) ledger: Box<Ledger>,
     /// The booking's event, if it was read with it.
     pub(crate) event: Option<Box<Event>>,
     pub(crate) caller: Caller,
@@ -66,12 +68,12 @@ impl BookingForm {
         let id = incoming.parameter("bookingId");
         let caller = caller.ok_or_else(|| redirect_to_sign_in(&format!("/bookings/{id}")))?;
         let found = form_data.visitor.find_order(&incoming.app, id).await?;
-        let StoredOrder { booking, related, .. } =
+        let StoredOrder { booking, ledger, related, .. } =
             access::require_own_order(&incoming.app, found, &caller).await?.value;
         let event = related.map(|it| Box::new(it.details.event));
         incoming.resolve_booking(booking.id);
         form_data.request = incoming.request(&caller.subject)?;
-        Ok((incoming.app.clone(), Self { booking, event, caller, form_data }))
+        Ok((incoming.app.clone(), Self { booking, ledger, event, caller, form_data }))
     }
 
     pub(crate) fn call(&self, app: &App) -> Call {

@@ -163,7 +163,7 @@ async fn question_page(
 }
 
 pub(crate) async fn confirm(app: App, order: BookingForm) -> Response {
-    let BookingForm { booking, form_data, .. } = &order;
+    let BookingForm { booking, ledger, form_data, .. } = &order;
     let numbers = match chosen_places(form_data) {
         Ok(numbers) => numbers,
         Err(problem) => return order.show(Notice::from(&problem).flash()),
@@ -175,7 +175,8 @@ pub(crate) async fn confirm(app: App, order: BookingForm) -> Response {
         let text = t!("Your order has changed, and so has the refund. Please check the new sum.");
         return Flash::new(StatusCode::CONFLICT, text).at(&question_path(booking, &numbers));
     }
-    let returned = refunds::return_places(&order.call(&app), booking, &numbers).await;
+    let returned =
+        refunds::return_places(&order.call(&app), (booking, ledger.as_ref()), &numbers).await;
     returned.map_or_else(
         |problem| order.show(Notice::from(&problem).flash()),
         |_| redirect(&order.path()),

@@ -4,11 +4,14 @@ use std::sync::Arc;
 use std::sync::atomic::Ordering::SeqCst;
 use std::time::Duration;
 
+use api_app::auth::orders::current_token;
 use api_app::orders::pending_changes;
+use serde_json::json;
 
 use crate::crash_points::CrashPoint;
 use crate::harness::wait_for;
 use crate::harness::{Reply, Server};
+use crate::mime::Part;
 use crate::support::seasons::{Season, Subscriber};
 use crate::support::transfers::emails_to;
 
@@ -102,6 +105,71 @@ async fn correction_that_was_overtaken_changes_nothing_and_can_be_repeated() {
     assert_eq!(addresses(server, &dates).await, [THIRD; 3]);
     check!(correct(server, &dates[0], SECOND, "slow").await => 200);
     assert_eq!(addresses(server, &dates).await, [SECOND; 3]);
+}
+
+/// Sends a request by which staff change the last date of a season ticket, or all that remain.
+async fn change_last_date(server: &Server, booking: &str, change: &str) {
+    let order = http!(server, "organiser" GET "/bookings/{booking}" => 200);
+    let seats = server.seats(order.text_at("/eventId")).await;
+
+    let (route, body) = match change {
+        "move" => {
+            let event = server.event().await;
+            let seats = server.seats(&event).await;
+            let hold = http!(server, "organiser" POST "/events/{event}/bookings" {"seatIds": [seats[0]]} => 201);
+            ("move", json!({"toBookingId": hold.id(), "carryPayment": true, "tender": "cash"}))
+        }
+        "refund" => ("refund", json!({"reason": "ill"})),
+        "refund remaining" => ("refund", json!({"dates": "remaining", "reason": "ill"})),
+        "exchange" => ("exchange", json!({"seatIds": [seats[1]]})),
+        "reseat" => ("exchange", json!({"dates": "remaining", "seatIds": [seats[1]]})),
+        "resend" => {
+            http!(server, "organiser" POST "/bookings/{booking}/resend" => 202);
+            return;
+        }
+        other => panic!("unknown change {other}"),
+    };
+    http!(server, "organiser" POST "/bookings/{booking}/{route}" with body => 200);
+}
+
+#[tokio::test]
+async fn change_during_a_pending_correction_tells_the_old_address_only_of_the_correction() {
+    for change in ["move", "refund", "refund remaining", "exchange", "reseat", "resend"] {
+        let server = &Server::new();
+        let dates = subscription(server).await;
+        interrupt_correction(server, &dates).await;
+        server.app.until_emails_are_queued().await;
+        let (earlier, revision) = (emails_to(server, FIRST), server.cluster.revision().await);
+
+        change_last_date(server, &dates[2], change).await;
+
+        assert_eq!(addresses(server, &dates).await, [SECOND; 3], "{change}");
+        server.app.until_emails_are_queued().await;
+        server.send_emails_after(revision).await;
+
+        let new = emails_to(server, FIRST).into_iter().filter(|email| !earlier.contains(email));
+        let subjects: Vec<_> =
+            new.map(|email| Part::parse(&email).header("Subject").to_owned()).collect();
+        assert_eq!(subjects, ["Another address"], "{change}");
+        assert_eq!(emails_to(server, SECOND).len(), 2, "the correction and the {change}");
+    }
+}
+
+#[tokio::test]
+async fn link_that_a_pending_correction_ends_cannot_send_a_ticket() {
+    let server = &Server::new();
+    let dates = subscription(server).await;
+    interrupt_correction(server, &dates).await;
+
+    let last = server.app.inventory.order(dates[2].parse().unwrap()).await.unwrap().value;
+    let link = current_token(&server.app, &last).unwrap();
+    let order = http!(server, bearer(link) GET ("/bookings/{}", dates[2]) => 200);
+    let ticket = order.text_at("/tickets/0/ticketId");
+
+    http!(server, bearer(link) POST "/tickets/{ticket}/send" {"email": THIRD} => 401);
+
+    assert_eq!(addresses(server, &dates).await, [SECOND; 3]);
+    http!(server, "alice" GET ("/bookings/{}", dates[2]) => .tickets[*].status == ["VALID"]);
 }
 
 #[tokio::test]

@@ -4,6 +4,7 @@
 //! The code handles these failures:
 //! - The old tickets can't be moved, the caller may not, or the hold names another buyer: nothing changes.
 //! - The request fails after the plan was stored: a repeat or any server's reconciler goes on by that plan.
+//! - A correction of the buyer has not reached the old order: it is finished first, since the move copies the buyer.
 //! - The old order changes meanwhile: the move is abandoned, and the hold is a hold again.
 #![expect(clippy::disallowed_methods, reason = "the protocol of moves, and its repairs")]
 
@@ -32,6 +33,7 @@ use crate::app::{App, Call};
 use crate::brand::language;
 use crate::identity::caller::Caller;
 use crate::money::payment::{after_restore, unfinished};
+use crate::orders::pending_changes::current_order;
 use crate::request::Request;
 
 #[derive(Debug)]
@@ -79,7 +81,9 @@ pub async fn move_order(
     access::booking(app, &instruction.to, caller, Permission::Sell).await?;
     after_restore::check_booking(app, found).await;
     // In this order, a concurrent repeat that sees the return also sees the sale.
-    let old = load::order(app, app.inventory.order(found.value.id).await?).await?.value;
+    let old = app.inventory.order(found.value.id).await?;
+    let old = Box::pin(current_order(call, old)).await?;
+    let old = load::order(app, old).await?.value;
     let new = find::order(app, &instruction.to).await?.value;
     let old_event = find::event_of(app, &old).await?;
     let new_event = find::event_of(app, &new).await?;

@@ -16,6 +16,7 @@ use crate::money::payment::refunds;
 use crate::money::receipts;
 use crate::money::tender::NewSale;
 use crate::orders::buyers::{GuestPlaces, cart_size};
+use crate::orders::pending_changes::current_order;
 use crate::purchase::{Outcome, apply_to_date};
 
 /// Returns the number of places that the booking has after the exchange.
@@ -48,7 +49,7 @@ pub async fn exchange(
     let Call { app, caller, .. } = call;
     let needs_staff = paid.is_some();
     let (found, is_staff) = access.resolve(needs_staff)?;
-    let found = found.map(|order| order.booking);
+    let found = Box::pin(current_order(call, found)).await?.map(|order| order.booking);
     if needs_staff && !is_staff {
         return Err(Permission::Sell.not_allowed());
     }

@@ -3,6 +3,7 @@
 use api_base::problem::Problem;
 use api_domain::purchase::{DateCommand, has_links};
 use rowlock_client::Answered;
+use rowlock_client::ledger::Ledger;
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::Booking;
 use rowlock_proto::ErrorCode;
@@ -13,6 +14,7 @@ use crate::app::Call;
 use crate::money::payment::after_restore;
 use crate::money::payment::refunds::{cut_desk_refunds, pay_out, require_undisputed};
 use crate::money::receipts;
+use crate::orders::pending_changes::current_order;
 use crate::purchase::apply_to_date;
 
 /// Refunds places or an amount. For a customer this is a return, under the refund policy.
@@ -26,6 +28,7 @@ pub async fn refund(
     let has_options = order.amount != 0 || order.include_used || order.paid.is_some();
     let needs_staff = order.block || has_options;
     let (found, is_staff) = access.resolve(needs_staff)?;
+    let found = Box::pin(current_order(call, found)).await?;
     let is_linked = has_links(&found.value.booking, &found.value.ledger);
     let found = found.map(|order| order.booking);
     after_restore::check_booking(app, &found).await;
@@ -65,10 +68,15 @@ pub async fn refund(
 /// Returns places of the caller's booking under its refund policy, even if the caller manages the event.
 pub async fn return_places(
     call: &Call,
-    booking: &Booking,
+    (booking, ledger): (&Booking, &Ledger),
     places: &[u32],
 ) -> Result<Answered<Booking>, Problem> {
     let Call { app, caller, request } = call;
+    if has_links(booking, ledger) {
+        let found = app.inventory.order(booking.id).await?;
+        Box::pin(current_order(call, found)).await?;
+    }
+
     let command =
         DateCommand::Return { places: places.to_vec(), seats: Vec::new(), reason: String::new() };
     let decided = apply_to_date(app, booking.id, command, caller.user.into(), request.key()).await;

@@ -1,7 +1,7 @@
 //! Gives a ticket to another user or an email address, and takes it back.
 
 use api_base::problem::Problem;
-use api_domain::purchase::DateCommand;
+use api_domain::purchase::{DateCommand, has_links};
 use api_domain::ticket::Action;
 use rowlock_client::people::UserKind;
 use rowlock_client::types::{Position, RequestKey, TicketId, UserId};
@@ -13,6 +13,7 @@ use crate::access::holding::NamedTicket;
 use crate::app::{App, Call};
 use crate::auth::{emails, person};
 use crate::caches::idempotency::transfer_key;
+use crate::orders::pending_changes::current_order;
 use crate::purchase::apply_to_date;
 use crate::tickets::friends::{self, Friend};
 use crate::tickets::transfer_rule;
@@ -33,7 +34,35 @@ pub struct Sent {
     pub can_take_back: bool,
 }
 
+/// Reads a ticket of a purchase with several bookings again, once it has followed any pending change. Returns `None` for
+/// any other ticket.
+async fn current_ticket(
+    call: &Call,
+    named: &NamedTicket,
+) -> Result<Option<Box<NamedTicket>>, Problem> {
+    let Call { app, caller, .. } = call;
+    let order = &named.holding.order;
+    if !has_links(order, &order.ledger) {
+        return Ok(None);
+    }
+
+    let found = app.inventory.order_with_event(order.id).await?;
+    let found = Box::pin(current_order(call, found)).await?;
+    let id = named.id.to_string();
+    let current = NamedTicket::find(app, &id, caller, Some(Box::new(found))).await?;
+    Ok(Some(Box::new(current)))
+}
+
 pub async fn transfer(
+    call: &Call,
+    named: &NamedTicket,
+    recipient: Recipient<'_>,
+) -> Result<Position, Problem> {
+    let current = Box::pin(current_ticket(call, named)).await?;
+    transfer_to_user(call, current.as_deref().unwrap_or(named), recipient).await
+}
+
+async fn transfer_to_user(
     call: &Call,
     named: &NamedTicket,
     recipient: Recipient<'_>,
@@ -159,11 +188,16 @@ pub async fn send(
 ) -> Result<Answered<Sent>, Problem> {
     let address = key::normal_email(email);
     person::check_email(&address)?;
+
+    let current = Box::pin(current_ticket(call, named)).await?;
+    let named = current.as_deref().unwrap_or(named);
+
     // This comes first, since the address may have an account by now.
     if is_repeat(call, named, call.request.for_part(&address).key()).await {
         return Ok(Answered { value: Sent { address, can_take_back: true }, at: named.holding.at });
     }
-    let transferred = Box::pin(transfer(call, named, Recipient::VerifiedEmail(&address))).await;
+    let transferred =
+        Box::pin(transfer_to_user(call, named, Recipient::VerifiedEmail(&address))).await;
     // A ticket that is not found may be with the friend already.
     let can_take_back = matches!(
         transferred.as_ref().map_err(Problem::code),
@@ -195,6 +229,9 @@ async fn send_to_address(
 
 /// Takes back a ticket that the caller has sent to an address without an account.
 pub async fn take_back(call: &Call, named: &NamedTicket) -> Result<(), Problem> {
+    let current = Box::pin(current_ticket(call, named)).await?;
+    let named = current.as_deref().unwrap_or(named);
+
     let ticket = named.ticket()?;
     if ticket.holder() == named.sender(&call.caller)?
         || is_repeat(call, named, call.request.key()).await
