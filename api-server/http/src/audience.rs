@@ -128,10 +128,10 @@ resource_audiences! {
         CustomerOrder::read(app, &booking).await?.map(Box::new).ok_or_else(foreign_payment)
     };
     /// Managers of the booking's event, and the shop whose provider took the payment.
-    RefundPayer(bookingId is value.id) -> Answered<Booking> = async {
+    RefundPayer(bookingId is value.id) -> Answered<Order> = async {
         match caller.shop {
-            Some(_) => access::own_booking(app, id, caller).await,
-            None => access::booking(app, id, caller, Permission::Manage).await,
+            Some(_) => access::require_own_order(app, find::order(app, id).await?, caller).await,
+            None => access::stored_order(app, id, caller, Permission::Manage).await,
         }
     };
 

@@ -218,6 +218,18 @@ pub async fn booking(
     require_booking(app, find::booking(app, id).await, caller, permission).await
 }
 
+/// Like [`booking`], with its ledger.
+pub async fn stored_order(
+    app: &App,
+    id: &str,
+    caller: &Caller,
+    permission: Permission,
+) -> Result<Answered<StoredOrder>, Problem> {
+    let found = find::order(app, id).await;
+    let missing = Problem::booking_not_found();
+    authorise_resource(app, caller, permission, found, |order| order.event, missing).await
+}
+
 /// Like [`booking`], for one that was just looked up.
 pub(crate) async fn require_booking(
     app: &App,

@@ -35,17 +35,18 @@ pub async fn record(
     order: ChargebackOrder,
     provider_refused: bool,
 ) -> Result<Answered<Booking>, Problem> {
+    let Call { app, caller, request } = call;
+    let purchase = read(app, booking.id).await?;
     if !provider_refused {
-        Box::pin(require_settled_refunds(&call.app, booking.id, &order.reference)).await?;
+        require_settled_refunds(app, &purchase, &order.reference)?;
     }
 
-    let seller = Principal::seller(call.caller.user);
-    let done = Box::pin(mark(&call.app, booking.id, &order, seller, call.request.key())).await;
+    let seller = Principal::seller(caller.user);
+    let done = Box::pin(mark_purchase(app, purchase, &order, seller, request.key())).await;
     done.map_err(|error| Problem::of_booking(error, booking))
 }
 
-async fn require_settled_refunds(app: &App, id: BookingId, reference: &str) -> Result<(), Problem> {
-    let purchase = read(app, id).await?;
+fn require_settled_refunds(app: &App, purchase: &Purchase, reference: &str) -> Result<(), Problem> {
     let mut parts = purchase.holding_payment().flat_map(|order| chargebacks(order));
     let is_repeat = parts.any(|part| part.order.reference == reference);
     if is_repeat {
@@ -102,25 +103,43 @@ pub(crate) async fn mark(
     by: Principal,
     key: RequestKey,
 ) -> Result<Answered<Booking>, Error> {
-    let inventory = &app.inventory;
-    let mark_parts = || async {
-        let purchase = read(app, id).await?;
-        let is_spread = purchase.holding_payment().count() > 1;
-        let counts_payouts = is_spread
-            && inventory.cluster_version(inventory.shard_of(id.slot())).await?
-                >= ClusterVersion::V3;
+    let purchase = read(app, id).await?;
+    Box::pin(mark_purchase(app, purchase, order, by, key)).await
+}
 
-        let change = purchase.charge_back(order, by, counts_payouts).map_err(Error::Refused)?;
-        apply(app, id, change, key).await
-    };
-
+/// Like [`mark`], for the named booking of a purchase that was just read.
+async fn mark_purchase(
+    app: &App,
+    mut purchase: Purchase,
+    order: &ChargebackOrder,
+    by: Principal,
+    key: RequestKey,
+) -> Result<Answered<Booking>, Error> {
+    let id = purchase.named().id;
     for _ in 1..ATTEMPTS_MAX {
-        match mark_parts().await {
+        match mark_parts(app, &purchase, order, by, key).await {
             Err(error) if error.code() == Some(ErrorCode::ChargebackTooMuch) => {}
             done => return done,
         }
+        purchase = read(app, id).await?;
     }
-    mark_parts().await
+    mark_parts(app, &purchase, order, by, key).await
+}
+
+async fn mark_parts(
+    app: &App,
+    purchase: &Purchase,
+    order: &ChargebackOrder,
+    by: Principal,
+    key: RequestKey,
+) -> Result<Answered<Booking>, Error> {
+    let (id, inventory) = (purchase.named().id, &app.inventory);
+    let is_spread = purchase.holding_payment().count() > 1;
+    let counts_payouts = is_spread
+        && inventory.cluster_version(inventory.shard_of(id.slot())).await? >= ClusterVersion::V3;
+
+    let change = purchase.charge_back(order, by, counts_payouts).map_err(Error::Refused)?;
+    apply(app, id, change, key).await
 }
 
 /// Reverses all parts of a chargeback, and returns booking `id`.

@@ -9,8 +9,9 @@
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::movements;
+use api_domain::owner::StoredOrder;
 use api_domain::places::places;
-use api_domain::purchase::DateCommand;
+use api_domain::purchase::{DateCommand, has_links};
 use rowlock_client::life::RefundLine;
 use rowlock_client::returns::ReturnQuote;
 use rowlock_client::types::{Booking, BookingState, EventId, Tender};
@@ -69,14 +70,15 @@ pub async fn list(
 /// With `provider_refused`, the caller states that a shop's provider has not paid it, and never will.
 pub async fn settle(
     call: &Call,
-    found: Answered<Booking>,
+    found: Answered<StoredOrder>,
     number: &str,
     reference: String,
     tender: Option<Tender>,
     provider_refused: bool,
 ) -> Result<Answered<Booking>, Problem> {
     let Call { app, caller, request } = call;
-    let (booking, now_ms) = (found.value, time::now(found.at).ms());
+    let is_linked = has_links(&found.value, &found.value.ledger);
+    let (booking, now_ms) = (found.value.booking, time::now(found.at).ms());
     let missing = || Problem::new(ErrorCode::RefundNotFound, "the booking has no such refund");
     let number: u32 = number.parse().map_err(|_| missing())?;
     check_text("reference", &reference, REASON_BYTES_MAX)?;
@@ -98,7 +100,7 @@ pub async fn settle(
     }
 
     let refund = refund.ok_or_else(missing)?;
-    if refund.is_owed() {
+    if refund.is_owed() && is_linked {
         require_payable(app, &booking).await?;
     }
 

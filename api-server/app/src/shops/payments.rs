@@ -10,6 +10,7 @@
 
 use api_base::problem::Problem;
 use api_base::time;
+use api_domain::purchase::has_links;
 use rowlock_client::Answered;
 use rowlock_client::combined::OrderShare;
 use rowlock_client::engine::{self, Customer, Order, Step};
@@ -201,7 +202,7 @@ impl CustomerOrder {
         mut order: Order,
         facts: ShopOrder,
     ) -> Result<Self, Problem> {
-        while !order.owed.is_empty() {
+        while !order.owed.is_empty() && has_links(&order.details, &order.details.ledger) {
             match refunds::payable(app, &order.details).await? {
                 None => order.owed.clear(),
                 Some(current) if current.extras.refunds == order.details.extras.refunds => break,

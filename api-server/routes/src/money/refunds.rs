@@ -10,6 +10,7 @@ use api_base::money::{Amount, Decimal};
 use api_base::problem::Problem;
 use api_base::query::Query;
 use api_base::time;
+use api_domain::owner::StoredOrder;
 use api_domain::purchase::Dates;
 use api_domain::status::{RefundPayer, RefundStatus};
 use api_http::path::Item;
@@ -272,7 +273,7 @@ pub(crate) struct RefundSettlement {
         (status = 422, description = "invalid, idempotency-key-reused")))]
 pub(crate) async fn settle(
     call: Call,
-    found: Answered<Booking>,
+    found: Answered<StoredOrder>,
     Item(number): Item,
     body: Json<RefundSettlement>,
 ) -> Result<Response, Problem> {

@@ -3,6 +3,7 @@
 mod areas;
 mod bookings;
 mod buyers;
+mod call_counts;
 mod combined;
 mod desk;
 mod event_bookings;

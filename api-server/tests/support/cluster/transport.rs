@@ -39,6 +39,8 @@ pub(crate) struct Faults {
     pub(crate) rules_read: AtomicU64,
     /// Number of reads of a booking, an event or attributes.
     pub(crate) orders_read: AtomicU64,
+    /// The kind of each query and command since [`Self::record_calls`].
+    recorded: Mutex<Option<Vec<String>>>,
     /// While set, a booking is read without its event, as by a node of an earlier release.
     pub(crate) ignores_with_event: AtomicBool,
     /// Number of further event listings that panic.
@@ -84,6 +86,7 @@ impl Default for Faults {
             listed: AtomicU64::new(0),
             rules_read: AtomicU64::new(0),
             orders_read: AtomicU64::new(0),
+            recorded: Mutex::new(None),
             ignores_with_event: AtomicBool::new(false),
             panics: AtomicU64::new(0),
             down: AtomicBool::new(false),
@@ -111,9 +114,31 @@ fn take(count: &AtomicU64) -> bool {
     count.fetch_update(Ordering::SeqCst, Ordering::SeqCst, |left| left.checked_sub(1)).is_ok()
 }
 
+/// Returns the name of a call's query or command, such as `GetBooking`.
+fn kind_of(body: &Body) -> String {
+    let text = match body {
+        Body::Query(query) => format!("{:?}", query.kind),
+        Body::Command(command) => format!("{:?}", command.kind),
+    };
+    text.trim_start_matches("Some(").chars().take_while(char::is_ascii_alphanumeric).collect()
+}
+
 impl Faults {
+    /// Records the calls of all servers from now on, and forgets any earlier ones.
+    pub(crate) fn record_calls(&self) {
+        *self.recorded.lock().unwrap() = Some(Vec::new());
+    }
+
+    pub(crate) fn recorded_calls(&self) -> Vec<String> {
+        self.recorded.lock().unwrap().clone().unwrap_or_default()
+    }
+
     /// Returns true if nobody can answer the call.
     fn prevents(&self, body: &Body) -> bool {
+        if let Some(calls) = self.recorded.lock().unwrap().as_mut() {
+            calls.push(kind_of(body));
+        }
+
         let is_lost = match body {
             Body::Query(query) => match &query.kind {
                 Some(Query::ListEvents(_)) => {

@@ -18,6 +18,7 @@ use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
 use api_base::place_counts::count_places;
+use api_domain::purchase::has_links;
 use api_payments::provider::{self, Intent, with_timeout};
 use api_payments::saga::{self, Outcome, ResumeReason, Step};
 use futures_util::future::try_join_all;
@@ -507,7 +508,7 @@ async fn advance(
     id: BookingId,
     resume_reason: impl FnOnce(&Answered<Booking>) -> ResumeReason + Send,
 ) -> Result<(), Unfinished> {
-    let found = match app.inventory.order(id).await {
+    let (is_linked, found) = match app.inventory.order(id).await {
         Ok(found) if found.value.pending_move().is_some() => {
             tracing::info!(booking = %id, "finishing an interrupted move");
             return Box::pin(unfinished::finish_move(app, &found.value))
@@ -520,7 +521,9 @@ async fn advance(
                 let is_settled = Box::pin(app.inventory.settle_parts(order)).await == Ok(true);
                 return is_settled.then_some(()).ok_or(Unfinished::Open);
             }
-            None => found.map(|order| order.booking),
+            None => {
+                (has_links(&found.value, &found.value.ledger), found.map(|order| order.booking))
+            }
         },
         Err(Error::Refused(_)) => return Ok(()),
         Err(_) => return Err(Unfinished::Open),
@@ -530,7 +533,10 @@ async fn advance(
         BookingState::Held | BookingState::Released | BookingState::Expired => return Ok(()),
         BookingState::Confirmed | BookingState::Refunded => {
             let _work = app.running_payments.enter(id);
-            return refunds::try_pay_owed(app, &found.value).await.map(drop);
+            return match is_linked {
+                true => refunds::try_pay_owed(app, &found.value).await.map(drop),
+                false => refunds::try_pay_unlinked(app, &found.value).await,
+            };
         }
         BookingState::RefundDue if !refunds::owes_refund(&found.value) => return Ok(()),
         BookingState::RefundDue => match look_up(app, &found.value).await? {

@@ -224,6 +224,19 @@ pub(crate) async fn pay_out_under(
     after
 }
 
+/// Like [`pay_out`], for a booking without links. No other date can be waiting for its refund.
+pub(crate) async fn pay_out_unlinked(
+    app: &App,
+    before: &Booking,
+    mut after: Answered<Booking>,
+) -> Answered<Booking> {
+    receipts::note_refund(app, before, &after.value).await;
+
+    let _work = app.running_payments.enter(before.id);
+    Box::pin(pay_own_refunds(app, &mut after.value, None)).await.ok();
+    after
+}
+
 /// Pays the refunds that a booking owes. Returns the settled booking, or `None` if a refund is still owed.
 pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
     try_pay_owed(app, booking).await.ok()
@@ -245,6 +258,12 @@ pub(super) async fn try_pay_owed(app: &App, booking: &Booking) -> Result<Booking
     cut_desk_refunds(app, &mut current).await;
     Box::pin(pay_with_waiting_shares(app, &mut current, None)).await?;
     Ok(current)
+}
+
+/// Like [`try_pay_owed`], for a booking without links.
+pub(super) async fn try_pay_unlinked(app: &App, booking: &Booking) -> Result<(), Unfinished> {
+    let mut current = booking.clone();
+    Box::pin(pay_own_refunds(app, &mut current, None)).await
 }
 
 /// Like the functions that it calls, this keeps `booking` up to date, even if a refund stays owed.

@@ -12,7 +12,9 @@ use crate::access::order::OrderAccess;
 use crate::access::purchases;
 use crate::app::Call;
 use crate::money::payment::after_restore;
-use crate::money::payment::refunds::{cut_desk_refunds, pay_out, require_undisputed};
+use crate::money::payment::refunds::{
+    cut_desk_refunds, pay_out, pay_out_unlinked, require_undisputed,
+};
 use crate::money::receipts;
 use crate::orders::pending_changes::current_order;
 use crate::purchase::apply_to_date;
@@ -58,10 +60,11 @@ pub async fn refund(
         apply_to_date(app, booking.id, command, caller.principal(is_staff), request.key()).await;
     let decided = decided.map_err(|error| Problem::of_booking(error, booking))?;
 
-    let mut after = pay_out(app, booking, decided.booking).await;
-    if is_linked {
-        cut_desk_refunds(app, &mut after.value).await;
+    if !is_linked {
+        return Ok(Box::pin(pay_out_unlinked(app, booking, decided.booking)).await);
     }
+    let mut after = pay_out(app, booking, decided.booking).await;
+    cut_desk_refunds(app, &mut after.value).await;
     Ok(after)
 }
 
