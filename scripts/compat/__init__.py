@@ -8,6 +8,7 @@ The package uses the standard library only, and reaches the programs as a user d
     compare.py, answers.py             what counts as a difference in a value and in an HTTP answer
     openapi.py, surface.py             what counts as a difference in routes, flags, JSON output and metrics
     help_text.py                       reads commands and flags from --help
+    pdf.py                             reads the text of a PDF
     frozen.py                          what counts as a difference in goldens, commands and the client API
     interfaces.py, rowctl_tour.py      the same for the libraries and the chart, and for rowctl's results
     exceptions.py, exceptions.toml     corrected wrong results

@@ -63,13 +63,14 @@ def check(programs: Programs, chosen: list[str], only: list[str] | None, full_va
     if not chosen and not unit_tests_pass():
         raise Failure("the unit tests fail")
     reports = [Report(name, entries, full_values) for name in dict.fromkeys(chosen or releases)]
+    all_parts = recorded_release.PARTS if os.environ.get("LONG") else recorded_release.USUAL_PARTS
     failed = []
     for report in reports:
         run = first_release.check if report.release == first_release.NAME else recorded_release.check
         runs_all = chosen or os.environ.get("LONG") or report.release == records.newest_release()
-        parts = only or (recorded_release.PARTS if runs_all else PARTS_OF_OLDER_RELEASES)
+        parts = only or (all_parts if runs_all else PARTS_OF_OLDER_RELEASES)
         run(programs, records.RELEASES / report.release, scratch / report.release, parts, report)
-        if not report.finish(is_complete=parts == recorded_release.PARTS):
+        if not report.finish(is_complete=parts == all_parts):
             failed.append(report.release)
     if failed:
         raise Failure(f"this build is not compatible with {', '.join(failed)}; see scripts/compat/README.md")
