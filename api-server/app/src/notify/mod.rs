@@ -31,6 +31,7 @@ mod combined;
 pub mod details;
 pub(crate) mod holders;
 mod moves;
+mod new_codes;
 pub mod notice;
 mod people;
 pub(crate) mod purchases;
@@ -196,6 +197,11 @@ impl Notifier {
         trigger: Trigger,
         cause: Cause,
     ) -> Result<(), Error> {
+        let is_email = matches!(self.transport, Transport::Email);
+        if is_email {
+            Box::pin(new_codes::wait_for_last_ticket(&self.app, id, trigger, cause)).await?;
+        }
+
         let Some((order, event)) = read_order(&self.app, id).await? else { return Ok(()) };
         if trigger.is_promised_payment(&order, cause)
             || moves::is_announced_with_new_tickets(&order, trigger)
@@ -203,7 +209,6 @@ impl Notifier {
             return Ok(());
         }
 
-        let is_email = matches!(self.transport, Transport::Email);
         if is_email && trigger == Trigger::Sold && order.incoming_move().is_some() {
             return Box::pin(self.notify_move(&order, &event, cause.by)).await;
         }

@@ -39,8 +39,9 @@ pub enum TicketChange {
     Renewed {
         #[serde(with = "StoredUser")]
         holder: UserId,
+        /// The version that a transfer gave to one of them; 0 if the request sends the email itself.
         version: u32,
-        /// Hash of the request's key. Other tickets may have had this version before, and each request has its link.
+        /// Hash of the request's key. Each request has its link, and so its email.
         request: u64,
     },
     /// A change of the plan, at `revision`, has renamed seats of `holder`.
@@ -164,11 +165,11 @@ impl TicketChange {
             Self::Exchanged { index, .. } | Self::ExchangedForHolder { index, .. } => {
                 format!("exchange-{booking}-{index}")
             }
-            Self::Renewed { version, request, .. } => {
-                // Each ticket is renewed by its own command. An email that is written between two of them has a code that
-                // is about to end, so the next one is no duplicate.
-                let done = order.extras.tickets.iter().filter(|it| it.version >= version).count();
-                format!("codes-{booking}-{version}-{request:x}-{done}")
+            Self::Renewed { request, .. } => {
+                // All changes of one request share an email, unless a code has been replaced since it was written.
+                let tickets = order.extras.tickets.iter();
+                let version_sum: u64 = tickets.map(|ticket| u64::from(ticket.version)).sum();
+                format!("codes-{booking}-{request:x}-{version_sum}")
             }
             Self::PassedOn { place, version, .. } => format!("passed-{booking}-{place}-{version}"),
             Self::Renamed { revision, .. } => format!("renamed-{booking}-{revision}"),
