@@ -82,6 +82,8 @@ dimension! {
         Challenged,
         /// The first night's tickets were used; of a single date, only seat 2.
         Used,
+        /// The visitor of seat 2 came in and was checked out, so their code admits again.
+        SteppedOut,
         /// The first night was 38 days ago.
         Archived,
         Sent,

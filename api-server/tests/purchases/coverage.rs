@@ -21,10 +21,7 @@ const NOT_CALLED: &[(&str, &[&str])] = &[
         ],
     ),
     ("renewals refuse it, and other holds are no purchase yet", &["POST /bookings/{}/release"]),
-    (
-        "it changes one ticket, which the order model checks",
-        &["POST /tickets/leave", "POST /tickets/{}/transfer"],
-    ),
+    ("it changes one ticket, which the order model checks", &["POST /tickets/{}/transfer"]),
     (
         "the oracle knows no fraud review; the tests of seasons cover it",
         &["POST /bookings/{}/judgement"],

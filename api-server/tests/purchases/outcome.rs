@@ -51,6 +51,10 @@ fn check_state(cell: Cell) -> Result<(), Exclusion> {
             Err("the buyer would have no ticket left")
         }
         State::Sent | State::AllSent | State::TakenBack => require_link(cell),
+        State::SteppedOut => exclude_if(
+            !matches!(cell.operation, CorrectAddress | NewCodes | Resend),
+            "the oracle can't tell such a ticket from an unused one, so it judges only the codes",
+        ),
         State::Used
         | State::Archived
         | State::Recoded

@@ -31,6 +31,9 @@ const PINNED: &[&str] = &[
     "PaidRenewal/DeskNoEmail/Exchange/Fresh/ViaLater/Newest",
     "PaidRenewal/DeskNoEmail/NewCodes/Fresh/ViaFirst/Newest",
     "Single/Guest/CorrectWhileVoid/Fresh/ViaFirst/Newest",
+    "Single/Guest/NewCodes/SteppedOut/ViaFirst/Newest",
+    "Single/Guest/NewCodes/SteppedOut/ViaFirst/V3",
+    "ThreeDates/Guest/NewCodes/SteppedOut/ViaFirst/V3",
 ];
 
 /// Each interrupted cell runs once for each of its commands, so there are few of them.

@@ -4,12 +4,14 @@ use api_base::time;
 use api_domain::movements;
 use api_domain::moves::{RefundKind, moved_from};
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
+use api_domain::ticket::{Action, Ticket};
 use rowlock_client::Error;
 use rowlock_client::types::{BookingReference, BookingState, Event, EventState, UserId};
 
 use super::none_if_missing;
+use super::ticket_change::TicketChange;
 use super::trigger::Trigger;
-use crate::access::{find, purchases};
+use crate::access::{find, load, purchases};
 use crate::app::App;
 use crate::auth::orders;
 use crate::seasons::cards;
@@ -26,6 +28,8 @@ pub struct Details {
     pub(super) other_users: Vec<UserId>,
     /// Says whether the buyer of a cancelled date keeps valid access to the coming dates.
     pub(super) kept: Option<Kept>,
+    /// The places that transfers could not give new codes, because their visitors have stepped out.
+    pub(super) stepped_out: Vec<u32>,
 }
 
 #[derive(Clone, Copy, Debug)]
@@ -58,6 +62,8 @@ impl Details {
         let (mut details, ledger) = (Self::default(), &order.ledger);
         if let Trigger::Received { .. } = trigger {
             details.sender = sender(app, order, by).await?;
+        } else if let Trigger::Changed(TicketChange::Renewed { version: 1.., .. }) = trigger {
+            details.stepped_out = Box::pin(stepped_out(app, order)).await?;
         } else if let Trigger::Sold | Trigger::Resent { .. } = trigger
             && let Some(old) = moved_from(order, ledger)
         {
@@ -73,6 +79,14 @@ impl Details {
         }
         Ok(details)
     }
+}
+
+async fn stepped_out(app: &App, order: &StoredOrder) -> Result<Vec<u32>, Error> {
+    let context = load::context(app, std::slice::from_ref(&order.booking)).await?;
+
+    let has_left = |ticket: &Ticket<'_>| ticket.left_ms().is_some() && !ticket.allows(Action::Send);
+    let places = Ticket::all(order, &context).filter(has_left).map(|ticket| ticket.place.number);
+    Ok(places.collect())
 }
 
 async fn kept(app: &App, cancelled: &StoredOrder) -> Result<Option<Kept>, Error> {

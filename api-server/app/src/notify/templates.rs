@@ -20,7 +20,7 @@ use rowlock_client::types::{Booking, BookingState, Event, EventState, UserId};
 
 pub(super) use self::combined::combined_email;
 pub(super) use self::seasons::{renewal_email, season_email};
-use self::words::{Words, date_of};
+use self::words::{Words, date_of, review_sentence};
 use super::details::{Details, OtherOrder};
 use super::purchases::date_line;
 use super::ticket_change::TicketChange;
@@ -117,6 +117,11 @@ impl<'a> Notification<'a> {
 
     fn holds(&self, ticket: &Ticket<'_>) -> bool {
         self.is_recipient(ticket.holder())
+    }
+
+    /// The booking alone does not show the visits that have ended.
+    fn is_used(&self, ticket: &Ticket<'_>) -> bool {
+        ticket.is_used() || self.details.stepped_out.contains(&ticket.place.number)
     }
 
     /// Returns the numbers of the places that the organiser has taken from a holder by one refund.
@@ -310,7 +315,7 @@ impl<'a> Notification<'a> {
             let tickets = shown.map(|&place| printer.ticket(signer, place)).collect();
             let note = codes_note(valid.len(), has_pdf);
             // The codes alone would hide the tickets that are used or void.
-            if listed.is_empty() || self.places().all(|it| !it.is_void() && !it.is_used()) {
+            if listed.is_empty() || self.places().all(|it| !it.is_void() && !self.is_used(&it)) {
                 blocks.push(Block::Codes { tickets, note, instead: listed });
             } else {
                 blocks.extend([
@@ -328,10 +333,7 @@ impl<'a> Notification<'a> {
             blocks.push(Block::List(self.details.other_dates.iter().map(date_line).collect()));
         }
         if !delivered.is_empty() && are_tickets_withheld(booking) {
-            let note = t!(
-                "The organiser is still checking this order. The codes appear at this link once that is done."
-            );
-            blocks.push(Block::Text(note.to_owned()));
+            blocks.push(Block::Text(review_sentence().to_owned()));
         }
         blocks.push(button);
         if self.has_bill() {
@@ -461,7 +463,7 @@ impl<'a> Notification<'a> {
             }
             if ticket.is_issued() && ticket.is_void() {
                 parts.push(t!("no longer valid").to_owned());
-            } else if ticket.is_issued() && ticket.is_used() {
+            } else if ticket.is_issued() && self.is_used(&ticket) {
                 parts.push(t!("used").to_owned());
             } else if ticket.is_issued() && self.holds(&ticket) {
                 parts.push(printer.condition(place));

@@ -1,11 +1,14 @@
 //! New codes for tickets whose old ones were lost, or seen by others.
+//!
+//! A friend's tickets, and those of most orders of one date, are transferred to their own holder, and the feed sends the
+//! email. Several dates, and a ticket that no transfer reaches, take the costlier way of a whole purchase.
 
 use std::collections::BTreeSet;
 
 use api_base::problem::Problem;
 use api_domain::order::Order;
 use api_domain::owner::{StoredOrder, buyer_email};
-use api_domain::purchase::{Code, Purchase, PurchaseChange, has_links, part_key};
+use api_domain::purchase::{Code, CodeRenewal, Purchase, PurchaseChange, has_links, part_key};
 use rowlock_client::types::{BookingId, TicketId, UserId};
 use rowlock_proto::ErrorCode;
 
@@ -27,8 +30,8 @@ pub struct Renewed {
     pub order_token: Option<String>,
 }
 
-/// Gives new codes to the caller's unused tickets: those of one booking for a friend, and those of the whole purchase for
-/// its buyer. The buyer's secret links end too.
+/// Gives new codes to the caller's tickets that can still admit: those of one booking for a friend, and those of the whole
+/// purchase for its buyer. The buyer's secret links end too.
 pub async fn renew(call: &Call, holding: &Holding) -> Result<Renewed, Problem> {
     let Call { app, caller, .. } = call;
     let order = &holding.order;
@@ -37,7 +40,7 @@ pub async fn renew(call: &Call, holding: &Holding) -> Result<Renewed, Problem> {
     }
 
     let mut has_changed = false;
-    if holding.holder == order.user && has_links(order, &order.ledger) {
+    if Box::pin(needs_purchase(call, holding)).await? {
         has_changed = Box::pin(renew_purchase(call, holding)).await?;
     } else {
         Box::pin(renew_booking(call, holding)).await?;
@@ -73,6 +76,35 @@ fn require_link(
         return Ok(());
     }
     Err(orders::link_replaced())
+}
+
+/// True if transfers within the named booking are not enough. The usual order of one date costs no query.
+async fn needs_purchase(
+    Call { app, request, .. }: &Call,
+    Holding { order, holder, .. }: &Holding,
+) -> Result<bool, Problem> {
+    if *holder != order.user {
+        return Ok(false);
+    }
+    if has_links(order, &order.ledger) {
+        return Ok(true);
+    }
+
+    if CodeRenewal::ByRoot.exceeds_transfers(order) {
+        let shard = app.inventory.shard_of(order.id.slot());
+        let version = app.inventory.cluster_version(shard).await?;
+        if CodeRenewal::best_at(version).exceeds_transfers(order) {
+            return Ok(true);
+        }
+    }
+
+    // An earlier attempt may have gone through the root, for a visitor who has come back since.
+    let may_be_done = request.repeatable && order.tickets().any(|it| it.place.version() > 0);
+    if !may_be_done {
+        return Ok(false);
+    }
+    let stored = app.inventory.order(order.id).await?.value;
+    Ok(stored.purchase.change_keys.contains(&request.key()))
 }
 
 async fn renew_booking(call: &Call, holding: &Holding) -> Result<(), Problem> {
@@ -121,20 +153,21 @@ async fn renew_purchase(call: &Call, holding: &Holding) -> Result<bool, Problem>
         orders.push(Order::new(order.clone(), context));
     }
     let renewed = renewed_earlier(call, &orders).await?;
-    if !Purchase::has_codes_to_replace(&orders, &renewed) {
+    let renewal = Box::pin(renewal_for(app, &purchase, &orders)).await?;
+    if !Purchase::has_codes_to_replace(&orders, &renewed, renewal) {
         return Err(no_tickets());
     }
     if renewed.is_empty() {
         count_email(app, purchase.root().id, purchase.root().user).await?;
     }
 
-    if pending_changes::is_decided_by_root(app, &purchase).await? {
+    if renewal == CodeRenewal::ByRoot {
         let begins = purchase.begin_new_codes(&actor, pending_changes::decision(request.key()));
         pending_changes::carry_out(app, purchase.root().id, begins, request.key()).await?;
         return Ok(true);
     }
 
-    let change = Purchase::new_codes(&actor, &orders, &renewed);
+    let change = Purchase::new_codes(&actor, &orders, &renewed, renewal);
     let applied = purchase::apply(app, change, request.key()).await;
     applied.check()?;
 
@@ -143,6 +176,23 @@ async fn renew_purchase(call: &Call, holding: &Holding) -> Result<bool, Problem>
         notify::purchases::send_new_codes(app, date, request.key(), Delivery::Background).await?;
     }
     Ok(applied.booking(holding.order.id).is_some())
+}
+
+/// Chooses the commands that replace the codes of `orders`.
+async fn renewal_for(
+    app: &App,
+    purchase: &Purchase,
+    orders: &[Order],
+) -> Result<CodeRenewal, Problem> {
+    let best = CodeRenewal::best_at(pending_changes::cluster_version(app, purchase).await?);
+
+    // A single booking is its own root. Several have none that decides while one of them is unpaid.
+    let is_single = matches!(orders, [only] if !has_links(only, &only.ledger));
+    Ok(if is_single || purchase.is_decided_by_root() {
+        best
+    } else {
+        best.min(CodeRenewal::Recall)
+    })
 }
 
 /// Returns the tickets whose present codes an earlier attempt of this request has made.

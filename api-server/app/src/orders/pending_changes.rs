@@ -100,18 +100,22 @@ pub(super) async fn current_order(
 
 /// True if changes of this purchase go through its root. Otherwise they are sent booking by booking.
 pub(super) async fn is_decided_by_root(app: &App, purchase: &Purchase) -> Result<bool, Error> {
-    if !purchase.is_decided_by_root() {
-        return Ok(false);
-    }
+    Ok(purchase.is_decided_by_root() && cluster_version(app, purchase).await? >= ClusterVersion::V4)
+}
 
+/// Returns the lowest version that is in force in the purchase's shards.
+pub(super) async fn cluster_version(
+    app: &App,
+    purchase: &Purchase,
+) -> Result<ClusterVersion, Error> {
     let shards: BTreeSet<ShardId> =
         purchase.bookings().map(|order| app.inventory.shard_of(order.id.slot())).collect();
+
+    let mut lowest = ClusterVersion::NEWEST;
     for shard in shards {
-        if app.inventory.cluster_version(shard).await? < ClusterVersion::V4 {
-            return Ok(false);
-        }
+        lowest = lowest.min(app.inventory.cluster_version(shard).await?);
     }
-    Ok(true)
+    Ok(lowest)
 }
 
 pub(super) fn decision(key: RequestKey) -> Decision {

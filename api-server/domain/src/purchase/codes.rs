@@ -1,18 +1,64 @@
 //! Decides how the codes and secret links of a purchase are replaced.
 //!
-//! A transfer of a ticket to its own holder changes its code. If that is the buyer, it also ends the booking's link.
+//! A transfer of a ticket to its own holder changes its code. If that is the buyer, it also ends the booking's link. The
+//! cluster refuses a transfer for some tickets whose code can still admit, and [`CodeRenewal`] says which commands reach those.
 
 use std::collections::BTreeSet;
 
 use rowlock_client::Principal;
 use rowlock_client::buyers::Correction;
-use rowlock_client::types::{Booking, BookingId, TicketId, UserId};
+use rowlock_client::types::{Booking, BookingId, Buyer, TicketId, UserId};
+use rowlock_proto::version::ClusterVersion;
 
 use super::{Actor, Command, DateCommand, Purchase, PurchaseChange, Step};
 use crate::movements::{chargebacks, voids_tickets};
 use crate::order::Order;
-use crate::owner::{Owner, StoredOrder};
+use crate::owner::{Owner, StoredOrder, buyer_email};
 use crate::ticket::{Action, Ticket, are_tickets_withheld};
+
+/// The commands that replace a buyer's codes. Each kind reaches all tickets of the kinds before it.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CodeRenewal {
+    /// A transfer of each ticket to its holder. It is all that a friend has.
+    Transfers,
+    /// A recall with the same buyer. It also reaches the ticket of a visitor who has stepped out.
+    Recall,
+    /// A change that the root decides. It also reaches tickets that a chargeback or a review bars.
+    ByRoot,
+}
+
+impl CodeRenewal {
+    /// Returns the last kind whose commands a cluster version has.
+    pub fn best_at(version: ClusterVersion) -> Self {
+        if version >= ClusterVersion::V4 {
+            Self::ByRoot
+        } else if version >= ClusterVersion::V3 {
+            Self::Recall
+        } else {
+            Self::Transfers
+        }
+    }
+
+    /// True if it replaces a code of the buyer that transfers would leave valid.
+    pub fn exceeds_transfers(self, order: &Order) -> bool {
+        order.tickets().any(|ticket| self.reaches(order, &ticket) && !ticket.allows(Action::Send))
+    }
+
+    fn reaches(self, order: &Order, ticket: &Ticket<'_>) -> bool {
+        if !ticket.is_with_buyer() || !may_still_admit(ticket) {
+            return false;
+        }
+
+        match self {
+            Self::Transfers => ticket.allows(Action::Send),
+            Self::Recall => {
+                ticket.allows(Action::Send)
+                    || (ticket.allows(Action::Show) && buyer_for_recall(order).is_some())
+            }
+            Self::ByRoot => true,
+        }
+    }
+}
 
 /// The present code of a ticket.
 #[derive(Clone, Copy, Debug)]
@@ -59,9 +105,13 @@ impl Purchase {
 
     /// True if new codes have something to replace, or an earlier attempt has replaced it. `orders` are those of
     /// [`Self::reached_by_new_codes`], and `renewed` has the tickets that such an attempt has changed.
-    pub fn has_codes_to_replace(orders: &[Order], renewed: &BTreeSet<TicketId>) -> bool {
-        !renewed.is_empty()
-            || orders.iter().flat_map(Order::tickets).any(|ticket| gets_new_code(&ticket))
+    pub fn has_codes_to_replace(
+        orders: &[Order],
+        renewed: &BTreeSet<TicketId>,
+        renewal: CodeRenewal,
+    ) -> bool {
+        let has_code = |order: &Order| order.tickets().any(|it| renewal.reaches(order, &it));
+        !renewed.is_empty() || orders.iter().any(has_code)
     }
 
     /// Returns the booking for which the email about new codes is written. `tickets` are those of all bookings that were
@@ -69,7 +119,10 @@ impl Purchase {
     pub fn date_announcing_new_codes<'a>(
         tickets: impl Iterator<Item = Ticket<'a>>,
     ) -> Option<&'a Booking> {
-        tickets.filter(gets_new_code).last().map(|ticket| ticket.booking)
+        let own = tickets.filter(|ticket| ticket.is_with_buyer() && may_still_admit(ticket));
+
+        // An unused ticket is preferred. Of several that are equal, the last is chosen.
+        own.max_by_key(|ticket| ticket.allows(Action::Send)).map(|ticket| ticket.booking)
     }
 
     /// Ends the buyer's unused codes and their links booking by booking, where the root does not decide that. The arguments
@@ -78,11 +131,19 @@ impl Purchase {
         actor: &Actor,
         orders: &[Order],
         renewed: &BTreeSet<TicketId>,
+        renewal: CodeRenewal,
     ) -> PurchaseChange {
         let mut steps = Vec::new();
         for order in orders {
+            if renewal.exceeds_transfers(order) {
+                steps.extend(recall(order, actor));
+                continue;
+            }
+
             let is_renewed = |ticket: &Ticket<'_>| renewed.contains(&ticket.id());
-            let due = order.tickets().filter(|ticket| gets_new_code(ticket) && !is_renewed(ticket));
+            let due = order.tickets().filter(|ticket| {
+                CodeRenewal::Transfers.reaches(order, ticket) && !is_renewed(ticket)
+            });
             steps.extend(due.map(|ticket| Code::of(&ticket).renewal(order.id, order.user)));
 
             if !order.tickets().any(|ticket| ticket.allows(Action::Send) || is_renewed(&ticket)) {
@@ -93,24 +154,37 @@ impl Purchase {
     }
 }
 
-/// True if the buyer holds the ticket, and can still use it.
-fn gets_new_code(ticket: &Ticket<'_>) -> bool {
-    ticket.is_with_buyer() && ticket.allows(Action::Send)
+/// True if the ticket's code admits, or may do so again: on a later day, or when a chargeback or a review ends. Like the
+/// cluster's rule of this name, it leaves out a ticket whose visitor is inside, because no command replaces that code.
+fn may_still_admit(ticket: &Ticket<'_>) -> bool {
+    let booking = ticket.booking;
+    let is_barred = are_tickets_withheld(booking) || chargebacks(booking).any(voids_tickets);
+    if is_barred {
+        let is_voided = booking.extras.voids.iter().any(|void| void.place == ticket.place.number);
+        return ticket.is_issued() && !is_voided && !ticket.is_inside();
+    }
+
+    ticket.allows(Action::Send) || (ticket.allows(Action::Show) && ticket.admission().is_none())
+}
+
+/// Returns the buyer with whom a recall only replaces codes and links. Returns `None` if the booking names no buyer, or if
+/// the recall would take a ticket from a friend.
+fn buyer_for_recall(order: &Order) -> Option<&Buyer> {
+    let friend_may_come =
+        order.tickets().any(|ticket| !ticket.is_with_buyer() && may_still_admit(&ticket));
+    order.extras.buyer.as_deref().filter(|_| !friend_may_come)
+}
+
+fn recall(order: &Order, actor: &Actor) -> Option<Step> {
+    let buyer = buyer_for_recall(order)?.clone();
+    let command = Command::CorrectBuyer(buyer, Correction::RecallTickets);
+    Some(Step::new(order.id, Principal::seller(actor.user), command))
 }
 
 /// Ends the link of a booking that has no unused ticket. A recall with the same buyer does just that.
 fn end_link(order: &Order, actor: &Actor) -> Option<Step> {
-    let buyer = order.extras.buyer.as_deref().filter(|buyer| !buyer.email.is_empty())?;
-
-    // It would also take the ticket of a friend who has stepped outside, or one that is barred for the moment.
-    let is_barred = are_tickets_withheld(order) || chargebacks(order).any(voids_tickets);
-    let may_come =
-        |ticket: &Ticket<'_>| ticket.allows(Action::Admit) || (is_barred && ticket.is_issued());
-    if order.tickets().any(|ticket| !ticket.is_with_buyer() && may_come(&ticket)) {
-        return None;
-    }
+    let has_link = buyer_email(order).is_some();
 
     // Before cluster version 3, links have no versions, and the command is refused.
-    let recall = Command::CorrectBuyer(buyer.clone(), Correction::RecallTickets);
-    Some(Step::new(order.id, Principal::seller(actor.user), recall).optional())
+    recall(order, actor).filter(|_| has_link).map(Step::optional)
 }

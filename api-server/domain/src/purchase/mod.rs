@@ -27,7 +27,7 @@ use rowlock_client::types::{Booking, BookingId, BookingState, EventId};
 
 pub use self::buyer::{Actor, BuyerChange, BuyerRequest};
 pub use self::change::{Command, DateCommand, PurchaseChange, Step, is_part_key, part_key};
-pub use self::codes::Code;
+pub use self::codes::{Code, CodeRenewal};
 pub use self::pending::Decision;
 pub use self::remaining::{DateRefusal, Dates, RemainingDate, Reseating};
 pub use self::walk::{Progress, Walk, Wanted};

@@ -7,6 +7,7 @@ mod doors;
 mod downloads;
 mod emails;
 mod legacy_texts;
+mod new_codes;
 mod pages;
 mod rules;
 mod transfers;

@@ -37,6 +37,7 @@ impl Scenario<'_> {
             State::Fresh | State::Challenged => Ok(()),
             State::Used if is_single => self.admit(&[seat]).await,
             State::Used => self.admit(&self.oracle.seats_on(0)).await,
+            State::SteppedOut => self.step_out(seat).await,
             State::Archived => {
                 self.advance_to(MIDWAY_DAY);
                 Ok(())

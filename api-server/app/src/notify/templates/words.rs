@@ -30,6 +30,20 @@ pub(super) fn words_for_refunded_tickets() -> (&'static str, String) {
     (t!("Your tickets are no longer valid"), intro.to_owned())
 }
 
+/// Tells a buyer why a chargeback has made their tickets void.
+pub(super) fn chargeback_sentence() -> &'static str {
+    t!(
+        "The bank has taken back money for this order, so its tickets no longer work. If that is a mistake, contact the organiser."
+    )
+}
+
+/// Says why an email has no codes while their order waits for a review.
+pub(super) fn review_sentence() -> &'static str {
+    t!(
+        "The organiser is still checking this order. The codes appear at this link once that is done."
+    )
+}
+
 fn paragraph(sentences: &[&str]) -> String {
     Vec::from_iter(sentences.iter().copied().filter(|it| !it.is_empty())).join(" ")
 }
@@ -113,9 +127,7 @@ impl Notification<'_> {
             }
             Trigger::Disputed { .. } => {
                 let intro = if self.is_buyer() {
-                    t!(
-                        "The bank has taken back money for this order, so its tickets no longer work. If that is a mistake, contact the organiser."
-                    )
+                    chargeback_sentence()
                 } else {
                     t!(
                         "The tickets that were sent to you no longer work. Please ask the person who sent them."

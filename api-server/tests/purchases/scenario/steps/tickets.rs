@@ -16,6 +16,15 @@ impl Scenario<'_> {
         Ok(())
     }
 
+    /// The oracle learns nothing of it, since the ticket must admit its holder as before.
+    pub(crate) async fn step_out(&mut self, seat: Seat) -> Step {
+        let scan = json!({"ticketId": self.ticket(seat).await["ticketId"], "door": "North"});
+        for route in ["POST /tickets/redeem", "POST /tickets/leave"] {
+            self.accept(self.staff(route, &[]).with(scan.clone())).await?;
+        }
+        Ok(())
+    }
+
     async fn buyer_on_ticket(&self, seat: Seat, route: &'static str) -> Step<Request> {
         let ticket = self.ticket(seat).await;
         Ok(Request::new(&self.buyer_token(seat.night)?, route, &[text(&ticket["ticketId"])]))
