@@ -221,6 +221,25 @@ async fn reversed_chargeback_brings_the_season_card_that_was_replaced_meanwhile(
 }
 
 #[tokio::test]
+async fn email_about_charged_back_dates_says_why_and_promises_no_season_card() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let booking = alice.booking(0);
+    http!(server, "alice" PUT "/bookings/{booking}/buyer" {"email": CY} => 200);
+    http!(server, "organiser" POST "/bookings/{booking}/chargebacks"
+        {"reference": "case", "amount": 100, "reason": "fraud", "voidTickets": true} => 200);
+
+    http!(server, "organiser" PUT "/bookings/{booking}/buyer" {"email": ANN} => 200);
+    http!(server, "alice" POST "/bookings/{booking}/new-codes" => 200);
+
+    for subject in ["Your tickets for 3 dates", "New ticket codes"] {
+        check!(email(server, ANN, subject).await.text(TEXT)
+            => has "The bank has taken back money", lacks "your season card");
+    }
+}
+
+#[tokio::test]
 async fn cancelled_date_names_the_refund_that_the_whole_chargeback_leaves() {
     let server = &Server::new();
     server.add_user("alice").await;

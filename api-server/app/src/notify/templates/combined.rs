@@ -4,11 +4,12 @@ use api_base::email::Email;
 use api_base::i18n::t;
 use api_base::money;
 use api_domain::card;
+use api_domain::movements::{chargebacks, voids_tickets};
 use api_domain::owner::StoredOrder;
-use api_domain::ticket::Action;
+use api_domain::ticket::{Action, are_tickets_withheld};
 
 use super::Notification;
-use super::words::{Words, words_for_refunded_tickets};
+use super::words::{Words, chargeback_sentence, review_sentence, words_for_refunded_tickets};
 use crate::app::App;
 use crate::brand::email_body::{self, Block};
 use crate::events::refund_rule;
@@ -67,17 +68,9 @@ pub(in crate::notify) fn combined_email(
     let dedup_key = Some(if is_refunded { format!("{name}-{}", dates.len()) } else { name });
     let mut email = Email { dedup_key, to, subject, ..Email::default() };
     let mut blocks = vec![Block::Heading(heading), Block::Text(intro)];
-    if trigger != Trigger::Sold
-        && !is_reinstated
-        && first.is_buyer()
-        && dates.iter().any(|date| card::is_of_subscriber(&date.0))
-    {
-        let note = if dates.iter().any(|date| card::has_ticket_without_card(&date.0)) {
-            t!("Show these tickets at the door instead of your season card.")
-        } else {
-            t!("You can also show your season card at the door.")
-        };
-        blocks.push(Block::Text(note.to_owned()));
+    if trigger != Trigger::Sold && !is_reinstated && first.is_buyer() {
+        let note = door_note(&notifications, dates);
+        blocks.extend(note.map(|note| Block::Text(note.to_owned())));
     }
     for (date, (order, printer, bill)) in notifications.iter().zip(dates) {
         let mut valid = date.tickets();
@@ -106,4 +99,28 @@ pub(in crate::notify) fn combined_email(
         &blocks,
         (printer.organiser(), &printer.brand, printer.logo.as_ref()),
     ))
+}
+
+/// Tells the buyer whether their season card admits, or why none of their tickets does.
+fn door_note(
+    notifications: &[Notification<'_>],
+    dates: &[(StoredOrder, Printer, Bill)],
+) -> Option<&'static str> {
+    let has_valid_ticket = notifications
+        .iter()
+        .any(|date| date.tickets().iter().any(|ticket| ticket.allows(Action::Show)));
+    if !has_valid_ticket {
+        if dates.iter().all(|date| chargebacks(&date.0).any(voids_tickets)) {
+            return Some(chargeback_sentence());
+        }
+        return dates.iter().any(|date| are_tickets_withheld(&date.0)).then(review_sentence);
+    }
+
+    if !dates.iter().any(|date| card::is_of_subscriber(&date.0)) {
+        None
+    } else if dates.iter().any(|date| card::has_ticket_without_card(&date.0)) {
+        Some(t!("Show these tickets at the door instead of your season card."))
+    } else {
+        Some(t!("You can also show your season card at the door."))
+    }
 }
