@@ -28,6 +28,7 @@ use crate::identity::caller::Caller;
 use crate::layout::SeatLabel;
 use crate::money::payment::after_restore;
 use crate::purchase::apply_to_date;
+use crate::request::Request;
 use crate::tickets::printed::code_payload;
 
 const CODE_BYTES_MAX: usize = 512;
@@ -46,6 +47,8 @@ pub enum Presented<'a> {
 #[derive(Clone, Copy, Debug)]
 pub struct DoorScan<'a> {
     pub ticket: Presented<'a>,
+    /// The version that the door's list has of a ticket that is named by its id.
+    pub listed_version: Option<u32>,
     pub door: &'a str,
     /// The event that the door expects.
     pub event: Option<&'a str>,
@@ -329,11 +332,12 @@ async fn check_out(
     Ok(StaffTicket { id, booking: out? })
 }
 
-/// Undoes an admission that was a mistake.
+/// Undoes an admission that was a mistake. With `scan_id`, only the admission of that scan is undone.
 pub async fn undo(
     call: &Call,
     ticket: StaffTicket,
     event: Option<&str>,
+    scan_id: Option<&str>,
 ) -> Result<StaffTicket, Problem> {
     let Call { app, caller, request } = call;
     let StaffTicket { id, booking: Answered { value: ref booking, at } } = ticket;
@@ -351,6 +355,12 @@ pub async fn undo(
     if request.repeatable && app.idempotency_cache.was_applied(request.key(), at).await? {
         return Ok(ticket);
     }
+    if let Some(scan_id) = scan_id
+        && !Box::pin(is_current_admission(call, booking.id, id, scan_id)).await?
+    {
+        return Box::pin(repeat_or_refuse_undo(call, booking.id, id)).await;
+    }
+
     let undone =
         app.inventory.unredeem_ticket(booking.id, id.item().into(), caller.user, request.key());
     let booking = match undone.await {
@@ -362,6 +372,42 @@ pub async fn undo(
         }
     };
     Ok(StaffTicket { id, booking })
+}
+
+/// True if the caller's scan made the ticket's current admission. Also true with nodes of earlier releases, which can't
+/// tell, so that doors can still undo mistakes during an upgrade.
+async fn is_current_admission(
+    Call { app, caller, .. }: &Call,
+    booking: BookingId,
+    ticket: TicketId,
+    scan_id: &str,
+) -> Result<bool, Error> {
+    let key = Request::of_scan(&caller.subject, scan_id).key();
+    let recorded = find::optional(app.inventory.recorded_scans(booking, key).await)?;
+
+    let is_current =
+        |scan: &RecordedScan| scan.at_ms != 0 && booking.ticket(ticket_item(scan.place)) == ticket;
+    Ok(recorded.is_none_or(|scans| scans.value.iter().any(is_current)))
+}
+
+/// Answers the undo of a scan that has no current admission. It succeeds only if this same request ended the admission.
+async fn repeat_or_refuse_undo(
+    call: &Call,
+    booking: BookingId,
+    id: TicketId,
+) -> Result<StaffTicket, Problem> {
+    let Call { app, caller, .. } = call;
+    let is_repeat = earlier_scans(call, booking).await?.iter().any(|it| it.0 == id);
+    let current = access::booking_of_ticket(app, id, caller, Permission::Admit).await?;
+    if is_repeat {
+        return Ok(StaffTicket { id, booking: current });
+    }
+
+    let ticket = Ticket::find_stored(&current.value, id).ok_or(Refusal::Void)?;
+    let Some(other) = ticket.admission() else {
+        return Err(Problem::new(ErrorCode::TicketNotRedeemed, "the ticket is not redeemed"));
+    };
+    Err(Refusal::Used { at_ms: other.at_ms, door: other.door.to_owned() }.into())
 }
 
 /// Voids a ticket permanently.
@@ -410,7 +456,10 @@ async fn resolve_scan(call: &Call, scan: DoorScan<'_>) -> Result<(Payload, Booki
             let found = StaffTicket::find(app, id.trim(), caller, Permission::Admit).await?;
             let (booking, place) = (&found.booking.value, found.id.item().into());
             match Ticket::find_stored(booking, found.id) {
-                Some(ticket) => code_payload(ticket),
+                Some(ticket) => {
+                    let current = code_payload(ticket);
+                    Payload { version: scan.listed_version.unwrap_or(current.version), ..current }
+                }
                 None => {
                     return Err(
                         explain_move(app, booking.id, Some(place), Refusal::Void.into()).await

@@ -37,6 +37,9 @@ pub(crate) struct Scan {
     code: Option<String>,
     /// The id of the ticket, for visitors who can't show their code.
     ticket_id: Option<String>,
+    /// With `ticketId`: the ticket's `version` in the door list in which the visitor's name was found. If the ticket has
+    /// had a new holder or a new code since, it is refused as `ticket-replaced`.
+    ticket_version: Option<u32>,
     /// The reference of the booking, for visitors who can't show their code. If the booking has several
     /// tickets, the answer lists them. With `eventId`, the reference on a season card finds its buyer's booking of that date.
     booking_reference: Option<String>,
@@ -61,7 +64,12 @@ impl Scan {
                 return Err(Problem::invalid(detail));
             }
         };
-        Ok(DoorScan { ticket, door: &self.door, event: self.event_id.as_deref() })
+        Ok(DoorScan {
+            ticket,
+            listed_version: self.ticket_version,
+            door: &self.door,
+            event: self.event_id.as_deref(),
+        })
     }
 }
 
@@ -141,7 +149,7 @@ pub(crate) async fn leave(
 ) -> Result<Response, Problem> {
     let ExitScan { code, ticket_id, booking_reference, door, event_id, scanned_at } = body.value;
     let seen_ms = scanned_at.map(|time| parse_time("scannedAt", &time)).transpose()?;
-    let scan = Scan { code, ticket_id, booking_reference, door, event_id };
+    let scan = Scan { code, ticket_id, ticket_version: None, booking_reference, door, event_id };
     admission_response(&call.app, admission::leave(&call, scan.parse()?, seen_ms).await?).await
 }
 
@@ -151,18 +159,22 @@ pub(crate) async fn leave(
 /// if the visitor was inside before and has left, the ticket stays used.
 #[utoipa::path(post, path = "/tickets/{ticketId}/unredeem", tag = "tickets",
     params(("eventId" = Option<String>, Query, description = "The event that it is about: a ticket of another one \
-            is refused, and stays used")),
+            is refused, and stays used"),
+        ("scanId" = Option<String>, Query, description = "The caller's scan to undo: its Idempotency-Key, or its \
+            scanId in an upload. The admission of any other scan stays, and is named in the refusal")),
     responses((status = 200, description = "The ticket is valid again", body = AdmissionView),
         (status = 403, description = "not-allowed: this needs the role door, and after ten minutes organiser or admin"),
         (status = 404, description = "ticket-not-found, event-not-found"),
         (status = 409, description = "ticket-of-another-event (with eventId, eventName and eventDate), \
-            ticket-not-redeemed, ticket-void, payment-not-captured")))]
+            ticket-not-redeemed, ticket-redeemed (with door and redeemedAt, if scanId names another scan), \
+            ticket-void, payment-not-captured")))]
 pub(crate) async fn unredeem(
     call: Call,
     ticket: StaffTicket,
     query: Query,
 ) -> Result<Response, Problem> {
-    let undone = admission::undo(&call, ticket, query.get("eventId")).await?;
+    let scan_id = query.restriction("scanId")?;
+    let undone = admission::undo(&call, ticket, query.get("eventId"), scan_id).await?;
     admission_response(&call.app, Scanned::of(undone)?).await
 }
 

@@ -45,6 +45,9 @@ export function parse(text) {
   };
 }
 
+/** True if `text` ends like the code of a season card. A card has no signature, so that proves nothing. */
+export const looksLikeCard = (text) => /[BCDEFGHJKLNPRSTU]{28}$/i.test(text.trim());
+
 /** Returns true if one of `keys`, a JSON Web Key Set, has signed the ticket. */
 export async function isSigned(ticket, keys) {
   const key = keys?.keys?.find((key) => key.kid === ticket.key && key.crv === "Ed25519");

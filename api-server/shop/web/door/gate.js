@@ -11,7 +11,7 @@ import { t } from "../shared/texts.js";
 import * as words from "../shared/words.js";
 import * as api from "./api.js";
 import * as db from "./db.js";
-import { isSigned, parse } from "./code.js";
+import { isSigned, looksLikeCard, parse } from "./code.js";
 import { refusalOf, wasOnEarlierDay } from "./verdict.js";
 
 /** Timeout for the server's answer, while a visitor waits. */
@@ -249,6 +249,7 @@ export async function admit(text, typed = false) {
   // The server can correct letters that a keyboard changed, and knows keys and old barcodes that are newer than this phone's.
   if (at.online && text.trim()) return record(await ask({ code: text.trim() }, null));
   if (ticket) return record(refused(t("This ticket was not signed by this shop.")));
+  if (looksLikeCard(text)) return record(unlistedCard());
   return record(refused(typed ? t("Not readable. Check the scanner's keyboard settings.") : t("This isn't one of our tickets.")));
 }
 
@@ -268,9 +269,19 @@ async function cardHash(text) {
   return Array.from(new Uint8Array(hash, 0, 16), (byte) => byte.toString(16).padStart(2, "0")).join("");
 }
 
-/** Judges a ticket of the door list. */
-export async function admitListed(ticketId) {
-  return record(await ask({ ticketId }, { ...list.get(ticketId), ticketId, eventId: at.event.id }));
+/** Judges a ticket that was found by name in the door list. */
+export function admitListed(ticketId) {
+  // The name belongs to the listed version. A ticket that went to a friend since has a later one.
+  const ticketVersion = at.leaving ? undefined : list.get(ticketId)?.version;
+  return admitById({ ticketId, ticketVersion });
+}
+
+/** Judges one of the tickets that the server has just offered for a booking's reference. */
+export const admitChosen = (ticketId) => admitById({ ticketId });
+
+async function admitById(what) {
+  const { ticketId } = what;
+  return record(await ask(what, { ...list.get(ticketId), ticketId, eventId: at.event.id }));
 }
 
 /** Judges a booking by its reference. */
@@ -282,10 +293,10 @@ export async function admitBooking(bookingReference) {
 const WAYS = {
   admit: {
     path: "/tickets/redeem",
-    done: async ({ ticketId, redeemedAt, door, seat, ticketType }) => ({ ...welcome(ticketId, seat, ticketType), isFirst: await enter(ticketId, redeemedAt, door) }),
+    done: async ({ ticketId, redeemedAt, door, seat, ticketType }, scan) => ({ ...welcome(ticketId, seat, ticketType), isFirst: await enter(ticketId, redeemedAt, door, scan.id) }),
     async alone(ticket, scan) {
       const verdict = judge(ticket);
-      if (verdict.kind === "welcome") verdict.isFirst = await enter(ticket.ticketId, scan.at, scan.door);
+      if (verdict.kind === "welcome") verdict.isFirst = await enter(ticket.ticketId, scan.at, scan.door, scan.id);
       return verdict;
     },
   },
@@ -331,16 +342,21 @@ async function decide(scan, what, ticket) {
   try {
     if (!scan.asked) throw new api.Unanswered();
     const body = { ...what, door: scan.door, eventId: scan.eventId };
-    return await way.done(await api.call("POST", way.path, { body, id: scan.id, patience: PATIENCE_MS }));
+    return await way.done(await api.call("POST", way.path, { body, id: scan.id, patience: PATIENCE_MS }), scan);
   } catch (error) {
     const isDecided = error instanceof api.Refused && error.status !== 401;
+    if (isDecided && error.code === "ticket-replaced" && what.ticketVersion !== undefined) {
+      prepare().catch(lose);
+      return refused(t("This ticket got a new code or holder after the list was loaded. Search for the name again."));
+    }
     if (isDecided) {
       // The server names the subscriber and the seat of a season card.
       const verdict = explain(error, list.get(ticket?.ticketId));
       return { ...verdict, name: error.problem.name ?? verdict.name, seat: error.problem.seat ?? verdict.seat };
     }
     lose(error);
-    const verdict = ticket ? await way.alone(ticket, scan) : refused(t("There is no network. Only whole codes and names of the list can be checked."));
+    const unknown = looksLikeCard(what.code ?? "") ? unlistedCard() : refused(t("There is no network. Only whole codes and names of the list can be checked."));
+    const verdict = ticket ? await way.alone(ticket, scan) : unknown;
     verdict.waits = verdict.kind === "welcome" || verdict.kind === "out";
     return verdict;
   }
@@ -354,10 +370,10 @@ async function count() {
   changed();
 }
 
-/** Notes an admission. Returns true if this phone knows of no earlier one with the ticket. */
-async function enter(ticketId, time, door) {
+/** Notes an admission, with the id of its `scan` if this phone made it. Returns true if the phone knows of no earlier one. */
+async function enter(ticketId, time, door, scan) {
   const isFirst = !used.has(ticketId) && !list.get(ticketId)?.came;
-  const one = { eventId: at.event.id, ticketId, at: time, door, known: Date.now() };
+  const one = { eventId: at.event.id, ticketId, at: time, door, scan, known: Date.now() };
   used.set(ticketId, one);
   await db.put("used", one);
   await addToCounts(isFirst ? 1 : 0, 1);
@@ -440,6 +456,7 @@ const cardFault = (reason) => ({
   MOVED: t("This season card's ticket was moved to another date."),
   EXCHANGED: t("This season card's seat was exchanged for this date. Ask for the new ticket."),
 })[reason];
+const unlistedCard = () => refused(t("This season card is not on this phone's list. It may be newer, and can't be checked offline. Ask for this date's ticket."));
 const underReview = () => t("This order is under review. Its tickets are not valid now.");
 const notToday = (from) => refused(from ? t("This ticket is valid from {0}.", day(from, at.event.timeZone)) : t("This ticket was for another day."));
 const again = (first, listed) => ({ kind: "again", time: first.at, door: first.door, seat: listed?.seat, name: listed?.name, ticketType: listed?.ticketType });
@@ -468,18 +485,42 @@ async function record(verdict) {
   return { ...verdict, number };
 }
 
-/** Takes back an admission, now or as soon as there is a network. */
-export async function undo({ ticketId, scan: id, number, isFirst }) {
-  const eventId = at.event.id;
-  const waiting = (await db.all("scans")).find((scan) => scan.id === id);
-  // A scan that was never sent to the server needs no undoing there.
-  if (waiting && !waiting.asked) await db.remove("scans", waiting.number);
-  else await db.put("scans", { kind: "undo", id: api.name(), eventId, ticketId });
+/** True if, as far as this phone knows, the admission of this scan is still the ticket's current one. */
+export function canUndo({ ticketId, scan }) {
+  const own = used.get(ticketId);
+  if (!own || own.scan !== scan) return false;
+
+  // A list that was read later shows if the visitor has left, or come in by another door.
+  const listed = list.get(ticketId);
+  const isListNewer = listed && own.known < listFrom;
+  return !isListNewer || (Boolean(listed.redeemedAt) && listed.door === own.door);
+}
+
+/**
+ * Takes back the admission of one scan, now or as soon as there is a network. Returns false if it can't be taken back,
+ * for example because the ticket's current admission is another scan's.
+ */
+export async function undo(verdict) {
+  if (!canUndo(verdict)) return false;
+  const { ticketId, scan: scanId, number, isFirst } = verdict;
+  const { at: admittedAt, door } = used.get(ticketId);
+
+  // A scan that was never sent to the server needs no undoing there. An upload without an answer may have arrived.
+  const waiting = (await db.all("scans")).find((scan) => scan.id === scanId);
+  const lastUploaded = (await db.get("settings", "uploaded")) ?? 0;
+  if (waiting && !waiting.asked && waiting.number > lastUploaded) await db.remove("scans", waiting.number);
+  else await db.put("scans", { kind: "undo", id: api.name(), eventId: at.event.id, ticketId, scanId, admittedAt, door, row: number });
+
   await exit(ticketId, { wasFirst: isFirst });
-  const entry = await db.get("history", number);
-  await db.put("history", { ...entry, undone: true });
+  await markUndone(number, true);
   await count();
   if (at.online) await look();
+  return !used.has(ticketId);
+}
+
+async function markUndone(number, undone) {
+  const row = await db.get("history", number);
+  if (row) await db.put("history", { ...row, undone });
 }
 
 /** True if the server refuses to take any scan of an event that this phone worked at before, as with another link. */
@@ -494,8 +535,10 @@ function send() {
       const isCode = (scan) => scan.kind === "admit" && scan.code && scan.eventId === scans[0].eventId;
       const end = scans.findIndex((scan) => !isCode(scan));
       const codes = scans.slice(0, end < 0 ? SCANS_MAX : Math.min(end, SCANS_MAX));
+      await db.put("settings", (codes.at(-1) ?? scans[0]).number, "uploaded");
       try {
         if (codes.length > 0) await sendCodes(codes);
+        else if (scans[0].kind === "undo") await sendUndo(scans[0]);
         else await sendOne(scans[0]);
         for (const scan of codes.length > 0 ? codes : [scans[0]]) await db.remove("scans", scan.number);
       } catch (error) {
@@ -518,26 +561,49 @@ async function sendCodes(codes) {
   }
 }
 
-async function sendOne({ kind, id, eventId, ticketId, code, door, asked, at: scannedAt }) {
+/** True if the server has decided against a scan, so that sending it again would change nothing. */
+const isRejected = (error, eventId) => error instanceof api.Refused && error.status !== 401 && !isBarred(error, eventId);
+
+async function sendOne(scan) {
+  const { kind, id, eventId, ticketId, ticketVersion, code, door, asked, at: scannedAt } = scan;
   try {
-    if (kind === "undo") {
-      await api.call("POST", `/tickets/${ticketId}/unredeem?eventId=${eventId}`, { id });
-    } else {
-      // A scan that was tried online keeps the body that it had then, since it keeps its key.
-      const time = kind === "leave" && !asked ? { scannedAt } : {};
-      await api.call("POST", WAYS[kind].path, { body: { ...(code ? { code } : { ticketId }), door, eventId, ...time }, id });
-    }
+    // A scan that was tried online keeps the body that it had then, since it keeps its key.
+    const time = kind === "leave" && !asked ? { scannedAt } : {};
+    await api.call("POST", WAYS[kind].path, { body: { ...(code ? { code } : { ticketId, ticketVersion }), door, eventId, ...time }, id });
   } catch (error) {
-    if (!(error instanceof api.Refused) || error.status === 401 || isBarred(error, eventId)) throw error;
+    if (!isRejected(error, eventId)) throw error;
     if (error.code === "ticket-not-redeemed") return;
-    const status = { "ticket-redeemed": "CONFLICT", "ticket-void": "VOID" }[error.code] ?? "REFUSED";
+    const status = { "ticket-redeemed": "CONFLICT", "ticket-void": "VOID", "ticket-replaced": "REPLACED" }[error.code] ?? "REFUSED";
     const { redeemedAt, door: first } = error.problem;
-    await tellLate({ eventId, ticketId, code, at: scannedAt }, { status, time: redeemedAt, door: first, why: error.message });
+    await tellLate(scan, { status, time: redeemedAt, door: first, why: error.message });
   }
 }
 
-/** Records that the server rejected a scan that was made offline. */
+async function sendUndo({ id, eventId, ticketId, scanId, admittedAt, door, row }) {
+  // An undo that an earlier version of this page stored names no scan.
+  const query = new URLSearchParams({ eventId, ...(scanId && { scanId }) });
+  try {
+    await api.call("POST", `/tickets/${ticketId}/unredeem?${query}`, { id });
+  } catch (error) {
+    if (!isRejected(error, eventId)) throw error;
+    if (error.code === "ticket-not-redeemed") return;
+
+    // The ticket is still used, so this phone must refuse it again.
+    const { redeemedAt, door: current } = error.problem;
+    if (scanId && eventId === at.event?.id && !used.has(ticketId)) await enter(ticketId, redeemedAt ?? admittedAt, current ?? door);
+    if (row) await markUndone(row, false);
+    await tellLate({ eventId, ticketId }, { status: "NOT_UNDONE", time: redeemedAt, door: current, why: redeemedAt ? undefined : error.message });
+  }
+}
+
+/** Records that the server rejected a scan that was made offline. Such a scan has no admission that could be undone. */
 async function tellLate(scan, what) {
+  const own = scan.id && [...used.values()].find((one) => one.scan === scan.id);
+  if (own) {
+    own.scan = undefined;
+    await db.put("used", own);
+  }
+
   const scannedAt = scan.at ? Date.parse(scan.at) : Date.now();
   const { seat, name, ticketType } = list.get(scan.ticketId ?? parse(scan.code ?? "")?.ticketId) ?? (await withOldBarcode(scan.code ?? "")) ?? {};
   at.late += 1;

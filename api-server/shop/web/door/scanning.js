@@ -82,12 +82,12 @@ export function scanning({ leave }) {
     it.waits && el("p.small", t("Checked by this phone. Sent when there is a network.")),
   ];
   const choiceOf = ({ ticketId, seat, status, ticketType }) =>
-    el("button", { type: "button", disabled: status !== "VALID", onclick: () => judge(gate.admitListed(ticketId)) },
+    el("button", { type: "button", disabled: status !== "VALID", onclick: () => judge(gate.admitChosen(ticketId)) },
       places(seat), ticketType && ` · ${ticketType}`, status === "REDEEMED" && t(" (already in)"));
   const takeBack = async (it) => {
     hide();
-    await gate.undo(it);
-    say(t("{0} is valid again.", it.seat ? places(it.seat) : t("The ticket")));
+    const isUndone = await gate.undo(it);
+    say(isUndone ? t("{0} is valid again.", it.seat ? places(it.seat) : t("The ticket")) : t("This scan can't be undone any more."));
   };
 
   // One at a time, or answers could overtake each other.
@@ -194,7 +194,7 @@ export function scanning({ leave }) {
     paint();
     const entries = (await db.history(HISTORY)).filter((entry) => entry.eventId === gate.at.event.id);
     const row = (entry, close) => {
-      const canUndo = entry.kind === "welcome" && !entry.undone && Date.now() - entry.scannedAt < UNDO_MS;
+      const canUndo = entry.kind === "welcome" && !entry.undone && Date.now() - entry.scannedAt < UNDO_MS && gate.canUndo(entry);
       const undo = () => {
         close();
         takeBack(entry);
@@ -209,7 +209,7 @@ export function scanning({ leave }) {
   };
   const said = (entry) => {
     if (entry.kind !== "late") return entry.undone ? t("Undone") : LOOKS[entry.kind].word;
-    const words = { CONFLICT: t("Let in twice"), VOID: t("Let in with a refunded ticket"), REPLACED: t("Let in with an old code") };
+    const words = { CONFLICT: t("Let in twice"), VOID: t("Let in with a refunded ticket"), REPLACED: t("Let in with an old code"), NOT_UNDONE: t("Not undone: the ticket stays used") };
     return words[entry.status] ?? t("Let in with a ticket that is not valid");
   };
   const more = (entry) => {

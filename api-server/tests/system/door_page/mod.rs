@@ -295,6 +295,21 @@ async fn door_admits_old_barcodes_online_and_offline() {
     let first = phone.run("document.querySelector('.recent li').innerText").await;
     assert!(first.as_str().unwrap().contains("FLOOR · row B · seat 1"), "{first}");
     phone.check("door-let-in-twice").await;
+
+    // Only the first scan has an admission of its own. Undo on the copy would end the other door's.
+    let undoable = "[...document.querySelectorAll('.recent li:has(button)')].map((it) => it.innerText.includes('BALCONY'))";
+    assert_eq!(phone.run(undoable).await, json!([true]));
+
+    // That visitor goes out, and comes in by another door. The old Undo must not end the new admission.
+    let south = json!({"code": "0040063813339", "door": "South", "eventId": event});
+    http!(server, "door" POST "/tickets/leave" with south => 200);
+    http!(server, "door" POST "/tickets/redeem" with south => 200);
+    phone.click("Undo").await;
+    phone.run("dispatchEvent(new Event('online'))").await;
+    phone.see("1 to check").await;
+    phone.click("Recent").await;
+    phone.see("Not undone: the ticket stays used").await;
+    http!(server, "door" POST "/tickets/redeem" with south => 409 "ticket-redeemed", .door == "South");
 }
 
 #[tokio::test]
@@ -311,6 +326,11 @@ async fn offline_door_of_a_live_shop_refuses_a_season_card_from_test_mode() {
     network.works.send_replace(false);
     phone.type_keys(&format!("{}\r", ticket.text_at("/cards/0/code"))).await;
     phone.see("This is a test ticket").await;
+
+    // A card that was sold after the list was read has no signature to check.
+    let later = season.buy("bob", &[1]).await;
+    phone.type_keys(&format!("{}\r", later.text_at("/cards/0/code"))).await;
+    phone.see("can't be checked offline. Ask for this date's ticket.").await;
 }
 
 #[tokio::test]
@@ -334,6 +354,35 @@ async fn offline_door_refuses_a_refunded_ticket_after_a_reload() {
     phone.see("This ticket is no longer valid.").await;
     phone.type_keys(&format!("{}\r", paid.text_at("/tickets/1/code"))).await;
     phone.see("Come in").await;
+}
+
+#[tokio::test]
+async fn offline_admission_by_name_is_reported_if_the_ticket_went_to_a_friend() {
+    let (server, event) = Server::with_event().await;
+    server.add_user("alice").await;
+    let paid = server.buy(&event, "alice").await;
+    let network = Network::to(&server.serve().await).await;
+    let mut phone = Browser::start(Screen::Phone).await;
+    open_door(&mut phone, &server, &network.url, &event).await;
+    phone.click("Start scanning").await;
+    phone.see("0 of 2 are in").await;
+    phone.type_keys("alice").await;
+    phone.see("row A · seat 1").await;
+
+    network.works.send_replace(false);
+    phone.run("dispatchEvent(new Event('offline'))").await;
+    let ticket = paid.text_at("/tickets/0/ticketId");
+    http!(server, "alice" POST "/tickets/{ticket}/send" {"email": "friend@example.com"} => 200);
+    phone.click("Let in").await;
+    phone.see("Checked by this phone").await;
+    phone.run("document.querySelector('.next').click()").await;
+
+    network.works.send_replace(true);
+    phone.run("dispatchEvent(new Event('online'))").await;
+    phone.see("1 to check").await;
+    phone.click("Recent").await;
+    phone.see("Let in with an old code").await;
+    http!(server, "door" GET "/events/{event}/admissions" => .admitted == 0);
 }
 
 /// Counts the tickets of the door list that the phone has stored.

@@ -38,7 +38,9 @@ fn agreeing_verdicts(case: &DoorCase) -> &'static [&'static str] {
         "ticket-redeemed" => &["again", OLD_CODE],
         "ticket-replaced" => &[OLD_CODE],
         "ticket-void" => &["refused: This ticket is no longer valid"],
-        "ticket-not-found" => &["refused: This isn't one of our tickets"],
+        "ticket-not-found" => {
+            &["refused: This isn't one of our tickets", "refused: This season card is not on this"]
+        }
         "order-under-review" => &["refused: This order is under review"],
         "ticket-not-today" => {
             &["refused: This ticket is valid from", "refused: This ticket was for another day"]
