@@ -55,6 +55,50 @@ async fn a_theatre_sets_prices_with_one_save_sells_without_fees_and_reads_its_re
     page.see("New sale").await;
 }
 
+#[tokio::test(flavor = "multi_thread")]
+async fn order_page_explains_a_chargeback_refunds_the_rest_and_deletes_a_buyer() {
+    let server = Server::new();
+    let euros = json!({"currency": "EUR", "prices": {"Balcony": 30, "Floor": 30}});
+    let event = server.event_with(&server.venue().await, euros).await;
+    let paid = server.buy(&event, "alice").await;
+    let ticket = paid.text_at("/tickets/1/ticketId");
+    http!(server, "alice" POST "/tickets/{ticket}/send" {"email": "friend@example.com"} => 200);
+    let chargeback =
+        json!({"reference": "arn-1", "amount": 20, "reason": "Unknown", "voidTickets": true});
+    http!(server, "organiser" POST "/bookings/{paid}/chargebacks" with chargeback => 200);
+
+    let mut page = Browser::at_desk(&server, Screen::Desktop).await;
+    page.see("Shifts").await;
+    page.run(&format!("location.hash = '#/orders/{paid}'")).await;
+    page.see("seat 1 Barred by a chargeback").await;
+    page.see("seat 2 Barred by a chargeback With a friend").await;
+    page.see("Paid in all €60.00 Charged back -€20.00").await;
+    let offers_resend = "document.body.innerText.includes('Send the tickets again')";
+    assert_eq!(page.run(offers_resend).await, false);
+    page.check("order-charged-back").await;
+
+    page.click("Refund").await;
+    page.see("Pay only the sum shown after you confirm. 2 tickets: the tickets stop working.")
+        .await;
+    page.fill("Reason", "Ill").await;
+    page.fill("How is it refunded?", "In cash").await;
+    page.click("Refund").await;
+    page.see("€40.00 is refunded.").await;
+    page.click("All right").await;
+    page.see("In cash Paid €40.00").await;
+
+    // This buyer has no email address, and so no link with which to delete their data.
+    let cart = json!({"bestAvailable": {"quantity": 1}, "buyer": {"name": "Bo Lund"}});
+    let held = http!(server, "organiser" POST "/events/{event}/bookings" with cart);
+    http!(server, "organiser" POST "/bookings/{held}/confirm-direct" {"tender": "cash", "amount": 30, "reference": "R-1"} => 200);
+    page.run(&format!("location.hash = '#/orders/{held}'")).await;
+    page.see("Bo Lund").await;
+    page.click("Delete the buyer's data").await;
+    page.click("Delete the data").await;
+    page.see("The buyer's data is deleted.").await;
+    http!(server, "organiser" GET "/bookings/{held}" => .status == "CONFIRMED", .buyer.name == null);
+}
+
 async fn set_prices(page: &mut Browser, server: &Server, event: &str) {
     page.click("Add a ticket type").await;
     page.fill("Ticket type 2", "Concession").await;

@@ -38,7 +38,7 @@ use crate::views::combined::CombinedView;
 use crate::views::moves::{MovedView, RefundKindView};
 use crate::views::risk::RiskView;
 use crate::views::terms::{RefundPolicyView, TaxLineView};
-use crate::views::ticket::{TicketView, add_friends, ticket_views};
+use crate::views::ticket::{TicketView, add_friends, add_holder_statuses, ticket_views};
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -469,6 +469,7 @@ async fn plain_view(
     let mut view = view.with_ledger(app, &booking.value).await;
     if let Some(tickets) = &mut view.tickets {
         add_friends(app, &booking.value, tickets).await;
+        Box::pin(add_holder_statuses(app, caller, &booking.value, &context, tickets)).await;
     }
     view.buyer = details::buyer(app, caller, &booking.value).await;
     if booking.value.user != caller.user && view.selling_clerk != Some(caller.user) {

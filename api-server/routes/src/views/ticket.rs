@@ -1,13 +1,15 @@
 //! The API's view of a ticket.
 
+use api_app::access::{self, Permission};
 use api_app::app::App;
+use api_app::identity::caller::Caller;
 use api_app::layout::{Layout, SeatLabel};
 use api_app::tickets::friends;
 use api_app::tickets::printed::code_payload;
 use api_base::time;
 use api_domain::places::ticket_type_name;
 use api_domain::status::TicketStatus;
-use api_domain::ticket::Ticket;
+use api_domain::ticket::{Context, Ticket};
 use api_http::path::BASE;
 use rowlock_client::types::{Booking, UserId};
 use serde::Serialize;
@@ -29,6 +31,10 @@ pub(crate) struct TicketView {
     ticket_type: Option<String>,
     #[schema(value_type = values::TicketStatus)]
     status: TicketStatus,
+    /// The status that the holder of a TRANSFERRED ticket sees. Only shown to the event's sellers, in a single booking.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    #[schema(value_type = Option<values::TicketStatus>)]
+    holder_status: Option<TicketStatus>,
     /// The address without an account to which the buyer has sent the ticket, and from which they can take it back.
     /// Only shown in a single booking.
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -79,6 +85,26 @@ pub(crate) async fn add_friends(app: &App, booking: &Booking, tickets: &mut [Tic
     }
 }
 
+/// Tells the event's sellers which transferred tickets are used or void, so that they can explain a door's refusal.
+pub(crate) async fn add_holder_statuses(
+    app: &App,
+    caller: &Caller,
+    booking: &Booking,
+    context: &Context,
+    tickets: &mut [TicketView],
+) {
+    let has_transfers = Ticket::as_stored(booking).any(|ticket| !ticket.is_with_buyer());
+    if !has_transfers
+        || !access::is_allowed_best_effort(app, caller, Permission::Sell, booking.event).await
+    {
+        return;
+    }
+
+    for (view, ticket) in tickets.iter_mut().zip(Ticket::all(booking, context)) {
+        view.holder_status = (!ticket.is_with_buyer()).then(|| ticket.status_for(ticket.holder()));
+    }
+}
+
 pub(crate) fn ticket_view(
     app: &App,
     ticket: Ticket<'_>,
@@ -97,6 +123,7 @@ pub(crate) fn ticket_view(
         seat: SeatLabel::of_place(layout, ticket.place.kind),
         ticket_type: ticket_type_name(ticket.place.ticket_type),
         status,
+        holder_status: None,
         redeemed_at: ticket.admission().filter(|_| has_code).map(|it| time::rfc3339(it.at_ms)),
         sent_to: None,
         left_at: ticket.left_ms().filter(|_| status == TicketStatus::Valid).map(time::rfc3339),

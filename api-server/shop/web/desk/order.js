@@ -6,6 +6,7 @@ import { money, sum, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, badge, dialog, doing, form, say } from "../shared/ui.js";
 import { buyerFields, setBuyer } from "./buyer.js";
+import { chargebackList, isDisputed, standingChargebacks } from "./chargebacks.js";
 import { moveLinks, unfinishedMove } from "./move.js";
 import { bookingBadge, placesOf, reload, taxesOnTop } from "./parts.js";
 import { openPdf, printTickets } from "./print.js";
@@ -13,6 +14,7 @@ import { chooseDates, hasLinks, hasOtherDates, purchaseOf, purchaseWarning } fro
 import { refundRemainingAmount, refundRemainingTickets } from "./refund-dates.js";
 import { refundAmount, refundList, refundTickets } from "./refund.js";
 import { seasonOfOrder } from "./season-ticket.js";
+import { areAllRefused, refusedNotice, stateBadges } from "./ticket-states.js";
 import { personName } from "./who.js";
 
 const TENDERS = { cash: t("Cash"), card: t("Card at the desk"), invoice: t("Invoice"), complimentary: t("Complimentary"), free: t("Nothing to pay") };
@@ -28,15 +30,13 @@ export default async function order({ order: id, me }) {
   const opened = { booking, event, purchase };
   const amount = (value) => money(value, booking.currency);
   const origin = booking.movedFrom && t("Moved from {0}", booking.movedFrom.bookingReference);
-  const used = new Map((booking.tickets ?? []).map((ticket) => [ticket.place, ticket.status === "REDEEMED" || Boolean(ticket.leftAt)]));
-  const row = ({ words, price, places }) =>
-    el("tr", el("td", words, places.some((place) => used.get(place)) && [" ", badge(t("Used"), "")]), el("td.number", amount(price)));
+  const row = ({ words, price, places }) => el("tr", el("td", words, stateBadges(booking, places)), el("td.number", amount(price)));
   const end = (words, value) => el("tr", el("th", { scope: "row" }, words), el("td.number", amount(value)));
   const extra = (words, value) => value !== undefined && el("tr", el("td", words), el("td.number", amount(value)));
   return el(
     "div.stack.wide",
     el("a.small", { href: `#/events/${event.id}/orders` }, t("← Orders of {0}", event.name)),
-    el("div.stack.tight", el("h1", personName(buyer)), el("p.line.soft", bookingBadge(booking.status, booking.movedTo), el("span.code", booking.bookingReference), when(booking.createdAt, event.timeZone))),
+    el("div.stack.tight", el("h1", personName(buyer)), el("p.line.soft", bookingBadge(booking.status, booking.movedTo), isDisputed(booking) && badge(t("Charged back"), "danger"), el("span.code", booking.bookingReference), when(booking.createdAt, event.timeZone))),
     unfinishedMove(booking),
     purchaseWarning(purchase),
     await moveLinks(booking),
@@ -52,15 +52,16 @@ export default async function order({ order: id, me }) {
           el(
             "table.bill",
             el("tbody", placesOf(booking).map(row), extrasOf(booking).map(([words, value]) => extra(words, value))),
-            el("tfoot", booking.refunds && booking.paidAmount ? [end(t("Paid in all"), booking.paidAmount), end(booking.movedTo ? t("Left on this order") : t("Left after refunds"), booking.remainingAmount)] : end(t("Total"), booking.totalAmount)),
+            el("tfoot", totalsOf(booking).map(([words, value]) => end(words, value))),
           ),
           (booking.receipts ?? []).map((receipt) => el("p.small.soft", [TENDERS[receipt.tender], amount(receipt.amount), when(receipt.at, event.timeZone), receipt.carried ? origin : receipt.reference !== `desk ${booking.bookingReference}` && receipt.reference, receipt.reason].filter(Boolean).join(" · "))),
           booking.oldOrderNumber && el("p.small.soft", t("Imported · old order number {0}", booking.oldOrderNumber)),
           booking.customer && el("p.small.soft", [t("Your own shop"), t("Customer {0}", booking.customer), booking.reference].filter(Boolean).join(" · ")),
           ["OPEN", "AUTHORIZED"].includes(booking.payment?.state) && el("p.small", t("Your shop has begun a payment. The customer may have been charged.")),
           booking.paymentId && el("p.small.soft", [t("Paid online"), booking.carriedOnline && amount(booking.carriedOnline), booking.paymentId, booking.carriedOnline && origin].filter(Boolean).join(" · ")),
-          me.manages(event) && (booking.remainingAmount > 0 || hasOthers) && el("div", doing(t("Refund an amount"), () => startAmountRefund(opened))),
+          me.manages(event) && !isDisputed(booking) && (booking.remainingAmount > 0 || hasOthers) && el("div", doing(t("Refund an amount"), () => startAmountRefund(opened))),
         ),
+        chargebackList(booking, event),
         (booking.refunds ?? []).length > 0 && refundList(booking, event, me.manages(event)),
         papers.length > 0 && receipts(papers, booking),
       ),
@@ -85,6 +86,17 @@ function extrasOf(booking) {
   return [...lines, [words, booking.priceReduction && sum([booking.totalAmount, ...listed.map((it) => -it)], booking.currency)]];
 }
 
+/** Returns the last lines of the bill, as `[words, amount]`. */
+function totalsOf(booking) {
+  const paid = [t("Paid in all"), booking.paidAmount];
+
+  // `remainingAmount` ignores chargebacks, so it would look like money that can still be refunded.
+  if (isDisputed(booking)) return [paid, [t("Charged back"), -sum(standingChargebacks(booking).map(({ amount }) => amount), booking.currency)]];
+
+  if (!booking.refunds || !booking.paidAmount) return [[t("Total"), booking.totalAmount]];
+  return [paid, [booking.movedTo ? t("Left on this order") : t("Left after refunds"), booking.remainingAmount]];
+}
+
 function receipts(papers, { bookingId, combined }) {
   const line = (it) =>
     el("li.line.apart", el("span", `${it.kind === "RECEIPT" ? t("Receipt") : t("Credit note")} ${it.number}`, el("span.soft", ` · ${money(it.amount, it.currency)}`)), doing(t("Print"), () => openPdf(new URL(it.downloadUrl, location.href).href.split("/api/v1")[1])));
@@ -95,6 +107,7 @@ function receipts(papers, { bookingId, combined }) {
 function actions(opened, me, buyer) {
   const { booking, event, purchase } = opened;
   const isSold = booking.status === "CONFIRMED";
+  const hasValidTickets = isSold && !areAllRefused(booking);
   const isServedByDesk = booking.atDesk || purchase.servedByDesk;
   const isOwn = isServedByDesk || booking.userId === me.id;
   const hasAddress = (!isServedByDesk && !booking.customer) || Boolean(buyer?.email);
@@ -102,16 +115,18 @@ function actions(opened, me, buyer) {
     "section.card.stack",
     el("h2", t("Tickets")),
     !isSold && el("p.soft", t("This date has no tickets left. You can change the remaining dates.")),
+    refusedNotice(booking),
+    isDisputed(booking) && el("p.small.soft", t("While a chargeback stands, you can't change seats, move tickets or refund an amount.")),
     el(
       "div.stack.tight",
-      isSold && isOwn && doing(t("Print tickets"), () => printTickets(booking), "main"),
-      isSold && hasAddress && doing(t("Send the tickets again"), async () => {
+      hasValidTickets && isOwn && doing(t("Print tickets"), () => printTickets(booking), "main"),
+      hasValidTickets && hasAddress && doing(t("Send the tickets again"), async () => {
         await api.post(`/bookings/${booking.bookingId}/resend`);
         say(buyer?.email ? t("The tickets are on their way to {0}.", buyer.email) : t("The tickets are on their way."));
       }),
       isOwn && doing(t("New codes"), () => renewCodes(booking)),
-      doing(t("Change seats"), () => startExchange(opened)),
-      isSold && event.runId && el("a.button", { href: `#/orders/${booking.bookingReference}/move` }, t("Move to another date")),
+      !isDisputed(booking) && doing(t("Change seats"), () => startExchange(opened)),
+      isSold && !isDisputed(booking) && event.runId && el("a.button", { href: `#/orders/${booking.bookingReference}/move` }, t("Move to another date")),
       me.manages(event) && doing(t("Refund"), () => startRefund(opened, buyer), "danger"),
     ),
   );
@@ -151,6 +166,23 @@ async function renewCodes(booking) {
   reload();
 }
 
+async function eraseBuyer(booking) {
+  const effects = [
+    t("The buyer's name, email address, phone number and postal address are deleted from this order. This can't be undone."),
+    t("The tickets stay valid, and issued receipts stay as they are. The link in the buyer's emails stops working."),
+    hasLinks(booking) && t("This applies to all of this buyer's dates in the order."),
+  ];
+  if (!(await ask(t("Delete the buyer's data"), effects.filter(Boolean), { action: t("Delete the data"), danger: true }))) return;
+  await api.remove(`/bookings/${booking.bookingId}/buyer`);
+
+  // An order that has no buyer of its own shows the account that bought it.
+  const { buyer } = await api.get(`/bookings/${booking.bookingId}`);
+  say(hasDetails(buyer) ? t("The details that remain are those of the buyer's account. The buyer can delete that in the shop.") : t("The buyer's data is deleted."));
+  reload();
+}
+
+const hasDetails = (buyer) => ["name", "firstName", "lastName", "email", "phone", "address"].some((detail) => buyer?.[detail]);
+
 function contact({ booking, event, purchase }, buyer, me) {
   const isEditable = booking.buyer !== undefined || booking.atDesk || booking.userId === me.id;
   const change = doing(t("Edit"), async () => {
@@ -189,6 +221,6 @@ function contact({ booking, event, purchase }, buyer, me) {
     "section.card.stack",
     el("h2", t("Buyer")),
     el("dl.facts", line(t("Name"), personName(buyer) !== buyer?.email && personName(buyer)), line(t("Email"), buyer?.email), line(t("Phone"), buyer?.phone), line(t("Address"), buyer?.address)),
-    isEditable && el("div", change),
+    isEditable && el("div.line", change, hasDetails(booking.buyer) && doing(t("Delete the buyer's data"), () => eraseBuyer(booking), "danger")),
   );
 }

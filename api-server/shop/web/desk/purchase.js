@@ -5,9 +5,12 @@ import { el } from "../shared/dom.js";
 import { when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { dialog } from "../shared/ui.js";
+import { isUsed } from "./ticket-states.js";
 
 /**
  * @typedef {{ id: string, place: number, section: string, row: string, seatNumber: string, price: number }} Seat
+ * @typedef {{ place: number, status: string, holderStatus?: string, leftAt?: string }} Ticket
+ * @typedef {{ reference: string, amount: number, reason: string, ticketsVoid: boolean, at: string, reversedAt?: string }} Chargeback
  * @typedef {{ name: string, date: string, timeZone: string }} Performance
  * @typedef {Performance & { bookingId: string, eventId: string, sameBuyer: boolean, remaining: boolean }} PurchaseDate
  * @typedef {PurchaseDate & { booking: Booking }} RemainingDate
@@ -23,9 +26,10 @@ import { dialog } from "../shared/ui.js";
  * @property {number} [remainingAmount]
  * @property {Seat[]} seats
  * @property {{ places: number[], price: number }[]} [areas]
- * @property {{ place: number, status: string, leftAt?: string }[]} [tickets]
+ * @property {Ticket[]} [tickets]
  * @property {object[]} [refunds]
- * @property {object[]} [chargebacks]
+ * @property {Chargeback[]} [chargebacks]
+ * @property {{ status: string }} [risk]
  * @property {string} [seasonId]
  * @property {object} [combined]
  * @property {object} [movedFrom]
@@ -77,7 +81,7 @@ export const seatLabel = ({ section, row, seatNumber }) => t("{0}, row {1}, seat
 
 /** @type {(booking: Booking, place: number) => boolean} */
 export const isUnused = ({ tickets = [] }, place) =>
-  tickets.some((ticket) => ticket.place === place && ticket.status !== "REDEEMED" && !ticket.leftAt);
+  tickets.some((ticket) => ticket.place === place && !isUsed(ticket));
 
 /**
  * Asks which dates a change concerns, if there is a choice. Returns nothing if the user cancels.

@@ -5,9 +5,10 @@ import { el, fill } from "../shared/dom.js";
 import { count, decimals, money, sum } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { dialog, field, form, say, select } from "../shared/ui.js";
+import { deductionNotice, isDisputed } from "./chargebacks.js";
 import { reload } from "./parts.js";
 import { changeRemaining, dateName, isUnused, remainingDates, seatLabel, tellStopped } from "./purchase.js";
-import { newRefunds, reasonField, refundedText, tenderField } from "./refund.js";
+import { newRefunds, reasonField, refundedText, tellRefunded, tenderField } from "./refund.js";
 import { personName } from "./who.js";
 
 /**
@@ -89,20 +90,23 @@ export async function refundRemainingAmount(booking) {
   ]);
 }
 
+/** @param {RemainingDate[]} dates */
+const hasChargeback = (dates) => dates.some((date) => isDisputed(date.booking));
+
 /**
- * Returns what one date gives back. Only the server knows the exact refund for a part of a booking, or after a chargeback.
+ * Returns what one date gives back. Only the server knows the exact refund for a part of a booking.
  * @param {RemainingDate} date
  * @param {string} label Of the chosen seat, or empty for all places.
  */
 function partOf(date, label) {
-  const { seats, areas = [], totalAmount, currency, chargebacks } = date.booking;
+  const { seats, areas = [], totalAmount, currency } = date.booking;
   const all = [...seats, ...areas.flatMap(({ places, price }) => places.map((place) => ({ place, price })))];
   const chosen = label ? seats.filter((seat) => seatLabel(seat) === label) : all;
   const prices = chosen.filter(({ place }) => isUnused(date.booking, place)).map(({ price }) => price);
 
   const isWhole = prices.length === all.length;
   const amount = isWhole ? totalAmount : Math.min(sum(prices, currency), totalAmount);
-  return { date, tickets: prices.length, amount, isExact: isWhole && !chargebacks };
+  return { date, tickets: prices.length, amount, isExact: isWhole };
 }
 
 /**
@@ -122,6 +126,11 @@ function ticketsPreview(dates, label, { currency, seasonId }, buyer) {
   );
 
   const tickets = parts.reduce((all, part) => all + part.tickets, 0);
+  const cardsEnd = seasonId && el("p", t("The season cards of these seats stop working on these dates."));
+  if (hasChargeback(dates)) {
+    return [deductionNotice(), el("p.strong", t("{0}: the tickets stop working.", count(tickets, "ticket"))), cardsEnd];
+  }
+
   const total = sum(
     parts.map((part) => part.amount),
     currency,
@@ -138,7 +147,7 @@ function ticketsPreview(dates, label, { currency, seasonId }, buyer) {
         "",
       ),
     ),
-    seasonId && el("p", t("The season cards of these seats stop working on these dates.")),
+    cardsEnd,
     parts.some((part) => !part.isExact) &&
       el(
         "p.small.soft",
@@ -174,6 +183,7 @@ async function refund(title, dates, requestOf, fields) {
   // A failed read must not look like a failed refund, which the user would make again.
   const text = await refundedSince(dates).catch(() => t("The refund is recorded. Each date shows its amount."));
   if (done.stopped) await tellStopped(text, done.stopped);
+  else if (hasChargeback(dates)) await tellRefunded(text);
   else say(text);
   reload();
 }

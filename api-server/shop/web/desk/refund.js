@@ -5,8 +5,10 @@ import { el, fill } from "../shared/dom.js";
 import { count, decimals, money, sum, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { badge, dialog, doing, field, form, say, select } from "../shared/ui.js";
+import { deductionNotice, isDisputed } from "./chargebacks.js";
 import { placesOf, reload } from "./parts.js";
 import { onlyThisDate } from "./purchase.js";
+import { isUsed } from "./ticket-states.js";
 import { orBeforeUpgrade } from "./upgrade.js";
 import { personName } from "./who.js";
 
@@ -30,17 +32,28 @@ const postWithTender = (booking, path, body, tender) => {
 
 export const newRefunds = (before, after) => (after.refunds ?? []).slice(before.refunds?.length ?? 0);
 
+const totalOf = (refunds, currency) => sum(refunds.flatMap(({ amount, cashRounding = 0 }) => [amount, cashRounding]), currency);
+
 /** Says how much these refunds are, rounded if they are handed over in cash, and how much of that is still owed. */
 export function refundedText(refunds, currency) {
-  const total = (some) => sum(some.flatMap(({ amount, cashRounding = 0 }) => [amount, cashRounding]), currency);
-  const owed = total(refunds.filter(({ status }) => status === "OWED"));
-  const refunded = t("{0} is refunded.", money(total(refunds), currency));
+  const owed = totalOf(refunds.filter(({ status }) => status === "OWED"), currency);
+  const refunded = t("{0} is refunded.", money(totalOf(refunds, currency), currency));
   return owed > 0 ? `${refunded} ${t("{0} of it is not paid yet.", money(owed, currency))}` : refunded;
 }
 
-function finish(booking, done) {
+/** Shows the sum of a refund until the clerk has read it, if the form named none or another. */
+export const tellRefunded = (text) =>
+  dialog(t("Refund recorded"), (close) => [el("p.strong", text), el("div.line.end", el("button.main", { type: "button", onclick: () => close() }, t("All right")))]);
+
+/** `announced` is the sum that the form worked out, which fees, rounding or a later chargeback can change. */
+async function finish(booking, done, announced) {
   if (!done) return;
-  say(refundedText(newRefunds(booking, done), done.currency));
+
+  const refunds = newRefunds(booking, done);
+  const text = refundedText(refunds, done.currency);
+  const differs = announced !== undefined && announced !== totalOf(refunds, done.currency);
+  if (differs || isDisputed(booking)) await tellRefunded(text);
+  else say(text);
   reload();
 }
 
@@ -51,7 +64,8 @@ export async function refundTickets(booking, event, buyer) {
   const lines = placesOf(booking);
   const paidBack = el("p.strong", { role: "status" });
   const usedNotice = el("p.notice.warn", t("Somebody has come in with one of these tickets. It is refunded all the same."));
-  const used = new Set((booking.tickets ?? []).filter(({ status, leftAt }) => status === "REDEEMED" || leftAt).map(({ place }) => place));
+  const used = new Set((booking.tickets ?? []).filter(isUsed).map(({ place }) => place));
+  let announced;
   const done = await dialog(t("Refund tickets"), (close) => {
     const fields = form(
       {
@@ -83,6 +97,7 @@ export async function refundTickets(booking, event, buyer) {
       booking.paidAmount !== undefined && tenderField(booking),
       el("label.check", el("input", { type: "checkbox", name: "block" }), t("Hold the seats back instead of selling them again")),
       usedNotice,
+      isDisputed(booking) && deductionNotice(),
       paidBack,
       booking.seasonId && el("p", t("The season cards of these seats stop working on this date.")),
     );
@@ -91,17 +106,18 @@ export async function refundTickets(booking, event, buyer) {
       const places = chosen();
       const picked = lines.filter((line) => places.includes(line.places[0]));
       const isAll = picked.length === lines.length;
-      const back = isAll ? booking.totalAmount : Math.min(sum(picked.map(({ price }) => price), booking.currency), booking.totalAmount);
+      announced = isAll ? booking.totalAmount : Math.min(sum(picked.map(({ price }) => price), booking.currency), booking.totalAmount);
       const rest = isAll ? "" : booking.discount || booking.fees ? t(", with their fees and less their discount") : "";
       const tickets = count(picked.reduce((all, { many }) => all + many, 0), "ticket");
       usedNotice.hidden = !places.some((place) => used.has(place));
-      fill(paidBack, picked.length === 0 ? "" : t("{0}: {1} back to {2}{3}. The tickets stop working.", tickets, money(back, booking.currency), personName(buyer), rest));
+      const effect = isDisputed(booking) ? t("{0}: the tickets stop working.", tickets) : t("{0}: {1} back to {2}{3}. The tickets stop working.", tickets, money(announced, booking.currency), personName(buyer), rest);
+      fill(paidBack, picked.length === 0 ? "" : effect);
     };
     fields.addEventListener("change", tell);
     tell();
     return [onlyThisDate(booking, event), fields];
   });
-  finish(booking, done);
+  await finish(booking, done, announced);
 }
 
 export async function refundAmount(booking, event) {
@@ -122,7 +138,7 @@ export async function refundAmount(booking, event) {
       tenderField(booking),
     ),
   ]);
-  finish(booking, done);
+  await finish(booking, done);
 }
 
 /** Records that a refund which is owed at the desk was paid. */

@@ -44,6 +44,53 @@ impl Evening {
 }
 
 #[tokio::test]
+async fn p7_undo_that_names_a_scan_ends_no_other_admission() {
+    let evening = Evening::on(Server::new()).await;
+    let (server, event) = (&evening.server, &evening.event);
+    let ticket = evening.ticket(0, "ticketId");
+    let undo = |scan: &str| format!("/tickets/{ticket}/unredeem?scanId={scan}");
+
+    // An offline door has admitted a copy.
+    evening.scan("redeem", 0, "first").await;
+    let copy = json!({"scanId": "copy", "code": evening.ticket(0, "code"), "door": "West", "scannedAt": "2020-01-01T19:00:00Z"});
+    http!(server, "door" POST "/events/{event}/scans" {"scans": [copy]} => .results[0].status == "CONFLICT");
+    let undo_copy = undo("copy");
+    http!(server, "door" POST undo_copy => 409 "ticket-redeemed", .door == "North", .redeemedAt is "string");
+
+    // The visitor leaves, and comes back.
+    let undo_first = undo("first");
+    evening.scan("leave", 0, "out").await;
+    http!(server, "door" POST undo_first => 409 "ticket-not-redeemed");
+    evening.scan("redeem", 0, "second").await;
+    http!(server, "door" POST undo_first => 409 "ticket-redeemed");
+    assert_eq!(evening.counts().await, (1, 1));
+
+    let undo_second = undo("second");
+    for _ in 0..2 {
+        http!(server, "door" POST undo_second key "undo" => 200, .status == "VALID");
+    }
+    assert_eq!(evening.counts().await, (1, 0));
+}
+
+#[tokio::test]
+async fn transferred_ticket_refuses_its_listed_version_and_shows_its_use_only_to_sellers() {
+    let Evening { server, event, paid } = Evening::on(Server::new()).await;
+    let ticket = paid.text_at("/tickets/0/ticketId");
+    http!(server, "alice" POST "/tickets/{ticket}/send" {"email": "friend@example.com"} => 200);
+
+    http!(server, "door" POST "/tickets/redeem" {"ticketId": ticket, "ticketVersion": 0, "door": "North"}
+        => 409 "ticket-replaced");
+    let list =
+        http!(server, "door" GET "/events/{event}/door-list" => .tickets[0].ticketId == ticket);
+    let version = list.at("/tickets/0/version");
+    http!(server, "door" POST "/tickets/redeem" {"ticketId": ticket, "ticketVersion": version, "door": "North"} => 200);
+
+    http!(server, "organiser" GET "/bookings/{paid}"
+        => .tickets[0].status == "TRANSFERRED", .tickets[0].holderStatus == "REDEEMED", .tickets[1].holderStatus == null);
+    http!(server, "alice" GET "/bookings/{paid}" => .tickets[0].status == "TRANSFERRED", .tickets[0].holderStatus == null);
+}
+
+#[tokio::test]
 async fn ticket_whose_visitor_left_stays_used_and_admits_again() {
     let evening = Evening::on(Server::new()).await;
     let (server, event) = (&evening.server, &evening.event);
