@@ -91,6 +91,7 @@ async fn hold_date(
     let event = runner.event(client).await?;
     let channel = Channel { name: CHANNEL.to_owned(), ..Channel::default() };
     runner.send(|key| client.put_channel(event, channel.clone(), STAFF, key)).await?;
+    runner.send(|key| client.keep_seats(event, CHANNEL, &[0], STAFF, key)).await?;
     let categories = ask(|| client.event(event)).await?.value.spec.prices.len();
 
     let mut date = SeasonDate::default();
