@@ -1240,6 +1240,7 @@ class Ticket(TypedDict):
     downloadUrl: NotRequired[str | None]
     """URL of the ticket as a PDF. Change its `format` parameter to get other formats."""
     eventId: str
+    holderStatus: NotRequired[TicketStatus | None]
     leftAt: NotRequired[str | None]
     """
     When the visitor was checked out. The ticket is `VALID` for coming back, but stays used for returns, exchanges

@@ -1230,6 +1230,7 @@ export interface components {
             /** @description URL of the ticket as a PDF. Change its `format` parameter to get other formats. */
             downloadUrl?: string | null;
             eventId: string;
+            holderStatus?: components["schemas"]["TicketStatus"] | null;
             /**
              * Format: date-time
              * @description When the visitor was checked out. The ticket is `VALID` for coming back, but stays used for returns, exchanges

@@ -18,7 +18,8 @@ endpoints! {
 /// Get new codes for my tickets of a booking.
 ///
 /// The unused tickets that the caller holds get new codes, and the old ones stop working. The holder is told by email.
-/// Sellers can do this for desk sales. In the change feed and in webhooks, it is a transfer to the same holder.
+/// For the buyer, that includes the ticket of a visitor who has stepped out. Sellers can do this for desk sales.
+/// In the change feed and in webhooks, it is a transfer to the same holder.
 ///
 /// New codes for the buyer reach all dates of the purchase, even if this booking's tickets are used.
 /// They also end the secret links, and the email has new ones. A caller with an `orderToken`
@@ -26,7 +27,7 @@ endpoints! {
 /// characters.
 #[utoipa::path(post, path = "/bookings/{bookingId}/new-codes", tag = "tickets",
     responses((status = 200, description = "The booking with its tickets", body = BookingView),
-        (status = 409, description = "booking-state-conflict: the caller has no valid, unused ticket of it"),
+        (status = 409, description = "booking-state-conflict: the caller has no ticket of it whose code can be replaced"),
         (status = 429, description = "rate-limited")))]
 pub(crate) async fn create(call: Call, holding: Holding) -> Result<Response, Problem> {
     let renewed = new_codes::renew(&call, &holding).await?;

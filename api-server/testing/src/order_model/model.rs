@@ -252,14 +252,20 @@ impl ModelOrder {
         self.refund(due, false);
     }
 
-    /// Returns the places of the buyer's tickets that can get new codes.
+    /// Returns the places of the buyer's unused tickets.
     pub(super) fn renewable(&self) -> Vec<usize> {
         let is_renewable = |it: &Ticket| it.holder == Holder::Buyer && self.can_be_sent(it);
         self.places().into_iter().filter(|&place| is_renewable(&self.tickets[place])).collect()
     }
 
+    /// Replaces each code of the buyer that admits, also that of a visitor who has stepped out.
     pub(super) fn renew_codes(&mut self) {
-        self.renewable().into_iter().for_each(|place| self.tickets[place].give_to(Holder::Buyer));
+        for place in self.places() {
+            let ticket = &self.tickets[place];
+            if ticket.holder == Holder::Buyer && self.status(ticket) == "VALID" {
+                self.tickets[place].give_to(Holder::Buyer);
+            }
+        }
     }
 
     pub(super) fn recall(&mut self) {
