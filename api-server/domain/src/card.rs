@@ -11,7 +11,7 @@ use rowlock_client::imports::BarcodeHash;
 use rowlock_client::types::TicketId;
 use rowlock_proto::ErrorCode;
 
-use crate::movements::refunds;
+use crate::movements::{chargebacks, refunds, voids_tickets};
 use crate::moves::{RefundKind, moved_to, was_moved};
 use crate::owner::{StoredOrder, buyer_email};
 use crate::places::{PlaceKind, places, ticket_item};
@@ -31,7 +31,9 @@ pub enum CardRefusal {
     Moved,
     /// The place was exchanged, and the card stands for no new one.
     Exchanged,
-    /// The ticket itself does not admit.
+    /// A chargeback has made the ticket void, until it is reversed.
+    ChargedBack,
+    /// The ticket itself does not admit, for another reason.
     Ticket(Refusal),
 }
 
@@ -39,7 +41,9 @@ impl CardRefusal {
     pub const fn code(&self) -> ErrorCode {
         match self {
             Self::Replaced | Self::Ended | Self::WithFriend => ErrorCode::TicketReplaced,
-            Self::Refunded | Self::Moved | Self::Exchanged => ErrorCode::TicketVoid,
+            Self::Refunded | Self::Moved | Self::Exchanged | Self::ChargedBack => {
+                ErrorCode::TicketVoid
+            }
             Self::Ticket(refusal) => refusal.code(),
         }
     }
@@ -53,6 +57,7 @@ impl CardRefusal {
             Self::Refunded => "REFUNDED",
             Self::Moved => "MOVED",
             Self::Exchanged => "EXCHANGED",
+            Self::ChargedBack => "CHARGEBACK",
             Self::Ticket(_) => return None,
         })
     }
@@ -128,8 +133,16 @@ impl<'a> SeasonCard<'a> {
     /// Returns the ticket to which the card admits, whatever its day and its earlier scans.
     pub fn verdict(&self, context: &'a Context) -> Result<Ticket<'a>, CardRefusal> {
         let ticket = self.ticket()?.in_context(context);
-        ticket.can_be_scanned().map_err(CardRefusal::Ticket)?;
-        Ok(ticket)
+        match ticket.can_be_scanned() {
+            Ok(()) => Ok(ticket),
+            Err(Refusal::Void) if self.is_charged_back() => Err(CardRefusal::ChargedBack),
+            Err(refusal) => Err(CardRefusal::Ticket(refusal)),
+        }
+    }
+
+    /// True if a chargeback has made the tickets of its booking void.
+    pub fn is_charged_back(&self) -> bool {
+        chargebacks(self.order).any(voids_tickets)
     }
 
     /// The part of [`Self::verdict`] that the cluster does not check itself when it redeems the ticket.

@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 
 use crate::report::Report;
 
-const ROOTS: [&str; 5] =
-    ["/bookings", "/tickets", "/seasons", "/events/{}/bookings", "/events/{}/holds"];
+const ROOTS: [&str; 6] =
+    ["/bookings", "/tickets", "/seasons", "/events/{}/bookings", "/events/{}/holds", "/users"];
 
 /// The changing routes that no cell calls, by reason.
 const NOT_CALLED: &[(&str, &[&str])] = &[
@@ -23,10 +23,30 @@ const NOT_CALLED: &[(&str, &[&str])] = &[
     ("renewals refuse it, and other holds are no purchase yet", &["POST /bookings/{}/release"]),
     ("it changes one ticket, which the order model checks", &["POST /tickets/{}/transfer"]),
     (
-        "the oracle knows no fraud review; the tests of seasons cover it",
+        "the oracle knows no fraud review; fraud_verdict_on_one_date_decides_all_and_the_card_waits_for_it approves and rejects a season ticket",
         &["POST /bookings/{}/judgement"],
     ),
     ("it changes no order", &["PATCH /seasons/{}", "POST /seasons/{}/read-subscribers"]),
+    (
+        "it changes an account's profile or how its owner signs in, and no order",
+        &[
+            "PATCH /users/me",
+            "POST /users/me/password",
+            "POST /users/me/phone-code",
+            "POST /users/me/verification",
+            "DELETE /users/me/identities/{}",
+        ],
+    ),
+    (
+        "it changes an API key, and no order",
+        &[
+            "POST /users/me/api-keys",
+            "DELETE /users/me/api-keys/{}",
+            "DELETE /users/{}/api-keys/{}",
+            "PUT /users/{}/api-keys/{}/quota",
+            "DELETE /users/{}/api-keys/{}/quota",
+        ],
+    ),
 ];
 
 pub(crate) fn require_routes(reports: &[Report]) {

@@ -135,9 +135,10 @@ fn check_recovery(cell: Cell) -> Result<(), Exclusion> {
         CorrectWhileVoid => Err("its changes are interrupted in cells of their own"),
         Resend | Export | List | Statement => Err("it changes nothing"),
         RetainMidway | RetainToEnd => Err("the job runs again by itself"),
-        RefundDate | Goodwill | Exchange | Move | CancelDate | Send | Void => {
-            Err("it concerns one date")
-        }
+        RefundDate | Goodwill | Exchange | CancelDate | Send | Void => Err("it concerns one date"),
+        Move => Err(
+            "p4_move_that_stops_at_any_call_is_finished_by_another_server interrupts it after each call",
+        ),
         Renew | RenewOneSeat | Decline => Err("holds and payments have crash tests of their own"),
     }
 }

@@ -46,6 +46,7 @@ fn only_purchases_payments_and_moves_are_exempt_from_the_ban_on_commands() {
         "app/src/purchase.rs",
         "money/payment/refunds.rs",
         "money/payment/lost_refunds.rs",
+        "money/payment/unfinished.rs",
         "orders/moves/mod.rs",
     ];
     check(&[APP], &["disallowed_methods"], &exempt);

@@ -120,8 +120,8 @@ async fn answer_refused(
     }
 }
 
-/// Adds the name and the seat to the refusal of a season card, since door staff can't read them from its code. They are left
-/// out if they can't be read.
+/// Adds the name, the seat and any chargeback to the refusal of a season card, since door staff can't read them from its
+/// code. They are left out if they can't be read.
 async fn name_subscriber(
     Call { app, caller, .. }: &Call,
     scan: DoorScan<'_>,
@@ -135,6 +135,10 @@ async fn name_subscriber(
     let event = scan.expected_event(caller);
     let found = ticket_by_code(app, caller, code, false, event.as_deref()).await;
     let Ok(Resolved { payload, card: Some(card) }) = found else { return problem };
+
+    if card.is_charged_back && card.refusal.is_none() && problem.code() == ErrorCode::TicketVoid {
+        problem = problem.with("cardReason", json!(CardRefusal::ChargedBack.name()));
+    }
 
     let name = match card.subscriber {
         Subscriber::Named(name) => name,
@@ -296,6 +300,7 @@ async fn card_problem(app: &App, card: &KnownCard, refusal: &CardRefusal) -> Pro
         CardRefusal::Exchanged => {
             "the season card's seat was exchanged for this date, and the card stands for no new one"
         }
+        CardRefusal::ChargedBack => "a chargeback has made the season card's ticket void",
         CardRefusal::Ticket(refusal) => return refusal.clone().into(),
     };
 

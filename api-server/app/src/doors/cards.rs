@@ -52,6 +52,8 @@ pub(super) struct KnownCard {
     pub cause: ReplacementCause,
     /// True if it may have stood for another ticket of this booking before.
     pub may_have_followed: bool,
+    /// True if a chargeback has made its ticket void. The cluster refuses that itself, but does not say why.
+    pub is_charged_back: bool,
 }
 
 impl KnownCard {
@@ -71,6 +73,7 @@ impl KnownCard {
             cause: cause_of(card, refusal.as_ref()),
             refusal,
             may_have_followed: !order.extras.gone.is_empty(),
+            is_charged_back: card.is_charged_back(),
         }
     }
 }

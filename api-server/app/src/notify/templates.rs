@@ -12,6 +12,7 @@ use api_base::ticket_days::DaysByType;
 use api_base::{money, time};
 use api_documents::tickets::Signer;
 use api_documents::tickets::pdf::PageSize;
+use api_domain::card;
 use api_domain::owner::{Owner, StoredOrder};
 use api_domain::places::PlaceKind;
 use api_domain::ticket::{Action, Ticket, are_tickets_withheld, last_holder};
@@ -20,7 +21,7 @@ use rowlock_client::types::{Booking, BookingState, Event, EventState, UserId};
 
 pub(super) use self::combined::combined_email;
 pub(super) use self::seasons::{renewal_email, season_email};
-use self::words::{Words, date_of, review_sentence};
+use self::words::{Words, card_sentence, date_of, review_sentence};
 use super::details::{Details, OtherOrder};
 use super::purchases::date_line;
 use super::ticket_change::TicketChange;
@@ -49,6 +50,8 @@ pub struct Notification<'a> {
     pub trigger: Trigger,
     pub booking: &'a Booking,
     pub ledger: &'a Ledger,
+    /// The booking with its ledger and its season cards.
+    pub(super) order: &'a StoredOrder,
     pub event: &'a Event,
     pub details: Details,
     /// True if only the organiser can take tickets of the order back.
@@ -70,6 +73,8 @@ pub struct Notification<'a> {
 struct Appendix {
     blocks: Vec<Block>,
     attachments: Vec<Attachment>,
+    /// True if that order is a subscriber's, whose card may not have followed the tickets.
+    is_of_subscriber: bool,
 }
 
 impl<'a> Notification<'a> {
@@ -91,6 +96,7 @@ impl<'a> Notification<'a> {
             trigger,
             booking,
             ledger: &booking.ledger,
+            order: booking,
             event,
             details: Details::default(),
             is_of_desk: Owner::of(booking).is_changed_at_desk(booking),
@@ -304,7 +310,14 @@ impl<'a> Notification<'a> {
         let (button, manage) = self.links(!delivered.is_empty());
 
         let mut blocks = vec![Block::Heading(heading.to_owned())];
-        blocks.extend([Block::Text(intro), self.event_block(printer)]);
+        blocks.push(Block::Text(intro));
+        let is_subscriber =
+            self.is_buyer() && (appendix.is_of_subscriber || card::is_of_subscriber(self.order));
+        if is_subscriber && !valid.is_empty() {
+            blocks.push(Block::Text(card_sentence(&[self.order]).to_owned()));
+        }
+        blocks.push(self.event_block(printer));
+
         let mut listed = self.former_place_lines(printer, &self.refunded_places());
         if !self.has_bill() {
             listed.extend(self.place_lines(printer));

@@ -116,8 +116,8 @@ struct EndedView {
     card_hash: Option<String>,
     /// The reason as an error code, such as `ticket-void` or `ticket-replaced`.
     refusal: String,
-    /// For a season card, what became of it or its ticket: REPLACED, ENDED, TRANSFERRED, REFUNDED, MOVED or EXCHANGED.
-    /// Missing if `refusal` says it all. Further values may be added.
+    /// For a season card, what became of it or its ticket: REPLACED, ENDED, TRANSFERRED, REFUNDED, MOVED, EXCHANGED or
+    /// CHARGEBACK. Missing if `refusal` says it all. Further values may be added.
     #[serde(skip_serializing_if = "Option::is_none")]
     card_reason: Option<&'static str>,
     /// For a season card, the name of its subscriber, if that is known.

@@ -119,7 +119,8 @@ struct AdmissionView {
 /// EXCHANGED.
 ///
 /// The refusal of a season card has the subscriber's `name` and their `seat`, if those are known. If the card is at fault, or
-/// its ticket is gone, it also has a `cardReason`: REPLACED, ENDED, TRANSFERRED, REFUNDED, MOVED or EXCHANGED.
+/// its ticket is gone or charged back, it also has a `cardReason`: REPLACED, ENDED, TRANSFERRED, REFUNDED, MOVED, EXCHANGED
+/// or CHARGEBACK.
 #[utoipa::path(post, path = "/tickets/redeem", tag = "tickets", request_body = Scan,
     responses((status = 200, description = "The ticket is redeemed", body = AdmissionView),
         (status = 404, description = "ticket-not-found, booking-not-found, event-not-found"),

@@ -455,6 +455,7 @@ const cardFault = (reason) => ({
   REFUNDED: t("This season card's ticket for this date was refunded."),
   MOVED: t("This season card's ticket was moved to another date."),
   EXCHANGED: t("This season card's seat was exchanged for this date. Ask for the new ticket."),
+  CHARGEBACK: t("The bank took back the payment for this season card."),
 })[reason];
 const unlistedCard = () => refused(t("This season card is not on this phone's list. It may be newer, and can't be checked offline. Ask for this date's ticket."));
 const underReview = () => t("This order is under review. Its tickets are not valid now.");
@@ -470,7 +471,7 @@ function explain({ code, message, problem }, listed) {
   if (problem.tickets) return { kind: "several", tickets: problem.tickets };
   const why = {
     "ticket-replaced": replaced(problem.reason),
-    "ticket-void": t("This ticket is no longer valid: it was refunded, moved or cancelled."),
+    "ticket-void": t("This ticket is no longer valid: it was refunded, moved or cancelled, or the bank took back its payment."),
     "order-under-review": underReview(),
     "ticket-not-redeemed": t("This visitor is not inside."),
     "ticket-not-found": t("This isn't one of our tickets."),

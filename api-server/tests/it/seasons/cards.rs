@@ -71,6 +71,16 @@ async fn email_with_new_card(server: &Server, to: &str) -> Part {
     .await
 }
 
+/// Waits for the email with this subject, and returns its text without line breaks.
+async fn text_of_email(server: &Server, subject: &str) -> String {
+    let email = wait_for("the email", async || {
+        let mut emails = server.emails().into_iter().map(|email| Part::parse(&email));
+        emails.find(|email| email.header("Subject").starts_with(subject))
+    })
+    .await;
+    Vec::from_iter(email.text("text/plain").split_whitespace()).join(" ")
+}
+
 fn shows_code(email: &Part, code: &str) -> bool {
     email.all("image/").iter().any(|picture| picture.bytes == png(code).unwrap())
 }
@@ -140,6 +150,58 @@ async fn refusal_of_a_card_has_its_reason_the_name_and_the_seat() {
     alice.report_loss(3).await;
     expect(3, "ticket-replaced", "REPLACED").await;
     check!(alice.scan(&card, 3).await => .reason == "NEW_CODES");
+}
+
+#[tokio::test]
+async fn refusal_of_a_card_names_a_chargeback_until_that_is_reversed() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let (card, booking) = (alice.card().await, alice.booking(0));
+
+    http!(server, "organiser" POST "/bookings/{booking}/chargebacks"
+        {"reference": "case", "amount": 100, "reason": "fraud", "voidTickets": true} => 200);
+    for event in &season.events {
+        check!(scan(server, &card, event).await => 409 "ticket-void", .cardReason == "CHARGEBACK", .name == "alice@…");
+        check!(listed_refusal(server, &card, event).await => .refusal == "ticket-void", .cardReason == "CHARGEBACK");
+    }
+
+    http!(server, "organiser" POST "/bookings/{booking}/chargebacks/case/reverse" => 200);
+    check!(alice.scan(&card, 1).await => 200);
+}
+
+#[tokio::test]
+async fn door_list_says_that_the_order_of_a_card_is_under_review() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let event = &season.events[0];
+    http!(server, "organiser" PUT "/events/{event}/risk" {"lookFrom": 40} => 200);
+    let held = season.hold("alice", &[0]).await;
+    http!(server, "alice" POST "/bookings/{held}/payment" {"paymentMethodId": "pm_card_riskLevelElevated", "amount": 100} => 200);
+
+    let list = door_list(server, event).await;
+    let listed =
+        list.list("/ended").iter().find(|row| row["cardHash"].is_string()).unwrap().clone();
+    check!(listed => .refusal == "order-under-review", .cardReason == null);
+}
+
+#[tokio::test]
+async fn email_about_one_date_says_whether_the_card_admits_to_it() {
+    for (version, note) in [
+        (ClusterVersion::V3, "Show these tickets at the door instead of your season card."),
+        (ClusterVersion::V4, "You can also show your season card at the door."),
+    ] {
+        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
+        let season = Season::open(server).await;
+        let alice = Subscriber::new(&season, &[0]).await;
+        let other = server.event().await;
+
+        alice.exchange(0, 2).await;
+        check!(text_of_email(server, "Your seats have changed").await => has note);
+
+        alice.move_to(1, &other, 1).await;
+        check!(text_of_email(server, "Your tickets for the new date").await => has note);
+    }
 }
 
 #[tokio::test]

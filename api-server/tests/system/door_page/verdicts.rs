@@ -33,6 +33,7 @@ fn agreeing_verdicts(case: &DoorCase) -> &'static [&'static str] {
         "REFUNDED" => &["refused: This season card's ticket for this date was refunded"],
         "MOVED" => &["refused: This season card's ticket was moved"],
         "EXCHANGED" => &["refused: This season card's seat was exchanged"],
+        "CHARGEBACK" => &["refused: The bank took back the payment for this season card"],
         "" => &["welcome"],
         // For an old code of a used ticket, both reasons are true.
         "ticket-redeemed" => &["again", OLD_CODE],
@@ -140,6 +141,24 @@ async fn p7_offline_door_agrees_with_the_server_on_each_day_of_a_festival() {
 
     assert_eq!(cases.len(), 12);
     check_page_agrees(server, &cases).await;
+}
+
+#[tokio::test]
+async fn offline_door_names_the_chargeback_of_a_season_card() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let (card, event) = (alice.card().await, &season.events[1]);
+    http!(server, "organiser" POST ("/bookings/{}/chargebacks", alice.booking(0))
+        {"reference": "case", "amount": 100, "reason": "fraud", "voidTickets": true} => 200);
+
+    let list = http!(server, "organiser" GET "/events/{event}/door-list").json;
+    let answer = alice.scan_at(&card, event).await;
+    let case =
+        DoorCase::new(event, list, server.cluster.clock_ms(), json!({"code": card}), &answer);
+
+    assert_eq!(case.card_reason, "CHARGEBACK");
+    check_page_agrees(server, &[case]).await;
 }
 
 #[tokio::test]

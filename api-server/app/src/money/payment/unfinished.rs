@@ -1,5 +1,7 @@
 //! Finishes the payments and moves of a purchase that another request has begun, so that a change sees all of it.
 
+#![expect(clippy::disallowed_methods, reason = "finishes the protocol of moves")]
+
 use api_domain::movements;
 use api_domain::owner::StoredOrder;
 use api_domain::purchase::{DateCommand, Purchase};

@@ -9,7 +9,9 @@ use api_domain::owner::StoredOrder;
 use api_domain::ticket::{Action, are_tickets_withheld};
 
 use super::Notification;
-use super::words::{Words, chargeback_sentence, review_sentence, words_for_refunded_tickets};
+use super::words::{
+    Words, card_sentence, chargeback_sentence, review_sentence, words_for_refunded_tickets,
+};
 use crate::app::App;
 use crate::brand::email_body::{self, Block};
 use crate::events::refund_rule;
@@ -116,11 +118,6 @@ fn door_note(
         return dates.iter().any(|date| are_tickets_withheld(&date.0)).then(review_sentence);
     }
 
-    if !dates.iter().any(|date| card::is_of_subscriber(&date.0)) {
-        None
-    } else if dates.iter().any(|date| card::has_ticket_without_card(&date.0)) {
-        Some(t!("Show these tickets at the door instead of your season card."))
-    } else {
-        Some(t!("You can also show your season card at the door."))
-    }
+    let orders: Vec<&StoredOrder> = dates.iter().map(|date| &date.0).collect();
+    orders.iter().copied().any(card::is_of_subscriber).then(|| card_sentence(&orders))
 }
