@@ -227,6 +227,7 @@ async fn email_about_charged_back_dates_says_why_and_promises_no_season_card() {
     let alice = Subscriber::new(&season, &[0]).await;
     let booking = alice.booking(0);
     http!(server, "alice" PUT "/bookings/{booking}/buyer" {"email": CY} => 200);
+    server.app.until_emails_are_queued().await;
     http!(server, "organiser" POST "/bookings/{booking}/chargebacks"
         {"reference": "case", "amount": 100, "reason": "fraud", "voidTickets": true} => 200);
 
