@@ -100,8 +100,9 @@ impl Layout {
     ) -> Option<String> {
         let keys: Vec<_> = computer.keys().zip(self.keys()).collect();
         let written = |character| {
-            let &(characters, written) =
-                keys.iter().find(|(characters, _)| characters.contains(&character))?;
+            let &(characters, written) = keys
+                .iter()
+                .find(|([plain, shifted], _)| *plain == character || *shifted == character)?;
             let shift = (characters[1] == character) != caps_lock(characters);
             Some(written[usize::from(shift)])
         };
