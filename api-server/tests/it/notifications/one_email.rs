@@ -234,9 +234,13 @@ async fn email_about_charged_back_dates_says_why_and_promises_no_season_card() {
     http!(server, "organiser" PUT "/bookings/{booking}/buyer" {"email": ANN} => 200);
     http!(server, "alice" POST "/bookings/{booking}/new-codes" => 200);
 
-    for subject in ["Your tickets for 3 dates", "New ticket codes"] {
-        check!(email(server, ANN, subject).await.text(TEXT)
-            => has "The bank has taken back money", lacks "your season card");
+    // The feed is read only now, so the email about the sale goes to the new address too.
+    for (subject, count) in [("Your tickets for 3 dates", 2), ("New ticket codes", 1)] {
+        let found = emails(server, ANN, subject).await;
+        assert_eq!(found.len(), count, "{subject}");
+        for email in found {
+            check!(email.text(TEXT) => has "The bank has taken back money", lacks "your season card");
+        }
     }
 }
 

@@ -197,9 +197,11 @@ async fn email_about_one_date_says_whether_the_card_admits_to_it() {
         let other = server.event().await;
 
         alice.exchange(0, 2).await;
+        server.send_emails().await;
         check!(text_of_email(server, "Your seats have changed").await => has note);
 
         alice.move_to(1, &other, 1).await;
+        server.send_emails().await;
         check!(text_of_email(server, "Your tickets for the new date").await => has note);
     }
 }
