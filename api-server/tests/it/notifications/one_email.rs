@@ -7,6 +7,7 @@ use serde_json::json;
 
 use super::wording::{email, emails};
 use crate::harness::{Server, cash};
+use crate::mime::Part;
 use crate::orders::moves::hold;
 use crate::support::seasons::{Season, Subscriber};
 use crate::support::transfers::{ANN, BEN, Order, emails_to};
@@ -234,13 +235,13 @@ async fn email_about_charged_back_dates_says_why_and_promises_no_season_card() {
     http!(server, "organiser" PUT "/bookings/{booking}/buyer" {"email": ANN} => 200);
     http!(server, "alice" POST "/bookings/{booking}/new-codes" => 200);
 
-    // The feed is read only now, so the email about the sale goes to the new address too.
-    for (subject, count) in [("Your tickets for 3 dates", 2), ("New ticket codes", 1)] {
-        let found = emails(server, ANN, subject).await;
-        assert_eq!(found.len(), count, "{subject}");
-        for email in found {
-            check!(email.text(TEXT) => has "The bank has taken back money", lacks "your season card");
-        }
+    // The requests send both emails. Reading the feed would add that of the sale.
+    server.app.until_emails_are_queued().await;
+    let sent = emails_to(server, ANN);
+    assert_eq!(sent.len(), 2, "one for the correction, and one for the new codes");
+    for email in sent {
+        check!(Part::parse(&email).text(TEXT)
+            => has "The bank has taken back money", lacks "your season card");
     }
 }
 
