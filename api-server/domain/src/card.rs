@@ -222,6 +222,27 @@ pub fn is_of_subscriber(order: &StoredOrder) -> bool {
     order.ledger.season.is_some() || !order.purchase.cards.is_empty()
 }
 
+/// The valid tickets of a booking for which its subscriber can show a card instead, from the least use to the most.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum CardUse {
+    NotAllTickets,
+    /// The cards have followed a move. Each admits one person on a date, and may stand for a ticket of another booking there.
+    MovedTickets,
+    AllTickets,
+}
+
+impl CardUse {
+    pub fn of(order: &StoredOrder) -> Self {
+        if has_ticket_without_card(order) {
+            Self::NotAllTickets
+        } else if order.ledger.season.is_none() {
+            Self::MovedTickets
+        } else {
+            Self::AllTickets
+        }
+    }
+}
+
 /// True if the buyer has a valid ticket of this booking for which no card stands.
 pub fn has_ticket_without_card(order: &StoredOrder) -> bool {
     let cards = SeasonCard::all(order);

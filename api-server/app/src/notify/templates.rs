@@ -12,7 +12,7 @@ use api_base::ticket_days::DaysByType;
 use api_base::{money, time};
 use api_documents::tickets::Signer;
 use api_documents::tickets::pdf::PageSize;
-use api_domain::card;
+use api_domain::card::{self, CardUse};
 use api_domain::owner::{Owner, StoredOrder};
 use api_domain::places::PlaceKind;
 use api_domain::ticket::{Action, Ticket, are_tickets_withheld, last_holder};
@@ -50,8 +50,9 @@ pub struct Notification<'a> {
     pub trigger: Trigger,
     pub booking: &'a Booking,
     pub ledger: &'a Ledger,
-    /// The booking with its ledger and its season cards.
-    pub(super) order: &'a StoredOrder,
+    pub is_of_subscriber: bool,
+    /// Says whether a subscriber's card stands for this booking's tickets.
+    pub card_use: CardUse,
     pub event: &'a Event,
     pub details: Details,
     /// True if only the organiser can take tickets of the order back.
@@ -96,7 +97,8 @@ impl<'a> Notification<'a> {
             trigger,
             booking,
             ledger: &booking.ledger,
-            order: booking,
+            is_of_subscriber: card::is_of_subscriber(booking),
+            card_use: CardUse::of(booking),
             event,
             details: Details::default(),
             is_of_desk: Owner::of(booking).is_changed_at_desk(booking),
@@ -311,10 +313,9 @@ impl<'a> Notification<'a> {
 
         let mut blocks = vec![Block::Heading(heading.to_owned())];
         blocks.push(Block::Text(intro));
-        let is_subscriber =
-            self.is_buyer() && (appendix.is_of_subscriber || card::is_of_subscriber(self.order));
+        let is_subscriber = self.is_buyer() && (appendix.is_of_subscriber || self.is_of_subscriber);
         if is_subscriber && !valid.is_empty() {
-            blocks.push(Block::Text(card_sentence(&[self.order]).to_owned()));
+            blocks.push(Block::Text(card_sentence(self.card_use).to_owned()));
         }
         blocks.push(self.event_block(printer));
 

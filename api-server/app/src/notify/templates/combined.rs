@@ -3,7 +3,6 @@
 use api_base::email::Email;
 use api_base::i18n::t;
 use api_base::money;
-use api_domain::card;
 use api_domain::movements::{chargebacks, voids_tickets};
 use api_domain::owner::StoredOrder;
 use api_domain::ticket::{Action, are_tickets_withheld};
@@ -118,6 +117,6 @@ fn door_note(
         return dates.iter().any(|date| are_tickets_withheld(&date.0)).then(review_sentence);
     }
 
-    let orders: Vec<&StoredOrder> = dates.iter().map(|date| &date.0).collect();
-    orders.iter().copied().any(card::is_of_subscriber).then(|| card_sentence(&orders))
+    let least_use = notifications.iter().map(|date| date.card_use).min()?;
+    notifications.iter().any(|date| date.is_of_subscriber).then(|| card_sentence(least_use))
 }

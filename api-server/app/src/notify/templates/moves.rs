@@ -3,7 +3,6 @@
 use api_base::email::Email;
 use api_base::i18n::t;
 use api_documents::tickets::Signer;
-use api_domain::card;
 use rowlock_client::types::BookingState;
 
 use super::{Appendix, Notification};
@@ -32,8 +31,7 @@ impl Notification<'_> {
         // This is the calendar entry that cancels or updates the old date's.
         let attachments = old.files(old_printer, &[], signer);
         let words = self.words_after_move(old);
-        let is_of_subscriber = card::is_of_subscriber(old.order);
-        let appendix = Appendix { blocks, attachments, is_of_subscriber };
+        let appendix = Appendix { blocks, attachments, is_of_subscriber: old.is_of_subscriber };
         self.email_with(to, (printer, bill, signer), words, appendix)
     }
 }

@@ -2,10 +2,9 @@
 
 use api_base::i18n::t;
 use api_base::{money, time};
-use api_domain::card;
+use api_domain::card::CardUse;
 use api_domain::legacy::MOVE_UNDONE_REFERENCE;
 use api_domain::movements::Refund;
-use api_domain::owner::StoredOrder;
 use api_domain::purchase::has_links;
 use api_domain::ticket::{Action, Ticket};
 use rowlock_client::types::Event;
@@ -46,17 +45,13 @@ pub(super) fn review_sentence() -> &'static str {
     )
 }
 
-/// Tells a subscriber whether their card admits in place of the valid tickets of these orders.
-pub(super) fn card_sentence(orders: &[&StoredOrder]) -> &'static str {
-    if orders.iter().copied().any(card::has_ticket_without_card) {
-        t!("Show these tickets at the door instead of your season card.")
-    } else if orders.iter().any(|order| order.ledger.season.is_none()) {
-        // A card admits one person on a date, and a moved booking does not know the date's other bookings.
-        t!(
+pub(super) fn card_sentence(card_use: CardUse) -> &'static str {
+    match card_use {
+        CardUse::AllTickets => t!("You can also show your season card at the door."),
+        CardUse::MovedTickets => t!(
             "You can also show your season card at the door. If it already stands for another ticket on the same date, a moved ticket needs its own code."
-        )
-    } else {
-        t!("You can also show your season card at the door.")
+        ),
+        CardUse::NotAllTickets => t!("Show these tickets at the door instead of your season card."),
     }
 }
 

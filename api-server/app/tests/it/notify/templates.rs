@@ -5,6 +5,7 @@ use std::sync::{Arc, LazyLock};
 use api_base::email::Email;
 use api_base::ticket_days::DaysByType;
 use api_documents::tickets::Signer;
+use api_domain::card::CardUse;
 use ed25519_dalek::SigningKey;
 use rowlock_api_server_app::brand::Brand;
 use rowlock_api_server_app::layout::Layout;
@@ -139,6 +140,8 @@ fn notification(printer: &Printer, trigger: Trigger, recipient: UserId) -> Notif
         ledger: &LEDGER,
         details: Details::default(),
         is_of_desk: false,
+        is_of_subscriber: false,
+        card_use: CardUse::NotAllTickets,
         booking: &printer.booking,
         event: &printer.event,
         recipient,
