@@ -23,7 +23,7 @@ use crate::access::sold_by;
 use crate::app::App;
 use crate::auth::emails;
 
-/// What a request has done to one booking.
+/// A request has refunded or reseated one booking in this way.
 #[derive(Clone, Debug)]
 pub(crate) enum DateChange {
     /// It has decided the refund with this number.

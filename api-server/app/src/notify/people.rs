@@ -44,7 +44,7 @@ impl Person {
 pub(super) struct PersonsDate {
     pub(super) order: StoredOrder,
     pub(super) event: Event,
-    /// What has happened to this booking.
+    /// The email reports this change of the booking.
     pub(super) trigger: Trigger,
     pub(super) person: Person,
     pub(super) can_sign_in: bool,

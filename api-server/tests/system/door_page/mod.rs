@@ -300,7 +300,7 @@ async fn door_admits_old_barcodes_online_and_offline() {
     let undoable = "[...document.querySelectorAll('.recent li:has(button)')].map((it) => it.innerText.includes('BALCONY'))";
     assert_eq!(phone.run(undoable).await, json!([true]));
 
-    // That visitor goes out, and comes in by another door. The old Undo must not end the new admission.
+    // The visitor checks out and is admitted at another door. Undoing the first scan must not end that admission.
     let south = json!({"code": "0040063813339", "door": "South", "eventId": event});
     http!(server, "door" POST "/tickets/leave" with south => 200);
     http!(server, "door" POST "/tickets/redeem" with south => 200);
