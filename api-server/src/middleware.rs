@@ -6,7 +6,7 @@
 //!
 //! ```text
 //!   CORS                     API, public keys and the embed; answers preflights
-//!   gzip                     API and some pages: large answers to GET
+//!   gzip                     API and some pages: large answers to GET and HEAD
 //!   `Reader::finish`         pages: the answer to a form becomes a redirect
 //!   `Exchange`               request id, trace, load shedding, timeout, metrics, log line, security headers
 //!   `Reader`                 the language; problems outside the API become pages
@@ -82,7 +82,8 @@ impl Endpoint {
         // The route consumes the request, so the outer steps read what they need from it first.
         let exchange = Exchange::begin(&app, self.declaration(), &request);
         let reader = Reader::of(&app, &request, self.surface == Surface::Pages);
-        let may_compress = request.method() == Method::GET
+        // HEAD must give the length and encoding of GET, or a cache takes its stored answer for outdated.
+        let may_compress = matches!(*request.method(), Method::GET | Method::HEAD)
             && gzip::is_accepted(request.headers())
             && match self.surface {
                 Surface::Api => true,

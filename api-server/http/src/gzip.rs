@@ -55,15 +55,15 @@ pub async fn compress_quickly(app: &App, bytes: Bytes) -> Result<Vec<u8>, Proble
 pub fn mark(response: &mut Response) {
     let headers = response.headers_mut();
     headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-    headers.append(header::VARY, HeaderValue::from_static("accept-encoding"));
     headers.remove(header::CONTENT_LENGTH);
-    // A strong tag stands for exactly the bytes that it was made of.
-    let strong = headers.get(header::ETAG).filter(|tag| tag.as_bytes().starts_with(b"\""));
-    if let Some(Ok(weak)) =
-        strong.map(|tag| HeaderValue::from_bytes(&[b"W/", tag.as_bytes()].concat()))
-    {
-        headers.insert(header::ETAG, weak);
-    }
+
+    // A reply that caches may store has its `Vary` from `cache.rs` already.
+    headers.entry(header::VARY).or_insert(HeaderValue::from_static("accept-encoding"));
+}
+
+/// False for formats that are compressed already.
+pub fn is_compressible(media_type: &str) -> bool {
+    !matches!(media_type, "image/png" | "image/jpeg" | "font/woff2")
 }
 
 /// True for a large answer in JSON, CSV or HTML that is complete, and not compressed yet.

@@ -244,17 +244,16 @@ fn unversioned_file_response(request: &HeaderMap, name: &str) -> Result<Response
 
 fn file_response(site: &Site, request: &HeaderMap, name: &str, keep: CachePolicy) -> Response {
     let Some(file) = site.files.get(name) else { return Problem::page_not_found().into_response() };
-    let is_gzipped = gzip::is_accepted(request) && !matches!(file.kind, "image/png" | "font/woff2");
+
+    let is_gzipped = gzip::is_accepted(request) && gzip::is_compressible(file.kind);
     let body = if is_gzipped { file.gzipped() } else { file.bytes.clone() };
-    let tag = format!("\"{}{}\"", file.tag, if is_gzipped { "-gzip" } else { "" });
-    let response = ([(header::CONTENT_TYPE, file.kind)], body).into_response();
-    let mut response = cache::apply(request, response, &tag, keep);
+    let mut response = ([(header::CONTENT_TYPE, file.kind)], body).into_response();
+    if is_gzipped {
+        gzip::mark(&mut response);
+    }
+
     let headers = response.headers_mut();
-    headers.insert(header::VARY, HeaderValue::from_static("accept-encoding"));
     headers.insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, HeaderValue::from_static("*"));
     headers.insert(header::CONTENT_SECURITY_POLICY, content_security_policy(name));
-    if is_gzipped {
-        headers.insert(header::CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-    }
-    response
+    cache::apply_to_file(request, response, &format!("\"{}\"", file.tag), keep)
 }

@@ -12,7 +12,7 @@ use api_app::layout::Layout;
 use api_base::problem::Problem;
 use api_http::cache::{self, CachePolicy};
 use api_http::{Path, gzip};
-use axum::http::{HeaderMap, HeaderValue, StatusCode, header};
+use axum::http::{HeaderMap, HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use flate2::Compression;
 use rowlock_client::types::Event;
@@ -145,23 +145,21 @@ pub(crate) async fn show(
     }
     let layout = app.layout(event.id.slot(), map).await?;
     let is_gzipped = gzip::is_accepted(&headers);
-    let tag = format!("\"{map}-hall{}\"", if is_gzipped { "-gzip" } else { "" });
+    let cache_key = format!("{map}-hall{}", if is_gzipped { "-gzip" } else { "" });
     let draw = move || {
         let hall = to_json(&layout)?;
         Ok(if is_gzipped { gzip::compress(&hall, Compression::best()) } else { hall })
     };
-    let drawn = app.seat_map_cache.get(&tag, draw).await?;
-    let response = ([(header::CONTENT_TYPE, "application/json")], drawn).into_response();
-    let mut response = cache::apply(&headers, response, &tag, CachePolicy::Forever);
-    if is_gzipped && response.status() == StatusCode::OK {
-        let gzip = HeaderValue::from_static("gzip");
-        response.headers_mut().insert(header::CONTENT_ENCODING, gzip);
+    let drawn = app.seat_map_cache.get(&cache_key, draw).await?;
+    let mut response = ([(header::CONTENT_TYPE, "application/json")], drawn).into_response();
+    if is_gzipped {
+        gzip::mark(&mut response);
     }
-    response.headers_mut().insert(header::VARY, HeaderValue::from_static("accept-encoding"));
+
     // The embed reads it. Browsers show a response to other origins only if it was asked for without cookies.
     let any = HeaderValue::from_static("*");
     response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, any);
-    Ok(response)
+    Ok(cache::apply_to_file(&headers, response, &format!("\"{map}-hall\""), CachePolicy::Forever))
 }
 
 pub fn to_json(layout: &Layout) -> serde_json::Result<Vec<u8>> {

@@ -21,9 +21,8 @@ pub(crate) async fn show(
     let file = app.pictures.file(&name).await?.ok_or_else(Problem::page_not_found)?;
     let kind = if name.ends_with(".png") { "image/png" } else { "image/jpeg" };
     let response = ([(header::CONTENT_TYPE, kind)], file).into_response();
-    let mut response =
-        cache::apply(&parts.headers, response, &format!("\"{name}\""), CachePolicy::Forever);
-    response.headers_mut().remove(header::VARY);
+    let tag = format!("\"{name}\"");
+    let mut response = cache::apply_to_file(&parts.headers, response, &tag, CachePolicy::Forever);
     // An embedded seat map may draw them on another site.
     let anywhere = HeaderValue::from_static("*");
     response.headers_mut().insert(header::ACCESS_CONTROL_ALLOW_ORIGIN, anywhere);

@@ -7,7 +7,7 @@ use serde_json::json;
 use crate::harness::Server;
 
 /// Returns an event in a hall whose sections have 1,000 seats each.
-async fn arena(server: &Server, sections: u32) -> String {
+pub(super) async fn arena(server: &Server, sections: u32) -> String {
     let seat = |id: String, number: u32| {
         let position = json!({"x": number * 30, "y": 0});
         json!({"seat_guid": id, "seat_number": (number + 1).to_string(), "category": "Balcony", "position": position})
@@ -37,7 +37,7 @@ async fn compressed(url: String, headers: &[(&str, &str)]) -> Option<axum::body:
         headers.iter().fold(request, |request, &(name, value)| request.header(name, value));
     let answer = request.send().await.unwrap().error_for_status().unwrap();
     answer.headers().get("content-encoding").filter(|it| *it == "gzip")?;
-    assert!(answer.headers().get_all("vary").iter().any(|it| it == "accept-encoding"));
+    assert!(answer.headers()["vary"].to_str().unwrap().ends_with("accept-encoding"));
     Some(answer.bytes().await.unwrap())
 }
 
