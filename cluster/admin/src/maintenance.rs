@@ -46,7 +46,7 @@ pub async fn drain_leaders(
         return Ok(());
     }
     let has_moved = |view: &View, shard| match (undo, view.leader(shard)) {
-        (true, leader) => leader == Some(node) || view.wanted(shard).first() != Some(&node),
+        (true, leader) => leader == Some(node) || view.wanted_leader(shard) != Some(node),
         (false, Some(leader)) => leader != node,
         (false, None) => before.leader(shard) != Some(node),
     };

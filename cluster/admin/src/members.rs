@@ -6,7 +6,7 @@ use std::time::{Duration, Instant};
 use anyhow::Context as _;
 use futures_util::future::join_all;
 use rowlock_cluster_base::reporter::Reporter;
-use rowlock_proto::placement::{fullest_zone, is_leaving, most_in_one_zone, zone_of};
+use rowlock_proto::placement::{fullest_zone, gather, is_leaving, most_in_one_zone, zone_of};
 use rowlock_proto::v1;
 
 use crate::majority::{self, Lost};
@@ -25,6 +25,8 @@ pub struct View {
     pub up: BTreeSet<u64>,
     /// Nodes that are to lead no shards, of those that answer.
     pub leaders_drained: BTreeSet<u64>,
+    /// Nodes that run with `--leaders-together`, of those that answer.
+    pub leaders_together: BTreeSet<u64>,
     /// The leader of each shard, and the shard's members as its leader sees them. Missing if there is no leader, or
     /// while the members are being changed.
     pub shards: BTreeMap<u32, (u64, v1::ShardMembers)>,
@@ -86,6 +88,7 @@ impl View {
             zones.insert(reply.node, reply.zone);
             view.up.insert(reply.node);
             view.leaders_drained.extend(reply.leaders_drained.then_some(reply.node));
+            view.leaders_together.extend(reply.leaders_together.then_some(reply.node));
             if let Some(record) = reply.record
                 && (view.record.nodes.is_empty() || record.epoch > view.record.epoch)
             {
@@ -122,6 +125,32 @@ impl View {
 
     pub fn leader(&self, shard: u32) -> Option<u64> {
         self.shards.get(&shard).map(|(leader, _)| *leader)
+    }
+
+    /// Returns true if the cluster keeps its leaders together, which all nodes that answer must agree to.
+    pub fn keeps_leaders_together(&self) -> bool {
+        !self.up.is_empty() && self.up == self.leaders_together
+    }
+
+    /// Returns the node that should lead each shard once the replicas are on `placements`.
+    pub fn wanted_leaders(&self, placements: &[v1::Placement]) -> BTreeMap<u32, u64> {
+        if self.keeps_leaders_together() {
+            let leaders = self.shards.iter().map(|(&shard, &(leader, _))| (shard, leader));
+            return gather(placements, &leaders.collect(), &self.up);
+        }
+
+        // The first node of a placement is the shard's preferred leader.
+        let shards = (0..).zip(placements);
+        shards.filter_map(|(shard, placement)| Some((shard, *placement.nodes.first()?))).collect()
+    }
+
+    /// Returns the node that should lead the shard.
+    pub fn wanted_leader(&self, shard: u32) -> Option<u64> {
+        if self.keeps_leaders_together() {
+            self.wanted_leaders(&self.record.placements).get(&shard).copied()
+        } else {
+            self.wanted(shard).first().copied()
+        }
     }
 
     /// Returns the nodes that have a vote in the shard. Empty if no leader reports them.

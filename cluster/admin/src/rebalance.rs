@@ -1,4 +1,5 @@
-//! Spreads replicas over zones and nodes, and leaders over nodes, as `rowlock_proto::placement` plans it.
+//! Spreads replicas over zones and nodes, and leaders over nodes, as `rowlock_proto::placement` plans it. In a cluster
+//! that keeps its leaders together, it gathers them instead.
 //!
 //! It changes the cluster record for a few shards at a time, and their leaders move the replicas as in a drain. The code
 //! handles these failures:
@@ -102,6 +103,7 @@ impl Rebalancing {
     pub fn of(mut view: View) -> Self {
         let down = view.down();
         let planned = placement::plan(&view.record, &down);
+        let leaders = view.wanted_leaders(&planned);
 
         let mut steps = Vec::new();
         let mut problems = BTreeMap::new();
@@ -122,10 +124,9 @@ impl Rebalancing {
                 .into_iter()
                 .map(|(from, to)| Move { shard, kind: Kind::Replica, from, to });
 
-            // The first node of a placement is the shard's preferred leader.
             let leader_move = view
                 .leader(shard)
-                .zip(after.first().copied())
+                .zip(leaders.get(&shard).copied())
                 .filter(|(from, to)| from != to && !down.contains(to))
                 .filter(|(_, to)| !view.leaders_drained.contains(to))
                 .map(|(from, to)| Move { shard, kind: Kind::Leader, from, to });
@@ -349,17 +350,18 @@ pub async fn rebalance(
 
     let Rebalancing { view, problems, .. } = &plan;
     let is_exposed = |shard: &u32| majority_zone(&view.record, view.wanted(*shard)).is_some();
+    let leaders = view.wanted_leaders(&view.record.placements);
     Ok(Report {
         dry_run,
         moves,
-        nodes: view.record.nodes.iter().map(|node| node_report(view, node)).collect(),
+        nodes: view.record.nodes.iter().map(|node| node_report(view, &leaders, node)).collect(),
         down: view.down(),
         majority_in_one_zone: view.all().filter(is_exposed).collect(),
         problems: problems.iter().map(|(shard, why)| format!("shard {shard}: {why}")).collect(),
     })
 }
 
-fn node_report(view: &View, node: &v1::ClusterNode) -> Node {
+fn node_report(view: &View, leaders: &BTreeMap<u32, u64>, node: &v1::ClusterNode) -> Node {
     let id = node.node;
     let placements = &view.record.placements;
 
@@ -367,6 +369,6 @@ fn node_report(view: &View, node: &v1::ClusterNode) -> Node {
         id,
         zone: view.zone(id),
         replicas: placements.iter().filter(|placement| placement.nodes.contains(&id)).count(),
-        leads: placements.iter().filter(|placement| placement.nodes.first() == Some(&id)).count(),
+        leads: leaders.values().filter(|&&leader| leader == id).count(),
     }
 }

@@ -40,6 +40,9 @@ pub struct Settings {
     /// Zones, assigned to the nodes in turn, such as a,b,c or a,a,b,b,c,c [default: those of the last start].
     #[arg(long, value_name = "NAMES", value_delimiter = ',', value_parser = parse_zone)]
     zones: Vec<String>,
+    /// Keep the leaders of all shards on as few nodes as possible. This holds for one start.
+    #[arg(long)]
+    leaders_together: bool,
     /// Each node's memory for users, in MiB. With 0, users are always read from disk [default: the node's default].
     #[arg(long, value_parser = clap::value_parser!(u64).range(..=1 << 20))]
     user_cache_mib: Option<u64>,
@@ -154,6 +157,7 @@ pub async fn run(
         shards: args.shards,
         replicas,
         zones: args.zones,
+        leaders_together: args.leaders_together,
         user_cache_mib: args.user_cache_mib,
         http_port: args.http_port,
         initial_version: args.initial_cluster_version,

@@ -40,6 +40,7 @@ pub struct Request {
     pub replicas: u32,
     /// Zones that the nodes get in turn. Empty: those of the last start.
     pub zones: Vec<String>,
+    pub leaders_together: bool,
     /// `None`: the nodes' default.
     pub user_cache_mib: Option<u64>,
     pub http_port: u16,
@@ -152,10 +153,11 @@ fn plan(directory: &Directory, request: &Request) -> anyhow::Result<PlaygroundPl
                 plan.grpc_port,
             );
         }
-        // All nodes start together, so TLS can be switched on or off here, and zones and caches can change.
-        let settings = (request.tls, request.user_cache_mib);
-        if (plan.tls, plan.user_cache_mib) != settings || !request.zones.is_empty() {
-            (plan.tls, plan.user_cache_mib) = settings;
+        // All nodes start together, so TLS, zones, caches and the placement of leaders can change here.
+        let settings = (request.tls, request.user_cache_mib, request.leaders_together);
+        let last_settings = (plan.tls, plan.user_cache_mib, plan.leaders_together);
+        if settings != last_settings || !request.zones.is_empty() {
+            (plan.tls, plan.user_cache_mib, plan.leaders_together) = settings;
             if !request.zones.is_empty() {
                 plan.zones.clone_from(&request.zones);
             }
@@ -173,6 +175,7 @@ fn plan(directory: &Directory, request: &Request) -> anyhow::Result<PlaygroundPl
         restored: saved.is_some(),
         replicas: request.replicas,
         zones: request.zones.clone(),
+        leaders_together: request.leaders_together,
         user_cache_mib: request.user_cache_mib,
         grpc_port: request.grpc_port,
         tls: request.tls,
@@ -255,6 +258,7 @@ async fn spawn_node(
     }
     args.extend(plan.user_cache_mib.map(|mib| format!("--user-cache-mib={mib}")));
     args.extend(plan.zone(id).map(|zone| format!("--zone={zone}")));
+    args.extend(plan.leaders_together.then(|| "--leaders-together".to_owned()));
     args.extend(initial_version.map(|version| format!("--initial-cluster-version={version}")));
     args.extend(certs::flags(directory, plan, Role::Node, &id.to_string()));
     process::spawn(&process::beside("rowlock-node")?, &args, None, &[], &directory.node_log(id))

@@ -32,8 +32,8 @@ enum Action {
     /// Spread replicas over the zones, and replicas and leaders evenly over the nodes.
     ///
     /// It shows the fewest moves that do this, and makes them while sales go on. Shards with a replica on a node that
-    /// is down stay where they are. If you interrupt this command, run it again for the rest. Exit code 1 if a move
-    /// can't be finished.
+    /// is down stay where they are. If you interrupt this command, run it again for the rest. If the nodes run with
+    /// --leaders-together, it gathers the leaders instead of spreading them. Exit code 1 if a move can't be finished.
     Rebalance {
         /// Only show the moves.
         #[arg(long)]

@@ -5,20 +5,26 @@
 //! for a transfer, one shard at a time. It does so after its start, after a shard is assigned to it, and after it lost
 //! a shard by an election or an alarm. It does not undo an operator's transfer, and does not ask while it has an alarm
 //! or its leaders are drained.
+//!
+//! If all nodes that answer have `--leaders-together`, `placement::gather` chooses the leaders in place of the record.
+//! A single node without the flag, such as one of an earlier release, makes all nodes follow the record. Nodes that
+//! briefly disagree can't pass a shard back and forth: one that has handed a shard over on request does not ask for it
+//! while its own choice of leader stays the same.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
+use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use openraft::ServerState;
 use openraft::async_runtime::WatchReceiver as _;
-use rowlock_proto::{NodeId, ShardId, v1};
+use rowlock_proto::{NodeId, ShardId, placement, v1};
 use rowlock_raft_store::types::LogId;
 use tokio::time::Instant;
 
 use super::Health;
 use crate::base::clock::Clock;
-use crate::base::meta::CurrentMap;
+use crate::base::meta::{CurrentMap, Map};
 use crate::group::{Group, Groups};
 use crate::net::Peers;
 
@@ -34,6 +40,9 @@ const WAIT_MIN: Duration = Duration::from_secs(3);
 const WAIT_MAX: Duration = Duration::from_secs(600);
 /// The wait doubles if the node loses a shard sooner than this: some nodes are overloaded only while they lead.
 const STABLE: Duration = Duration::from_secs(30);
+/// Time that a node waits before it gathers a shard. Meanwhile elections end, and all nodes poll one another, so that
+/// a shard moves only once.
+const GATHER_DELAY: Duration = Duration::from_secs(2);
 
 /// Decides when this node may ask for a shard of which it is the preferred leader.
 #[derive(Debug)]
@@ -44,8 +53,8 @@ pub struct Claim {
 }
 
 impl Claim {
-    pub const fn new(now: Instant) -> Self {
-        Self { led_since: None, wait: Duration::ZERO, due: now }
+    pub const fn new(due: Instant) -> Self {
+        Self { led_since: None, wait: Duration::ZERO, due }
     }
 
     /// Records the node's state, and returns true if it should ask now.
@@ -86,11 +95,21 @@ impl Rebalancer {
         loop {
             tokio::time::sleep(pause).await;
             pause = PAUSE;
+
+            let map = Arc::clone(&map.borrow());
+            let gathered = keeps_leaders_together(&map).then(|| gathered_leaders(&map, &groups));
+            health.leaders_together.store(gathered.is_some(), Ordering::Relaxed);
+
             let now = Instant::now();
+            let first_due = if gathered.is_some() { now + GATHER_DELAY } else { now };
             let mut ready = None;
             for group in groups.iter() {
                 let shard = group.shard();
-                if map.borrow().preferred_leader(shard) != Some(here) || health.is_drained() {
+                let wanted_leader = match &gathered {
+                    Some(leaders) => leaders.get(&shard.0).copied().map(NodeId),
+                    None => map.preferred_leader(shard),
+                };
+                if wanted_leader != Some(here) || health.is_drained() {
                     claims.remove(&shard);
                     group.set_transferred_term(None);
                     continue;
@@ -99,14 +118,18 @@ impl Rebalancer {
                 if led_term > group.transferred_term() {
                     group.set_transferred_term(None);
                 }
-                let claim = claims.entry(shard).or_insert_with(|| Claim::new(now));
+                let claim = claims.entry(shard).or_insert_with(|| Claim::new(first_due));
                 let is_due = claim.is_due(now, led_term.is_some(), health.has_alarm());
                 if is_due
                     && ready.is_none()
                     && group.transferred_term().is_none()
                     && is_ready(&group)
                 {
-                    ready = group.leader().and_then(|leader| Some((shard, peers.cluster(leader)?)));
+                    // A leader that missed the last poll was left out of the choice, which may therefore be wrong.
+                    let was_considered =
+                        |leader: &NodeId| gathered.is_none() || map.zones.contains_key(leader);
+                    let leader = group.leader().filter(was_considered);
+                    ready = leader.and_then(|leader| Some((shard, peers.cluster(leader)?)));
                 }
             }
             // Without a checked clock, this node could lead, but not sell.
@@ -122,6 +145,24 @@ impl Rebalancer {
             }
         }
     }
+}
+
+/// Returns true if this node and all that answered its last poll have `--leaders-together`.
+fn keeps_leaders_together(map: &Map) -> bool {
+    !map.zones.is_empty() && map.zones.keys().all(|node| map.leaders_together.contains(node))
+}
+
+/// Returns the node that should lead each shard, if leaders are kept together.
+fn gathered_leaders(map: &Map, groups: &Groups) -> BTreeMap<u32, u64> {
+    let polled = map.leaders.iter().map(|(shard, leader)| (shard.0, leader.0));
+    let mut leaders: BTreeMap<u32, u64> = polled.collect();
+
+    // The replicas here know of a new leader sooner than the poll does.
+    let members = groups.iter().filter(|group| !group.has_left());
+    leaders.extend(members.filter_map(|group| Some((group.shard().0, group.leader()?.0))));
+
+    let up = map.zones.keys().map(|node| node.0).collect();
+    placement::gather(&map.record.placements, &leaders, &up)
 }
 
 /// Returns the current term, if the replica here leads in it.

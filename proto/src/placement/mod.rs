@@ -13,15 +13,19 @@
 //! minimum-cost flows: `source -> shard -> (shard, zone) -> node -> sink`. Each further unit through a zone or a node
 //! costs more than the one before, so the cheapest flow is the most even.
 //!
+//! A cluster that keeps its leaders together has the same placements, but [`gather`] chooses its leaders.
+//!
 //! Invariant: a shard's number of replicas never changes, and they are all on different nodes.
 
 mod flow;
 #[cfg(test)]
 mod tests;
+mod together;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use flow::{Cost, Network, SINK, SOURCE};
+pub use together::gather;
 
 use crate::v1::{ClusterNode, ClusterRecord, Placement};
 

@@ -39,3 +39,18 @@ fn move_to_a_node_that_is_down_is_a_problem_and_is_not_waited_for() {
     assert!(plan.steps.is_empty(), "{plan:?}");
     assert_eq!(plan.problems[&1], "its replica is moving to node 4, which does not answer");
 }
+
+#[test]
+fn plan_gathers_the_leaders_only_if_all_nodes_keep_them_together() {
+    let mut view = view();
+    view.record.placements[1].nodes = vec![2, 1, 4];
+    let gathering = "shard 1: leader from node 2 to node 1".to_owned();
+
+    view.leaders_together = [1, 2, 3].into();
+    assert!(!moves(view.clone()).contains(&gathering));
+    assert_eq!(view.wanted_leader(1), Some(2));
+
+    view.leaders_together.insert(4);
+    assert!(moves(view.clone()).contains(&gathering));
+    assert_eq!(view.wanted_leader(1), Some(1));
+}

@@ -164,6 +164,7 @@ impl Report {
             checks.zone_majorities();
             checks.nodes_without_zone();
             checks.drained_leaders();
+            checks.partly_gathered_leaders();
             checks.kept_stores();
             checks.archives();
             checks.processes();

@@ -9,6 +9,7 @@ use super::{Checks, Finding, Severity};
 use crate::majority::{has_begun, named};
 
 const ZONES: &str = "operate/cluster.md#zones";
+const TOGETHER: &str = "operate/cluster.md#keeping-leaders-together";
 
 impl<'a> Checks<'a> {
     /// Returns the nodes that should have replicas.
@@ -105,9 +106,28 @@ impl<'a> Checks<'a> {
         }
     }
 
+    pub(super) fn partly_gathered_leaders(&mut self) {
+        let view = &self.facts.view;
+        if view.leaders_together.is_empty() || view.keeps_leaders_together() {
+            return;
+        }
+
+        let without: BTreeSet<u64> = view.up.difference(&view.leaders_together).copied().collect();
+        let first = without.first().copied().unwrap_or_default();
+        let what = format!("--leaders-together is not set on {}", named("node", &without));
+        let why = "Other nodes have the flag, but the leaders stay spread until all nodes have it.";
+        let finding = Finding::new("leaders-together-differs", TOGETHER, &what, why)
+            .severity(Severity::Advice)
+            .step(
+                "Set the flag on all nodes, or on none. See a node's settings",
+                &self.rowctl(&format!("node config {first}")),
+            );
+        self.findings.push(finding.nodes(without));
+    }
+
     pub(super) fn too_few_shards(&mut self) {
         let (shards, nodes) = (self.facts.view.record.placements.len(), self.staying().count());
-        if shards >= nodes {
+        if shards >= nodes || self.facts.view.keeps_leaders_together() {
             return;
         }
         let what = format!("there are fewer shards ({shards}) than nodes ({nodes})");
