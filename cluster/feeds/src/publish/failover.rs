@@ -1,4 +1,5 @@
-//! Chooses among the servers of a broker.
+//! Chooses among the servers of a broker in which any server takes any event, as in NATS. Kafka's producer does not use
+//! this, since it must find each partition's leader.
 //!
 //! A server can refuse connections, accept them and stay silent, or fail in the middle of a batch. In each case the
 //! next one gets the whole batch, and is used from then on. Events may so be stored twice, and keep their order.

@@ -6,8 +6,8 @@
 //!                                      '------ acknowledged once stored -----'
 //! ```
 //!
-//! Owns: the events (`event`), the brokers ([`nats`], [`kafka`]), logins and TLS (`access`), the choice of a server
-//! (`failover`), following the feeds (`follow`), events that brokers refuse (`dead_letters`), and the metrics
+//! Owns: the events (`event`), the brokers ([`nats`], [`kafka`]), logins and TLS (`access`), the choice of a NATS
+//! server (`failover`), following the feeds (`follow`), events that brokers refuse (`dead_letters`), and the metrics
 //! (`metrics`). Must not: hold anything else up; while a broker is down, its events are kept in the feeds.
 //!
 //! Invariants:
@@ -40,7 +40,7 @@ pub use self::nats::Nats;
 /// A message broker, which stores events.
 pub trait Broker: Debug + Send {
     /// Stores events, those with the same subject in order, and returns those that it refuses for good. After an
-    /// error, it is unknown which were stored, so all are sent again.
+    /// error, it is unknown which were stored, so the caller passes all of them again.
     fn store<'a>(
         &'a mut self,
         events: &'a [Event],

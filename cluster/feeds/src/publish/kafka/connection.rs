@@ -23,14 +23,15 @@ use kafka_protocol::records::{
 };
 use rowlock_cluster_base::socket::{Duplex, Server, Socket};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _, BufStream};
-use tokio::time::timeout;
+use tokio::time::{Instant, sleep_until, timeout};
 
-use super::super::failover::CONNECT_TIME_MAX;
+use super::super::failover::{CONNECT_TIME_MAX, IDLE_MAX};
 use super::super::{Access, Login};
+use super::failure::Failure;
+use super::queues::Message;
 use super::scram::{Mechanism, Scram};
-use super::{Batch, Message};
 
-/// Protocol versions that Kafka supports from 2.1 to 4, as do other brokers.
+/// Protocol versions that Kafka supports from 2.4 to 4, as do other brokers.
 const PRODUCE: i16 = 7;
 const METADATA: i16 = 4;
 const CREATE_TOPICS: i16 = 4;
@@ -39,13 +40,21 @@ const SASL: i16 = 1;
 const ACKS_ALL: i16 = -1;
 /// Time in which a server is to store records or create a topic.
 const TIME_MS: i32 = 15_000;
-/// Timeout of a request. It is longer, so that the server can say what it waited for.
+/// Timeout of those two requests. It is longer, so that the server can say what it waited for.
 const ANSWER_TIME_MAX: Duration = Duration::from_secs(20);
 const ANSWER_BYTES_MAX: usize = 64 << 20;
+/// Longest pause that a broker's quota can impose.
+const THROTTLE_MAX: Duration = Duration::from_secs(5 * 60);
 
+/// After an error or a cancelled call, a connection may be in the middle of a request, and must be dropped.
 pub(super) struct Connection {
     socket: Socket,
     next: i32,
+    /// True once the server has accepted the login and answered a request.
+    is_established: bool,
+    cluster_id: Option<String>,
+    /// Time of the last answer, or the end of the pause that it asked for.
+    ready_at: Instant,
 }
 
 fn text(text: &str) -> StrBytes {
@@ -64,14 +73,34 @@ impl Connection {
                 Some(tls) => server.secure(plain, tls.config()?).await?,
                 None => Box::new(plain),
             };
-            let mut connection = Self { socket: BufStream::new(socket), next: 0 };
+            let mut connection = Self {
+                socket: BufStream::new(socket),
+                next: 0,
+                is_established: false,
+                cluster_id: None,
+                ready_at: Instant::now(),
+            };
             if let Some(login) = &access.login {
                 connection.log_in(login, mechanism).await.context("log in to Kafka")?;
             }
+
+            // The kernel accepts connections for a frozen server too, so only an answer shows that it works.
+            let metadata = connection.metadata(None).await?;
+            connection.cluster_id = metadata.cluster_id.map(|id| id.as_str().to_owned());
+            connection.is_established = true;
             anyhow::Ok(connection)
         };
-        let opened = timeout(CONNECT_TIME_MAX, open).await;
-        opened.ok().with_context(|| format!("{server} does not answer"))?
+        let opened = timeout(CONNECT_TIME_MAX, Box::pin(open)).await;
+        opened.ok().context("no answer while connecting: check the TLS options")?
+    }
+
+    pub(super) fn cluster_id(&self) -> Option<&str> {
+        self.cluster_id.as_deref()
+    }
+
+    /// Returns true if the connection has been idle for so long that a broker or a firewall may have dropped it.
+    pub(super) fn is_expired(&self) -> bool {
+        self.ready_at.elapsed() >= IDLE_MAX
     }
 
     async fn ask<A: Decodable>(
@@ -79,7 +108,15 @@ impl Connection {
         api: (ApiKey, i16),
         request: &(impl Encodable + Sync),
     ) -> anyhow::Result<A> {
-        let answer = timeout(ANSWER_TIME_MAX, self.exchange(api, request)).await;
+        // A broker reads nothing from a client that it throttles, so an earlier request could time out.
+        if self.ready_at > Instant::now() {
+            sleep_until(self.ready_at).await;
+        }
+
+        let waits_for_replicas = matches!(api.0, ApiKey::Produce | ApiKey::CreateTopics);
+        let time_max = if waits_for_replicas { ANSWER_TIME_MAX } else { CONNECT_TIME_MAX };
+        let answer = timeout(time_max, self.exchange(api, request)).await;
+        self.ready_at = Instant::now();
         answer.ok().with_context(|| format!("no answer to the request {:?}", api.0))?
     }
 
@@ -103,9 +140,11 @@ impl Connection {
         self.socket.flush().await?;
 
         let len = self.socket.read_i32().await;
-        let len = len.context(
-            "the connection was closed (Kafka may require --tls, --broker-cert or another login)",
-        )?;
+        let len = len.context(if self.is_established {
+            "the connection was closed"
+        } else {
+            "the connection was closed (Kafka may require --tls, --broker-cert or another login)"
+        })?;
         let len = usize::try_from(len).unwrap_or(usize::MAX);
         if len > ANSWER_BYTES_MAX {
             bail!("the server is not a Kafka broker, or requires --tls");
@@ -197,15 +236,23 @@ impl Connection {
     }
 
     /// Creates a topic with the cluster's default number of replicas.
-    pub(super) async fn create_topic(&mut self, name: &str, partitions: i32) -> anyhow::Result<()> {
+    pub(super) async fn create_topic(
+        &mut self,
+        name: &str,
+        partitions: i32,
+    ) -> Result<(), Failure> {
         let topic = CreatableTopic::default()
             .with_name(TopicName(text(name)))
             .with_num_partitions(partitions)
             .with_replication_factor(-1);
         let request =
             CreateTopicsRequest::default().with_topics(vec![topic]).with_timeout_ms(TIME_MS);
-        let made: CreateTopicsResponse =
-            self.ask((ApiKey::CreateTopics, CREATE_TOPICS), &request).await?;
+        let made: CreateTopicsResponse = self
+            .ask((ApiKey::CreateTopics, CREATE_TOPICS), &request)
+            .await
+            .with_context(|| format!("create the topic {name}"))
+            .map_err(Failure::Retry)?;
+
         for topic in made.topics {
             match ResponseError::try_from_code(topic.error_code) {
                 // The topic may exist already, because another shard's connection was quicker.
@@ -213,23 +260,24 @@ impl Connection {
                 Some(error) => {
                     let more =
                         topic.error_message.map_or_else(String::new, |it| format!(" ({it})"));
-                    bail!("create the topic {name}: {error}{more}");
+                    let message = format!("create the topic {name}: {error}{more}");
+                    return Err(Failure::of(error, message));
                 }
             }
         }
         Ok(())
     }
 
-    /// Stores a batch in each partition. Returns the result for each: 0, or one of Kafka's error codes.
+    /// Stores an encoded batch in each partition. Returns the result for each: 0, or one of Kafka's error codes.
     pub(super) async fn produce(
         &mut self,
         topic: &str,
-        batches: &BTreeMap<i32, Batch<'_>>,
+        batches: &BTreeMap<i32, Bytes>,
     ) -> anyhow::Result<BTreeMap<i32, i16>> {
         let mut partitions = Vec::with_capacity(batches.len());
         for (&partition, batch) in batches {
             let data = PartitionProduceData::default().with_index(partition);
-            partitions.push(data.with_records(Some(encode(batch)?)));
+            partitions.push(data.with_records(Some(batch.clone())));
         }
         let data = TopicProduceData::default()
             .with_name(TopicName(text(topic)))
@@ -239,12 +287,16 @@ impl Connection {
             .with_timeout_ms(TIME_MS)
             .with_topic_data(vec![data]);
         let stored: ProduceResponse = self.ask((ApiKey::Produce, PRODUCE), &request).await?;
+
+        let throttle_ms = u64::try_from(stored.throttle_time_ms).unwrap_or(0);
+        self.ready_at += Duration::from_millis(throttle_ms).min(THROTTLE_MAX);
+
         let partitions = stored.responses.into_iter().flat_map(|topic| topic.partition_responses);
         Ok(partitions.map(|it| (it.index, it.error_code)).collect())
     }
 }
 
-fn encode(batch: &Batch<'_>) -> anyhow::Result<Bytes> {
+pub(super) fn encode(batch: &[Message<'_>]) -> anyhow::Result<Bytes> {
     let now_ms = jiff::Timestamp::now().as_millisecond();
     let header = |&(name, value): &(&'static str, &str)| {
         (StrBytes::from_static_str(name), Some(Bytes::copy_from_slice(value.as_bytes())))
