@@ -1,6 +1,7 @@
 //! Events at third-party message brokers, read by third-party clients.
 
 mod kafka;
+mod kafka_cluster;
 mod nats;
 
 use std::collections::{BTreeMap, BTreeSet};
