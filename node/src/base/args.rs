@@ -13,6 +13,7 @@ use super::config::{
     CheckPace, ClusterId, Config, DiskLimits, EVENT_CACHE_MIB_MAX, Error, FEED_PINNED_MIB_MAX,
     NODES_MAX, Peers, Placement, REPLICAS_MAX, SHARDS_MAX, TestLimits, TlsConfig,
 };
+use crate::base::cores::{self, CLIENT_THREADS_MAX};
 use crate::base::meta::stored_shards;
 
 /// Upper limit of `--user-cache-mib`: 16 TiB.
@@ -93,6 +94,15 @@ pub struct Args {
     /// oldest are purged, and the archive has a gap until the next backup.
     #[arg(long, default_value_t = 1_024)]
     pub archive_pinned_mib: u32,
+    /// Threads that serve the connections and change feeds of clients. With 0, the thread that runs Raft serves them too
+    /// [default: half of the cores, at most 8; 0 with fewer than four cores].
+    #[arg(
+        long,
+        env = "ROWLOCK_CLIENT_THREADS",
+        value_name = "COUNT",
+        value_parser = clap::value_parser!(u16).range(..=i64::from(CLIENT_THREADS_MAX))
+    )]
+    pub client_threads: Option<u16>,
     #[command(flatten)]
     pub disk: DiskLimits,
     #[command(flatten)]
@@ -176,6 +186,8 @@ impl TryFrom<Args> for Config {
         if tls.is_none() && !is_loopback && !args.let_anybody_in {
             return Err(Error::Unprotected(listen));
         }
+        let client_threads =
+            args.client_threads.unwrap_or_else(|| cores::client_threads(cores::available()));
         Ok(Self {
             data: args.data,
             node: NodeId(node),
@@ -194,6 +206,7 @@ impl TryFrom<Args> for Config {
             feed_pinned_mib: args.feed_pinned_mib,
             feed_changes: args.feed_changes,
             archive_pinned_mib: args.archive_pinned_mib,
+            client_threads,
             check: args.check,
             test_limits: args.test_limits,
             placement: args.placement,

@@ -235,6 +235,8 @@ pub struct Config {
     pub feed_pinned_mib: u64,
     pub feed_changes: u64,
     pub archive_pinned_mib: u32,
+    /// 0: the Raft thread serves the clients. A simulated node has no threads, and ignores this.
+    pub client_threads: u16,
     pub check: CheckPace,
     pub test_limits: TestLimits,
     pub placement: Placement,

@@ -58,6 +58,7 @@ labels! {
     OutcomeLabel { shard: u32, outcome: &'static str }
     ShardLabel { shard: u32 }
     TaskLabel { task: &'static str }
+    ThreadLabel { thread: String }
     WhatLabel { what: &'static str }
     ZoneLabel { zone: String }
 }
@@ -176,6 +177,10 @@ metrics! {
     disk_reserve_bytes: Gauge,
     /// Time in which the process did not run: it was stopped, throttled or waiting for a CPU
     stalled_seconds: Counter<f64, AtomicU64>,
+    /// CPU time of the Raft thread (raft), of the client threads, and of the one that accepts their connections
+    thread_cpu_seconds: Family<ThreadLabel, Counter<f64, AtomicU64>>,
+    /// Connections that were given to a thread, on a node with client threads
+    thread_connections: Family<ThreadLabel, Counter>,
     /// Transfers of leadership that the node began because of an alarm
     handovers: Counter,
     /// Panics of background tasks, which are then restarted

@@ -7,6 +7,7 @@ pub mod args;
 pub mod change_bytes;
 pub mod clock;
 pub mod config;
+pub mod cores;
 pub mod log;
 pub mod meta;
 pub mod metrics;

@@ -1,4 +1,8 @@
 //! The change feed of one group, for one watcher.
+//!
+//! A feed may run on a client thread, while the Raft thread applies entries. It holds the state's lock only to take
+//! references to changes, and encodes them afterwards. Between messages it waits for timers of its own thread, so the
+//! Raft thread wakes it at most once for each message, however many entries there are.
 
 use std::collections::VecDeque;
 use std::sync::Arc;
@@ -26,6 +30,8 @@ const PACE_MAX: Duration = Duration::from_millis(200);
 /// Minimum interval before a message without changes. Entries that change nothing, as when all holds are refused, only
 /// advance the clock.
 const EMPTY_PACE: Duration = Duration::from_millis(200);
+/// Interval at which a feed on a client thread looks for a change after such entries.
+const EMPTY_POLL: Duration = Duration::from_millis(10);
 /// Heartbeat interval of an idle feed. Clients abandon a feed after 5 s of silence.
 const IDLE_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a watcher waits at a stalled replica before its feed ends. A replica is stalled if it has halted, has left
@@ -41,10 +47,18 @@ pub struct Batch {
     pub log_time_ms: u64,
 }
 
+/// The kind of thread that runs a feed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum FeedThread {
+    Raft,
+    Client,
+}
+
 /// Position of one watcher in a group's feed.
 #[derive(Debug)]
 pub(crate) struct Feed {
     group: Arc<Group>,
+    thread: FeedThread,
     /// Everything up to this revision was sent or is in `ready`.
     after: u64,
     /// Changes that were read, and not sent yet.
@@ -71,13 +85,13 @@ impl Drop for Feed {
 }
 
 impl Feed {
-    pub(crate) fn new(group: &Arc<Group>, after: u64) -> Self {
+    pub(crate) fn new(group: &Arc<Group>, after: u64, thread: FeedThread) -> Self {
         let shutdown = group.shutdown().clone();
         let mut progress = group.state().watch();
         progress.mark_changed();
         group.watchers.fetch_add(1, Ordering::Relaxed);
         let (group, ready) = (Arc::clone(group), VecDeque::new());
-        Self { group, after, ready, progress, caught_up: None, read_at: None, shutdown }
+        Self { group, thread, after, ready, progress, caught_up: None, read_at: None, shutdown }
     }
 
     /// Returns the next changes, or a heartbeat if there are none for a while. `None`: this replica has nothing more
@@ -89,7 +103,14 @@ impl Feed {
                 return Ok(None);
             }
             self.skip_empty_entries().await;
-            self.read().await?;
+
+            // Entries may be applied during the read. A heartbeat must not name their revision or time, or the watcher
+            // would take it that they changed nothing.
+            let Progress { revision, clock_ms, .. } = *self.progress.borrow_and_update();
+            self.read(revision).await?;
+            if self.ready.is_empty() {
+                return Ok(Some(Batch { changes: Vec::new(), revision, log_time_ms: clock_ms }));
+            }
         }
         let progress = *self.progress.borrow();
         let (mut changes, mut room) = (Vec::new(), CHANGES_PER_BATCH_MAX);
@@ -136,9 +157,21 @@ impl Feed {
     /// Waits until there is a change, or until a message without any is due.
     async fn skip_empty_entries(&mut self) {
         let (Some(read_at), after) = (self.read_at, self.after) else { return };
-        let changed = self.progress.wait_for(|progress| progress.revision > after);
-        // A message is due in either case.
-        drop(tokio::time::timeout_at(read_at + EMPTY_PACE, changed).await);
+        let due = read_at + EMPTY_PACE;
+        let has_change = |progress: &Progress| progress.revision > after;
+
+        match self.thread {
+            // A message is due in either case.
+            FeedThread::Raft => {
+                drop(tokio::time::timeout_at(due, self.progress.wait_for(has_change)).await);
+            }
+            // Waiting on the channel would make the Raft thread wake every watcher's thread at every entry.
+            FeedThread::Client => {
+                while !has_change(&self.group.state().progress()) && Instant::now() < due {
+                    tokio::time::sleep(EMPTY_POLL).await;
+                }
+            }
+        }
     }
 
     fn is_stalled(&self) -> bool {
@@ -147,13 +180,17 @@ impl Feed {
         halted || applied.is_none() || self.group.has_left() || !serves
     }
 
-    async fn read(&mut self) -> Result<(), feed::Error> {
-        let newest = self.progress.borrow_and_update().revision;
+    /// Reads the next changes, up to the revision `newest`. The state may have later ones, whose progress is not
+    /// published yet. A message with those would name a lower revision than its own changes have.
+    async fn read(&mut self, newest: u64) -> Result<(), feed::Error> {
         let (after, state) = (self.after, self.group.state());
-        let changes = if newest.saturating_sub(after) > IN_MEMORY_CHANGES {
+        let unread = newest.saturating_sub(after);
+        let count = usize::try_from(unread).unwrap_or(usize::MAX).min(feed::READ_CHANGES_MAX);
+
+        let changes = if unread > IN_MEMORY_CHANGES {
             // Reads from disk, so not on the thread that serves requests.
             let state = state.clone();
-            let read = move || state.encoded_feed_after(after, feed::READ_CHANGES_MAX);
+            let read = move || state.encoded_feed_after(after, count);
             match tokio::task::spawn_blocking(read).await {
                 Ok(changes) => changes?,
                 // Ends this feed, as a panic of the read below does, so that the watcher asks another node.
@@ -162,7 +199,7 @@ impl Feed {
                 Err(_) => return Ok(()),
             }
         } else {
-            state.encoded_feed_after(after, feed::READ_CHANGES_MAX)?
+            state.encoded_feed_after(after, count)?
         };
         self.read_at = Some(Instant::now());
         if !changes.is_empty() {

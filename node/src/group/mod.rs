@@ -17,6 +17,7 @@
 //! - Load on one event can't starve the calls for other events (`queue.rs`).
 //! - Every call gets exactly one answer.
 //! - A command that was handed to Raft and got no answer is *unknown*, never *unavailable*.
+//! - Calls are checked and queued on the Raft thread. Only feeds run on client threads too.
 
 mod admission;
 pub mod busiest;
@@ -76,7 +77,7 @@ pub(crate) use condition::Condition;
 pub(crate) use consumers::ConsumerLag;
 use failover::Failover;
 pub use feed::Batch as FeedBatch;
-pub(crate) use feed::Feed;
+pub(crate) use feed::{Feed, FeedThread};
 pub(crate) use followers::Follower;
 use leadership::Leadership;
 pub use limits::Limits;

@@ -164,6 +164,7 @@ fn settings(config: &Config) -> Vec<v1::NodeSetting> {
         ("feed-pinned-mib", config.feed_pinned_mib.to_string()),
         ("feed-changes", config.feed_changes.to_string()),
         ("archive-pinned-mib", config.archive_pinned_mib.to_string()),
+        ("client-threads", config.client_threads.to_string()),
         ("initial-cluster-version", config.initial_version.to_string()),
         ("tls", tls.unwrap_or("off").to_owned()),
     ];

@@ -1,7 +1,8 @@
 //! `Inventory.Exchange`: a client's stream of calls, and the stream of their answers.
 //!
 //! The generated server would hold whole batches of decoded calls and answers. Here each call is decoded just before
-//! it is queued, and each answer is encoded on its own: see [`rowlock_proto::batch`] and [`super::answer_bytes`].
+//! it is queued, and each answer is encoded on its own: see [`rowlock_proto::batch`] and [`super::answer_bytes`]. On a
+//! client thread, calls and answers cross to and from the Raft thread in batches: see [`super::raft_thread`].
 //!
 //! A call that is not valid protobuf ends the stream, and so does a batch of too many calls. The calls before it are
 //! still answered.
@@ -15,6 +16,7 @@ use futures_util::stream;
 use prost::{DecodeError, Message as _};
 use rowlock_proto::{batch, v1};
 use rowlock_tls::Caller;
+use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tonic::body::Body;
 use tonic::codegen::http;
@@ -23,8 +25,9 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::answer_bytes::answer_bytes;
 use super::call_size::{self, Undecoded};
-use super::inventory::{BoxStream, Intake, Service, refuse};
-use super::reply;
+use super::inventory::{BoxStream, Decoded, Intake, Service};
+use super::raft_thread::count_in_part;
+use super::{RaftThread, reply};
 use crate::base::meta::CurrentMap;
 use crate::group::{Answer, AnswerTo, Answers, Connection, connection};
 use crate::net::MESSAGE_BYTES_MAX;
@@ -53,6 +56,10 @@ impl StreamingService<Bytes> for Exchange {
     fn call(&mut self, request: Request<Streaming<Bytes>>) -> Self::Future {
         let (connection, answers) = connection();
         let audit = CommandAudit::of(&request);
+        let answers = match request.extensions().get::<RaftThread>() {
+            Some(raft) => AnswerSource::Relay(raft.relay(answers, ANSWERS_PER_BATCH_MAX)),
+            None => AnswerSource::Groups(answers),
+        };
         tokio::spawn(read_calls(self.0.clone(), request, connection, audit.clone()));
 
         let writer = AnswerWriter {
@@ -87,6 +94,8 @@ async fn read_calls(
         }
     };
 
+    let to_raft =
+        request.extensions().get::<RaftThread>().map(|raft| raft.take_calls(service.clone()));
     let mut batches = request.into_inner();
     let mut shutdown = pin!(service.shutdown.clone().cancelled_owned());
     loop {
@@ -103,27 +112,47 @@ async fn read_calls(
             return;
         }
 
-        if take_calls(&service, batch, &connection, audit.as_deref(), &mut inspect).is_err() {
-            return;
+        let audit = audit.as_deref();
+        let mut messages = batch.messages.into_iter();
+        let Some(to_raft) = &to_raft else {
+            let mut intake = Intake::new(&service);
+            let take = |call| intake.take(call);
+            match decode_calls(messages, &connection, audit, &mut inspect, take) {
+                Ok(()) => continue,
+                Err(_) => return,
+            }
+        };
+
+        while !messages.as_slice().is_empty() {
+            let count = count_in_part(messages.as_slice());
+            let mut calls = Vec::with_capacity(count);
+            let part = messages.by_ref().take(count);
+            let keep = |call| calls.push(call);
+            let is_valid = decode_calls(part, &connection, audit, &mut inspect, keep).is_ok();
+
+            // The calls before an invalid one are passed on too.
+            if to_raft.send(calls).await.is_err() || !is_valid {
+                return;
+            }
         }
     }
 }
 
-/// Decodes the calls of one batch, and passes each to its group. Never waits for an answer.
-fn take_calls(
-    service: &Service,
-    batch: batch::Incoming,
+/// Decodes calls, and passes each to `take`. Stops at the first that is not valid protobuf.
+fn decode_calls(
+    messages: impl Iterator<Item = Bytes>,
     connection: &Connection,
     audit: Option<&CommandAudit>,
     mut inspect: impl FnMut(&v1::Call),
+    mut take: impl FnMut(Decoded),
 ) -> Result<(), DecodeError> {
-    let mut intake = Intake::new(service, Instant::now());
+    let now = Instant::now();
     let mut counts = audit.map(CommandAudit::for_calls);
 
-    for message in batch.messages {
+    for message in messages {
         let answer_to = AnswerTo::Connection(connection.clone());
         if let Err(refusal) = call_size::check(&message) {
-            refuse(call_size::id_of(&message)?, answer_to, refusal);
+            take(Decoded::refused(call_size::id_of(&message)?, answer_to, refusal));
             continue;
         }
 
@@ -136,14 +165,36 @@ fn take_calls(
             counts.record_call(&call);
         }
 
-        intake.take(call, bytes, answer_to);
+        take(Decoded::new(call, bytes, now, answer_to));
     }
     Ok(())
 }
 
+/// The source of a stream's answers. Either way they are collected on the proposer's thread, so all answers of an entry
+/// are ready at once.
+enum AnswerSource {
+    /// The stream is served on the Raft thread.
+    Groups(Answers),
+    /// The stream is served on a client thread.
+    Relay(mpsc::Receiver<Vec<Answer>>),
+}
+
+impl AnswerSource {
+    /// Waits for answers, and puts them into the empty vector `ready`. Returns false at the end.
+    async fn refill(&mut self, ready: &mut Vec<Answer>) -> bool {
+        match self {
+            Self::Groups(answers) => answers.take(ready, ANSWERS_PER_BATCH_MAX).await > 0,
+            Self::Relay(batches) => {
+                *ready = batches.recv().await.unwrap_or_default();
+                !ready.is_empty()
+            }
+        }
+    }
+}
+
 /// Turns the answers for one stream into messages.
 struct AnswerWriter {
-    answers: Answers,
+    answers: AnswerSource,
     /// Answers that did not fit the last message.
     ready: Vec<Answer>,
     /// Buffer for the encoded fields of one answer.
@@ -153,15 +204,15 @@ struct AnswerWriter {
 }
 
 impl AnswerWriter {
-    /// Returns the answers that are ready, in one message of a bounded size. The proposer runs on this thread, so all
-    /// answers of an entry are ready at once.
+    /// Returns the answers that are ready, in one message of a bounded size.
     async fn next_batch(&mut self) -> Option<batch::Outgoing> {
         let Self { answers, ready, fields, map, audit } = self;
-        if ready.is_empty() && answers.take(ready, ANSWERS_PER_BATCH_MAX).await == 0 {
+        if ready.is_empty() && !answers.refill(ready).await {
             return None;
         }
 
-        let map = map.borrow();
+        // Encoding takes time, and the Raft thread must not wait for the map's lock meanwhile.
+        let map = Arc::clone(&map.borrow());
         let mut counts = audit.as_deref().map(CommandAudit::for_answers);
         Some(take_fitting(ready, |answer, batch| {
             if let Some(counts) = &mut counts {

@@ -41,7 +41,7 @@ async fn answer(service: Service, request: Request<Bytes>) -> Result<Response<v1
     if let Err(refusal) = call_size::check(&message) {
         let id = call_size::id_of(&message).map_err(unreadable)?;
         let refused = Answer { id, at: None, body: group::Body::Refusal(refusal) };
-        return Ok(Response::new(reply::answer(refused, &service.map.borrow())));
+        return Ok(Response::new(reply::answer(refused, &service.current_map())));
     }
 
     let call = super::decode_message(message).map_err(unreadable)?;

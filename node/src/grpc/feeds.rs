@@ -15,8 +15,9 @@ use tonic::server::{Grpc, ServerStreamingService};
 use tonic::{Request, Response, Status};
 use tonic_prost::ProstDecoder;
 
+use super::RaftThread;
 use super::inventory::{BoxStream, Service};
-use crate::group::FeedBatch;
+use crate::group::{FeedBatch, FeedThread};
 
 /// A `WatchBatch`.
 #[derive(Debug)]
@@ -85,6 +86,10 @@ impl ServerStreamingService<v1::WatchRequest> for Watch {
     type Future = Ready<Result<Response<Self::ResponseStream>, Status>>;
 
     fn call(&mut self, request: Request<v1::WatchRequest>) -> Self::Future {
-        ready(self.0.follow(request.get_ref()).map(Response::new))
+        let thread = match request.extensions().get::<RaftThread>() {
+            Some(_) => FeedThread::Client,
+            None => FeedThread::Raft,
+        };
+        ready(self.0.follow(request.get_ref(), thread).map(Response::new))
     }
 }

@@ -8,7 +8,7 @@ use std::time::Duration;
 use futures_util::{Stream, StreamExt as _, stream};
 use prost::Message as _;
 use rowlock_proto::{NodeId, ShardId, Slot, v1};
-use rowlock_types::{Refusal, malformed};
+use rowlock_types::{Command, Refusal, malformed};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -17,10 +17,10 @@ use tonic::{Request, Response, Status};
 use super::feeds::FeedMessage;
 use super::legacy::EarlierApiServers;
 use super::status::no_replica;
-use super::{command, reply};
+use super::{RaftThread, command, reply};
 use crate::base::meta::{CurrentMap, Map, Replica, Shard};
 use crate::group::{
-    Answer, AnswerTo, Body, Call, Consistency, Feed, Group, Groups, Query, Retry, Trace,
+    Answer, AnswerTo, Body, Call, Consistency, Feed, FeedThread, Group, Groups, Query, Retry, Trace,
 };
 use crate::net::access::CommandAudit;
 
@@ -61,8 +61,13 @@ impl Service {
         if group.condition().serves_clients() { Ok(group) } else { Err(unavailable) }
     }
 
+    /// Returns the map without keeping its lock, for which the Raft thread would have to wait.
+    pub(super) fn current_map(&self) -> Arc<Map> {
+        Arc::clone(&self.map.borrow())
+    }
+
     pub(crate) fn map_reply(&self) -> v1::ClusterMap {
-        let map = Arc::clone(&self.map.borrow());
+        let map = self.current_map();
         let entry = |node: &v1::ClusterNode| v1::NodeEntry {
             node: node.node,
             addr: node.addr.clone(),
@@ -99,6 +104,7 @@ impl Service {
         request: Request<v1::Call>,
     ) -> Result<Response<v1::Answer>, Status> {
         let audit = CommandAudit::of(&request);
+        let raft = request.extensions().get::<RaftThread>().cloned();
         let call = request.into_inner();
         if let Some(audit) = &audit {
             audit.for_calls().record_call(&call);
@@ -106,7 +112,11 @@ impl Service {
 
         let (sender, answer) = oneshot::channel();
         let bytes = call.encoded_len();
-        Intake::new(self, Instant::now()).take(call, bytes, AnswerTo::One(sender));
+        let call = Decoded::new(call, bytes, Instant::now(), AnswerTo::One(sender));
+        match raft {
+            Some(raft) => raft.take_call(self.clone(), call),
+            None => Intake::new(self).take(call),
+        }
 
         // A call is dropped without an answer only after a failure, and its outcome is unknown.
         let answer = answer.await.map_err(|_| {
@@ -116,7 +126,7 @@ impl Service {
             reply::count(&answer, &mut audit.for_answers());
         }
 
-        let answer = reply::answer(answer, &self.map.borrow());
+        let answer = reply::answer(answer, &self.current_map());
         Ok(Response::new(answer))
     }
 
@@ -125,7 +135,7 @@ impl Service {
         &self,
         request: &v1::WatchRequest,
     ) -> Result<BoxStream<v1::WatchBatch>, Status> {
-        let batches = self.follow(request)?;
+        let batches = self.follow(request, FeedThread::Raft)?;
         Ok(Box::pin(batches.map(|batch| batch?.decode())))
     }
 
@@ -133,9 +143,10 @@ impl Service {
     pub(super) fn follow(
         &self,
         &v1::WatchRequest { shard, after }: &v1::WatchRequest,
+        thread: FeedThread,
     ) -> Result<BoxStream<FeedMessage>, Status> {
         let group = self.group(ShardId(shard)).ok_or_else(|| no_replica(shard))?;
-        let feed = Feed::new(&group, after);
+        let feed = Feed::new(&group, after, thread);
         Ok(Box::pin(stream::unfold(Some(feed), |feed| async move {
             let mut feed = feed?;
             match feed.next().await {
@@ -147,74 +158,113 @@ impl Service {
     }
 }
 
-/// Passes the calls of one message to their groups. It must not be kept across an `await`, since it remembers the map
-/// and a group.
-pub(super) struct Intake<'a> {
-    service: &'a Service,
-    map: Arc<Map>,
-    now: Instant,
-    /// The shard of the last call, which the next one usually has too.
-    last: Option<(ShardId, Result<Arc<Group>, Retry>)>,
+/// A call whose message was decoded and checked. That needs no group, so any thread may do it.
+pub(super) enum Decoded {
+    Command(Slot, Call<Command>),
+    Query(Slot, Call<Query>, Consistency),
+    Invalid(Invalid),
 }
 
-impl<'a> Intake<'a> {
-    pub(super) fn new(service: &'a Service, now: Instant) -> Self {
-        Self { service, map: Arc::clone(&service.map.borrow()), now, last: None }
-    }
+/// A call that can never be valid.
+pub(super) struct Invalid {
+    id: u64,
+    /// With a slot, only a node that serves its shard refuses the call.
+    slot: Option<Slot>,
+    is_command: bool,
+    refusal: Refusal,
+    answer_to: AnswerTo,
+}
 
-    /// Passes on one call, which came in so many `bytes`. Never waits; the answer goes to `answer_to`.
-    pub(super) fn take(&mut self, call: v1::Call, bytes: usize, answer_to: AnswerTo) {
+impl Decoded {
+    /// Decodes a call that arrived at `since`, in so many `bytes`.
+    pub(super) fn new(call: v1::Call, bytes: usize, since: Instant, answer_to: AnswerTo) -> Self {
         let id = call.id;
         let timeout = match call.timeout_ms {
             0 => TIMEOUT_DEFAULT,
             ms => Duration::from_millis(ms.into()).min(TIMEOUT_MAX),
         };
-        let since = self.now;
         let deadline = since + timeout;
 
         let slot = u16::try_from(call.slot).ok().and_then(Slot::new);
         let Some(slot) = slot else {
-            return refuse(id, answer_to, malformed("the slot number is out of range"));
-        };
-        let group = match self.group_of(slot) {
-            Ok(group) => group,
-            Err(retry) => {
-                return answer_to.send(Answer { id, at: None, body: Body::Retry(*retry) });
-            }
+            return Self::refused(id, answer_to, malformed("the slot number is out of range"));
         };
 
         let trace = call.trace.and_then(|wire| trace(*wire));
         let is_loaded = false;
-        match call.body {
+        let is_command = matches!(call.body, Some(v1::call::Body::Command(_)));
+        let refusal = match call.body {
             Some(v1::call::Body::Command(command)) => match command::decode(command) {
-                Ok(body) => group.propose(Call {
-                    id,
-                    bytes,
-                    body,
-                    since,
-                    deadline,
-                    is_loaded,
-                    answer_to,
-                    trace,
-                }),
-                Err(refusal) => {
-                    group.count_unreadable();
-                    refuse(id, answer_to, refusal)
+                Ok(body) => {
+                    let call =
+                        Call { id, bytes, body, since, deadline, is_loaded, answer_to, trace };
+                    return Self::Command(slot, call);
                 }
+                Err(refusal) => refusal,
             },
             Some(v1::call::Body::Query(query)) => {
-                let fresh = Consistency::of(&query);
+                let consistency = Consistency::of(&query);
                 match Query::decode(query) {
                     Ok(body) => {
                         let call =
                             Call { id, bytes, body, since, deadline, is_loaded, answer_to, trace };
-                        group.query(call, fresh)
+                        return Self::Query(slot, call, consistency);
                     }
-                    Err(refusal) => refuse(id, answer_to, refusal),
+                    Err(refusal) => refusal,
                 }
             }
-            None => refuse(id, answer_to, malformed("a call must contain a command or a query")),
+            None => malformed("a call must contain a command or a query"),
+        };
+        Self::Invalid(Invalid { id, slot: Some(slot), is_command, refusal, answer_to })
+    }
+
+    /// Returns a call that is refused before its slot is known.
+    pub(super) fn refused(id: u64, answer_to: AnswerTo, refusal: Refusal) -> Self {
+        Self::Invalid(Invalid { id, slot: None, is_command: false, refusal, answer_to })
+    }
+}
+
+/// Passes the calls of one message to their groups, on the Raft thread. It must not be kept across an `await`, since it
+/// remembers the map and a group.
+pub(super) struct Intake<'a> {
+    service: &'a Service,
+    map: Arc<Map>,
+    /// The shard of the last call, which the next one usually has too.
+    last: Option<(ShardId, Result<Arc<Group>, Retry>)>,
+}
+
+impl<'a> Intake<'a> {
+    pub(super) fn new(service: &'a Service) -> Self {
+        Self { service, map: service.current_map(), last: None }
+    }
+
+    /// Passes on one call, or answers it. Never waits.
+    pub(super) fn take(&mut self, call: Decoded) {
+        match call {
+            Decoded::Command(slot, call) => match self.group_of(slot) {
+                Ok(group) => group.propose(call),
+                Err(retry) => call.retry(*retry),
+            },
+            Decoded::Query(slot, call, consistency) => match self.group_of(slot) {
+                Ok(group) => group.query(call, consistency),
+                Err(retry) => call.retry(*retry),
+            },
+            Decoded::Invalid(invalid) => self.refuse(invalid),
         }
+    }
+
+    fn refuse(&mut self, invalid: Invalid) {
+        let Invalid { id, slot, is_command, refusal, answer_to } = invalid;
+        if let Some(slot) = slot {
+            match self.group_of(slot) {
+                Ok(group) if is_command => group.count_unreadable(),
+                Ok(_) => {}
+                Err(retry) => {
+                    return answer_to.send(Answer { id, at: None, body: Body::Retry(*retry) });
+                }
+            }
+        }
+        answer_to.send(Answer { id, at: None, body: Body::Refusal(refusal) });
     }
 
     fn group_of(&mut self, slot: Slot) -> &Result<Arc<Group>, Retry> {
@@ -222,10 +272,6 @@ impl<'a> Intake<'a> {
         self.last.take_if(|(last, _)| *last != shard);
         &self.last.get_or_insert_with(|| (shard, self.service.group_for_calls(shard))).1
     }
-}
-
-pub(super) fn refuse(id: u64, answer_to: AnswerTo, refusal: Refusal) {
-    answer_to.send(Answer { id, at: None, body: Body::Refusal(refusal) });
 }
 
 fn trace(wire: v1::Trace) -> Option<Box<Trace>> {

@@ -27,7 +27,7 @@ use crate::base::metrics::Metrics;
 use crate::group::{Group, Groups};
 use crate::net::access::Access;
 
-/// A Raft thread that has done nothing for this long is stuck.
+/// A thread that has done nothing for this long is stuck.
 pub const SILENCE_MAX: Duration = Duration::from_secs(60);
 pub const BEAT_INTERVAL: Duration = Duration::from_secs(1);
 /// The parameter of /readyz that also waits for the replicas. Earlier releases ignore it, so one probe fits all images.
@@ -49,6 +49,8 @@ pub struct NodeState {
     pub(crate) data: PathBuf,
     pub(crate) access: Arc<Access>,
     pub(crate) watchdog: Arc<Watchdog>,
+    /// Watchdogs of the client threads, and of the thread that accepts connections.
+    pub(crate) client_watchdogs: Vec<Arc<Watchdog>>,
     /// True once all replicas have caught up. It stays true, so that load or a move does not make a pod unready.
     pub(crate) has_caught_up: Arc<AtomicBool>,
     /// Rendering clears and refills some metrics, so this port and the `Diagnosis` service take turns.
@@ -103,13 +105,6 @@ impl Watchdog {
         let last = Duration::from_millis(self.last_ms.load(Ordering::Relaxed));
         now.duration_since(self.began).saturating_sub(last) <= SILENCE_MAX
     }
-
-    pub(crate) async fn run(&self) {
-        loop {
-            self.beat(Instant::now());
-            tokio::time::sleep(BEAT_INTERVAL).await;
-        }
-    }
 }
 
 /// Serves until `shutdown`.
@@ -127,9 +122,13 @@ pub(crate) async fn serve(
 }
 
 pub async fn healthy(State(loaded): State<Loaded>) -> (StatusCode, &'static str) {
+    let now = Instant::now();
     match loaded.get() {
-        Some(port) if !port.watchdog.is_alive(Instant::now()) => {
+        Some(port) if !port.watchdog.is_alive(now) => {
             (StatusCode::SERVICE_UNAVAILABLE, "the Raft thread is not responding\n")
+        }
+        Some(port) if port.client_watchdogs.iter().any(|watchdog| !watchdog.is_alive(now)) => {
+            (StatusCode::SERVICE_UNAVAILABLE, "a thread that serves clients is not responding\n")
         }
         Some(_) | None => (StatusCode::OK, "alive\n"),
     }

@@ -28,6 +28,7 @@ pub mod exchange;
 pub mod framed;
 pub mod handshake;
 mod network;
+pub mod origin;
 pub mod peer;
 pub mod peers;
 pub(crate) mod simulated;
@@ -53,7 +54,8 @@ pub const FRAMES_PER_BATCH_MAX: usize = 256;
 const BATCH_BYTES_MAX: usize = 4 << 20;
 /// Maximum size of a request or response of any of our services.
 pub const MESSAGE_BYTES_MAX: usize = 64 << 20;
-/// Flow-control window of a stream and of a connection: a whole catch-up batch in flight.
+/// Flow-control window of a stream and of a connection: a whole catch-up batch in flight. Nodes without TLS recognise one
+/// another's connections by this value (`origin.rs`), so it must differ from the client's.
 pub(crate) const WINDOW_BYTES: u32 = 16 << 20;
 
 /// Returns all frames that are ready, in one message of a bounded size. `None` when all senders are gone.

@@ -1,14 +1,16 @@
 //! Builds a node from its parts, and stops them in order.
 //!
-//! It starts two threads: *raft* runs every Raft core, proposer, connection and stream; *admin* runs the metrics port.
+//! The thread *raft* runs every Raft core and proposer, and *admin* runs the metrics port. Clients' connections have
+//! threads of their own if the settings say so (`threads.rs`, `port.rs`), and otherwise run on *raft* too.
 //! A graceful shutdown refuses new calls, transfers leaderships, drains the queues, stops Raft, closes the connections,
 //! and closes the store, in this order.
 
 pub mod fuzz;
+mod port;
 pub mod simulated;
 mod store;
+mod threads;
 
-use std::io;
 use std::net::{SocketAddr, TcpListener};
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
@@ -16,9 +18,8 @@ use std::thread::JoinHandle;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow};
+use futures_util::FutureExt as _;
 use futures_util::future::join_all;
-use futures_util::{FutureExt as _, Stream, StreamExt as _};
-use rowlock_core::fault_injection;
 use rowlock_proto::v1::backup_server::BackupServer;
 use rowlock_proto::v1::cluster_server::ClusterServer;
 use rowlock_proto::v1::diagnosis_server::DiagnosisServer;
@@ -29,22 +30,21 @@ use rowlock_proto::v1::raft_server::RaftServer;
 use rowlock_proto::v1::repair_server::RepairServer;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_raft_store::reserve::is_no_space;
-use rowlock_tls::Connection;
 use tokio::runtime;
 use tokio::signal::unix::{SignalKind, signal};
 use tokio::sync::{oneshot, watch};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
-use tonic::transport::Server;
-use tonic::transport::server::{Connected as _, TcpIncoming};
+use tonic::service::Routes;
 
+use self::port::Port;
+use self::threads::{Pool, Threads, Worker};
 use crate::backup::log_archive::Archives;
 use crate::backup::survivor;
 use crate::base::clock::{Checker, Clock, saved};
 use crate::base::config::Config;
 use crate::base::meta::{self, Map, claim};
 use crate::base::metrics::Metrics;
-use crate::base::open_files;
 use crate::base::panics::Panics;
 use crate::base::version::Versions;
 use crate::group::leader_transfer::transfer_all;
@@ -60,7 +60,7 @@ use crate::membership::map_sync::MapSync;
 use crate::membership::moves::{Mover, Replicas};
 use crate::membership::record_keeper::RecordKeeper;
 use crate::monitoring::http;
-use crate::net::access::{Access, AuthorizeLayer, disconnect_removed, incoming};
+use crate::net::access::{Access, AuthorizeLayer, disconnect_removed};
 use crate::net::{self, LocalNode, Peers, Transports};
 
 /// Timeouts of the shutdown steps.
@@ -86,6 +86,7 @@ pub struct Node {
     ended: oneshot::Receiver<()>,
     raft: JoinHandle<anyhow::Result<()>>,
     admin: JoinHandle<anyhow::Result<()>>,
+    client_threads: Threads,
 }
 
 /// Runs a node until a signal, a Stop call, or a fault. It starts again when its store is put in doubt, accepted or
@@ -167,6 +168,13 @@ impl Node {
         let reopen = CancellationToken::new();
         let (ended_sender, ended) = oneshot::channel();
         let loaded = http::Loaded::default();
+
+        // The guard also ends the client threads if the start fails, or the Raft thread panics.
+        let raft_ended = CancellationToken::new();
+        let raft_running = raft_ended.clone().drop_guard();
+        let client_threads = Threads::start(config.client_threads, &raft_ended)
+            .context("start the client threads")?;
+
         let core = Core {
             config,
             access,
@@ -176,11 +184,13 @@ impl Node {
             released: released.clone(),
             reopen: reopen.clone(),
             loaded: Arc::clone(&loaded),
+            pool: client_threads.pool.clone(),
         };
 
         let raft = thread("raft", move |runtime| {
-            fault_injection::inject_named(|| std::env::var("ROWLOCK_INJECTED_BUG").ok());
+            threads::inject_bug();
             let result = runtime.block_on(core.run());
+            drop(raft_running);
             // The caller that started the node may not be waiting for its end.
             ended_sender.send(()).ok();
             result
@@ -204,6 +214,7 @@ impl Node {
             ended,
             raft,
             admin,
+            client_threads,
         })
     }
 
@@ -215,12 +226,20 @@ impl Node {
         self.metrics_addr
     }
 
+    /// Returns the runtimes of the client threads, so that a test can keep them busy.
+    pub fn client_runtimes(&self) -> Vec<runtime::Handle> {
+        let clients = self.client_threads.pool.iter().flat_map(|pool| &pool.clients);
+        clients.map(|worker| worker.runtime.clone()).collect()
+    }
+
     /// Shuts down gracefully and waits for the end. An error is the fault that ended the node.
     pub fn stop(self) -> anyhow::Result<()> {
         self.stop.cancel();
-        let raft = self.raft.join().map_err(|_| anyhow!("the raft thread panicked"))?;
+        let raft = self.raft.join();
+        let clients = self.client_threads.join();
+        let raft = raft.map_err(|_| anyhow!("the raft thread panicked"))?;
         let admin = self.admin.join().map_err(|_| anyhow!("the admin thread panicked"))?;
-        raft.and(admin)
+        raft.and(clients).and(admin)
     }
 }
 
@@ -246,6 +265,7 @@ struct Core {
     released: CancellationToken,
     reopen: CancellationToken,
     loaded: http::Loaded,
+    pool: Option<Pool>,
 }
 
 /// The background loops of a node.
@@ -274,7 +294,8 @@ impl Loops {
 impl Core {
     /// Opens the store and its groups, starts the background loops, and serves until a stop or a storage fault.
     async fn run(self) -> anyhow::Result<()> {
-        let Self { config, access, grpc, metrics_addr, stop, released, reopen, loaded } = self;
+        let Self { config, access, grpc, metrics_addr, stop, released, reopen, loaded, pool } =
+            self;
         let started = Instant::now();
 
         let mut map = Map::load(&config)?;
@@ -483,24 +504,23 @@ impl Core {
             stopped.clone().run_until_cancelled_owned(rebalancer.run()).map(drop)
         });
 
-        let watchdog = Arc::new(http::Watchdog::start());
-        let running = Arc::clone(&watchdog);
-        let stopped = shutdown.clone();
-        loops.tasks.spawn(async move {
-            stopped.run_until_cancelled(running.run()).await;
-        });
+        let raft_thread = Worker::current("raft");
+        let watchdog = raft_thread.watch(&metrics);
+        let workers = pool.iter().flat_map(Pool::workers);
+        let client_watchdogs = workers.map(|worker| worker.watch(&metrics)).collect();
 
         let node_state = http::NodeState {
             here: config.node,
             map: current.clone(),
             groups: Arc::clone(&groups),
             clock: Arc::clone(&clock),
-            metrics,
+            metrics: Arc::clone(&metrics),
             store: Arc::clone(&store),
             data: config.data.clone(),
             access: Arc::clone(&access),
             suspended: suspended.clone(),
             watchdog,
+            client_watchdogs,
             has_caught_up: Arc::default(),
             rendering: Arc::default(),
         };
@@ -603,32 +623,30 @@ impl Core {
             .max_decoding_message_size(net::MESSAGE_BYTES_MAX)
             .max_encoding_message_size(net::MESSAGE_BYTES_MAX);
 
-        let connections =
-            TcpIncoming::from(tokio::net::TcpListener::from_std(grpc)?).with_nodelay(Some(true));
-        let connections = incoming(access, open_files::with_accept_backoff(connections));
-        let connections = divert_framed(connections, authorize.clone(), service);
-        let serving = tokio::spawn(
-            Server::builder()
-                .tcp_nodelay(true)
-                .initial_stream_window_size(net::WINDOW_BYTES)
-                .initial_connection_window_size(net::WINDOW_BYTES)
-                .max_frame_size(rowlock_proto::batch::FRAME_BYTES_MAX)
-                .layer(authorize)
-                .add_service(inventory)
-                .add_service(cluster)
-                .add_service(DiagnosisServer::new(diagnosis))
-                .add_service(backup)
-                .add_service(log_archive)
-                .add_service(repair)
-                .add_service(members)
-                .add_service(
-                    PresenceServer::new(grpc::Presence::default())
-                        .max_decoding_message_size(grpc::Presence::MESSAGE_BYTES_MAX),
-                )
-                .add_service(raft)
-                .serve_with_incoming_shutdown(connections, shutdown.clone().cancelled_owned()),
-        );
-        tracing::info!(groups = groups.iter().count(), "serving");
+        let routes = Routes::new(inventory)
+            .add_service(cluster)
+            .add_service(DiagnosisServer::new(diagnosis))
+            .add_service(backup)
+            .add_service(log_archive)
+            .add_service(repair)
+            .add_service(members)
+            .add_service(
+                PresenceServer::new(grpc::Presence::default())
+                    .max_decoding_message_size(grpc::Presence::MESSAGE_BYTES_MAX),
+            )
+            .add_service(raft)
+            .prepare();
+        let port = Port {
+            access,
+            authorize,
+            routes,
+            frames: service,
+            metrics,
+            shutdown: shutdown.clone(),
+        };
+        let serving = join_all(port.serve(grpc, &raft_thread, pool.as_ref())?);
+        let client_threads = config.client_threads;
+        tracing::info!(groups = groups.iter().count(), client_threads, "serving");
 
         let mut faults = store.faults();
         let fault = tokio::select! {
@@ -684,23 +702,4 @@ impl Core {
         tracing::info!("stopped");
         Ok(())
     }
-}
-
-/// Serves the connections that carry Raft's frames, and returns the others, which carry gRPC.
-fn divert_framed(
-    connections: impl Stream<Item = io::Result<Connection>>,
-    authorize: AuthorizeLayer,
-    service: grpc::Raft,
-) -> impl Stream<Item = io::Result<Connection>> {
-    connections.filter_map(move |connection| {
-        std::future::ready(match connection {
-            Ok(connection) if connection.is_framed() => {
-                if authorize.admits_frames(&connection.connect_info()) {
-                    tokio::spawn(service.clone().serve_framed(connection));
-                }
-                None
-            }
-            other => Some(other),
-        })
-    })
 }
