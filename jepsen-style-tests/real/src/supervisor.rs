@@ -315,6 +315,9 @@ impl Cluster {
                 .env
                 .push((format!("ROWLOCK_TEST_{}", name.to_uppercase()), value.to_string().into()));
         }
+        if let Some(threads) = setup.client_threads {
+            process.env.push(("ROWLOCK_CLIENT_THREADS".to_owned(), threads.to_string().into()));
+        }
         let has_clock = layout.clocks && node == layout.nodes;
         let clock = has_clock.then(|| layout.data.join(format!("node-{node}.clock")));
         if let (Some(clock), Some(library)) = (&clock, layout.tools.faketime()) {

@@ -94,6 +94,8 @@ impl Cluster {
             event_cache_mib: self.event_cache_mib,
             user_cache_bytes: self.event_cache_mib << 20,
             archive_pinned_mib: 64,
+            // So that each test of several nodes meets both ways of serving clients.
+            client_threads: if id == 2 { 0 } else { 2 },
             feed_pinned_mib: 64,
             feed_changes: 500_000,
             check: CheckPace { check_interval_seconds: 1, ..CheckPace::default() },
@@ -137,6 +139,17 @@ impl Cluster {
         let channels =
             self.nodes.keys().map(|&id| (id, channel(self.addrs[&id]))).collect::<BTreeMap<_, _>>();
         Client { channels, next_key: 0 }
+    }
+
+    /// Returns a client that passes for a node, so that the Raft threads serve its connections.
+    pub(crate) fn client_as_peer(&self) -> Client {
+        let channels = self.nodes.keys().map(|&id| (id, peer_channel(self.addrs[&id]))).collect();
+        Client { channels, next_key: 1 << 32 }
+    }
+
+    /// Returns the runtimes of all nodes' client threads.
+    pub(crate) fn client_runtimes(&self) -> Vec<tokio::runtime::Handle> {
+        self.nodes.values().flat_map(Node::client_runtimes).collect()
     }
 
     /// Returns the sum of a node's metrics that begin with `name` and have this label.
@@ -193,6 +206,11 @@ fn listener() -> TcpListener {
 
 pub(crate) fn channel(addr: SocketAddr) -> Channel {
     Channel::from_shared(format!("http://{addr}")).unwrap().connect_lazy()
+}
+
+/// Returns a channel as one node opens it to another.
+pub(crate) fn peer_channel(addr: SocketAddr) -> Channel {
+    rowlock_node::net::peer::channel(&addr.to_string(), None).unwrap()
 }
 
 /// A client that tries the nodes in turn until a call gets a final answer.

@@ -13,6 +13,7 @@ mod maintenance;
 mod members;
 mod organisations;
 mod staging;
+mod threads;
 mod transport;
 mod unit;
 mod user_lists;

@@ -27,6 +27,15 @@ fn valid_command_line_is_parsed() {
 }
 
 #[test]
+fn given_number_of_client_threads_overrides_the_cores() {
+    let threads = |count: &str| {
+        let args = ["--node", "1", "--peers", "1=a:1,2=b:1,3=c:1", "--client-threads", count];
+        parse(&args).unwrap().client_threads
+    };
+    assert_eq!((threads("0"), threads("64")), (0, 64));
+}
+
+#[test]
 fn shard_count_defaults_to_node_count_or_the_stored_value() {
     let dir = tempfile::tempdir().unwrap();
     let data = dir.path().to_str().unwrap();

@@ -3,6 +3,7 @@
 mod args;
 pub(crate) mod change_bytes;
 mod clock;
+mod cores;
 mod log;
 mod meta;
 mod open_files;

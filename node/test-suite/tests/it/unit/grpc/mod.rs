@@ -6,3 +6,4 @@ mod exchange;
 mod feeds;
 mod members;
 mod presence;
+mod raft_thread;

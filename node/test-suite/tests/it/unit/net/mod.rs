@@ -4,6 +4,7 @@ mod access;
 mod commits;
 mod exchange;
 mod framed;
+mod origin;
 mod peer;
 mod snapshot;
 mod wire;

@@ -30,6 +30,7 @@ fn example_config(nodes: u64, shards: u32, replicas: u32) -> Config {
         event_cache_mib: 64,
         user_cache_bytes: 64 << 20,
         archive_pinned_mib: 64,
+        client_threads: 0,
         feed_pinned_mib: 64,
         feed_changes: 500_000,
         check: CheckPace::default(),
