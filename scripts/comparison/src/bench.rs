@@ -34,7 +34,7 @@ pub(crate) struct Args {
     /// Seconds of a run.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=999))]
     seconds: u64,
-    /// Rounds of the parts `purchase`, `peak`, `refunds`, `local` and `delayed`.
+    /// Rounds of the parts `purchase`, `peak`, `refunds`, `local`, `delayed` and `feeds`.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=999))]
     rounds: u16,
     /// Parts (purchase to reports), designs (rowlock to redis) and loads to run, with commas. Of a kind that is not named,
@@ -149,7 +149,7 @@ fn expected_s(turns: &[Turn], seconds: u64, reports: &[&str]) -> u64 {
         Part::Peak => PEAK_S,
         Part::Refunds => REFUNDS_S,
         Part::Millions => MILLION_S,
-        Part::Local | Part::Delayed | Part::Extras => seconds + OVERHEAD_S,
+        Part::Local | Part::Delayed | Part::Feeds | Part::Extras => seconds + OVERHEAD_S,
     };
     let runs: u64 = turns.iter().map(|turn| run(turn) * turn.loads.len() as u64).sum();
     let earlier_sales = turns.iter().filter_map(|turn| turn.part.earlier_sale()).count();

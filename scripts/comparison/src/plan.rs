@@ -18,6 +18,8 @@ pub(crate) enum Part {
     Local,
     /// The same with a delay between replicas.
     Delayed,
+    /// On-sales with many readers of the change feed, in several rounds. Rowlock's nodes have client threads.
+    Feeds,
     /// One on-sale of ten million holds, a million at a time.
     Millions,
     /// Further designs and loads, once.
@@ -46,6 +48,7 @@ impl Part {
     pub(crate) const fn earlier_sale(self) -> Option<&'static str> {
         match self {
             Self::Local | Self::Delayed => Some("onsale --clients 256 --seconds 10"),
+            Self::Feeds => Some("onsale --clients 256 --seconds 3"),
             Self::Purchase | Self::Peak | Self::Refunds | Self::Millions | Self::Extras => None,
         }
     }
@@ -96,6 +99,10 @@ const EXTRA: [Load; 3] = [
     load("best", "best available", "besta --clients 64"),
     load("best-http", "best available over HTTP", "besta --clients 64 --via http"),
 ];
+const FEEDS: [Load; 2] = [
+    load("onsale-64", "on-sale, 50 feed readers", "onsale --clients 64 --feed-readers 50"),
+    load("onsale-256", "on-sale, 50 feed readers", "onsale --clients 256 --feed-readers 50"),
+];
 /// A hundred events of 10,000 pairs, until they are sold out.
 const MILLION: Load = load("", "on-sale", "onsale --clients 256 --events 100 --seconds 300");
 const MILLIONS: usize = 10;
@@ -110,12 +117,13 @@ const PEAK: Load = load("", "peak", "purchase --rate 167 --seconds 60 --last-ste
 const REFUNDS: Load =
     load("", "1,000 refunds", "purchase --rate 50 --seconds 20 --last-step payment --cancel");
 
-const PARTS: [(&str, Part); 7] = [
+const PARTS: [(&str, Part); 8] = [
     ("purchase", Part::Purchase),
     ("peak", Part::Peak),
     ("refunds", Part::Refunds),
     ("local", Part::Local),
     ("delayed", Part::Delayed),
+    ("feeds", Part::Feeds),
     ("millions", Part::Millions),
     ("extras", Part::Extras),
 ];
@@ -177,6 +185,7 @@ impl Only<'_> {
             (Part::Local | Part::Delayed, Design::Postgres)
             | (Part::Delayed, Design::Rowlock)
             | (Part::Extras, Design::OneShard | Design::Redis) => COMPARED.to_vec(),
+            (Part::Feeds, Design::Rowlock | Design::Previous) => FEEDS.to_vec(),
             (Part::Extras, Design::Rowlock) => EXTRA.to_vec(),
             (Part::Millions, Design::Rowlock) => return vec![MILLION; MILLIONS],
             (Part::Delayed, Design::Previous) if previous => COMPARED.to_vec(),
@@ -231,7 +240,7 @@ mod tests {
     #[test]
     fn compared_designs_take_turns_and_the_rest_runs_once() {
         use Design::{OneShard, Postgres, Previous, Redis, Rowlock};
-        use Part::{Delayed, Extras, Local, Millions, Peak, Purchase, Refunds};
+        use Part::{Delayed, Extras, Feeds, Local, Millions, Peak, Purchase, Refunds};
         let expected = [
             (Purchase, 1, Previous, 3),
             (Purchase, 1, Rowlock, 3),
@@ -251,6 +260,10 @@ mod tests {
             (Delayed, 1, Postgres, 5),
             (Delayed, 2, Postgres, 5),
             (Delayed, 2, Rowlock, 5),
+            (Feeds, 1, Previous, 2),
+            (Feeds, 1, Rowlock, 2),
+            (Feeds, 2, Rowlock, 2),
+            (Feeds, 2, Previous, 2),
             (Millions, 1, Rowlock, 10),
             (Extras, 1, Rowlock, 3),
             (Extras, 1, OneShard, 5),

@@ -22,6 +22,9 @@ pub(crate) struct Run {
     pub(crate) worked_on_s: Option<f64>,
     /// An earlier `rowctl` does not report it.
     pub(crate) generator_us_per_hold: Option<f64>,
+    /// Only runs with feed readers have this figure and the next.
+    pub(crate) raft_us_per_hold: Option<f64>,
+    pub(crate) busiest_raft_us_per_hold: Option<f64>,
 }
 
 /// Fields of a run of `rowctl workload purchase` that are shown.

@@ -35,6 +35,7 @@ pub(crate) const PORTS: u16 = SMTP + 1;
 /// At 200 ms for each email, the peak needs 34 connections.
 const SMTP_CONNECTIONS: &str = "64";
 const PROVIDER_DELAY_MS: &str = "500";
+const CLIENT_THREADS: &str = "2";
 
 /// Programs, folder and ports that all turns share.
 #[derive(Debug)]
@@ -122,6 +123,8 @@ impl Site {
                 start.env("ROWLOCK_API_SMTP_CONNECTIONS", SMTP_CONNECTIONS);
             } else if part == Part::Refunds {
                 start.env("ROWLOCK_API_SANDBOX_DELAY_MS", PROVIDER_DELAY_MS);
+            } else if part == Part::Feeds && design == Design::Rowlock {
+                start.env("ROWLOCK_CLIENT_THREADS", CLIENT_THREADS);
             }
             run(start.args(["--grpc-port", &port(NODES[0]), "--http-port", &port(API)]))?;
             std::thread::sleep(START_UP);

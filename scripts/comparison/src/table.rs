@@ -1,5 +1,6 @@
 //! The results as tables in Markdown.
 
+mod feeds;
 mod purchases;
 
 use std::io::Write as _;
@@ -60,6 +61,7 @@ fn markdown(lines: &[Line]) -> String {
             Part::Delayed => {
                 ("Replicas behind the delaying proxy", figures(&runs) + &ratios(&runs))
             }
+            Part::Feeds => ("Many readers of the feed", figures(&runs) + &feeds::markdown(&runs)),
             Part::Millions => ("One on-sale, in which no hold ends", millions(&runs)),
             Part::Purchase | Part::Peak | Part::Refunds => continue,
             Part::Extras => ("Other designs and loads", figures(&runs)),
