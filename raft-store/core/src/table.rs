@@ -1,4 +1,4 @@
-//! A hash map for lookups by key only: nothing iterates over it.
+//! A hash map for lookups by key. Only audits and other indexes iterate over it.
 //!
 //! It holds data that every hold looks up, such as events, idempotency keys and per-user counts. A lookup
 //! reads one memory location, whereas a sorted map walks down a tree. The order of the entries never affects an answer,
@@ -171,6 +171,11 @@ impl<K: Key, V: Copy> Table<K, V> {
 
     pub fn clear(&mut self) {
         *self = Self::default();
+    }
+
+    /// Returns all keys. Their order differs between replicas, so no answer may depend on it.
+    pub fn unordered_keys(&self) -> impl Iterator<Item = K> {
+        self.buckets.iter().flatten().map(|entry| entry.key)
     }
 
     /// Returns all entries in order, for audits, which read everything anyway.

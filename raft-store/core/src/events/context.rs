@@ -6,10 +6,11 @@
 use std::collections::BTreeSet;
 
 use rowlock_proto::BookingState;
-use rowlock_proto::ids::{BookingId, EventId, RequestKey};
+use rowlock_proto::ids::{BookingId, EventId, RequestKey, UserId};
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{Answer, BookingView, ChangeKind, Reply, SeatsReturned};
 
+use super::by_user::EventsByUser;
 use super::deadlines::{Deadline, DeadlineIndex};
 use super::event::Event;
 use crate::directory::organisations::shifts::Tills;
@@ -28,13 +29,13 @@ pub(crate) struct Context<'a> {
     pub tills: &'a mut Tills,
 }
 
-/// Indexes of the shard's events by the work that is due in them. All are derived from the events.
+/// Indexes of the shard's events by user, and by the work that is due in them. All are derived from the events.
 #[derive(Clone, Debug, Default)]
 pub(crate) struct Indexes {
     /// Earliest deadline of each event that has a `Held` booking.
     pub deadlines: DeadlineIndex,
-    /// Events that have bookings in memory.
-    pub booked: BTreeSet<EventId>,
+    /// Events in memory by the users of their bookings.
+    pub by_user: EventsByUser,
     /// Events with a waiting room that is not closed.
     pub waiting_rooms: BTreeSet<EventId>,
     /// Times at which events have work for `Tend`: see `lifecycle.rs`.
@@ -50,6 +51,24 @@ pub(crate) struct Indexes {
 }
 
 impl Context<'_> {
+    /// Adds a new hold with its deadline, and returns its places. The caller has checked that they are free.
+    pub(crate) fn add_hold(&mut self, booking: Booking) -> Places {
+        let deadline = self.deadline_of(&booking);
+        self.indexes.by_user.add_user(self.event, booking.user);
+
+        let places = self.event.add_hold(booking);
+        self.add_deadline(deadline);
+        places
+    }
+
+    /// Makes a customer the user of a desk booking.
+    pub(crate) fn assign_booking(&mut self, seq: u32, owner: UserId) {
+        if self.event.booking(seq).is_some() {
+            self.indexes.by_user.add_user(self.event, owner);
+            self.event.give_to_customer(seq, owner);
+        }
+    }
+
     /// Changes the state of a booking, and updates its deadline. Returns the places that moved, and whether the change
     /// unblocked the booking's user on the waitlist.
     pub(crate) fn transition(&mut self, seq: u32, to: BookingState) -> (Places, bool) {

@@ -262,8 +262,8 @@ impl Event {
         Ok(booking)
     }
 
-    /// Adds a new hold, and returns its places. The caller has checked that they are free.
-    pub(crate) fn add_hold(&mut self, booking: Booking) -> Places {
+    /// Adds a new hold, and returns its places. Rules must call `Context::add_hold` instead.
+    pub(super) fn add_hold(&mut self, booking: Booking) -> Places {
         self.put_key((booking.user, booking.key), KeyOwner::Booking(booking.seq()));
         self.count_booking(booking.terms, booking.user, true);
 
@@ -294,7 +294,8 @@ impl Event {
     }
 
     /// Assigns a desk booking to a customer. It counts towards their limits from now on, even if it exceeds them.
-    pub(crate) fn give_to_customer(&mut self, seq: u32, owner: UserId) {
+    /// Rules must call `Context::assign_booking` instead.
+    pub(super) fn give_to_customer(&mut self, seq: u32, owner: UserId) {
         let Some(booking) = self.booking(seq) else { return };
         let clerk = booking.user;
         let at_desk = booking.terms;

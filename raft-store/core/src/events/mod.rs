@@ -10,6 +10,7 @@
 mod access;
 pub(crate) mod attributes;
 pub(crate) mod buyers;
+pub(crate) mod by_user;
 pub(crate) mod catalogue;
 pub(crate) mod context;
 pub(crate) mod deadlines;

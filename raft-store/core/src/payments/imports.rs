@@ -119,10 +119,7 @@ impl Context<'_> {
     fn hold_and_sell(&mut self, booking: Booking, number: &str) {
         let (event, id, seq, key) = (self.event.id, booking.id, booking.seq(), booking.key);
         let (amount, expires_ms) = (self.event.total_of(&booking), booking.expires_ms);
-        let deadline = self.deadline_of(&booking);
-        let Places { seats, areas, .. } = self.event.add_hold(booking);
-        self.add_deadline(deadline);
-        self.indexes.booked.insert(event);
+        let Places { seats, areas, .. } = self.add_hold(booking);
         if !areas.is_empty() {
             let state = BookingState::Held;
             self.outbox.note(ChangeKind::PlacesChanged { event, booking: id, areas, state });

@@ -233,7 +233,7 @@ impl Context<'_> {
             });
         }
         self.change_money(seq, |money| money.links.held_by = Some(clerk));
-        self.event.give_to_customer(seq, owner);
+        self.assign_booking(seq, owner);
         self.touch_booking(seq);
         self.touch_terms(seq);
     }

@@ -111,13 +111,7 @@ impl Context<'_> {
             self.touch_extras(seq);
         }
 
-        let deadline = self.deadline_of(&booking);
-        let Places { seats, .. } = self.event.add_hold(booking);
-        self.add_deadline(deadline);
-        if self.event.bookings().len() == 1 {
-            self.indexes.booked.insert(event);
-        }
-
+        let Places { seats, .. } = self.add_hold(booking);
         self.touch_seats(&seats);
         self.touch_booking(seq);
         if !area_counts.is_empty() {

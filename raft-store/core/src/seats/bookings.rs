@@ -43,10 +43,14 @@ impl Block {
 
 /// 32 bits of the hash of a user. An entry with it takes a third of the memory of one with the ID.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
-struct UserHash(NonZeroU32);
+pub(crate) struct UserHash(NonZeroU32);
 
 impl UserHash {
-    fn of(user: UserId) -> Self {
+    pub(crate) const fn bits(self) -> u32 {
+        self.0.get()
+    }
+
+    pub(crate) fn of(user: UserId) -> Self {
         let high = u32::try_from(Key::hash(user) >> 32).unwrap_or(0);
         Self(NonZeroU32::new(high).unwrap_or(NonZeroU32::MIN))
     }
@@ -107,6 +111,16 @@ impl Bookings {
         let before = move |&at: &usize| self.before.get(at).copied().and_then(index_of);
         let all = std::iter::successors(first, before).filter_map(|at| self.get(at));
         all.filter(move |booking| booking.user == user && !booking.is_collected())
+    }
+
+    /// Returns true if a user with this hash has or had a booking here.
+    pub(crate) fn has_user_hash(&self, user: UserHash) -> bool {
+        self.newest.get(user).is_some()
+    }
+
+    /// Returns the hashes of all users who have or had a booking here, in an order that differs between replicas.
+    pub(crate) fn user_hashes(&self) -> impl Iterator<Item = UserHash> {
+        self.newest.unordered_keys()
     }
 
     /// Changes the user of the `number`th booking, and moves it to its place in that user's chain.

@@ -161,7 +161,7 @@ impl State {
         let event = self.events.get_mut(&id)?;
         assert!(event.deadlines.first_ms().is_none(), "an event with holds must not be evicted");
         let booking_count = event.booking_count();
-        self.indexes.booked.remove(&id);
+        self.indexes.by_user.remove_event(id);
         self.resident_bytes -= event.residency.bytes;
 
         let fields = stored::take_evictable(event);

@@ -11,7 +11,7 @@
 //! - A ticket was admitted once, and doors count what they admitted (`doors.rs`).
 //! - The amount charged, less refunds, is the price of the places owned (`events/revenue.rs`).
 //! - Promotions, codes, channels and quotas are used as often as live bookings say (`sales/terms/audit.rs`).
-//! - The index by user finds each user's bookings that are in memory.
+//! - The index of events by user has the users of all bookings that are in memory (`events/by_user.rs`).
 //! - User lists, accounts, organisations and consumers have their invariants in their own modules.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -112,9 +112,8 @@ impl State {
         self.audit_waitlist_schedule(&mut found);
         self.directory.audit(&mut found);
         let whole = self.events.values().filter(|event| !event.residency.is_cold());
-        let booked = whole.filter(|event| !event.bookings().is_empty()).map(|event| event.id);
-        if self.indexes.booked != booked.collect() {
-            found.push("the index of events with bookings in memory is wrong".to_owned());
+        if !self.indexes.by_user.matches(whole) {
+            found.push("the index of events by user disagrees with the bookings".to_owned());
         }
         let first = |event: &Event| Some((event.held_deadlines().next()?.at_ms, event.id));
         if *self.indexes.deadlines.earliest() != self.events.values().filter_map(first).collect() {

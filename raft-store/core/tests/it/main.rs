@@ -20,6 +20,7 @@
 //! - `waiting_room`: admission, and the draw recomputed from the feed alone
 //! - `waitlist`: large waitlists of a sold-out event
 //! - `terms`: the largest terms that an event may have
+//! - `user_bookings`: a user's bookings over the events in memory
 //! - `recorded`: recorded logs, and the state that they lead to
 //! - `goldens`: the stored bytes of commands, changes and records, which never change
 
@@ -46,5 +47,6 @@ mod script;
 mod seasons;
 mod shifts;
 mod terms;
+mod user_bookings;
 mod waiting_room;
 mod waitlist;

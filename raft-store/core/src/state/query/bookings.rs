@@ -67,7 +67,9 @@ impl State {
     pub fn user_bookings(&self, user: UserId, limit: usize) -> Vec<BookingView> {
         let limit = limit.min(USER_BOOKINGS_MAX);
         let mut found: Vec<(&Event, &Booking)> = Vec::new();
-        for event in self.indexes.booked.iter().filter_map(|id| self.events.get(id)) {
+        for event in
+            self.indexes.by_user.candidates(user).iter().filter_map(|id| self.events.get(id))
+        {
             found
                 .extend(event.bookings().of_user(user).take(limit).map(|booking| (event, booking)));
         }

@@ -183,13 +183,11 @@ impl State {
         Ok(())
     }
 
-    /// Adds an event to the indexes by which the state finds work that is due.
+    /// Adds an event to the indexes by which the state finds a user's bookings, and work that is due.
     pub(crate) fn index_event(&mut self, no: EventNo) -> Result<(), Error> {
         let id = self.event_at(no).ok_or(Error::Orphan)?.id;
         let mut context = self.context(id).ok_or(Error::Orphan)?;
-        if !context.event.bookings().is_empty() {
-            context.indexes.booked.insert(id);
-        }
+        context.indexes.by_user.add_event(context.event);
 
         context.rebuild_lifecycle();
         context.index_grace_period();
