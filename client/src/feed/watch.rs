@@ -1,4 +1,5 @@
-//! The change feed of one shard, across losses of nodes and changes of leader.
+//! The change feed of one shard, across losses of nodes and changes of leader. `transport/feed_balance.rs` chooses the
+//! replica.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -13,7 +14,7 @@ use tonic::{Code, Status};
 use crate::model::types::{Change, ShardId, WatchBatch};
 use crate::transport::client::Client;
 use crate::transport::feed_message::{FeedMessage, SharedBatch, read};
-use crate::transport::shared_feed::{FeedKey, Follower, Next};
+use crate::transport::shared_feed::{End, FeedKey, Follower, Next};
 use crate::transport::wire::Unreadable;
 
 /// Silence after which a feed is opened at another node. Nodes send a heartbeat every 2 s.
@@ -41,7 +42,8 @@ pub struct Watch {
     client: Client,
     shard: ShardId,
     after: u64,
-    turn: usize,
+    /// The node at which the last feed failed, until another is open.
+    failed: Option<NodeId>,
     /// Nodes that no longer have the next change, and the revision from which one of them has the feed.
     compacted: BTreeSet<NodeId>,
     oldest: Option<u64>,
@@ -62,7 +64,7 @@ impl Client {
             client,
             shard,
             after,
-            turn: 0,
+            failed: None,
             compacted: BTreeSet::new(),
             oldest: None,
             compacted_since: None,
@@ -108,14 +110,17 @@ impl Watch {
                 Ok(Next::Message(message)) => {
                     self.silent_until = None;
                     if let Some(batch) = self.take(message)? {
+                        self.review_if_caught_up(batch.revision());
                         return Ok(batch);
                     }
                     self.elsewhere().await;
                 }
                 // The next feed begins with the missed message.
-                Ok(Next::Missed) => self.feed = None,
-                Ok(Next::Ended(Ok(()))) | Err(_) => self.elsewhere().await,
-                Ok(Next::Ended(Err(status))) => {
+                Ok(Next::Missed | Next::Ended(End::Moved)) => {
+                    (self.feed, self.failed) = (None, None);
+                }
+                Ok(Next::Ended(End::Closed)) | Err(_) => self.elsewhere().await,
+                Ok(Next::Ended(End::Failed(status))) => {
                     let node = feed.node();
                     self.check_compacted(&status, node)?;
                     self.elsewhere().await;
@@ -152,6 +157,15 @@ impl Watch {
         }
     }
 
+    /// Checks in the background that the feed comes from the preferred replica, if that is due. `newest` is the
+    /// revision of the feed's node.
+    fn review_if_caught_up(&self, newest: u64) {
+        let feed = self.feed.as_ref().filter(|_| self.after >= newest);
+        if let Some(review) = feed.and_then(Follower::take_review) {
+            tokio::spawn(self.client.clone().review_feed(review));
+        }
+    }
+
     const fn key(&self) -> FeedKey {
         FeedKey { shard: self.shard.0, keeps_encoded: self.encoded }
     }
@@ -169,14 +183,14 @@ impl Watch {
 
     async fn open(&mut self) -> Result<(), WatchError> {
         let map = self.client.shard_map();
-        let nodes = map.replicas(self.shard.0).ok_or(WatchError::NoShard(self.shard.0))?;
-        let node = nodes[self.turn % nodes.len()];
+        let node = self.client.feed_node(&map, self.key(), self.failed);
+        let node = node.ok_or(WatchError::NoShard(self.shard.0))?;
         let request = v1::WatchRequest { shard: self.shard.0, after: self.after };
         let connection = Arc::clone(&node.connection);
         let opened = tokio::time::timeout_at(self.patience(), connection.watch(request)).await;
         match opened {
             Ok(Ok(feed)) => {
-                self.silent_until = None;
+                (self.silent_until, self.failed) = (None, None);
                 let feeds = self.client.shared_feeds();
                 self.feed = Some(feeds.open(self.key(), self.after, node.id, connection, feed));
                 return Ok(());
@@ -189,6 +203,7 @@ impl Watch {
             }
             Err(_) => {}
         }
+        self.failed = Some(node.id);
         let shard = self.shard.0 as usize;
         self.client.search_if_unreachable(&map, shard);
         self.elsewhere().await;
@@ -228,6 +243,7 @@ impl Watch {
     /// Ends the feed for all watchers, since it is silent or has a gap.
     fn leave(&mut self) {
         if let Some(feed) = self.feed.take() {
+            self.failed = Some(feed.node());
             feed.end();
         }
     }
@@ -237,7 +253,6 @@ impl Watch {
     async fn elsewhere(&mut self) {
         self.leave();
         self.silent_until = None;
-        self.turn += 1;
         tokio::time::sleep(PAUSE).await;
     }
 }

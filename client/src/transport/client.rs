@@ -3,10 +3,11 @@
 //! [`route`]: crate::transport::route
 
 use std::sync::atomic::{AtomicU32, Ordering};
-use std::sync::{Arc, PoisonError, RwLock};
+use std::sync::{Arc, Mutex, PoisonError, RwLock};
 use std::time::Duration;
 
 use bytes::Bytes;
+use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_proto::v1::inventory_client::InventoryClient;
 use rowlock_proto::{ErrorCode, NodeId, Slot, v1};
@@ -25,10 +26,12 @@ use crate::transport::requests::Attempt;
 use crate::transport::route::{Outcome, Route, Step};
 use crate::transport::shard_map::ShardMap;
 use crate::transport::shared_feed::SharedFeeds;
-use crate::transport::wire;
+use crate::transport::{probe, wire};
 
 /// Timeout of an attempt, which is then repeated elsewhere.
 const ATTEMPT_TIMEOUT: Duration = Duration::from_secs(2);
+/// Time after which an attempt without an answer looks for another leader.
+const LEADER_PATIENCE: Duration = Duration::from_millis(500);
 /// Timeout of an attempt at a follower, whose queries the leader can answer too.
 const FOLLOWER_TIMEOUT: Duration = Duration::from_millis(500);
 /// Timeout for getting the map from one node.
@@ -36,6 +39,8 @@ const MAP_TIMEOUT: Duration = Duration::from_secs(2);
 const CONNECT_PAUSE: Duration = Duration::from_millis(50);
 /// Pause between two searches for a shard that can't be reached.
 const SEARCH_PAUSE: Duration = Duration::from_secs(1);
+/// Shortest time between two checks for replicas that have moved.
+const UPDATE_INTERVAL: Duration = Duration::from_secs(30);
 
 /// An answer that is a reply to a command, or the result of a query.
 pub(crate) type Decided = Box<v1::Answer>;
@@ -95,7 +100,11 @@ struct Inner {
     way: Way,
     /// Varies the pauses between attempts, so that callers that were refused together don't come back together.
     jitter: AtomicU32,
+    /// Chooses this client's replicas for feeds and stale reads.
+    fleet_position: AtomicU32,
     map: RwLock<Arc<ShardMap>>,
+    /// Time before which `update_replicas` does nothing.
+    update_at: Mutex<Instant>,
     /// One caller fetches the map; callers that come meanwhile use the result.
     fetching: tokio::sync::Mutex<()>,
     /// Held during a search for a shard, and the pause after it.
@@ -181,7 +190,9 @@ impl Client {
             endpoints: config.endpoints,
             way,
             jitter: AtomicU32::new(seed),
+            fleet_position: AtomicU32::new(seed),
             map: RwLock::new(Arc::new(map)),
+            update_at: Mutex::new(Instant::now() + UPDATE_INTERVAL),
             fetching: tokio::sync::Mutex::new(()),
             searching: Arc::default(),
             feeds: SharedFeeds::default(),
@@ -226,6 +237,17 @@ impl Client {
     /// answer from [`Self::from_replicas`] that is no older includes that change.
     pub fn since_write(&self, slot: Slot) -> Option<Duration> {
         self.inner.freshness.since_write(slot)
+    }
+
+    /// Sets the position of this client and its clones among the processes that use the cluster. The position chooses
+    /// the replicas that serve its feeds and its stale reads. By default it is random, which spreads many processes
+    /// well. Processes that number themselves from 0 are spread evenly, however few they are.
+    pub fn set_fleet_position(&self, position: u32) {
+        self.inner.fleet_position.store(position, Ordering::Relaxed);
+    }
+
+    pub(crate) fn fleet_position(&self) -> u32 {
+        self.inner.fleet_position.load(Ordering::Relaxed)
     }
 
     pub(crate) const fn age_max(&self) -> Option<Duration> {
@@ -321,6 +343,35 @@ impl Client {
         });
     }
 
+    /// Takes over the map of the node `from` if replicas have moved. Calls notice only the moves that affect a leader,
+    /// so a new follower would otherwise stay unused.
+    pub(crate) async fn update_replicas(&self, from: NodeId) {
+        {
+            let now = Instant::now();
+            let mut update_at = self.inner.update_at.lock().unwrap_or_else(PoisonError::into_inner);
+            if now < *update_at {
+                return;
+            }
+            *update_at = now + UPDATE_INTERVAL;
+        }
+
+        let known = self.shard_map();
+        let Some(node) = known.nodes.iter().find(|node| node.id == from) else { return };
+        let Ok(Some(wire)) = tokio::time::timeout(MAP_TIMEOUT, node.connection.map()).await else {
+            return;
+        };
+        if !is_update(&wire, &known.wire) {
+            return;
+        }
+
+        let _fetching = self.inner.fetching.lock().await;
+        if Arc::ptr_eq(&known, &self.shard_map())
+            && let Ok(map) = build(wire, &self.inner.way, Some(&known))
+        {
+            *self.inner.map.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(map);
+        }
+    }
+
     pub(crate) fn shared_feeds(&self) -> &SharedFeeds {
         &self.inner.feeds
     }
@@ -372,7 +423,7 @@ impl Client {
             let shard = map.shard_of(slot);
             // If a follower could not answer, no other is asked: the leader can answer.
             let follower = match std::mem::take(&mut read_by_any) {
-                true => map.follower(shard, slot),
+                true => map.follower(shard, slot, self.fleet_position()),
                 false => None,
             };
 
@@ -387,14 +438,19 @@ impl Client {
                 trace: called.as_deref_mut().map(Called::attempt),
                 body: body.clone(),
             };
-            let answer = node.connection.call(attempt, until).await;
-            if let (Some(called), Ok(answer)) = (called.as_deref_mut(), &answer) {
+            let answer = if follower.is_some() {
+                Ok(node.connection.call(attempt, until).await)
+            } else {
+                let successor = || probe::successor(&map, slot, node.id, now).boxed();
+                node.connection.call_unless(attempt, until, now + LEADER_PATIENCE, successor).await
+            };
+            if let (Some(called), Ok(Ok(answer))) = (called.as_deref_mut(), &answer) {
                 called.hear(answer);
             }
 
             // A reply, a result or a refusal decides the call. `Route` judges everything else.
             let outcome = match answer {
-                Ok(mut answer) => match &mut answer.body {
+                Ok(Ok(mut answer)) => match &mut answer.body {
                     Some(v1::answer::Body::Retry(retry)) => outcome(retry),
                     Some(v1::answer::Body::Refusal(refusal)) => {
                         let refusal = wire::refusal(std::mem::take(refusal), answer.at);
@@ -412,7 +468,8 @@ impl Client {
                     // An answer of an unknown kind does not tell the command's outcome.
                     None => Outcome::FateUnknown,
                 },
-                Err(broken) => Outcome::Lost { sent: broken == Broken::Sent },
+                Ok(Err(broken)) => Outcome::Lost { sent: broken == Broken::Sent },
+                Err(leader) => Outcome::Replaced { leader },
             };
 
             if let Some(follower) = follower {
@@ -535,6 +592,15 @@ fn outage(addr: &str, why: &str) -> ConnectError {
 
 fn is_older(map: &v1::ClusterMap, than: &v1::ClusterMap) -> bool {
     map.cluster == than.cluster && map.epoch < than.epoch
+}
+
+/// Returns true if `map` has the shards of `known`, but in a later epoch or on other replicas.
+fn is_update(map: &v1::ClusterMap, known: &v1::ClusterMap) -> bool {
+    let has_same_shards = map.cluster == known.cluster && map.shards.len() == known.shards.len();
+    let mut shards = map.shards.iter().zip(&known.shards);
+    let has_moved = shards.any(|(shard, known)| shard.replicas != known.replicas);
+
+    has_same_shards && !is_older(map, known) && (has_moved || map.epoch > known.epoch)
 }
 
 async fn fetch_one(addr: &str, tls: Option<&Tls>) -> Result<v1::ClusterMap, ConnectError> {

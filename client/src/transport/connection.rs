@@ -11,6 +11,7 @@
 mod calls;
 mod slab;
 
+use std::future::poll_fn;
 use std::pin::Pin;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::task::{Context, Poll, Waker};
@@ -18,7 +19,9 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use futures_util::Stream;
+use futures_util::future::BoxFuture;
 use prost::Message as _;
+use rowlock_proto::v1::inventory_client::InventoryClient;
 use rowlock_proto::{batch, v1};
 use rowlock_tls::Tls;
 use tokio::sync::Notify;
@@ -28,8 +31,8 @@ use tonic::transport::{Channel, Endpoint};
 use tonic::{Code, Status};
 
 pub use calls::Broken;
-use calls::Calls;
 pub(crate) use calls::EncodedCall;
+use calls::{Calls, alarm_of};
 
 use crate::transport::feed_codec::{EncodedBatch, FeedCodec, WATCH};
 
@@ -48,6 +51,9 @@ const CONNECTION_WINDOW_BYTES: u32 = 16 << 20;
 /// Largest message read: seat maps and lists travel in parts far below it.
 pub(crate) const MESSAGE_BYTES_MAX: usize = 32 << 20;
 
+/// The end of an attempt.
+pub(crate) type Attempted = Result<Box<v1::Answer>, Broken>;
+
 /// Outcome of the last attempt to connect. Unless it is `Up`, calls fail at once instead of waiting.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
 pub(crate) enum Health {
@@ -61,8 +67,8 @@ pub(crate) enum Health {
 #[derive(Debug, Default)]
 struct State {
     calls: Calls,
-    /// Time of the next search for calls past their deadlines. It is not moved when a call is answered, so under load
-    /// there is one search for each timeout's length. `None`: no call is open.
+    /// Time of the next search for calls past their deadlines or reminders. It is not moved when a call is answered, so
+    /// under load there are only a few searches a second. `None`: no call is open.
     alarm: Option<Instant>,
     /// Waker of the stream, while it waits for calls.
     sender: Option<Waker>,
@@ -86,16 +92,22 @@ impl Shared {
     }
 
     /// Queues a call, which the stream sends when the tasks that are ready have run.
-    fn push(&self, attempt: EncodedCall, deadline: Instant) -> Result<Pending<'_>, Broken> {
+    fn push(
+        &self,
+        attempt: EncodedCall,
+        deadline: Instant,
+        reminder: Option<Instant>,
+    ) -> Result<Pending<'_>, Broken> {
         let mut state = self.lock();
         if state.health != Health::Up || state.closed || state.calls.queue_len() >= QUEUE_MAX {
             return Err(Broken::Unsent);
         }
 
-        let id = state.calls.push(attempt, deadline);
-        let is_earliest = state.alarm.is_none_or(|alarm| deadline < alarm);
+        let id = state.calls.push(attempt, deadline, reminder);
+        let due = alarm_of(deadline, reminder);
+        let is_earliest = state.alarm.is_none_or(|alarm| due < alarm);
         if is_earliest {
-            state.alarm = Some(deadline);
+            state.alarm = Some(due);
         }
 
         // The lock is released before any task is woken, since both tasks take it first.
@@ -134,7 +146,7 @@ impl Shared {
         self.fail();
     }
 
-    /// Ends calls at their deadlines. Never returns.
+    /// Ends calls at their deadlines, and wakes callers at their reminders. Never returns.
     async fn watch_deadlines(&self) {
         loop {
             let alarm = self.lock().alarm;
@@ -153,9 +165,9 @@ impl Shared {
     fn expire(&self, now: Instant) {
         let callers = {
             let mut state = self.lock();
-            let callers = state.calls.break_off(|deadline| deadline <= now);
-            state.alarm =
-                state.calls.earliest_deadline().map(|deadline| deadline.max(now + EXPIRY_PAUSE));
+            let mut callers = state.calls.break_off(|deadline| deadline <= now);
+            callers.extend(state.calls.remind(now));
+            state.alarm = state.calls.next_alarm().map(|alarm| alarm.max(now + EXPIRY_PAUSE));
             callers
         };
         callers.into_iter().for_each(Waker::wake);
@@ -179,6 +191,24 @@ struct Pending<'a> {
     shared: &'a Shared,
     id: u64,
     ended: bool,
+}
+
+impl Pending<'_> {
+    /// Waits for the end of the call. Returns `None` if its reminder comes first.
+    async fn until_reminder(&mut self) -> Option<Result<Bytes, Broken>> {
+        let (shared, id) = (self.shared, self.id);
+        let outcome = poll_fn(|context| {
+            let mut state = shared.lock();
+            if let Poll::Ready(outcome) = state.calls.poll(id, context.waker()) {
+                return Poll::Ready(Some(outcome));
+            }
+            if state.calls.has_reminder(id) { Poll::Pending } else { Poll::Ready(None) }
+        })
+        .await;
+
+        self.ended = outcome.is_some();
+        outcome
+    }
 }
 
 impl Future for Pending<'_> {
@@ -233,22 +263,59 @@ impl Connection {
         Ok(grpc.server_streaming(request, path, FeedCodec).await?.into_inner())
     }
 
+    /// Returns the node's cluster map, without a new handshake.
+    pub(crate) async fn map(&self) -> Option<v1::ClusterMap> {
+        let mut node = InventoryClient::new(self.channel.clone());
+        node.get_map(v1::GetMapRequest {}).await.ok().map(tonic::Response::into_inner)
+    }
+
     /// Sends one attempt of a call, and waits for its answer until `deadline`.
-    pub(crate) async fn call(
+    pub(crate) async fn call(&self, attempt: EncodedCall, deadline: Instant) -> Attempted {
+        decode(self.open.0.push(attempt, deadline, None)?.await?)
+    }
+
+    /// Like [`Self::call`], but starts `give_up` if there is no answer at `slow_at`. If that ends first, returns its
+    /// output. The attempt must then count as sent.
+    pub(crate) async fn call_unless<'a, T>(
         &self,
         attempt: EncodedCall,
         deadline: Instant,
-    ) -> Result<Box<v1::Answer>, Broken> {
-        let encoded = self.open.0.push(attempt, deadline)?.await?;
+        slow_at: Instant,
+        give_up: impl FnOnce() -> BoxFuture<'a, T>,
+    ) -> Result<Attempted, T> {
+        let mut pending = match self.open.0.push(attempt, deadline, Some(slow_at)) {
+            Ok(pending) => pending,
+            Err(broken) => return Ok(Err(broken)),
+        };
 
-        // Decoded in place: an answer is too large to move.
-        let mut answer = Box::<v1::Answer>::default();
-        answer.merge(encoded).map_err(|error| {
-            tracing::debug!(%error, "a node's answer can't be decoded");
-            Broken::Sent
-        })?;
-        Ok(answer)
+        let encoded = match pending.until_reminder().await {
+            Some(encoded) => encoded,
+            None => unless(pending, give_up()).await?,
+        };
+        Ok(encoded.and_then(decode))
     }
+}
+
+/// Waits for `answer`, or returns the output of `give_up` if that comes first.
+pub(crate) async fn unless<A, T>(
+    answer: impl Future<Output = A>,
+    give_up: BoxFuture<'_, T>,
+) -> Result<A, T> {
+    tokio::select! {
+        biased;
+        answer = answer => Ok(answer),
+        reason = give_up => Err(reason),
+    }
+}
+
+fn decode(encoded: Bytes) -> Attempted {
+    // Decoded in place: an answer is too large to move.
+    let mut answer = Box::<v1::Answer>::default();
+    answer.merge(encoded).map_err(|error| {
+        tracing::debug!(%error, "a node's answer can't be decoded");
+        Broken::Sent
+    })?;
+    Ok(answer)
 }
 
 pub(crate) fn endpoint(addr: &str) -> Result<Endpoint, tonic::transport::Error> {
@@ -409,11 +476,27 @@ mod tests {
         let call = async |after_ms, timeout_ms| {
             tokio::time::sleep(Duration::from_millis(after_ms)).await;
             let deadline = Instant::now() + Duration::from_millis(timeout_ms);
-            assert_eq!(shared.push(attempt(), deadline).unwrap().await, Err(Broken::Unsent));
+            assert_eq!(shared.push(attempt(), deadline, None).unwrap().await, Err(Broken::Unsent));
             began.elapsed().as_millis()
         };
         let ended = tokio::join!(call(0, 2000), call(10, 500), call(20, 2000), call(3000, 5));
         assert_eq!(ended, (2000, 510, 2020, 3005));
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn reminder_wakes_the_caller_and_the_call_goes_on_until_its_deadline() {
+        let (shared, began) = (Arc::new(Shared::default()), Instant::now());
+        let watcher = Arc::clone(&shared);
+        tokio::spawn(async move { watcher.watch_deadlines().await });
+        let after = |ms| began + Duration::from_millis(ms);
+
+        let mut short = shared.push(attempt(), after(100), Some(after(500))).unwrap();
+        let mut slow = shared.push(attempt(), after(2000), Some(after(500))).unwrap();
+        assert_eq!(short.until_reminder().await, Some(Err(Broken::Unsent)));
+        assert_eq!(slow.until_reminder().await, None);
+        assert_eq!(began.elapsed().as_millis(), 500);
+        assert_eq!(slow.await, Err(Broken::Unsent));
+        assert_eq!(began.elapsed().as_millis(), 2000);
     }
 
     #[test]

@@ -8,14 +8,15 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 
-use futures_util::{Stream, TryStreamExt as _};
+use futures_util::future::BoxFuture;
+use futures_util::{Stream, TryFutureExt as _, TryStreamExt as _};
 use prost::Message as _;
 use rowlock_proto::v1;
 use tokio::time::Instant;
 pub use tonic::Status;
 
 pub use crate::transport::connection::Broken;
-use crate::transport::connection::{Connection, EncodedCall, Health};
+use crate::transport::connection::{Attempted, Connection, EncodedCall, Health, unless};
 use crate::transport::feed_codec::EncodedBatch;
 
 /// Future that a [`Transport`] returns.
@@ -81,17 +82,43 @@ impl Link {
     }
 
     /// Makes one attempt of a call.
-    pub(crate) async fn call(
-        &self,
-        attempt: EncodedCall,
-        deadline: Instant,
-    ) -> Result<Box<v1::Answer>, Broken> {
+    pub(crate) async fn call(&self, attempt: EncodedCall, deadline: Instant) -> Attempted {
         match self {
             Self::Stream(connection) => connection.call(attempt, deadline).await,
             Self::Carried(transport, addr) => {
                 let answer = transport.call(addr, decoded(attempt), deadline);
                 answer.await.map(Box::new)
             }
+        }
+    }
+
+    /// Makes one attempt of a call, which may be given up: see [`Connection::call_unless`].
+    pub(crate) async fn call_unless<'a, T>(
+        &self,
+        attempt: EncodedCall,
+        deadline: Instant,
+        slow_at: Instant,
+        give_up: impl FnOnce() -> BoxFuture<'a, T>,
+    ) -> Result<Attempted, T> {
+        match self {
+            Self::Stream(connection) => {
+                connection.call_unless(attempt, deadline, slow_at, give_up).await
+            }
+            Self::Carried(transport, addr) => {
+                let mut answer = transport.call(addr, decoded(attempt), deadline).map_ok(Box::new);
+                match tokio::time::timeout_at(slow_at, &mut answer).await {
+                    Ok(answer) => Ok(answer),
+                    Err(_) => unless(answer, give_up()).await,
+                }
+            }
+        }
+    }
+
+    /// Returns the cluster map, if the node provides it.
+    pub(crate) async fn map(&self) -> Option<v1::ClusterMap> {
+        match self {
+            Self::Stream(connection) => connection.map().await,
+            Self::Carried(transport, addr) => transport.map(addr).await,
         }
     }
 

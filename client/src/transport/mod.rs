@@ -46,14 +46,19 @@
 //! | timeout or broken stream, while still queued | the next replica | no |
 //! | timeout or broken stream, after sending | the next replica | **yes** |
 //! | the node proposed it, and doesn't know the result | the next replica | **yes** |
+//! | no answer yet, and another node has become the leader | that node | **yes** |
 //!
 //! An attempt has 2 seconds, so that one silent node can't use up the default 10 seconds of a call. Pauses double from
 //! 5 to 400 ms, with jitter, unless a node asks for a longer one. While a call seeks a leader, its first half second
 //! of pauses are at most 25 ms each, because a failover may be over within 100 ms.
 //!
+//! A leader that has lost power is replaced before those 2 seconds are over. So once an attempt has waited for 500 ms,
+//! the client asks a follower for the leader, five times a second for all such calls together. The attempt is given up
+//! only if another node proves that it leads.
+//!
 //! # Unknown outcomes
 //!
-//! The last two rows put a command *in doubt*. Sending it again is safe, because every attempt has the same request
+//! The last three rows put a command *in doubt*. Sending it again is safe, because every attempt has the same request
 //! key. Only a reply, or a refusal other than `overloaded`, settles it: a later attempt that fails says nothing about
 //! the first, which may still wait in a leader's log. A call without an answer returns `Error::Unknown` if it is in
 //! doubt, and `Error::Unavailable` otherwise. A query changes nothing, and is never in doubt.
@@ -81,27 +86,32 @@
 //!
 //! # Reads from followers
 //!
-//! A query that accepts an older answer goes to a follower first. If that can't answer within 500 ms, the leader is
-//! asked, and the follower is avoided for 5 seconds. Followers lag by different amounts, so `Client::from_replicas`
-//! remembers the highest revision read in each slot, and asks for the current state if an answer is behind it.
+//! A query that accepts an older answer goes to a follower first. The slot and the client's position in its fleet
+//! choose the follower, so the readers of one event are spread over all of them. If it can't answer within 500 ms, the
+//! leader is asked, and the follower is avoided for 5 seconds. Followers lag by different amounts, so
+//! `Client::from_replicas` remembers the highest revision read in each slot, and asks for the current state if an
+//! answer is behind it.
 //!
 //! # Reading order
 //!
 //! 1. `calls.rs` turns a typed method into a call, and `wire.rs` reads the answer.
 //! 2. `client.rs` has the loop of attempts, `Client::repeat`.
-//! 3. `route.rs` chooses each next step, and `shard_map.rs` the node.
+//! 3. `route.rs` chooses each next step, and `shard_map.rs` the node. `probe.rs` finds a silent leader's successor.
 //! 4. `connection/calls.rs` has the states of an attempt, and `connection.rs` the stream around them. `link.rs` lets a
 //!    simulation replace that stream.
 //! 5. `retry.rs` and `requests.rs` build on single calls.
 //! 6. `shared_feed.rs`, `feed_codec.rs` and `feed_message.rs` carry the change feed, on streams of its own.
+//!    `feed_balance.rs` chooses their replicas.
 
 pub(crate) mod calls;
 pub(crate) mod client;
 pub(crate) mod connection;
+mod feed_balance;
 pub(crate) mod feed_codec;
 pub(crate) mod feed_message;
 pub(crate) mod freshness;
 mod link;
+mod probe;
 pub mod requests;
 pub mod retry;
 pub(crate) mod route;

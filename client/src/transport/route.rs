@@ -42,6 +42,8 @@ pub(crate) enum Outcome {
     FateUnknown,
     /// The connection ended, or the attempt took too long.
     Lost { sent: bool },
+    /// The attempt was given up without an answer, because another node has become the leader.
+    Replaced { leader: NodeId },
 }
 
 /// Next step of a call.
@@ -171,6 +173,12 @@ impl Route {
                 self.reason = "the connection was lost";
                 let pause = if self.attempts <= 1 { Duration::ZERO } else { pause };
                 Step::NextReplica { pause }
+            }
+            Outcome::Replaced { leader } => {
+                self.doubt = true;
+                self.reason = "the shard's leader has changed";
+                self.hint = Some(*leader);
+                Step::Leader { node: *leader, pause: Duration::ZERO }
             }
         }
     }

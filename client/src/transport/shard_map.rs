@@ -41,12 +41,24 @@ impl Node {
     }
 }
 
+/// The search for the successor of a leader that is slow to answer. All calls that wait for that leader share it.
+#[derive(Debug, Default)]
+pub(crate) struct SuccessorLookup {
+    pub(crate) asked_at: Option<Instant>,
+    /// The follower that was asked last, as an index among the other replicas.
+    pub(crate) turn: usize,
+    /// The last successor that was found, and a time before its lead was confirmed.
+    pub(crate) found: Option<(Instant, NodeId)>,
+}
+
 #[derive(Debug)]
 struct Shard {
     /// Indexes into `ShardMap::nodes`; never empty.
     replicas: Vec<usize>,
     /// Index into `replicas` of the presumed leader.
     guess: AtomicUsize,
+    /// One for each replica.
+    lookups: Vec<tokio::sync::Mutex<SuccessorLookup>>,
 }
 
 #[derive(Debug)]
@@ -91,7 +103,8 @@ impl ShardMap {
 
             let leader = index(shard.leader_node);
             let guess = replicas.iter().position(|&node| Some(node) == leader).unwrap_or(0);
-            shards.push(Shard { replicas, guess: AtomicUsize::new(guess) });
+            let lookups = replicas.iter().map(|_| tokio::sync::Mutex::default()).collect();
+            shards.push(Shard { replicas, guess: AtomicUsize::new(guess), lookups });
         }
 
         let slots: Vec<u16> =
@@ -125,6 +138,38 @@ impl ShardMap {
         Some(shard.replicas.iter().map(|&node| &self.nodes[node]).collect())
     }
 
+    /// Returns the nodes that have a replica of the shard, without `except`.
+    pub(crate) fn replicas_except(&self, shard: usize, except: NodeId) -> Vec<&Node> {
+        let nodes = self.shards[shard].replicas.iter().map(|&node| &self.nodes[node]);
+        nodes.filter(|node| node.id != except).collect()
+    }
+
+    /// Returns the replicas in the order in which the client at `position` tries them for a feed. Consecutive positions
+    /// begin at different replicas, and so do the consecutive shards of one client.
+    pub(crate) fn feed_replicas(&self, shard: u32, position: u32) -> Option<Vec<&Node>> {
+        let mut nodes = self.replicas(shard)?;
+        nodes.sort_by_key(|node| node.id.0);
+
+        let (turn, count) = (position.wrapping_add(shard) as usize, nodes.len());
+        nodes.rotate_left(turn % count);
+
+        // The clients of a replica that fails are spread over all others.
+        if count > 1 {
+            nodes[1..].rotate_left(turn / count % (count - 1));
+        }
+        Some(nodes)
+    }
+
+    pub(crate) fn successor_lookup(
+        &self,
+        shard: usize,
+        leader: NodeId,
+    ) -> Option<&tokio::sync::Mutex<SuccessorLookup>> {
+        let shard = &self.shards[shard];
+        let index = shard.replicas.iter().position(|&node| self.nodes[node].id == leader)?;
+        shard.lookups.get(index)
+    }
+
     /// Returns the cause if most replicas of the shard refuse this client, and no other can be reached.
     pub(crate) fn denial(&self, shard: usize) -> Option<String> {
         let replicas = &self.shards.get(shard)?.replicas;
@@ -156,16 +201,17 @@ impl ShardMap {
     }
 
     /// Returns the replica that answers queries about `slot` in place of the leader, which is busy with writes. Clients
-    /// that know the same leader usually use the same one, so answers seldom go back in time between them; within a
-    /// client, `Freshness` ensures it. `None`: only the leader can be asked.
-    pub(crate) fn follower(&self, shard: usize, slot: Slot) -> Option<&Node> {
+    /// at consecutive positions use different followers, so that a popular event loads them all. Each keeps to one, so
+    /// its answers seldom go back in time; `Freshness` catches those that do. `None`: only the leader can be asked.
+    pub(crate) fn follower(&self, shard: usize, slot: Slot, position: u32) -> Option<&Node> {
         let shard = &self.shards[shard];
         // Hashed, since the slots of one shard may all be even.
-        let turn = usize::from(slot.number().wrapping_mul(0x9e37) >> 8);
+        let hash = usize::from(slot.number().wrapping_mul(0x9e37) >> 8);
         let count = shard.replicas.len();
         let leader = shard.guess.load(Ordering::Relaxed) % count;
 
         let others = count - 1;
+        let turn = hash + (position as usize).checked_rem(others)?;
         let mut followers = (0..others).map(|step| {
             let away = 1 + (turn + step) % others;
             &self.nodes[shard.replicas[(leader + away) % count]]

@@ -6,8 +6,10 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, Weak};
+use std::time::Duration;
 
 use rowlock_proto::NodeId;
+use tokio::time::Instant;
 use tonic::Status;
 
 use crate::transport::feed_message::FeedMessage;
@@ -15,6 +17,8 @@ use crate::transport::link::{Feed, Link};
 
 /// Largest number of changes kept for watchers that have not read them yet. A heartbeat counts as one.
 const KEPT_CHANGES_MAX: usize = 4096;
+/// Time between two checks that a feed comes from the preferred replica: see `feed_balance.rs`.
+const REVIEW_INTERVAL: Duration = Duration::from_secs(10);
 
 /// Watchers with equal keys can share a feed.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -45,6 +49,13 @@ impl SharedFeeds {
         Some(Follower { feed, next })
     }
 
+    /// Returns the node of the shared feed, unless that has ended.
+    pub(crate) fn node(&self, key: FeedKey) -> Option<NodeId> {
+        let feed = lock(&self.0).get(&key)?.upgrade()?;
+        let is_open = lock(&feed.kept).ended.is_none();
+        is_open.then_some(feed.node)
+    }
+
     /// Follows a feed that `node` has just begun after the revision `after`. It becomes the shared feed if it is ahead
     /// of the previous one.
     pub(crate) fn open(
@@ -57,7 +68,8 @@ impl SharedFeeds {
     ) -> Follower {
         let kept = Mutex::new(Kept { after, newest: after, ..Kept::default() });
         let reading = tokio::sync::Mutex::new(feed);
-        let feed = Arc::new(SharedFeed { key, node, _link: link, reading, kept });
+        let review_at = Mutex::new(Instant::now() + REVIEW_INTERVAL);
+        let feed = Arc::new(SharedFeed { key, node, _link: link, reading, kept, review_at });
         let mut feeds = lock(&self.0);
         let known = feeds.get(&key).and_then(Weak::upgrade);
         if known.is_none_or(|known| lock(&known.kept).is_behind(after)) {
@@ -76,6 +88,34 @@ struct SharedFeed {
     /// Locked by the watcher that reads the next message.
     reading: tokio::sync::Mutex<Feed>,
     kept: Mutex<Kept>,
+    review_at: Mutex<Instant>,
+}
+
+/// The reason why a feed has no more messages.
+#[derive(Clone, Debug)]
+pub(crate) enum End {
+    /// The node ended the feed without a reason, or was silent, or left a gap.
+    Closed,
+    Failed(Status),
+    /// The feed is sound, but is to continue at the preferred replica.
+    Moved,
+}
+
+/// A feed that is due for a check of its replica.
+#[derive(Debug)]
+pub(crate) struct Review {
+    pub(crate) shard: u32,
+    pub(crate) node: NodeId,
+    feed: Weak<SharedFeed>,
+}
+
+impl Review {
+    /// Ends the feed. A watcher that is waiting for a message still gets it, so none is delayed.
+    pub(crate) fn move_feed(self) {
+        if let Some(feed) = self.feed.upgrade() {
+            lock(&feed.kept).ended.get_or_insert(End::Moved);
+        }
+    }
 }
 
 /// The last messages.
@@ -88,7 +128,7 @@ struct Kept {
     /// Changes up to this revision are no longer kept.
     after: u64,
     newest: u64,
-    ended: Option<Result<(), Status>>,
+    ended: Option<End>,
 }
 
 impl Kept {
@@ -137,8 +177,7 @@ pub(crate) enum Next {
     Message(Arc<FeedMessage>),
     /// The message has come, but is no longer kept.
     Missed,
-    /// The node ended the feed, for this reason if it gave one.
-    Ended(Result<(), Status>),
+    Ended(End),
 }
 
 impl Follower {
@@ -149,7 +188,20 @@ impl Follower {
 
     /// Ends the feed for all its watchers, because it is silent or has a gap.
     pub(crate) fn end(self) {
-        lock(&self.feed.kept).ended.get_or_insert(Ok(()));
+        lock(&self.feed.kept).ended.get_or_insert(End::Closed);
+    }
+
+    /// Returns the feed's review if it is due. Only one of the feed's watchers gets it.
+    pub(crate) fn take_review(&self) -> Option<Review> {
+        let now = Instant::now();
+        let mut review_at = lock(&self.feed.review_at);
+        if now < *review_at {
+            return None;
+        }
+
+        *review_at = now + REVIEW_INTERVAL;
+        let feed = Arc::downgrade(&self.feed);
+        Some(Review { shard: self.feed.key.shard, node: self.feed.node, feed })
     }
 
     /// Waits for the next message. Safe to cancel.
@@ -169,8 +221,8 @@ impl Follower {
             let mut kept = lock(&feed.kept);
             match read {
                 Ok(Some(message)) => kept.push(message),
-                Ok(None) => kept.ended = Some(Ok(())),
-                Err(status) => kept.ended = Some(Err(status)),
+                Ok(None) => kept.ended = Some(End::Closed),
+                Err(status) => kept.ended = Some(End::Failed(status)),
             }
         }
         // The message that was just read, or the end of the feed, is recorded now.

@@ -9,7 +9,7 @@ use rowlock_client::{Client, Error, key};
 use rowlock_proto::v1;
 use rowlock_proto::v1::retry::Kind;
 
-use crate::fake::{self, Do, Scripts, grant, retry};
+use crate::fake::{self, Do, Scripts, grant, is_probe, retry};
 
 async fn hold(client: &Client, seat: u32) -> Result<Vec<u32>, Error> {
     let answer = client.hold(EventId(1), &[seat], UserId(1), key::request_key()).await;
@@ -17,6 +17,10 @@ async fn hold(client: &Client, seat: u32) -> Result<Vec<u32>, Error> {
 }
 
 fn each(mut answer: impl FnMut(&v1::Call) -> v1::Answer + Send + 'static) -> Scripts {
+    // On a slow machine, the client may look for another leader at any time.
+    let mut answer = move |call: &v1::Call| {
+        if is_probe(call) { retry(call, Kind::Unavailable, 0) } else { answer(call) }
+    };
     Scripts::calls(move |calls| Do::Answer(calls.iter().map(&mut answer).collect()))
 }
 
@@ -115,6 +119,34 @@ async fn the_leader_is_followed_and_remembered() {
         assert_eq!(hold(&client, seat).await, Ok(vec![seat]));
     }
     assert_eq!(*asked.lock().unwrap(), 1);
+}
+
+#[tokio::test]
+async fn command_to_a_silent_leader_is_repeated_with_its_key_at_the_leader_that_a_probe_finds() {
+    let calls = Arc::new(Mutex::new(Vec::new()));
+    let seen = Arc::clone(&calls);
+    let silent = Scripts::calls(move |calls| {
+        seen.lock().unwrap().extend(calls);
+        Do::Answer(Vec::new())
+    });
+    let seen = Arc::clone(&calls);
+    let successor = Scripts::calls(move |calls| {
+        let answer = |call: &v1::Call| {
+            let confirmed = Some(v1::answer::Body::Result(v1::QueryReply::default()));
+            let confirmed = v1::Answer { id: call.id, at: None, body: confirmed };
+            if is_probe(call) { confirmed } else { grant(call) }
+        };
+        seen.lock().unwrap().extend(calls.iter().cloned());
+        Do::Answer(calls.iter().map(answer).collect())
+    });
+
+    let client = fake::cluster(vec![silent, successor]).await;
+    assert_eq!(hold(&client, 3).await, Ok(vec![3]));
+
+    let calls = calls.lock().unwrap();
+    let keys: Vec<_> = calls.iter().filter(|call| !is_probe(call)).map(fake::key).collect();
+    assert!(calls.iter().any(is_probe));
+    assert!(matches!(&keys[..], [first, second] if first == second), "{keys:?}");
 }
 
 #[tokio::test]

@@ -91,7 +91,8 @@ fn two_nodes() -> v1::ClusterMap {
 
 async fn client_over(transport: Arc<dyn Transport>) -> Client {
     let config = Config { endpoints: vec!["1".to_owned()], ..Config::default() };
-    Client::over(transport, config, 1).await.unwrap()
+    // With this seed, the client prefers node 1.
+    Client::over(transport, config, 0).await.unwrap()
 }
 
 /// A cluster of two nodes, the first of which never answers a request for a feed.

@@ -10,6 +10,7 @@
 //! |---|---|
 //! | the deadline passes while a call is queued | it ends as unsent, and is never sent afterwards |
 //! | an answer comes after its call has ended | it reaches nobody: see `slab.rs` |
+//! | a call is slow | its caller is woken once, at the call's *reminder*, and the call goes on |
 //! | a caller stops waiting | its call goes on, and is forgotten when it ends |
 
 use std::collections::VecDeque;
@@ -58,11 +59,18 @@ type Outcome = Result<Bytes, Broken>;
 enum Call {
     Open {
         deadline: Instant,
+        /// `None`: there is none, or it has passed.
+        reminder: Option<Instant>,
         sent: bool,
         /// `None`: the caller has stopped waiting.
         caller: Option<Waker>,
     },
     Ended(Outcome),
+}
+
+/// Returns the time at which an open call next needs attention.
+pub(super) fn alarm_of(deadline: Instant, reminder: Option<Instant>) -> Instant {
+    reminder.map_or(deadline, |reminder| reminder.min(deadline))
 }
 
 #[derive(Debug, Default)]
@@ -78,10 +86,15 @@ impl Calls {
     }
 
     /// Queues a call, and returns its id. The caller must [`Self::poll`] it to its end, or [`Self::abandon`] it.
-    pub(super) fn push(&mut self, attempt: EncodedCall, deadline: Instant) -> u64 {
+    pub(super) fn push(
+        &mut self,
+        attempt: EncodedCall,
+        deadline: Instant,
+        reminder: Option<Instant>,
+    ) -> u64 {
         // `None` would mean an abandoned call. The first poll replaces this placeholder.
         let caller = Some(Waker::noop().clone());
-        let id = self.all.insert(Call::Open { deadline, sent: false, caller });
+        let id = self.all.insert(Call::Open { deadline, reminder, sent: false, caller });
         self.queue.push_back((id, attempt));
         id
     }
@@ -97,6 +110,24 @@ impl Calls {
             Some(Call::Ended(outcome)) => outcome,
             Some(Call::Open { .. }) | None => Err(Broken::Sent),
         })
+    }
+
+    /// Returns true if the call is open, and its reminder has not passed.
+    pub(super) fn has_reminder(&mut self, id: u64) -> bool {
+        matches!(self.all.get_mut(id), Some(Call::Open { reminder: Some(_), .. }))
+    }
+
+    /// Removes the reminders that are due at `now`. Returns the callers to wake.
+    pub(super) fn remind(&mut self, now: Instant) -> Vec<Waker> {
+        let mut callers = Vec::new();
+        for call in self.all.values_mut() {
+            if let Call::Open { reminder, caller, .. } = call
+                && reminder.take_if(|at| *at <= now).is_some()
+            {
+                callers.extend(caller.clone());
+            }
+        }
+        callers
     }
 
     /// Records that nobody waits for a call any more.
@@ -157,8 +188,13 @@ impl Calls {
         self.break_off(|_| true)
     }
 
-    pub(super) fn earliest_deadline(&self) -> Option<Instant> {
-        self.open().map(|(_, deadline, _)| deadline).min()
+    /// Returns the earliest deadline or reminder.
+    pub(super) fn next_alarm(&self) -> Option<Instant> {
+        let alarms = self.all.iter().filter_map(|(_, call)| match call {
+            Call::Open { deadline, reminder, .. } => Some(alarm_of(*deadline, *reminder)),
+            Call::Ended(_) => None,
+        });
+        alarms.min()
     }
 
     /// Returns the id and deadline of each open call, and true if it was sent.
@@ -195,8 +231,8 @@ mod tests {
     const ANSWER: Bytes = Bytes::from_static(b"answer");
 
     fn push(calls: &mut Calls, deadline: Instant) -> u64 {
-        calls
-            .push(EncodedCall { slot: 0, timeout_ms: 1, trace: None, body: Bytes::new() }, deadline)
+        let attempt = EncodedCall { slot: 0, timeout_ms: 1, trace: None, body: Bytes::new() };
+        calls.push(attempt, deadline, None)
     }
 
     /// Returns the ids of the next message.
@@ -214,7 +250,7 @@ mod tests {
         assert_eq!(send(&mut calls), [sent]);
         let [told, untold, patient] = [now, now, later].map(|it| push(&mut calls, it));
         assert_eq!(calls.break_off(|deadline| deadline <= now).len(), 3);
-        assert_eq!(calls.earliest_deadline(), Some(later));
+        assert_eq!(calls.next_alarm(), Some(later));
         assert_eq!(calls.poll(told, Waker::noop()), Poll::Ready(Err(Broken::Unsent)));
         // This one takes the place of `told`.
         let next = push(&mut calls, later);
@@ -257,7 +293,7 @@ mod tests {
         let (mut calls, body) = (Calls::default(), Bytes::from(vec![0; 1 << 20]));
         for _ in 0..10 {
             let attempt = EncodedCall { slot: 0, timeout_ms: 1, trace: None, body: body.clone() };
-            calls.push(attempt, Instant::now());
+            calls.push(attempt, Instant::now(), None);
         }
         let count = |batch: batch::Outgoing| {
             batch::Incoming::decode(batch.as_bytes()).unwrap().messages.len()

@@ -47,6 +47,10 @@ impl<T> Slab<T> {
         places.filter_map(|(index, place)| Some((id_of(index, place.uses), place.item.as_ref()?)))
     }
 
+    pub(super) fn values_mut(&mut self) -> impl Iterator<Item = &mut T> {
+        self.places.iter_mut().filter_map(|place| place.item.as_mut())
+    }
+
     fn place(&mut self, id: u64) -> Option<&mut Place<T>> {
         let index = index_of(id);
         self.places.get_mut(index as usize).filter(|place| id_of(index, place.uses) == id)

@@ -98,6 +98,7 @@ fn unknown_is_said_only_of_commands_that_were_sent() {
     // A later attempt that decided nothing does not settle the earlier one.
     check(&[Outcome::Lost { sent: true }, busy()], false, true);
     check(&[Outcome::FateUnknown], false, true);
+    check(&[Outcome::Replaced { leader: NodeId(2) }, busy()], false, true);
 }
 
 /// Otherwise, each buyer would wait for the whole call timeout to hear that nothing can be sold.
