@@ -16,6 +16,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::convert::identity;
 use std::fmt;
+use std::sync::Arc;
 
 use bytes::Bytes;
 use rowlock_core::directory::user_lists::{Age, RowKey};
@@ -366,6 +367,21 @@ pub struct Found(Box<dyn FnOnce() -> v1::query_reply::Kind + Send + Sync>);
 impl Found {
     pub(crate) fn encode(self) -> v1::QueryReply {
         v1::QueryReply { kind: Some(self.0()) }
+    }
+}
+
+/// Result of a query that several calls have asked. It is converted once, and its copies share their byte strings.
+pub(super) struct SharedFound(Arc<v1::query_reply::Kind>);
+
+impl SharedFound {
+    pub(super) fn new(found: Found) -> Self {
+        Self(Arc::new(found.0()))
+    }
+
+    /// Returns the result for one more call.
+    pub(super) fn share(&self) -> Found {
+        let kind = Arc::clone(&self.0);
+        Found(Box::new(move || Arc::unwrap_or_clone(kind)))
     }
 }
 

@@ -6,6 +6,9 @@
 //!
 //! All shards share one thread. So queries that scan an event wait in a queue of their own, and other tasks run
 //! between any two of them.
+//!
+//! Equal scans that wait together are answered from one. P9 holds for each: a query enters that queue only once the
+//! state is current enough for it, and the shared scan begins after that.
 
 use std::sync::Arc;
 use std::time::Duration;
@@ -14,7 +17,7 @@ use openraft::ReadPolicy;
 use openraft::async_runtime::WatchReceiver as _;
 use openraft::errors::{LinearizableReadError, RaftError};
 use rowlock_core::fault_injection::{Bug, is_injected};
-use rowlock_proto::{NodeId, ReplicaId, ShardId};
+use rowlock_proto::{ErrorCode, NodeId, ReplicaId, ShardId};
 use rowlock_raft_store::state_machine::StateHandle;
 use rowlock_raft_store::types::Raft;
 use rowlock_types::Refusal;
@@ -23,7 +26,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::cold_queue::ColdQueue;
 use super::leadership::Leadership;
-use super::query::{Read, Source};
+use super::query::{Found, Read, SharedFound, Source};
 use super::queue::{Receiver, Sender};
 use super::staleness::Staleness;
 use super::{Answer, Body, Call, NO_LEADER_RETRY_MS, Position, Query, Retry};
@@ -32,6 +35,8 @@ use crate::net::{Transports, read_index as read_index_of};
 
 /// Maximum number of queries in one round.
 const ROUND_QUERIES_MAX: usize = 1024;
+/// Number of waiting scans that are searched for equal ones.
+const SHARED_SCANS_MAX: usize = 1024;
 /// A leader that hears nothing from its followers for this long does not know whether it leads.
 const ROUND_WAIT_MAX: Duration = Duration::from_secs(1);
 
@@ -76,19 +81,46 @@ impl Reader {
         shutdown: CancellationToken,
     ) {
         let panics = &self.metrics.panics;
-        while panics.catch("scanner", self.scan_loop(&mut queue, &shutdown)).await {}
+        // These outlive a panic, which concerns only the scan that caused it.
+        let mut waiting = Vec::new();
+        while panics.catch("scanner", self.scan_loop(&mut queue, &mut waiting, &shutdown)).await {}
     }
 
-    async fn scan_loop(&self, queue: &mut Receiver<Query>, shutdown: &CancellationToken) {
-        let mut next = Vec::new();
-        while take(queue, &mut next, 1, shutdown).await {
-            self.drop_expired(&mut next);
-            // Its event may have been evicted while it waited.
-            self.cold_queue.divert(&mut next);
-            if let Some(call) = next.pop() {
-                answer(&self.state, self.shard, &self.staleness, call);
+    async fn scan_loop(
+        &self,
+        queue: &mut Receiver<Query>,
+        waiting: &mut Vec<Call<Query>>,
+        shutdown: &CancellationToken,
+    ) {
+        while !waiting.is_empty() || take(queue, waiting, SHARED_SCANS_MAX, shutdown).await {
+            let room = SHARED_SCANS_MAX - waiting.len();
+            queue.take_ready(waiting, room);
+
+            let mut equal = take_first_and_equal(waiting);
+            self.drop_expired(&mut equal);
+            // Their event may have been evicted while they waited.
+            self.cold_queue.divert(&mut equal);
+            if let Some(last) = equal.pop() {
+                self.answer_together(equal, last);
                 tokio::task::yield_now().await;
             }
+        }
+    }
+
+    /// Runs the query of `last`, which `others` have too.
+    fn answer_together(&self, others: Vec<Call<Query>>, last: Call<Query>) {
+        if others.is_empty() {
+            return answer(&self.state, self.shard, &self.staleness, last);
+        }
+        self.metrics.shared_scans.inc_by(others.len() as u64);
+
+        let read = run_query(&self.state, self.shard, &self.staleness, last.body.clone());
+        let read = read.map(|(at, found)| (at, found.map(SharedFound::new)));
+        for call in others.into_iter().chain([last]) {
+            let copy = read.as_ref().map(|(at, found)| {
+                (*at, found.as_ref().map(SharedFound::share).map_err(|&code| code))
+            });
+            call.answer_to.send(answer_of(call.id, copy));
         }
     }
 
@@ -217,6 +249,12 @@ async fn take(
     }
 }
 
+/// Takes the call that has waited longest, and all calls with the same query.
+fn take_first_and_equal(waiting: &mut Vec<Call<Query>>) -> Vec<Call<Query>> {
+    let Some(query) = waiting.first().map(|call| call.body.clone()) else { return Vec::new() };
+    waiting.extract_if(.., |call| call.body == query).collect()
+}
+
 /// Answers one query, even if its event or its rows have to be read from disk.
 pub(super) fn answer(
     handle: &StateHandle,
@@ -225,14 +263,18 @@ pub(super) fn answer(
     call: Call<Query>,
 ) {
     let Call { id, body: query, answer_to, .. } = call;
+    answer_to.send(answer_of(id, run_query(handle, shard, staleness, query)));
+}
+
+/// The result of a query, and the position at which it was read. `None`: the group has halted.
+type Outcome = Option<(Position, Result<Found, ErrorCode>)>;
+
+fn run_query(handle: &StateHandle, shard: ShardId, staleness: &Staleness, query: Query) -> Outcome {
     let age = staleness.age().map(|age| u32::try_from(age.as_millis()).unwrap_or(u32::MAX));
     // Taken before the state is read: the answer may be newer than its position says, but never older.
     let index = handle.applied_index().unwrap_or(0);
-    // A halted group does not recover by itself, but other replicas may serve the shard.
-    let Ok(Read { revision, log_time_ms, found }) = query.run(handle) else {
-        let body = Body::Retry(Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS });
-        return answer_to.send(Answer { id, at: None, body });
-    };
+    let Read { revision, log_time_ms, found } = query.run(handle).ok()?;
+
     let at = Position {
         shard,
         term: 0,
@@ -245,9 +287,15 @@ pub(super) fn answer(
         applied_us: 0,
         age_ms: age,
     };
-    let body = match found {
-        Ok(found) => Body::Found(found),
-        Err(code) => Body::Refusal(Refusal::of(code)),
+    Some((at, found))
+}
+
+fn answer_of(id: u64, outcome: Outcome) -> Answer {
+    let (at, body) = match outcome {
+        Some((at, Ok(found))) => (Some(at), Body::Found(found)),
+        Some((at, Err(code))) => (Some(at), Body::Refusal(Refusal::of(code))),
+        // A halted group does not recover by itself, but other replicas may serve the shard.
+        None => (None, Body::Retry(Retry::Unavailable { after_ms: NO_LEADER_RETRY_MS })),
     };
-    answer_to.send(Answer { id, at: Some(at), body });
+    Answer { id, at, body }
 }

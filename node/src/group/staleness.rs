@@ -42,19 +42,50 @@ impl Consistency {
     }
 }
 
-/// The latest time at which the replica is known to have been up to date. `None` before the first read index.
+/// The age of a replica's state.
 #[derive(Debug, Default)]
-pub struct Staleness(Mutex<Option<Instant>>);
+pub struct Staleness {
+    /// The latest time at which the replica is known to have been up to date. `None` before the first read index.
+    current_at: Mutex<Option<Instant>>,
+    /// End and result of the last refresh by [`Self::is_within`]. Locked while the next one runs.
+    last_refresh: tokio::sync::Mutex<Option<(Instant, bool)>>,
+}
 
 impl Staleness {
     /// Notes that everything that was acknowledged before `as_of` is applied here.
     pub fn renew(&self, as_of: Instant) {
-        let mut known = self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let mut known = self.current_at.lock().unwrap_or_else(PoisonError::into_inner);
         *known = (*known).max(Some(as_of));
     }
 
     pub fn age(&self) -> Option<Duration> {
-        let known = *self.0.lock().unwrap_or_else(PoisonError::into_inner);
+        let known = *self.current_at.lock().unwrap_or_else(PoisonError::into_inner);
         known.map(|as_of| as_of.elapsed())
+    }
+
+    /// Returns true if the replica was up to date less than `age_max` ago, or else if `refresh` succeeds.
+    ///
+    /// Hundreds of feeds ask at the same moment, so callers share the refresh that is running. It may have begun before
+    /// the call, so queries must not use this (P9).
+    pub async fn is_within(&self, age_max: Duration, refresh: impl Future<Output = bool>) -> bool {
+        let is_recent = || Consistency::Within(age_max).allows(self.age());
+        if is_recent() {
+            return true;
+        }
+
+        let asked_at = Instant::now();
+        let mut last_refresh = self.last_refresh.lock().await;
+        if is_recent() {
+            return true;
+        }
+        if let Some((ended_at, has_succeeded)) = *last_refresh
+            && ended_at > asked_at
+        {
+            return has_succeeded;
+        }
+
+        let has_succeeded = refresh.await;
+        *last_refresh = Some((Instant::now(), has_succeeded));
+        has_succeeded
     }
 }
