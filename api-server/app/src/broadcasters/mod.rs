@@ -108,10 +108,10 @@ impl Broadcasters {
         Arc::clone(&self.viewers).try_acquire_owned().map_err(|_| too_many_viewers())
     }
 
-    /// Notifies the broadcaster that the seats of this event may have changed.
-    fn mark_dirty(&self, event: EventId) {
+    /// Notifies the broadcaster that the seats of this event may have changed at `revision`.
+    fn mark_changed(&self, event: EventId, revision: u64) {
         if let Some(broadcaster) = self.seats.get(event) {
-            broadcaster.mark_dirty();
+            broadcaster.mark_changed(revision);
         }
     }
 
@@ -122,7 +122,7 @@ impl Broadcasters {
     }
 
     /// Handles a change from the feed.
-    pub fn observe(&self, kind: &ChangeKind) {
+    pub fn observe(&self, revision: u64, kind: &ChangeKind) {
         match kind {
             ChangeKind::EventChanged { event, .. }
             | ChangeKind::SeatsHeld { event, .. }
@@ -139,9 +139,9 @@ impl Broadcasters {
                     | TermsChange::SeatsKept { .. }
                     | TermsChange::SeatsFreed(_)
                     | TermsChange::ChannelReleased(_),
-            } => self.mark_dirty(*event),
+            } => self.mark_changed(*event, revision),
             ChangeKind::HoldsExpired(holds) => {
-                holds.iter().for_each(|hold| self.mark_dirty(hold.event))
+                holds.iter().for_each(|hold| self.mark_changed(hold.event, revision))
             }
             ChangeKind::Queue { event, change } => {
                 if let Some(room) = self.waiting_rooms.get(*event) {

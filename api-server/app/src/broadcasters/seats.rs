@@ -1,6 +1,7 @@
 //! The live seat map of one event: read when the event has changed, and sent to all viewers.
 
 use std::collections::VecDeque;
+use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, OnceLock};
 use std::time::Duration;
 
@@ -12,14 +13,30 @@ use tokio::sync::{Notify, OwnedSemaphorePermit, watch};
 use super::message::{Encoding, Message, Snapshot};
 
 /// Shortest time between two reads of the seats.
-pub(crate) const READ_INTERVAL_MIN: Duration = Duration::from_millis(200);
+const READ_INTERVAL_MIN: Duration = Duration::from_millis(200);
+/// Limit of that time in a large fleet.
+const READ_INTERVAL_MAX: Duration = Duration::from_secs(1);
+/// Seats of one event that all servers together read in a millisecond. A seat is one byte, so this is 50 MB a second.
+const SEATS_PER_MS: u64 = 50_000;
 /// Number of changes that are remembered for viewers who reconnect.
 pub const HISTORY_MAX: usize = 256;
+
+/// Returns the shortest time between two reads of a hall. Every server may have viewers of it, so the time grows with
+/// the fleet once the hall is large enough to burden the nodes.
+pub fn read_interval(seats: usize, servers: u32) -> Duration {
+    let fleet_seats = (seats as u64).saturating_mul(servers.into());
+    Duration::from_millis(fleet_seats / SEATS_PER_MS).clamp(READ_INTERVAL_MIN, READ_INTERVAL_MAX)
+}
 
 #[derive(Debug)]
 pub struct SeatBroadcaster {
     pub event: EventId,
-    pub dirty: Notify,
+    /// Revision of the event's last change that the feed has reported.
+    changed_revision: AtomicU64,
+    /// True if the seats must be read again, whatever the feed has reported.
+    is_dirty: AtomicBool,
+    /// Notified when one of those two changes.
+    changed: Notify,
     state: watch::Sender<Option<Arc<State>>>,
 }
 
@@ -121,11 +138,43 @@ impl State {
 
 impl SeatBroadcaster {
     pub fn new(event: EventId) -> Self {
-        Self { event, dirty: Notify::new(), state: watch::Sender::new(None) }
+        Self {
+            event,
+            changed_revision: AtomicU64::new(0),
+            is_dirty: AtomicBool::new(false),
+            changed: Notify::new(),
+            state: watch::Sender::new(None),
+        }
     }
 
-    pub(crate) fn mark_dirty(&self) {
-        self.dirty.notify_one();
+    /// Asks for another read.
+    pub fn mark_dirty(&self) {
+        self.is_dirty.store(true, Ordering::SeqCst);
+        self.changed.notify_one();
+    }
+
+    /// Notes that the event's seats may have changed at `revision`.
+    pub fn mark_changed(&self, revision: u64) {
+        self.changed_revision.fetch_max(revision, Ordering::SeqCst);
+        self.changed.notify_one();
+    }
+
+    /// Waits until the seats must be read again. The feed lags behind reads, so it often reports changes that the last
+    /// read has included. Those need no other. Cancel-safe.
+    pub async fn outdated(&self) {
+        while !self.is_dirty.swap(false, Ordering::SeqCst) && !self.lacks_a_change() {
+            self.changed.notified().await;
+        }
+    }
+
+    fn lacks_a_change(&self) -> bool {
+        let read_revision = self.state.borrow().as_ref().map_or(0, |state| state.read_revision);
+        self.changed_revision.load(Ordering::SeqCst) > read_revision
+    }
+
+    /// Returns the number of seats, or 0 before the first read.
+    pub(crate) fn seat_count(&self) -> usize {
+        self.state.borrow().as_ref().map_or(0, |state| state.snapshot.states.len())
     }
 
     pub(crate) fn is_idle(&self) -> bool {

@@ -1,8 +1,8 @@
 //! Live seat maps: changes of seats, for all viewers.
 //!
-//! Each event with viewers has one broadcaster. When the change feed reports a change of the event, the broadcaster
-//! reads the seats again, at most a few times a second, and sends the differences. So viewers always see the cluster's
-//! state at one revision, and a thousand viewers cost no more than one viewer.
+//! Each event with viewers has one broadcaster. When the change feed reports a change of the event that its last read
+//! lacks, the broadcaster reads the seats again, at most a few times a second, and sends the differences. So viewers
+//! always see the cluster's state at one revision, and a thousand viewers cost no more than one viewer.
 //!
 //! A viewer that names the last revision it has seen gets the changes since then, if the broadcaster still has them,
 //! and otherwise the whole state. The viewer ends up with the same seats either way.
@@ -15,7 +15,6 @@ use std::time::Duration;
 use api_base::problem::Problem;
 use futures_util::FutureExt as _;
 use rowlock_client::types::{EventId, UserId};
-use tokio::sync::Notify;
 use tokio::time::Instant;
 
 use crate::app::App;
@@ -84,14 +83,14 @@ pub fn subscribe_to_waiting_room(
 async fn refresh_seats(app: App, broadcaster: Arc<SeatBroadcaster>) {
     loop {
         let pause = match broadcaster.refresh(&app.replicas).await {
-            Ok(()) => seats::READ_INTERVAL_MIN,
+            Ok(()) => seats::read_interval(broadcaster.seat_count(), app.fleet.size()),
             Err(error) => {
                 tracing::debug!(event = %broadcaster.event, %error, "refreshing a live seat map failed");
                 broadcaster.mark_dirty();
                 RETRY_PAUSE
             }
         };
-        if !wait_for_next_read(&app, &broadcaster.dirty, pause).await
+        if !wait_for_next_read(&app, broadcaster.outdated(), pause).await
             || app.broadcasters.seats.remove_if_idle(broadcaster.event, || broadcaster.is_idle())
         {
             return;
@@ -110,7 +109,7 @@ async fn refresh_waiting_room(app: App, broadcaster: Arc<WaitingRoomBroadcaster>
                 RETRY_PAUSE
             }
         };
-        if !wait_for_next_read(&app, &broadcaster.dirty, pause).await
+        if !wait_for_next_read(&app, broadcaster.dirty.notified(), pause).await
             || app
                 .broadcasters
                 .waiting_rooms
@@ -121,12 +120,16 @@ async fn refresh_waiting_room(app: App, broadcaster: Arc<WaitingRoomBroadcaster>
     }
 }
 
-/// Waits until `dirty` is notified or the poll interval has passed, but at least for `pause`. Returns false if the
+/// Waits until `outdated` ends or the poll interval has passed, but at least for `pause`. Returns false if the
 /// server is stopping.
-async fn wait_for_next_read(app: &App, dirty: &Notify, pause: Duration) -> bool {
+async fn wait_for_next_read(
+    app: &App,
+    outdated: impl Future<Output = ()>,
+    pause: Duration,
+) -> bool {
     let earliest = Instant::now() + pause;
     tokio::select! {
-        () = dirty.notified() => tokio::time::sleep_until(earliest).await,
+        () = outdated => tokio::time::sleep_until(earliest).await,
         () = tokio::time::sleep(POLL_INTERVAL) => {}
         () = app.stopped() => return false,
     }

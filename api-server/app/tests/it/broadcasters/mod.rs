@@ -27,10 +27,11 @@ fn channel_allocation_marks_the_seat_broadcaster_dirty() {
         (TermsChange::ChannelReleased(presale()), true),
         (TermsChange::CodesRevoked(1), false),
     ];
-    for (change, is_dirty) in cases {
+    for (revision, (change, is_dirty)) in (1..).zip(cases) {
         let what = format!("{change:?}");
-        broadcasters.observe(&ChangeKind::Terms { event, change });
-        assert_eq!(broadcaster.dirty.notified().now_or_never().is_some(), is_dirty, "{what}");
+        broadcasters.observe(revision, &ChangeKind::Terms { event, change });
+        assert_eq!(broadcaster.outdated().now_or_never().is_some(), is_dirty, "{what}");
+        broadcaster.publish(snapshot_of("AA"), revision);
     }
 }
 

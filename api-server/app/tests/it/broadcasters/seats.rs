@@ -5,7 +5,9 @@ use std::sync::Arc;
 use api_domain::status::EventStatus;
 use futures_util::FutureExt as _;
 use rowlock_api_server_app::broadcasters::message::{Encoding, Message};
-use rowlock_api_server_app::broadcasters::seats::{HISTORY_MAX, SeatBroadcaster, State, Viewer};
+use rowlock_api_server_app::broadcasters::seats::{
+    HISTORY_MAX, SeatBroadcaster, State, Viewer, read_interval,
+};
 use rowlock_client::types::EventId;
 use tokio::sync::Semaphore;
 
@@ -105,4 +107,38 @@ fn old_changes_are_dropped_from_history() {
         kinds_and_revisions(&now.messages_since_revision(Some(2), Encoding::Letters)),
         [("state", 599)]
     );
+}
+
+#[test]
+fn change_that_the_last_read_includes_causes_no_other_read() {
+    let broadcaster = SeatBroadcaster::new(EventId(7));
+    let must_read = || broadcaster.outdated().now_or_never().is_some();
+
+    // The read is ahead of the feed.
+    broadcaster.publish(snapshot_of("RR"), 9);
+    broadcaster.mark_changed(8);
+    broadcaster.mark_changed(9);
+    assert!(!must_read());
+
+    // A change is reported while a read that lacks it is under way.
+    broadcaster.mark_changed(11);
+    broadcaster.publish(snapshot_of("RR"), 10);
+    assert!(must_read());
+    broadcaster.publish(snapshot_of("SR"), 11);
+    assert!(!must_read());
+
+    // The feed had a gap, so no revision is known.
+    broadcaster.mark_dirty();
+    assert!(must_read());
+    assert!(!must_read());
+}
+
+#[test]
+fn only_a_large_fleet_reads_a_large_hall_less_often() {
+    let interval_ms = |seats, servers| read_interval(seats, servers).as_millis();
+    assert_eq!(interval_ms(100_000, 100), 200);
+    assert_eq!(interval_ms(20_000, 500), 200);
+    assert_eq!(interval_ms(50_000, 500), 500);
+    assert_eq!(interval_ms(100_000, 500), 1_000);
+    assert_eq!(interval_ms(1_000_000, 500), 1_000);
 }
