@@ -1,7 +1,10 @@
-//! Lag of a group's named consumers.
+//! Lag of a group's named consumers. `lease_filter` answers those that wait for a lease.
+
+mod lease_filter;
 
 use rowlock_types::ConsumerView;
 
+pub(super) use self::lease_filter::LeaseFilter;
 use super::Group;
 
 /// Lag of a consumer.
