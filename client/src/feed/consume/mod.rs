@@ -7,16 +7,21 @@
 //!                  '---- another had it, or it ended ---- more <------'
 //! ```
 //!
-//! Owns: the loop. What comes next is decided in `turn` alone. Invariants:
+//! Owns: the loop. `turn` and `waiting` decide what comes next, and `holder` makes the calls. With a [`Preference`],
+//! processes share out the leases of many shards. Invariants:
 //! - A change is handled at least once: after a failure, a restart or a take-over those that were not
 //!   acknowledged come again. Handling must be safe to repeat.
 //! - While this process handles changes it holds the lease, by a clock that runs ahead of the cluster's.
+//! - A handover to the preferred process repeats no change.
 
+mod holder;
+mod job;
+mod preference;
 mod turn;
+mod waiting;
 
 use std::fmt::Display;
 use std::future::Future;
-use std::pin::pin;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
@@ -24,15 +29,14 @@ use rowlock_proto::{ErrorCode, ShardId};
 use rowlock_types::consumers::ConsumerCommand;
 use tokio::time::Instant;
 
-use self::turn::{Pace, Step, Turn};
+use self::holder::LeaseHolder;
+pub use self::job::Job;
+pub use self::preference::{LeaseStatus, Preference};
+use self::turn::Step;
 use crate::feed::watch::{Watch, WatchError};
 use crate::model::error::Error;
 use crate::model::types::Change;
 use crate::transport::client::Client;
-
-const ACKNOWLEDGE_EVERY: Duration = Duration::from_millis(500);
-const PAUSE_MIN: Duration = Duration::from_millis(200);
-const PAUSE_MAX: Duration = Duration::from_secs(10);
 
 /// Name and holder under which a feed is followed.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -78,6 +82,14 @@ pub trait Handle: Send {
         shard: ShardId,
         oldest: Option<u64>,
     ) -> impl Future<Output = Result<u64, Self::Error>> + Send;
+
+    /// Called when this process gets the lease, before the first change under it. Other processes may have handled
+    /// changes since its last lease.
+    fn lease_began(&mut self, _shard: ShardId) {}
+
+    /// Called once after each [`Self::lease_began`]: when the lease is lost or has run out, before it is given back, or
+    /// when the future that follows the feed ends or is dropped.
+    fn lease_ended(&mut self, _shard: ShardId) {}
 }
 
 impl Client {
@@ -92,18 +104,22 @@ impl Client {
         handler: &mut H,
         stop: impl Future<Output = ()> + Send,
     ) {
-        let mut holder = self.lease_holder::<H>(shard, consumer);
-        let endless = async {
-            loop {
-                run(&mut holder, handler).await;
-            }
-        };
-        tokio::select! {
-            biased;
-            () = endless => {}
-            () = stop => {}
-        }
-        holder.leave().await;
+        let holder = LeaseHolder::new(self, shard, consumer, H::BEGIN, None);
+        run_until(holder, handler, stop).await;
+    }
+
+    /// Like [`Self::consume`], but leaves the lease to the process that `preference` ranks first, as long as that one
+    /// takes it.
+    pub async fn consume_with_preference<H: Handle>(
+        &self,
+        shard: ShardId,
+        consumer: &Consumer,
+        preference: &dyn Preference,
+        handler: &mut H,
+        stop: impl Future<Output = ()> + Send,
+    ) {
+        let holder = LeaseHolder::new(self, shard, consumer, H::BEGIN, Some(preference));
+        run_until(holder, handler, stop).await;
     }
 
     /// Like [`Self::consume`], but ends at a failure that won't pass. Outages and the handler's errors are retried.
@@ -130,47 +146,90 @@ impl Client {
         let ttl_ms = u64::try_from(lease.as_millis()).unwrap_or(u64::MAX);
         let checked = ConsumerCommand::Lease { name, holder, ttl_ms }.check();
         checked.map_err(|it| Error::refused(it.code, it.detail))?;
-        let mut holder = self.lease_holder::<H>(shard, consumer);
+        let mut holder = LeaseHolder::new(self, shard, consumer, H::BEGIN, None);
         tokio::select! {
             biased;
-            error = run(&mut holder, handler) => return Err(error),
+            error = Box::pin(run(&mut holder, handler)) => return Err(error),
             () = stop => {}
         }
         holder.leave().await;
         Ok(())
     }
+}
 
-    fn lease_holder<'a, H: Handle>(
-        &self,
-        shard: ShardId,
-        consumer: &'a Consumer,
-    ) -> LeaseHolder<'a> {
-        let pace = Pace {
-            lease: consumer.lease,
-            acknowledge_every: ACKNOWLEDGE_EVERY,
-            pause_min: PAUSE_MIN,
-            pause_max: PAUSE_MAX,
-        };
-        // A call that takes longer than this could cost the lease that it should renew.
-        let client = self.with_call_timeout(consumer.lease / 4);
-        let turn = Turn::new(pace, Instant::now());
-        LeaseHolder { client, shard, consumer, begin: H::BEGIN, turn, permanent: None }
+/// Works until `stop`, and retries every failure.
+async fn run_until<H: Handle>(
+    mut holder: LeaseHolder<'_>,
+    handler: &mut H,
+    stop: impl Future<Output = ()> + Send,
+) {
+    let endless = async {
+        loop {
+            Box::pin(run(&mut holder, handler)).await;
+        }
+    };
+    tokio::select! {
+        biased;
+        () = endless => {}
+        () = stop => {}
+    }
+    holder.leave().await;
+}
+
+/// Tells a handler when its leases begin and end. Dropping the guard ends the lease for the handler.
+struct LeaseGuard<'a, H: Handle> {
+    handler: &'a mut H,
+    shard: ShardId,
+    lease: Option<u64>,
+}
+
+impl<H: Handle> LeaseGuard<'_, H> {
+    /// Sets the number of the lease. Returns true if it has changed.
+    fn set(&mut self, lease: Option<u64>) -> bool {
+        if self.lease == lease {
+            return false;
+        }
+
+        if self.lease.take().is_some() {
+            self.handler.lease_ended(self.shard);
+        }
+        self.lease = lease;
+        if lease.is_some() {
+            self.handler.lease_began(self.shard);
+        }
+        true
+    }
+}
+
+impl<H: Handle> Drop for LeaseGuard<'_, H> {
+    fn drop(&mut self) {
+        self.set(None);
     }
 }
 
 /// Works until a failure that won't pass.
 async fn run<H: Handle>(holder: &mut LeaseHolder<'_>, handler: &mut H) -> Error {
+    let mut guard = LeaseGuard { handler, shard: holder.shard, lease: None };
     let mut watch = None;
     loop {
         if let Some(error) = holder.permanent.take() {
             return error;
         }
-        match holder.turn.next(Instant::now()) {
-            Step::Work(until) => work(holder, handler, &mut watch, until).await,
-            step @ (Step::Wait(_) | Step::Lease | Step::Acknowledge(_)) => holder.step(step).await,
+        let step = holder.next_step();
+
+        // The handler's lease ends before it is given back, so that two handlers never work at once.
+        let lease = holder.turn.lease().filter(|_| step != Step::Yield);
+        if guard.set(lease) {
+            // A watch is only good for one lease. The next one starts from what is done by then.
+            watch = None;
         }
-        // A watch is only good for one lease. The next one starts from what is done by then.
-        watch = watch.filter(|(lease, _)| holder.turn.lease() == Some(*lease));
+
+        match step {
+            Step::Work(until) => work(holder, &mut *guard.handler, &mut watch, until).await,
+            Step::Wait(_) | Step::Lease | Step::ReadLease | Step::Acknowledge(_) | Step::Yield => {
+                holder.step(step).await;
+            }
+        }
     }
 }
 
@@ -178,14 +237,14 @@ async fn run<H: Handle>(holder: &mut LeaseHolder<'_>, handler: &mut H) -> Error 
 async fn work<H: Handle>(
     holder: &mut LeaseHolder<'_>,
     handler: &mut H,
-    watch: &mut Option<(u64, Watch)>,
+    watch: &mut Option<Watch>,
     until: Instant,
 ) {
-    let (Some(lease), Some(after)) = (holder.turn.lease(), holder.turn.done()) else { return };
+    let Some(after) = holder.turn.done() else { return };
     let shard = holder.shard;
-    let (_, feed) = watch.get_or_insert_with(|| {
+    let feed = watch.get_or_insert_with(|| {
         let feed = holder.client.watch(shard, after);
-        (lease, if H::ENCODED { feed.with_encoded() } else { feed })
+        if H::ENCODED { feed.with_encoded() } else { feed }
     });
     let outcome = match tokio::time::timeout_at(until, feed.next_shared()).await {
         // Nothing came, which is no failure.
@@ -238,123 +297,11 @@ async fn handle<H: Handle>(
 ) -> Option<Result<(), H::Error>> {
     for step in changes.chunks(H::STEP_MAX) {
         let Some(last) = step.last() else { break };
+        holder.turn.began(last.revision);
         match holder.alongside(handler.changes(holder.shard, step)).await {
             Some(Ok(())) => holder.turn.handled(last.revision),
             ended @ (Some(Err(_)) | None) => return ended,
         }
     }
     Some(Ok(()))
-}
-
-/// Renews the lease and acknowledges changes.
-struct LeaseHolder<'a> {
-    client: Client,
-    shard: ShardId,
-    consumer: &'a Consumer,
-    begin: Option<u64>,
-    turn: Turn,
-    /// The last failure, if it won't pass.
-    permanent: Option<Error>,
-}
-
-impl LeaseHolder<'_> {
-    /// Carries out any step but the work itself.
-    async fn step(&mut self, step: Step) {
-        match step {
-            Step::Wait(until) | Step::Work(until) => tokio::time::sleep_until(until).await,
-            Step::Lease => self.lease().await,
-            Step::Acknowledge(revision) => self.acknowledge(revision).await,
-        }
-    }
-
-    /// Runs `work` and keeps the lease alive meanwhile; `None` once the lease is lost.
-    async fn alongside<T>(&mut self, work: impl Future<Output = T> + Send) -> Option<T> {
-        let lease = self.turn.lease();
-        let mut work = pin!(work);
-        loop {
-            let step = self.turn.next(Instant::now());
-            if self.turn.lease() != lease {
-                return None;
-            }
-            // Both at once: a cluster that is slow to answer must not stop the work.
-            tokio::select! {
-                biased;
-                done = &mut work => return Some(done),
-                () = self.step(step) => {}
-            }
-        }
-    }
-
-    async fn lease(&mut self) {
-        let (asked, before) = (Instant::now(), self.turn.lease());
-        let Consumer { name, holder, lease } = self.consumer;
-        match self.client.lease_consumer(self.shard, name, holder, *lease).await {
-            Ok(granted) => {
-                let number = granted.value.lease.map_or(0, |lease| lease.number);
-                let after = granted.value.position;
-                self.turn.leased(asked, number, after);
-                if before != Some(number) {
-                    tracing::info!(
-                        shard = self.shard.0,
-                        consumer = name,
-                        after,
-                        "started following a feed"
-                    );
-                }
-            }
-            Err(Error::Refused(refusal)) if refusal.code == ErrorCode::ConsumerNotFound => {
-                // If changes are gone by then, the state is read anew.
-                let registered = self.client.register_consumer(self.shard, name, self.begin).await;
-                if let Err(error) = registered {
-                    self.call_failed("failed to register a consumer", error);
-                }
-            }
-            Err(Error::Refused(refusal)) if refusal.code == ErrorCode::ConsumerLeased => {
-                self.turn.lost(Instant::now());
-            }
-            Err(error) => {
-                self.call_failed("failed to acquire a consumer's lease", error);
-            }
-        }
-    }
-
-    async fn acknowledge(&mut self, revision: u64) {
-        let Some(lease) = self.turn.lease() else { return };
-        let Consumer { name, holder, .. } = self.consumer;
-        match self.client.acknowledge(self.shard, name, holder, lease, revision).await {
-            Ok(_) => self.turn.acknowledged(revision, Instant::now()),
-            Err(Error::Refused(refusal)) => {
-                let (shard, code) = (self.shard.0, refusal.code.as_str());
-                tracing::info!(shard, consumer = name, code, "stopped following a feed");
-                self.turn.lost(Instant::now());
-            }
-            Err(error) => {
-                self.call_failed("failed to acknowledge changes", error);
-            }
-        }
-    }
-
-    /// Acknowledges what was handled and gives the lease back, so that another process need not wait.
-    async fn leave(&mut self) {
-        if let Some(done) = self.turn.done() {
-            self.acknowledge(done).await;
-        }
-        let Some(lease) = self.turn.lease() else { return };
-        let Consumer { name, holder, .. } = self.consumer;
-        let back = self.client.yield_consumer(self.shard, name, holder, lease).await;
-        if let Err(error) = back {
-            self.say("failed to release a consumer's lease", &error);
-        }
-    }
-
-    fn call_failed(&mut self, what: &str, error: Error) {
-        self.say(what, &error);
-        self.turn.unanswered(Instant::now());
-        let is_refused = error.code().is_some_and(|code| code != ErrorCode::Overloaded);
-        self.permanent = (is_refused || error.is_permanent()).then_some(error);
-    }
-
-    fn say(&self, what: &str, error: &dyn Display) {
-        tracing::warn!(shard = self.shard.0, consumer = self.consumer.name, %error, "{what}");
-    }
 }

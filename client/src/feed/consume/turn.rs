@@ -1,17 +1,21 @@
 //! Decides what a holder of a named consumer does next. Pure: times and outcomes in, one step out.
 //!
 //! ```text
-//!   waiting --leased--> working --the lease is lost or over--> waiting
+//!   waiting --leased--> working --the lease is lost, over or handed over--> waiting
 //! ```
 //!
 //! Invariants:
 //! - A holder counts its lease from before it asked for it, so it stops before the cluster gives the
 //!   lease to another.
 //! - What was not handled is never acknowledged.
+//! - A lease is handed over only when all changes that were begun are handled and acknowledged.
 
 use std::time::Duration;
 
 use tokio::time::Instant;
+
+use super::preference::LeaseStatus;
+use super::waiting::{Call, Waiting};
 
 /// Timing of the work for a consumer.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -31,10 +35,14 @@ pub(super) enum Step {
     Wait(Instant),
     /// Request the lease, or renew it.
     Lease,
+    /// Read the lease, to see whether it is abandoned.
+    ReadLease,
     /// Acknowledge everything up to this revision.
     Acknowledge(u64),
     /// Read and handle changes, until then at most.
     Work(Instant),
+    /// Give the lease back.
+    Yield,
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -42,9 +50,13 @@ struct Work {
     lease: u64,
     until: Instant,
     renew_at: Instant,
+    /// The last revision that the handler was given.
+    begun: u64,
     done: u64,
     acknowledged: u64,
     acknowledge_at: Instant,
+    /// No handover before this time, since a call got no answer.
+    hand_over_at: Instant,
     /// No work before this time, since handling failed.
     rest_until: Instant,
     failures: u32,
@@ -54,13 +66,36 @@ struct Work {
 #[derive(Clone, Copy, Debug)]
 pub(super) struct Turn {
     pace: Pace,
-    ask_at: Instant,
+    /// See [`super::Preference::rank`].
+    rank: Option<u32>,
+    waiting: Waiting,
     work: Option<Work>,
 }
 
 impl Turn {
     pub(super) const fn new(pace: Pace, now: Instant) -> Self {
-        Self { pace, ask_at: now, work: None }
+        Self { pace, rank: None, waiting: Waiting::new(pace.lease, now), work: None }
+    }
+
+    pub(super) const fn set_rank(&mut self, rank: Option<u32>) {
+        self.rank = rank;
+    }
+
+    pub(super) const fn waiting(&mut self) -> &mut Waiting {
+        &mut self.waiting
+    }
+
+    pub(super) fn status(&self) -> LeaseStatus {
+        match self.work {
+            Some(_) => LeaseStatus::Holding,
+            None if self.rank == Some(0) && self.waiting.is_refused() => LeaseStatus::Waiting,
+            None => LeaseStatus::Idle,
+        }
+    }
+
+    /// The end of the lease, while there is one.
+    pub(super) fn ends(&self) -> Option<Instant> {
+        self.work.map(|work| work.until)
     }
 
     /// Everything up to this revision was handled, by this holder or another.
@@ -76,9 +111,13 @@ impl Turn {
     pub(super) fn next(&mut self, now: Instant) -> Step {
         let Some(work) = self.work.filter(|work| now < work.until) else {
             if self.work.take().is_some() {
-                self.ask_at = now;
+                self.waiting = Waiting::new(self.pace.lease, now);
             }
-            return if now < self.ask_at { Step::Wait(self.ask_at) } else { Step::Lease };
+            return match self.waiting.next(self.rank) {
+                (_, due) if now < due => Step::Wait(due),
+                (Call::Request, _) => Step::Lease,
+                (Call::Read, _) => Step::ReadLease,
+            };
         };
         if now >= work.renew_at {
             return Step::Lease;
@@ -96,6 +135,17 @@ impl Turn {
         Step::Work(until)
     }
 
+    /// Returns the step that takes the place of `usual` while the preferred process waits for the lease.
+    pub(super) fn hand_over(&self, usual: Step, now: Instant) -> Step {
+        let (Some(work), Step::Work(_) | Step::Wait(_)) = (self.work, usual) else { return usual };
+
+        // Only this handler knows which effects of a failed step have happened, so it has to finish that step.
+        if work.done < work.begun || now < work.hand_over_at {
+            return usual;
+        }
+        if work.done > work.acknowledged { Step::Acknowledge(work.done) } else { Step::Yield }
+    }
+
     /// The lease was granted or renewed, after a request at `asked`.
     pub(super) fn leased(&mut self, asked: Instant, lease: u64, position: u64) {
         let (until, renew_at) = (asked + self.pace.lease, asked + self.pace.lease / 3);
@@ -109,9 +159,11 @@ impl Turn {
                     lease,
                     until,
                     renew_at,
+                    begun: position,
                     done: position,
                     acknowledged: position,
                     acknowledge_at: asked + self.pace.acknowledge_every,
+                    hand_over_at: asked,
                     rest_until: asked,
                     failures: 0,
                 });
@@ -122,7 +174,7 @@ impl Turn {
     /// Another has the lease: ask again in a while.
     pub(super) fn lost(&mut self, now: Instant) {
         self.work = None;
-        self.ask_at = now + self.pace.lease / 4;
+        self.waiting.refused(now);
     }
 
     /// The cluster did not answer a request for the lease or an acknowledgement. What is left of the
@@ -133,8 +185,16 @@ impl Turn {
             Some(work) => {
                 work.renew_at = work.renew_at.max(again);
                 work.acknowledge_at = work.acknowledge_at.max(again);
+                work.hand_over_at = again;
             }
-            None => self.ask_at = again,
+            None => self.waiting.unanswered(again),
+        }
+    }
+
+    /// The handler is given the changes up to `revision`.
+    pub(super) fn began(&mut self, revision: u64) {
+        if let Some(work) = &mut self.work {
+            work.begun = work.begun.max(revision);
         }
     }
 

@@ -73,7 +73,7 @@ fn who_gets_no_answer_gives_up_before_another_begins() {
                 assert!(until <= end);
                 now = until;
             }
-            Step::Wait(_) => panic!("there is work"),
+            Step::Wait(_) | Step::ReadLease | Step::Yield => panic!("there is work"),
         }
     }
     assert_eq!(turn.next(now), Step::Lease);
@@ -108,4 +108,70 @@ fn handling_that_fails_rests_longer_each_time_and_renews_meanwhile() {
     turn.acknowledged(11, start);
     turn.failed(start + s(9));
     assert_eq!(turn.next(start + s(10)), Step::Lease, "a rest is no reason to lose the lease");
+}
+
+/// Returns the next step while the preferred process waits.
+fn next_when_awaited(turn: &mut Turn, now: Instant) -> Step {
+    let usual = turn.next(now);
+    turn.hand_over(usual, now)
+}
+
+#[test]
+fn handover_acknowledges_before_it_yields() {
+    let (mut turn, start) = working();
+    turn.began(12);
+    turn.handled(12);
+    assert_eq!(next_when_awaited(&mut turn, start), Step::Acknowledge(12));
+
+    turn.unanswered(start);
+    assert!(matches!(next_when_awaited(&mut turn, start), Step::Work(_)));
+    let again = start + PACE.pause_min;
+    assert_eq!(next_when_awaited(&mut turn, again), Step::Acknowledge(12));
+
+    turn.acknowledged(12, again);
+    assert_eq!(next_when_awaited(&mut turn, again), Step::Yield);
+}
+
+#[test]
+fn handover_waits_until_a_failed_step_is_finished() {
+    let (mut turn, start) = working();
+    turn.began(20);
+    turn.failed(start);
+    assert_eq!(next_when_awaited(&mut turn, start), Step::Wait(start + PACE.pause_min));
+
+    // The changes come again in two steps.
+    let now = start + s(2);
+    turn.began(15);
+    turn.handled(15);
+    turn.acknowledged(15, now);
+    assert!(matches!(next_when_awaited(&mut turn, now), Step::Work(_)));
+
+    turn.handled(20);
+    assert_eq!(next_when_awaited(&mut turn, now), Step::Acknowledge(20));
+}
+
+#[test]
+fn handover_does_not_delay_a_renewal() {
+    let (mut turn, start) = working();
+    turn.handled(12);
+    assert_eq!(next_when_awaited(&mut turn, start + s(10)), Step::Lease);
+}
+
+#[test]
+fn preferred_process_reports_waiting_only_while_the_shard_answers() {
+    let start = Instant::now();
+    let mut turn = Turn::new(PACE, start);
+    turn.set_rank(Some(0));
+    assert_eq!(turn.status(), LeaseStatus::Idle);
+
+    turn.lost(start);
+    assert_eq!(turn.status(), LeaseStatus::Waiting);
+    turn.unanswered(start);
+    assert_eq!(turn.status(), LeaseStatus::Idle);
+
+    turn.lost(start);
+    turn.set_rank(Some(1));
+    assert_eq!(turn.status(), LeaseStatus::Idle);
+    turn.leased(start, 1, 10);
+    assert_eq!(turn.status(), LeaseStatus::Holding);
 }
