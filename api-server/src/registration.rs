@@ -1,9 +1,9 @@
-//! Keeps this server in the cluster's registry, and learns from it which keys are missing or restored.
+//! Keeps this server in the cluster's registry. Learns from it which servers run, and which keys are missing or restored.
 
+use std::collections::BTreeSet;
 use std::net::SocketAddr;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api_app::app::App;
@@ -16,6 +16,7 @@ use rowlock_registry::presence::{self, Announcer};
 use rowlock_registry::{KeyFiles, Kind, PublicKey, Record, Secrets, Setup, Stored, recipients};
 use tokio::sync::Mutex;
 use tokio::task::JoinHandle;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::Config;
@@ -26,6 +27,27 @@ const CALL_TIME_MAX: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(200);
 /// Number of failures in a row that is more than an election.
 const FAILURES_BEFORE_WARNING: u64 = 30;
+/// Time between two reads of the record by all servers together. Up to 50 servers read it with each announcement.
+const READ_SPACING: Duration = Duration::from_millis(40);
+/// Longest pause between two reads by one server. A retired key is admitted for so long.
+const READ_PAUSE_MAX: Duration = Duration::from_secs(20);
+
+/// A server as it registers itself.
+#[derive(Debug)]
+pub struct Registrant {
+    /// Unique among the running servers.
+    pub name: String,
+    pub setup: Setup,
+    pub announcer: Announcer,
+}
+
+impl Registrant {
+    /// Returns the server that listens at `listen` on this machine.
+    pub(crate) fn on_this_host(listen: SocketAddr, setup: Setup, tls: Option<Tls>) -> Self {
+        let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+        Self { name: format!("{}/{listen}", host.trim()), setup, announcer: Announcer::new(tls) }
+    }
+}
 
 /// Reads the keys, and describes them for the cluster.
 pub(crate) fn read_keys(config: &Config) -> anyhow::Result<(Secrets, Setup)> {
@@ -48,14 +70,12 @@ pub(crate) fn read_keys(config: &Config) -> anyhow::Result<(Secrets, Setup)> {
 /// Registers once, so that the first scan knows the restored keys, and then in the background until `stop`.
 pub(crate) async fn start(
     app: &App,
-    setup: Setup,
-    listen: SocketAddr,
-    tls: Option<Tls>,
+    registrant: Registrant,
     stop: CancellationToken,
 ) -> JoinHandle<()> {
-    let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
+    let Registrant { name, setup, announcer } = registrant;
     let announcement = v1::ApiServer {
-        name: format!("{}/{listen}", host.trim()),
+        name,
         build: crate::version::BUILD.text.to_owned(),
         setup: setup.id.clone(),
         ..Default::default()
@@ -63,8 +83,9 @@ pub(crate) async fn start(
     let mut registration = Registration {
         app: app.clone(),
         setup,
-        announcer: Announcer::new(tls),
+        announcer,
         announcement,
+        recorded: None,
         recorded_picture: None,
         has_read: false,
         failures: 0,
@@ -84,6 +105,8 @@ struct Registration {
     setup: Setup,
     announcer: Announcer,
     announcement: v1::ApiServer,
+    /// Time at which the record last had this server's setup; `None` after a failure.
+    recorded: Option<Instant>,
     recorded_picture: Option<String>,
     has_read: bool,
     failures: u64,
@@ -101,7 +124,13 @@ impl Registration {
 
     /// Returns the pause before the next round.
     async fn round(&mut self) -> Duration {
+        if !self.is_record_due() {
+            self.announce().await;
+            return presence::INTERVAL;
+        }
+
         let result = Box::pin(self.register()).await;
+        self.recorded = matches!(result, Ok(true)).then(Instant::now);
         self.failures = if result.is_ok() { 0 } else { self.failures + 1 };
         if let (Err(error), FAILURES_BEFORE_WARNING) = (&result, self.failures) {
             tracing::warn!(
@@ -110,6 +139,12 @@ impl Registration {
             );
         }
         if result.unwrap_or(self.has_read) { presence::INTERVAL } else { RETRY_PAUSE }
+    }
+
+    fn is_record_due(&self) -> bool {
+        let pause = (READ_SPACING * self.app.fleet.size()).min(READ_PAUSE_MAX);
+        let has_upload = *self.app.pictures.latest().borrow() != self.recorded_picture;
+        has_upload || self.recorded.is_none_or(|recorded| recorded.elapsed() >= pause)
     }
 
     /// Returns false if another server changed the record meanwhile.
@@ -128,8 +163,9 @@ impl Registration {
         record.join(&self.setup, latest.as_deref().filter(|_| latest != self.recorded_picture));
         self.learn(&record);
         // A server announces itself before it writes, so this list is newer than every setup that was read.
-        if let Some(servers) = self.announce().await {
-            record.setups.retain(|setup| servers.iter().any(|it| it.setup == setup.id));
+        // It comes from all nodes that answer, since one alone may have missed a server.
+        if let Some(running) = self.announce().await {
+            record.setups.retain(|setup| running.contains(&setup.id));
         }
         let is_written = stored.replace(&client, &record).await?;
         if is_written {
@@ -138,14 +174,18 @@ impl Registration {
         Ok(is_written)
     }
 
-    /// Returns the servers that are running.
-    async fn announce(&mut self) -> Option<Vec<v1::ApiServer>> {
-        let nodes = self.app.inventory.map().nodes.into_iter().map(|node| node.addr).collect();
-        let mut servers = self.announcer.announce(nodes, &self.announcement).await?;
-        servers.retain(presence::is_running);
-        let count = u32::try_from(servers.len()).unwrap_or(u32::MAX);
-        self.app.running_servers.store(count, Ordering::Relaxed);
-        Some(servers)
+    /// Returns the ids of the setups of running servers.
+    async fn announce(&mut self) -> Option<BTreeSet<String>> {
+        let app = &self.app;
+        let nodes = app.inventory.map().nodes.into_iter().map(|node| node.addr).collect();
+        let consumers = app.fleet.own_consumers();
+        let heard = self.announcer.announce(nodes, &self.announcement, &consumers).await?;
+
+        if let Some(roster) = heard.roster {
+            app.fleet.set_roster(roster, &self.announcement.name, app.inventory.shard_count());
+        }
+        app.metrics.set_api_servers(app.fleet.size());
+        Some(heard.setups)
     }
 
     fn learn(&mut self, record: &Record) {

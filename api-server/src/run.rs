@@ -4,19 +4,12 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
-use api_app::app::supervisor::supervise;
 use api_app::app::{App, Options};
 use api_app::delivery::webhook_sender::Sender;
-use api_app::indexer;
 use api_app::limits::rate_limit::{Quotas, StoreConfig};
-use api_app::money::payment::reconcile::Reconciler;
-use api_app::money::payment::{after_restore, lost_sales};
-use api_app::notify::{self, Transport};
-use api_app::orders::moves::repair;
-use api_app::orders::user_lists;
-use api_app::organisations::webhooks;
+use api_app::notify::Transport;
 use api_app::telemetry::traces::Traces;
-use api_app::telemetry::visits::{self, Visits};
+use api_app::telemetry::visits::Visits;
 use api_app::tokens::Tokens;
 use api_app::tokens::code_flow::{CodeFlow, Parameters};
 use api_app::tokens::oidc::Issuers;
@@ -33,7 +26,6 @@ use api_documents::tickets::wallet::Wallet;
 use api_http::serve::{Limits, serve};
 use api_search::{Identity, Index};
 use api_shop::web;
-use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
 use rowlock_client::Client;
 use rowlock_client::tls::{Files, Tls};
@@ -42,6 +34,7 @@ use rowlock_registry::{Kind, Secrets};
 use tokio::net::TcpListener;
 use tokio_util::sync::CancellationToken;
 
+use crate::background::{self, Loops, Registrant};
 use crate::config::{Config, PaymentProvider};
 use crate::router::{monitoring_router, router};
 use crate::{providers, registration};
@@ -177,28 +170,13 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
 
     let background = stop.child_token();
     let listen = listener.local_addr().context("get the listening address")?;
-    let registered = registration::start(&app, setup, listen, tls, background.clone()).await;
-    let reconciler = Reconciler::with_quota(config.payment_quota);
-    let searches = indexer::start(&app, &reconciler, &background);
-    tokio::spawn(reconciler.run(app.clone(), background.clone()));
-    tokio::spawn(lost_sales::run(app.clone(), background.clone()));
-    tokio::spawn(after_restore::run(app.clone(), repair::check_for_search, background.clone()));
-    tokio::spawn(repair::run(app.clone(), background.clone()));
-    tokio::spawn(api_app::orders::pending_changes::run(&app, &background));
-    let watched = app.clone();
-    let watch = move |_| watched.clone().watch_load().boxed();
-    tokio::spawn(supervise(app.clone(), "overload", watch));
-    let mut lists = user_lists::start(&app, &background);
-    let mut notifiers = notify::start(&app, &transports, &background);
-    let mut calls = webhooks::start(&app, &background);
-    if let Some(days) = config.keep_buyers_days {
-        tokio::spawn(api_app::orders::personal_data::expire_daily(&app, days, &background));
-    }
-    if let Some(visits) = app.visits.clone() {
-        let stop = background.clone();
-        let keep = move |_| visits::write_periodically(Arc::clone(&visits), stop.clone()).boxed();
-        calls.spawn(supervise(app.clone(), "visits", keep));
-    }
+    let registrant = Registrant::on_this_host(listen, setup, tls);
+    let settings = background::Config {
+        payment_quota: config.payment_quota,
+        keep_buyers_days: config.keep_buyers_days,
+    };
+    let Loops { leases, searches } =
+        background::start(app.clone(), settings, transports, registrant, background.clone()).await;
 
     if config.public_url.is_none() && !config.listen.ip().is_loopback() {
         tracing::warn!("links in emails use the --listen address; set --public-url");
@@ -235,14 +213,8 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         }
     };
     let ((), (), has_lost_index) = tokio::join!(serving, watched, shutdown);
+    // The loops give back their leases, so that other servers don't have to wait until they expire.
     background.cancel();
-    // Gives back leases, so that another server doesn't have to wait until they expire.
-    let leases = async {
-        while lists.join_next().await.is_some() {}
-        while notifiers.join_next().await.is_some() {}
-        while calls.join_next().await.is_some() {}
-        registered.await.ok();
-    };
     let emails = async {
         // An email that waits for one shard may use up the time, and must not keep the others here.
         app.email_queue.hand_over(&app.inventory).await;

@@ -7,7 +7,7 @@
 //! ```
 //!
 //! Owns: the settings (`endpoints`, `concurrency`), which changes are sent (`reader`, `shop_messages`), immediate delivery (`dispatcher`), and retries
-//! (`retries`). The messages, calls and signatures are in `webhook_sender`. Must not: affect sales.
+//! (`retries`, `pauses`). The messages, calls and signatures are in `webhook_sender`. Must not: affect sales.
 //!
 //! Invariants:
 //! - A message has the same id and body however often it is sent, and whichever server sends it.
@@ -22,6 +22,7 @@ pub mod concurrency;
 mod delivery;
 pub mod dispatcher;
 pub mod endpoints;
+mod pauses;
 mod reader;
 pub mod retries;
 mod shop_messages;
@@ -29,7 +30,6 @@ mod shop_messages;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use rowlock_client::Client;
 use rowlock_client::consume::Consumer;
 use rowlock_client::types::ShardId;
 use tokio::task::JoinSet;
@@ -38,8 +38,8 @@ use tokio_util::sync::CancellationToken;
 use self::dispatcher::CONSUMER;
 pub use self::dispatcher::Dispatcher;
 pub use self::retries::{Backlog, Retries};
-use crate::app::App;
 use crate::app::supervisor::supervise;
+use crate::app::{App, fleet};
 
 /// Duration of a lease: other servers take over from a dead process after this time.
 const LEASE: Duration = Duration::from_secs(20);
@@ -55,26 +55,21 @@ pub fn start(app: &App, stop: &CancellationToken) -> JoinSet<()> {
     for shard in (0..app.inventory.shard_count()).map(ShardId) {
         let (name, holder) = (CONSUMER.to_owned(), holder.clone());
         let consumer = Consumer { name, holder, lease: LEASE };
-        let (client, task_app, stop) = (app.inventory.clone(), app.clone(), stop.clone());
+        let (task_app, stop) = (app.clone(), stop.clone());
         loops.spawn(supervise(app.clone(), CONSUMER, move |_| {
-            let dispatcher = Dispatcher::new(task_app.clone());
-            consume_feed(client.clone(), shard, consumer.clone(), dispatcher, stop.clone()).boxed()
+            consume_feed(task_app.clone(), shard, consumer.clone(), stop.clone()).boxed()
         }));
     }
-    let (client, task_app, stop) = (app.inventory.clone(), app.clone(), stop.clone());
+
+    let consumer = Consumer { name: retries::CONSUMER.to_owned(), holder, lease: LEASE };
+    let (task_app, stop) = (app.clone(), stop.clone());
     loops.spawn(supervise(app.clone(), retries::CONSUMER, move |_| {
-        let retries = Retries::new(task_app.clone());
-        retries::run(client.clone(), holder.clone(), retries, stop.clone()).boxed()
+        retries::run(task_app.clone(), consumer.clone(), stop.clone()).boxed()
     }));
     loops
 }
 
-async fn consume_feed(
-    client: Client,
-    shard: ShardId,
-    consumer: Consumer,
-    mut dispatcher: Dispatcher,
-    stop: CancellationToken,
-) {
-    Box::pin(client.consume(shard, &consumer, &mut dispatcher, stop.cancelled())).await;
+async fn consume_feed(app: App, shard: ShardId, consumer: Consumer, stop: CancellationToken) {
+    let mut dispatcher = Dispatcher::new(app.clone());
+    fleet::consume(&app, shard, &consumer, &mut dispatcher, &stop).await;
 }

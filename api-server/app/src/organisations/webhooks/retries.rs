@@ -12,6 +12,7 @@ use std::time::Duration;
 
 use api_base::time;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
+use rowlock_client::consume::{self, Job};
 use rowlock_client::consumers::Consumer;
 use rowlock_client::types::ShardId;
 use rowlock_client::webhooks::{Late, Progress};
@@ -21,9 +22,9 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::delivery::{Sent, disable_endpoint, is_subscribed, report_deliveries, send_all};
-use super::dispatcher;
 use super::reader::Reader;
-use crate::app::App;
+use super::{dispatcher, pauses};
+use crate::app::{App, fleet};
 use crate::delivery::webhook_sender::Target;
 use crate::delivery::webhook_sender::message::Message;
 
@@ -31,8 +32,6 @@ use crate::delivery::webhook_sender::message::Message;
 pub(super) const CONSUMER: &str = "webhook-retries";
 /// The process with the lease of `CONSUMER` in this shard sends the retries.
 const LEASE_SHARD: ShardId = ShardId(0);
-/// Lease timeout, which is longer than a round.
-const LEASE: Duration = Duration::from_secs(60);
 /// Bounds of the pause between two rounds. Within them, the next round starts when an endpoint is due. The lower bound
 /// limits the load, since each round reads all organisations.
 pub const ROUND_PAUSE_MIN: Duration = Duration::from_secs(5);
@@ -152,11 +151,15 @@ impl Retries {
                 backlog.now_ms = backlog.now_ms.max(page.at.log_time_ms);
                 after = page.value.items.last().map(|last| last.id);
                 for organisation in page.value.items {
+                    if organisation.webhooks.iter().all(|(_, known)| known.late.is_empty()) {
+                        continue;
+                    }
+
+                    let attributes = self.app.fresh_attributes(organisation.id).await?;
                     for (webhook, known) in organisation.webhooks {
                         let (organisation, endpoint) = (organisation.id, known.endpoint);
                         let target = Target { organisation, webhook, endpoint };
-                        let sender = self.app.webhooks.as_ref();
-                        let paused_until_ms = sender.map_or(0, |it| it.paused_until_ms(&target));
+                        let paused_until_ms = pauses::until_ms(&self.app, &target, &attributes);
                         let lagging = known.late.into_iter().map(|(shard, lag)| Lagging {
                             target: target.clone(),
                             shard: ShardId(shard),
@@ -252,42 +255,35 @@ async fn send_missed_messages(
 }
 
 /// Runs the retries until `stop`, whenever this process holds the lease.
-pub(super) async fn run(client: Client, holder: String, retries: Retries, stop: CancellationToken) {
-    let worker = Worker { client, holder };
-    tokio::select! {
-        biased;
-        () = stop.cancelled() => {}
-        () = worker.run_rounds(&retries) => {}
-    }
-    worker.release_leases().await;
+pub(super) async fn run(app: App, consumer: consume::Consumer, stop: CancellationToken) {
+    let retries = Retries::new(app.clone());
+    let mut worker = Worker { client: app.inventory.clone(), consumer: consumer.clone(), retries };
+    fleet::run_job(&app, LEASE_SHARD, &consumer, &mut worker, &stop).await;
 }
 
-/// Runs the retry rounds, holds the leases, and releases the parts of the feeds that are no longer needed.
+/// Runs the retry rounds, and releases the parts of the feeds that are no longer needed.
 struct Worker {
     client: Client,
-    holder: String,
+    consumer: consume::Consumer,
+    retries: Retries,
+}
+
+impl Job for Worker {
+    async fn round(&mut self) -> Duration {
+        Box::pin(self.run_round()).await.unwrap_or_else(|error| {
+            tracing::warn!(%error, "a round of webhook retries failed");
+            ROUND_PAUSE_MIN
+        })
+    }
 }
 
 impl Worker {
-    async fn run_rounds(&self, retries: &Retries) {
-        loop {
-            let rest = self.run_round(retries).await.unwrap_or_else(|error| {
-                tracing::warn!(%error, "a round of webhook retries failed");
-                ROUND_PAUSE_MIN
-            });
-            tokio::time::sleep(rest).await;
-        }
-    }
-
     /// Runs one round, and returns the pause before the next.
-    async fn run_round(&self, retries: &Retries) -> Result<Duration, Error> {
-        if self.acquire_lease(LEASE_SHARD).await?.is_none() {
-            return Ok(ROUND_PAUSE_MAX);
-        }
+    async fn run_round(&self) -> Result<Duration, Error> {
         // The consumers are read before the organisations. An endpoint that starts lagging after this read has then
         // missed only changes beyond the consumers' positions, so none of those changes is released.
         let consumers = self.consumers().await;
-        let backlog = retries.backlog().await?;
+        let backlog = self.retries.backlog().await?;
         for (shard, consumers) in consumers {
             // A shard that can't answer now must not hold up the others.
             if let Err(error) = self.release_feed(shard, &consumers, &backlog).await {
@@ -295,7 +291,7 @@ impl Worker {
             }
         }
         let rest = backlog.next_pause();
-        retries.retry_due(backlog).await;
+        self.retries.retry_due(backlog).await;
         Ok(rest)
     }
 
@@ -315,7 +311,8 @@ impl Worker {
 
     /// Takes the lease and returns its number. Returns `None` if another process holds the lease.
     async fn acquire_lease(&self, shard: ShardId) -> Result<Option<u64>, Error> {
-        let ask = || self.client.lease_consumer(shard, CONSUMER, &self.holder, LEASE);
+        let consume::Consumer { holder, lease, .. } = &self.consumer;
+        let ask = || self.client.lease_consumer(shard, CONSUMER, holder, *lease);
         let mut leased = ask().await;
         if leased.as_ref().is_err_and(|it| it.code() == Some(ErrorCode::ConsumerNotFound)) {
             // The consumer is registered at revision 0, which retains the whole feed until a round determines the part
@@ -343,18 +340,15 @@ impl Worker {
         if at(CONSUMER) >= Some(done) {
             return Ok(());
         }
-        let Some(lease) = self.acquire_lease(shard).await? else { return Ok(()) };
-        self.client.acknowledge(shard, CONSUMER, &self.holder, lease, done).await?;
-        Ok(())
-    }
 
-    async fn release_leases(&self) {
-        for shard in (0..self.client.shard_count()).map(ShardId) {
-            let Ok(Some(lease)) = self.acquire_lease(shard).await else { continue };
-            let back = self.client.yield_consumer(shard, CONSUMER, &self.holder, lease).await;
-            if let Err(error) = back {
-                tracing::debug!(shard = shard.0, %error, "releasing a lease failed");
-            }
+        let Some(lease) = self.acquire_lease(shard).await? else { return Ok(()) };
+        let holder = &self.consumer.holder;
+        self.client.acknowledge(shard, CONSUMER, holder, lease, done).await?;
+
+        // The lease of any other shard was only needed to acknowledge, and would hold up this server's successor.
+        if shard != LEASE_SHARD {
+            self.client.yield_consumer(shard, CONSUMER, holder, lease).await?;
         }
+        Ok(())
     }
 }
