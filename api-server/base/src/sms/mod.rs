@@ -34,7 +34,8 @@ pub enum Error {
 }
 
 pub trait SmsSender: Send + Sync + std::fmt::Debug {
-    /// Sends the message unless it was sent before, so the call is safe to retry at any time.
+    /// Sends the message unless it was sent before, so the call is safe to retry. If the provider is slow to answer,
+    /// it may return `Ok` before that.
     fn send(&self, text: Sms) -> BoxFuture<'_, Result<(), Error>>;
 }
 

@@ -3,7 +3,11 @@
 //! Twilio has no idempotency keys, so every attempt, even the first, begins by listing the recent messages to the
 //! number. A message that was sent already is recognised by the link at its end. That covers a lost response, and a
 //! server that died after sending. The same list enforces the number's daily limit across all servers.
+//!
+//! A message that the provider is still working on may be missing from that list. So a slow answer is awaited for
+//! minutes, in the background, where later messages don't wait for it.
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use axum::http::{Method, Request, StatusCode, header};
@@ -13,6 +17,8 @@ use bytes::Bytes;
 use futures_util::future::BoxFuture;
 use http_body_util::Full;
 use serde::Deserialize;
+use tokio::sync::{Notify, Semaphore};
+use tokio::time::timeout;
 
 use super::{Error, Sms, SmsSender};
 use crate::outbound::Outbound;
@@ -28,7 +34,12 @@ const RECENT_MESSAGES_MAX: u32 = 50;
 /// Limit of messages to a number in a day: it guards against SMS pumping fraud.
 const DAY_MAX: usize = 20;
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
-const CALL_TIME_MAX: Duration = Duration::from_secs(10);
+const LIST_TIME_MAX: Duration = Duration::from_secs(10);
+const CREATE_TIME_MAX: Duration = Duration::from_secs(2 * 60);
+/// A message moves to the background if the provider has not answered after this time.
+const FOREGROUND_TIME_MAX: Duration = Duration::from_secs(2);
+/// Limit of messages in the background, each of which has a connection. Beyond it, callers wait.
+const BACKGROUND_MAX: usize = 64;
 /// Pauses between tries.
 const PAUSES: [Duration; 3] =
     [Duration::from_secs(1), Duration::from_secs(5), Duration::from_secs(30)];
@@ -43,7 +54,7 @@ pub struct Config {
     pub from: String,
 }
 
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub struct Twilio {
     outbound: Outbound,
     messages: String,
@@ -52,6 +63,7 @@ pub struct Twilio {
     /// Prefixes of the phone numbers that may get messages; empty means all numbers.
     countries: Vec<String>,
     pauses: &'static [Duration],
+    background: Arc<Semaphore>,
 }
 
 /// Twilio's record of a message that was sent.
@@ -96,6 +108,7 @@ impl Twilio {
             from,
             countries: Vec::new(),
             pauses: &PAUSES,
+            background: Arc::new(Semaphore::new(BACKGROUND_MAX)),
         })
     }
 
@@ -116,6 +129,7 @@ impl Twilio {
         method: Method,
         url: &str,
         form: String,
+        time_max: Duration,
     ) -> Result<(StatusCode, Bytes), Error> {
         let request = Request::builder()
             .method(method)
@@ -124,7 +138,7 @@ impl Twilio {
             .header(header::CONTENT_TYPE, "application/x-www-form-urlencoded")
             .body(Full::from(form));
         let request = request.map_err(|error| Error::Refused(error.to_string()))?;
-        let answer = self.outbound.send(request, CALL_TIME_MAX).await;
+        let answer = self.outbound.send(request, time_max).await;
         let (status, body) = answer.map_err(|error| Error::Temporary(error.to_string()))?;
         if status.is_success() {
             return Ok((status, body));
@@ -154,7 +168,7 @@ impl Twilio {
             .append_pair("PageSize", &RECENT_MESSAGES_MAX.to_string())
             .finish();
         let url = format!("{}?{query}", self.messages);
-        let (_, body) = self.call(Method::GET, &url, String::new()).await?;
+        let (_, body) = self.call(Method::GET, &url, String::new(), LIST_TIME_MAX).await?;
         // The parse error is dropped, as it may contain a phone number.
         let page: Page = serde_json::from_slice(&body)
             .map_err(|_| Error::Temporary("the list of messages can't be read".to_owned()))?;
@@ -167,7 +181,8 @@ impl Twilio {
         if today < DAY_MAX { Ok(false) } else { Err(Error::DailyLimit) }
     }
 
-    async fn try_once(&self, sms: &Sms) -> Result<(), Error> {
+    /// Notifies `is_slow` if the provider has the message, and takes long to answer.
+    async fn try_once(&self, sms: &Sms, is_slow: &Notify) -> Result<(), Error> {
         if self.was_sent(sms).await? {
             return Ok(());
         }
@@ -178,7 +193,26 @@ impl Twilio {
             .append_pair(sender, &self.from)
             .append_pair("Body", &format!("{} {}", sms.text, sms.link))
             .finish();
-        self.call(Method::POST, &self.messages, form).await.map(drop)
+
+        let mut create = Box::pin(self.call(Method::POST, &self.messages, form, CREATE_TIME_MAX));
+        if let Ok(answer) = timeout(FOREGROUND_TIME_MAX, &mut create).await {
+            return answer.map(drop);
+        }
+        is_slow.notify_one();
+        create.await.map(drop)
+    }
+
+    async fn send_with_retries(self, sms: Sms, is_slow: Arc<Notify>) -> Result<(), Error> {
+        let mut pauses = self.pauses.iter();
+        loop {
+            let error = match self.try_once(&sms, &is_slow).await {
+                Err(error @ Error::Temporary(_)) => error,
+                done => return done,
+            };
+            let Some(pause) = pauses.next() else { return Err(error) };
+            tracing::debug!(%error, "retrying an SMS");
+            tokio::time::sleep(*pause).await;
+        }
     }
 }
 
@@ -191,16 +225,26 @@ impl SmsSender for Twilio {
                     "the number's country is not in --sms-countries".to_owned(),
                 ));
             }
-            let mut pauses = self.pauses.iter();
-            loop {
-                let error = match self.try_once(&sms).await {
-                    Err(error @ Error::Temporary(_)) => error,
-                    done => return done,
-                };
-                let Some(pause) = pauses.next() else { return Err(error) };
-                tracing::debug!(%error, "retrying an SMS");
-                tokio::time::sleep(*pause).await;
-            }
+
+            let is_slow = Arc::new(Notify::new());
+            let mut sending = Box::pin(self.clone().send_with_retries(sms, Arc::clone(&is_slow)));
+            let place_in_background = async {
+                is_slow.notified().await;
+                Arc::clone(&self.background).acquire_owned().await
+            };
+            let permit = tokio::select! {
+                biased;
+                sent = &mut sending => return sent,
+                permit = place_in_background => permit,
+            };
+
+            tokio::spawn(async move {
+                let _permit = permit;
+                if let Err(error) = sending.await {
+                    tracing::warn!(%error, "an SMS was dropped");
+                }
+            });
+            Ok(())
         })
     }
 }

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use api_base::secret::Secret;
 use api_base::sms::twilio::{Config, Twilio};
@@ -15,8 +16,9 @@ use base64::engine::general_purpose::STANDARD;
 use jiff::Timestamp;
 use jiff::fmt::rfc2822::DateTimePrinter;
 use serde_json::{Value, json};
+use tokio::sync::Notify;
 
-use crate::harness::listen;
+use crate::harness::{listen, pass, until};
 
 const ACCOUNT: &str = "AC0123";
 const TOKEN: &str = "token-of-the-fake";
@@ -29,6 +31,8 @@ pub(crate) enum Fault {
     Busy,
     /// There is no such number.
     Refused,
+    /// The message is neither listed nor answered until `Phones::resume` is notified.
+    Slow,
 }
 
 type Sent = BTreeMap<String, String>;
@@ -37,6 +41,7 @@ type Sent = BTreeMap<String, String>;
 pub(crate) struct Phones {
     sent: Arc<Mutex<Vec<Sent>>>,
     faults: Arc<Mutex<VecDeque<Fault>>>,
+    resume: Arc<Notify>,
     url: String,
 }
 
@@ -76,14 +81,18 @@ async fn create(
 ) -> Result<Answer, Answer> {
     check(&account, &headers)?;
     let fault = phones.faults.lock().unwrap().pop_front();
+    if matches!(fault, Some(Fault::Slow)) {
+        phones.resume.notified().await;
+    }
+
     let date = DateTimePrinter::new().timestamp_to_string(&Timestamp::now()).unwrap();
     form.insert("Date".to_owned(), date);
     match fault {
         Some(Fault::Busy) => return Err(trouble(429, 20429)),
         Some(Fault::Refused) => return Err(trouble(400, 21211)),
-        Some(Fault::DoneBroken) | None => phones.sent.lock().unwrap().push(form),
+        Some(Fault::DoneBroken | Fault::Slow) | None => phones.sent.lock().unwrap().push(form),
     }
-    if fault.is_some() {
+    if matches!(fault, Some(Fault::DoneBroken)) {
         return Err(trouble(500, 0));
     }
     Ok((StatusCode::CREATED, Json(json!({"sid": "SM1", "status": "queued"}))))
@@ -143,6 +152,25 @@ async fn sms_is_sent_once_whatever_the_response() {
     // A message with another link is another message, though that link begins like the first.
     twilio.send(text("https://shop.example/12")).await.unwrap();
     assert_eq!(phones.sent().len(), 2);
+}
+
+#[tokio::test]
+async fn slow_carrier_gets_an_sms_once_and_holds_up_no_other() {
+    let phones = Phones::start().await;
+    let twilio = phones.client("+46700000000");
+    phones.fail_next(&[Fault::Slow]);
+
+    let wait = async {
+        until("the first message", async || phones.faults.lock().unwrap().is_empty()).await;
+        pass(Duration::from_secs(25)).await;
+    };
+    let (sent, ()) = tokio::join!(twilio.send(text("https://shop.example/1")), wait);
+    sent.unwrap();
+    twilio.send(text("https://shop.example/2")).await.unwrap();
+    assert_eq!(phones.sent().len(), 1, "the first is still under way, and was not repeated");
+
+    phones.resume.notify_one();
+    until("the slow message", async || phones.sent().len() == 2).await;
 }
 
 #[tokio::test]
