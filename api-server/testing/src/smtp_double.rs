@@ -2,6 +2,8 @@
 
 use std::sync::Arc;
 
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use tokio::io::{AsyncBufReadExt as _, AsyncWriteExt as _, BufReader};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::task::JoinSet;
@@ -40,6 +42,13 @@ impl Step<'_> {
 pub async fn bind(
     reply: impl Fn(&Step<'_>) -> &'static str + Send + Sync + 'static,
 ) -> std::io::Result<(String, impl Future<Output = ()>)> {
+    bind_slow(move |step| std::future::ready(reply(step)).boxed()).await
+}
+
+/// Like [`bind`], for a server whose replies take time.
+pub async fn bind_slow(
+    reply: impl Fn(&Step<'_>) -> BoxFuture<'static, &'static str> + Send + Sync + 'static,
+) -> std::io::Result<(String, impl Future<Output = ()>)> {
     let listener = TcpListener::bind("127.0.0.1:0").await?;
     let reply = Arc::new(reply);
     Ok((format!("smtp://{}", listener.local_addr()?), async move {
@@ -53,7 +62,7 @@ pub async fn bind(
 
 async fn talk(
     mut stream: TcpStream,
-    reply: Arc<impl Fn(&Step<'_>) -> &'static str>,
+    reply: Arc<impl Fn(&Step<'_>) -> BoxFuture<'static, &'static str>>,
 ) -> std::io::Result<()> {
     let (read, mut write) = stream.split();
     let mut lines = BufReader::new(read).lines();
@@ -64,7 +73,7 @@ async fn talk(
             named.clone_into(&mut address);
         }
         let verb = line.split(' ').next().unwrap_or_default();
-        let reply = reply(&Step { verb, address: &address, content: &content });
+        let reply = reply(&Step { verb, address: &address, content: &content }).await;
         match reply {
             HANG => return std::future::pending().await,
             CLOSE => return Ok(()),

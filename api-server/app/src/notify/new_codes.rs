@@ -13,25 +13,21 @@ use rowlock_client::Error;
 use rowlock_client::types::{BookingId, TicketId, UserId};
 use rowlock_proto::shard::hash64;
 
-use super::ticket_change::TicketChange;
-use super::trigger::{Cause, Trigger};
+use super::trigger::Cause;
 use crate::access::{find, load};
 use crate::app::App;
 
-/// Limit of the wait, during which the shard's later emails wait too.
+/// Limit of the wait, during which the shard's later personal emails wait too.
 const WAIT_MS_MAX: u64 = 2_000;
 const POLL_INTERVAL_MS: u64 = 50;
 
-/// Returns at once for any other trigger than new codes.
+/// `request` is the hash of the key of the request that renews the tickets of `holder`.
 pub(super) async fn wait_for_last_ticket(
     app: &App,
     id: BookingId,
-    trigger: Trigger,
+    (holder, request): (UserId, u64),
     cause: Cause,
 ) -> Result<(), Error> {
-    let Trigger::Changed(TicketChange::Renewed { holder, request, .. }) = trigger else {
-        return Ok(());
-    };
     let deadline_ms = cause.at_ms.saturating_add(WAIT_MS_MAX);
 
     // The shard's clock advances only with commands, so the polls are counted too.

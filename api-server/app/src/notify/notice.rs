@@ -23,7 +23,7 @@ use crate::app::App;
 use crate::app::attributes::Attributes;
 use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
-use crate::delivery::email_queue::{Job, Outcome, Priority};
+use crate::delivery::email_queue::{Job, Priority};
 use crate::money::bill::Bill;
 use crate::seasons::cards::SeasonCards;
 use crate::seasons::holds::is_open_renewal;
@@ -269,16 +269,17 @@ impl Notice {
         let (renderer, app, order) = (app, app.clone(), order.clone());
         let write = move || {
             let (order, base_url) = ((&order, &printer.event), &printer.brand.base_url);
-            let notification = Notification::new(&app, trigger, order, recipient, base_url);
             let notification =
-                Notification { can_sign_in, ..notification }.with_details(&app, details);
+                Notification::with_details(&app, trigger, order, recipient, base_url, details);
+            let notification = Notification { can_sign_in, ..notification };
             let Some(old) = old else {
                 return notification.email(to, &printer, &bill, &app.tickets);
             };
 
             let (OldOrder { order, event, trigger }, old_printer, details) = *old;
-            let old = Notification::new(&app, trigger, (&order, &event), order.user, base_url);
-            let old = old.with_details(&app, details);
+            let date = (&order, &event);
+            let old =
+                Notification::with_details(&app, trigger, date, order.user, base_url, details);
             notification.move_email(to, &printer, &bill, &app.tickets, (&old, &old_printer))
         };
         let written = renderer.render(move || language.sync_scope(write)).await;
@@ -331,10 +332,10 @@ impl Notice {
         Ok(Some((address, PersonsDate { order, event, trigger, person, can_sign_in })))
     }
 
-    /// Sends a notice from the queue, if it still applies.
-    pub(super) async fn retry(&mut self, app: &App) -> Result<Outcome, Error> {
+    /// Writes the email of a notice from the queue, if it still applies.
+    pub(super) async fn write_if_due(&mut self, app: &App) -> Result<Written, Error> {
         let Some((mut order, mut event)) = read_order(app, self.booking).await? else {
-            return Ok(Outcome::Done);
+            return Ok(Written::Nothing);
         };
 
         // The new tickets of a move have ended meanwhile, but the news of the old ones and of the money is still due.
@@ -349,13 +350,9 @@ impl Notice {
 
         let has_one_date = !self.with_other_dates && self.other_notices.is_empty();
         if has_one_date && !self.applies(&order, &event) {
-            return Ok(Outcome::Done);
+            return Ok(Written::Nothing);
         }
-        Ok(match Box::pin(self.write(app, &order, &event)).await? {
-            Written::Email(email) => Outcome::of(&app.email_queue.attempt(*email).await),
-            Written::Nothing => Outcome::Done,
-            Written::OverBudget => Outcome::OverBudget,
-        })
+        Box::pin(self.write(app, &order, &event)).await
     }
 }
 

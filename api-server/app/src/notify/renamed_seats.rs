@@ -5,20 +5,23 @@
 
 use std::collections::BTreeSet;
 
+use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
 use api_domain::ticket::Ticket;
 use futures_util::FutureExt as _;
 use rowlock_client::key::request_key;
 use rowlock_client::plan_changes::renamed_seats;
-use rowlock_client::types::{Event, EventId};
+use rowlock_client::types::{BookingId, Event, EventId, UserId};
 use rowlock_client::{CLUSTER, Error};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::event::ANNOUNCED_MAP;
 use tokio::time::Instant;
 
+use super::notice::read_order;
+use super::notifier::{run_all, run_in_turn};
 use super::ticket_change::TicketChange;
 use super::trigger::Trigger;
-use super::{NOBODY, Notifier, PAGE_BOOKINGS, Transport, none_if_missing, run_all, run_in_turn};
+use super::{NOBODY, Notifier, PAGE_BOOKINGS, Transport, none_if_missing};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 
@@ -26,7 +29,7 @@ impl Notifier {
     pub(super) async fn notify_renamed(&self, id: EventId, revision: u64) -> Result<(), Error> {
         let (Transport::Email, app) = (&self.transport, &self.app) else { return Ok(()) };
         let Some(event) = none_if_missing(app.inventory.event(id).await)? else { return Ok(()) };
-        // An error would hold up all later emails of the shard.
+        // An error would hold up all later mailings of the shard.
         let announced = app.fresh_attributes(id).await?.get_or_log(ANNOUNCED_MAP);
         let Some(announced) = announced.filter(|it| *it != event.spec.map) else { return Ok(()) };
         match optional(app.layout(id.slot(), announced).await)? {
@@ -53,22 +56,43 @@ impl Notifier {
             let began = Instant::now();
             let orders;
             (orders, next) = read_orders(&self.app, event.id, after, PAGE_BOOKINGS).await?;
+
             let mut tasks = Vec::new();
-            for order in &orders {
-                let renamed = Ticket::as_stored(order).filter(|it| {
-                    !it.is_void()
-                        && matches!(it.place.kind, PlaceKind::Seat(seat) if seats.contains(&seat))
-                });
-                let mut of_order = Vec::new();
-                for holder in BTreeSet::from_iter(renamed.map(|it| it.holder())) {
-                    let trigger = Trigger::Changed(TicketChange::Renamed { revision, holder });
-                    of_order.push(self.notify_recipients(order, event, trigger, NOBODY).boxed());
+            for order in orders {
+                if !holders_of(&order, seats).is_empty() {
+                    tasks.push(self.notify_order_of_names(order.id, seats, revision).boxed());
                 }
-                tasks.push(run_in_turn(of_order));
             }
             run_all(tasks, self.window()).await?;
             self.pause_if_overloaded(began).await;
         }
         Ok(())
     }
+
+    /// Reads the order again, since its codes may have changed while it waited for its turn.
+    async fn notify_order_of_names(
+        &self,
+        id: BookingId,
+        seats: &BTreeSet<u32>,
+        revision: u64,
+    ) -> Result<(), Error> {
+        let _lock = self.locks.lock(id).await;
+        let Some((order, event)) = read_order(&self.app, id).await? else { return Ok(()) };
+
+        let mut tasks = Vec::new();
+        for holder in holders_of(&order, seats) {
+            let trigger = Trigger::Changed(TicketChange::Renamed { revision, holder });
+            tasks.push(self.notify_recipients(&order, &event, trigger, NOBODY).boxed());
+        }
+        run_in_turn(tasks).await
+    }
+}
+
+/// Returns the users who have a valid ticket of the order for one of these seats.
+fn holders_of(order: &StoredOrder, seats: &BTreeSet<u32>) -> BTreeSet<UserId> {
+    let renamed = Ticket::as_stored(order).filter(|ticket| {
+        !ticket.is_void()
+            && matches!(ticket.place.kind, PlaceKind::Seat(seat) if seats.contains(&seat))
+    });
+    renamed.map(|ticket| ticket.holder()).collect()
 }

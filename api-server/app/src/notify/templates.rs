@@ -51,7 +51,7 @@ pub struct Notification<'a> {
     pub booking: &'a Booking,
     pub ledger: &'a Ledger,
     pub is_of_subscriber: bool,
-    /// Says whether a subscriber's card stands for this booking's tickets.
+    /// Says whether a subscriber's card stands for this booking's tickets. It is computed only for subscribers.
     pub card_use: CardUse,
     pub event: &'a Event,
     pub details: Details,
@@ -82,9 +82,20 @@ impl<'a> Notification<'a> {
     pub(super) fn new(
         app: &App,
         trigger: Trigger,
+        date: (&'a StoredOrder, &'a Event),
+        recipient: UserId,
+        base_url: &'a str,
+    ) -> Self {
+        Self::with_details(app, trigger, date, recipient, base_url, Details::default())
+    }
+
+    pub(super) fn with_details(
+        app: &App,
+        trigger: Trigger,
         (booking, event): (&'a StoredOrder, &'a Event),
         recipient: UserId,
         base_url: &'a str,
+        details: Details,
     ) -> Self {
         let order_token = orders::current_token(app, booking).filter(|_| recipient == booking.user);
         // Guests get no receipt links: the page behind their secret link lists the receipts.
@@ -92,15 +103,18 @@ impl<'a> Notification<'a> {
             Some(_) => Vec::new(),
             None => receipts::subjects(app, booking, &booking.ledger, event),
         };
+        let is_of_subscriber = card::is_of_subscriber(booking);
+        let card_use = if is_of_subscriber { CardUse::of(booking) } else { CardUse::NotAllTickets };
+
         let (can_sign_in, tickets_token) = (true, String::new());
         let this = Self {
             trigger,
             booking,
             ledger: &booking.ledger,
-            is_of_subscriber: card::is_of_subscriber(booking),
-            card_use: CardUse::of(booking),
+            is_of_subscriber,
+            card_use,
             event,
-            details: Details::default(),
+            details,
             is_of_desk: Owner::of(booking).is_changed_at_desk(booking),
             recipient,
             can_sign_in,
@@ -109,12 +123,8 @@ impl<'a> Notification<'a> {
             tickets_token,
             receipts,
         };
-        this.with_details(app, Details::default())
-    }
 
-    /// Sets the details, and the link to the tickets, which depends on them.
-    pub(super) fn with_details(self, app: &App, details: Details) -> Self {
-        let this = Self { details, ..self };
+        // The link names the tickets that the email delivers, which depend on all of the above.
         let tickets_token = links::token(app, this.booking.id, &this.tickets());
         Self { tickets_token, ..this }
     }

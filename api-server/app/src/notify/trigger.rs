@@ -100,7 +100,7 @@ impl PassedOver {
 }
 
 impl Batch {
-    pub fn of(changes: &[Change]) -> Self {
+    pub fn of<'a>(changes: impl IntoIterator<Item = &'a Change>) -> Self {
         let mut batch = Self::default();
         for change in changes {
             for (booking, it) in
@@ -108,11 +108,13 @@ impl Batch {
             {
                 batch.add(change, booking, Trigger::Changed(it));
             }
-        }
-        // Exchanges also sell, refund and transfer, but they have the notification above. The buyers of imported
-        // orders have their tickets already.
-        let silent = [exchange::COMMAND, imports::COMMAND];
-        for change in changes.iter().filter(|change| !silent.contains(&&*change.command)) {
+
+            // Exchanges also sell, refund and transfer, but they have the notification above. The buyers of imported
+            // orders have their tickets already.
+            if [exchange::COMMAND, imports::COMMAND].contains(&change.command.as_str()) {
+                continue;
+            }
+
             if let ChangeKind::Terms { event, change: moved } = &change.kind
                 && let TermsChange::DateMoved { from_ms, to_ms } = *moved
             {

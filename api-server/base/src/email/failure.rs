@@ -18,6 +18,12 @@ pub enum Fault {
     /// The cause may be this email, or the server.
     #[error("the mail server did not accept an email")]
     Unclear,
+    /// The server got the whole email, and gave no clear answer. It may deliver it, so a repeat may be a second copy.
+    #[error("the mail server did not confirm an email")]
+    Unconfirmed,
+    /// The server turned a new connection away. It may allow fewer at once, or be shutting down.
+    #[error("the mail server refused a connection")]
+    ConnectionRefused,
     /// The server is down, or refuses the login or the sender, or the quota is used up.
     #[error("the mail server is not accepting email at the moment")]
     Unavailable,
@@ -45,6 +51,8 @@ pub(super) enum Stage {
     Sender,
     Recipient,
     Content,
+    /// The email is sent, up to its final dot.
+    Confirmation,
 }
 
 /// Phrases by which servers without enhanced status codes say that a recipient does not exist.
@@ -76,6 +84,7 @@ impl Stage {
         match self {
             Self::Sender => Fault::Unavailable,
             Self::Recipient | Self::Content => Fault::Unclear,
+            Self::Confirmation => Fault::Unconfirmed,
         }
     }
 
@@ -88,6 +97,7 @@ impl Stage {
         let has = |phrases: &[&str]| phrases.iter().any(|phrase| text.contains(phrase));
         let (is_final, at_recipient) = (status >= 500, self == Self::Recipient);
         let fault = match code {
+            _ if self == Self::Sender && status == 421 => Fault::ConnectionRefused,
             _ if self == Self::Sender || matches!(status, 530 | 534 | 535 | 538) => {
                 Fault::Unavailable
             }
@@ -124,8 +134,8 @@ fn enhanced_code(text: &str) -> Option<(u16, u16)> {
 
 #[cfg(test)]
 mod tests {
-    use super::Fault::{Deferred, Rejected, Unavailable, Unclear};
-    use super::Stage::{Content, Recipient, Sender};
+    use super::Fault::{ConnectionRefused, Deferred, Rejected, Unavailable, Unclear};
+    use super::Stage::{Confirmation, Content, Recipient, Sender};
 
     #[test]
     fn only_replies_that_blame_the_recipient_reject_an_email() {
@@ -144,6 +154,7 @@ mod tests {
             (Recipient, "450 later", Deferred),
             (Sender, "550 5.1.1 no such user", Unavailable),
             (Sender, "554 no service", Unavailable),
+            (Sender, "421 4.7.0 too many connections", ConnectionRefused),
             (Recipient, "550 5.4.5 Daily user sending quota exceeded", Unavailable),
             (Content, "550 5.4.5 Daily user sending quota exceeded", Unavailable),
             (Recipient, "553 5.1.8 Domain of sender address does not exist", Unavailable),
@@ -162,6 +173,7 @@ mod tests {
             (Content, "554 5.2.0 SubmissionQuotaExceededException", Unclear),
             (Content, "454 Throttling failure: Daily message quota exceeded", Unclear),
             (Content, "550 never", Unclear),
+            (Confirmation, "451 4.3.0 try again", Unclear),
         ] {
             let (status, text) = reply.split_once(' ').unwrap();
             let failure = stage.failure(status.parse().unwrap(), text);

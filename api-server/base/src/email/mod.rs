@@ -78,9 +78,22 @@ pub fn unique_name() -> String {
     format!("{}-{:016x}", crate::time::now_ms(), rand::random::<u64>())
 }
 
+/// The rest of an attempt: it sends the email's content, and waits for the answer. That can take minutes.
+pub type Confirmation = BoxFuture<'static, Result<(), Failure>>;
+
 pub trait Mailer: Send + Sync + std::fmt::Debug {
     /// Hands an email over for delivery, which does not guarantee that it arrives.
     fn send(&self, email: Email) -> BoxFuture<'_, Result<(), Failure>>;
+
+    /// Like [`Self::send`], but returns as soon as the server asks for the content. A caller can then leave the rest to
+    /// another task.
+    fn begin_sending(&self, email: Email) -> BoxFuture<'_, Result<Confirmation, Failure>> {
+        Box::pin(async move {
+            self.send(email).await?;
+            let confirmed: Confirmation = Box::pin(std::future::ready(Ok(())));
+            Ok(confirmed)
+        })
+    }
 
     /// Returns the number of emails that it can send at once.
     fn concurrency(&self) -> usize {

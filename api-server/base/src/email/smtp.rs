@@ -5,6 +5,8 @@
 //!
 //! The code handles these failures:
 //! - The server falls silent at any point: the attempt times out.
+//! - The server stores an email, and is slow to confirm it: the attempt waits for minutes, since a repeat would be a
+//!   second copy.
 //! - An attempt fails or is cancelled: its connection is closed, since a late reply would be read as the next email's.
 //! - The server has closed an idle connection, or allows only so many emails on one: a new connection is tried at once.
 
@@ -28,11 +30,13 @@ use tokio::time::{Instant, timeout};
 
 use super::failure::Stage;
 use super::mime::{self, Encoding};
-use super::{Email, Failure, Fault, Mailer};
+use super::{Confirmation, Email, Failure, Fault, Mailer};
 use crate::secret::Secret;
 
-/// Timeout of one attempt, from the connect to the reply that accepts the email.
+/// Timeout of the first part of an attempt, from the connect until the server asks for the content.
 const TRY_TIME_MAX: Duration = Duration::from_secs(20);
+/// Timeout of the rest. RFC 5321, section 4.5.3.2.6, asks for ten minutes.
+const CONFIRMATION_TIME_MAX: Duration = Duration::from_secs(10 * 60);
 /// Default limit of connections. Mail servers commonly allow a client this many.
 pub const CONNECTIONS_DEFAULT: u16 = 10;
 /// A connection is closed after it was unused for this long.
@@ -67,9 +71,10 @@ pub struct Smtp {
     credentials: Option<Credentials>,
     from: Mailbox,
     try_time_max: Duration,
+    confirmation_time_max: Duration,
     connections_max: usize,
     /// One permit for each attempt that is under way.
-    attempts: Semaphore,
+    attempts: Arc<Semaphore>,
     idle: Arc<Idle>,
 }
 
@@ -134,21 +139,22 @@ impl Smtp {
             credentials: password.map(|it| Credentials::new(decode(url.username()), it)),
             from,
             try_time_max: TRY_TIME_MAX,
+            confirmation_time_max: CONFIRMATION_TIME_MAX,
             connections_max: CONNECTIONS_DEFAULT.into(),
-            attempts: Semaphore::new(CONNECTIONS_DEFAULT.into()),
+            attempts: Arc::new(Semaphore::new(CONNECTIONS_DEFAULT.into())),
             idle: Arc::default(),
         })
     }
 
     /// Changes the limit of connections.
     pub fn with_connections(self, connections_max: usize) -> Self {
-        Self { connections_max, attempts: Semaphore::new(connections_max), ..self }
+        Self { connections_max, attempts: Arc::new(Semaphore::new(connections_max)), ..self }
     }
 
-    /// Changes the timeout of an attempt.
+    /// Changes the timeouts of both parts of an attempt.
     #[doc(hidden)]
     pub fn with_timeout(self, try_time_max: Duration) -> Self {
-        Self { try_time_max, ..self }
+        Self { try_time_max, confirmation_time_max: try_time_max, ..self }
     }
 
     async fn connect(&self) -> Result<AsyncSmtpConnection, smtp::Error> {
@@ -214,38 +220,59 @@ impl Smtp {
         reply.map(drop).map_err(|error| failure(Stage::Sender, &error))
     }
 
-    /// Sends a message, and returns its connection. `stage` is kept current, for a caller that times out.
-    async fn deliver(
+    /// Returns a connection on which the server waits for the content. `stage` is kept current, for a caller that times
+    /// out.
+    async fn send_envelope(
         &self,
         to: Address,
-        message: &[u8],
         stage: &mut Stage,
     ) -> Result<AsyncSmtpConnection, Failure> {
         let mut connection = self.begin(&to).await?;
+
         *stage = Stage::Recipient;
         let reply = connection.command(Rcpt::new(to, Vec::new())).await;
         check_reply(*stage, reply, Severity::PositiveCompletion)?;
+
         *stage = Stage::Content;
         check_reply(*stage, connection.command(Data).await, Severity::PositiveIntermediate)?;
-        check_reply(*stage, connection.message(message).await, Severity::PositiveCompletion)?;
         Ok(connection)
     }
+}
 
-    /// Keeps a connection for the next email, and closes it if none comes.
-    fn keep(&self, connection: AsyncSmtpConnection) {
-        lock(&self.idle).push((connection, Instant::now()));
-        let idle = Arc::downgrade(&self.idle);
-        tokio::spawn(async move {
-            tokio::time::sleep(IDLE_TIME_MAX).await;
-            let Some(idle) = idle.upgrade() else { return };
-            let is_old = |(_, used): &mut (_, Instant)| used.elapsed() >= IDLE_TIME_MAX;
-            let old: Vec<_> = lock(&idle).extract_if(.., is_old).collect();
-            for (mut connection, _) in old {
-                // The connection is closed whether or not the server answers.
-                timeout(QUIT_TIME_MAX, connection.abort()).await.unwrap_or_default();
-            }
-        });
-    }
+/// Sends the content of an email, and waits until the server has accepted it.
+async fn send_content(
+    connection: &mut AsyncSmtpConnection,
+    message: Vec<u8>,
+    time_max: Duration,
+) -> Result<(), Failure> {
+    // lettre writes and reads the reply in one call. It asks for a further part once it has written the last one, and
+    // then adds only the final dot.
+    let mut stage = Stage::Content;
+    let end = std::iter::from_fn(|| {
+        stage = Stage::Confirmation;
+        None
+    });
+    let parts = std::iter::once(message).chain(end);
+    let reply = timeout(time_max, connection.message_iter(parts)).await;
+
+    let reply = reply.map_err(|_| stage.fault().because("no answer in time"))?;
+    check_reply(stage, reply, Severity::PositiveCompletion)
+}
+
+/// Keeps a connection for the next email, and closes it if none comes.
+fn keep(idle: &Arc<Idle>, connection: AsyncSmtpConnection) {
+    lock(idle).push((connection, Instant::now()));
+    let idle = Arc::downgrade(idle);
+    tokio::spawn(async move {
+        tokio::time::sleep(IDLE_TIME_MAX).await;
+        let Some(idle) = idle.upgrade() else { return };
+        let is_old = |(_, used): &mut (_, Instant)| used.elapsed() >= IDLE_TIME_MAX;
+        let old: Vec<_> = lock(&idle).extract_if(.., is_old).collect();
+        for (mut connection, _) in old {
+            // The connection is closed whether or not the server answers.
+            timeout(QUIT_TIME_MAX, connection.abort()).await.unwrap_or_default();
+        }
+    });
 }
 
 fn lock(idle: &Idle) -> MutexGuard<'_, Vec<(AsyncSmtpConnection, Instant)>> {
@@ -290,14 +317,29 @@ impl Mailer for Smtp {
 
     fn send(&self, email: Email) -> BoxFuture<'_, Result<(), Failure>> {
         Box::pin(async move {
+            let confirmation = self.begin_sending(email).await?;
+            confirmation.await
+        })
+    }
+
+    fn begin_sending(&self, email: Email) -> BoxFuture<'_, Result<Confirmation, Failure>> {
+        Box::pin(async move {
             let (to, message) = mime::encode(&self.from, &email, Encoding::SevenBit)?;
-            let _permit = self.attempts.acquire().await;
+            let permit = Arc::clone(&self.attempts).acquire_owned().await;
+
             let mut stage = Stage::Sender;
-            let attempt = Box::pin(self.deliver(to, &message, &mut stage));
-            let sent = timeout(self.try_time_max, attempt).await;
-            let connection = sent.map_err(|_| stage.fault().because("no answer in time"))??;
-            self.keep(connection);
-            Ok(())
+            let envelope = Box::pin(self.send_envelope(to, &mut stage));
+            let sent = timeout(self.try_time_max, envelope).await;
+            let mut connection = sent.map_err(|_| stage.fault().because("no answer in time"))??;
+
+            let (idle, time_max) = (Arc::clone(&self.idle), self.confirmation_time_max);
+            let confirmation: Confirmation = Box::pin(async move {
+                let _permit = permit;
+                send_content(&mut connection, message, time_max).await?;
+                keep(&idle, connection);
+                Ok(())
+            });
+            Ok(confirmation)
         })
     }
 }

@@ -1,9 +1,11 @@
 //! Emails and SMS: when they are sent, and how.
 
+mod mailings;
 mod messages;
 mod notify;
 mod one_email;
 mod queue;
+mod slow_server;
 mod smtp;
 mod starttls;
 pub(crate) mod twilio;

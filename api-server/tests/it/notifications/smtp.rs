@@ -172,7 +172,10 @@ async fn only_errors_about_the_recipient_reject_an_email() {
         for reply in [QUOTA, "554 Message rejected: ann@example.org is not verified", CLOSE] {
             post.set(Some((step, reply)));
             let failure = smtp.send(message("ann@example.org")).await.unwrap_err();
-            assert!(matches!(failure.fault, Fault::Unavailable | Fault::Unclear), "{failure}");
+            let is_unconfirmed = (step, reply) == (END, CLOSE);
+            let is_outage = matches!(failure.fault, Fault::Unavailable | Fault::Unclear);
+            assert_eq!(failure.fault == Fault::Unconfirmed, is_unconfirmed, "{failure}");
+            assert!(is_outage || is_unconfirmed, "{failure}");
             assert!(!format!("{failure:?}").contains("ann@"), "{failure:?}");
         }
     }

@@ -7,29 +7,53 @@ use serde::{Deserialize, Serialize};
 
 use crate::delivery::email_budget::hash;
 
-/// Lower priorities are sent later, and get only a part of the queue. The cluster stores the numbers.
+/// Lower priorities are sent later, and get only a part of the queue and of the connections. The cluster stores the
+/// numbers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize)]
 #[serde(rename_all = "camelCase")]
 pub enum Priority {
     /// An email that one person waits for.
     Personal = 0,
-    /// An organiser's message to all ticket holders.
+    /// An email of a kind that one action can cause by the thousand.
     Bulk = 1,
     /// An email that its organisation's budget did not allow at once.
     Delayed = 2,
 }
 
+/// `copies` counts the attempts in which the mail server got the whole email, and did not confirm it.
 #[derive(Clone, Debug, Deserialize, Serialize)]
 #[serde(rename_all = "camelCase")]
 pub(crate) enum Content {
     /// A complete email, and the seller whose budget must still be charged for it.
-    Email { email: Box<Email>, seller: Option<u128> },
+    Email {
+        email: Box<Email>,
+        seller: Option<u128>,
+        #[serde(default)]
+        copies: u8,
+    },
     /// JSON from which `notify` writes the email when it is sent.
-    Notice { json: String, event: u128 },
+    Notice {
+        json: String,
+        event: u128,
+        #[serde(default)]
+        copies: u8,
+    },
+}
+
+impl Content {
+    pub(super) const fn copies(&self) -> u8 {
+        let (Self::Email { copies, .. } | Self::Notice { copies, .. }) = self;
+        *copies
+    }
+
+    pub(super) const fn set_copies(&mut self, count: u8) {
+        let (Self::Email { copies, .. } | Self::Notice { copies, .. }) = self;
+        *copies = count;
+    }
 }
 
 /// A new entry. It replaces one with the same recipient and id.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Job {
     pub(super) recipient: u64,
     pub(super) id: u64,
@@ -70,13 +94,14 @@ impl Job {
     ) -> Self {
         let id = hash(email.dedup_key.get_or_insert_with(unique_name).as_bytes());
         let recipient = Recipient::Address(email.to.clone()).key();
-        let content = Content::Email { email: Box::new(email), seller: seller.map(|it| it.0) };
+        let seller = seller.map(|it| it.0);
+        let content = Content::Email { email: Box::new(email), seller, copies: 0 };
         Self { recipient, id, priority, content }
     }
 
     /// A notice has no address, so its `key` decides its shard.
     pub(crate) fn notice(key: &str, priority: Priority, event: EventId, json: String) -> Self {
-        let content = Content::Notice { json, event: event.0 };
+        let content = Content::Notice { json, event: event.0, copies: 0 };
         Self { recipient: hash(key.as_bytes()), id: 0, priority, content }
     }
 }

@@ -3,13 +3,17 @@
 //!
 //! ```text
 //!   from the feed --attempt--> mailer            on an outage the email waits in the feed
-//!                     '--deferred, over budget--.
+//!                     '--deferred, slow, budget-.
 //!   any other -----submit----> mailer           v
 //!                     '--not accepted in 2 s--> queue in the cluster --retry, by any server--> mailer
 //! ```
 //!
 //! The code handles these failures:
 //! - The mail server is down, silent or over its quota: emails are retried for as long as that lasts.
+//! - The mail server is slow to confirm an email: the attempt goes on in the background, and keeps the email leased in the
+//!   queue. Nobody repeats it meanwhile, and the feed moves on.
+//! - The mail server gets a whole email, and never confirms it: it gets at most five copies.
+//! - The mail server allows fewer connections than are set: `connections` lowers their number.
 //! - A recipient does not exist: the email is dropped. One that is deferred is retried for five days.
 //! - This server is lost with its disk: `submit` returns only once the email is accepted or stored. An email that the
 //!   server was sending is due again when its lease ends.
@@ -26,8 +30,11 @@
 //! - The queue is full: new emails are refused. Organisers can't fill it, or take all connections.
 
 mod backlog;
+pub mod connections;
 mod job;
 mod local;
+mod outcome;
+mod retries;
 mod sender;
 mod store;
 
@@ -35,12 +42,10 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api_base::email::{Email, Fault, Mailer, unique_name};
+use api_base::email::{Email, Failure, Mailer, unique_name};
 use api_base::problem::Problem;
 use api_base::time;
 use futures_util::FutureExt as _;
-use futures_util::future::{BoxFuture, join_all};
-use rowlock_client::budgets::DAY_MS;
 use rowlock_client::email_queue::QueuedEmail;
 use rowlock_client::transport::requests::Attempt;
 use rowlock_client::types::OrganisationId;
@@ -49,93 +54,37 @@ use rowlock_facts::attributes::keys::email_backlog::{DELAYED, DROPPED};
 use rowlock_proto::ErrorCode;
 use tokio::sync::{Notify, Semaphore};
 use tokio::time::{Instant, timeout_at};
-use tokio_util::sync::CancellationToken;
 
 pub use self::backlog::Backlog;
+use self::connections::Connections;
 pub use self::job::Priority;
-pub(crate) use self::job::{Content, Job, Recipient};
-pub(crate) use self::sender::Unsent;
-use self::sender::{ATTEMPT_TIME_MAX, Sender};
+pub(crate) use self::job::{Job, Recipient};
+pub use self::outcome::Outcome;
+use self::retries::LEASE_MS;
+pub(crate) use self::retries::Prepared;
+use self::sender::{Progress, Sender};
 pub(crate) use self::store::Place;
 use self::store::Store;
 use super::email_budget::EmailBudget;
 use crate::telemetry::metrics::EmailMetrics;
 use crate::tokens::Tokens;
 
-/// Limits of concurrent attempts. Retries and messages leave some of the mailer's connections to other emails.
+/// Limit of concurrent retries of personal emails, and of all others.
 const RETRIES_MAX: usize = 3;
-const MESSAGES_MAX: usize = 4;
+/// Limit of concurrent first attempts of the personal emails that requests cause.
 const PERSONAL_MAX: usize = 10;
-/// The pause before a retry is a quarter of the email's age, within these limits.
-const PAUSE_MS_MIN: u64 = 1_000;
-const OUTAGE_PAUSE_MS_MAX: u64 = 25_000;
-const DEFERRED_PAUSE_MS_MAX: u64 = 10 * 60_000;
-/// RFC 5321 recommends four to five days.
-const DEFERRED_MS_MAX: u64 = 5 * DAY_MS;
-/// An email that is over its budget is tried at midnight, and a few times before, in case the limit was raised.
-const DELAYED_PAUSE_MS_MIN: u64 = 60_000;
-const DELAYED_MS_MAX: u64 = 30 * DAY_MS;
 /// A request waits this long for the first attempt, which paces whoever sends many emails.
 const SUBMIT_TIME_MAX: Duration = Duration::from_secs(2);
-const LEASE_MS: u64 = 60_000;
-const _: () = assert!(ATTEMPT_TIME_MAX.as_millis() < LEASE_MS as u128);
-/// Interval at which a server looks for emails that are due.
-const POLL: Duration = Duration::from_secs(3);
-
-/// The result of working on an entry.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Outcome {
-    /// The email was accepted or rejected, or no longer applies.
-    Done,
-    /// A part of its work is done, and the next is due.
-    Continued,
-    Deferred,
-    Outage,
-    OverBudget,
-    /// This server lacks its key, or is too old to understand it.
-    Unreadable,
-}
-
-impl Outcome {
-    pub(crate) fn of(attempt: &Result<(), Unsent>) -> Self {
-        match attempt {
-            Ok(()) => Self::Done,
-            Err(unsent) if unsent.failure.fault == Fault::Deferred => Self::Deferred,
-            Err(_) => Self::Outage,
-        }
-    }
-
-    /// Returns the time of the next attempt; `None` if there is to be none.
-    pub fn next_ms(self, queued_ms: u64, now_ms: u64) -> Option<u64> {
-        let age_ms = now_ms.saturating_sub(queued_ms);
-        let pause_ms = match self {
-            Self::Continued => 0,
-            Self::Outage => (age_ms / 4).clamp(PAUSE_MS_MIN, OUTAGE_PAUSE_MS_MAX),
-            Self::Deferred | Self::Unreadable if age_ms < DEFERRED_MS_MAX => {
-                (age_ms / 4).clamp(PAUSE_MS_MIN, DEFERRED_PAUSE_MS_MAX)
-            }
-            // The second allows for the difference to the cluster's clock.
-            Self::OverBudget if age_ms < DELAYED_MS_MAX => {
-                age_ms.max(DELAYED_PAUSE_MS_MIN).min(DAY_MS - now_ms % DAY_MS + 1_000)
-            }
-            Self::Done | Self::Deferred | Self::Unreadable | Self::OverBudget => return None,
-        };
-        Some(now_ms + pause_ms)
-    }
-}
-
-/// Sends the email of a [`Content::Notice`]. Returns the entry's new JSON too, if that has changed.
-pub(crate) type SendNotice<'a> =
-    &'a (dyn Fn(String) -> BoxFuture<'static, (Outcome, Option<String>)> + Sync);
 
 /// The queue keeps no client. It uses its caller's, so that the commands for a request's emails are steps of its attempt.
 #[derive(Debug)]
 pub struct EmailQueue {
-    sender: Sender,
+    sender: Arc<Sender>,
     store: Store,
     budget: Arc<EmailBudget>,
     metrics: EmailMetrics,
-    retries: Semaphore,
+    personal_retries: Semaphore,
+    bulk_retries: Semaphore,
     messages: Arc<Semaphore>,
     personal: Arc<Semaphore>,
     added: Notify,
@@ -153,13 +102,15 @@ impl EmailQueue {
         metrics: EmailMetrics,
         directory: Option<PathBuf>,
     ) -> Self {
+        let connections = mailer.concurrency();
         Self {
-            sender: Sender::new(mailer, metrics.clone()),
+            sender: Arc::new(Sender::new(mailer, metrics.clone())),
             store: Store::new(tokens, directory, metrics.clone()),
             budget,
             metrics,
-            retries: Semaphore::new(RETRIES_MAX),
-            messages: Arc::new(Semaphore::new(MESSAGES_MAX)),
+            personal_retries: Semaphore::new(RETRIES_MAX),
+            bulk_retries: Semaphore::new(RETRIES_MAX),
+            messages: Arc::new(Semaphore::new(connections)),
             personal: Arc::new(Semaphore::new(PERSONAL_MAX)),
             added: Notify::new(),
         }
@@ -178,6 +129,11 @@ impl EmailQueue {
     /// Returns the number of emails that only this server has.
     pub fn unshared(&self) -> i64 {
         self.metrics.queued()
+    }
+
+    #[doc(hidden)]
+    pub fn connections(&self) -> &Connections {
+        &self.sender.connections
     }
 
     /// Deletes the emails of a recipient.
@@ -254,41 +210,78 @@ impl EmailQueue {
         let Ok(permit) = timeout_at(deadline, Arc::clone(permits).acquire_owned()).await else {
             return self.add(inventory, job, Outcome::Continued).await;
         };
-        let queue = Arc::clone(self);
+
+        let (sender, priority) = (Arc::clone(&self.sender), job.priority);
         let attempt = async move {
-            let _permit = permit;
-            Outcome::of(&queue.attempt(email).await)
+            let progress = sender.attempt(email, priority).await;
+            drop(permit);
+            let sent = match progress {
+                Progress::Ended(sent) => sent,
+                Progress::Waiting(rest) => rest.await,
+            };
+            Outcome::of(&sent, 0)
         };
         let mut attempt = tokio::spawn(attempt.boxed()).map(|it| it.unwrap_or(Outcome::Outage));
         if let Ok(outcome) = timeout_at(deadline, &mut attempt).await {
             return self.add(inventory, job, outcome).await;
         }
-        let entry = self
-            .store
-            .add(inventory, job, time::now_ms() + LEASE_MS)
-            .await
-            .ok_or_else(full_problem)?;
 
-        // The rest outlives the request, so it is no step of it.
-        let (queue, inventory) = (Arc::clone(self), inventory.for_attempt(None));
-        tokio::spawn(
-            async move { queue.finish(&inventory, entry, attempt.await, None).await }.boxed(),
-        );
+        let entry = self.add_leased(inventory, job).await.ok_or_else(full_problem)?;
+        self.finish_in_background(inventory, entry, attempt.boxed(), None);
         Ok(())
     }
 
-    /// Makes one attempt. `Ok` means that the email was accepted, or rejected for good.
-    pub(crate) async fn attempt(&self, email: Email) -> Result<(), Unsent> {
-        self.sender.attempt(email).await
+    /// Sends an email that a change in the feed has caused, or queues `job` in its place. Fails if the mail server seems
+    /// to be down: the feed must then deliver the change again.
+    pub(crate) async fn send_from_feed(
+        self: &Arc<Self>,
+        inventory: &Client,
+        email: Email,
+        job: Job,
+    ) -> Result<(), Failure> {
+        let progress = self.sender.attempt(email, job.priority).await;
+        let sent = match progress {
+            Progress::Ended(sent) => sent,
+            Progress::Waiting(rest) => {
+                if let Some(entry) = self.add_leased(inventory, job.clone()).await {
+                    let rest = rest.map(|sent| Outcome::of(&sent, 0)).boxed();
+                    self.finish_in_background(inventory, entry, rest, None);
+                    return Ok(());
+                }
+                // Without an entry, only the feed remembers the email, and so has to wait.
+                rest.await
+            }
+        };
+
+        let outcome = Outcome::of(&sent, 0);
+        let Err(unsent) = sent else { return Ok(()) };
+        if outcome != Outcome::Outage {
+            self.add_or_drop(inventory, job, outcome).await;
+            return Ok(());
+        }
+
+        let is_queued = unsent.fails_alone && self.add(inventory, job, outcome).await.is_ok();
+        if is_queued { Ok(()) } else { Err(unsent.failure) }
+    }
+
+    /// Stores a job whose attempt is under way. `None`: there is no room.
+    async fn add_leased(&self, inventory: &Client, job: Job) -> Option<QueuedEmail> {
+        Box::pin(self.store.add(inventory, job, time::now_ms() + LEASE_MS)).await
+    }
+
+    /// Queues a job that may wait for days. Without room it is dropped, since everybody else would wait for it.
+    pub(crate) async fn add_or_drop(&self, inventory: &Client, job: Job, outcome: Outcome) {
+        if self.add(inventory, job, outcome).await.is_err() {
+            self.give_up("the queue is full");
+        }
     }
 
     /// Queues a job for the attempt that follows `outcome`. Fails only if the queue is full.
-    pub(crate) async fn add(
-        &self,
-        inventory: &Client,
-        job: Job,
-        outcome: Outcome,
-    ) -> Result<(), Problem> {
+    async fn add(&self, inventory: &Client, mut job: Job, outcome: Outcome) -> Result<(), Problem> {
+        if let Some(copies) = outcome.copies() {
+            job.content.set_copies(copies);
+        }
+
         let now_ms = time::now_ms();
         if let Some(due_ms) = outcome.next_ms(now_ms, now_ms) {
             let holder = backlog::holder_of(&job.content);
@@ -312,106 +305,5 @@ impl EmailQueue {
     pub(crate) fn give_up(&self, reason: &str) {
         self.metrics.count("dropped");
         tracing::warn!(reason, "an email was dropped");
-    }
-
-    /// Retries the emails of one place until `stop`.
-    pub(crate) async fn run(
-        &self,
-        inventory: &Client,
-        place: Place,
-        send: SendNotice<'_>,
-        stop: &CancellationToken,
-    ) {
-        while !stop.is_cancelled() {
-            let added = self.added.notified();
-            if !self.retry_due(inventory, place, 0, send, stop).await {
-                stop.run_until_cancelled(tokio::time::timeout(POLL, added).map(drop)).await;
-            }
-        }
-    }
-
-    /// Retries the first emails that are due within `ahead_ms`. Returns true if this server got any of them.
-    pub(crate) async fn retry_due(
-        &self,
-        inventory: &Client,
-        place: Place,
-        ahead_ms: u64,
-        send: SendNotice<'_>,
-        stop: &CancellationToken,
-    ) -> bool {
-        let due = stop
-            .run_until_cancelled(self.store.due(inventory, place, time::now_ms() + ahead_ms))
-            .await;
-        let retry = |entry| async move {
-            let _permit = self.retries.acquire().await;
-            !stop.is_cancelled()
-                && self.retry(inventory, entry, time::now_ms() + ahead_ms, send).await
-        };
-        join_all(due.unwrap_or_default().into_iter().map(retry)).await.contains(&true)
-    }
-
-    async fn retry(
-        &self,
-        inventory: &Client,
-        mut entry: QueuedEmail,
-        now_ms: u64,
-        send: SendNotice<'_>,
-    ) -> bool {
-        let is_outdated = entry.due_ms.saturating_add(DEFERRED_MS_MAX) < now_ms;
-        let found = self.store.decrypt(&entry);
-        let renewed = found.as_ref().filter(|(_, has_older_key)| *has_older_key).map(|it| &it.0);
-        if !self.store.postpone(inventory, &mut entry, now_ms + LEASE_MS, renewed).await {
-            return false;
-        }
-        let holder = found.as_ref().and_then(|it| backlog::holder_of(&it.0));
-        let (outcome, changed) = match found.map(|it| it.0) {
-            _ if is_outdated => {
-                self.give_up("no server has tried it for five days");
-                (Outcome::Done, None)
-            }
-            Some(Content::Notice { json, event }) => {
-                let (outcome, changed) = send(json).await;
-                (outcome, changed.map(|json| Content::Notice { json, event }))
-            }
-            Some(Content::Email { mut email, seller }) => {
-                if self.is_within_budget(inventory, seller.map(OrganisationId), &mut email).await {
-                    let outcome = Outcome::of(&self.attempt(Email::clone(&email)).await);
-                    (outcome, seller.map(|_| Content::Email { email, seller: None }))
-                } else {
-                    (Outcome::OverBudget, None)
-                }
-            }
-            None => {
-                tracing::warn!("a queued email can't be decrypted; add its key to --token-key");
-                (Outcome::Unreadable, None)
-            }
-        };
-        if is_outdated || outcome == Outcome::OverBudget {
-            let waits = outcome.next_ms(entry.queued_ms, time::now_ms()).is_some();
-            backlog::record(inventory, holder, if waits { DELAYED } else { DROPPED }).await;
-        }
-        self.finish(inventory, entry, outcome, changed).await;
-        if outcome == Outcome::Outage {
-            // The permit is kept for a moment, so that a long queue doesn't flood a server that is in trouble.
-            tokio::time::sleep(Duration::from_millis(PAUSE_MS_MIN)).await;
-        }
-        true
-    }
-
-    async fn finish(
-        &self,
-        inventory: &Client,
-        mut entry: QueuedEmail,
-        outcome: Outcome,
-        changed: Option<Content>,
-    ) {
-        if let Some(due_ms) = outcome.next_ms(entry.queued_ms, time::now_ms()) {
-            self.store.postpone(inventory, &mut entry, due_ms, changed.as_ref()).await;
-            return;
-        }
-        if outcome != Outcome::Done {
-            self.give_up("it has waited too long");
-        }
-        self.store.remove(inventory, &entry).await;
     }
 }

@@ -5,23 +5,54 @@ use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
-use api_base::email::{Email, Failure, Fault, Mailer};
+use api_base::email::{Confirmation, Email, Failure, Fault, Mailer};
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
 use tokio::time::{Instant, timeout};
 
+use super::connections::{Connection, Connections};
+use super::job::Priority;
 use crate::telemetry::metrics::EmailMetrics;
 
-/// Timeout of an attempt, with the wait for a connection.
-pub(super) const ATTEMPT_TIME_MAX: Duration = Duration::from_secs(45);
+/// Timeout of an attempt that has a connection, until the mail server asks for the content.
+const BEGIN_TIME_MAX: Duration = Duration::from_secs(45);
+/// A caller waits this long for the mail server to confirm an email. The rest of the wait holds up no other email.
+const FOREGROUND_TIME_MAX: Duration = Duration::from_secs(2);
 /// An email with an unclear failure holds up the feed this long if no other email shows that the server works.
 const HOLD_UP_TIME_MAX: Duration = Duration::from_secs(5 * 60);
 const SUSPECTS_MAX: usize = 65_536;
 
 /// A failed attempt that is to be repeated.
 #[derive(Debug)]
-pub(crate) struct Unsent {
-    pub(crate) failure: Failure,
+pub(super) struct Unsent {
+    pub(super) failure: Failure,
     /// True if other emails should not wait for this one.
-    pub(crate) fails_alone: bool,
+    pub(super) fails_alone: bool,
+}
+
+/// The state of an attempt when its caller stops waiting.
+pub(super) enum Progress<T> {
+    Ended(T),
+    /// The mail server has yet to confirm the email. Dropping the future closes the connection.
+    Waiting(BoxFuture<'static, T>),
+}
+
+impl<T: 'static> Progress<T> {
+    pub(super) fn map<U>(self, convert: impl FnOnce(T) -> U + Send + 'static) -> Progress<U> {
+        match self {
+            Self::Ended(result) => Progress::Ended(convert(result)),
+            Self::Waiting(rest) => Progress::Waiting(rest.map(convert).boxed()),
+        }
+    }
+}
+
+/// The earlier attempts of an email, as far as this server knows them.
+#[derive(Debug)]
+struct History {
+    key: String,
+    first_failure: Option<Suspect>,
+    /// True if the mail server has accepted another email since that failure.
+    was_passed: bool,
 }
 
 /// The first failure of an email.
@@ -35,6 +66,7 @@ struct Suspect {
 #[derive(Debug)]
 pub(super) struct Sender {
     mailer: Arc<dyn Mailer>,
+    pub(super) connections: Arc<Connections>,
     metrics: EmailMetrics,
     /// Number of emails that the mailer has accepted.
     accepted: AtomicU64,
@@ -45,7 +77,8 @@ pub(super) struct Sender {
 impl Sender {
     pub(super) fn new(mailer: Arc<dyn Mailer>, metrics: EmailMetrics) -> Self {
         let (accepted, is_failing, suspects) = Default::default();
-        Self { mailer, metrics, accepted, is_failing, suspects }
+        let connections = Connections::new(mailer.concurrency());
+        Self { mailer, connections, metrics, accepted, is_failing, suspects }
     }
 
     /// True if the last attempt suggests an outage.
@@ -57,14 +90,67 @@ impl Sender {
         self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    pub(super) async fn attempt(&self, email: Email) -> Result<(), Unsent> {
+    /// Makes one attempt. `Ok` means that the email was accepted, or rejected for good.
+    pub(super) async fn attempt(
+        self: &Arc<Self>,
+        email: Email,
+        priority: Priority,
+    ) -> Progress<Result<(), Unsent>> {
+        let history = self.take_history(&email);
+        let (connection, begun) = self.begin(email, priority).await;
+
+        let sender = Arc::clone(self);
+        let rest = async move {
+            let outcome = match begun {
+                Ok(confirmation) => confirmation.await,
+                Err(failure) => Err(failure),
+            };
+            if outcome.is_ok() {
+                connection.widen();
+            }
+            sender.record(history, outcome)
+        };
+        let mut rest = rest.boxed();
+
+        let ended = timeout(FOREGROUND_TIME_MAX, &mut rest).await;
+        match ended {
+            Ok(result) => Progress::Ended(result),
+            Err(_) => Progress::Waiting(rest),
+        }
+    }
+
+    fn take_history(&self, email: &Email) -> History {
         let key = email.dedup_key.clone().unwrap_or_default();
-        let first = self.lock_suspects().remove(&key);
-        let was_passed =
-            first.is_some_and(|it| it.accepted < self.accepted.load(Ordering::Relaxed));
-        let outcome = timeout(ATTEMPT_TIME_MAX, self.mailer.send(email)).await;
-        let outcome =
-            outcome.unwrap_or_else(|_| Err(Fault::Unavailable.because("no answer in time")));
+        let first_failure = self.lock_suspects().remove(&key);
+        let accepted = self.accepted.load(Ordering::Relaxed);
+        let was_passed = first_failure.is_some_and(|first| first.accepted < accepted);
+        History { key, first_failure, was_passed }
+    }
+
+    /// Waits for a connection, and begins the dialogue. If the mail server allows fewer connections, the email waits for
+    /// one of those.
+    async fn begin(
+        &self,
+        email: Email,
+        priority: Priority,
+    ) -> (Connection, Result<Confirmation, Failure>) {
+        loop {
+            let connection = self.connections.acquire(priority).await;
+            let begun = timeout(BEGIN_TIME_MAX, self.mailer.begin_sending(email.clone())).await;
+            let begun =
+                begun.unwrap_or_else(|_| Err(Fault::Unavailable.because("no answer in time")));
+
+            let is_refused =
+                begun.as_ref().is_err_and(|failure| failure.fault == Fault::ConnectionRefused);
+            if !is_refused || !connection.narrow() {
+                return (connection, begun);
+            }
+        }
+    }
+
+    /// Counts and classifies the end of an attempt.
+    fn record(&self, history: History, outcome: Result<(), Failure>) -> Result<(), Unsent> {
+        let History { key, first_failure: first, was_passed } = history;
         let Err(mut failure) = outcome else {
             self.metrics.count("sent");
             self.accepted.fetch_add(1, Ordering::Relaxed);
@@ -80,9 +166,9 @@ impl Sender {
                 tracing::warn!(about = key, %failure, "an email was refused");
                 return Ok(());
             }
-            Fault::Deferred => true,
+            Fault::Deferred | Fault::Unconfirmed => true,
             Fault::Unclear => first.is_some_and(|it| it.since.elapsed() >= HOLD_UP_TIME_MAX),
-            Fault::Unavailable => was_passed,
+            Fault::Unavailable | Fault::ConnectionRefused => was_passed,
         };
         let is_outage = failure.fault != Fault::Deferred;
         self.metrics.count(if is_outage { "failed" } else { "deferred" });

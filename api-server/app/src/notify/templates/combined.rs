@@ -3,6 +3,7 @@
 use api_base::email::Email;
 use api_base::i18n::t;
 use api_base::money;
+use api_domain::card::CardUse;
 use api_domain::movements::{chargebacks, voids_tickets};
 use api_domain::owner::StoredOrder;
 use api_domain::ticket::{Action, are_tickets_withheld};
@@ -35,9 +36,10 @@ pub(in crate::notify) fn combined_email(
     let mut notifications = Vec::new();
     for ((order, printer, _), (trigger, person, can_sign_in)) in dates.iter().zip(news) {
         let (order, base_url) = ((order, &printer.event), &printer.brand.base_url);
-        let notification = Notification::new(app, trigger, order, person.user, base_url);
         let details = Details { other_users: person.other_users, ..Details::default() };
-        notifications.push(Notification { can_sign_in, ..notification }.with_details(app, details));
+        let notification =
+            Notification::with_details(app, trigger, order, person.user, base_url, details);
+        notifications.push(Notification { can_sign_in, ..notification });
     }
     let (first, (order, printer, bill)) = notifications.first().zip(dates.first())?;
     if dates.len() == 1 {
@@ -117,6 +119,8 @@ fn door_note(
         return dates.iter().any(|date| are_tickets_withheld(&date.0)).then(review_sentence);
     }
 
-    let least_use = notifications.iter().map(|date| date.card_use).min()?;
-    notifications.iter().any(|date| date.is_of_subscriber).then(|| card_sentence(least_use))
+    if !notifications.iter().any(|date| date.is_of_subscriber) {
+        return None;
+    }
+    dates.iter().map(|date| CardUse::of(&date.0)).min().map(card_sentence)
 }

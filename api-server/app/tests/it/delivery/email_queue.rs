@@ -1,4 +1,4 @@
-//! Tests of `src/delivery/email_queue/mod.rs`.
+//! Tests of `src/delivery/email_queue/outcome.rs`.
 
 use rowlock_api_server_app::delivery::email_queue::Outcome;
 use rowlock_client::budgets::DAY_MS;

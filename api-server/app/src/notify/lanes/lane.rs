@@ -1,0 +1,169 @@
+//! Sends the notifications of one class in the order of the feed, and reads ahead while slower lanes work.
+
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use futures_util::future::{BoxFuture, join};
+use rowlock_client::types::{Change, ShardId};
+use rowlock_client::{Error, Watch};
+use rowlock_facts::attributes::names::Notified;
+use rowlock_facts::attributes::{AttributesOf, Patch};
+use tokio_util::sync::CancellationToken;
+
+use super::STEP_MAX;
+use super::class::Class;
+use crate::notify::bookmarks::Bookmarks;
+use crate::notify::trigger::Batch;
+use crate::notify::{Notifier, unavailable};
+
+/// The pause after a failure doubles, within these limits.
+const PAUSE_MIN: Duration = Duration::from_millis(200);
+const PAUSE_MAX: Duration = Duration::from_secs(10);
+
+#[derive(Clone, Debug)]
+pub(super) struct Lane {
+    class: Class,
+    shard: ShardId,
+    notifier: Notifier,
+    bookmarks: Bookmarks,
+    /// All notifications of this class up to this revision are sent or queued.
+    position: u64,
+    /// The end of the longest batch that was begun. Some notifications between `position` and here may have been sent.
+    attempted: u64,
+    /// True if a batch was sent since the bookmark was written.
+    is_bookmark_stale: bool,
+}
+
+impl Lane {
+    pub(super) fn new(
+        class: Class,
+        shard: ShardId,
+        notifier: &Notifier,
+        bookmarks: &Bookmarks,
+    ) -> Self {
+        Self {
+            class,
+            shard,
+            notifier: notifier.for_lane(class.priority(), bookmarks.clone()),
+            bookmarks: bookmarks.clone(),
+            position: 0,
+            attempted: 0,
+            is_bookmark_stale: false,
+        }
+    }
+
+    /// Continues where the last holder of the lease stopped.
+    pub(super) fn resume(&mut self, stored: &AttributesOf<Notified>) {
+        self.position = stored.get_or_log(self.class.bookmark()).unwrap_or(0);
+        self.attempted = self.position;
+    }
+
+    fn batch_of(&self, changes: &[Change]) -> Batch {
+        let is_due =
+            |change: &&Change| change.revision > self.position && Class::of(change) == self.class;
+        Batch::of(changes.iter().filter(is_due))
+    }
+
+    pub(super) fn has_work(&self, changes: &[Change]) -> bool {
+        !self.batch_of(changes).is_empty()
+    }
+
+    /// Makes one attempt at this lane's part of `changes`. Its part of all earlier changes must be done.
+    pub(super) async fn send(&mut self, changes: &[Change]) -> Result<(), Error> {
+        let (Some(first), Some(last)) = (changes.first(), changes.last()) else { return Ok(()) };
+        self.position = self.position.max(first.revision.saturating_sub(1));
+
+        let batch = self.batch_of(changes);
+        if !batch.is_empty() {
+            self.attempted = self.attempted.max(last.revision);
+            Box::pin(self.notifier.send(batch)).await?;
+            self.is_bookmark_stale = true;
+
+            // A failed batch can come again in several shorter ones, which all need its keys.
+            if last.revision == self.attempted {
+                self.notifier.lock_sent_keys().start_next_batch();
+            }
+        }
+
+        self.position = self.position.max(last.revision);
+        Ok(())
+    }
+
+    /// Sends this lane's part of `changes`, however many attempts that takes. If a failure went to the consumer, its pause
+    /// would stop the faster lanes too. Fails only if the feed can't be read.
+    pub(super) async fn finish(&mut self, changes: &[Change]) -> Result<(), Error> {
+        if self.send(changes).await.is_ok() {
+            return Ok(());
+        }
+
+        // The retries take in later changes too, whose emails show whether the mail server works.
+        let last_revision = changes.last().map_or(0, |change| change.revision);
+        Box::pin(self.follow(last_revision, &CancellationToken::new())).await
+    }
+
+    /// Runs `slower`, and follows the feed meanwhile. A batch that has begun by the end of `slower` is completed.
+    pub(super) async fn overtake(
+        &mut self,
+        slower: BoxFuture<'_, Result<(), Error>>,
+    ) -> Result<(), Error> {
+        let is_over = CancellationToken::new();
+        let slower = async {
+            let result = slower.await;
+            is_over.cancel();
+            result
+        };
+
+        let ahead = async {
+            self.write_bookmark().await;
+            if let Err(error) = self.follow(u64::MAX, &is_over).await {
+                tracing::warn!(shard = self.shard.0, %error, "reading ahead of a mailing failed");
+            }
+        };
+        join(slower, Box::pin(ahead)).await.0
+    }
+
+    /// Reads the feed after this lane's position, and sends its part of it, up to the revision `end` or until `stop`.
+    async fn follow(&mut self, end: u64, stop: &CancellationToken) -> Result<(), Error> {
+        let mut feed = self.watch();
+        let mut pause = Duration::ZERO;
+
+        while self.position < end {
+            let next = stop.run_until_cancelled(Box::pin(next_batch(&mut feed))).await;
+            let Some(changes) = next.transpose()? else { break };
+
+            if let Err(error) = self.send(&changes).await {
+                tracing::warn!(shard = self.shard.0, %error, "sending notifications failed");
+                pause = (pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
+                stop.run_until_cancelled(tokio::time::sleep(pause)).await;
+                feed = self.watch();
+            } else {
+                pause = Duration::ZERO;
+                self.write_bookmark().await;
+            }
+        }
+        Ok(())
+    }
+
+    fn watch(&self) -> Watch {
+        self.notifier.app.inventory.watch(self.shard, self.position)
+    }
+
+    async fn write_bookmark(&mut self) {
+        if std::mem::take(&mut self.is_bookmark_stale) {
+            self.bookmarks.write(Patch::default().set(self.class.bookmark(), self.position)).await;
+        }
+    }
+}
+
+/// Waits for changes, and adds those that have arrived already. Safe to cancel.
+async fn next_batch(feed: &mut Watch) -> Result<Vec<Change>, Error> {
+    let mut changes = feed.next().await.map_err(unavailable)?.changes;
+
+    // An error is met again at the next call.
+    while changes.len() < STEP_MAX
+        && let Some(Ok(more)) = feed.next().now_or_never()
+    {
+        changes.extend(more.changes);
+    }
+    Ok(changes)
+}

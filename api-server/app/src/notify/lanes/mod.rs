@@ -1,0 +1,111 @@
+//! Follows a shard's feed in three lanes, so that a ticket never waits behind a mass mailing (decision 0105).
+//!
+//! ```text
+//!   feed       ...|== the consumer's batch ==|-------- later changes -------->
+//!   personal      |  first                   | reads ahead until both others are done
+//!   automatic     |  second                  | reads ahead until `mass` is done
+//!   mass          |  last                    |
+//! ```
+//!
+//! All lanes run under the lease of one consumer. Its position means that every notification up to it is sent, as it does
+//! for servers of earlier releases, for `rowctl backup seal` and for alerts. Without a mailing, no lane reads ahead.
+//!
+//! The code handles these failures:
+//! - The server stops, or its lease moves: each lane's bookmark tells the next server what to skip.
+//! - A server of 0.2.0 or earlier has the lease: it sends everything, and no lane runs. If it takes over during a mailing,
+//!   it repeats what had overtaken that mailing, and loses nothing.
+//! - A mailing fails again and again: it is retried in its lane, and the faster ones go on.
+//! - Two lanes write to one buyer: each email is written from the booking as it is then, under the booking's lock. So the
+//!   later email is never the older one, and no tickets follow a cancellation.
+//! - The feed is compacted: the consumer skips to the oldest change, and the lanes go on from there.
+
+mod class;
+mod lane;
+
+use futures_util::FutureExt as _;
+use rowlock_client::Error;
+use rowlock_client::consume::Handle;
+use rowlock_client::types::{Change, ShardId};
+
+use self::class::Class;
+use self::lane::Lane;
+use super::bookmarks::Bookmarks;
+use super::{Notifier, Transport};
+use crate::app::App;
+
+/// Limit of changes per batch. At most this many changes are handled twice in each lane after a server dies. A purchase
+/// is four or five, and a batch must have several windows of emails, since each ends with the wait for its slowest.
+const STEP_MAX: usize = 1_024;
+
+/// Sends the notifications of one shard by one transport. Clones share the keys of what was sent.
+#[derive(Clone, Debug)]
+pub struct Lanes {
+    notifier: Notifier,
+    bookmarks: Bookmarks,
+    /// False until the bookmarks are read under the current lease.
+    has_resumed: bool,
+    personal: Lane,
+    automatic: Lane,
+    mass: Lane,
+}
+
+impl Lanes {
+    pub fn new(app: App, transport: Transport, shard: ShardId) -> Self {
+        let bookmarks = Bookmarks::new(app.inventory.clone(), transport.consumer(), shard);
+        let notifier = Notifier::new(app, transport);
+
+        let [personal, automatic, mass] = [Class::Personal, Class::Automatic, Class::Mass]
+            .map(|class| Lane::new(class, shard, &notifier, &bookmarks));
+        Self { notifier, bookmarks, has_resumed: false, personal, automatic, mass }
+    }
+
+    async fn resume(&mut self) -> Result<(), Error> {
+        let stored = self.bookmarks.read().await?;
+        for lane in [&mut self.personal, &mut self.automatic, &mut self.mass] {
+            lane.resume(&stored);
+        }
+        self.has_resumed = true;
+        Ok(())
+    }
+}
+
+impl Handle for Lanes {
+    type Error = Error;
+
+    const STEP_MAX: usize = STEP_MAX;
+    // One sale at a time would fall thousands of changes behind.
+    const MERGES_BACKLOG: bool = true;
+    const BEGIN: Option<u64> = Notifier::BEGIN;
+
+    fn lease_began(&mut self, _: ShardId) {
+        self.has_resumed = false;
+    }
+
+    async fn changes(&mut self, _: ShardId, changes: &[Change]) -> Result<(), Error> {
+        if !self.has_resumed {
+            self.resume().await?;
+        }
+
+        let Self { personal, automatic, mass, .. } = self;
+        personal.send(changes).await?;
+
+        let has_mailing = mass.has_work(changes);
+        if !has_mailing && !automatic.has_work(changes) {
+            return Ok(());
+        }
+
+        let slower = async move {
+            automatic.finish(changes).await?;
+            if has_mailing {
+                automatic.overtake(mass.finish(changes).boxed()).await
+            } else {
+                Ok(())
+            }
+        };
+        Box::pin(personal.overtake(slower.boxed())).await
+    }
+
+    async fn read_anew(&mut self, shard: ShardId, oldest: Option<u64>) -> Result<u64, Error> {
+        self.notifier.read_anew(shard, oldest).await
+    }
+}

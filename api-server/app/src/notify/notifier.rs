@@ -1,0 +1,291 @@
+//! Turns a batch of triggers into notifications: reads each booking, and finds who is to hear of it.
+
+use std::collections::BTreeMap;
+use std::panic::{AssertUnwindSafe, resume_unwind};
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use api_base::sms::SmsSender;
+use api_domain::moves::moved_from;
+use api_domain::owner::StoredOrder;
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
+use rowlock_client::Error;
+use rowlock_client::consume::Handle;
+use rowlock_client::types::{BookingId, Change, Event, ShardId, UserId};
+use tokio::time::Instant;
+
+use super::booking_locks::BookingLocks;
+use super::bookmarks::Bookmarks;
+use super::notice::{Notice, read_order};
+use super::sent_keys::SentKeys;
+use super::ticket_change::TicketChange;
+use super::trigger::{Batch, Cause, Trigger};
+use super::{moves, new_codes};
+use crate::access::sold_by;
+use crate::app::App;
+use crate::delivery::email_queue::Priority;
+use crate::money::risk_checks;
+
+/// Limit of SMS that are sent at once.
+const SMS_WINDOW: usize = 16;
+/// Emails that are being written while all of the mailer's connections are busy.
+const EMAILS_AHEAD: usize = 6;
+/// In an overload, the pause after a batch is this multiple of its duration, up to a limit, so that sales have priority.
+const PAUSE_FACTOR: u32 = 2;
+const PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// Transport by which notifications are sent.
+#[derive(Clone, Debug)]
+pub enum Transport {
+    /// Email through the app's mailer. Every recipient gets it.
+    Email,
+    /// SMS messages, to users who want them and have a number.
+    Sms(Arc<dyn SmsSender>),
+}
+
+impl Transport {
+    /// Returns the name of the feed's consumer, the same in every shard. The cluster stores these names, so they can't
+    /// change: `letters` is email, and `texts` is SMS.
+    pub(super) const fn consumer(&self) -> &'static str {
+        match self {
+            Self::Email => "letters",
+            Self::Sms(_) => "texts",
+        }
+    }
+}
+
+/// Sends the notifications of one shard by one transport. Clones share their state, so that a restart after a panic
+/// sends no duplicates.
+#[derive(Clone, Debug)]
+pub struct Notifier {
+    pub(super) app: App,
+    pub(super) transport: Transport,
+    /// The priority of its emails.
+    pub(super) priority: Priority,
+    pub(super) locks: Arc<BookingLocks>,
+    /// If set, another server can continue an interrupted mailing about a new date.
+    pub(super) bookmarks: Option<Bookmarks>,
+    /// False if a request causes the notification: no feed delivers it again after a failure.
+    pub(super) follows_feed: bool,
+    sent: Arc<Mutex<SentKeys>>,
+}
+
+impl Notifier {
+    pub fn new(app: App, transport: Transport) -> Self {
+        Self {
+            app,
+            transport,
+            priority: Priority::Personal,
+            locks: Arc::default(),
+            bookmarks: None,
+            follows_feed: true,
+            sent: Arc::default(),
+        }
+    }
+
+    /// Returns a notifier whose emails are queued if they fail.
+    pub(super) fn without_feed(app: &App) -> Self {
+        Self { follows_feed: false, ..Self::new(app.clone(), Transport::Email) }
+    }
+
+    /// Returns a notifier that works at the same time as this one, on other changes of the same shard.
+    pub(super) fn for_lane(&self, priority: Priority, bookmarks: Bookmarks) -> Self {
+        Self { priority, bookmarks: Some(bookmarks), sent: Arc::default(), ..self.clone() }
+    }
+
+    pub(super) fn lock_sent_keys(&self) -> MutexGuard<'_, SentKeys> {
+        self.sent.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    pub(super) fn was_sent(&self, name: &str) -> bool {
+        self.lock_sent_keys().contains(name)
+    }
+
+    /// Returns the number of notifications that are sent at once.
+    pub(super) fn window(&self) -> usize {
+        match self.transport {
+            Transport::Email => self.app.mailer.concurrency() + EMAILS_AHEAD,
+            Transport::Sms(_) => SMS_WINDOW,
+        }
+    }
+
+    pub(super) async fn pause_if_overloaded(&self, began: Instant) {
+        if self.app.overload.should_shed() {
+            tokio::time::sleep((began.elapsed() * PAUSE_FACTOR).min(PAUSE_MAX)).await;
+        }
+    }
+
+    /// Sends all notifications of a batch. After an error, the same batch or a longer one must follow.
+    pub(super) async fn send(&self, batch: Batch) -> Result<(), Error> {
+        let began = Instant::now();
+
+        let mut by_booking = BTreeMap::<BookingId, Vec<_>>::new();
+        for ((booking, trigger), cause) in batch.bookings {
+            let task = self.notify_change(booking, trigger, cause).boxed();
+            by_booking.entry(booking).or_default().push(task);
+        }
+        let mut tasks: Vec<_> = by_booking.into_values().map(run_in_turn).collect();
+        for skipped in batch.passed_over {
+            tasks.push(self.notify_passed_over(skipped).boxed());
+        }
+        let result = run_all(tasks, self.window()).await;
+
+        // The bookmark of a new date stands for all earlier ones too.
+        let mut reschedules = Vec::from_iter(batch.reschedules);
+        reschedules.sort_by_key(|(_, reschedule)| reschedule.revision);
+        for (event, reschedule) in reschedules {
+            Box::pin(self.notify_rescheduled(event, reschedule)).await?;
+        }
+        for (event, revision) in batch.plans {
+            Box::pin(self.notify_renamed(event, revision)).await?;
+        }
+
+        result?;
+        self.pause_if_overloaded(began).await;
+        Ok(())
+    }
+
+    /// Notifies the recipients of a booking's trigger. `Ok` means that the trigger needs no retry.
+    pub(super) async fn notify(
+        &self,
+        id: BookingId,
+        trigger: Trigger,
+        by: UserId,
+    ) -> Result<(), Error> {
+        let _lock = self.locks.lock(id).await;
+        let Some((order, event)) = read_order(&self.app, id).await? else { return Ok(()) };
+        self.notify_order(order, &event, trigger, by).await
+    }
+
+    /// Like [`Self::notify`], for a change in the feed. One request can cause several, which share an email.
+    async fn notify_change(
+        &self,
+        id: BookingId,
+        trigger: Trigger,
+        cause: Cause,
+    ) -> Result<(), Error> {
+        let is_email = matches!(self.transport, Transport::Email);
+        if is_email && let Trigger::Changed(TicketChange::Renewed { holder, request, .. }) = trigger
+        {
+            let wait = new_codes::wait_for_last_ticket(&self.app, id, (holder, request), cause);
+            Box::pin(wait).await?;
+        }
+
+        let _lock = self.locks.lock(id).await;
+        let Some((order, event)) = read_order(&self.app, id).await? else { return Ok(()) };
+        if trigger.is_promised_payment(&order, cause)
+            || moves::is_announced_with_new_tickets(&order, trigger)
+        {
+            return Ok(());
+        }
+
+        if is_email && trigger == Trigger::Sold && order.incoming_move().is_some() {
+            return Box::pin(self.notify_move(&order, &event, cause.by)).await;
+        }
+        self.notify_order(order, &event, trigger, cause.by).await
+    }
+
+    async fn notify_order(
+        &self,
+        order: StoredOrder,
+        event: &Event,
+        trigger: Trigger,
+        by: UserId,
+    ) -> Result<(), Error> {
+        if self.has_one_email(&order, trigger) {
+            return Box::pin(self.notify_combined(order, by)).await;
+        }
+        // A moved order carries the payment of its predecessor, which may have passed a review.
+        if trigger == Trigger::Sold
+            && moved_from(&order, &order.ledger).is_none()
+            && Box::pin(risk_checks::withhold_if_risky(&self.app, &order)).await?
+        {
+            return Ok(());
+        }
+        self.notify_recipients(&order, event, trigger, by).await
+    }
+
+    pub(super) async fn notify_recipients(
+        &self,
+        order: &StoredOrder,
+        event: &Event,
+        trigger: Trigger,
+        by: UserId,
+    ) -> Result<(), Error> {
+        if !sold_by::notifies(&self.app, order).await? {
+            return Ok(());
+        }
+        for recipient in trigger.recipients(order, event) {
+            match &self.transport {
+                Transport::Email => {
+                    let person = self.person_behind(order, trigger, recipient).await?;
+                    let with_other_dates = self.brings_other_dates(order, trigger);
+                    let notice = Notice::new(order, trigger, by, person);
+                    self.email_person(order, event, Notice { with_other_dates, ..notice }).await?;
+                }
+                Transport::Sms(sender) => {
+                    Box::pin(self.sms_user(&**sender, trigger, (order, event), recipient)).await?;
+                }
+            }
+        }
+        Ok(())
+    }
+}
+
+/// Runs all futures to completion, `window` at once, and returns an error if one failed. A panic is delayed until the
+/// others end: if they were cancelled, each restart would notify their users again.
+pub(super) async fn run_all(
+    tasks: Vec<BoxFuture<'_, Result<(), Error>>>,
+    window: usize,
+) -> Result<(), Error> {
+    let tasks: Vec<_> =
+        tasks.into_iter().map(|task| AssertUnwindSafe(task).catch_unwind()).collect();
+    let outcomes: Vec<_> = stream::iter(tasks).buffer_unordered(window).collect().await;
+    let mut result = Ok(());
+    for outcome in outcomes {
+        match outcome {
+            Ok(outcome) => result = result.and(outcome),
+            Err(panic) => resume_unwind(panic),
+        }
+    }
+    result
+}
+
+/// Runs the notifications of one booking in turn, since several may be the same email to a friend.
+pub(super) fn run_in_turn(
+    tasks: Vec<BoxFuture<'_, Result<(), Error>>>,
+) -> BoxFuture<'_, Result<(), Error>> {
+    run_all(tasks, 1).boxed()
+}
+
+/// Handles changes in one line, each batch completely before the next. Servers follow their feeds in `lanes` instead.
+impl Handle for Notifier {
+    type Error = Error;
+
+    /// Starts at the end of the feed, also after an operator has removed the consumer: old bookings must not be
+    /// notified again.
+    const BEGIN: Option<u64> = None;
+
+    async fn changes(&mut self, _: ShardId, changes: &[Change]) -> Result<(), Error> {
+        let batch = Batch::of(changes);
+        if !batch.is_empty() {
+            Box::pin(self.send(batch)).await?;
+            self.lock_sent_keys().start_next_batch();
+        }
+        Ok(())
+    }
+
+    /// Skips changes that were compacted away: their notifications would be outdated.
+    async fn read_anew(&mut self, shard: ShardId, oldest: Option<u64>) -> Result<u64, Error> {
+        tracing::error!(
+            shard = shard.0,
+            by = self.transport.consumer(),
+            "notifications were lost: the feed was compacted"
+        );
+        match oldest {
+            Some(oldest) => Ok(oldest),
+            None => Ok(self.app.inventory.events_of(shard, None, 1).await?.at.revision),
+        }
+    }
+}

@@ -1,0 +1,66 @@
+//! Writes the emails of the notices that wait in the queue, and runs the queue's retries.
+
+use std::time::Duration;
+
+use futures_util::FutureExt as _;
+use rowlock_client::types::ShardId;
+use tokio_util::sync::CancellationToken;
+
+use super::Notifier;
+use super::notice::{Queued, Written};
+use crate::app::App;
+use crate::delivery::email_queue::{Outcome, Place, Prepared, Priority};
+
+/// Bookings of a rescheduled event that one attempt notifies. Other entries of the queue wait meanwhile.
+const PAGE_BOOKINGS: u32 = 32;
+
+/// Works on a notice from the queue. Returns its new JSON too, if that has changed.
+async fn prepare(app: App, json: String) -> (Prepared, Option<String>) {
+    match serde_json::from_str(&json) {
+        Ok(Queued::Order(mut notice)) => {
+            let was_admitted = notice.is_admitted;
+            let prepared = match notice.write_if_due(&app).await {
+                Ok(Written::Email(email)) => Prepared::Email(email),
+                Ok(Written::Nothing) => Prepared::Ended(Outcome::Done),
+                Ok(Written::OverBudget) => Prepared::Ended(Outcome::OverBudget),
+                Err(_) => Prepared::Ended(Outcome::Outage),
+            };
+            (prepared, (notice.is_admitted != was_admitted).then(|| Queued::Order(notice).json()))
+        }
+        Ok(Queued::NewDate { event, reschedule, after }) => {
+            let mut notifier = Notifier::without_feed(&app);
+            notifier.priority = Priority::Bulk;
+
+            let page = notifier.notify_page((event, reschedule), after, PAGE_BOOKINGS).await;
+            let Ok((next, Ok(outcome))) = page else {
+                return (Prepared::Ended(Outcome::Outage), None);
+            };
+            let rest = next.map(|after| Queued::NewDate { event, reschedule, after }.json());
+            (Prepared::Ended(outcome), rest)
+        }
+        Err(_) => (Prepared::Ended(Outcome::Unreadable), None),
+    }
+}
+
+pub(super) fn queue_places(app: &App) -> impl Iterator<Item = Place> {
+    let shards = (0..app.inventory.shard_count()).map(|it| Place::Shard(ShardId(it)));
+    std::iter::once(Place::Local).chain(shards)
+}
+
+/// Runs one round of the queue's retries, with its clock `ahead`.
+#[doc(hidden)]
+pub async fn send_queued(app: &App, ahead: Duration) {
+    let ahead_ms = ahead.as_secs() * 1_000;
+    let write = |json| prepare(app.clone(), json).boxed();
+    for place in queue_places(app) {
+        app.email_queue
+            .retry_due(&app.inventory, place, ahead_ms, &write, &CancellationToken::new())
+            .await;
+    }
+}
+
+pub(super) async fn run_queue(app: App, place: Place, stop: CancellationToken) {
+    app.email_queue
+        .run(&app.inventory, place, &|json| prepare(app.clone(), json).boxed(), &stop)
+        .await;
+}
