@@ -1,9 +1,9 @@
 //! Payment providers, and the saga that charges exactly once, and only for seats that the booking gets (P6).
 //!
 //! Owns: the interface of providers ([`provider`]), the [`sandbox`], [`stripe`] and [`paypal`], several of them at once
-//! ([`routed`]), the id prefix of [`test_mode`], a [`circuit_breaker`], the order of a payment's steps ([`saga`],
-//! pure), and the amount to ask for in a refund ([`refund_plan`], pure). Must not: see a card number, or call the
-//! cluster; `api_app::money::payment` carries the steps out.
+//! ([`routed`]), the id prefix of [`test_mode`], a [`circuit_breaker`], the count and pace of calls ([`traffic`]), the
+//! order of a payment's steps ([`saga`], pure), and the amount to ask for in a refund ([`refund_plan`], pure). Must not:
+//! see a card number, or call the cluster; `api_app::money::payment` carries the steps out.
 //!
 //! Invariants:
 //! - An intent is confirmed at the provider only after it is attached to its attempt in the log.
@@ -21,3 +21,5 @@ pub mod saga;
 pub mod sandbox;
 pub mod stripe;
 pub mod test_mode;
+pub mod token_bucket;
+pub mod traffic;

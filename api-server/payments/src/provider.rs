@@ -6,6 +6,8 @@ use api_base::secret::Secret;
 use api_base::trace;
 use futures_util::future::BoxFuture;
 
+use crate::traffic::Traffic;
+
 /// Timeout of a call to a provider. After it, the outcome of the call is unknown.
 const PROVIDER_TIME_MAX: Duration = Duration::from_secs(8);
 
@@ -218,17 +220,39 @@ pub struct PriorRefunds {
     pub charged_back: u64,
 }
 
-/// A provider's webhook. It only names an object to fetch; its content is not trusted.
+/// A provider's webhook. It names an object to fetch. Its content may show that there is nothing to do, but is never
+/// recorded.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum ProviderWebhook {
-    /// An intent has changed. `booking` is the booking that the webhook names, or empty.
-    Intent { id: String, booking: String },
+    /// An intent has changed.
+    Intent {
+        id: String,
+        /// The booking that the webhook names, or empty.
+        booking: String,
+        /// False if the event's type says that no money was authorised or charged.
+        may_be_charged: bool,
+    },
     /// A dispute has changed.
     Dispute(String),
     /// The refunds of an intent have changed.
-    Refunds(String),
+    Refunds { intent: String, report: Option<RefundReport> },
     /// An event type that needs no action.
     Other,
+}
+
+/// Details of a webhook about refunds, by which a server can recognise its own.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum RefundReport {
+    /// One refund, which is paid or pending.
+    Refund {
+        id: String,
+        /// See [`Entry::name`].
+        name: String,
+        /// False if the event only says that the refund was requested, or that its note was stored.
+        has_new_status: bool,
+    },
+    /// The refunded total of a booking's charge, in minor units.
+    Total { booking: String, amount: u64 },
 }
 
 /// Reason why a message is not accepted as a webhook.
@@ -360,6 +384,10 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     /// Returns the name of this provider, or of each one that it routes to, and whether it can be called now.
     fn health(&self) -> Vec<(&'static str, bool)> {
         vec![(self.name(), self.outage_retry_after("").is_none())]
+    }
+    /// Returns the HTTP calls of this provider, or of each one that it routes to.
+    fn traffic(&self) -> Vec<&Traffic> {
+        Vec::new()
     }
     /// Completes the customer's 3-D Secure challenge, successfully if `done` is set. Only test providers without a
     /// real bank implement this.

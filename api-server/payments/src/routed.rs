@@ -10,6 +10,7 @@ use crate::provider::{
     Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::saga::METHOD_UNKNOWN;
+use crate::traffic::Traffic;
 
 /// Limit of provider switches that are followed when searching the attempts of one booking.
 const CHANGES_MAX: usize = 10;
@@ -174,6 +175,10 @@ impl Provider for Routed {
 
     fn health(&self) -> Vec<(&'static str, bool)> {
         self.all.iter().flat_map(|provider| provider.health()).collect()
+    }
+
+    fn traffic(&self) -> Vec<&Traffic> {
+        self.all.iter().flat_map(|provider| provider.traffic()).collect()
     }
 
     fn complete_challenge<'a>(

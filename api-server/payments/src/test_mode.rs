@@ -11,6 +11,7 @@ use crate::provider::{
     NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::sandbox;
+use crate::traffic::Traffic;
 
 /// Prefix of the ids of test payments. The sandbox's own ids need none: they are recognisable.
 const TEST_PREFIX: &str = "test_";
@@ -115,6 +116,9 @@ impl Provider for TestMode {
     fn health(&self) -> Vec<(&'static str, bool)> {
         self.inner.health()
     }
+    fn traffic(&self) -> Vec<&Traffic> {
+        self.inner.traffic()
+    }
     fn complete_challenge<'a>(
         &'a self,
         intent: &'a str,
@@ -138,11 +142,13 @@ impl Provider for TestMode {
         now_s: u64,
     ) -> Result<ProviderWebhook, WebhookError> {
         self.inner.parse_webhook(of, signature, body, now_s).map(|webhook| match webhook {
-            ProviderWebhook::Intent { id, booking } => {
-                ProviderWebhook::Intent { id: add_test_prefix(id), booking }
+            ProviderWebhook::Intent { id, booking, may_be_charged } => {
+                ProviderWebhook::Intent { id: add_test_prefix(id), booking, may_be_charged }
             }
             ProviderWebhook::Dispute(id) => ProviderWebhook::Dispute(add_test_prefix(id)),
-            ProviderWebhook::Refunds(id) => ProviderWebhook::Refunds(add_test_prefix(id)),
+            ProviderWebhook::Refunds { intent, report } => {
+                ProviderWebhook::Refunds { intent: add_test_prefix(intent), report }
+            }
             ProviderWebhook::Other => ProviderWebhook::Other,
         })
     }

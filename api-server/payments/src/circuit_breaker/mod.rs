@@ -13,6 +13,7 @@ use crate::provider::{
     Activity, Answer, CardForm, Charge, Dispute, Error, FraudSignals, Intent, IntentChain,
     NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
+use crate::traffic::Traffic;
 
 /// Timeout of a call. Shorter than the time that the saga gives a provider.
 const CALL_TIME_MAX: Duration = Duration::from_millis(7_500);
@@ -122,6 +123,9 @@ impl Provider for CircuitBreaker {
     }
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         self.call(self.inner.refund(new))
+    }
+    fn traffic(&self) -> Vec<&Traffic> {
+        self.inner.traffic()
     }
     fn complete_challenge<'a>(
         &'a self,

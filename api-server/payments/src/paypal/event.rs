@@ -2,7 +2,7 @@
 
 use serde::Deserialize;
 
-use crate::provider::ProviderWebhook;
+use crate::provider::{ProviderWebhook, RefundReport};
 
 #[derive(Deserialize)]
 struct Event {
@@ -14,6 +14,8 @@ struct Event {
 struct Resource {
     id: Option<String>,
     dispute_id: Option<String>,
+    status: Option<String>,
+    custom_id: Option<String>,
     supplementary_data: Option<Supplement>,
     #[serde(default)]
     links: Vec<Link>,
@@ -37,7 +39,7 @@ struct Related {
 
 /// Returns an intent webhook with an empty booking, since each event type names the booking in a different field.
 fn intent_webhook(id: String) -> ProviderWebhook {
-    ProviderWebhook::Intent { id, booking: String::new() }
+    ProviderWebhook::Intent { id, booking: String::new(), may_be_charged: true }
 }
 
 /// Parses a webhook's body; `None` if it is not a PayPal event.
@@ -63,7 +65,15 @@ pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
         // A refund names its capture, but not always its order.
         let up = resource.links.iter().find(|link| link.rel == "up");
         let capture = up.and_then(|link| link.href.rsplit('/').next()).map(str::to_owned);
-        webhook(order.or(capture), ProviderWebhook::Refunds)
+
+        let is_paid = event_type == "PAYMENT.CAPTURE.REFUNDED"
+            && resource.status.as_deref() == Some("COMPLETED");
+        let named = resource.id.zip(resource.custom_id).filter(|_| is_paid);
+        let report =
+            named.map(|(id, name)| RefundReport::Refund { id, name, has_new_status: true });
+        order
+            .or(capture)
+            .map_or(ProviderWebhook::Other, |intent| ProviderWebhook::Refunds { intent, report })
     } else if has_prefix(&["PAYMENT.AUTHORIZATION.", "PAYMENT.CAPTURE."]) {
         webhook(order, intent_webhook)
     } else if has_prefix(&["CUSTOMER.DISPUTE."]) {
@@ -90,7 +100,16 @@ mod tests {
         let up = json!({"rel": "up", "href": "https://api.paypal.com/v2/payments/captures/0JF"});
         let refunded = json!({"event_type": "PAYMENT.CAPTURE.REFUNDED",
             "resource": {"id": "1Y1", "links": [{"rel": "self", "href": "https://x/1Y1"}, up]}});
-        assert_eq!(read(refunded), Some(ProviderWebhook::Refunds("0JF".to_owned())));
+        let refunds = |report| Some(ProviderWebhook::Refunds { intent: "0JF".to_owned(), report });
+        assert_eq!(read(refunded.clone()), refunds(None));
+        let mut own = refunded;
+        own["resource"]["status"] = json!("COMPLETED");
+        own["resource"]["custom_id"] = json!("key");
+        let (id, name) = ("1Y1".to_owned(), "key".to_owned());
+        assert_eq!(
+            read(own),
+            refunds(Some(RefundReport::Refund { id, name, has_new_status: true }))
+        );
         let disputed = json!({"event_type": "CUSTOMER.DISPUTE.CREATED",
             "resource": {"dispute_id": "PP-D-1"}});
         assert_eq!(read(disputed), Some(ProviderWebhook::Dispute("PP-D-1".to_owned())));

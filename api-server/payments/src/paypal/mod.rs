@@ -44,6 +44,7 @@ use crate::provider::{
     NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::refund_plan::Next;
+use crate::traffic::{Limits, Operation, Traffic};
 
 /// Address of PayPal's API.
 pub const PAYPAL_URL: &str = "https://api-m.paypal.com";
@@ -59,6 +60,14 @@ const ORDER_ID_CHARS: usize = 17;
 const ID_CHARS_MAX: usize = 64;
 /// Limit of certificate keys that are cached. PayPal changes its certificate about once a year.
 const KEYS_MAX: usize = 8;
+
+const CREATE_ORDER: Operation = Operation::post("create_order");
+const GET_ORDER: Operation = Operation::get("get_order");
+const AUTHORIZE: Operation = Operation::post("authorize");
+const GET_CAPTURE: Operation = Operation::get("get_capture");
+const CREATE_REFUND: Operation = Operation::post("create_refund");
+const GET_DISPUTE: Operation = Operation::get("get_dispute");
+const SEARCH_TRANSACTIONS: Operation = Operation::get("search_transactions");
 
 #[derive(Clone, Debug)]
 pub struct Config {
@@ -81,6 +90,7 @@ pub struct PayPal {
     token: Mutex<Option<(Secret, Instant)>>,
     /// Keys that webhooks are signed with, by the addresses of their certificates.
     keys: std::sync::Mutex<BTreeMap<String, PublicKey>>,
+    traffic: Traffic,
 }
 
 impl PayPal {
@@ -88,7 +98,13 @@ impl PayPal {
         // This URL distinguishes live mode from test mode, so a slash at its end must not matter.
         config.url.truncate(config.url.trim_end_matches('/').len());
         let http = Outbound::new(config.url.starts_with("https:"))?;
-        Ok(Self { http, config, token: Mutex::default(), keys: std::sync::Mutex::default() })
+        Ok(Self {
+            http,
+            config,
+            token: Mutex::default(),
+            keys: std::sync::Mutex::default(),
+            traffic: Traffic::new("paypal", Limits::Total),
+        })
     }
 
     fn keys(&self) -> std::sync::MutexGuard<'_, BTreeMap<String, PublicKey>> {
@@ -106,6 +122,7 @@ impl PayPal {
         let request = Request::get(url).body(Full::new(Bytes::new()));
         let request = request.map_err(|error| no_response(&error))?;
 
+        self.traffic.count("get_certificate");
         let response = self.http.send(request, self.config.call_time_max).await;
         let (status, pem) = response.map_err(|error| no_response(&error))?;
         if status.is_server_error() {
@@ -131,6 +148,10 @@ impl PayPal {
             && let Ok(mut cached) = self.token.try_lock()
         {
             *cached = None;
+        }
+
+        if status == StatusCode::TOO_MANY_REQUESTS {
+            self.traffic.note_rate_limit();
         }
 
         if status.is_success() {
@@ -163,6 +184,7 @@ impl PayPal {
             .body(Full::new(Bytes::from_static(b"grant_type=client_credentials")));
         let request = request.map_err(|error| Error::no_response(error.to_string()))?;
 
+        self.traffic.count("get_token");
         // A failure to get a token must not count as a refusal of the call itself.
         let body =
             self.send(request, "").await.map_err(|error| Error::no_response(error.to_string()))?;
@@ -177,7 +199,7 @@ impl PayPal {
     /// Makes one call. `what` is the order that the call is about, or empty.
     async fn call<T: DeserializeOwned>(
         &self,
-        method: Method,
+        operation: Operation,
         path: &str,
         body: Option<Value>,
         key: Option<&str>,
@@ -185,7 +207,7 @@ impl PayPal {
     ) -> Result<T, Error> {
         let token = self.access_token().await?;
         let mut request = self
-            .request_builder(method, path)
+            .request_builder(operation.method(), path)
             .header(header::AUTHORIZATION, format!("Bearer {}", token.reveal()))
             .header("prefer", "return=representation")
             .header(header::CONTENT_TYPE, "application/json");
@@ -197,6 +219,7 @@ impl PayPal {
         let request = request.body(Full::new(Bytes::from(body)));
         let request = request.map_err(|error| Error::no_response(error.to_string()))?;
 
+        self.traffic.admit(operation).await;
         let body = self.send(request, what).await?;
         // An empty body is a valid response, and is parsed as JSON `null`.
         let body: &[u8] = if body.is_empty() { b"null" } else { &body };
@@ -205,7 +228,7 @@ impl PayPal {
 
     async fn fetch_order(&self, id: &str) -> Result<WireOrder, Error> {
         let path = format!("/v2/checkout/orders/{}", checked_id(id)?);
-        self.call(Method::GET, &path, None, None, id).await
+        self.call(GET_ORDER, &path, None, None, id).await
     }
 
     /// Returns an order that an API server has made.
@@ -219,7 +242,7 @@ impl PayPal {
         match self.fetch_order(id).await {
             Err(Error::NoIntent(_)) => {
                 let path = format!("/v2/payments/captures/{}", checked_id(id)?);
-                let capture: Capture = self.call(Method::GET, &path, None, None, id).await?;
+                let capture: Capture = self.call(GET_CAPTURE, &path, None, None, id).await?;
                 self.fetch_order(capture.order()).await
             }
             found => found,
@@ -234,7 +257,7 @@ impl PayPal {
 
         let path = format!("/v2/checkout/orders/{}/authorize", checked_id(id)?);
         let key = format!("{id}:authorize");
-        let result = self.call::<IgnoredAny>(Method::POST, &path, None, Some(&key), id).await;
+        let result = self.call::<IgnoredAny>(AUTHORIZE, &path, None, Some(&key), id).await;
         match result {
             Ok(_) => self.fetch_order(id).await?.into_intent(),
             Err(Error::Refused(reason)) => {
@@ -254,7 +277,7 @@ impl PayPal {
     }
 
     /// Captures or voids an authorisation.
-    async fn capture_or_void(&self, id: &str, action: &str) -> Result<Intent, Error> {
+    async fn capture_or_void(&self, id: &str, action: &'static str) -> Result<Intent, Error> {
         let order = self.fetch_order(id).await?;
         let authorization = order.authorization().map(|part| part.id.clone());
         let before = order.into_intent()?;
@@ -266,7 +289,8 @@ impl PayPal {
         let path = format!("/v2/payments/authorizations/{}/{action}", checked_id(&authorization)?);
         let key = format!("{authorization}:{action}");
         let body = json!({});
-        let result = self.call::<IgnoredAny>(Method::POST, &path, Some(body), Some(&key), id).await;
+        let operation = Operation::post(action);
+        let result = self.call::<IgnoredAny>(operation, &path, Some(body), Some(&key), id).await;
         match result {
             // After a success or a refusal alike, the order is read again for its actual state.
             Ok(_) | Err(Error::Refused(_) | Error::NoIntent(_)) => {
@@ -291,7 +315,7 @@ impl PayPal {
             date(period_end_ms.min(now_ms)),
         );
 
-        let report: Report = match self.call(Method::GET, &path, None, None, "").await {
+        let report: Report = match self.call(SEARCH_TRANSACTIONS, &path, None, None, "").await {
             Ok(report) => report,
             Err(error) if wire::is_transient(&error) => return Err(error),
             Err(error) => {
@@ -334,7 +358,8 @@ impl PayPal {
 
             let path = format!("/v2/payments/captures/{}/refund", checked_id(capture)?);
             let key = Some(planned.key.as_str());
-            let result = self.call::<Part>(Method::POST, &path, Some(body), key, &new.intent).await;
+            let result =
+                self.call::<Part>(CREATE_REFUND, &path, Some(body), key, &new.intent).await;
             match result {
                 // The refusal may be the replay of an earlier request for a larger amount, so a new key is tried.
                 Err(Error::Refused(_)) if planned.is_remainder && !refused => refused = true,
@@ -394,7 +419,7 @@ impl Provider for PayPal {
             let body = wire::order_request_body(&new, &self.config.return_url)?;
             let path = "/v2/checkout/orders";
             let order: WireOrder =
-                self.call(Method::POST, path, Some(body), Some(&new.key), "").await?;
+                self.call(CREATE_ORDER, path, Some(body), Some(&new.key), "").await?;
             order.into_intent()
         })
     }
@@ -405,6 +430,10 @@ impl Provider for PayPal {
 
     fn capture<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
         Box::pin(self.capture_or_void(intent, "capture"))
+    }
+
+    fn traffic(&self) -> Vec<&Traffic> {
+        vec![&self.traffic]
     }
 
     fn fetch_webhook_key<'a>(&'a self, _of: &'a str, signature: &'a str) -> Answer<'a, ()> {
@@ -511,7 +540,7 @@ impl Provider for PayPal {
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
         Box::pin(async move {
             let path = format!("/v1/customer/disputes/{}", checked_id(dispute)?);
-            let found: WireDispute = self.call(Method::GET, &path, None, None, dispute).await?;
+            let found: WireDispute = self.call(GET_DISPUTE, &path, None, None, dispute).await?;
             let order_id = self.order_by_any_id(found.capture()).await?.id;
             Ok(found.into_dispute(order_id))
         })

@@ -11,7 +11,8 @@
 //!   requested, it is searched for by the key in its metadata.
 //! - Under the same key Stripe repeats an error for a day, without trying again: a refund that was refused is
 //!   requested once an hour under a new key, the same on all servers.
-//! - Stripe allows some 25 calls a second of each kind: calls beyond that are retried with backoff.
+//! - Stripe allows some 25 calls a second to each endpoint. Background work is paced to stay below that (`traffic`), and
+//!   calls that get 429 are retried with backoff.
 //! - Searching is eventually consistent: each intent names the one before it, and `find_intents` goes back from the
 //!   last one in the log.
 //! - Some currencies are counted in another unit (`units`).
@@ -22,12 +23,13 @@ pub mod signature;
 mod units;
 pub mod wire;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use api_base::outbound::Outbound;
 use api_base::secret::Secret;
 use api_base::time;
-use axum::http::{Method, Request, header};
+use axum::http::{Request, StatusCode, header};
 use bytes::Bytes;
 use form_urlencoded::Serializer;
 use http_body_util::Full;
@@ -42,6 +44,7 @@ use crate::provider::{
 };
 use crate::refund_plan::Next;
 use crate::sandbox;
+use crate::traffic::{Limits, Operation, Traffic};
 
 /// Address of Stripe's API.
 pub const STRIPE_URL: &str = "https://api.stripe.com";
@@ -71,6 +74,15 @@ const METHOD_CHARS_MAX: usize = 255;
 /// Longest value that Stripe accepts in metadata.
 const METADATA_CHARS_MAX: usize = 500;
 
+const CREATE_INTENT: Operation = Operation::post("create_intent");
+const GET_INTENT: Operation = Operation::get("get_intent");
+const LIST_INTENTS: Operation = Operation::get("list_intents");
+const UPDATE_INTENT: Operation = Operation::post("update_intent");
+const CREATE_REFUND: Operation = Operation::post("create_refund");
+const LIST_REFUNDS: Operation = Operation::get("list_refunds");
+const UPDATE_REFUND: Operation = Operation::post("update_refund");
+const GET_DISPUTE: Operation = Operation::get("get_dispute");
+
 #[derive(Clone, Debug)]
 pub struct Config {
     /// Base URL of Stripe's API, without a path.
@@ -93,6 +105,7 @@ pub struct Config {
 pub struct Stripe {
     http: Outbound,
     config: Config,
+    traffic: Arc<Traffic>,
 }
 
 /// Reason why a call failed.
@@ -121,26 +134,27 @@ impl Form {
 impl Stripe {
     pub fn new(config: Config) -> std::io::Result<Self> {
         let http = Outbound::new(config.url.starts_with("https:"))?;
-        Ok(Self { http, config })
+        let traffic = Arc::new(Traffic::new("stripe", Limits::TotalAndEndpoints));
+        Ok(Self { http, config, traffic })
     }
 
     /// Makes one call. `what` is the object that the call is about, or empty.
     async fn call<T: DeserializeOwned>(
         &self,
-        method: Method,
+        operation: Operation,
         path: &str,
         form: Option<Form>,
         key: Option<&str>,
         what: &str,
     ) -> Result<T, Error> {
-        let result = self.call_with_backoff(method, path, form, key, what).await;
+        let result = self.call_with_backoff(operation, path, form, key, what).await;
         result.map_err(|failed| failed.error)
     }
 
     /// Makes one call, and retries it while Stripe limits the rate.
     async fn call_with_backoff<T: DeserializeOwned>(
         &self,
-        method: Method,
+        operation: Operation,
         path: &str,
         form: Option<Form>,
         key: Option<&str>,
@@ -150,7 +164,7 @@ impl Stripe {
         let mut pause = BACKOFF_MIN;
 
         loop {
-            let attempt = self.call_once(method.clone(), path, form.as_ref(), key, what, deadline);
+            let attempt = self.call_once(operation, path, form.as_ref(), key, what, deadline);
             match attempt.await {
                 // The pause has jitter, so that calls that were refused together are not retried together.
                 Err(Failed { error: Error::Down(_), .. })
@@ -166,7 +180,7 @@ impl Stripe {
 
     async fn call_once<T: DeserializeOwned>(
         &self,
-        method: Method,
+        operation: Operation,
         path: &str,
         form: Option<&Form>,
         key: Option<&str>,
@@ -175,7 +189,7 @@ impl Stripe {
     ) -> Result<T, Failed> {
         let url = format!("{}{path}", self.config.url.trim_end_matches('/'));
         let mut request = Request::builder()
-            .method(method)
+            .method(operation.method())
             .uri(url)
             .header(header::AUTHORIZATION, format!("Bearer {}", self.config.key.reveal()))
             .header("stripe-version", VERSION);
@@ -197,6 +211,7 @@ impl Stripe {
         let request =
             request.body(Full::new(body)).map_err(|error| no_response(error.to_string()))?;
 
+        self.traffic.admit(operation).await;
         let time_left = deadline.saturating_duration_since(Instant::now());
         let response = self.http.exchange(request, time_left).await;
         let response = response.map_err(|error| no_response(error.to_string()))?;
@@ -204,6 +219,10 @@ impl Stripe {
         if response.status().is_success() {
             return serde_json::from_slice(response.body())
                 .map_err(|error| no_response(error.to_string()));
+        }
+
+        if response.status() == StatusCode::TOO_MANY_REQUESTS {
+            self.traffic.note_rate_limit();
         }
 
         let is_replay =
@@ -216,15 +235,20 @@ impl Stripe {
 
     async fn get_intent(&self, intent: &str) -> Result<PaymentIntent, Error> {
         let path = format!("/v1/payment_intents/{}", checked_id(intent)?);
-        self.call(Method::GET, &path, None, None, intent).await
+        self.call(GET_INTENT, &path, None, None, intent).await
     }
 
     /// Applies `action` to an intent. Stripe refuses if the intent is in another state; the intent is then read and
     /// returned as it is.
-    async fn update_intent(&self, intent: &str, action: &str, form: Form) -> Result<Intent, Error> {
+    async fn update_intent(
+        &self,
+        intent: &str,
+        action: &'static str,
+        form: Form,
+    ) -> Result<Intent, Error> {
         let path = format!("/v1/payment_intents/{}/{action}", checked_id(intent)?);
-        let result =
-            self.call::<PaymentIntent>(Method::POST, &path, Some(form), None, intent).await;
+        let operation = Operation::post(action);
+        let result = self.call::<PaymentIntent>(operation, &path, Some(form), None, intent).await;
         match result {
             Ok(intent) => intent.into_intent(),
             Err(Error::Refused(_)) => self.get_intent(intent).await?.into_intent(),
@@ -238,7 +262,7 @@ impl Stripe {
         if let IntentState::Refused(reason) = self.get_intent(intent).await?.into_intent()?.state {
             let form = Form::default().with(&format!("metadata[{}]", wire::DECLINE), &reason);
             let path = format!("/v1/payment_intents/{intent}");
-            match self.call::<PaymentIntent>(Method::POST, &path, Some(form), None, intent).await {
+            match self.call::<PaymentIntent>(UPDATE_INTENT, &path, Some(form), None, intent).await {
                 // An intent that takes no note must still be cancelled.
                 Ok(_) | Err(Error::Refused(_) | Error::NoIntent(_)) => {}
                 Err(error) => return Err(error),
@@ -275,7 +299,7 @@ impl Stripe {
         }
 
         let created: PaymentIntent =
-            self.call(Method::POST, "/v1/payment_intents", Some(form), Some(&new.key), "").await?;
+            self.call(CREATE_INTENT, "/v1/payment_intents", Some(form), Some(&new.key), "").await?;
         created.into_intent()
     }
 
@@ -319,7 +343,7 @@ impl Stripe {
             }
 
             let path = format!("/v1/refunds?{}", query.encoded());
-            let page: List<Refund> = self.call(Method::GET, &path, None, None, intent).await?;
+            let page: List<Refund> = self.call(LIST_REFUNDS, &path, None, None, intent).await?;
             let has_more = page.has_more && !page.data.is_empty();
             refunds.extend(page.data);
             if !has_more {
@@ -345,6 +369,7 @@ impl Stripe {
     /// Returns a page of the objects at `path` that were created since a time, newest first, after the id `after`.
     async fn list_since<T: DeserializeOwned>(
         &self,
+        operation: Operation,
         path: &str,
         since_ms: u64,
         after: &str,
@@ -356,14 +381,15 @@ impl Stripe {
             query = query.with("starting_after", after);
         }
 
-        self.call(Method::GET, &format!("{path}?{}", query.encoded()), None, None, "").await
+        self.call(operation, &format!("{path}?{}", query.encoded()), None, None, "").await
     }
 
     /// Lists the refunds first, since their tickets must be voided, and then the charges. A cursor is the last id, for
     /// charges behind `c:`.
     async fn fetch_activity(&self, since_ms: u64, cursor: &str) -> Result<Activity, Error> {
         let Some(after) = cursor.strip_prefix("c:") else {
-            let page: List<Refund> = self.list_since("/v1/refunds", since_ms, cursor).await?;
+            let page: List<Refund> =
+                self.list_since(LIST_REFUNDS, "/v1/refunds", since_ms, cursor).await?;
             let last = page.data.last().filter(|_| page.has_more);
             let next = Some(last.map_or_else(|| "c:".to_owned(), |last| last.id.clone()));
 
@@ -373,7 +399,7 @@ impl Stripe {
         };
 
         let page: List<PaymentIntent> =
-            self.list_since("/v1/payment_intents", since_ms, after).await?;
+            self.list_since(LIST_INTENTS, "/v1/payment_intents", since_ms, after).await?;
         let next = page.data.last().filter(|_| page.has_more).map(|last| format!("c:{}", last.id));
 
         let intents = page.data.into_iter().filter_map(|intent| intent.into_intent().ok());
@@ -416,7 +442,13 @@ impl Stripe {
             };
 
             let result = self
-                .call_with_backoff(Method::POST, "/v1/refunds", Some(form), Some(&key), &new.intent)
+                .call_with_backoff(
+                    CREATE_REFUND,
+                    "/v1/refunds",
+                    Some(form),
+                    Some(&key),
+                    &new.intent,
+                )
                 .await;
             match result {
                 // The refunds are read again, since this one may have been paid after all.
@@ -456,7 +488,7 @@ impl Stripe {
 
         let form = Form::default().with(&format!("metadata[{}]", wire::NOTE), note);
         let path = format!("/v1/refunds/{refund}");
-        let stored = self.call::<IgnoredAny>(Method::POST, &path, Some(form), None, refund).await;
+        let stored = self.call::<IgnoredAny>(UPDATE_REFUND, &path, Some(form), None, refund).await;
         if let Err(error) = stored {
             tracing::info!(refund, %error, "storing the tickets of a refund at Stripe failed");
         }
@@ -561,6 +593,10 @@ impl Provider for Stripe {
         Box::pin(self.issue_refund(new))
     }
 
+    fn traffic(&self) -> Vec<&Traffic> {
+        vec![&*self.traffic]
+    }
+
     fn parse_webhook(
         &self,
         of: &str,
@@ -591,7 +627,7 @@ impl Provider for Stripe {
     fn dispute<'a>(&'a self, dispute: &'a str) -> Answer<'a, Dispute> {
         Box::pin(async move {
             let path = format!("/v1/disputes/{}", checked_id(dispute)?);
-            let found: WireDispute = self.call(Method::GET, &path, None, None, dispute).await?;
+            let found: WireDispute = self.call(GET_DISPUTE, &path, None, None, dispute).await?;
             Ok(found.into_dispute())
         })
     }
@@ -600,7 +636,7 @@ impl Provider for Stripe {
         Box::pin(async move {
             let path =
                 format!("/v1/payment_intents/{}?expand[]=latest_charge", checked_id(intent)?);
-            let paid: Paid = self.call(Method::GET, &path, None, None, intent).await?;
+            let paid: Paid = self.call(GET_INTENT, &path, None, None, intent).await?;
             Ok(paid.fraud_signals())
         })
     }
