@@ -1,8 +1,8 @@
-//! This server's in-memory payment state: the payments that it is running, and refunds that are pending at a provider.
+//! This server's in-memory payment state: the payments that it is running, and the progress after a restore.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
-use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 
 use rowlock_client::types::BookingId;
 
@@ -35,25 +35,6 @@ impl Drop for RunningGuard {
                 running.remove(&self.booking);
             }
         }
-    }
-}
-
-/// Bookings whose refunds were pending at the provider at the last check, with none refused.
-#[derive(Debug, Default)]
-pub(crate) struct PendingRefunds(Mutex<BTreeSet<BookingId>>);
-
-impl PendingRefunds {
-    fn lock(&self) -> MutexGuard<'_, BTreeSet<BookingId>> {
-        self.0.lock().unwrap_or_else(PoisonError::into_inner)
-    }
-
-    pub(crate) fn insert(&self, booking: BookingId) {
-        self.lock().insert(booking);
-    }
-
-    /// Removes a booking. Returns true if the set contained it.
-    pub(crate) fn remove(&self, booking: BookingId) -> bool {
-        self.lock().remove(&booking)
     }
 }
 

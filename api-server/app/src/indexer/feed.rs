@@ -7,7 +7,6 @@
 use std::collections::BTreeSet;
 use std::time::Duration;
 
-use api_base::place_counts::count_places;
 use futures_util::future::{join_all, try_join_all};
 use rowlock_client::terms::TermsChange;
 use rowlock_client::types::{
@@ -20,43 +19,36 @@ use tokio_util::sync::CancellationToken;
 
 use super::pending::Pending;
 use crate::app::App;
-use crate::money::payment::reconcile::Reconciler;
 
 const PAGE_EVENTS: u32 = 200;
 /// Limit of changes from before this server's start that are replayed into the idempotency cache.
 const READ_BACK_MAX: u64 = 10_000;
 const READ_BACK_TIME_MAX: Duration = Duration::from_secs(2);
 const PAUSE: Duration = Duration::from_millis(500);
-/// Interval at which events with outdated counts are read again; `REFRESH_MAX` limits the number of events per
-/// refresh.
+/// Interval at which events with outdated counts are read again, unless the fleet is large; `REFRESH_MAX` limits the
+/// number of events per refresh.
 const REFRESH_EVERY: Duration = Duration::from_secs(2);
 const REFRESH_MAX: usize = 20;
 
 /// Follows one shard's feed until `stop`. After a panic, `from_scratch` is set and the whole shard is reloaded,
 /// because the list of stale events is lost and the feed may deliver the change that caused the panic again.
-pub(crate) async fn follow(
-    app: App,
-    shard: ShardId,
-    reconciler: Reconciler,
-    stop: CancellationToken,
-    from_scratch: bool,
-) {
+pub(crate) async fn follow(app: App, shard: ShardId, stop: CancellationToken, from_scratch: bool) {
     let endless = async {
         // A persistent index resumes the feed at its stored revision.
         if let Some(revision) = app.index.position(shard).filter(|_| !from_scratch) {
             tracing::debug!(shard = shard.0, revision, "resuming the feed of a shard");
             app.index.mark_shard_loaded(shard);
             replay_recent_changes(&app, shard, revision).await;
-            follow_from(&app, shard, revision, &reconciler).await;
+            follow_from(&app, shard, revision).await;
         }
         loop {
-            match load_shard(&app, shard, &reconciler).await {
+            match load_shard(&app, shard).await {
                 Ok(revision) => {
                     replay_recent_changes(&app, shard, revision).await;
                     app.index.mark_shard_loaded(shard);
                     app.index.advance_to(shard, revision);
                     app.broadcasters.mark_all_dirty();
-                    follow_from(&app, shard, revision, &reconciler).await;
+                    follow_from(&app, shard, revision).await;
                 }
                 Err(error) => {
                     tracing::warn!(shard = shard.0, %error, "loading the events of a shard failed")
@@ -71,11 +63,7 @@ pub(crate) async fn follow(
 }
 
 /// Reads every event of the shard. Returns the revision from which the feed has to continue.
-async fn load_shard(
-    app: &App,
-    shard: ShardId,
-    reconciler: &Reconciler,
-) -> Result<u64, rowlock_client::Error> {
+async fn load_shard(app: &App, shard: ShardId) -> Result<u64, rowlock_client::Error> {
     let mut after = None;
     let mut from = u64::MAX;
     loop {
@@ -88,9 +76,6 @@ async fn load_shard(
         let reads = page.value.items.iter().map(|event| attributes::read(&app.replicas, event.id));
         let attributes = try_join_all(reads.collect::<Vec<_>>()).await?;
         for (event, attributes) in page.value.items.into_iter().zip(attributes) {
-            if count_places(&event).held > 0 {
-                reconciler.schedule_event_scan(event.id);
-            }
             app.events.refresh(&event);
             app.index.put(event, &attributes, page.at.revision);
         }
@@ -130,9 +115,7 @@ async fn replay_recent_changes(app: &App, shard: ShardId, revision: u64) {
 }
 
 /// Follows the feed until it has a gap.
-async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reconciler) {
-    // The feed doesn't report refunds that were owed before `revision`, so the shard is scanned for them.
-    reconciler.schedule_shard_scan(shard);
+async fn follow_from(app: &App, shard: ShardId, revision: u64) {
     app.change_backlog.schedule_scan(shard);
     app.report_index.with(shard, |it| it.follow_from(revision));
     let mut feed = app.inventory.watch(shard, revision);
@@ -149,7 +132,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
                 for change in batch.changes() {
                     apply_change(app, change, &mut changed, &mut pending);
                     app.broadcasters.observe(&change.kind);
-                    reconciler.observe(change);
+                    app.payment_quota.observe(shard, change);
                     app.change_backlog.observe(change);
                     app.idempotency_cache.observe(change);
                     app.metrics.count_expired_holds(app.expiry_tracker.observe(&change.kind));
@@ -187,7 +170,8 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64, reconciler: &Reco
             Err(_) => {}
         }
         if Instant::now() >= next_refresh {
-            reload_events(app, &pending.next_batch(REFRESH_MAX), &mut pending).await;
+            let events = pending.next_refresh(app.fleet.size(), REFRESH_MAX);
+            reload_events(app, &events, &mut pending).await;
             app.index.advance_to(shard, pending.indexed_revision(seen));
             next_refresh = Instant::now() + REFRESH_EVERY;
         }

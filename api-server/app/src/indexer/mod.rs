@@ -1,5 +1,5 @@
 //! The loops that keep the search index in step with the shards: `feed` follows each shard, and `committer` commits in
-//! batches. The feed also hands each change to the server's caches and broadcasters, and to the reconciler.
+//! batches. The feed also hands each change to the server's caches and broadcasters, and to its payment quota.
 //!
 //! Invariant: the feed position stored on disk never passes a change that the stored documents lack (`pending`).
 
@@ -14,23 +14,19 @@ use tokio_util::sync::CancellationToken;
 
 use crate::app::App;
 use crate::app::supervisor::supervise;
-use crate::money::payment::reconcile::Reconciler;
 
 /// Starts the tasks that follow every shard until `stop`. The returned handle completes after the last commit.
-pub fn start(app: &App, reconciler: &Reconciler, stop: &CancellationToken) -> JoinHandle<()> {
-    start_feeds(app, reconciler, stop);
+pub fn start(app: &App, stop: &CancellationToken) -> JoinHandle<()> {
+    start_feeds(app, stop);
     start_commits(app, stop)
 }
 
 /// Starts only the feeds. Their changes wait in the index's queue, where no search finds them.
-pub fn start_feeds(app: &App, reconciler: &Reconciler, stop: &CancellationToken) {
-    for event in app.index.events_with_holds() {
-        reconciler.schedule_event_scan(event);
-    }
+pub fn start_feeds(app: &App, stop: &CancellationToken) {
     for shard in (0..app.inventory.shard_count()).map(ShardId) {
-        let (of, reconciler, stop) = (app.clone(), reconciler.clone(), stop.clone());
+        let (of, stop) = (app.clone(), stop.clone());
         tokio::spawn(supervise(app.clone(), "search", move |again| {
-            feed::follow(of.clone(), shard, reconciler.clone(), stop.clone(), again).boxed()
+            feed::follow(of.clone(), shard, stop.clone(), again).boxed()
         }));
     }
 }

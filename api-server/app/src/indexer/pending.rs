@@ -9,6 +9,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_client::types::EventId;
 
+/// Every server reads the counts for itself. For each this many servers, they do so one refresh less often, so that the
+/// nodes never answer more reads than this many servers would make.
+const SERVERS_PER_REFRESH: u32 = 20;
+
 #[derive(Debug, Default)]
 pub struct Pending {
     /// Events whose counts can't be derived from the feed alone.
@@ -18,6 +22,8 @@ pub struct Pending {
     /// For each event, the revision of the first change that its document lacks; not used by an index in memory.
     unwritten: BTreeMap<EventId, u64>,
     is_persistent: bool,
+    /// Number of refreshes since the counts were last read.
+    refreshes: u32,
 }
 
 impl Pending {
@@ -59,6 +65,17 @@ impl Pending {
         oldest.sort_unstable_by_key(|(_, revision)| **revision);
         next.extend(oldest.into_iter().map(|(event, _)| *event).take(count_max - next.len()));
         next
+    }
+
+    /// Returns the events to read at this refresh, in a fleet of `servers`. Edited events never wait for a later one.
+    pub fn next_refresh(&mut self, servers: u32, count_max: usize) -> Vec<EventId> {
+        self.refreshes += 1;
+        if self.refreshes < servers.div_ceil(SERVERS_PER_REFRESH) {
+            return self.edited.iter().copied().take(count_max).collect();
+        }
+
+        self.refreshes = 0;
+        self.next_batch(count_max)
     }
 
     /// Records that the event was read after every change so far, and that its document will be written.

@@ -1,8 +1,8 @@
 //! Carries out the changes that a purchase's root decides: those of the buyer and the codes, from cluster version 4 on.
 //!
 //! The request that begins a change also finishes it. The code handles these failures:
-//! - The server dies, or a shard does not answer: every server learns of the change from the feed or by a scan, and
-//!   finishes it. So does the next request that changes this purchase, or one of its dates.
+//! - The server dies, or a shard does not answer: the server that reconciles the root's shard learns of the change from the
+//!   feed or by a scan, and finishes it. So does the next request that changes this purchase, or one of its dates.
 //! - Another change ends the caller's link while the bookings are read: the reading is repeated, or the root refuses.
 //! - Places are moved meanwhile: the purchase is read again until no booking is left behind.
 //! - All bookings have followed, but the emails can't be queued: the request succeeds, and the change stays pending until
@@ -231,7 +231,10 @@ pub fn run(app: &App, stop: &CancellationToken) -> BoxFuture<'static, ()> {
 /// Scans the shards that need it, and finishes the changes that are due. Tests pass the time that they want to skip.
 pub async fn round(app: &App, ahead: Duration) {
     let backlog = &app.change_backlog;
-    for shard in backlog.take_shards() {
+    // The work of other shards is dropped. A shard is scanned whenever this server gets its lease.
+    let is_own = |shard: ShardId| app.reconciled_shards.contains(shard);
+
+    for shard in backlog.take_shards().into_iter().filter(|shard| is_own(*shard)) {
         match app.inventory.pending_changes(shard).await {
             Ok(roots) => {
                 if roots.value.len() >= SCAN_PAGE {
@@ -249,6 +252,10 @@ pub async fn round(app: &App, ahead: Duration) {
     }
 
     for root in backlog.take_due(Instant::now() + ahead) {
+        if !is_own(app.inventory.shard_of(root.slot())) {
+            continue;
+        }
+
         match finish(app, root, Unsent::StaysPending).await {
             Ok(true) => {}
             Ok(false) => backlog.schedule_check(root),

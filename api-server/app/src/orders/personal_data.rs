@@ -16,14 +16,18 @@ use rowlock_client::types::{BookingId, Event, EventId, ShardId, UserId};
 use tokio_util::sync::CancellationToken;
 
 use super::pending_changes::{self, current_purchase};
-use crate::app::App;
+use crate::app::duties::{Duties, Duty};
 use crate::app::supervisor::supervise;
+use crate::app::{App, job_leases};
 use crate::auth::orders;
 use crate::delivery::email_queue::Recipient;
 use crate::purchase;
 use crate::request::Request;
 use crate::tickets::friends;
 
+/// The consumer whose lease chooses the server for the daily run, and its shard.
+const CONSUMER: &str = "api-buyer-expiry";
+const LEASE_SHARD: ShardId = ShardId(0);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 /// Pause after a run that failed.
@@ -116,29 +120,42 @@ pub(crate) async fn delete_buyers_of_account(app: &App, user: UserId) -> Result<
 }
 
 /// Returns a loop that deletes, once a day, the buyers of purchases whose last date ended more than `days` ago.
+///
+/// One server does this for the whole cluster. It has a lease of its own, because other servers may lack the setting.
 pub fn expire_daily(app: &App, days: u32, stop: &CancellationToken) -> BoxFuture<'static, ()> {
     let (own, stop) = (app.clone(), stop.clone());
     supervise(app.clone(), "buyers", move |_| {
         let (app, stop) = (own.clone(), stop.clone());
-        let work = async move {
-            let mut done = HashSet::new();
-            loop {
-                let before_ms = time::now_ms().saturating_sub(u64::from(days) * DAY_MS);
-                let pause = match expire(&app, before_ms, &mut done).await {
-                    Ok(()) => DAY,
-                    Err(problem) => {
-                        tracing::warn!(
-                            code = problem.code().as_str(),
-                            "deleting buyer details after their retention period failed"
-                        );
-                        RETRY_AFTER
-                    }
-                };
-                tokio::time::sleep(pause).await;
+        async move {
+            let duties = Duties::default();
+            duties.set(LEASE_SHARD, Duty::Off);
+
+            let competing = job_leases::compete(&app, LEASE_SHARD, CONSUMER, &duties, &stop);
+            let expiring = stop.run_until_cancelled(expire_on_duty(&app, days, &duties));
+            tokio::join!(competing.boxed(), expiring.boxed());
+        }
+        .boxed()
+    })
+}
+
+async fn expire_on_duty(app: &App, days: u32, duties: &Duties) {
+    let mut done = HashSet::new();
+    loop {
+        duties.until_on_duty(LEASE_SHARD).await;
+
+        let before_ms = time::now_ms().saturating_sub(u64::from(days) * DAY_MS);
+        let pause = match expire(app, before_ms, &mut done).await {
+            Ok(()) => DAY,
+            Err(problem) => {
+                tracing::warn!(
+                    code = problem.code().as_str(),
+                    "deleting buyer details after their retention period failed"
+                );
+                RETRY_AFTER
             }
         };
-        stop.run_until_cancelled_owned(work).map(drop).boxed()
-    })
+        tokio::time::sleep(pause).await;
+    }
 }
 
 /// Deletes the buyers whose last date ended before `before_ms`, except those who are still owed a refund. Skips the

@@ -3,10 +3,12 @@
 pub(crate) mod foreign;
 mod known_holds;
 mod late_charges;
+mod leases;
 mod paying;
 pub(crate) mod paypal;
 mod paypal_unknown_orders;
 mod paypal_webhooks;
+mod provider_calls;
 pub(crate) mod provider_webhooks;
 mod providers;
 mod reconcile;

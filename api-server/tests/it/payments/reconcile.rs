@@ -29,7 +29,7 @@ pub(super) fn card_intent() -> NewIntent {
 }
 
 /// A booking of alice in payment; the server died after `steps` more steps.
-async fn left_behind(steps: u32) -> (Server, BookingId, String) {
+pub(super) async fn left_behind(steps: u32) -> (Server, BookingId, String) {
     let (server, event) = Server::with_event().await;
     let id: BookingId = server.book(&event, "alice").await.id().parse().unwrap();
     let alice = user_id("alice");

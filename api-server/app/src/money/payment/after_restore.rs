@@ -7,6 +7,8 @@
 //! `rowctl lost-sale search` asks for the same in a running cluster, with the consumer `restore-MOMENT-REQUESTED` in the
 //! first shard. A lost booking's number may be in use again there, so bookings are found only by their whole id.
 //!
+//! Only the server that reconciles the first shard asks for the lease. The others just keep reading the markers.
+//!
 //! The code handles these failures:
 //! - The server dies: the name of the lease's holder has the progress, and the next holder continues there.
 //! - A slow server works on after its lease ended: recording a refund twice changes nothing.
@@ -27,6 +29,7 @@ use std::time::Duration;
 use api_base::time;
 use api_payments::provider::{self, ActivePayment, Charge, IntentState, with_timeout};
 use api_payments::saga::{ResumeReason, attached_intent_id};
+use api_payments::traffic::Work;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_client::consumers::Consumer;
@@ -42,9 +45,10 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use super::lost_refunds::{self, Outcome};
-use super::lost_sales::{Listed, find_booking, has_charge, pace};
+use super::lost_sales::{Listed, find_booking, has_charge};
 use super::ownership::is_foreign;
-use super::paid::is_already_paid;
+use super::paid::{is_already_paid, is_in_payment};
+use super::quota;
 use super::reconcile::reconcile_booking;
 use super::shares::Shares;
 use crate::app::App;
@@ -178,9 +182,15 @@ pub async fn run(app: App, check_moves: CheckMoves, stop: CancellationToken) {
 
 async fn watch(app: &App, check_moves: CheckMoves) {
     loop {
-        Box::pin(reconcile(app, check_moves)).await;
-        while !has_marker(app).await {
-            tokio::time::sleep(SEARCH_POLL).await;
+        let is_done = read_markers(app).await.is_ok_and(|markers| markers.is_empty());
+        if is_done {
+            while !has_marker(app).await {
+                tokio::time::sleep(SEARCH_POLL).await;
+            }
+        } else if app.reconciled_shards.contains(ShardId(0)) {
+            Box::pin(reconcile(app, check_moves)).await;
+        } else {
+            tokio::time::sleep(RETRY_AFTER).await;
         }
     }
 }
@@ -378,7 +388,8 @@ async fn read_page(
     };
     let (shard, after, seq) = match cursor {
         Cursor::Provider(cursor) => {
-            let page = with_timeout(app.provider.activity(since_ms, cursor)).await?;
+            let turn = quota::await_turn(app, Work::Restore).await;
+            let page = turn.run(with_timeout(app.provider.activity(since_ms, cursor))).await?;
             return Ok((page.payments, page.next.map(Cursor::Provider).or_else(|| first_of(0))));
         }
         Cursor::Bookings { shard, after, seq } => (*shard, *after, *seq),
@@ -407,10 +418,6 @@ async fn read_page(
     Ok((payments.collect(), Some(next)))
 }
 
-const fn is_in_payment(booking: &Booking) -> bool {
-    matches!(booking.state, BookingState::Paying | BookingState::Capturing)
-}
-
 /// Returns the provider's answer; `None` if it does not know the payment. Fails if it may answer later.
 fn known<T>(answer: Result<T, provider::Error>) -> Result<Option<T>, Failure> {
     use provider::Error::{Down, NoIntent, NoResponse, Pending, Refused};
@@ -430,8 +437,7 @@ pub(super) async fn check_late_charge(app: &App, intent: String) -> Result<(), F
     if let Some(since_ms) = restored_ms.max(searched_ms)
         && time::now(now).ms() < since_ms + LATE_CHARGE_MS_MAX
     {
-        let payment = ActivePayment { intent, charged_for: None };
-        compare_payment(app, &mut Listed::default(), &payment, since_ms).await?;
+        compare_intent(app, &mut Listed::default(), &intent, since_ms).await?;
     }
     Ok(())
 }
@@ -447,8 +453,17 @@ async fn compare_payment(
     {
         return Ok(Outcome::Agrees);
     }
-    pace(app).await;
-    let id = payment.intent.as_str();
+
+    let turn = quota::await_turn(app, Work::Restore).await;
+    turn.run(compare_intent(app, listed, &payment.intent, since_ms)).await
+}
+
+async fn compare_intent(
+    app: &App,
+    listed: &mut Listed,
+    id: &str,
+    since_ms: u64,
+) -> Result<Outcome, Failure> {
     let Some(intent) = known(with_timeout(app.provider.retrieve(id)).await)? else {
         tracing::warn!(
             intent = id,

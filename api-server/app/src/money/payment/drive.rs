@@ -50,11 +50,14 @@ impl PaymentAttempt {
 pub(crate) struct Ended {
     pub(crate) outcome: Outcome,
     pub(crate) booking: Option<Answered<Booking>>,
+    /// True if the attempt is open only because the provider has accepted its refund, and not paid it yet.
+    pub(crate) is_refund_pending: bool,
 }
 
 /// Carries out the saga's steps, beginning with `step`, until the saga ends.
 pub(crate) async fn run_saga(app: &App, attempt: &PaymentAttempt, mut step: Step) -> Ended {
     let mut booking = None;
+    let mut is_refund_pending = false;
     // A failure erases the list of parts, so it is read first.
     let order = Box::pin(combined::led_by(app, &attempt.booking)).await;
 
@@ -74,10 +77,11 @@ pub(crate) async fn run_saga(app: &App, attempt: &PaymentAttempt, mut step: Step
             {
                 tracing::debug!(lead = %order.lead, %error, "the reconciler will settle the parts of an order");
             }
-            return Ended { outcome, booking };
+            return Ended { outcome, booking, is_refund_pending };
         }
 
-        let step_result = execute_step(app, attempt, &step, &mut booking).await;
+        let step_result =
+            execute_step(app, attempt, &step, &mut booking, &mut is_refund_pending).await;
         if let (Step::Record { .. }, StepResult::Fenced | StepResult::SeatsGone) =
             (&step, &step_result)
         {
@@ -92,6 +96,7 @@ async fn execute_step(
     attempt: &PaymentAttempt,
     step: &Step,
     last: &mut Option<Answered<Booking>>,
+    is_refund_pending: &mut bool,
 ) -> StepResult {
     let provider = &app.provider;
     match step {
@@ -124,7 +129,7 @@ async fn execute_step(
             let reference = match with_timeout(provider.refund(new)).await {
                 Ok(reference) => reference,
                 Err(Error::Pending(_)) => {
-                    app.pending_refunds.insert(attempt.booking.id);
+                    *is_refund_pending = true;
                     return StepResult::NoProvider;
                 }
                 Err(error) => return provider_failure(attempt, &error),

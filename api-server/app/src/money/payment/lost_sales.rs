@@ -1,5 +1,6 @@
 //! Lists the charges whose booking is lost, and pays the refunds that operators ask for with `rowctl lost-sale`.
-//! `rowlock_proto::lost_sales` has the states. Any number of servers may do each step at once.
+//! `rowlock_proto::lost_sales` has the states. The server that reconciles the first shard pays the refunds, but any number
+//! of servers may do each step at once.
 //!
 //! The code handles these failures:
 //! - A charge is found twice, or by two servers: an entry is appended only by a server that has read all before it.
@@ -17,6 +18,7 @@ use std::time::Duration;
 
 use api_base::time;
 use api_payments::provider::{self, NewRefund, with_timeout};
+use api_payments::traffic::Work;
 use futures_util::FutureExt as _;
 use rowlock_client::key::request_key;
 use rowlock_client::restores::LostSale;
@@ -30,6 +32,7 @@ use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 use tokio_util::sync::CancellationToken;
 
+use super::quota;
 use crate::app::App;
 use crate::app::supervisor::supervise;
 
@@ -38,15 +41,6 @@ const POLL: Duration = Duration::from_secs(1);
 const IDLE_POLL: Duration = Duration::from_secs(10);
 /// An entry that has not changed is checked again after this many polls.
 const POLLS_PER_RETRY: u32 = 20;
-/// Time between two payments. Each takes up to six calls, which leaves most of a provider's rate limit to buyers.
-const PACE: Duration = Duration::from_millis(250);
-
-/// Waits before the next payment's calls to the provider.
-pub(super) async fn pace(app: &App) {
-    if app.provider.name() != "sandbox" {
-        tokio::time::sleep(PACE).await;
-    }
-}
 
 /// The payments of the list's first `count` entries, with their numbers.
 #[derive(Debug, Default)]
@@ -117,6 +111,7 @@ async fn watch(app: &App) {
     loop {
         let mut worker = Worker::default();
         for _ in 0..POLLS_PER_RETRY {
+            app.reconciled_shards.until_on_duty(ShardId(0)).await;
             let is_complete =
                 app.pending_restore.is_known() && app.pending_restore.since_ms().is_none();
             let is_settled = worker.poll(app).await.unwrap_or_else(|error| {
@@ -216,7 +211,7 @@ async fn advance(app: &App, sale: &LostSale) -> Result<Option<(LostSaleState, St
     if sale.state != Refunding {
         return Ok(None);
     }
-    pace(app).await;
+    let turn = quota::await_turn(app, Work::LostSale).await;
     // A long list takes minutes, in which another server may have dealt with this entry.
     if read(app, sale.number).await?.as_ref() != Some(sale) {
         return Ok(None);
@@ -236,7 +231,7 @@ async fn advance(app: &App, sale: &LostSale) -> Result<Option<(LostSaleState, St
     }
     // A provider's webhook makes the saga refund such a charge, under the same key.
     let refund = super::drive::whole_refund(sale.booking, &sale.payment);
-    Ok(Some(pay(app, refund).await))
+    Ok(Some(turn.run(pay(app, refund)).await))
 }
 
 async fn pay(app: &App, refund: NewRefund) -> (LostSaleState, String) {

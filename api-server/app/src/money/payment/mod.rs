@@ -24,3 +24,4 @@ pub mod refund_note;
 pub mod refunds;
 mod shares;
 pub(crate) mod unfinished;
+mod webhook_triage;

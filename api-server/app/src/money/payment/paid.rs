@@ -1,4 +1,4 @@
-//! Tells whether a booking has recorded a payment.
+//! Tells whether a booking is in a payment, or has recorded one.
 
 use api_base::problem::Problem;
 use rowlock_client::Error as ClusterError;
@@ -18,6 +18,10 @@ pub(super) async fn is_already_paid(
         Err(ClusterError::Refused(_)) => Ok(false),
         Err(error) => Err(error.into()),
     }
+}
+
+pub(super) const fn is_in_payment(booking: &Booking) -> bool {
+    matches!(booking.state, BookingState::Paying | BookingState::Capturing)
 }
 
 pub(super) fn is_paid(booking: &Booking) -> bool {

@@ -2,6 +2,11 @@
 //! the provider and the cluster. So a webhook may be duplicated, delayed, reordered or lost. For facts that only the
 //! provider knows, such as a chargeback, the handler fails until the cluster has recorded them, so that the provider
 //! retries.
+//!
+//! Most webhooks need no call to the provider (`webhook_triage`). The others wait briefly for the provider's quota, and
+//! fail without it.
+
+use std::time::Duration;
 
 use api_base::problem::Problem;
 use api_base::time;
@@ -9,19 +14,24 @@ use api_payments::provider::{
     Dispute, DisputeState, Error, Intent, IntentState, ProviderWebhook, WebhookError, with_timeout,
 };
 use api_payments::saga::{Outcome, ResumeReason, Step};
+use api_payments::traffic::{Turn, Work};
 use rowlock_client::types::{Booking, BookingId, BookingState, ChargebackOrder};
 use rowlock_client::{Answered, CLUSTER, Error as ClusterError};
 use rowlock_proto::ErrorCode;
 
-use super::after_restore;
 use super::drive::{PaymentAttempt, run_saga};
-use super::paid::{is_already_paid, is_paid};
+use super::paid::{is_in_payment, is_paid};
 use super::reconcile::reconcile_booking;
-use super::refunds::{owes_refund, prior_refunds};
+use super::refunds::{decided_total, owes_refund};
 use super::shares::Shares;
+use super::webhook_triage::{Need, triage};
+use super::{after_restore, quota};
 use crate::app::{App, Call};
 use crate::money::chargebacks;
 use crate::request::Request;
+
+/// Longest wait for the provider's quota. A provider waits only seconds for the answer to a webhook.
+const QUOTA_WAIT_MAX: Duration = Duration::from_secs(5);
 
 /// Checks the signature of a webhook, and handles it.
 pub async fn receive(
@@ -55,34 +65,54 @@ pub async fn receive(
 
 /// Handles a webhook. After an error the provider sends it again.
 async fn handle(app: &App, request: &Request, webhook: ProviderWebhook) -> Result<(), Problem> {
-    match webhook {
-        ProviderWebhook::Intent { id, booking } => {
-            // Paid bookings are skipped without a call to the provider, which sends a webhook for every step of a
-            // payment but has a low rate limit.
-            if is_already_paid(app, &id, &booking).await? {
-                return Ok(());
-            }
-
-            match find_intent(app, &id).await? {
-                Some((intent, booking)) => handle_intent(app, intent, booking).await,
-                None => {
-                    Box::pin(after_restore::check_late_charge(app, id)).await.map_err(|error| {
-                        tracing::warn!(%error, "checking for a sale that the restore lost failed");
-                        Problem::new(
-                            ErrorCode::PaymentProviderDown,
-                            "an unexpected charge is not resolved yet; send the webhook again",
-                        )
-                    })
-                }
-            }
+    match Box::pin(triage(app, &webhook)).await? {
+        Need::Nothing => Ok(()),
+        Need::Resume(booking) => {
+            resume_sale(app, booking).await;
+            Ok(())
         }
+        Need::ReadProvider => {
+            let turn = tokio::time::timeout(QUOTA_WAIT_MAX, quota::await_turn(app, Work::Webhook));
+            let turn = turn.await.map_err(|_| {
+                let detail = "the quota for calls to the payment provider is used up; send the webhook again";
+                Problem::new(ErrorCode::PaymentProviderDown, detail)
+            })?;
+            turn.run(read_and_handle(app, request, webhook)).await
+        }
+    }
+}
+
+/// Continues an open payment. Its buyer is waiting, so its calls are not paced. If they fail, the reconciler goes on.
+async fn resume_sale(app: &App, booking: BookingId) {
+    if !app.running_payments.contains(booking) {
+        let resuming = reconcile_booking(app, booking, |_| ResumeReason::Poll);
+        Turn::unpaced(Work::Request).run(resuming).await;
+    }
+}
+
+async fn read_and_handle(
+    app: &App,
+    request: &Request,
+    webhook: ProviderWebhook,
+) -> Result<(), Problem> {
+    match webhook {
+        ProviderWebhook::Intent { id, .. } => match find_intent(app, &id).await? {
+            Some((intent, booking)) => handle_intent(app, intent, booking).await,
+            None => Box::pin(after_restore::check_late_charge(app, id)).await.map_err(|error| {
+                tracing::warn!(%error, "checking for a sale that the restore lost failed");
+                Problem::new(
+                    ErrorCode::PaymentProviderDown,
+                    "an unexpected charge is not resolved yet; send the webhook again",
+                )
+            }),
+        },
         ProviderWebhook::Dispute(id) => {
             match none_if_missing(with_timeout(app.provider.dispute(&id)).await)? {
                 Some(dispute) => handle_dispute(app, request, dispute).await,
                 None => Ok(()),
             }
         }
-        ProviderWebhook::Refunds(id) => match find_intent(app, &id).await? {
+        ProviderWebhook::Refunds { intent: id, .. } => match find_intent(app, &id).await? {
             Some((intent, booking)) => handle_refunds(app, &intent, &booking.value).await,
             None => Ok(()),
         },
@@ -121,13 +151,10 @@ async fn find_intent(app: &App, id: &str) -> Result<Option<(Intent, Answered<Boo
 async fn handle_intent(app: &App, intent: Intent, found: Answered<Booking>) -> Result<(), Problem> {
     let booking = found.value;
     let is_attached = booking.intent == intent.id;
-    let in_payment = matches!(booking.state, BookingState::Paying | BookingState::Capturing);
     let paid = is_paid(&booking);
 
-    if is_attached && in_payment {
-        if !app.running_payments.contains(booking.id) {
-            reconcile_booking(app, booking.id, |_| ResumeReason::Poll).await;
-        }
+    if is_attached && is_in_payment(&booking) {
+        resume_sale(app, booking.id).await;
         return Ok(());
     }
 
@@ -254,12 +281,7 @@ async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result
         | BookingState::Released
         | BookingState::Expired
         | BookingState::Refunded => {
-            let all =
-                others.iter().chain([booking]).map(|booking| prior_refunds(booking, u32::MAX));
-            all.map(|prior| {
-                prior.refunded + if summary.lists_chargebacks { prior.charged_back } else { 0 }
-            })
-            .sum()
+            decided_total(others.iter().chain([booking]), summary.lists_chargebacks)
         }
     };
 

@@ -1,71 +1,50 @@
-//! Paces refunds in the background, so that sales keep their share of the payment provider's quota.
-//!
-//! The change feed shows the payments of all servers. Refunds get what those of the last second have left, and at least
-//! a fifth. Each running server takes an equal part: the feed does not show refunds that the provider refuses or puts off.
+//! Gives background work its turn at the payment provider, at the rate that `app::payment_quota` computes.
 
-use std::collections::VecDeque;
-use std::time::Duration;
+use std::sync::Arc;
 
+use api_payments::traffic::{Turn, Work};
 use tokio::time::Instant;
 
-/// Stripe allows 100 requests a second by default, and a payment or refund takes up to four.
-pub const PER_SECOND_DEFAULT: u16 = 25;
-const SECOND: Duration = Duration::from_secs(1);
-/// Refunds get at least the quota divided by this.
-const FLOOR_DIVISOR: u32 = 5;
+use crate::app::App;
+pub use crate::app::payment_quota::PER_SECOND_DEFAULT;
+use crate::app::payment_quota::{Lane, Situation};
 
-/// Times of what has happened within the last second.
-#[derive(Debug, Default)]
-struct Recent(VecDeque<Instant>);
+/// Waits until `work` may call the provider. Read the data that it acts on afterwards, since the wait can be long.
+pub(super) async fn await_turn(app: &App, work: Work) -> Turn {
+    let Some(lane) = lane_of(app, work) else { return Turn::unpaced(work) };
 
-impl Recent {
-    fn count(&mut self, now: Instant) -> u32 {
-        while self.0.pop_front_if(|at| now.saturating_duration_since(*at) >= SECOND).is_some() {}
-        u32::try_from(self.0.len()).unwrap_or(u32::MAX)
-    }
+    let bucket = app.payment_quota.bucket(lane);
+    bucket.take(|| rate(app, lane)).await;
+    Turn::prepaid(work, Arc::clone(bucket))
+}
 
-    fn add(&mut self, now: Instant) {
-        self.count(now);
-        self.0.push_back(now);
+/// Returns a turn at once, for work that is not expected to call the provider.
+pub(super) fn turn_on_credit(app: &App, work: Work) -> Turn {
+    let Some(lane) = lane_of(app, work) else { return Turn::unpaced(work) };
+
+    let bucket = app.payment_quota.bucket(lane);
+    bucket.set_rate(rate(app, lane));
+    Turn::on_credit(work, Arc::clone(bucket))
+}
+
+fn lane_of(app: &App, work: Work) -> Option<Lane> {
+    match work {
+        Work::Request => None,
+        // The sandbox has no rate limit, so nothing needs to delay the end of a restore.
+        Work::Restore | Work::LostSale if app.provider.traffic().is_empty() => None,
+        Work::Restore => Some(Lane::Restore),
+        Work::Webhook => Some(Lane::Webhooks),
+        Work::PaymentCheck | Work::Refund | Work::LostSale => Some(Lane::Reconciler),
     }
 }
 
-#[derive(Debug)]
-pub struct Quota {
-    per_second: u32,
-    payments: Recent,
-    /// The time up to which the quota is spent.
-    spent_until: Option<Instant>,
-}
-
-impl Default for Quota {
-    fn default() -> Self {
-        Self::new(PER_SECOND_DEFAULT)
-    }
-}
-
-impl Quota {
-    pub fn new(per_second: u16) -> Self {
-        let per_second = per_second.max(1).into();
-        Self { per_second, payments: Recent::default(), spent_until: None }
-    }
-
-    pub fn note_payment(&mut self, now: Instant) {
-        self.payments.add(now);
-    }
-
-    /// Takes a turn for one refund, or returns the time to wait before asking again. Unused quota is kept for a second.
-    pub fn take(&mut self, now: Instant, servers: u32) -> Result<(), Duration> {
-        let floor = self.per_second.div_ceil(FLOOR_DIVISOR);
-        let left = self.per_second.saturating_sub(self.payments.count(now)).max(floor);
-        let interval = SECOND * servers.max(1) / left;
-        let spent_until = self.spent_until.map_or(now, |until| until.max(now)) + interval;
-        let wait = spent_until.saturating_duration_since(now + SECOND.max(interval));
-        if !wait.is_zero() {
-            // Open payments wait for the end of the caller's round.
-            return Err(wait.min(SECOND));
-        }
-        self.spent_until = Some(spent_until);
-        Ok(())
-    }
+fn rate(app: &App, lane: Lane) -> f64 {
+    let situation = Situation {
+        servers: app.fleet.size(),
+        shards: app.inventory.shard_count(),
+        reconciled_shards: &app.reconciled_shards,
+        is_restore_pending: app.pending_restore.since_ms().is_some(),
+        is_rate_limited: app.provider.traffic().iter().any(|traffic| traffic.is_rate_limited()),
+    };
+    app.payment_quota.rate(lane, &situation, Instant::now())
 }

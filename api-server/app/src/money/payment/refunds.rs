@@ -81,6 +81,15 @@ pub(crate) fn prior_refunds(booking: &Booking, number: u32) -> PriorRefunds {
     }
 }
 
+/// Returns the sum of the refunds that these bookings have decided, as a provider would list it.
+pub(super) fn decided_total<'a>(
+    bookings: impl Iterator<Item = &'a Booking>,
+    lists_chargebacks: bool,
+) -> u64 {
+    let all = bookings.map(|booking| prior_refunds(booking, u32::MAX));
+    all.map(|prior| prior.refunded + if lists_chargebacks { prior.charged_back } else { 0 }).sum()
+}
+
 /// Returns the idempotency key under which a shop asks its provider for this refund now. It changes with each failure.
 pub(crate) fn refund_key(order: &StoredOrder, number: u32) -> String {
     order.ledger.refund_key(order.id, number)
@@ -252,6 +261,10 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
 pub(super) enum Unfinished {
     /// A later check may finish it.
     Open,
+    /// The customer has to authenticate or approve the payment.
+    AwaitsCustomer,
+    /// Each refund that is still owed is withheld, or accepted by the provider and not paid yet.
+    PendingRefund,
     /// Only another program can finish this attempt.
     ForeignAttempt(u32),
     /// Only another program can pay the refund.
@@ -390,9 +403,12 @@ async fn request_and_settle(
         app.metrics.count_payment("paid_back");
     }
 
-    // The pending mark silences the alert and slows the checks, so it must not hide a refused refund.
-    if is_pending && !is_refused {
-        app.pending_refunds.insert(booking.id);
+    // A pending refund silences the alert and slows the checks, so it must not hide a refused one.
+    if is_refused {
+        Err(Unfinished::Open)
+    } else if is_pending {
+        Err(Unfinished::PendingRefund)
+    } else {
+        Ok(())
     }
-    (!is_pending && !is_refused).then_some(()).ok_or(Unfinished::Open)
 }

@@ -1,7 +1,8 @@
 //! Checks all moves and orders for several dates once cluster version 3 is in force, and again after each restore
 //! and for each search for lost sales.
 //!
-//! Every step can be repeated, by any number of servers. The code handles these cases:
+//! The server that reconciles the first shard checks all shards, but every step can be repeated by any number of servers.
+//! The code handles these cases:
 //! - An earlier version left a customer's new order with the desk: it is given to the customer, unless the desk has
 //!   sent it to another address.
 //! - A restore lost the old order's half of a move: it is made again, by the new order's plan.
@@ -54,6 +55,7 @@ pub async fn run(app: App, stop: CancellationToken) {
 async fn check_until_done(app: &App) {
     for shard in (0..app.inventory.shard_count()).map(ShardId) {
         loop {
+            app.reconciled_shards.until_on_duty(ShardId(0)).await;
             match Box::pin(check_shard(app, shard, None)).await {
                 Ok(true) => break,
                 Ok(false) => {}

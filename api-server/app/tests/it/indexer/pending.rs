@@ -41,3 +41,21 @@ fn in_memory_index_tracks_no_unwritten_changes() {
     pending.mark_changed(ONE, 3);
     assert_eq!((pending.indexed_revision(3), pending.next_batch(5)), (3, vec![]));
 }
+
+#[test]
+fn large_fleet_reads_counts_no_more_often_than_twenty_servers() {
+    for (servers, reads_of_each) in [(1, 100), (20, 100), (40, 50), (500, 4)] {
+        let mut pending = Pending::new(false);
+        pending.mark_stale(ONE);
+        let reads: usize = (0..100).map(|_| pending.next_refresh(servers, 5).len()).sum();
+        assert_eq!(reads, reads_of_each, "{servers} servers");
+    }
+}
+
+#[test]
+fn edited_event_is_read_at_the_next_refresh_in_any_fleet() {
+    let mut pending = Pending::new(false);
+    pending.mark_stale(ONE);
+    pending.mark_edited(TWO);
+    assert_eq!(pending.next_refresh(500, 5), [TWO]);
+}

@@ -1,0 +1,115 @@
+//! Starts the reconciler, and gives it the shards whose leases this server holds.
+//!
+//! The consumer's name lists the server's providers. A server thus never keeps a shard from one that has a provider which it
+//! lacks, as while a provider is being added to a fleet.
+
+use futures_util::FutureExt as _;
+use futures_util::future::BoxFuture;
+use rowlock_client::types::{Change, ShardId};
+use tokio::task::JoinSet;
+use tokio_util::sync::CancellationToken;
+
+use super::Reconciler;
+use crate::app::App;
+use crate::app::duties::Duty;
+use crate::app::job_leases::{self, Job};
+use crate::app::supervisor::supervise;
+
+const CONSUMER: &str = "api-reconciler";
+const TASK: &str = "payments";
+
+/// Returns a name such as `api-reconciler.paypal.stripe`.
+fn consumer_name(app: &App) -> String {
+    let mut parts = Vec::from_iter(app.provider.health().into_iter().map(|(name, _)| name));
+    parts.sort_unstable();
+    parts.insert(0, CONSUMER);
+    parts.join(".")
+}
+
+impl Reconciler {
+    /// Starts the rounds, and the loops that compete for each shard's lease. The future completes after `stop`, once the
+    /// leases are given back. Dropping it aborts all loops.
+    ///
+    /// Call this before starting the other loops that follow [`reconciled_shards`](crate::app::Parts::reconciled_shards).
+    pub fn start(self, app: &App, stop: &CancellationToken) -> BoxFuture<'static, ()> {
+        let mut loops = JoinSet::new();
+        for shard in (0..app.inventory.shard_count()).map(ShardId) {
+            app.reconciled_shards.set(shard, Duty::Off);
+
+            let job = Leased(Follower { app: app.clone(), reconciler: self.clone() });
+            let stop = stop.clone();
+            let compete = move |_| job.clone().compete(shard, stop.clone()).boxed();
+            loops.spawn(supervise(app.clone(), TASK, compete));
+        }
+
+        let (own, stop) = (app.clone(), stop.clone());
+        let run = move |again| self.clone().run_rounds(own.clone(), stop.clone(), again).boxed();
+        loops.spawn(supervise(app.clone(), TASK, run));
+
+        async move { while loops.join_next().await.is_some() {} }.boxed()
+    }
+
+    /// Fills the backlog from all shards without a lease, for tests that run the rounds themselves.
+    #[doc(hidden)]
+    pub fn follow_all_shards(&self, app: &App, stop: &CancellationToken) {
+        for shard in (0..app.inventory.shard_count()).map(ShardId) {
+            let job = Follower { app: app.clone(), reconciler: self.clone() };
+            let follow =
+                async move { job_leases::follow(&job.app, shard, &job, Duty::Alone).await };
+            tokio::spawn(stop.clone().run_until_cancelled_owned(follow.boxed()));
+        }
+    }
+}
+
+/// Fills the backlog from the feed, and by a scan at each beginning.
+#[derive(Clone)]
+struct Follower {
+    app: App,
+    reconciler: Reconciler,
+}
+
+impl Job for Follower {
+    fn set_duty(&self, shard: ShardId, duty: Duty) {
+        if duty == Duty::Off {
+            return;
+        }
+
+        // The index knows most events with open payments at once, whereas the shard's scan may take minutes.
+        for event in self.app.index.events_with_holds() {
+            if self.app.inventory.shard_of(event.slot()) == shard {
+                self.reconciler.schedule_event_scan(event);
+            }
+        }
+        self.reconciler.schedule_shard_scan(shard);
+    }
+
+    fn observe(&self, changes: &[Change]) {
+        changes.iter().for_each(|change| self.reconciler.observe(change));
+    }
+}
+
+/// Also tells the server's other loops which shards it reconciles.
+#[derive(Clone)]
+struct Leased(Follower);
+
+impl Leased {
+    async fn compete(self, shard: ShardId, stop: CancellationToken) {
+        let app = &self.0.app;
+        job_leases::compete(app, shard, &consumer_name(app), &self, &stop).await;
+    }
+}
+
+impl Job for Leased {
+    fn set_duty(&self, shard: ShardId, duty: Duty) {
+        // The duty comes first, because a round drops the scans of shards that this server does not have.
+        self.0.app.reconciled_shards.set(shard, duty);
+        self.0.set_duty(shard, duty);
+        if duty != Duty::Off {
+            self.0.app.change_backlog.schedule_scan(shard);
+        }
+    }
+
+    fn observe(&self, changes: &[Change]) {
+        self.0.observe(changes);
+    }
+}

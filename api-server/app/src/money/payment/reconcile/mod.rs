@@ -1,0 +1,186 @@
+//! The reconciler: finishes abandoned payments and moves, and pays refunds that are owed.
+//!
+//! One server reconciles each shard (`leases`). The change feed tells it when a payment begins and ends (`backlog`), and
+//! a `scan` finds those from before its lease. If a payment is open for too long, the provider is asked about it, and the
+//! same saga brings it to its end (`advance`). Any number of servers may do this at once: the fence in the log lets one of
+//! them win, and every step can be repeated.
+//!
+//! A round checks a window of bookings at once, open payments first, and the next follows at once under a backlog.
+//! `quota` paces the checks that call a provider.
+//!
+//! A foreign payment (`ownership`) is only watched: it is logged once, counted, and reported to its shop by the feed.
+//!
+//! The code handles these cases:
+//! - A request or webhook on another server leaves a payment open, or a refund owed: that is in the log, and so in the
+//!   feed. The holder learns from the provider whether such a refund is pending.
+//! - Another server is still working on a payment: an attempt counts as abandoned only once this server has known that
+//!   same attempt for [`STALE_AFTER`], however late the feed is.
+//! - The lease ends during a round: running checks finish, no other begins, and the next round drops the shard's backlog.
+//! - An order has dates in several shards: each date is in the backlog of its own shard, and follows the lead's decision.
+//! - Servers of earlier releases reconcile every shard without a lease: that only costs calls.
+
+mod advance;
+mod backlog;
+mod leases;
+mod scan;
+
+use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
+use std::time::Duration;
+
+use api_payments::traffic::{Turn, Work};
+use futures_util::{FutureExt as _, StreamExt as _, stream};
+use rowlock_client::types::{Booking, BookingId, ShardId};
+use rowlock_client::{Answered, CLUSTER, Error, key};
+use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
+
+pub use self::advance::reconcile_booking;
+pub(super) use self::advance::resume_step;
+pub use self::backlog::{Backlog, SETTLED_MAX, STALE_AFTER};
+use super::refunds::Unfinished;
+use super::{ownership, quota};
+use crate::app::App;
+
+pub const ROUND_INTERVAL: Duration = Duration::from_secs(2);
+/// The shorter interval during a scan. Until that ends, nobody checks the payments that the last holder knew.
+const SCAN_INTERVAL: Duration = Duration::from_millis(200);
+/// Pause after a check that could not end a payment.
+const RETRY_AFTER: Duration = Duration::from_secs(10);
+/// Pause between checks of a foreign payment. The feed usually reports its end sooner.
+const FOREIGN_RETRY_AFTER: Duration = Duration::from_secs(60);
+/// Pause after the provider has accepted a refund without paying it. The provider sends a webhook once it has paid.
+const PENDING_REFUND_RETRY_AFTER: Duration = Duration::from_secs(3_600);
+/// Time after which a round begins no further check, so that open payments need not wait for a slow backlog.
+const ROUND_TIME_MAX: Duration = Duration::from_secs(10);
+/// Limit of bookings that are checked at once.
+const WINDOW: usize = 48;
+
+/// The open payments and refunds of the shards that this server reconciles. Clones share them.
+#[derive(Clone, Debug, Default)]
+pub struct Reconciler(Arc<Mutex<Backlog>>);
+
+impl Reconciler {
+    pub fn lock_backlog(&self) -> MutexGuard<'_, Backlog> {
+        self.0.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    async fn run_rounds(self, app: App, stop: CancellationToken, again: bool) {
+        if again {
+            // The round that panicked has lost the items that it had taken from the backlog.
+            (0..app.inventory.shard_count())
+                .for_each(|shard| self.schedule_shard_scan(ShardId(shard)));
+        }
+
+        let endless = async {
+            loop {
+                let pause = if self.is_scanning() { SCAN_INTERVAL } else { ROUND_INTERVAL };
+                tokio::time::sleep(pause).await;
+                while self.round(&app, Instant::now()).await {}
+            }
+        };
+        if Box::pin(stop.run_until_cancelled(endless)).await.is_none() {
+            tracing::debug!("the payment reconciler stopped");
+        }
+    }
+
+    /// Runs one round: continues the scans, and checks the bookings that are due. Returns true if more may be due.
+    pub async fn round(&self, app: &App, now: Instant) -> bool {
+        self.forget_shards_of_others(app);
+        let mut shards = (0..app.inventory.shard_count()).map(ShardId);
+        if !shards.any(|shard| app.reconciled_shards.contains(shard)) {
+            self.set_metrics(app, now);
+            return false;
+        }
+
+        if !self.lock_backlog().has_recorded_marks {
+            let is_recorded = ownership::record_start_of_marks(app).await == Ok(true);
+            self.lock_backlog().has_recorded_marks = is_recorded;
+        }
+        self.continue_scans(app).await;
+
+        let due = self.due_bookings(now, |booking| app.running_payments.contains(booking));
+        let is_full = due.len() == SETTLED_MAX;
+        // A backlog must not hold up a scan, which continues only between rounds.
+        let time_max = if self.is_scanning() { ROUND_INTERVAL } else { ROUND_TIME_MAX };
+        let until = Instant::now() + time_max;
+        let checks = Vec::from_iter(
+            due.into_iter().map(|booking| self.check(app, booking, now, until).boxed()),
+        );
+        stream::iter(checks).buffer_unordered(WINDOW).collect::<()>().await;
+
+        self.set_metrics(app, now);
+        is_full || Instant::now() >= until
+    }
+
+    /// Checks one booking. One that is not checked stays due.
+    async fn check(&self, app: &App, booking: BookingId, now: Instant, until: Instant) {
+        let may_check = || {
+            app.reconciled_shards.contains(app.inventory.shard_of(booking.slot()))
+                && !app.running_payments.contains(booking)
+        };
+        if Instant::now() >= until || !may_check() {
+            return;
+        }
+        let Some(turn) = await_turn(app, booking, until).await else { return };
+
+        // The scheduled check is removed first, so that a payment that starts during this check can schedule a new
+        // one.
+        if !may_check() || !self.take_if_due(booking, now) {
+            return;
+        }
+
+        let resume_reason = |found: &Answered<Booking>| self.resume_reason(found, now);
+        let result = turn.run(advance::advance(app, booking, resume_reason)).await;
+
+        self.set_accepted(booking, result == Err(Unfinished::PendingRefund));
+        match result {
+            Ok(()) => self.mark_settled(booking),
+            Err(Unfinished::Open) => self.schedule_check_within(booking, RETRY_AFTER),
+            Err(Unfinished::AwaitsCustomer) => self.wait_for_customer(booking),
+            Err(Unfinished::PendingRefund) => {
+                self.schedule_check_within(booking, PENDING_REFUND_RETRY_AFTER);
+            }
+            Err(foreign @ (Unfinished::ForeignAttempt(_) | Unfinished::ForeignRefund)) => {
+                self.watch_foreign(app, booking, foreign, now).await;
+            }
+        }
+    }
+
+    async fn watch_foreign(&self, app: &App, booking: BookingId, what: Unfinished, now: Instant) {
+        self.schedule_check_within(booking, FOREIGN_RETRY_AFTER);
+
+        let is_reported = self.note_foreign(booking, what, now);
+        let (Unfinished::ForeignAttempt(attempt), false) = (what, is_reported) else { return };
+        match app
+            .inventory
+            .report_unresolved_payment(booking, attempt, CLUSTER, key::request_key())
+            .await
+        {
+            Ok(_) => self.mark_reported(booking),
+            // The attempt has ended, or the next check repeats the report, also once an upgrade is finalised.
+            Err(error) => {
+                tracing::debug!(%booking, %error, "reporting an unresolved payment failed")
+            }
+        }
+    }
+}
+
+/// Waits for the provider's quota, if the booking needs the provider. Returns `None` if there was none `until` then.
+async fn await_turn(app: &App, booking: BookingId, until: Instant) -> Option<Turn> {
+    let work = match app.inventory.booking(booking).await {
+        Ok(found) => advance::work_at_provider(app, &found.value),
+        Err(Error::Refused(_)) => None,
+        Err(_) => Some(Work::PaymentCheck),
+    };
+
+    match work {
+        Some(work) => tokio::time::timeout_at(until, quota::await_turn(app, work)).await.ok(),
+        None => Some(quota::turn_on_credit(app, Work::PaymentCheck)),
+    }
+}
+
+/// Runs one round as if `ahead` had passed, for tests: everything that would be due by then is done at once.
+#[doc(hidden)]
+pub async fn run_round_ahead(reconciler: &Reconciler, app: &App, ahead: Duration) {
+    reconciler.round(app, Instant::now() + ahead).await;
+}

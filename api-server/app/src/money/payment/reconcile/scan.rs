@@ -1,0 +1,127 @@
+//! Finds the payments and refunds that the feed has not shown to this server: those from before its lease, or from a gap.
+//! Each round reads one page of each shard's events, and the bookings of a few events.
+
+use api_base::place_counts::count_places;
+use futures_util::future::try_join_all;
+use rowlock_client::Error;
+use rowlock_client::types::{BookingState, Event, EventId, EventState, ShardId};
+
+use super::{Reconciler, STALE_AFTER};
+use crate::app::App;
+use crate::money::payment::refunds;
+
+/// Limit of events whose bookings are read in one round.
+const EVENTS_MAX: usize = 20;
+const PAGE_BOOKINGS: u32 = 500;
+/// Number of a shard's events that are checked in one round.
+const PAGE_EVENTS: u32 = 200;
+
+impl Reconciler {
+    /// Schedules a scan of an event for open payments, which may have started before this server began to follow the
+    /// feed.
+    pub fn schedule_event_scan(&self, event: EventId) {
+        let mut open = self.lock_backlog();
+        if !open.events.contains(&event) {
+            open.events.push_back(event);
+        }
+    }
+
+    /// Schedules a scan of a shard whose changes this server has missed: any of its events may owe money, or have open
+    /// payments.
+    pub(super) fn schedule_shard_scan(&self, shard: ShardId) {
+        self.lock_backlog().shards.insert(shard, None);
+    }
+
+    pub(super) fn is_scanning(&self) -> bool {
+        let open = self.lock_backlog();
+        !open.shards.is_empty() || !open.events.is_empty()
+    }
+
+    pub(super) async fn continue_scans(&self, app: &App) {
+        let shards = std::mem::take(&mut self.lock_backlog().shards);
+        for (shard, after) in shards {
+            let next = match self.scan_shard_page(app, shard, after).await {
+                Ok(None) => continue,
+                Ok(last) => last,
+                Err(error) => {
+                    tracing::debug!(shard = shard.0, %error, "scanning a shard for payments failed");
+                    after
+                }
+            };
+            // Continue after this page, unless a scan from the start was scheduled meanwhile.
+            self.lock_backlog().shards.entry(shard).or_insert(next);
+        }
+
+        for _ in 0..EVENTS_MAX {
+            let Some(event) = self.lock_backlog().events.pop_front() else { break };
+            if let Err(error) = self.scan_event(app, event).await {
+                tracing::debug!(%event, %error, "scanning an event for open payments failed");
+                self.schedule_event_scan(event);
+                break;
+            }
+        }
+    }
+
+    /// Checks one page of a shard's events for open payments. Returns the page's last event id if more pages follow.
+    async fn scan_shard_page(
+        &self,
+        app: &App,
+        shard: ShardId,
+        after: Option<EventId>,
+    ) -> Result<Option<EventId>, Error> {
+        let page = app.inventory.events_of(shard, after, PAGE_EVENTS).await?.value;
+
+        let mut asked = Vec::with_capacity(page.items.len());
+        for event in &page.items {
+            asked.push(has_open_payments(app, event));
+        }
+        let open = try_join_all(asked).await?;
+
+        for (event, _) in page.items.iter().zip(open).filter(|(_, is_open)| *is_open) {
+            self.schedule_event_scan(event.id);
+        }
+        Ok(page.items.last().filter(|_| page.more).map(|last| last.id))
+    }
+
+    async fn scan_event(&self, app: &App, event: EventId) -> Result<(), Error> {
+        let mut after = 0;
+        loop {
+            let page = app.inventory.bookings(event, after, PAGE_BOOKINGS).await?.value;
+            for booking in &page.items {
+                match booking.state {
+                    BookingState::Paying | BookingState::Capturing => {
+                        self.note_attempt(booking.id, booking.attempt);
+                        self.schedule_check_within(booking.id, STALE_AFTER);
+                    }
+                    BookingState::Confirmed | BookingState::Refunded | BookingState::RefundDue => {
+                        if refunds::owes_refund(booking) {
+                            self.mark_owing(booking.id);
+                        }
+                    }
+                    BookingState::Held | BookingState::Released | BookingState::Expired => {}
+                }
+            }
+
+            match page.items.last() {
+                Some(last) if page.more => after = last.id.locator().seq(),
+                Some(_) | None => return Ok(()),
+            }
+        }
+    }
+}
+
+/// Returns true if an event may have bookings in payment, or owes money.
+async fn has_open_payments(app: &App, event: &Event) -> Result<bool, Error> {
+    if event.state == EventState::Draft || event.life.archived_ms != 0 {
+        return Ok(false);
+    }
+    if count_places(event).held > 0 {
+        return Ok(true);
+    }
+
+    match app.inventory.event_money(event.id).await {
+        Ok(money) => Ok(money.value.owed > 0),
+        Err(Error::Refused(_)) => Ok(false),
+        Err(error) => Err(error),
+    }
+}

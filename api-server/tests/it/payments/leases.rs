@@ -1,0 +1,363 @@
+//! One server reconciles each shard, and another takes over from it. Tokio's clock is paused, and the cluster's moves only
+//! when a test says so.
+
+use std::sync::Arc;
+use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
+use std::time::Duration;
+
+use api_app::app::duties::Duty;
+use api_app::money::payment::reconcile::{Reconciler, STALE_AFTER};
+use api_app::money::payment::{after_restore, lost_sales};
+use api_app::orders::moves::repair;
+use api_app::orders::{pending_changes, personal_data};
+use api_payments::provider::{Answer, Error, Intent, NewIntent, NewRefund, Provider};
+use api_payments::routed::Routed;
+use api_payments::saga::ResumeReason;
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
+use rowlock_client::types::{BookingId, BookingState, ShardId};
+use tokio::task::JoinHandle;
+use tokio::time::{Instant, sleep};
+use tokio_util::sync::CancellationToken;
+
+use super::reconcile::left_behind;
+use crate::harness::Server;
+
+const SHARD: ShardId = ShardId(0);
+const CHALLENGED: &str = "pm_card_threeDSecure2Required";
+/// Longer than a lease, on the cluster's clock.
+const PAST_LEASE_MS: u64 = 60_000;
+/// Long enough for a server to load its index, or to scan a small shard.
+const SETTLING: Duration = Duration::from_secs(5);
+
+/// A server's connection to the sandbox, which counts look-ups and can fail.
+#[derive(Debug)]
+struct Line {
+    sandbox: Arc<dyn Provider>,
+    look_ups: AtomicU32,
+    is_down: AtomicBool,
+}
+
+impl Line {
+    fn of(server: &Server) -> Arc<Self> {
+        let sandbox = Arc::clone(&server.app.provider);
+        Arc::new(Self { sandbox, look_ups: AtomicU32::new(0), is_down: AtomicBool::new(false) })
+    }
+
+    /// Returns another server of the same cluster, which uses this line.
+    fn server(self: &Arc<Self>, like: &Server) -> Server {
+        Server::over(like.cluster.clone(), Arc::clone(self) as Arc<dyn Provider>)
+    }
+
+    fn unless_down<'a, T: Send + 'a>(&self, call: impl FnOnce() -> Answer<'a, T>) -> Answer<'a, T> {
+        match self.is_down.load(Ordering::SeqCst) {
+            true => Box::pin(async { Err(Error::Down(SETTLING)) }),
+            false => call(),
+        }
+    }
+}
+
+impl Provider for Line {
+    fn name(&self) -> &'static str {
+        self.sandbox.name()
+    }
+    fn is_test(&self) -> bool {
+        true
+    }
+    fn supports_method(&self, method: &str) -> bool {
+        self.sandbox.supports_method(method)
+    }
+    fn offered_methods(&self) -> &[(&'static str, &'static str)] {
+        &[]
+    }
+    fn create(&self, new: NewIntent) -> Answer<'_, Intent> {
+        self.sandbox.create(new)
+    }
+    fn confirm<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        self.sandbox.confirm(intent)
+    }
+    fn cancel<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        self.sandbox.cancel(intent)
+    }
+    fn retrieve<'a>(&'a self, intent: &'a str) -> Answer<'a, Intent> {
+        self.look_ups.fetch_add(1, Ordering::SeqCst);
+        self.unless_down(|| self.sandbox.retrieve(intent))
+    }
+    fn find_intents<'a>(&'a self, request: &'a str, last: &'a str) -> Answer<'a, Vec<Intent>> {
+        self.sandbox.find_intents(request, last)
+    }
+    fn refund(&self, new: NewRefund) -> Answer<'_, String> {
+        self.unless_down(|| self.sandbox.refund(new))
+    }
+}
+
+/// The reconciler's loops on one server.
+struct Running {
+    loops: JoinHandle<()>,
+    stop: CancellationToken,
+}
+
+impl Running {
+    fn start(server: &Server) -> Self {
+        let stop = CancellationToken::new();
+        Self { loops: tokio::spawn(Reconciler::default().start(&server.app, &stop)), stop }
+    }
+
+    /// Starts the loops, and waits until they have the lease and have scanned the shard.
+    async fn as_holder(server: &Server) -> Self {
+        let running = Self::start(server);
+        eventually("the lease", async || duty(server) == Duty::Alone).await;
+        sleep(SETTLING).await;
+        running
+    }
+
+    async fn stop(self) {
+        self.stop.cancel();
+        self.loops.await.unwrap();
+    }
+
+    fn kill(self) {
+        self.loops.abort();
+    }
+}
+
+fn duty(server: &Server) -> Duty {
+    server.app.reconciled_shards.of(SHARD)
+}
+
+/// Lets the paused clock run until `done`, for at most three minutes.
+async fn eventually(what: &str, done: impl AsyncFn() -> bool) {
+    let deadline = Instant::now() + Duration::from_secs(180);
+    while !done().await {
+        assert!(Instant::now() < deadline, "{what}");
+        sleep(Duration::from_millis(500)).await;
+    }
+}
+
+async fn until_confirmed(server: &Server, id: BookingId) {
+    eventually("the sale", async || server.state(id).await == BookingState::Confirmed).await;
+}
+
+async fn consumer_names(server: &Server) -> Vec<String> {
+    let consumers = server.cluster.consumers(SHARD).await.unwrap().value;
+    consumers.into_iter().map(|consumer| consumer.name).collect()
+}
+
+fn calls_of_kind(server: &Server, kinds: &[&str]) -> usize {
+    let calls = server.cluster.faults.recorded_calls();
+    calls.iter().filter(|call| kinds.contains(&call.as_str())).count()
+}
+
+#[tokio::test(start_paused = true)]
+async fn further_servers_neither_scan_nor_ask_the_provider() {
+    for further in [0, 3] {
+        let (shop, booking) = Server::with_booking().await;
+        let line = Line::of(&shop);
+        let holder = line.server(&shop);
+        let others = Vec::from_iter((0..further).map(|_| line.server(&shop)));
+        let _holding = Running::as_holder(&holder).await;
+
+        shop.cluster.faults.record_calls();
+        let _waiting = Vec::from_iter(others.iter().map(Running::start));
+        check!(shop.pay_with(&booking, CHALLENGED, "k").await => 202);
+        sleep(Duration::from_secs(55)).await;
+
+        // The payment is checked after 30 and 40 seconds, and next after 60.
+        assert_eq!(line.look_ups.load(Ordering::SeqCst), 2, "{further} further servers");
+        assert_eq!(calls_of_kind(&shop, &["ListEvents", "ListBookings"]), 0);
+        assert!(others.iter().all(|server| duty(server) == Duty::Off));
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn p6_successor_of_a_dead_holder_finishes_its_payments_and_refunds() {
+    let (shop, charged, _) = left_behind(2).await;
+    let cancelled = shop.event().await;
+    shop.buy(&cancelled, "bob").await;
+
+    // The holder reads and acknowledges these changes, so its successor has to find them by a scan.
+    let line = Line::of(&shop);
+    line.is_down.store(true, Ordering::SeqCst);
+    let (holder, successor) = (line.server(&shop), shop.sibling());
+    let holding = Running::as_holder(&holder).await;
+    let _waiting = Running::start(&successor);
+    http!(shop, "organiser" POST "/events/{cancelled}/cancel" {} => 200);
+    sleep(SETTLING).await;
+    assert_eq!((shop.ledger_lines("refund"), duty(&successor)), (0, Duty::Off));
+
+    holding.kill();
+    shop.cluster.advance(PAST_LEASE_MS);
+    until_confirmed(&shop, charged).await;
+    assert_eq!(shop.ledger_lines("refund"), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn lease_passes_on_at_a_stop_and_the_last_server_leaves_no_consumer() {
+    let first = Server::new();
+    let second = first.sibling();
+    let holding = Running::as_holder(&first).await;
+    let waiting = Running::start(&second);
+
+    holding.stop().await;
+    eventually("the handover", async || duty(&second) == Duty::Alone).await;
+    assert_eq!(duty(&first), Duty::Off);
+    assert_eq!(consumer_names(&first).await, ["api-reconciler.sandbox"]);
+
+    Running::start(&first).stop().await;
+    assert_eq!(consumer_names(&first).await, ["api-reconciler.sandbox"]);
+    waiting.stop().await;
+    assert_eq!(consumer_names(&first).await, Vec::<String>::new());
+}
+
+#[tokio::test(start_paused = true)]
+async fn p6_server_without_the_provider_does_not_keep_a_payment_from_one_that_has_it() {
+    let (shop, charged, _) = left_behind(2).await;
+    let without = Server::over(shop.cluster.clone(), Arc::new(Routed::new(Vec::new(), Vec::new())));
+
+    let _first = Running::as_holder(&without).await;
+    let _second = Running::start(&shop);
+    until_confirmed(&shop, charged).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn p6_shard_without_room_for_a_consumer_is_reconciled_without_a_lease() {
+    let (shop, charged, _) = left_behind(2).await;
+    for number in 0..64 {
+        shop.cluster.register_consumer(SHARD, &format!("reader-{number}"), None).await.unwrap();
+    }
+
+    let _running = Running::start(&shop);
+    until_confirmed(&shop, charged).await;
+    assert_eq!(duty(&shop), Duty::Shared);
+
+    shop.cluster.unregister_consumer(SHARD, "reader-0").await.unwrap();
+    eventually("the lease", async || duty(&shop) == Duty::Alone).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn p6_restored_cluster_is_reconciled_despite_the_old_lease_and_the_gap_in_its_feed() {
+    let (old, charged, _) = left_behind(2).await;
+    Running::as_holder(&old).await.kill();
+
+    let new = Server::over(old.cluster.restored().await, Arc::clone(&old.app.provider));
+    new.cluster.advance(PAST_LEASE_MS);
+    let _running = Running::start(&new);
+    until_confirmed(&new, charged).await;
+
+    // The feed is followed again, too.
+    let event = new.event().await;
+    new.buy(&event, "bob").await;
+    http!(new, "organiser" POST "/events/{event}/cancel" {} => 200);
+    eventually("the refund", async || old.ledger_lines("refund") == 1).await;
+}
+
+#[tokio::test]
+async fn server_that_has_lost_a_lease_drops_the_backlog_and_its_counts() {
+    let (psp, server) = Server::with_stripe(false).await;
+    let booked = server.buy(&server.event().await, "alice").await;
+    psp.set_down(true);
+    http!(server, "organiser" POST "/bookings/{booked}/refund" {"reason": "ill"} => .refunds[0].status == "OWED");
+    let is_counted = async || server.metrics().await.contains("\nrefunds_owed 1\n");
+    server.reconcile_until(Duration::from_secs(60), is_counted).await;
+
+    server.app.reconciled_shards.set(SHARD, Duty::Off);
+    let calls = psp.calls();
+    server.reconcile(Duration::from_secs(60)).await;
+    assert_eq!(psp.calls(), calls);
+    check!(server.metrics().await => has "\nrefunds_owed 0\n");
+}
+
+#[tokio::test]
+async fn holder_learns_that_a_refund_of_another_server_is_pending() {
+    let (psp, holder) = Server::with_stripe(false).await;
+    let other = holder.sibling();
+    let booked = other.buy(&other.event().await, "alice").await;
+    let id: BookingId = booked.id().parse().unwrap();
+    psp.set_insufficient_funds();
+    http!(other, "organiser" POST "/bookings/{id}/refund" {"reason": "ill"} => .refunds[0].status == "OWED");
+
+    let much_later = Instant::now() + Duration::from_secs(3_000);
+    let next_check = || holder.reconciler.lock_backlog().payments.get(&id).copied();
+    let is_put_off = async || next_check().is_some_and(|at| at > much_later);
+    holder.reconcile_until(Duration::from_secs(60), is_put_off).await;
+    check!(holder.metrics().await => has "\nrefunds_owed 0\n");
+}
+
+#[tokio::test(start_paused = true)]
+async fn p6_new_attempt_of_another_server_is_not_abandoned_while_the_feed_is_late() {
+    let (server, id, _) = left_behind(0).await;
+    let reconciler = Reconciler::default();
+    let reason = async || {
+        let found = server.cluster.booking(id).await.unwrap();
+        reconciler.resume_reason(&found, Instant::now())
+    };
+    assert_eq!(reason().await, ResumeReason::Poll);
+    tokio::time::advance(STALE_AFTER).await;
+    assert_eq!(reason().await, ResumeReason::Stale);
+
+    server.cluster.fail_payment(id, 1, "declined", CLUSTER, request_key()).await.unwrap();
+    server.cluster.begin_payment(id, 16_000, CLUSTER, request_key()).await.unwrap();
+    assert_eq!(reason().await, ResumeReason::Poll);
+}
+
+#[tokio::test(start_paused = true)]
+async fn buyer_at_the_bank_is_checked_with_growing_pauses_and_expires_on_time() {
+    let (server, booking) = Server::with_booking().await;
+    let id: BookingId = booking.parse().unwrap();
+    check!(server.pay_with(&booking, CHALLENGED, "k").await => 202);
+    let deadline_ms = server.cluster.booking_now(id).await.payment_deadline_ms;
+    server.cluster.advance(deadline_ms - server.cluster.clock_ms() - 205_000);
+
+    let next_check = || server.reconciler.lock_backlog().payments.get(&id).copied();
+    server.reconcile_until(Duration::ZERO, async || next_check().is_some()).await;
+    let mut checks = Vec::new();
+    while server.state(id).await == BookingState::Paying {
+        let due = next_check().unwrap();
+        tokio::time::advance(due.saturating_duration_since(Instant::now())).await;
+        server.reconcile(Duration::ZERO).await;
+        checks.push(due);
+        assert!(checks.len() < 10, "the payment stays open");
+    }
+
+    let pauses = checks.windows(2).map(|pair| ((pair[1] - pair[0]).as_millis() + 500) / 1_000);
+    assert_eq!(Vec::from_iter(pauses), [10, 20, 40, 60, 60, 15]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn work_after_a_restore_is_left_to_the_server_that_reconciles_the_first_shard() {
+    let (old, _) = Server::with_booking().await;
+    let server = Server::over(old.cluster.restored().await, Arc::clone(&old.app.provider));
+    server.app.reconciled_shards.set(SHARD, Duty::Off);
+    sleep(SETTLING).await;
+
+    server.cluster.faults.record_calls();
+    let (app, stop) = (&server.app, CancellationToken::new());
+    tokio::spawn(lost_sales::run(app.clone(), stop.clone()));
+    tokio::spawn(after_restore::run(app.clone(), repair::check_for_search, stop.clone()));
+    tokio::spawn(pending_changes::run(app, &stop));
+    let repairing = tokio::spawn(repair::run(app.clone(), stop.clone()));
+    sleep(SETTLING).await;
+
+    // The server only reads the markers and the time of the restore, which its doors and webhooks need.
+    let needed = calls_of_kind(&server, &["ListConsumers", "GetAttributes", "SetAttributes"]);
+    let calls = server.cluster.faults.recorded_calls();
+    assert_eq!(calls.len(), needed, "{calls:?}");
+
+    server.app.reconciled_shards.set(SHARD, Duty::Alone);
+    eventually("the comparison", async || consumer_names(&server).await.is_empty()).await;
+    repairing.await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn one_of_several_servers_deletes_old_buyers() {
+    let first = Server::new();
+    let servers = [first.sibling(), first.sibling(), first];
+    servers[0].cluster.faults.record_calls();
+
+    let stop = CancellationToken::new();
+    for server in &servers {
+        tokio::spawn(personal_data::expire_daily(&server.app, 30, &stop));
+    }
+    sleep(3 * SETTLING).await;
+    assert_eq!(calls_of_kind(&servers[0], &["ListEventIds"]), 1);
+}
