@@ -45,9 +45,9 @@ pub async fn start(
 ) -> Loops {
     let registered = registration::start(&app, registrant, background.clone()).await;
 
-    let reconciler = Reconciler::with_quota(config.payment_quota);
-    let searches = indexer::start(&app, &reconciler, &background);
-    tokio::spawn(reconciler.run(app.clone(), background.clone()));
+    app.payment_quota.set_per_second(config.payment_quota);
+    let searches = indexer::start(&app, &background);
+    let reconciling = Reconciler::default().start(&app, &background);
     tokio::spawn(lost_sales::run(app.clone(), background.clone()));
     tokio::spawn(after_restore::run(app.clone(), repair::check_for_search, background.clone()));
     tokio::spawn(repair::run(app.clone(), background.clone()));
@@ -61,8 +61,9 @@ pub async fn start(
     let mut notifiers = notify::start(&app, &transports, &background);
     let mut calls = webhooks::start(&app, &background);
 
+    calls.spawn(reconciling);
     if let Some(days) = config.keep_buyers_days {
-        tokio::spawn(api_app::orders::personal_data::expire_daily(&app, days, &background));
+        calls.spawn(api_app::orders::personal_data::expire_daily(&app, days, &background));
     }
     if let Some(visits) = app.visits.clone() {
         let keep =

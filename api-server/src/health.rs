@@ -52,6 +52,9 @@ pub(crate) async fn metrics(Call { app, .. }: Call<()>) -> Response {
     for (provider, is_up) in app.provider.health() {
         app.metrics.set_provider_up(provider, is_up);
     }
+    for traffic in app.provider.traffic() {
+        app.metrics.count_provider_calls(traffic);
+    }
     app.metrics.set_build(crate::version::BUILD);
     app.metrics.set_certificate_expiry(app.inventory.certificate_expiry());
     app.metrics.set_open_streams(app.broadcasters.open_streams());

@@ -1,7 +1,7 @@
 //! The stateless HTTP server: search, booking, payment, tickets, pages.
 //!
 //! Owns: the configuration ([`config`]), the [`router`] with its middleware, and the start and stop of the server
-//! ([`run`]). Everything else is in the crates beside this one. Must not: keep anything that another server would need;
+//! ([`run`]) and of its [`background`] loops. Everything else is in the crates beside this one. Must not: keep anything that another server would need;
 //! the cluster and the payment provider are the only memory.
 //!
 //! Invariants:
@@ -20,6 +20,7 @@
 //!   base                          problems, money, time, translations, email, SMS
 //! ```
 
+pub mod background;
 pub mod config;
 mod health;
 mod middleware;

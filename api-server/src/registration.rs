@@ -182,6 +182,12 @@ impl Registration {
         let heard = self.announcer.announce(nodes, &self.announcement, &consumers).await?;
 
         if let Some(roster) = heard.roster {
+            // Servers with the same roster get consecutive positions, which spreads their feeds evenly.
+            let own = (0..).zip(roster.keys()).find(|&(_, name)| *name == self.announcement.name);
+            if let Some((position, _)) = own {
+                app.inventory.set_fleet_position(position);
+            }
+
             app.fleet.set_roster(roster, &self.announcement.name, app.inventory.shard_count());
         }
         app.metrics.set_api_servers(app.fleet.size());

@@ -109,8 +109,8 @@
 //!
 //! # Invariants
 //!
-//! - All of Raft, proposers, transport and client streams runs on one thread: a command is handed over between threads
-//!   only for the log writer.
+//! - Raft, the proposers, queries and the connections to other nodes run on one thread. Client threads, if there are any,
+//!   only decode calls, encode answers, and serve feeds and presence (`run/port.rs`).
 //! - Every queue has a bound; a call that does not fit is answered at once with a retry.
 //! - A node that can't trust its disk stops; it never answers.
 

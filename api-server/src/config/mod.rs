@@ -143,8 +143,8 @@ pub struct Config {
     /// Authorise first and capture once the seats are committed, or charge at once.
     #[arg(long, env = "ROWLOCK_API_STRIPE_CAPTURE", value_enum, default_value = "apart")]
     pub stripe_capture: StripeCapture,
-    /// Payments and refunds a second that the payment provider allows, for all servers together. Refunds in the
-    /// background use what sales leave of it, and at least a fifth.
+    /// Payments and refunds a second that the payment provider allows, for all servers together. Each counts as four
+    /// calls. Refunds and other background work use what sales leave of it, and at least a fifth.
     #[arg(long, env = "ROWLOCK_API_PAYMENT_QUOTA", default_value_t = api_app::money::payment::quota::PER_SECOND_DEFAULT,
         value_parser = clap::value_parser!(u16).range(1..=1_000))]
     pub payment_quota: u16,

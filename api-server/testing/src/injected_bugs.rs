@@ -8,7 +8,6 @@ use std::sync::{Arc, Mutex};
 
 use api_app::app::{App, Options};
 use api_app::limits::rate_limit::Quotas;
-use api_app::money::payment::reconcile::Reconciler;
 use api_app::tokens::Tokens;
 use api_documents::tickets::Signer;
 use api_search::{Identity, Index};
@@ -50,7 +49,7 @@ pub async fn serve(
     let quotas = Quotas::new(&["mail-account=1000/1m".parse().unwrap()]);
     let options = Options { quotas, ..Options::default() };
     let app = App::new(client, provider, index, Tokens::new(key), signer, options);
-    api_app::indexer::start_feeds(&app, &Reconciler::default(), &CancellationToken::new());
+    api_app::indexer::start_feeds(&app, &CancellationToken::new());
     let router = routes(app);
     let router = match bug {
         None => router,

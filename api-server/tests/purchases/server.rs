@@ -7,7 +7,6 @@ use std::time::Duration;
 
 use api_app::app::{App, Options};
 use api_app::indexer;
-use api_app::money::payment::reconcile::Reconciler;
 use api_app::notify::{self, Notifier};
 use api_app::tokens::{Role, Tokens};
 use api_base::email::{Email, Failure, Mailer};
@@ -126,7 +125,7 @@ impl Server {
             Signer::new(SigningKey::from_bytes(&[2; 32])),
             Options { mailer: Arc::<Inbox>::clone(&inbox), ..Options::default() },
         );
-        indexer::start_feeds(&app, &Reconciler::default(), &CancellationToken::new());
+        indexer::start_feeds(&app, &CancellationToken::new());
 
         let mut server = Self {
             router: rowlock_api_server::router(app.clone()),

@@ -244,7 +244,10 @@ impl Server {
             options,
         );
         let (stop, reconciler) = (CancellationToken::new(), Reconciler::default());
-        indexer::start_feeds(&app, &reconciler, &stop);
+        indexer::start_feeds(&app, &stop);
+        reconciler.follow_all_shards(&app, &stop);
+        // Tests must not wait for the provider's quota.
+        app.payment_quota.set_per_second(u16::MAX);
         let committer = match app.index.is_persistent() {
             true => OnceLock::from(indexer::start_commits(&app, &stop)),
             false => OnceLock::new(),

@@ -336,6 +336,7 @@ fn config(initial_version: ClusterVersion) -> Config {
         event_cache_mib: 64,
         user_cache_bytes: 64 << 20,
         archive_pinned_mib: 64,
+        client_threads: 0,
         feed_pinned_mib: 64,
         feed_changes: 500_000,
         check: rowlock_node::config::CheckPace::default(),

@@ -134,6 +134,12 @@ impl Inventory for Node {
     }
 }
 
+/// Returns true for the query with which the client asks a node about its role.
+pub(crate) fn is_probe(call: &v1::Call) -> bool {
+    let Some(v1::call::Body::Query(query)) = &call.body else { return false };
+    matches!(query.kind, Some(v1::query::Kind::GetClusterVersion(_)))
+}
+
 /// The key of a command.
 pub(crate) fn key(call: &v1::Call) -> Bytes {
     match &call.body {

@@ -5,5 +5,6 @@ mod calls;
 mod consume;
 mod fake;
 mod public_api;
+mod replicas;
 mod user_lists;
 mod watch;

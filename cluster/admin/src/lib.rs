@@ -7,6 +7,7 @@ pub mod bookings;
 pub mod certs;
 pub mod clock;
 pub mod diagnosis;
+pub mod feed_reader;
 pub mod integrity;
 pub mod keys;
 pub mod log;

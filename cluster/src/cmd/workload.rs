@@ -77,9 +77,15 @@ fn text(summary: &Summary) -> String {
             cost.cpu_us_per_hold, cost.generator_us_per_hold,
         )
     });
+    let raft = summary.raft_cost.as_ref().map_or_else(String::new, |raft| {
+        format!(
+            "\n{} us of the Raft threads' CPU time per hold with {} feed readers, {} us of it on the busiest node",
+            raft.raft_us_per_hold, raft.feed_readers, raft.busiest_raft_us_per_hold,
+        )
+    });
     format!(
         "{:.0} holds/s  p50 {} ms  p99 {} ms  p99.9 {} ms  worst second {} ms  longest {} ms\n{} held, {} refused, \
-             {} unknown, {} sold twice, in {} s{ending}{open}{cost}",
+             {} unknown, {} sold twice, in {} s{ending}{open}{cost}{raft}",
         summary.holds_per_s,
         summary.p50_ms,
         summary.p99_ms,

@@ -591,6 +591,7 @@ impl World {
                 .tiny_user_cache
                 .map_or(64 << 20, |bytes| bytes * u64::from(self.shape.shards)),
             archive_pinned_mib: 64,
+            client_threads: 0,
             feed_pinned_mib: 64,
             feed_changes: self.shape.feed_changes.unwrap_or(500_000),
             check: rowlock_node::config::CheckPace::default(),

@@ -10,6 +10,7 @@ use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::{TcpListener, TcpStream};
 
 const LOG: &str = "WARN test=TestLimits { test_event_cache_kib: Some(0) }
+INFO serving groups=3 client_threads=2
 INFO connection up node=2 framed=true";
 const METRICS: &str = r#"rowlock_certificate_expiration_timestamp_seconds{certificate="own"} 9
 rowlock_plain_connections 0
@@ -22,6 +23,7 @@ rowlock_event_cache{shard="0",what="evictions"} 14"#;
 fn doctored_evidence_is_rejected() {
     let limits = [(EVENT_CACHE_KIB, 0)].into();
     let setup = Setup { zones: 3, user_cache_mib: Some(0), limits, ..Setup::default() };
+    let setup = Setup { client_threads: Some(2), ..setup };
     let found = |from: &str, to: &str| {
         let [log, metrics, zone] = [LOG, METRICS, "zone-1"].map(|text| text.replace(from, to));
         let node = Node { id: 1, log, metrics, zone };
@@ -35,6 +37,7 @@ fn doctored_evidence_is_rejected() {
         ("rowlock_certificate", "# HELP rowlock_certificate", "TLS"),
         (METRICS, "", "TLS"),
         ("zone-1", "", "no zone"),
+        ("threads=2", "threads=0", "2 client threads"),
         ("Some(0)", "None", EVENT_CACHE_KIB),
         ("11", "0", "user cache had 0 loads"),
         ("13", "0", "event cache had 0 loads"),
@@ -59,6 +62,8 @@ fn seeds_always_draw_tls_and_soon_every_value() {
         let values: BTreeSet<_> = drawn.iter().map(|setup| setup.limits.get(name)).collect();
         assert_eq!(values.len(), 3, "{name}");
     }
+    let threads: BTreeSet<_> = drawn.iter().filter_map(|setup| setup.client_threads).collect();
+    assert_eq!(threads, BTreeSet::from([0, 2, 4]));
     assert_eq!(Setup::of(0, 2).zones, 0);
 }
 

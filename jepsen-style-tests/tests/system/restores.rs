@@ -36,7 +36,7 @@ async fn round(kinds: &[Kind], bug: &str) -> Analysis {
         clocks: false,
         feed_changes: None,
         bootstrap: true,
-        setup: Setup::default(),
+        setup: Setup { client_threads: Some(2), ..Setup::default() },
     };
     let cluster = Cluster::start(layout, SEED).await.unwrap();
     let (history, clock) = (dir.path().join("history.jsonl"), Clock::start());

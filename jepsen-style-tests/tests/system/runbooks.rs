@@ -25,7 +25,7 @@ async fn start(dir: &Path, history: &Path, clock: Clock) -> (Cluster, Site) {
         clocks: false,
         feed_changes: None,
         bootstrap: true,
-        setup: Setup { tls: true, ..Setup::default() },
+        setup: Setup { tls: true, client_threads: Some(2), ..Setup::default() },
     };
     let cluster = Cluster::start(layout, 1).await.unwrap();
     std::fs::write(history, "").unwrap();

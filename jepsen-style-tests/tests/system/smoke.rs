@@ -50,6 +50,7 @@ async fn break_and_judge() {
         feed_changes: None,
         setup: Setup {
             zones: ZONES,
+            client_threads: Some(2),
             user_cache_mib: Some(0),
             limits: [
                 (EVENT_CACHE_KIB, 0),

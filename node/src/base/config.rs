@@ -124,6 +124,10 @@ pub struct Placement {
     /// nodes.
     #[arg(long)]
     pub no_automatic_repair: bool,
+    /// Keep the leaders of all shards on as few nodes as possible. This saves CPU time, but one node's failure then
+    /// interrupts all shards. It has an effect only while all nodes that answer have it.
+    #[arg(long)]
+    pub leaders_together: bool,
 }
 
 /// Certificate files, and whether callers without TLS are accepted too.

@@ -69,6 +69,8 @@ metrics! {
     commands: Family<OutcomeLabel, Counter>,
     /// Queries answered
     queries: Family<ShardLabel, Counter>,
+    /// Queries that were answered from the scan of an equal query, such as reads of one event's seats
+    shared_scans: Family<ShardLabel, Counter>,
     /// Queries whose callers were told to retry, later or at another node
     query_retries: Family<OutcomeLabel, Counter>,
     /// Commands in one log entry
@@ -119,6 +121,8 @@ metrics! {
     /// The change feed on disk: floor, bytes, pinned_bytes (kept for consumers that are behind), pins_broken (consumers
     /// left behind since the start)
     feed: Family<CacheLabel, Gauge>,
+    /// Open streams of the change feed
+    feed_streams: Family<ShardLabel, Gauge>,
     /// Changes that a named consumer has not acknowledged, as the shard's leader knows it
     consumer_lag: Family<ConsumerLabel, Gauge>,
     /// Age of the oldest change that a named consumer has not acknowledged, by log time

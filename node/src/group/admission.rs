@@ -15,6 +15,9 @@ use crate::group::seal::Seal;
 pub trait Admission: std::fmt::Debug + Send + Sync {
     fn seal(&self) -> &Arc<Seal>;
 
+    /// Returns true if all shards should choose the same successor for a leader.
+    fn keeps_leaders_together(&self) -> bool;
+
     /// Returns true if a peer reports that its leaders are drained.
     fn is_peer_drained(&self, node: NodeId) -> bool;
 

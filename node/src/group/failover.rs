@@ -17,7 +17,7 @@ use openraft::raft::{TransferLeaderRequest, VoteRequest, VoteResponse};
 use rowlock_proto::{NodeId, ReplicaId, ShardId};
 use rowlock_raft_store::types::{Raft, TypeConfig, Vote};
 
-use super::members;
+use super::{Admission, members};
 use crate::net::Transports;
 
 /// Time between the turns of two followers. An election takes less, unless the disk or the network is slow.
@@ -40,6 +40,7 @@ pub(super) struct Failover {
     shard: ShardId,
     replica: ReplicaId,
     others: Arc<Transports>,
+    admission: Arc<dyn Admission>,
     /// The last leader whose lease was given up.
     suspected: Mutex<Option<Followed>>,
 }
@@ -50,8 +51,9 @@ impl Failover {
         shard: ShardId,
         replica: ReplicaId,
         others: Arc<Transports>,
+        admission: Arc<dyn Admission>,
     ) -> Self {
-        Self { raft, shard, replica, others, suspected: Mutex::default() }
+        Self { raft, shard, replica, others, admission, suspected: Mutex::default() }
     }
 
     /// Campaigns whenever the leader's port closes. Never ends.
@@ -84,7 +86,14 @@ impl Failover {
     async fn campaign(&self, leader: Followed) -> Option<()> {
         let mut voters = members::voters(&self.raft);
         voters.retain(|&voter| voter != leader.replica);
-        let (until_first_turn, between_turns) = turns(&voters, self.replica, self.shard)?;
+
+        // If leaders are kept together, the nodes take their turns in the same order in all shards.
+        let mut order_of = self.shard;
+        if self.admission.keeps_leaders_together() {
+            voters.sort_by_key(|&voter| members::node_of(&self.raft, voter));
+            order_of = ShardId(0);
+        }
+        let (until_first_turn, between_turns) = turns(&voters, self.replica, order_of)?;
 
         tracing::info!(shard = %self.shard, node = %leader.node, "the leader's port is closed");
         *self.suspected.lock().unwrap_or_else(PoisonError::into_inner) = Some(leader);

@@ -37,6 +37,8 @@ const IDLE_INTERVAL: Duration = Duration::from_secs(2);
 /// How long a watcher waits at a stalled replica before its feed ends. A replica is stalled if it has halted, has left
 /// its group, or has applied nothing (it is new, or has lost its disk). It sends no heartbeats.
 const STALLED_WAIT: Duration = Duration::from_secs(1);
+/// A replica that applies entries must show this often that it is up to date, or its feeds end.
+const LAG_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Changes that a watcher gets in one message.
 #[derive(Debug)]
@@ -149,9 +151,19 @@ impl Feed {
                 () = self.shutdown.cancelled() => return false,
             }
             if self.progress.borrow().applied.is_some() {
-                return true;
+                return self.keeps_up().await;
             }
         }
+    }
+
+    /// Returns false if the replica lags behind its leader. Such a replica is never idle, so its watchers would
+    /// otherwise stay, and get every change late.
+    async fn keeps_up(&self) -> bool {
+        // The first read and a long backlog need no majority, so that a shard without one can still be read out.
+        let unread = self.progress.borrow().revision.saturating_sub(self.after);
+        let is_exempt = self.read_at.is_none() || unread > IN_MEMORY_CHANGES;
+
+        is_exempt || self.group.is_current(LAG_CHECK_INTERVAL).await
     }
 
     /// Waits until there is a change, or until a message without any is due.

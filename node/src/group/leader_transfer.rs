@@ -53,14 +53,14 @@ pub(crate) async fn transfer(
 ) -> Option<NodeId> {
     let mut candidates = candidates(group);
     candidates.retain(|candidate| is_fit(candidate.node, candidate.replica));
-    let (node, to) = successor(&candidates, leads)?;
+    let (node, to) = successor(&candidates, leads, group.admission().keeps_leaders_together())?;
 
     if let Err(error) = group.raft().trigger().transfer_leader(to.0).await {
         tracing::warn!(shard = %group.shard(), %error, "failed to transfer leadership");
         return None;
     }
 
-    // The transfer counts before it completes, so that the next shards are spread over the other nodes.
+    // The transfer counts before it completes, so that the next shards take it into account.
     *leads.entry(node).or_default() += 1;
     Some(node)
 }
@@ -98,11 +98,12 @@ fn candidates(group: &Group) -> Vec<Candidate> {
         .collect()
 }
 
-/// Returns the candidate that leads the fewest shards, of those that are almost as up to date as the best. A drained
-/// node is the last choice.
+/// Returns the candidate that leads the fewest shards, of those that are almost as up to date as the best. If
+/// leaders are kept together, it is the one that leads the most. A drained node is the last choice.
 pub fn successor(
     candidates: &[Candidate],
     leads: &BTreeMap<NodeId, usize>,
+    keeps_together: bool,
 ) -> Option<(NodeId, ReplicaId)> {
     let furthest = candidates.iter().filter_map(|candidate| candidate.last).max();
     let enough = furthest.map(|last| last.saturating_sub(MISSING_ENTRIES_MAX));
@@ -111,7 +112,9 @@ pub fn successor(
         .iter()
         .filter(|candidate| candidate.last >= enough)
         .min_by_key(|candidate| {
-            (candidate.is_drained, leads.get(&candidate.node).copied().unwrap_or(0))
+            let led = leads.get(&candidate.node).copied().unwrap_or(0);
+            let rank = if keeps_together { usize::MAX - led } else { led };
+            (candidate.is_drained, rank)
         })
         .map(|candidate| (candidate.node, candidate.replica))
 }

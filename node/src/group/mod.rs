@@ -6,6 +6,7 @@
 //! ```text
 //!   propose ──> queue ──> proposer.rs ──> one entry ──> Raft ──> answers, fanned out
 //!   query   ──> queue ──> reads.rs ──> one read-index round ──> state      followers too: staleness.rs
+//!   consumers/lease_filter.rs: requests for a taken lease are refused without an entry
 //!   gather.rs: how many commands an entry waits for
 //!   cold_queue.rs: calls about an event or a user on disk wait there until it is loaded
 //!   admission.rs, seal.rs: which writes this node accepts       failover.rs: elects at once if the leader is gone
@@ -75,6 +76,7 @@ use cold_queue::cold_queue;
 pub(crate) use collector::Collector;
 pub(crate) use condition::Condition;
 pub(crate) use consumers::ConsumerLag;
+use consumers::LeaseFilter;
 use failover::Failover;
 pub use feed::Batch as FeedBatch;
 pub(crate) use feed::{Feed, FeedThread};
@@ -116,6 +118,7 @@ pub struct Group {
     leadership: Arc<Leadership>,
     failover: Arc<Failover>,
     commands: queue::Sender<Command>,
+    lease_filter: Arc<LeaseFilter>,
     queries: queue::Sender<Query>,
     reader: Arc<reads::Reader>,
     staleness: Arc<Staleness>,
@@ -152,8 +155,13 @@ impl Group {
             while panics.catch("leadership", follow()).await {}
         }));
 
-        let failover =
-            Arc::new(Failover::new(raft.clone(), shard, replica, Arc::clone(&transports)));
+        let failover = Arc::new(Failover::new(
+            raft.clone(),
+            shard,
+            replica,
+            Arc::clone(&transports),
+            Arc::clone(&admission),
+        ));
         let campaigner = Arc::clone(&failover);
         let panics = metrics.panics.clone();
         let stop = shutdown.clone();
@@ -173,6 +181,20 @@ impl Group {
             }
         };
         tasks.spawn(on_this_machine(loader.run(shutdown.clone(), propose)));
+
+        let (requests, lease_requests) = queue::queue(limits.queued_calls, proposer::subject_of);
+        let lease_filter = Arc::new(LeaseFilter {
+            raft: raft.clone(),
+            state: state.clone(),
+            leadership: Arc::clone(&leadership),
+            clock: Arc::clone(&clock),
+            seal: Arc::clone(admission.seal()),
+            requests,
+            commands: commands.clone(),
+            metrics: metrics.clone(),
+        });
+        let filtering = Arc::clone(&lease_filter).run(lease_requests, shutdown.clone());
+        tasks.spawn(on_this_machine(filtering));
 
         let proposer = proposer::Proposer {
             raft: raft.clone(),
@@ -218,6 +240,7 @@ impl Group {
             leadership,
             failover,
             commands,
+            lease_filter,
             queries,
             reader,
             staleness,
@@ -330,6 +353,11 @@ impl Group {
         next(metrics.last_log_index).saturating_sub(next(purged))
     }
 
+    /// Returns the number of open feeds.
+    pub(crate) fn feed_streams(&self) -> u32 {
+        self.watchers.load(Ordering::Relaxed)
+    }
+
     /// Returns the number of queued commands.
     pub(crate) fn queue_len(&self) -> usize {
         self.commands.len()
@@ -345,6 +373,10 @@ impl Group {
         if let Some(retry) = self.admission.refusal(call.since, &call.body.kind, &|| self.nodes()) {
             self.metrics.retries.count(retry, 1);
             return call.retry(retry);
+        }
+
+        if self.lease_filter.refusal(&call.body.kind).is_some() {
+            return self.lease_filter.put(call);
         }
 
         if let Err(retry) = self.commands.put(call) {
@@ -399,8 +431,7 @@ impl Group {
 
     /// Returns true if this replica was up to date less than `age_max` ago, or a majority confirms that it is now.
     async fn is_current(&self, age_max: Duration) -> bool {
-        Consistency::Within(age_max).allows(self.staleness.age())
-            || self.reader.refresh().await.is_ok()
+        self.staleness.is_within(age_max, async { self.reader.refresh().await.is_ok() }).await
     }
 
     /// Queues a query, or answers it at once if this replica is current enough. Never waits.

@@ -151,6 +151,7 @@ fn settings(config: &Config) -> Vec<v1::NodeSetting> {
         ("replicas", config.replicas.to_string()),
         ("zone", config.placement.zone.clone().unwrap_or_default()),
         ("no-automatic-repair", config.placement.no_automatic_repair.to_string()),
+        ("leaders-together", config.placement.leaders_together.to_string()),
         ("rebuild-after-seconds", or_default(config.placement.rebuild_after_seconds)),
         ("bootstrap", config.bootstrap.to_string()),
         ("clock-bound-ms", config.clock_bound_ms().to_string()),

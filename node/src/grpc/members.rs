@@ -78,6 +78,7 @@ impl Service {
             store: Some(self.integrity.store_health()),
             zone: map.zone(self.here.node).unwrap_or_default().to_owned(),
             leaders_drained: self.health.is_drained(),
+            leaders_together: map.leaders_together.contains(&self.here.node),
             reached: map.zones.keys().map(|node| node.0).collect(),
         }))
     }

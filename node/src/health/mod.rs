@@ -234,6 +234,8 @@ pub struct Health {
     pub(crate) successors: Arc<superseded::Successors>,
     /// Set while an operator wants this node to lead no shards.
     pub leader_drain: Marker<()>,
+    /// True while the cluster keeps its leaders together. `leader_rebalance.rs` sets it.
+    leaders_together: AtomicBool,
     metrics: Arc<Metrics>,
 }
 
@@ -248,6 +250,7 @@ impl Health {
             seal,
             successors,
             leader_drain,
+            leaders_together: AtomicBool::new(false),
             metrics,
         }
     }
@@ -385,6 +388,10 @@ impl Health {
 impl Admission for Health {
     fn seal(&self) -> &Arc<Seal> {
         &self.seal
+    }
+
+    fn keeps_leaders_together(&self) -> bool {
+        self.leaders_together.load(Ordering::Relaxed)
     }
 
     fn is_peer_drained(&self, node: NodeId) -> bool {

@@ -45,6 +45,8 @@ pub(crate) async fn poll_peers(before: &Map, groups: &Groups, peers: &Peers) -> 
     let mut now = before.clone();
     now.stores.clear();
     now.reached.clear();
+    now.leaders.clear();
+    now.leaders_together.retain(|&node| node == peers.here());
     now.zones.retain(|&node, _| node == peers.here());
 
     let epoch = Some(now.record.epoch);
@@ -63,6 +65,8 @@ pub(crate) async fn poll_peers(before: &Map, groups: &Groups, peers: &Peers) -> 
                 now.stores.insert(id, reply.store);
                 now.zones.insert(id, reply.zone);
                 now.reached.extend(reply.reached);
+                now.leaders_together.extend(reply.leaders_together.then_some(id));
+                now.leaders.extend(reply.led.iter().map(|led| (ShardId(led.shard), id)));
                 now.learn(reply.record, &reply.led);
             }
             Err(status) => now.is_shut_out |= is_removal_of(&status, peers.here()),

@@ -160,6 +160,7 @@ impl Metrics {
         self.follower_lag_entries.clear();
         self.replicas_missing.clear();
         self.cluster_version.clear();
+        self.feed_streams.clear();
         self.replica_damaged.clear();
         self.replicas_differ.clear();
         let wall_ms = clock.wall_us() / 1_000;
@@ -174,6 +175,7 @@ impl Metrics {
             set(&self.leader, u64::from(group.is_leader()));
             set(&self.log_entries, group.log_entries());
             set(&self.term, group.term());
+            set(&self.feed_streams, group.feed_streams().into());
             if group.is_leader() {
                 self.set_followers(label.shard, &group.followers());
             }

@@ -301,6 +301,7 @@ impl Core {
         let mut map = Map::load(&config)?;
         let zone = config.placement.zone.clone().unwrap_or_default();
         map.zones.insert(config.node, zone.clone());
+        map.leaders_together.extend(config.placement.leaders_together.then_some(config.node));
         let (map_sender, current) = watch::channel(Arc::new(map.clone()));
 
         let clock = Arc::new(Clock::default());

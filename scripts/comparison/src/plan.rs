@@ -33,6 +33,8 @@ pub(crate) enum Design {
     Rowlock,
     Previous,
     Postgres,
+    /// One node leads all shards.
+    Together,
     /// PostgreSQL has one primary, and one log.
     OneShard,
     Redis,
@@ -56,7 +58,7 @@ impl Part {
 
 impl Design {
     pub(crate) const fn is_rowlock(self) -> bool {
-        matches!(self, Self::Rowlock | Self::Previous | Self::OneShard)
+        matches!(self, Self::Rowlock | Self::Previous | Self::Together | Self::OneShard)
     }
 }
 
@@ -66,6 +68,7 @@ impl fmt::Display for Design {
             Self::Rowlock => "Rowlock",
             Self::Previous => "previous release",
             Self::Postgres => "PostgreSQL, batched",
+            Self::Together => "Rowlock, leaders together",
             Self::OneShard => "Rowlock, one shard",
             Self::Redis => "PostgreSQL, locks in Redis",
         })
@@ -129,10 +132,11 @@ const PARTS: [(&str, Part); 8] = [
 ];
 /// The part that runs on no server: the programs that measure the core and the search alone.
 pub(crate) const REPORTS: &str = "reports";
-const DESIGNS: [(&str, Design); 5] = [
+const DESIGNS: [(&str, Design); 6] = [
     ("rowlock", Design::Rowlock),
     ("previous", Design::Previous),
     ("postgres", Design::Postgres),
+    ("together", Design::Together),
     ("one-shard", Design::OneShard),
     ("redis", Design::Redis),
 ];
@@ -186,6 +190,9 @@ impl Only<'_> {
             | (Part::Delayed, Design::Rowlock)
             | (Part::Extras, Design::OneShard | Design::Redis) => COMPARED.to_vec(),
             (Part::Feeds, Design::Rowlock | Design::Previous) => FEEDS.to_vec(),
+            (Part::Local, Design::Together) => {
+                COMPARED.into_iter().filter(|load| load.name == "spread").collect()
+            }
             (Part::Extras, Design::Rowlock) => EXTRA.to_vec(),
             (Part::Millions, Design::Rowlock) => return vec![MILLION; MILLIONS],
             (Part::Delayed, Design::Previous) if previous => COMPARED.to_vec(),
@@ -239,7 +246,7 @@ mod tests {
 
     #[test]
     fn compared_designs_take_turns_and_the_rest_runs_once() {
-        use Design::{OneShard, Postgres, Previous, Redis, Rowlock};
+        use Design::{OneShard, Postgres, Previous, Redis, Rowlock, Together};
         use Part::{Delayed, Extras, Feeds, Local, Millions, Peak, Purchase, Refunds};
         let expected = [
             (Purchase, 1, Previous, 3),
@@ -253,6 +260,8 @@ mod tests {
             (Local, 1, Previous, 6),
             (Local, 1, Rowlock, 6),
             (Local, 1, Postgres, 5),
+            (Local, 1, Together, 2),
+            (Local, 2, Together, 2),
             (Local, 2, Postgres, 5),
             (Local, 2, Rowlock, 6),
             (Local, 2, Previous, 6),

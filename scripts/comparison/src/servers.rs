@@ -118,6 +118,7 @@ impl Site {
             // Each release starts its servers with the flags that they know.
             let mut start = self.rowctl(&programs.join("rowctl"));
             start.args(["playground", "--detach", "--shards", shards]).args(&smtp);
+            start.args((design == Design::Together).then_some("--leaders-together"));
             // The previous release refuses variables that it does not know.
             if part == Part::Peak {
                 start.env("ROWLOCK_API_SMTP_CONNECTIONS", SMTP_CONNECTIONS);

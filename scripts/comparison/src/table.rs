@@ -19,6 +19,10 @@ const RATIOS: &str = "\
 | load | clients | holds/s ÷ PostgreSQL's | p99 ÷ PostgreSQL's | servers' CPU ÷ previous release's | holds/s ÷ previous release's |
 |---|--:|--:|--:|--:|--:|
 ";
+const TOGETHER: &str = "\
+| load, with leaders together | clients | holds/s ÷ PostgreSQL's | holds/s ÷ that with spread leaders |
+|---|--:|--:|--:|
+";
 const MILLIONS: &str = "\
 | design | million | holds | holds/s | p99 ms | servers' CPU µs | ÷ the first million's | double sales |
 |---|--:|--:|--:|--:|--:|--:|--:|
@@ -57,7 +61,7 @@ fn markdown(lines: &[Line]) -> String {
     }
     for runs in groups(&all, |measured| measured.part) {
         let (title, tables) = match runs[0].part {
-            Part::Local => ("No delay between replicas", figures(&runs) + &ratios(&runs)),
+            Part::Local => ("No delay between replicas", figures(&runs) + &ratios(&runs) + &together(&runs)),
             Part::Delayed => {
                 ("Replicas behind the delaying proxy", figures(&runs) + &ratios(&runs))
             }
@@ -145,6 +149,27 @@ fn ratios(runs: &[&Measured]) -> String {
         }
     }
     table(RATIOS, &rows)
+}
+
+fn together(runs: &[&Measured]) -> String {
+    let mut rows = Vec::new();
+    for load in by_load(runs) {
+        let ratio = |other: Design| {
+            let rounds = groups(&load, |measured| measured.round).into_iter();
+            let ratios = rounds.filter_map(|round| {
+                let of = |design| Some(round.iter().find(|it| it.design == design)?.run.holds_per_s);
+                Some(of(Design::Together)? / of(other)?)
+            });
+            Spread::of(ratios.collect()).map(|it| it.show(|ratio| format!("{ratio:.2}")))
+        };
+
+        let ratios = [ratio(Design::Postgres), ratio(Design::Rowlock)];
+        if ratios.iter().any(Option::is_some) {
+            let name = [load[0].load.clone(), load[0].run.clients.to_string()];
+            rows.push(name.into_iter().chain(ratios.map(Option::unwrap_or_default)).collect());
+        }
+    }
+    table(TOGETHER, &rows)
 }
 
 fn millions(runs: &[&Measured]) -> String {

@@ -67,6 +67,7 @@ fn use_cases_take_their_keys_from_the_router() {
         "app/restores.rs",
         "webhooks/delivery.rs",
         "email_queue/",
+        "notify/bookmarks.rs",
         "notify/renamed_seats.rs",
     ];
     check(

@@ -3,6 +3,10 @@
 mod attempt;
 pub mod attributes;
 mod change_backlog;
+pub mod duties;
+pub mod fleet;
+pub(crate) mod job_leases;
+pub mod payment_quota;
 pub(crate) mod payment_state;
 pub(crate) mod quorum;
 pub mod restores;
@@ -12,7 +16,6 @@ mod version;
 use std::ops::Deref;
 use std::path::PathBuf;
 use std::sync::Arc;
-use std::sync::atomic::AtomicU32;
 use std::time::Duration;
 
 use api_base::email::{Mailer, NullMailer};
@@ -34,7 +37,10 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use self::change_backlog::ChangeBacklog;
-use crate::app::payment_state::{PendingRefunds, PendingRestore, RunningPayments};
+use self::fleet::Fleet;
+use crate::app::duties::Duties;
+use crate::app::payment_quota::PaymentQuota;
+use crate::app::payment_state::{PendingRestore, RunningPayments};
 use crate::app::quorum::QuorumCheck;
 use crate::broadcasters::Broadcasters;
 use crate::caches::attributes::AttributeCache;
@@ -258,7 +264,10 @@ pub struct Parts {
     pub idempotency_cache: IdempotencyCache,
     pub running_payments: RunningPayments,
     pub(crate) change_backlog: ChangeBacklog,
-    pub(crate) pending_refunds: PendingRefunds,
+    pub payment_quota: PaymentQuota,
+    /// The shards whose payments this server reconciles. It also finishes their abandoned changes, and with the first shard
+    /// it does the work that follows a restore.
+    pub reconciled_shards: Duties,
     pub(crate) pending_restore: PendingRestore,
     restore_times: tokio::sync::OnceCell<restores::RestoreTimes>,
     pub limiter: Arc<Limiter>,
@@ -292,8 +301,7 @@ pub struct Parts {
     pub webhooks: Option<Arc<Sender>>,
     pub visits: Option<Arc<Visits>>,
     pub seller: String,
-    /// Number of API servers that announce themselves to the nodes, with this one.
-    pub running_servers: AtomicU32,
+    pub fleet: Fleet,
     /// Limits concurrent requests: each running request holds one permit.
     pub in_flight: Semaphore,
     pub body_budget: Arc<BodyBudget>,
@@ -381,7 +389,8 @@ impl App {
             idempotency_cache: IdempotencyCache::default(),
             running_payments: RunningPayments::default(),
             change_backlog: ChangeBacklog::default(),
-            pending_refunds: PendingRefunds::default(),
+            payment_quota: PaymentQuota::default(),
+            reconciled_shards: Duties::default(),
             pending_restore: PendingRestore::default(),
             restore_times: tokio::sync::OnceCell::new(),
             limiter: Arc::new(Limiter::new(options.rate_limit, options.quotas, store.clone())),
@@ -409,7 +418,7 @@ impl App {
             webhooks: options.webhooks,
             visits: options.visits,
             seller: options.seller,
-            running_servers: AtomicU32::new(1),
+            fleet: Fleet::default(),
             in_flight: Semaphore::new(IN_FLIGHT_MAX),
             body_budget: Arc::default(),
             overload: Overload::default(),

@@ -21,7 +21,7 @@ struct Entries {
 }
 
 impl SeatMapCache {
-    /// Returns the map with this entity tag, calling `render` if it is not cached.
+    /// Returns the map with this key, calling `render` if it is not cached.
     pub async fn get(
         &self,
         tag: &str,

@@ -131,7 +131,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64) {
                 let mut changed = BTreeSet::new();
                 for change in batch.changes() {
                     apply_change(app, change, &mut changed, &mut pending);
-                    app.broadcasters.observe(&change.kind);
+                    app.broadcasters.observe(change.revision, &change.kind);
                     app.payment_quota.observe(shard, change);
                     app.change_backlog.observe(change);
                     app.idempotency_cache.observe(change);

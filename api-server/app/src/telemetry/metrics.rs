@@ -5,6 +5,7 @@ use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 
+use api_payments::traffic::Traffic;
 use api_search::lag::LagSnapshot;
 use prometheus_client::encoding::text::encode;
 use prometheus_client::encoding::{EncodeLabelSet, EncodeLabelValue};
@@ -61,8 +62,20 @@ struct OutcomeLabels {
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ProviderCallLabels {
+    provider: &'static str,
+    operation: &'static str,
+    work: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct ProviderLabels {
     provider: &'static str,
+}
+
+#[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
+struct ConsumerLabels {
+    consumer: String,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -90,6 +103,8 @@ pub struct Metrics {
     payments: Family<OutcomeLabels, Counter>,
     payment_seconds: Histogram,
     provider_up: Family<ProviderLabels, Gauge>,
+    provider_calls: Family<ProviderCallLabels, Counter>,
+    provider_rate_limits: Family<ProviderLabels, Counter>,
     refunds_owed: Gauge,
     payments_unresolved: Gauge,
     payments_unresolved_age: Gauge,
@@ -98,6 +113,8 @@ pub struct Metrics {
     overloaded: Gauge,
     streams: Gauge,
     keys_missing: Gauge,
+    api_servers: Gauge,
+    leases_held: Family<ConsumerLabels, Gauge>,
     webhooks: Family<OutcomeLabels, Counter>,
     certificates: Family<CertificateLabels, Gauge>,
     search: SearchMetrics,
@@ -150,13 +167,19 @@ impl Default for Metrics {
         );
         registry.register(
             "refunds_owed",
-            "Bookings that money has to go back for, as far as this server knows",
+            "Bookings that money has to go back for, in the shards that this server reconciles",
             refunds_owed.clone(),
         );
+        let provider_calls = Family::default();
+        let what = "HTTP calls to a payment provider, retries included";
+        registry.register("payment_provider_calls", what, provider_calls.clone());
+        let provider_rate_limits = Family::default();
+        let what = "Calls that a payment provider has refused with 429";
+        registry.register("payment_provider_rate_limits", what, provider_rate_limits.clone());
         let (payments_unresolved, payments_unresolved_age) = (Gauge::default(), Gauge::default());
         registry.register(
             "payments_unresolved",
-            "Payment attempts that have been open for 30 seconds at a provider that this server does not have",
+            "Payment attempts that have been open for 30 seconds at a provider that this server does not have, in the shards that it reconciles",
             payments_unresolved.clone(),
         );
         registry.register(
@@ -177,6 +200,12 @@ impl Default for Metrics {
         let streams = Gauge::default();
         let what = "Open streams of seats and of places in waiting rooms; a server takes 8,000";
         registry.register("rowlock_streams", what, streams.clone());
+        let api_servers = Gauge::default();
+        let what = "Running API servers that this one knows of, including itself";
+        registry.register("rowlock_api_servers", what, api_servers.clone());
+        let leases_held = Family::default();
+        let what = "Shards in which this server holds the lease of a consumer";
+        registry.register("rowlock_leases_held", what, leases_held.clone());
         let keys_missing = Gauge::default();
         let what = "Keys that the cluster's API servers sign with, and that this one lacks";
         registry.register("rowlock_keys_missing", what, keys_missing.clone());
@@ -209,6 +238,8 @@ impl Default for Metrics {
             payments,
             payment_seconds,
             provider_up,
+            provider_calls,
+            provider_rate_limits,
             refunds_owed,
             payments_unresolved,
             payments_unresolved_age,
@@ -217,6 +248,8 @@ impl Default for Metrics {
             overloaded,
             streams,
             keys_missing,
+            api_servers,
+            leases_held,
             webhooks,
             certificates,
             search,
@@ -295,6 +328,15 @@ impl Metrics {
         self.overloaded.set(i64::from(is_overloaded));
     }
 
+    pub fn set_api_servers(&self, count: u32) {
+        self.api_servers.set(count.into());
+    }
+
+    pub(crate) fn add_leases_held(&self, consumer: &str, leases: i64) {
+        let labels = ConsumerLabels { consumer: consumer.to_owned() };
+        self.leases_held.get_or_create(&labels).inc_by(leases);
+    }
+
     pub fn set_keys_missing(&self, count: usize) {
         self.keys_missing.set(i64::try_from(count).unwrap_or(i64::MAX));
     }
@@ -306,6 +348,18 @@ impl Metrics {
     /// Counts a webhook call by its outcome, or a loss of messages for an endpoint.
     pub fn count_webhook(&self, outcome: &'static str) {
         self.webhooks.get_or_create(&OutcomeLabels { outcome }).inc();
+    }
+
+    /// Adds the calls that a provider has made since the last scrape.
+    pub fn count_provider_calls(&self, traffic: &Traffic) {
+        let (provider, counts) = (traffic.provider, traffic.take_counts());
+        for ((operation, work), calls) in counts.calls {
+            let labels = ProviderCallLabels { provider, operation, work: work.as_str() };
+            self.provider_calls.get_or_create(&labels).inc_by(calls);
+        }
+
+        let labels = ProviderLabels { provider };
+        self.provider_rate_limits.get_or_create(&labels).inc_by(counts.rate_limited);
     }
 
     pub fn set_provider_up(&self, provider: &'static str, up: bool) {

@@ -2,6 +2,7 @@
 
 mod attributes;
 mod deploy;
+mod fleet;
 mod full_disk;
 pub(crate) mod logs;
 mod lost_sales;

@@ -234,6 +234,29 @@ async fn rejected_messages_are_retried_in_order_without_blocking_other_endpoints
 }
 
 #[tokio::test]
+async fn pause_that_one_server_was_asked_for_delays_the_retry_by_another() {
+    let calls = Arc::new(Mutex::new(0));
+    let counter = Arc::clone(&calls);
+    let ask_for_three_hours = move || {
+        *counter.lock().unwrap() += 1;
+        std::future::ready((StatusCode::TOO_MANY_REQUESTS, [("retry-after", "10800")]))
+    };
+    let router = axum::Router::new().route("/", axum::routing::post(ask_for_three_hours));
+    let (listener, url) = crate::harness::listen().await;
+    tokio::spawn(async move { axum::serve(listener, router).await.unwrap() });
+
+    let hall = Hall::open().await;
+    hall.call(&Receiver { url, ..Receiver::default() }, json!(["booking.confirmed"])).await;
+    hall.sell(0).await;
+    hall.tell(&hall.server().sibling(), hall.told).await;
+
+    hall.try_again().await;
+    assert_eq!(*calls.lock().unwrap(), 1);
+    hall.try_again().await;
+    assert_eq!(*calls.lock().unwrap(), 2);
+}
+
+#[tokio::test]
 async fn slow_endpoint_delays_others_once_and_is_then_served_separately() {
     let (mut hall, slow) = (Hall::open().await, Receiver::start().await);
     hall.call(&slow, json!(["booking.confirmed"])).await;

@@ -1,6 +1,7 @@
 //! HTTP rules that hold for every route.
 
 mod bad_input;
+mod caching;
 mod compression;
 mod connections;
 mod conventions;

@@ -63,6 +63,12 @@ pub(super) const WEBHOOK_ID: Encoding<u128> = Encoding {
     decode: |name| parse_hex(name.strip_prefix(WEBHOOK_PREFIX)?),
 };
 
+pub(super) const PAUSE_PREFIX: &str = "webhook-paused-until.";
+pub(super) const PAUSED_WEBHOOK_ID: Encoding<u128> = Encoding {
+    encode: |id| format!("{PAUSE_PREFIX}{id:032x}"),
+    decode: |name| parse_hex(name.strip_prefix(PAUSE_PREFIX)?),
+};
+
 pub(super) const RGB: Encoding<[u8; 3]> = Encoding {
     encode: |rgb| format!("#{}", hex::encode(rgb)),
     decode: |text| FromHex::from_hex(text.strip_prefix('#')?).ok(),

@@ -15,8 +15,8 @@ use rowlock_proto::{BookingId, BookingReference, EventId, OrganisationId, SeatMa
 use serde_json::{Map, Value};
 
 use super::encoding::{
-    HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM, OFF, ONE, PADDED_HEX, RGB,
-    TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
+    HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM, OFF, ONE, PADDED_HEX,
+    PAUSE_PREFIX, PAUSED_WEBHOOK_ID, RGB, TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
 };
 use super::key::{Family, Key};
 use super::names;
@@ -59,6 +59,9 @@ table! {
         /// The number of messages that each webhook wants at once, if that is more than one.
         WEBHOOK_CONCURRENCY: Family<u128, u8> = (WEBHOOK_PREFIX, WEBHOOK_ID, plain()), Kept, NotCopied, Unchanged,
             (0xab, 16) => "webhook-concurrency.000000000000000000000000000000ab=16";
+        /// The time before which each webhook has asked not to be called, in milliseconds since 1970.
+        WEBHOOK_PAUSED_UNTIL: Family<u128, u64> = (PAUSE_PREFIX, PAUSED_WEBHOOK_ID, plain()), Kept, NotCopied, Unchanged,
+            (0xab, 1_500) => "webhook-paused-until.000000000000000000000000000000ab=1500";
     }
 
     mod event for EventId {
@@ -161,6 +164,24 @@ table! {
         /// The name of the last search for which the shard was checked.
         SEARCH: Key<String> = ("search", plain()), Kept, NotCopied, Unchanged,
             "1500-2500".into() => "search=1500-2500";
+    }
+
+    mod notified for names::Notified {
+        /// The revision up to which waitlist offers and paid refunds are announced.
+        AUTOMATIC: Key<u64> = ("automatic", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "automatic=1500";
+        /// The revision up to which mass mailings are sent.
+        MASS: Key<u64> = ("mass", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "mass=1500";
+        /// The number of the last booking that has heard of the last new date. It is absent once all have.
+        NEW_DATE_AFTER: Key<u32> = ("new-date.after", plain()), Kept, NotCopied, Unchanged,
+            256 => "new-date.after=256";
+        /// The revision of the last new date whose mailing has begun.
+        NEW_DATE_REVISION: Key<u64> = ("new-date.revision", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "new-date.revision=1500";
+        /// The revision up to which tickets and other personal notifications are sent.
+        PERSONAL: Key<u64> = ("personal", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "personal=1500";
     }
 
     mod payments for names::Payments {

@@ -3,7 +3,7 @@
 use rowlock_client::attributes as stored;
 use rowlock_client::shared_attributes as shared;
 use rowlock_client::types::ShardId;
-use rowlock_proto::{EventId, OrganisationId, UserId};
+use rowlock_proto::{EventId, OrganisationId, Slot, UserId};
 
 use super::key::Holder;
 
@@ -41,6 +41,8 @@ names! {
     LostSaleSearches = "lost-sale-searches";
     /// The progress of checking a shard's moved orders.
     MovesChecked = "moves-checked";
+    /// The progress of one consumer's notifications in a shard.
+    Notified = "notified";
     Payments = "payments";
     Restores = "restores";
     /// One time in the calendar of a run, which one date can claim.
@@ -136,6 +138,18 @@ impl LostSaleSearches {
 impl MovesChecked {
     pub fn of(shard: ShardId) -> Self {
         Self(hash(Self::KIND, shard.0))
+    }
+}
+
+impl Notified {
+    /// Returns a name that lies in `shard` itself: the first of a series whose slot belongs to it.
+    pub fn of(consumer: &str, shard: ShardId, shard_of: impl Fn(Slot) -> ShardId) -> Self {
+        /// Even a shard with a single slot is found long before. One without slots has no feed to follow.
+        const TRIES_MAX: u32 = 1 << 20;
+
+        let name = |number: u32| hash(Self::KIND, format!("{consumer} {} {number}", shard.0));
+        let found = (0..TRIES_MAX).map(name).find(|holder| shard_of(holder.slot()) == shard);
+        Self(found.unwrap_or_else(|| name(0)))
     }
 }
 

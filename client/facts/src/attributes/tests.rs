@@ -79,6 +79,7 @@ fn names_have_their_golden_kinds_and_texts() {
     check(names::LostCharge::of("pi_1"), "lost-sale", "pi_1");
     check(names::LostSaleSearches::of_cluster(), "lost-sale-searches", "");
     check(names::MovesChecked::of(ShardId(12)), "moves-checked", "12");
+    check(names::Notified::of("letters", ShardId(3), |_| ShardId(3)), "notified", "letters 3 0");
     check(names::Payments::of_cluster(), "payments", "");
     check(names::Restores::of_cluster(), "restores", "");
     check(names::RunTimeClaim::of(EventId(7), 15), "run-time", "evt-00000000000000000000000007 15");
@@ -91,6 +92,15 @@ fn names_have_their_golden_kinds_and_texts() {
         "shop-reference",
         &format!("{organisation}/o-42"),
     );
+}
+
+#[test]
+fn progress_of_notifications_lies_in_the_shard_of_its_feed() {
+    let shard_of = |slot: rowlock_proto::Slot| ShardId(u32::from(slot.number()) % 16);
+    for shard in (0..16).map(ShardId) {
+        let holder = names::Notified::of("letters", shard, shard_of);
+        assert_eq!(shard_of(holder.stored().slot()), shard);
+    }
 }
 
 #[test]

@@ -3,5 +3,6 @@
 
 mod cluster;
 mod engine;
+mod leases;
 mod node;
 mod provider_check;

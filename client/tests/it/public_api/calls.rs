@@ -160,6 +160,7 @@ functions! { Client:
     fn with_call_timeout(it: &Client, call_timeout: Duration) -> Client;
     fn from_replicas(it: &Client, age_max: Duration) -> Client;
     fn since_write(it: &Client, slot: Slot) -> Option<Duration>;
+    fn set_fleet_position(it: &Client, position: u32);
     fn map(it: &Client) -> ClusterMap;
     fn certificate_expiry(it: &Client) -> Option<tls::Expiry>;
     fn shard_count(it: &Client) -> u32;

@@ -32,6 +32,47 @@ const _: Option<u64> = <Minimal as consume::Handle>::BEGIN;
 const _: usize = <Minimal as consume::Handle>::STEP_MAX;
 const _: bool = <Minimal as consume::Handle>::MERGES_BACKLOG;
 
+fn notify_of_lease<H: consume::Handle>(handler: &mut H, shard: ShardId) {
+    handler.lease_began(shard);
+    handler.lease_ended(shard);
+}
+
+impl consume::Job for Minimal {
+    async fn round(&mut self) -> Duration {
+        Duration::ZERO
+    }
+}
+
+impl consume::Preference for Shared {
+    fn rank(&self) -> Option<u32> {
+        None
+    }
+
+    fn is_awaited(&self) -> bool {
+        false
+    }
+
+    fn report(&self, _: consume::LeaseStatus) {}
+}
+
+implements! {
+    consume::LeaseStatus: [Data, Copy];
+}
+
+const _: [consume::LeaseStatus; 3] =
+    [consume::LeaseStatus::Holding, consume::LeaseStatus::Waiting, consume::LeaseStatus::Idle];
+
+functions! { Client:
+    async consume_with_preference[H: consume::Handle](
+        it: &Client, shard: ShardId, consumer: &consume::Consumer,
+        preference: &dyn consume::Preference, handler: &mut H, stop: impl Future<Output = ()> + Send,
+    );
+    async run_leased[J: consume::Job](
+        it: &Client, shard: ShardId, consumer: &consume::Consumer,
+        preference: &dyn consume::Preference, job: &mut J, stop: impl Future<Output = ()> + Send,
+    );
+}
+
 /// Generic code relies on the bounds that the traits promise.
 fn use_bounds<H: consume::Handle>(handler: &mut H, error: H::Error) -> impl Send {
     (error.to_string(), error, handler.changes(ShardId(0), &[]))

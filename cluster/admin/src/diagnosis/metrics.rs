@@ -5,6 +5,9 @@ use std::collections::BTreeMap;
 /// Labels whose values our code chooses. Operators choose those of others, such as a bucket's address.
 const SAFE_LABELS: &[&str] =
     &["certificate", "commit", "kind", "le", "node", "outcome", "shard", "task", "version", "what"];
+/// The reconciler's consumer is named after the payment providers, as in `api-reconciler.paypal.stripe`.
+const SAFE_CONSUMER_PARTS: &[&str] =
+    &["api-buyer-expiry", "api-reconciler", "paypal", "sandbox", "stripe"];
 /// Consumers of the change feed that are part of the product.
 const SAFE_CONSUMERS: &[&str] =
     &["letters", "texts", "user-lists", "user-lists.reading", "webhook-retries", "webhooks"];
@@ -64,7 +67,9 @@ impl Metrics {
         let mut numbers = BTreeMap::new();
         for (name, value) in self.series.values_mut().flatten().flat_map(|it| &mut it.labels) {
             let is_safe = SAFE_LABELS.contains(&name.as_str())
-                || (name == "consumer" && SAFE_CONSUMERS.contains(&value.as_str()));
+                || (name == "consumer" && SAFE_CONSUMERS.contains(&value.as_str()))
+                || (name == "consumer"
+                    && value.split('.').all(|part| SAFE_CONSUMER_PARTS.contains(&part)));
             if !is_safe {
                 let next = numbers.len() + 1;
                 *value = format!("redacted-{}", numbers.entry(value.clone()).or_insert(next));

@@ -53,6 +53,9 @@ pub struct PlaygroundPlan {
     /// The nodes' `--user-cache-mib` at the last start.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub user_cache_mib: Option<u64>,
+    /// The nodes' `--leaders-together` at the last start.
+    #[serde(default, skip_serializing_if = "std::ops::Not::not")]
+    pub leaders_together: bool,
     pub grpc_port: u16,
     /// True until the restore of a backup is complete.
     #[serde(default)]

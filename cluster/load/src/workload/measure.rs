@@ -16,6 +16,7 @@ use rowlock_cluster_base::signals::Signals;
 use crate::workload::connections::Connections;
 use crate::workload::cpu::{Cost, Meter};
 use crate::workload::ending::{self, Ending, Ends};
+use crate::workload::feed_readers::{RaftCost, Readers};
 use crate::workload::path::Caller;
 use crate::workload::run::{self, After, Seen, Shared, Source};
 use crate::workload::schedule::Schedule;
@@ -71,6 +72,10 @@ pub struct Args {
     /// Measure the CPU time of the playground's servers, until they have finished the work that the load left.
     #[arg(long)]
     until_idle: bool,
+    /// Follow the change feed on this number of connections to a playground's nodes, and measure the CPU time of their
+    /// Raft threads.
+    #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(u16).range(1..=500))]
+    feed_readers: Option<u16>,
     /// Leave the events on sale afterwards.
     #[arg(long)]
     pub(super) keep: bool,
@@ -92,6 +97,9 @@ impl Args {
         }
         if self.events.is_some() && !matches!(self.kind, Kind::Onsale | Kind::Besta) {
             usage!("--events applies only to the onsale and besta workloads");
+        }
+        if self.feed_readers.is_some() && self.kind == Kind::Purchase {
+            usage!("--feed-readers does not apply to the purchase workload");
         }
         if self.purchase != purchase::Args::default() && self.kind != Kind::Purchase {
             usage!(
@@ -116,6 +124,9 @@ pub async fn run(
     confirm: impl FnOnce() -> anyhow::Result<()>,
     show: impl FnOnce(&Summary) -> anyhow::Result<()>,
 ) -> anyhow::Result<bool> {
+    if args.feed_readers.is_some() && !context.endpoints.is_empty() {
+        usage!("--feed-readers requires a playground: name one with --data");
+    }
     if args.until_idle && !context.endpoints.is_empty() {
         usage!("--until-idle requires a playground: name one with --data");
     }
@@ -171,8 +182,15 @@ async fn load(
         true => Some(meter(context).await?),
         false => None,
     };
+    let readers = match args.feed_readers {
+        Some(count) => Some(Box::pin(Readers::start(context, count.into())).await?),
+        None => None,
+    };
     context.reporter.note(&format!("measuring for {} s", args.seconds));
     let mut measured = drive(args, context, callers, source.clone(), after).await?;
+    if let Some(readers) = readers {
+        measured.raft_cost = Some(Box::pin(readers.stop(measured.seen.ok)).await?);
+    }
     let cost = match meter {
         Some(meter) => Some(meter.stop(measured.seen.ok).await.context("wait for idle servers")?),
         None => None,
@@ -281,6 +299,7 @@ struct Measured {
     holds_per_s: f64,
     /// Requests of an open loop that were due while no client was free.
     not_sent: u64,
+    raft_cost: Option<RaftCost>,
 }
 
 async fn drive(
@@ -327,7 +346,7 @@ async fn drive(
     let (holds, time) = if args.rate.is_some() { in_time } else { (seen.ok, took) };
     #[expect(clippy::cast_precision_loss, reason = "counts far below 2^52")]
     let holds_per_s = holds as f64 / time.as_secs_f64().max(f64::MIN_POSITIVE);
-    Ok(Measured { seen, took, holds_per_s, not_sent })
+    Ok(Measured { seen, took, holds_per_s, not_sent, raft_cost: None })
 }
 
 fn report(
@@ -370,6 +389,7 @@ fn report(
             unavailable_p99_ms: ms(&seen.unavailable_us, 0.99),
         }),
         cost,
+        raft_cost: measured.raft_cost,
     };
     // Clients stop before the time is over only when nothing is left for them.
     if seen.sold_out && *took < Duration::from_secs(args.seconds) {

@@ -12,6 +12,7 @@ mod builds;
 pub mod connections;
 pub mod cpu;
 pub mod ending;
+pub mod feed_readers;
 pub mod measure;
 pub mod path;
 pub mod purchase;
@@ -25,6 +26,7 @@ use serde::Serialize;
 
 use self::cpu::Cost;
 use self::ending::Ending;
+use self::feed_readers::RaftCost;
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum, Serialize)]
 #[serde(rename_all = "lowercase")]
@@ -73,6 +75,8 @@ pub struct Summary {
     pub open: Option<Open>,
     #[serde(flatten)]
     pub cost: Option<Cost>,
+    #[serde(flatten)]
+    pub raft_cost: Option<RaftCost>,
 }
 
 /// Further results of an open loop. Every request that was due is in `holds_ok`, `holds_refused`, `unknown` (no answer

@@ -124,6 +124,29 @@ impl Connection {
         }
     }
 
+    /// Returns the socket of a connection without TLS.
+    pub fn plain_socket(&self) -> Option<&TcpStream> {
+        match &self.stream {
+            Stream::Plain(tcp) => Some(tcp),
+            Stream::Tls(_) => None,
+        }
+    }
+
+    /// Makes the caller's runtime wait for the socket, instead of the one that opened or accepted it. The TLS session and
+    /// the bytes that it has buffered stay as they are.
+    #[cfg(unix)]
+    pub fn move_to_current_runtime(&mut self) -> io::Result<()> {
+        let tcp = match &mut self.stream {
+            Stream::Plain(tcp) => tcp,
+            Stream::Tls(stream) => stream.get_mut().0.get_mut(),
+        };
+
+        // The socket can't be taken out of a TLS stream, so a second descriptor replaces the first.
+        let descriptor = std::os::fd::AsFd::as_fd(&*tcp).try_clone_to_owned()?;
+        *tcp = TcpStream::from_std(descriptor.into())?;
+        Ok(())
+    }
+
     /// Fails once the peer's certificate is no longer accepted. Each read and write checks this.
     fn check(&self) -> io::Result<()> {
         match &self.peer {

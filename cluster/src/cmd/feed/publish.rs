@@ -8,7 +8,7 @@ use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::error::usage;
 use rowlock_cluster_base::socket::Server;
 use rowlock_cluster_base::table::{row, table};
-use rowlock_cluster_feeds::publish::kafka::{Kafka, Mechanism, Topics};
+use rowlock_cluster_feeds::publish::kafka::{Kafka, Mechanism, Producer, Topics};
 use rowlock_cluster_feeds::publish::{
     self, Access, Broker, DeadLetters, Failover, Login, Nats, PublishSettings, Published, Tls,
     republish, service,
@@ -130,7 +130,7 @@ impl Target {
                 true => Topics::PerType { prefix: topic_prefix.unwrap_or_default() },
                 false => Topics::One(topic),
             };
-            Box::new(Failover::new(Kafka { access, mechanism: sasl, topics, flat }, kafka))
+            Box::new(Producer::new(Kafka { access, mechanism: sasl, topics, flat }, kafka))
         })
     }
 

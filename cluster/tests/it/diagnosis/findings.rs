@@ -290,6 +290,13 @@ fn take_over_is_named_until_every_shard_has_begun() {
 }
 
 #[test]
+fn leaders_together_on_only_some_nodes_is_advice() {
+    let on_some = |facts: &mut Facts| facts.view.leaders_together = [1, 2].into();
+    check(on_some, &["?leaders-together-differs 3"], "rowctl node config 3");
+    check(|facts| facts.view.leaders_together = NODES.into(), &[], "healthy");
+}
+
+#[test]
 fn drained_leaders_are_advice() {
     let drained = |facts: &mut Facts| facts.view.leaders_drained = [3].into();
     check(drained, &["?leaders-drained 3"], "rowctl node drain 3 --leaders-only --undo");

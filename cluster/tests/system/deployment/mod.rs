@@ -1,6 +1,7 @@
 //! The package, and the files of `deploy/`.
 
 mod compose;
+mod fleet;
 mod init;
 mod kubernetes;
 mod package;

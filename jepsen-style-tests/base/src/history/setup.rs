@@ -12,6 +12,8 @@ use serde::Serialize;
 pub const ZONES: u64 = 3;
 /// Limit on the memory for idle events.
 pub const EVENT_CACHE_KIB: &str = "event_cache_kib";
+/// Client threads of five seeds in a row. Small machines have none, so that is tested too.
+const CLIENT_THREADS: [u16; 5] = [2, 4, 2, 4, 0];
 /// The limits of the node's `TestLimits`, with values that a run's load reaches.
 const LIMITS: [(&str, [u16; 2]); 5] = [
     (EVENT_CACHE_KIB, [0, 16]),
@@ -31,14 +33,22 @@ pub struct Setup {
     pub user_cache_mib: Option<u64>,
     /// Pause between integrity checks.
     pub check_interval_seconds: Option<u64>,
+    /// Programs of earlier releases ignore it.
+    pub client_threads: Option<u16>,
     /// Lowered internal limits. Programs of earlier releases ignore them.
     pub limits: BTreeMap<&'static str, u16>,
 }
 
 impl Default for Setup {
     fn default() -> Self {
-        let limits = BTreeMap::new();
-        Self { tls: true, zones: 0, user_cache_mib: None, check_interval_seconds: None, limits }
+        Self {
+            tls: true,
+            zones: 0,
+            user_cache_mib: None,
+            check_interval_seconds: None,
+            client_threads: None,
+            limits: BTreeMap::new(),
+        }
     }
 }
 
@@ -59,6 +69,7 @@ impl Setup {
                 random.random_bool(0.5).then_some(1)
             },
             check_interval_seconds: random.random_bool(0.5).then_some(10),
+            client_threads: usize::try_from(seed % 5).ok().map(|turn| CLIENT_THREADS[turn]),
         }
     }
 
@@ -82,6 +93,9 @@ impl fmt::Display for Setup {
         }
         if let Some(seconds) = self.check_interval_seconds {
             write!(f, ", check_interval_seconds {seconds}")?;
+        }
+        if let Some(threads) = self.client_threads {
+            write!(f, ", client_threads {threads}")?;
         }
         self.limits.iter().try_for_each(|(name, value)| write!(f, ", {name} {value}"))
     }

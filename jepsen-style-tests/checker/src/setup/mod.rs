@@ -99,6 +99,11 @@ pub fn check(setup: &Setup, nodes: &[Node]) -> Vec<Violation> {
         if setup.zones > 0 && zone.is_empty() {
             found.push(format!("the cluster's record has no zone for node {id}"));
         }
+        if let Some(threads) = setup.client_threads
+            && !log.contains(&format!("client_threads={threads}"))
+        {
+            found.push(format!("node {id} did not log that it has {threads} client threads"));
+        }
         for (name, value) in &setup.limits {
             if !log.contains(&format!("test_{name}: Some({value})")) {
                 found.push(format!("node {id} did not log that {name} is {value}"));

@@ -70,6 +70,10 @@ pub struct Map {
     pub zones: BTreeMap<NodeId, String>,
     /// Nodes that those nodes reach in turn.
     pub reached: BTreeSet<u64>,
+    /// Nodes that run with `--leaders-together`, of those in `zones`.
+    pub leaders_together: BTreeSet<NodeId>,
+    /// Leaders of the shards that other nodes led at the last poll.
+    pub leaders: BTreeMap<ShardId, NodeId>,
 }
 
 impl Map {
@@ -137,6 +141,8 @@ impl Map {
             stores: BTreeMap::new(),
             zones: BTreeMap::new(),
             reached: BTreeSet::new(),
+            leaders_together: BTreeSet::new(),
+            leaders: BTreeMap::new(),
         }
     }
 

@@ -35,6 +35,8 @@ pub(crate) struct Cluster {
     bootstrap: bool,
     /// Nodes that agree only to shards that begin at cluster version 1.
     pub(crate) at_version_1: Vec<u64>,
+    /// Nodes that start with `--leaders-together`.
+    pub(crate) leaders_together: Vec<u64>,
 }
 
 impl Cluster {
@@ -63,8 +65,15 @@ impl Cluster {
         let addrs =
             listeners.iter().map(|(&id, listener)| (id, listener.local_addr().unwrap())).collect();
         let (nodes, dir) = (BTreeMap::new(), TempDir::new().unwrap());
-        let mut cluster =
-            Self { nodes, addrs, dir, event_cache_mib, bootstrap, at_version_1: Vec::new() };
+        let mut cluster = Self {
+            nodes,
+            addrs,
+            dir,
+            event_cache_mib,
+            bootstrap,
+            at_version_1: Vec::new(),
+            leaders_together: Vec::new(),
+        };
         for (id, listener) in listeners.into_iter().filter(|&(id, _)| id <= running) {
             let node = Node::start_on(cluster.config(id), listener).unwrap();
             cluster.nodes.insert(id, node);
@@ -100,7 +109,10 @@ impl Cluster {
             feed_changes: 500_000,
             check: CheckPace { check_interval_seconds: 1, ..CheckPace::default() },
             test_limits: rowlock_node::config::TestLimits::default(),
-            placement: rowlock_node::config::Placement::default(),
+            placement: rowlock_node::config::Placement {
+                leaders_together: self.leaders_together.contains(&id),
+                ..Default::default()
+            },
             tls: None,
         }
     }

@@ -140,20 +140,27 @@ impl Consumers {
         self.answer(name)
     }
 
+    /// Returns the refusal for `holder` if another holder has the consumer's lease at the time of `clock`.
+    pub(crate) fn lease_refusal(&self, clock: Clock, name: &str, holder: &str) -> Option<Refusal> {
+        let lease = self.by_name.get(name)?.lease.as_ref()?;
+        let limit = lease_ends_ms(clock, lease);
+
+        let is_taken = limit > clock.now_ms && lease.holder != holder;
+        is_taken.then(|| Refusal { limit, ..Refusal::of(ErrorCode::ConsumerLeased) })
+    }
+
     fn lease(&mut self, outbox: &mut Outbox, name: &str, holder: &str, ttl_ms: u64) -> Answer {
         let now_ms = outbox.clock.now_ms;
         let Some(consumer) = self.by_name.get(name) else {
             return refuse(ErrorCode::ConsumerNotFound);
         };
+        if let Some(refusal) = self.lease_refusal(outbox.clock, name, holder) {
+            return Err(refusal);
+        }
+
         let until_ms = now_ms.saturating_add(ttl_ms);
         let number = match &consumer.lease {
-            Some(lease) if lease_ends_ms(outbox.clock, lease) > now_ms => {
-                if lease.holder != holder {
-                    let limit = lease_ends_ms(outbox.clock, lease);
-                    return Err(Refusal { limit, ..Refusal::of(ErrorCode::ConsumerLeased) });
-                }
-                lease.number
-            }
+            Some(lease) if lease_ends_ms(outbox.clock, lease) > now_ms => lease.number,
             Some(_) | None => self.leases.saturating_add(1),
         };
         self.leases = self.leases.max(number);

@@ -55,8 +55,8 @@ pub struct Sender {
     allow_http: bool,
     /// If set, messages are written here, and no endpoint is called.
     directory: Option<PathBuf>,
-    /// Times before which endpoints have asked not to be called (`Retry-After`), by organisation and number. Servers
-    /// don't share these times.
+    /// Times before which endpoints have asked not to be called (`Retry-After`), by organisation and number.
+    /// `webhooks::pauses` passes them on to the other servers.
     pauses: Mutex<BTreeMap<(OrganisationId, u128), u64>>,
 }
 

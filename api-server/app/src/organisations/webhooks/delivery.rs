@@ -12,7 +12,7 @@ use rowlock_client::webhooks::{DELIVERIES_MAX, Delivery, Endpoint, Progress, Rep
 use rowlock_client::{CLUSTER, Error, key};
 use tokio::time::Instant;
 
-use super::concurrency;
+use super::{concurrency, pauses};
 use crate::app::App;
 use crate::auth::emails;
 use crate::delivery::webhook_sender::message::{Message, OPT_IN_KINDS};
@@ -189,6 +189,11 @@ pub(super) async fn report_deliveries(
     progress: Progress,
     mut deliveries: Vec<Delivery>,
 ) -> Result<(), Error> {
+    // The pause is stored first, so that no server sees the endpoint lagging without it.
+    if progress != Progress::Taken && !deliveries.is_empty() {
+        Box::pin(pauses::share(app, target, key::request_key())).await;
+    }
+
     let old = deliveries.len().saturating_sub(DELIVERIES_MAX);
     deliveries.drain(..old);
     let report = Report { shard: shard.0, progress, deliveries };

@@ -8,7 +8,7 @@ use rowlock_client::types::OrganisationId;
 use rowlock_client::webhooks::{Endpoint, SECRETS_MAX, Webhook};
 use rowlock_proto::ErrorCode;
 
-use super::concurrency;
+use super::{concurrency, pauses};
 use crate::app::{App, Call};
 use crate::delivery::webhook_sender::message::{KINDS, Message, OPT_IN_KINDS};
 use crate::delivery::webhook_sender::{Sender, Target};
@@ -212,5 +212,11 @@ pub async fn delete(
 /// Sends a test message. Returns the HTTP status of the response, or 0 if there was none.
 pub async fn test(call: &Call, found: &ManagedOrganisation, id: &str) -> Result<u32, Problem> {
     let target = find(found, id)?.target();
-    Ok(require_webhook_sender(&call.app)?.send(&target, &Message::test(time::now_ms())).await)
+    let message = Message::test(time::now_ms());
+    let status = require_webhook_sender(&call.app)?.send(&target, &message).await;
+
+    if status != 0 {
+        Box::pin(pauses::share(&call.app, &target, call.request.step_key())).await;
+    }
+    Ok(status)
 }

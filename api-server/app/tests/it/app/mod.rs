@@ -1,3 +1,4 @@
 //! Tests of `src/app`.
 
+mod fleet;
 mod supervisor;

@@ -8,8 +8,9 @@ use rowlock_types::access::{Grant, UserKind};
 use rowlock_types::email_queue::EmailQueue;
 use rowlock_types::rows::EmailHash;
 use rowlock_types::shifts::Till;
-use rowlock_types::{AccountView, ConsumerView, OrganisationView, User, UserListView};
+use rowlock_types::{AccountView, ConsumerView, OrganisationView, Refusal, User, UserListView};
 
+use crate::clock::Clock;
 use crate::cluster::ClusterRecord;
 use crate::directory::organisations::receipt_numbers::RunningNumber;
 use crate::directory::organisations::shifts::Shift;
@@ -124,6 +125,12 @@ impl State {
     /// Returns all consumers of the feed, sorted by name.
     pub fn consumers(&self) -> Vec<ConsumerView> {
         self.consumers.views()
+    }
+
+    /// Returns the refusal that a request for a lease would get in an entry stamped `stamp_ms`, if another holder has it.
+    pub fn lease_refusal(&self, stamp_ms: u64, name: &str, holder: &str) -> Option<Refusal> {
+        let clock = Clock { now_ms: self.clock_ms().max(stamp_ms), ..self.outbox.clock };
+        self.consumers.lease_refusal(clock, name, holder)
     }
 
     /// Returns each consumer's position.

@@ -13,7 +13,7 @@ fn check(last: [Option<u64>; 2], leads: [usize; 2], expected: u64) {
         is_drained: false,
     });
     let leads = BTreeMap::from([(NodeId(2), leads[0]), (NodeId(3), leads[1])]);
-    let (node, _) = successor(&[second, third], &leads).unwrap();
+    let (node, _) = successor(&[second, third], &leads, false).unwrap();
     assert_eq!(node, NodeId(expected), "{last:?} {leads:?}");
 }
 
@@ -26,8 +26,8 @@ fn drained_node_succeeds_only_if_no_other_can() {
         is_drained,
     });
     let leads = BTreeMap::from([(NodeId(3), 5)]);
-    assert_eq!(successor(&candidates, &leads).unwrap().0, NodeId(3));
-    assert_eq!(successor(&candidates[..1], &leads).unwrap().0, NodeId(2));
+    assert_eq!(successor(&candidates, &leads, false).unwrap().0, NodeId(3));
+    assert_eq!(successor(&candidates[..1], &leads, false).unwrap().0, NodeId(2));
 }
 
 #[test]
@@ -38,5 +38,17 @@ fn successor_is_the_caught_up_node_with_fewest_leaderships() {
     check([Some(300), Some(500)], [4, 5], 3);
     check([None, Some(500)], [0, 5], 3);
     check([None, None], [1, 0], 3);
-    assert_eq!(successor(&[], &BTreeMap::new()), None);
+    assert_eq!(successor(&[], &BTreeMap::new(), false), None);
+}
+
+#[test]
+fn successor_leads_the_most_shards_if_leaders_are_kept_together() {
+    let candidates = [(2, false), (3, false), (4, true)].map(|(node, is_drained)| Candidate {
+        node: NodeId(node),
+        replica: ReplicaId(node),
+        last: Some(9),
+        is_drained,
+    });
+    let leads = BTreeMap::from([(NodeId(3), 1), (NodeId(4), 2)]);
+    assert_eq!(successor(&candidates, &leads, true).unwrap().0, NodeId(3));
 }
