@@ -9542,6 +9542,9 @@ pub struct LookReply {
     /// Nodes that answered this one's last poll.
     #[prost(uint64, repeated, tag = "42")]
     pub reached: ::prost::alloc::vec::Vec<u64>,
+    /// The node's --leaders-together.
+    #[prost(bool, tag = "43")]
+    pub leaders_together: bool,
     /// The node leads no shard that another can lead: see Cluster.DrainLeaders.
     #[prost(bool, tag = "240")]
     pub leaders_drained: bool,
@@ -13088,8 +13091,12 @@ pub mod repair_server {
 pub struct ListApiServersRequest {}
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ApiServers {
+    /// Empty in the answer to an announcement that has `fleet`.
     #[prost(message, repeated, tag = "1")]
     pub servers: ::prost::alloc::vec::Vec<ApiServer>,
+    /// Set in that answer. A node of 0.2.0 sends `servers` instead.
+    #[prost(message, optional, tag = "2")]
+    pub fleet: ::core::option::Option<FleetReply>,
 }
 #[derive(Clone, PartialEq, ::prost::Message)]
 pub struct ApiServer {
@@ -13114,6 +13121,9 @@ pub struct ApiServer {
     /// Time since the announcement. The node sets it.
     #[prost(uint64, tag = "7")]
     pub age_ms: u64,
+    /// Only in announcements, from release 0.3.0 on.
+    #[prost(message, optional, tag = "8")]
+    pub fleet: ::core::option::Option<FleetRequest>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ApiServerKey {
@@ -13122,6 +13132,69 @@ pub struct ApiServerKey {
     pub kind: ::prost::alloc::string::String,
     #[prost(string, tag = "2")]
     pub id: ::prost::alloc::string::String,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FleetRequest {
+    /// At most 64.
+    #[prost(message, repeated, tag = "1")]
+    pub consumers: ::prost::alloc::vec::Vec<ApiServerConsumer>,
+    /// If set, the caller asks for the changes of the roster since this version. A server asks only one node.
+    #[prost(message, optional, tag = "2")]
+    pub known_roster: ::core::option::Option<RosterVersion>,
+}
+/// A consumer of the change feed that an API server runs.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ApiServerConsumer {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    /// The server competes for the consumer's leases in the shards below this number.
+    #[prost(uint32, tag = "2")]
+    pub shards: u32,
+    /// Shards whose lease the server waits for, as its preferred holder.
+    #[prost(uint32, repeated, tag = "3")]
+    pub awaited_shards: ::prost::alloc::vec::Vec<u32>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct FleetReply {
+    /// The setups of all running servers. A server runs unless it has stopped, or was silent for over ten seconds.
+    #[prost(string, repeated, tag = "1")]
+    pub setups: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// False while the node has not listened for long enough to know all servers.
+    #[prost(bool, tag = "2")]
+    pub has_roster: bool,
+    /// Set if it was asked for, and the node has it.
+    #[prost(message, optional, tag = "3")]
+    pub roster: ::core::option::Option<RosterUpdate>,
+}
+#[derive(Clone, Copy, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct RosterVersion {
+    /// Names one run of one node; 0 if the caller has no roster.
+    #[prost(uint64, tag = "1")]
+    pub id: u64,
+    #[prost(uint64, tag = "2")]
+    pub changes: u64,
+}
+/// Changes of the roster, which is a node's list of running servers.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RosterUpdate {
+    #[prost(message, optional, tag = "1")]
+    pub version: ::core::option::Option<RosterVersion>,
+    /// True if `running` replaces the caller's roster.
+    #[prost(bool, tag = "2")]
+    pub is_whole: bool,
+    /// Servers that are new, or whose consumers have changed.
+    #[prost(message, repeated, tag = "3")]
+    pub running: ::prost::alloc::vec::Vec<RosterEntry>,
+    /// Names of servers that no longer run.
+    #[prost(string, repeated, tag = "4")]
+    pub gone: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct RosterEntry {
+    #[prost(string, tag = "1")]
+    pub name: ::prost::alloc::string::String,
+    #[prost(message, repeated, tag = "2")]
+    pub consumers: ::prost::alloc::vec::Vec<ApiServerConsumer>,
 }
 /// Generated client implementations.
 pub mod presence_client {
@@ -13216,7 +13289,7 @@ pub mod presence_client {
             self.inner = self.inner.max_encoding_message_size(limit);
             self
         }
-        /// Lists the calling API server for ten minutes, and returns all.
+        /// Lists the calling API server for ten minutes, and returns all servers, or the answer to its `fleet`.
         pub async fn announce(
             &mut self,
             request: impl tonic::IntoRequest<super::ApiServer>,
@@ -13275,7 +13348,7 @@ pub mod presence_server {
     /// Generated trait containing gRPC methods that should be implemented for use with PresenceServer.
     #[async_trait]
     pub trait Presence: std::marker::Send + std::marker::Sync + 'static {
-        /// Lists the calling API server for ten minutes, and returns all.
+        /// Lists the calling API server for ten minutes, and returns all servers, or the answer to its `fleet`.
         async fn announce(
             &self,
             request: tonic::Request<super::ApiServer>,
