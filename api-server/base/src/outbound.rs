@@ -16,7 +16,7 @@ use std::time::Duration;
 
 use axum::BoxError;
 use axum::body::HttpBody;
-use axum::http::{Request, Response, StatusCode};
+use axum::http::{HeaderValue, Method, Request, Response, StatusCode, header};
 use bytes::Bytes;
 use http_body_util::{BodyExt, Full, Limited};
 use hyper_rustls::ConfigBuilderExt as _;
@@ -112,7 +112,9 @@ impl Outbound {
         trace::client_span(|| span_name.into(), call).await
     }
 
-    async fn call(&self, request: Request<Full<Bytes>>) -> Result<Response<Bytes>, Error> {
+    async fn call(&self, mut request: Request<Full<Bytes>>) -> Result<Response<Bytes>, Error> {
+        add_usual_headers(&mut request);
+
         let tunnels = self.guard.as_ref().map(|(_, tunnels)| tunnels);
         if let Some(client) = tunnels.and_then(|tunnels| tunnels.client_for(request.uri())) {
             let answer = client.request(request).await;
@@ -129,6 +131,19 @@ impl Outbound {
             failure(error.is_connect() || error.is_builder(), &error.without_url())
         })?;
         read(Response::<reqwest::Body>::from(answer)).await
+    }
+}
+
+/// Adds the headers without which some firewalls and servers refuse a request.
+fn add_usual_headers(request: &mut Request<Full<Bytes>>) {
+    let may_have_body = [Method::POST, Method::PUT, Method::PATCH].contains(request.method());
+    let is_empty = request.body().is_end_stream();
+
+    let headers = request.headers_mut();
+    headers.entry(header::USER_AGENT).or_insert(HeaderValue::from_static("Rowlock"));
+    // Hyper states the length only of a body that is not empty.
+    if may_have_body && is_empty {
+        headers.insert(header::CONTENT_LENGTH, HeaderValue::from_static("0"));
     }
 }
 

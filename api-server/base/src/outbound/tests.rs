@@ -166,3 +166,17 @@ async fn calls_follow_the_proxy_variables_except_to_loopback() {
     assert_eq!(lines(&secure), [format!("connect {address} http/1.1")]);
     assert_eq!(lines(&exempt), ["get / http/1.1"; 3]);
 }
+
+#[tokio::test]
+async fn requests_name_their_sender_and_an_empty_post_states_its_length() {
+    let (peer, outbound) = (Peer::start(PRIVATE, OK).await, Outbound::new(false).unwrap());
+    let url = format!("http://{}/", peer.address);
+    get(&outbound, &url).await.unwrap();
+    let post = Request::post(&url).body(Full::default()).unwrap();
+    outbound.send(post, Duration::from_secs(60)).await.unwrap();
+
+    let heads = peer.heads();
+    assert!(heads.iter().all(|head| head.contains("\r\nuser-agent: rowlock\r\n")), "{heads:?}");
+    assert!(!heads[0].contains("content-length"), "{heads:?}");
+    assert!(heads[1].contains("\r\ncontent-length: 0\r\n"), "{heads:?}");
+}
