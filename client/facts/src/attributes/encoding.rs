@@ -8,7 +8,7 @@ use rowlock_client::shared_attributes;
 use rowlock_proto::SeatMapHash;
 use serde_json::{Map, Value, json};
 
-use super::values::{Identity, NameClaim};
+use super::values::{Identity, NameClaim, RefundRefusal, RefusalKind};
 
 #[derive(Clone, Debug)]
 pub(super) struct Encoding<V> {
@@ -90,6 +90,34 @@ pub(super) const NAME_CLAIM: Encoding<NameClaim> = Encoding {
             organisation: organisation.parse().ok()?,
             since_ms: since_ms.parse().ok()?,
         })
+    },
+};
+
+pub(super) const REFUSAL_PREFIX: &str = "refusal.";
+pub(super) const REFUND_NUMBER: Encoding<u32> = Encoding {
+    encode: |number| format!("{REFUSAL_PREFIX}{number}"),
+    decode: |name| name.strip_prefix(REFUSAL_PREFIX)?.parse().ok(),
+};
+
+pub(super) const REFUND_REFUSAL: Encoding<RefundRefusal> = Encoding {
+    encode: |refusal| {
+        let kind = match refusal.kind {
+            RefusalKind::Temporary => "temporary",
+            RefusalKind::Final => "final",
+            RefusalKind::Returned => "returned",
+        };
+        format!("{} {kind} {}", refusal.at_ms, refusal.reason)
+    },
+    decode: |text| {
+        let (at_ms, rest) = text.split_once(' ')?;
+        let (kind, reason) = rest.split_once(' ')?;
+        let kind = match kind {
+            "temporary" => RefusalKind::Temporary,
+            "final" => RefusalKind::Final,
+            "returned" => RefusalKind::Returned,
+            _ => return None,
+        };
+        Some(RefundRefusal { at_ms: at_ms.parse().ok()?, kind, reason: reason.to_owned() })
     },
 };
 

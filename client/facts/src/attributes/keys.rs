@@ -16,12 +16,15 @@ use serde_json::{Map, Value};
 
 use super::encoding::{
     HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM, OFF, ONE, PADDED_HEX,
-    PAUSE_PREFIX, PAUSED_WEBHOOK_ID, RGB, TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
+    PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER, REFUND_REFUSAL, REFUSAL_PREFIX, RGB, TRUE,
+    WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
 };
 use super::key::{Family, Key};
 use super::names;
 use super::row::{Copying, Erasure, Restoring, Row, table};
-use super::values::{Identity, NameClaim};
+#[cfg(test)]
+use super::values::RefusalKind;
+use super::values::{Identity, NameClaim, RefundRefusal};
 
 /// Begins the id of every season.
 pub const SEASON_ID_PREFIX: &str = shared::SEASON_ID_PREFIX;
@@ -94,6 +97,10 @@ table! {
         /// The number of the last attempt that an API server began at PayPal.
         OWN_ATTEMPT: Key<u32> = ("own-attempt", plain()), Kept, NotCopied, Unchanged,
             12 => "own-attempt=12";
+        /// The payment provider's last refusal of each refund, by the refund's number.
+        REFUND_REFUSALS: Family<u32, RefundRefusal> = (REFUSAL_PREFIX, REFUND_NUMBER, REFUND_REFUSAL), Kept, NotCopied, Unchanged,
+            (2, RefundRefusal { at_ms: 1_500, kind: RefusalKind::Temporary, reason: "charge_disputed".into() })
+                => "refusal.2=1500 temporary charge_disputed";
         /// An own shop's id of its customer.
         CUSTOMER: Key<String> = ("shop.customer", plain()), Kept, NotCopied, Unchanged,
             "c-17".into() => "shop.customer=c-17";

@@ -25,3 +25,22 @@ pub struct Identity {
     pub passwords: u32,
     pub is_removed: bool,
 }
+
+/// The last answer of a payment provider that has not paid a refund.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct RefundRefusal {
+    pub at_ms: u64,
+    pub kind: RefusalKind,
+    /// The provider's own code, such as `charge_disputed`.
+    pub reason: String,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum RefusalKind {
+    /// The cause may pass, like a dispute or a lack of funds.
+    Temporary,
+    /// The provider will never pay the refund.
+    Final,
+    /// The refund has failed after it was settled, and the cluster could not make it owed again. It is left to staff.
+    Returned,
+}
