@@ -24,6 +24,7 @@ use api_documents::tickets::Signer;
 use api_documents::tickets::apple::AppleWallet;
 use api_documents::tickets::wallet::Wallet;
 use api_http::serve::{Limits, serve};
+use api_payments::paypal::OrderLimits;
 use api_search::{Identity, Index};
 use api_shop::web;
 use futures_util::future::LocalBoxFuture;
@@ -124,6 +125,10 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         quotas: Quotas::new(&config.quota),
         rate_limit_store,
         guest_places_max: config.guest_places_max,
+        paypal_limits: OrderLimits {
+            dates_max: config.paypal_dates_max,
+            days_max: config.paypal_days_max,
+        },
         verified_buyers: config.verified_buyers,
         proof_of_work_from: config.proof_of_work_from,
         mailer,

@@ -10,6 +10,8 @@ use crate::traffic::Traffic;
 
 /// Timeout of a call to a provider. After it, the outcome of the call is unknown.
 const PROVIDER_TIME_MAX: Duration = Duration::from_secs(8);
+/// PayPal keeps 127 characters of a description, and Stripe more.
+pub const DESCRIPTION_BYTES_MAX: usize = 127;
 
 /// Settings of the provider's own card form. Customers enter their card there, so this server sees no card numbers.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -71,6 +73,10 @@ pub struct NewIntent {
     /// The event's id. Like `user`, it is only for display in the provider's dashboard.
     pub event: String,
     pub user: String,
+    /// The booking's reference, by which staff find it at the desk.
+    pub reference: String,
+    /// Says what is bought, in at most [`DESCRIPTION_BYTES_MAX`] bytes. The provider may show it to the buyer.
+    pub description: String,
     pub amount: u64,
     pub currency: String,
     pub method: String,
@@ -144,6 +150,8 @@ pub struct NewRefund {
     /// The provider's refunds that the booking has recorded, each with its number there. After a restore, that may
     /// differ from the number in its key.
     pub recorded: Vec<(String, u32)>,
+    /// The number and amount of each later refund of the booking that has deducted a manual refund.
+    pub deducting_later: Vec<(u32, u64)>,
     /// True if the booking can have no later refund.
     pub is_last: bool,
     /// Present if the booking has only a share of the charge.
@@ -179,6 +187,15 @@ pub struct Entry {
     pub is_effective: bool,
     /// True if the refund is accepted but not paid yet, and may still fail.
     pub is_pending: bool,
+    /// The provider's code for the cause of a failure; empty if it names none.
+    pub failure_reason: String,
+}
+
+impl Entry {
+    /// Returns the cause of a failed refund, for staff.
+    pub fn failure(&self) -> &str {
+        if self.failure_reason.is_empty() { "refund_failed" } else { &self.failure_reason }
+    }
 }
 
 /// A charge in a provider's ledger, with all its refunds.
@@ -251,6 +268,8 @@ pub enum RefundReport {
         /// False if the event only says that the refund was requested, or that its note was stored.
         has_new_status: bool,
     },
+    /// One refund, which has failed or was cancelled.
+    Failed { id: String },
     /// The refunded total of a booking's charge, in minor units.
     Total { booking: String, amount: u64 },
 }
@@ -271,16 +290,19 @@ pub enum Error {
     NoResponse(Failure),
     #[error("payment intent {0} was not found at the payment provider")]
     NoIntent(String),
-    /// The circuit breaker is open, or the provider limits our rate.
+    /// A call is useless for this long: the circuit breaker is open, or the provider limits our rate or repeats an error.
     #[error("calls to the payment provider are paused for {0:?}")]
     Down(Duration),
     /// The provider has accepted the refund with this id, but not paid it yet: perhaps the organiser's account is short
     /// of money.
     #[error("the payment provider has accepted refund {0}, and not paid it yet")]
     Pending(String),
-    /// The provider has permanently refused the request.
+    /// The provider has refused the request, with this code. A refund may succeed later, for example after a dispute.
     #[error("the payment provider refused the request: {0}")]
     Refused(String),
+    /// The provider will never pay this refund, for the reason with this code.
+    #[error("the payment provider refused the refund for good: {0}")]
+    RefusedForGood(String),
 }
 
 /// The cause of a call without a usable answer.

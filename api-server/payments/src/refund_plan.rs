@@ -12,6 +12,9 @@
 //!   no manual refund is deducted twice.
 //! - A refund was accepted, but waits for funds in the organiser's account: it stays owed until paid, since it may
 //!   fail.
+//! - A refund has failed, before or after it was settled: it is requested under a new key, which counts the provider's
+//!   refunds of that name. After [`TRIES_MAX`] failures it is left to staff.
+//! - A refund fails after a later one has deducted a manual refund: it does not deduct that again.
 //! - A larger amount was refused, and the provider replays that refusal: the remainder is requested under a new key.
 //! - A restore lost a refund, and a new one has its key: the lost one counts for the refund that has recorded it. If
 //!   none has, it counts only with its amount, and the rest is requested under a new key.
@@ -28,6 +31,18 @@ use crate::provider::{Charge, Entry, Error, NewRefund, SharedCharge};
 pub use rowlock_proto::saga::NOTHING_TO_PAY;
 /// Reference of a refund that was paid manually; also appended to the reference of one that was partly paid manually.
 const ELSEWHERE: &str = "refunded elsewhere";
+/// A refund that has failed this many times is not requested again: the customer's card is probably closed.
+pub const TRIES_MAX: usize = 3;
+
+/// Returns the reference of a refund of which the provider's refunds `ids` have paid only a part.
+pub fn partial_reference(ids: &str) -> String {
+    format!("{ids}, the rest {ELSEWHERE}")
+}
+
+/// True if the refund with this reference has deducted a manual refund.
+pub fn has_deducted(reference: &str) -> bool {
+    reference.ends_with(ELSEWHERE)
+}
 
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) enum Next {
@@ -36,6 +51,8 @@ pub(crate) enum Next {
     /// The provider has accepted the refund with this id, but not paid it yet.
     Wait(String),
     Request(RefundRequest),
+    /// The refund has failed too often, most recently for this reason.
+    GiveUp(String),
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -83,6 +100,19 @@ impl Charge {
 
     /// Returns the next step to pay `new`. `refused` is true if the provider has just refused this refund.
     pub(crate) fn next_step(&self, new: &NewRefund, refused: bool) -> Next {
+        let is_failure = |entry: &&Entry| !entry.is_effective && entry.name == new.key;
+        let failures = Vec::from_iter(self.refunds.iter().filter(is_failure));
+        let latest = failures.iter().max_by_key(|entry| entry.created_ms);
+
+        match (self.next_step_of_share(new, refused), latest) {
+            (Next::Request(_), Some(latest)) if failures.len() >= TRIES_MAX => {
+                Next::GiveUp(latest.failure().to_owned())
+            }
+            (next, _) => next,
+        }
+    }
+
+    fn next_step_of_share(&self, new: &NewRefund, refused: bool) -> Next {
         let Some(shared) = &new.shared else { return self.next_own_step(new, refused) };
         let mut until_now = self.clone();
         until_now.refunds.retain(|it| {
@@ -122,7 +152,8 @@ impl Charge {
             return settle(NOTHING_TO_PAY);
         }
         let is_earlier = |it: &&Entry| new.is_last || !is_later_refund(&new.key_of(it), &new.key);
-        let refunded = effective_total(others.into_iter().filter(is_earlier));
+        let refunded = effective_total(others.into_iter().filter(is_earlier))
+            .saturating_sub(self.deducted_by_later_refunds(new));
         let covered = refunded.max(before).saturating_add(effective_total(own.iter().copied()));
         let due = after.saturating_sub(covered);
         if due == 0 {
@@ -135,6 +166,26 @@ impl Charge {
         Next::Request(RefundRequest { amount: Some(due), key, is_remainder })
     }
 
+    /// Returns the sum of the manual refunds that the booking's later refunds have deducted in place of `new`. They do so
+    /// only while `new` looks paid.
+    fn deducted_by_later_refunds(&self, new: &NewRefund) -> u64 {
+        if self.refunds.iter().all(|entry| entry.is_effective || entry.name != new.key) {
+            return 0;
+        }
+
+        let deducted_by = |&(number, amount): &(u32, u64)| {
+            let has_paid = |entry: &&Entry| {
+                new.recorded.iter().any(|(id, of)| *id == entry.id && *of == number)
+            };
+            let paid: u64 = self.refunds.iter().filter(has_paid).map(|entry| entry.amount).sum();
+
+            // A fraction is left to a later refund, and so is no deduction.
+            let unpaid = amount.saturating_sub(paid);
+            unpaid - unpaid % self.amount_step
+        };
+        new.deducting_later.iter().map(deducted_by).sum()
+    }
+
     /// Returns the reference that settles `new`, given the provider's refund `made`. Fails if `made` failed or is
     /// pending.
     pub(crate) fn settlement_reference(
@@ -143,7 +194,7 @@ impl Charge {
         made: &Entry,
     ) -> Result<String, Error> {
         match made {
-            Entry { is_effective: false, .. } => Err(Error::Refused(format!("{} failed", made.id))),
+            Entry { is_effective: false, .. } => Err(Error::Refused(made.failure().to_owned())),
             Entry { is_pending: true, .. } => Err(Error::Pending(made.id.clone())),
             Entry { .. } => Ok(self.paid_refund_reference(new, &[made])),
         }
@@ -177,7 +228,7 @@ impl Charge {
             None => self.decided_totals(new).map(|(before, after)| after - before),
         };
         if expected.is_some_and(|expected| amount < expected) {
-            format!("{ids}, the rest {ELSEWHERE}")
+            partial_reference(&ids)
         } else {
             ids
         }

@@ -242,6 +242,7 @@ impl Ledger {
                     created_ms,
                     is_effective: true,
                     is_pending: false,
+                    failure_reason: String::new(),
                 };
                 self.refunds.entry(intent.clone()).or_default().push(entry);
 
@@ -361,6 +362,7 @@ impl Ledger {
         let charge = self.charge_of(&new.intent)?;
         let planned = match charge.next_step(new, false) {
             Next::Settle(reference) | Next::Wait(reference) => return Ok(reference),
+            Next::GiveUp(reason) => return Err(Error::RefusedForGood(reason)),
             Next::Request(planned) => planned,
         };
 

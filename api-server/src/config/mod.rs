@@ -178,6 +178,13 @@ pub struct Config {
     /// signed are accepted.
     #[arg(long, env = "ROWLOCK_API_PAYPAL_WEBHOOK_ID")]
     pub paypal_webhook_id: Option<String>,
+    /// Offer PayPal only for orders of up to this many dates, since PayPal limits the refunds of one payment.
+    #[arg(long, env = "ROWLOCK_API_PAYPAL_DATES_MAX", value_parser = clap::value_parser!(u16).range(1..))]
+    pub paypal_dates_max: Option<u16>,
+    /// Offer PayPal only for orders whose last date is at most this many days away, since PayPal refunds nothing after
+    /// 180 days. Without it, season tickets have a limit of 180 days, and other orders have none.
+    #[arg(long, env = "ROWLOCK_API_PAYPAL_DAYS_MAX", value_parser = clap::value_parser!(u16).range(1..))]
+    pub paypal_days_max: Option<u16>,
     /// Address of PayPal's API.
     #[arg(long, env = "ROWLOCK_API_PAYPAL_URL", default_value = PAYPAL_URL)]
     pub paypal_url: String,

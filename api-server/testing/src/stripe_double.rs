@@ -46,6 +46,7 @@ pub struct PspIntent {
     currency: String,
     method: String,
     manual: bool,
+    pub description: String,
     pub metadata: BTreeMap<String, String>,
     return_url: Option<String>,
     error: Option<&'static str>,
@@ -57,7 +58,15 @@ struct PspRefund {
     intent: String,
     amount: u64,
     status: &'static str,
+    failure_reason: Option<&'static str>,
     metadata: BTreeMap<String, String>,
+}
+
+impl PspRefund {
+    fn to_json(&self) -> Value {
+        json!({"id": self.id, "object": "refund", "amount": self.amount, "currency": "usd", "status": self.status,
+            "failure_reason": self.failure_reason, "payment_intent": self.intent, "metadata": self.metadata})
+    }
 }
 
 /// Fault of one call.
@@ -184,6 +193,25 @@ impl Psp {
         });
     }
 
+    /// Makes the buyer's bank return the refund with this id. Returns the event that reports it.
+    pub fn fail_refund(&self, id: &str) -> Value {
+        self.with_ledger(|ledger| {
+            let refund = ledger.refunds.iter_mut().find(|refund| refund.id == id);
+            let refund = refund.expect("the test names a refund that was made");
+            refund.status = "failed";
+            refund.failure_reason = Some("expired_or_canceled_card");
+
+            let shown = refund.to_json();
+            ledger.record_event("refund.failed", shown);
+            ledger.events.last().cloned().unwrap_or_default()
+        })
+    }
+
+    /// Returns the number of refunds that were made, including those that have failed.
+    pub fn refund_count(&self) -> usize {
+        self.with_ledger(|ledger| ledger.refunds.len())
+    }
+
     /// Injects random faults from now on, each with its rate per thousand calls. Empty: none.
     pub fn fail_randomly(&self, seed: u64, faults: &[(u32, Fault)]) {
         let random_faults =
@@ -292,6 +320,7 @@ impl Psp {
     }
 }
 
+/// Returns a client whose clock stands in the middle of an hour, so that a refused refund has exactly one further key.
 pub fn stripe_at(url: &str, manual_capture: bool) -> Stripe {
     Stripe::new(Config {
         url: url.to_owned(),
@@ -303,6 +332,7 @@ pub fn stripe_at(url: &str, manual_capture: bool) -> Stripe {
         webhook_secrets: vec![Secret::new(WEBHOOK_SECRET), Secret::new(OLD_WEBHOOK_SECRET)],
     })
     .expect("a client that needs no roots")
+    .with_clock(|| 30 * 60 * 1_000)
 }
 
 /// Returns the header that signs `body` at the time `at_s`.
@@ -506,6 +536,7 @@ impl Ledger {
             currency: field("currency"),
             method,
             manual: field("capture_method") == "manual",
+            description: field("description"),
             metadata: metadata_fields(fields),
             return_url: None,
             error: None,
@@ -563,6 +594,7 @@ impl Ledger {
             currency: "usd".to_owned(),
             method: "pm_card_visa".to_owned(),
             manual: false,
+            description: String::new(),
             metadata: [("rowlock_booking".to_owned(), booking.to_owned())].into(),
             return_url: None,
             error: None,
@@ -615,11 +647,12 @@ impl Ledger {
     fn record_refund(&mut self, intent: &str, amount: u64, metadata: Fields) -> Value {
         let id = format!("re_{}", self.refunds.len());
         let status = if self.lacks_funds { "pending" } else { "succeeded" };
-        let shown = json!({"id": id, "object": "refund", "amount": amount, "currency": "usd", "status": status,
-            "payment_intent": intent, "metadata": metadata});
-        let intent = intent.to_owned();
         self.record_event("charge.refunded", json!({"id": "ch_1", "payment_intent": intent}));
-        self.refunds.push(PspRefund { id, intent, amount, status, metadata });
+
+        let intent = intent.to_owned();
+        let refund = PspRefund { id, intent, amount, status, failure_reason: None, metadata };
+        let shown = refund.to_json();
+        self.refunds.push(refund);
         shown
     }
 
@@ -774,11 +807,7 @@ async fn list_refunds(State(psp): State<Psp>, headers: HeaderMap, query: RawQuer
     psp.answer("refunds", &headers, move |ledger| {
         let of = query.get("payment_intent");
         let found = ledger.refunds.iter().filter(|refund| of.is_none_or(|of| refund.intent == *of));
-        let shown = found.map(|refund| {
-            json!({"id": refund.id, "amount": refund.amount, "currency": "usd", "status": refund.status,
-                "payment_intent": refund.intent, "metadata": refund.metadata})
-        });
-        list_page(shown.collect(), &query)
+        list_page(found.map(PspRefund::to_json).collect(), &query)
     })
     .await
 }

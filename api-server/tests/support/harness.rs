@@ -173,7 +173,8 @@ impl Server {
 
     /// Another server of the same inventory.
     pub(crate) fn over(cluster: Cluster, provider: Arc<dyn Provider>) -> Self {
-        let index = Index::in_memory(IDENTITY).unwrap();
+        let index =
+            Index::in_memory(Identity { shards: cluster.shard_count(), ..IDENTITY }).unwrap();
         Self::assemble(cluster, index, provider, tempfile::tempdir().unwrap(), |_| {})
     }
 

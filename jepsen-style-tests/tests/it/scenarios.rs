@@ -166,6 +166,8 @@ async fn left_behind(
         booking: held.id.to_string(),
         event: event.to_string(),
         user: USER.to_string(),
+        reference: held.id.reference().to_string(),
+        description: String::new(),
         amount: held.total,
         currency: held.currency.clone(),
         method: "card".to_owned(),

@@ -25,6 +25,7 @@ use api_base::sms::SmsSender;
 use api_documents::tickets::Signer;
 use api_documents::tickets::apple::AppleWallet;
 use api_documents::tickets::wallet::Wallet;
+use api_payments::paypal::OrderLimits;
 use api_payments::provider::Provider;
 use api_search::index::Index;
 use rowlock_client::buyers::BuyerRules;
@@ -103,6 +104,7 @@ pub struct Options {
     pub rate_limit_store: Option<StoreConfig>,
     /// Limit of places that guests hold for one event from one IP address. It needs `rate_limit`.
     pub guest_places_max: u32,
+    pub paypal_limits: OrderLimits,
     /// Buyers need a confirmed email address.
     pub verified_buyers: bool,
     /// Number of waiting room entries per minute above which each entry needs a proof of work; `None` means never.
@@ -150,6 +152,7 @@ impl Default for Options {
             quotas: Quotas::default(),
             rate_limit_store: None,
             guest_places_max: GUEST_PLACES_DEFAULT,
+            paypal_limits: OrderLimits::default(),
             verified_buyers: false,
             proof_of_work_from: None,
             mailer: Arc::new(NullMailer),
@@ -233,6 +236,7 @@ pub struct Parts {
     /// attempt, so its users report the effects of its commands themselves.
     pub(crate) engine: Engine,
     pub provider: Arc<dyn Provider>,
+    pub(crate) paypal_limits: OrderLimits,
     pub index: Index,
     pub events: EventCache,
     pub(crate) report_index: ReportIndex,
@@ -294,7 +298,7 @@ pub struct Parts {
     /// An email that fails trades its permit for one of these, so that retries for a dead shard keep no new email out.
     pub(crate) email_retry_permits: Semaphore,
     /// One permit for each unsigned webhook that is being handled.
-    pub unsigned_webhook_permits: Semaphore,
+    pub(crate) unsigned_webhook_permits: Semaphore,
     pub metrics: Metrics,
     pub has_metrics_listener: bool,
     pub traces: Option<Traces>,
@@ -363,6 +367,7 @@ impl App {
             engine: Engine::from(inventory.clone()).with_timeout(Duration::ZERO),
             replicas: inventory.from_replicas(Duration::ZERO),
             provider,
+            paypal_limits: options.paypal_limits,
             index,
             events: EventCache::default(),
             report_index: ReportIndex::default(),

@@ -1,7 +1,7 @@
 //! Quotes, lists and settles refunds. `orders` decides them, and `payment::refunds` has the provider pay them.
 //!
 //! An owed refund may have been paid. Before the desk pays one in a provider's place, the code handles these cases:
-//! - A server or a shop is still trying: the desk waits for a day.
+//! - A server or a shop is still trying: the desk waits for a day, unless our provider refuses for good.
 //! - Our provider has paid, and its answer was lost: it is asked again, and must refuse.
 //! - A shop's provider has paid, and its answer was lost: no server can ask it, so the manager must state its refusal.
 //! - Staff name their own transfer as the provider's refund: that is refused once the provider has reported on it.
@@ -23,6 +23,7 @@ use serde_json::json;
 use crate::access::shop::is_paid_externally;
 use crate::app::{App, Call};
 use crate::fields::{REASON_BYTES_MAX, check_text};
+use crate::money::payment::refund_refusals;
 use crate::money::payment::refunds::{
     AtProvider, possibly_paid_problem, request_again, require_payable,
 };
@@ -111,12 +112,11 @@ pub async fn settle(
 
     let replaces_provider = !refund.is_at_desk() && (refund.is_owed() || !is_external);
     let manual_from_ms = refund.decided_ms.saturating_add(PROVIDER_TIME_MS);
-    if replaces_provider && (now_ms < manual_from_ms || !refund.is_owed()) {
-        let detail = format!(
-            "the payment provider pays this refund; if it can't, you can settle it manually after {}",
-            time::rfc3339(manual_from_ms)
-        );
-        return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
+    let is_early = now_ms < manual_from_ms;
+    if replaces_provider
+        && (!refund.is_owed() || (is_early && !was_refused(app, booking, number).await?))
+    {
+        return Err(too_early_problem(manual_from_ms));
     }
     if !refund.is_owed() && refund.reference != reference {
         let detail = "the refund was paid already";
@@ -125,7 +125,15 @@ pub async fn settle(
     }
 
     if replaces_provider {
-        match request_again(app, booking, refund).await {
+        match Box::pin(request_again(app, booking, refund)).await {
+            AtProvider::Paid => {
+                let detail =
+                    "the payment provider has paid this refund after all; don't pay it yourself";
+                return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
+            }
+            AtProvider::Refused { is_final: false } | AtProvider::Foreign if is_early => {
+                return Err(too_early_problem(manual_from_ms));
+            }
             AtProvider::MayBePaid => {
                 let detail = "this refund can't be settled manually, because the payment provider may still pay it";
                 return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
@@ -133,13 +141,25 @@ pub async fn settle(
             AtProvider::Foreign if tender.is_some() && !provider_refused => {
                 return Err(possibly_paid_problem(&found.value, number));
             }
-            AtProvider::Foreign | AtProvider::Refused => {}
+            AtProvider::Foreign | AtProvider::Refused { .. } => {}
         }
     }
 
     let seller = Principal::seller(caller.user);
     let command = DateCommand::Settle { refund: number, reference, tender };
     Ok(apply_to_date(app, booking.id, command, seller, request.key()).await?.booking)
+}
+
+async fn was_refused(app: &App, booking: &Booking, number: u32) -> Result<bool, Problem> {
+    Ok(Box::pin(refund_refusals::read(app, booking.id)).await?.contains_key(&number))
+}
+
+fn too_early_problem(manual_from_ms: u64) -> Problem {
+    let detail = format!(
+        "the payment provider pays this refund; if it can't, you can settle it manually after {}",
+        time::rfc3339(manual_from_ms)
+    );
+    Problem::new(ErrorCode::BookingStateConflict, detail)
 }
 
 /// Refuses a reference that can't be the provider's payment of a refund which it has reported as pending or failed.

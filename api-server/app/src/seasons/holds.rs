@@ -12,7 +12,6 @@ use api_base::time;
 use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
 use api_domain::purchase::Purchase;
-use api_payments::paypal;
 use futures_util::future::{join_all, try_join_all};
 use rowlock_client::imports::barcode_hash;
 use rowlock_client::seasons::{SeasonDate, SeasonHold};
@@ -288,10 +287,4 @@ pub(crate) async fn extend_others(
         }
     }
     Ok(())
-}
-
-/// False if the payment method could no longer refund a date of a season ticket when it is cancelled.
-pub fn can_refund(app: &App, method: &str, date: &Event) -> bool {
-    method != paypal::METHOD
-        || date.spec.date_ms <= app.index.now().ms().saturating_add(paypal::REFUND_MS_MAX)
 }

@@ -53,7 +53,11 @@ impl CircuitBreaker {
                 }
                 Ok(_)
                 | Err(
-                    Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_) | Error::Down(_),
+                    Error::NoIntent(_)
+                    | Error::Refused(_)
+                    | Error::RefusedForGood(_)
+                    | Error::Pending(_)
+                    | Error::Down(_),
                 ) => {
                     self.breaker().record_success();
                 }

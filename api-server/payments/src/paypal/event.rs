@@ -66,11 +66,14 @@ pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
         let up = resource.links.iter().find(|link| link.rel == "up");
         let capture = up.and_then(|link| link.href.rsplit('/').next()).map(str::to_owned);
 
-        let is_paid = event_type == "PAYMENT.CAPTURE.REFUNDED"
-            && resource.status.as_deref() == Some("COMPLETED");
-        let named = resource.id.zip(resource.custom_id).filter(|_| is_paid);
-        let report =
-            named.map(|(id, name)| RefundReport::Refund { id, name, has_new_status: true });
+        let report = match resource.status.as_deref() {
+            Some("COMPLETED") if event_type == "PAYMENT.CAPTURE.REFUNDED" => {
+                let named = resource.id.zip(resource.custom_id);
+                named.map(|(id, name)| RefundReport::Refund { id, name, has_new_status: true })
+            }
+            Some("FAILED" | "CANCELLED") => resource.id.map(|id| RefundReport::Failed { id }),
+            Some(_) | None => None,
+        };
         order
             .or(capture)
             .map_or(ProviderWebhook::Other, |intent| ProviderWebhook::Refunds { intent, report })
@@ -102,6 +105,10 @@ mod tests {
             "resource": {"id": "1Y1", "links": [{"rel": "self", "href": "https://x/1Y1"}, up]}});
         let refunds = |report| Some(ProviderWebhook::Refunds { intent: "0JF".to_owned(), report });
         assert_eq!(read(refunded.clone()), refunds(None));
+        let mut failed = refunded.clone();
+        failed["event_type"] = json!("PAYMENT.REFUND.FAILED");
+        failed["resource"]["status"] = json!("FAILED");
+        assert_eq!(read(failed), refunds(Some(RefundReport::Failed { id: "1Y1".to_owned() })));
         let mut own = refunded;
         own["resource"]["status"] = json!("COMPLETED");
         own["resource"]["custom_id"] = json!("key");

@@ -12,11 +12,14 @@
 //! - PayPal forgets an order after some hours if no customer agreed to it. Once the customer's time is over, such an
 //!   order counts as never authorised, if an API server made it, unless the log says that it was.
 //! - A refund is searched for by its own name before it is requested, since PayPal forgets request ids.
+//! - PayPal limits the number and the time of a capture's refunds, so it is not offered for every order
+//!   ([`OrderLimits`]).
 //! - Refunds and disputes name their capture, so their order is looked up by the capture's id.
 //! - Only the transaction search lists payments. It needs a permission and lags by up to three hours, so it is used to
 //!   find charges, and refunds are read from each order.
 
 mod event;
+mod order_limits;
 mod signature;
 mod wire;
 
@@ -36,9 +39,10 @@ use serde_json::{Value, json};
 use tokio::sync::Mutex;
 use tokio::time::Instant;
 
+pub use self::order_limits::{ExceededLimit, OrderLimits};
 use self::signature::SignatureHeaders;
+pub use self::wire::METHOD;
 use self::wire::{Capture, Part, Report, Token, WireDispute, WireOrder};
-pub use self::wire::{METHOD, REFUND_MS_MAX};
 use crate::provider::{
     ActivePayment, Activity, Answer, Charge, Dispute, Error, Intent, IntentChain, IntentState,
     NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
@@ -345,6 +349,7 @@ impl PayPal {
             let planned = match charge.next_step(&new, refused) {
                 Next::Settle(reference) => return Ok(reference),
                 Next::Wait(refund) => return Err(Error::Pending(refund)),
+                Next::GiveUp(reason) => return Err(Error::RefusedForGood(reason)),
                 Next::Request(planned) => planned,
             };
 
@@ -360,7 +365,7 @@ impl PayPal {
             let key = Some(planned.key.as_str());
             let result =
                 self.call::<Part>(CREATE_REFUND, &path, Some(body), key, &new.intent).await;
-            match result {
+            match result.map_err(wire::classify_refund_error) {
                 // The refusal may be the replay of an earlier request for a larger amount, so a new key is tried.
                 Err(Error::Refused(_)) if planned.is_remainder && !refused => refused = true,
                 result => return charge.settlement_reference(&new, &result?.entry()),

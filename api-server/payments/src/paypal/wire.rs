@@ -23,8 +23,14 @@ const SUPPORTED: &[&str] = &[
 const INVOICE_ID_CHARS_MAX: usize = 127;
 /// PayPal's only payment method.
 pub const METHOD: &str = "paypal";
-/// PayPal refuses to refund an older payment.
-pub const REFUND_MS_MAX: u64 = 180 * 24 * 60 * 60 * 1_000;
+/// Refusals of a refund whose cause can't pass. Any other may, such as a dispute or a lack of funds.
+const FINAL_REFUSALS: [&str; 5] = [
+    "max_number_of_refunds_exceeded",
+    "refund_failed_by_payment_source",
+    "refund_not_supported_for_payment_source",
+    "refund_time_exceeded_for_payment_source",
+    "refund_time_limit_exceeded",
+];
 
 #[derive(Debug, Deserialize)]
 pub(super) struct Token {
@@ -83,6 +89,8 @@ pub(super) struct Part {
     pub(super) id: String,
     #[serde(default)]
     pub(super) status: String,
+    #[serde(default)]
+    status_details: Value,
     #[serde(default)]
     custom_id: String,
     #[serde(default)]
@@ -244,13 +252,19 @@ pub(super) fn order_request_body(new: &NewIntent, return_url: &str) -> Result<Va
     let separator = if return_url.contains('?') { '&' } else { '?' };
     let return_url = format!("{return_url}{separator}booking={}", new.booking);
 
+    let mut unit = json!({
+        "reference_id": new.booking,
+        "custom_id": format!("{}:{}:{}", new.request, new.fingerprint, new.previous),
+        "amount": amount_json(new.amount, &new.currency)?,
+    });
+    // The description begins with the booking's reference. That can't be the `invoice_id`, which PayPal takes only once.
+    if !new.description.is_empty() {
+        unit["description"] = json!(new.description);
+    }
+
     Ok(json!({
         "intent": "AUTHORIZE",
-        "purchase_units": [{
-            "reference_id": new.booking,
-            "custom_id": format!("{}:{}:{}", new.request, new.fingerprint, new.previous),
-            "amount": amount_json(new.amount, &new.currency)?,
-        }],
+        "purchase_units": [unit],
         "payment_source": {"paypal": {"experience_context": {
             "return_url": return_url, "cancel_url": return_url,
             "user_action": "PAY_NOW", "shipping_preference": "NO_SHIPPING",
@@ -400,6 +414,7 @@ impl Part {
     /// Returns the refund as an entry in the provider's ledger.
     pub(super) fn entry(&self) -> Entry {
         let note = self.invoice_id.as_deref().and_then(|id| id.split_once('#'));
+        let reason = self.status_details["reason"].as_str().filter(|_| !self.is_effective());
         Entry {
             id: self.id.clone(),
             name: self.custom_id.clone(),
@@ -408,6 +423,7 @@ impl Part {
             amount: self.amount.minor(),
             is_effective: self.is_effective(),
             is_pending: self.status == "PENDING",
+            failure_reason: reason.unwrap_or_default().to_ascii_lowercase(),
         }
     }
 }
@@ -435,12 +451,28 @@ pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error
     }
 }
 
+/// Tells the refusals of a refund that are final, or that are no refusals at all, from the others.
+pub(super) fn classify_refund_error(error: Error) -> Error {
+    match error {
+        Error::Refused(code) if FINAL_REFUSALS.contains(&code.as_str()) => {
+            Error::RefusedForGood(code)
+        }
+        // The other request may be paying this very refund.
+        Error::Refused(code) if code == "previous_request_in_progress" => {
+            Error::Down(RATE_LIMIT_PAUSE)
+        }
+        other => other,
+    }
+}
+
 /// Returns true if a call may succeed later without an operator's help.
 pub(super) fn is_transient(error: &Error) -> bool {
     match error {
         Error::NoResponse(failure) => !matches!(failure.status, Some(401 | 403 | 404)),
         Error::Down(_) => true,
-        Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_) => false,
+        Error::NoIntent(_) | Error::Refused(_) | Error::RefusedForGood(_) | Error::Pending(_) => {
+            false
+        }
     }
 }
 
@@ -536,6 +568,16 @@ mod tests {
             );
         }
         assert!(matches!(error_from_response(429, b"", ""), Error::Down(_)), "it answers");
+    }
+
+    #[test]
+    fn refusal_of_a_refund_is_final_only_if_its_cause_cannot_pass() {
+        let of = |code: &str| classify_refund_error(Error::Refused(code.to_owned()));
+        assert!(matches!(of("refund_time_limit_exceeded"), Error::RefusedForGood(_)));
+        assert!(matches!(of("previous_request_in_progress"), Error::Down(_)));
+        for code in ["refund_failed_insufficient_funds", "transaction_disputed", "new_code"] {
+            assert!(matches!(of(code), Error::Refused(_)), "{code}");
+        }
     }
 
     #[test]

@@ -28,6 +28,7 @@ impl Charge {
     fn pay(&mut self, new: &NewRefund) -> String {
         match self.next_step(new, false) {
             Next::Settle(reference) | Next::Wait(reference) => reference,
+            Next::GiveUp(reason) => panic!("given up after {reason}"),
             Next::Request(ask) => {
                 let left = self.amount - self.refunded();
                 let made = self.record(&new.key, ask.amount.unwrap_or(left), true);
@@ -90,7 +91,7 @@ fn remainder_uses_a_new_key_after_the_first_is_refused() {
     let (new, mut charge) = (refund(0, &[8_000]), charge(16_000));
     let ask = |charge: &Charge, refused| match charge.next_step(&new, refused) {
         Next::Request(ask) => (ask.amount, ask.key, ask.is_remainder),
-        Next::Settle(name) | Next::Wait(name) => panic!("asked for before, as {name}"),
+        other => panic!("no request: {other:?}"),
     };
     let key = |end: &str| format!("bkg:refund:0{end}");
     assert_eq!(ask(&charge, false), (Some(8_000), key(""), false));
@@ -207,5 +208,43 @@ fn p6_owed_refunds_of_shares_total_the_decided_amount_in_either_order() {
             assert!(manual > 0 || !reference.contains(ELSEWHERE), "{reference}");
         }
         assert_eq!(charge.refunded(), 8_100, "{order:?}, {manual}");
+    }
+}
+
+#[test]
+fn refund_is_given_up_after_three_failures_unless_it_was_paid_manually() {
+    let (new, mut charge) = (refund(0, &[8_000]), charge(16_000));
+    for key in ["bkg:refund:0", "bkg:refund:0:1", "bkg:refund:0:2"] {
+        let Next::Request(ask) = charge.next_step(&new, false) else { panic!("{key} is unused") };
+        assert_eq!(ask.key, key);
+        charge.record(&new.key, 8_000, false);
+    }
+    charge.refunds[2].failure_reason = "lost_or_stolen_card".to_owned();
+    assert_eq!(charge.next_step(&new, false), Next::GiveUp("lost_or_stolen_card".to_owned()));
+
+    charge.record("by hand", 8_000, true);
+    assert_eq!(charge.next_step(&new, false), Next::Settle(ELSEWHERE.to_owned()));
+}
+
+#[test]
+fn p6_failed_refund_deducts_only_the_manual_refunds_that_no_later_one_has_deducted() {
+    let amounts = [8_000, 8_000];
+    for (before_failure, after_failure) in [(5_000, 0), (8_000, 0), (5_000, 2_000), (0, 8_000)] {
+        let mut charge = charge(16_000);
+        charge.pay(&refund(0, &amounts));
+        charge.record("by hand", before_failure, true);
+        let later = charge.pay(&refund(1, &amounts));
+
+        charge.refunds[0].is_effective = false;
+        charge.record("by hand", after_failure, true);
+        let again = NewRefund {
+            recorded: later.split(", ").map(|id| (id.to_owned(), 1)).collect(),
+            deducting_later: Vec::from_iter(has_deducted(&later).then_some((1, 8_000))),
+            ..refund(0, &amounts)
+        };
+        for _ in 0..2 {
+            charge.pay(&again);
+            assert_eq!(charge.refunded(), 16_000, "{before_failure} {after_failure}");
+        }
     }
 }

@@ -7,6 +7,8 @@ fn new_intent(key: &str, method: &str) -> NewIntent {
         booking: "bkg".to_owned(),
         event: "evt".to_owned(),
         user: "usr".to_owned(),
+        reference: "BKG".to_owned(),
+        description: String::new(),
         amount: 5_000,
         currency: "USD".to_owned(),
         method: method.to_owned(),

@@ -63,7 +63,7 @@ pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
         let report = refunded_total(&data.object);
         data.object.payment_intent.map(|intent| ProviderWebhook::Refunds { intent, report })
     } else if kind.contains("refund.") {
-        let report = effective_refund(&kind, &data);
+        let report = failed_refund(&data.object).or_else(|| effective_refund(&kind, &data));
         data.object.payment_intent.map(|intent| ProviderWebhook::Refunds { intent, report })
     } else {
         None
@@ -77,6 +77,11 @@ fn refunded_total(charge: &Object) -> Option<RefundReport> {
     let currency = charge.currency.as_str()?.to_ascii_uppercase();
     let amount = units::from_stripe(charge.amount_refunded.as_u64()?, &currency);
     Some(RefundReport::Total { booking, amount })
+}
+
+fn failed_refund(refund: &Object) -> Option<RefundReport> {
+    let has_failed = matches!(refund.status.as_str()?, "failed" | "canceled");
+    refund.id.clone().filter(|_| has_failed).map(|id| RefundReport::Failed { id })
 }
 
 fn effective_refund(kind: &str, data: &Data) -> Option<RefundReport> {
@@ -126,6 +131,11 @@ mod tests {
                 refunds(Some(RefundReport::Total { booking: "bkg-1".to_owned(), amount: 500 })),
             ),
             ("refund.failed", json!({"id": "re_1", "payment_intent": "pi_1"}), refunds(None)),
+            (
+                "refund.updated",
+                json!({"id": "re_1", "payment_intent": "pi_1", "status": "failed"}),
+                refunds(Some(RefundReport::Failed { id: "re_1".to_owned() })),
+            ),
             ("charge.refunded", json!({"id": "ch_1"}), ProviderWebhook::Other),
             ("customer.created", json!({"id": "cus_1", "status": {}}), ProviderWebhook::Other),
         ] {
@@ -138,13 +148,13 @@ mod tests {
     }
 
     #[test]
-    fn refund_event_says_whether_the_status_is_new_unless_the_refund_failed() {
+    fn refund_event_says_whether_the_status_is_new_if_it_is_paid_or_pending() {
         for (kind, status, previous, has_new_status) in [
             ("refund.created", "pending", Value::Null, Some(false)),
             ("refund.updated", "succeeded", json!({"metadata": {}}), Some(false)),
             ("refund.updated", "succeeded", json!({"status": "pending"}), Some(true)),
             ("refund.updated", "succeeded", Value::Null, Some(true)),
-            ("refund.updated", "failed", json!({"metadata": {}}), None),
+            ("refund.updated", "requires_action", json!({"metadata": {}}), None),
         ] {
             let refund = json!({"id": "re_1", "payment_intent": "pi_1", "status": status,
                 "metadata": {"rowlock_refund": "key"}});

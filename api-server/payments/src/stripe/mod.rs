@@ -10,7 +10,9 @@
 //! - Stripe keeps idempotency keys for only about a day, and some test doubles not at all. So before a refund is
 //!   requested, it is searched for by the key in its metadata.
 //! - Under the same key Stripe repeats an error for a day, without trying again: a refund that was refused is
-//!   requested once an hour under a new key, the same on all servers.
+//!   requested once an hour under a new key, the same on all servers (`hourly_keys`).
+//! - Stripe refuses a key with other parameters. An intent whose key an earlier release has used is therefore asked for
+//!   with that release's parameters.
 //! - Stripe allows some 25 calls a second to each endpoint. Background work is paced to stay below that (`traffic`), and
 //!   calls that get 429 are retried with backoff.
 //! - Searching is eventually consistent: each intent names the one before it, and `find_intents` goes back from the
@@ -19,6 +21,7 @@
 //! - Stripe returns an error when an intent that has ended is cancelled or confirmed. The intent is then read instead.
 
 mod event;
+mod hourly_keys;
 pub mod signature;
 mod units;
 pub mod wire;
@@ -59,10 +62,6 @@ const SCRIPT_POLICY: &str = "script-src 'self' https://js.stripe.com https://*.j
 pub const CALL_TIME_MAX: Duration = Duration::from_secs(7);
 /// The first pause after Stripe has refused a call with 429. Each further pause is twice as long.
 const BACKOFF_MIN: Duration = Duration::from_millis(200);
-const HOUR_MS: u64 = 60 * 60 * 1000;
-/// Time at the start of each hour in which no new hourly refund key is used. It exceeds the duration of a call and the
-/// clock skew between servers, so that calls with the previous hour's key have ended.
-const HOUR_BEGIN_MS: u64 = 60 * 1000;
 /// The version of the API whose fields `wire` reads.
 const VERSION: &str = "2025-03-31.basil";
 /// Limit of attempts of one booking that `find_intents` reads.
@@ -106,6 +105,8 @@ pub struct Stripe {
     http: Outbound,
     config: Config,
     traffic: Arc<Traffic>,
+    /// Returns the milliseconds since 1970.
+    clock: fn() -> u64,
 }
 
 /// Reason why a call failed.
@@ -114,10 +115,12 @@ struct Failed {
     error: Error,
     /// True if Stripe replayed its stored response for this idempotency key, without executing the request again.
     is_replay: bool,
+    /// True if a finished request with other parameters has used this idempotency key.
+    is_key_reused: bool,
 }
 
 /// Fields of a form, in order.
-#[derive(Debug, Default)]
+#[derive(Clone, Debug, Default)]
 struct Form(Vec<(String, String)>);
 
 impl Form {
@@ -135,7 +138,14 @@ impl Stripe {
     pub fn new(config: Config) -> std::io::Result<Self> {
         let http = Outbound::new(config.url.starts_with("https:"))?;
         let traffic = Arc::new(Traffic::new("stripe", Limits::TotalAndEndpoints));
-        Ok(Self { http, config, traffic })
+        Ok(Self { http, config, traffic, clock: time::now_ms })
+    }
+
+    /// Replaces the clock that chooses the hourly keys of refunds, so that tests don't depend on the time of day.
+    #[doc(hidden)]
+    #[must_use]
+    pub fn with_clock(self, clock: fn() -> u64) -> Self {
+        Self { clock, ..self }
     }
 
     /// Makes one call. `what` is the object that the call is about, or empty.
@@ -206,8 +216,11 @@ impl Stripe {
             None => Bytes::new(),
         };
 
-        let no_response =
-            |error: String| Failed { error: Error::no_response(error), is_replay: false };
+        let no_response = |error: String| Failed {
+            error: Error::no_response(error),
+            is_replay: false,
+            is_key_reused: false,
+        };
         let request =
             request.body(Full::new(body)).map_err(|error| no_response(error.to_string()))?;
 
@@ -227,9 +240,11 @@ impl Stripe {
 
         let is_replay =
             response.headers().get("idempotent-replayed").is_some_and(|value| value == "true");
+        let status = response.status().as_u16();
         Err(Failed {
-            error: wire::error_from_response(response.status().as_u16(), response.body(), what),
+            error: wire::error_from_response(status, response.body(), what),
             is_replay,
+            is_key_reused: wire::is_key_reused(status, response.body()),
         })
     }
 
@@ -298,8 +313,25 @@ impl Stripe {
             }
         }
 
-        let created: PaymentIntent =
-            self.call(CREATE_INTENT, "/v1/payment_intents", Some(form), Some(&new.key), "").await?;
+        let mut described = form.clone();
+        let reference_field = format!("metadata[{}]", wire::REFERENCE);
+        for (name, value) in
+            [("description", &new.description), (reference_field.as_str(), &new.reference)]
+        {
+            if !value.is_empty() {
+                described = described.with(name, value);
+            }
+        }
+
+        let (path, key) = ("/v1/payment_intents", Some(new.key.as_str()));
+        let result = self.call_with_backoff(CREATE_INTENT, path, Some(described), key, "").await;
+        let created: PaymentIntent = match result {
+            // After a restore, an attempt can repeat one that an earlier release began without a description.
+            Err(Failed { is_key_reused: true, .. }) => {
+                self.call(CREATE_INTENT, path, Some(form), key, "").await?
+            }
+            result => result.map_err(|failed| failed.error)?,
+        };
         created.into_intent()
     }
 
@@ -419,6 +451,7 @@ impl Stripe {
             let planned = match charge.next_step(&new, refused) {
                 Next::Settle(reference) => return Ok(reference),
                 Next::Wait(refund) => return Err(Error::Pending(refund)),
+                Next::GiveUp(reason) => return Err(Error::RefusedForGood(reason)),
                 Next::Request(planned) => planned,
             };
 
@@ -430,14 +463,10 @@ impl Stripe {
                 form = form.with("amount", &amount.to_string());
             }
 
-            let now_ms = time::now_ms();
-            // P6: another server may still be paying the refund under the key of the hour before.
-            if replayed && now_ms % HOUR_MS < HOUR_BEGIN_MS {
-                return Err(Error::Refused("the refund will be retried in a minute".to_owned()));
-            }
-            // Stripe would replay its error under the planned key for a day, so the key then changes every hour.
+            // Stripe would repeat its error under the planned key for a day, so the key then changes every hour.
+            let now_ms = (self.clock)();
             let key = match replayed {
-                true => format!("{}:hour:{}", planned.key, now_ms / HOUR_MS),
+                true => hourly_keys::key(&planned.key, now_ms)?,
                 false => planned.key,
             };
 
@@ -459,11 +488,14 @@ impl Stripe {
                 {
                     refused = true;
                 }
-                // A replayed server error must not count as an outage, so it is reported as a refusal.
-                Err(Failed { error: Error::NoResponse(why), is_replay: true }) => {
-                    return Err(Error::Refused(why.to_string()));
-                }
-                Err(failed) => return Err(failed.error),
+                // A chargeback has changed the amount since the first request.
+                Err(Failed { is_key_reused: true, .. }) if !replayed => replayed = true,
+                // This hour's key is spent. That is no refusal, and must not open the circuit breaker either.
+                Err(
+                    Failed { error: Error::NoResponse(_), is_replay: true, .. }
+                    | Failed { is_key_reused: true, .. },
+                ) => return Err(Error::Down(hourly_keys::time_until_next(now_ms))),
+                Err(failed) => return Err(wire::classify_refund_error(failed.error)),
                 Ok(refund) => {
                     let entry = Refund::entry(&refund);
 

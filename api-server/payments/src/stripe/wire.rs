@@ -18,6 +18,7 @@ const RATE_LIMIT_PAUSE: Duration = Duration::from_secs(5);
 
 /// Keys of an intent's metadata.
 pub const BOOKING: &str = "rowlock_booking";
+pub(super) const REFERENCE: &str = "rowlock_reference";
 pub(super) const EVENT: &str = "rowlock_event";
 pub(super) const USER: &str = "rowlock_user";
 pub(super) const METHOD: &str = "rowlock_method";
@@ -84,6 +85,8 @@ pub(super) struct Refund {
     currency: String,
     #[serde(default)]
     status: Option<String>,
+    #[serde(default)]
+    failure_reason: Option<String>,
     #[serde(default)]
     pub(super) payment_intent: Option<String>,
     /// Seconds since 1970.
@@ -183,6 +186,7 @@ impl Refund {
             created_ms: self.created.map(|seconds| seconds.saturating_mul(1_000)),
             is_effective: self.is_effective(),
             is_pending: matches!(self.status.as_deref(), Some("pending" | "requires_action")),
+            failure_reason: self.failure_reason.clone().unwrap_or_default(),
         }
     }
 
@@ -233,6 +237,20 @@ pub(super) fn error_from_response(status: u16, body: &[u8], what: &str) -> Error
             let message: String = message.unwrap_or_default().chars().take(200).collect();
             Error::of_status(status, &format!("{kind} {message}"))
         }
+    }
+}
+
+/// True if an unsuccessful response says that its idempotency key was used for a request with other parameters.
+pub(super) fn is_key_reused(status: u16, body: &[u8]) -> bool {
+    let kind = serde_json::from_slice::<Problem>(body).ok().and_then(|problem| problem.error.kind);
+    status == 400 && kind.as_deref() == Some("idempotency_error")
+}
+
+/// Marks the refusal of a refund as final if its cause can't pass. A dispute or a lack of funds can.
+pub(super) fn classify_refund_error(error: Error) -> Error {
+    match error {
+        Error::Refused(code) if code == "charge_not_refundable" => Error::RefusedForGood(code),
+        other => other,
     }
 }
 

@@ -64,8 +64,7 @@ pub(crate) async fn paypal(
 ) -> Result<Response, Problem> {
     // The body comes first, or a few slow senders would hold all permits.
     let body = body.bytes().await?;
-    let _permit =
-        call.app.unsigned_webhook_permits.acquire().await.map_err(|_| Problem::internal())?;
+    let _permit = provider_webhooks::admit_unsigned(&call.app).await?;
     let header_value =
         |name: &str| headers.get(name).and_then(|value| value.to_str().ok()).unwrap_or("");
     let signature = [

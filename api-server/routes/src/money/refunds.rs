@@ -3,6 +3,7 @@
 use api_app::access::order::OrderAccess;
 use api_app::app::Call;
 use api_app::fields::{REASON_BYTES_MAX, check_text};
+use api_app::money::payment::refund_refusals::{self, RefundRefusal};
 use api_app::money::refunds;
 use api_app::orders::{one_date, remaining_dates};
 use api_app::places::{parse_seat_ids, validate_places};
@@ -28,6 +29,7 @@ use crate::endpoint::endpoints;
 use crate::places::dates::PurchaseDates;
 use crate::schema::values;
 use crate::views::booking::{BookingView, booking_response};
+use crate::views::refusal::ProviderRefusalView;
 
 endpoints! {
     list: EventManager, Scope(EventsRead), NoBody, Safe;
@@ -191,6 +193,9 @@ struct RefundLineView {
     decided_at: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     refund_id: Option<String>,
+    /// Present if the refund is owed, and the payment provider has refused it.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    provider_refusal: Option<ProviderRefusalView>,
 }
 
 #[derive(Serialize, ToSchema)]
@@ -223,7 +228,7 @@ pub(crate) async fn list(
     let after = query.number::<u32>("after")?.unwrap_or(0);
     let found = refunds::list(&app, event.id, after, limit, query.flag("owed")?).await?;
     let currency = &event.spec.currency;
-    let line = |line: RefundLine| RefundLineView {
+    let line = |(line, refusal): (RefundLine, Option<RefundRefusal>)| RefundLineView {
         booking_id: line.booking.to_string(),
         booking_reference: line.booking.reference().to_string(),
         number: line.refund,
@@ -234,9 +239,11 @@ pub(crate) async fn list(
         reason: line.reason,
         decided_at: time::rfc3339(line.decided_ms),
         refund_id: Some(line.reference).filter(|reference| !reference.is_empty()),
+        provider_refusal: refusal.map(ProviderRefusalView::of),
     };
     let (lines, next) = found.value;
-    let view = RefundsView { refunds: lines.into_iter().map(line).collect(), next };
+    let refusals = refund_refusals::of_lines(&app, &lines).await?;
+    let view = RefundsView { refunds: lines.into_iter().zip(refusals).map(line).collect(), next };
     Ok(reply::json_at(StatusCode::OK, found.at, &view))
 }
 
@@ -260,8 +267,9 @@ pub(crate) struct RefundSettlement {
 /// A shop with its own provider settles each of a booking's `owedRefunds` at once, with the provider's id as `reference`.
 ///
 /// Refunds of card and PayPal payments are normally paid by the payment provider, but some providers don't refund
-/// payments older than half a year. If the provider has failed to pay a refund for a day, pay it in another way and
-/// record that here. The server first tries the provider once more, so that the customer is not refunded twice.
+/// payments older than half a year. If a refund's `providerRefusal` is `forGood`, or the provider has failed to pay it
+/// for a day, record here that you pay it in another way. The server first tries the provider once more, so that the
+/// customer is not refunded twice. Hand over the money only after this request has succeeded.
 #[utoipa::path(post, path = "/bookings/{bookingId}/refunds/{number}/settle", tag = "bookings",
     request_body = RefundSettlement,
     params(("number" = u32, Path, description = "The `number` from the list of refunds")),

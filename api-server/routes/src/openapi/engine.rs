@@ -37,7 +37,7 @@ const OMITTED: &[(&str, &[&str])] = &[
     ("Event", &["priceRange", "warnings"]),
     ("Moved", &["carried"]),
     ("NewRefund", &["tender"]),
-    ("Refund", &["taxes", "tender"]),
+    ("Refund", &["providerRefusal", "taxes", "tender"]),
 ];
 /// The decimal fields that are not money.
 const COORDINATES: [&str; 2] = ["latitude", "longitude"];

@@ -7,6 +7,7 @@ use api_app::access::{find, load, moves};
 use api_app::app::{App, Call};
 use api_app::identity::caller::Caller;
 use api_app::layout::{Layout, SeatLabel};
+use api_app::money::payment::refund_refusals;
 use api_app::money::tender::TenderKind;
 use api_app::orders::details;
 use api_app::orders::holds::NewHold;
@@ -36,6 +37,7 @@ use crate::places::areas::{self, BookedAreaView};
 use crate::schema::values;
 use crate::views::combined::CombinedView;
 use crate::views::moves::{MovedView, RefundKindView};
+use crate::views::refusal::ProviderRefusalView;
 use crate::views::risk::RiskView;
 use crate::views::terms::{RefundPolicyView, TaxLineView};
 use crate::views::ticket::{TicketView, add_friends, add_holder_statuses, ticket_views};
@@ -325,6 +327,21 @@ impl BookingView {
         self
     }
 
+    /// True if a payment provider has yet to pay one of the refunds.
+    fn awaits_provider(&self) -> bool {
+        let is_awaited = |refund: &RefundView| {
+            refund.status == RefundStatus::Owed && refund.paid_by == RefundPayer::Provider
+        };
+        self.refunds.iter().any(is_awaited)
+    }
+
+    async fn add_refusals(&mut self, app: &App, caller: &Caller, booking: &Booking) {
+        let mut refusals = refund_refusals::visible_to(app, caller, booking).await;
+        for refund in &mut self.refunds {
+            refund.provider_refusal = refusals.remove(&refund.number).map(ProviderRefusalView::of);
+        }
+    }
+
     async fn read_ledger(
         &mut self,
         app: &App,
@@ -370,7 +387,12 @@ pub(crate) async fn order_response(
     caller: &Caller,
     order: VisibleOrder,
 ) -> Result<Response, Problem> {
-    let view = order_view(app, caller, &order).await?;
+    let mut view = order_view(app, caller, &order).await?;
+    // A settled refund can have failed too. The answers to changes save that read.
+    if order.is_whole && !view.awaits_provider() {
+        Box::pin(view.add_refusals(app, caller, &order.booking.value)).await;
+    }
+
     match view.failed_read {
         Some(error) => Err((*error).into()),
         None => Ok(reply::json_at(StatusCode::OK, order.booking.at, &view)),
@@ -472,6 +494,9 @@ async fn plain_view(
     let context = load::context_best_effort(app, &booking.value).await;
     let view = BookingView::of(app, caller, &booking.value, &context, &layout, now_ms, is_manager);
     let mut view = view.with_ledger(app, &booking.value).await;
+    if view.awaits_provider() {
+        Box::pin(view.add_refusals(app, caller, &booking.value)).await;
+    }
     if let Some(tickets) = &mut view.tickets {
         add_friends(app, &booking.value, tickets).await;
         Box::pin(add_holder_statuses(app, caller, &booking.value, &context, tickets)).await;
@@ -587,6 +612,10 @@ pub(crate) struct RefundView {
     /// value says so.
     #[serde(skip_serializing_if = "Option::is_none")]
     refund_id: Option<String>,
+    /// Present if the payment provider has refused an owed refund. `GET /bookings/{bookingId}` also has it for a PAID one
+    /// that has failed since, and that you must pay in another way. Only shown to organisers.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    provider_refusal: Option<ProviderRefusalView>,
     /// Price of the returned places, by tax rate. It covers `amount` plus any part that was withheld under a refund
     /// policy or by a bank.
     #[serde(skip_serializing_if = "Vec::is_empty")]
@@ -612,6 +641,7 @@ impl RefundView {
             reason: refund.reason.clone(),
             decided_at: time::rfc3339(refund.decided_ms),
             refund_id: (!refund.is_owed()).then(|| refund.reference.clone()),
+            provider_refusal: None,
             taxes: TaxLineView::from_lines(&refund.taxes, currency),
         }
     }

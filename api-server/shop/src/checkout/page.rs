@@ -6,10 +6,11 @@
 use api_app::app::App;
 use api_app::events::refund_rule;
 use api_app::identity::caller::Caller;
+use api_app::money::payment::order_outline::check_refund_limits;
 use api_app::money::payment::pay::declined_problem;
 use api_app::orders::checkout::{Checkout, PaymentMethods};
 use api_app::pictures::Poster;
-use api_app::seasons::holds::{SeasonTicket, can_refund};
+use api_app::seasons::holds::SeasonTicket;
 use api_base::i18n::{t, translate};
 use api_base::problem::Problem;
 use api_base::query::encode;
@@ -74,8 +75,10 @@ pub(crate) async fn render(
         .fold(booking, |first, it| if it.expires_ms < first.expires_ms { it } else { first });
     let buyer_fields = buyer::fields(app, (visitor, caller), booking, feedback).await;
     let mut ways = PaymentMethods::of(app, total, &booking.currency);
+    let mut starts_ms = vec![event.spec.date_ms];
+    starts_ms.extend(cart.0.iter().map(|date| date.event.spec.date_ms));
     ways.offered.retain(|(method, _)| {
-        ticket.is_none() || cart.0.iter().all(|it| can_refund(app, method, &it.event))
+        check_refund_limits(app, method, &starts_ms, ticket.is_some()).is_ok()
     });
     let title = if is_renewal { t!("Renew your season ticket") } else { t!("Checkout") };
     let (path, left_s) =

@@ -141,9 +141,10 @@ export async function refundAmount(booking, event) {
   await finish(booking, done);
 }
 
-/** Records that a refund which is owed at the desk was paid. */
+/** Records that a refund was paid which is owed at the desk, or which the payment provider has refused for good. */
 async function settle(booking, refund) {
-  const done = await dialog(t("Refund {0}", money(refund.amount, booking.currency)), (close) =>
+  const done = await dialog(t("Refund {0}", money(refund.amount, booking.currency)), (close) => [
+    refund.providerRefusal && el("p.notice.warn", t("The payment provider is asked once more. Hand over the money only after the refund is recorded.")),
     form(
       {
         action: t("Record the refund"),
@@ -153,21 +154,29 @@ async function settle(booking, refund) {
       field(t("How is it refunded?"), { as: select({ name: "tender" }, TENDERS, saleTender(booking)), hint: t("What you refund yourself counts in your shift.") }),
       field(t("Receipt number"), { name: "reference", optional: true, maxlength: 255 }),
     ),
-  );
+  ]);
   if (done) reload();
 }
 
-/** The refunds of an order. A manager can pay those that are owed at the desk. */
+/** Says why the payment provider has not paid a refund, and what happens next. Its reason is not translated. */
+function refusalText({ status, providerRefusal: { reason, forGood } }) {
+  if (status === "PAID") return t("The money did not reach the buyer ({0}). Pay it in another way, unless somebody has done so.", reason);
+  return forGood ? t("The payment provider will not pay this refund ({0}). Pay it in another way.", reason) : t("The payment provider has refused this refund ({0}). It is asked again every hour.", reason);
+}
+
+/** The refunds of an order. A manager can pay those that are owed at the desk, or that the provider will not pay. */
 export function refundList(booking, event, manages) {
   const isMoved = (refund) => refund.kind === "MOVE" && Boolean(refund.carried || refund.tender || refund.amount === 0);
   const state = (refund) => {
     if (isMoved(refund)) return badge(t("Moved"), "");
-    if (refund.status === "PAID") return badge(t("Paid"), "good");
-    if (refund.paidBy !== "DESK") return badge(booking.owedRefunds ? t("Your shop pays it") : t("On its way"), "warn");
+    const refusal = refund.providerRefusal;
+    if (refund.status === "PAID") return refusal ? badge(t("Not received"), "warn") : badge(t("Paid"), "good");
+    if (refusal && !refusal.forGood) return badge(t("Owed"), "warn");
+    if (refund.paidBy !== "DESK" && !refusal) return badge(booking.owedRefunds ? t("Your shop pays it") : t("On its way"), "warn");
     return manages ? doing(t("Refund now"), () => settle(booking, refund)) : badge(t("Owed"), "warn");
   };
   const details = ({ decidedAt, tender, amount, cashRounding }) =>
     [when(decidedAt, event.timeZone), TENDERS.find(([it]) => it === tender)?.[1], cashRounding && t("rounded to {0}", money(sum([amount, cashRounding], booking.currency), booking.currency))].filter(Boolean).join(" · ");
-  const line = (refund) => el("tr", el("td", refund.reason, el("div.small.soft", details(isMoved(refund) ? { decidedAt: refund.decidedAt } : refund))), el("td", state(refund)), el("td.number", money(refund.amount, booking.currency)));
+  const line = (refund) => el("tr", el("td", refund.reason, el("div.small.soft", details(isMoved(refund) ? { decidedAt: refund.decidedAt } : refund)), refund.providerRefusal && el("div.small", refusalText(refund))), el("td", state(refund)), el("td.number", money(refund.amount, booking.currency)));
   return el("section.card.stack", el("h2", booking.movedTo ? t("Moves and refunds") : t("Refunds")), el("table.bill", el("tbody", booking.refunds.map(line))));
 }

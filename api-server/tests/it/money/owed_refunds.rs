@@ -9,6 +9,7 @@ use rowlock_client::subject::user_id;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::{Value, json};
 
+use super::refused_refunds::until_put_off;
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, TIMEOUT, visa};
 use crate::psp::{Fault, Psp};
@@ -131,6 +132,30 @@ async fn p6_late_charge_is_refunded_once_by_two_concurrent_servers() {
     tokio::join!(looked_after(&server, &is_settled), looked_after(&other, &is_settled));
     assert_eq!(psp.account(&booking.to_string()).refunded, 16_000);
     assert_eq!(owed_for(&server, &event).await, 0);
+}
+
+#[tokio::test]
+async fn refused_refund_of_a_late_charge_waits_and_shows_its_reason() {
+    let (psp, server) = Server::with_stripe(false).await;
+    let (event, booking) = charged_late(&server, &psp).await;
+    psp.refuse_refunds(u32::MAX);
+    until_put_off(&server, booking).await;
+    http!(server, "organiser" GET "/events/{event}/refunds?owed=true"
+        => .refunds[0].providerRefusal.reason == "charge_disputed");
+}
+
+#[tokio::test]
+async fn p6_failed_refund_of_a_late_charge_is_paid_again_once() {
+    let (psp, server) = Server::with_stripe(false).await;
+    let (_, booking) = charged_late(&server, &psp).await;
+    looked_after(&server, async || !server.cluster.booking_now(booking).await.owes_late()).await;
+
+    let failure = psp.fail_refund("re_0");
+    for _ in 0..2 {
+        check!(crate::payments::provider_webhooks::tell(&server, &failure).await => 200);
+    }
+    http!(server, "alice" GET "/bookings/{booking}" => .refunds[0].refundId == "re_1");
+    assert_eq!((psp.account(&booking.to_string()).refunded, psp.refund_count()), (16_000, 2));
 }
 
 #[tokio::test]

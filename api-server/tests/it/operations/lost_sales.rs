@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use api_app::money::payment::lost_sales::Worker;
 use api_app::orders::moves::repair;
+use api_payments::routed::Routed;
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::moves::Handover;
@@ -104,6 +105,17 @@ async fn refused_refund_is_open_again_and_a_pending_one_stays_until_it_is_paid()
     decide(&new, Refunding).await;
     assert_eq!(poll(&new).await, Refunding);
     psp.end_refunds("succeeded");
+    assert_eq!((poll(&new).await, refunded(&psp, &sale)), (Refunded, PRICE));
+}
+
+#[tokio::test]
+async fn server_without_the_provider_leaves_a_refund_to_one_that_has_it() {
+    let (psp, new, sale) = lose_one().await;
+    new.cluster.register_consumer(ShardId(0), "api-reconciler.stripe", None).await.unwrap();
+    let without = Server::over(new.cluster.clone(), Arc::new(Routed::new(Vec::new(), Vec::new())));
+
+    decide(&new, Refunding).await;
+    assert_eq!(poll(&without).await, Refunding);
     assert_eq!((poll(&new).await, refunded(&psp, &sale)), (Refunded, PRICE));
 }
 

@@ -14,7 +14,7 @@ use tokio_util::sync::CancellationToken;
 
 use crate::cluster::Cluster;
 use crate::crash_points::CrashPoint;
-use crate::harness::{Reply, Server, cash, visa};
+use crate::harness::{Reply, Server, cash, until, visa};
 use crate::support::guests;
 use crate::support::own_shop::OwnShop;
 
@@ -160,6 +160,69 @@ async fn request_for_other_dates_does_not_get_the_challenge_of_a_running_payment
         }
         check!(cart.pay_for(running, CHALLENGED_CARD).await => 202, .paymentId == challenge.at("/paymentId"));
     }
+}
+
+#[tokio::test(start_paused = true)]
+async fn p11_cart_that_is_paid_twice_at_once_with_opposite_leads_is_sold_once() {
+    let cart = Cart::new().await;
+    let (first, second) = tokio::join!(
+        cart.pay_for(&[0, 1, 2], "pm_card_visa"),
+        cart.pay_for(&[2, 1, 0], "pm_card_visa")
+    );
+
+    let mut statuses = [first.status.as_u16(), second.status.as_u16()];
+    statuses.sort_unstable();
+    assert_eq!(statuses, [200, 409], "{} {}", first.text, second.text);
+    assert_eq!(cart.states().await, [BookingState::Confirmed; 3]);
+    assert_eq!((cart.server.ledger_lines("succeed"), cart.charge().await), (1, (48_000, 0)));
+}
+
+#[tokio::test(start_paused = true)]
+async fn payment_or_desk_sale_begins_again_only_if_the_colliding_order_gives_up() {
+    for (is_at_desk, gives_up, status) in
+        [(false, true, 200), (true, true, 200), (false, false, 409)]
+    {
+        let cart = Cart::new().await;
+        let (server, lead, part) = (&cart.server, cart.id(0), cart.id(1));
+        let shares = [part, lead].map(|id| OrderShare::new(id, 16_000));
+        let rival =
+            server.cluster.begin_order(part, &shares, CLUSTER, request_key()).await.unwrap().value;
+
+        let request = async {
+            if !is_at_desk {
+                return cart.pay_for(&[0, 1], "pm_card_visa").await;
+            }
+            http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" {..cash(320), "withBookingIds": [cart.holds[1]]})
+        };
+        let collision = async {
+            let has_failed = async || {
+                let booking = server.cluster.booking_now(lead).await;
+                (booking.attempt, booking.state) == (1, BookingState::Held)
+            };
+            until("the first attempt", has_failed).await;
+            if gives_up {
+                server.cluster.abort_order(rival.as_lead().unwrap()).await.unwrap();
+            }
+        };
+
+        let (reply, ()) = tokio::join!(request, collision);
+        check!(reply => status status);
+        assert_eq!(server.cluster.booking_now(lead).await.attempt, 1 + u32::from(gives_up));
+    }
+}
+
+#[tokio::test]
+async fn p11_lead_that_is_cancelled_during_a_challenge_fails_the_whole_order() {
+    let (stripe, server) = Server::with_stripe(true).await;
+    let cart = Cart::on(server).await;
+    check!(cart.pay(CHALLENGED_CARD, "k").await => 202);
+    cart.cancel(0).await;
+    stripe.authenticate_all(true);
+
+    let has_ended = async || !cart.states().await.contains(&BookingState::Paying);
+    cart.server.reconcile_until(LATER, has_ended).await;
+    assert_eq!(cart.states().await[1..], [BookingState::Held; 2]);
+    assert_eq!(stripe.account(&cart.holds[0]).charged, 0);
 }
 
 #[tokio::test]

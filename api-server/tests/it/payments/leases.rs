@@ -14,14 +14,17 @@ use api_payments::provider::{Answer, Error, Intent, NewIntent, NewRefund, Provid
 use api_payments::routed::Routed;
 use api_payments::saga::ResumeReason;
 use rowlock_client::CLUSTER;
+use rowlock_client::combined::OrderShare;
 use rowlock_client::key::request_key;
-use rowlock_client::types::{BookingId, BookingState, ShardId};
+use rowlock_client::types::{BookingId, BookingState, EventId, ShardId};
 use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
-use super::reconcile::left_behind;
+use super::reconcile::{card_intent, left_behind};
+use crate::cluster::Cluster;
 use crate::harness::Server;
+use crate::psp::Psp;
 
 const SHARD: ShardId = ShardId(0);
 const CHALLENGED: &str = "pm_card_threeDSecure2Required";
@@ -346,6 +349,125 @@ async fn work_after_a_restore_is_left_to_the_server_that_reconciles_the_first_sh
     server.app.reconciled_shards.set(SHARD, Duty::Alone);
     eventually("the comparison", async || consumer_names(&server).await.is_empty()).await;
     repairing.await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn p6_server_without_the_provider_leaves_the_comparison_after_a_restore_to_one_that_has_it() {
+    let (old, event) = Server::with_event().await;
+    Running::as_holder(&old).await.kill();
+    let restored = old.cluster.restored().await;
+    old.buy(&event, "alice").await;
+
+    let stop = CancellationToken::new();
+    let compare = |server: &Server| {
+        tokio::spawn(after_restore::run(server.app.clone(), repair::check_for_search, stop.clone()))
+    };
+    let without = Server::over(restored.clone(), Arc::new(Routed::new(Vec::new(), Vec::new())));
+    let is_pending =
+        async || consumer_names(&without).await.iter().any(|name| name.starts_with("restore-"));
+    let _waiting = compare(&without);
+    sleep(SETTLING).await;
+    assert!(is_pending().await);
+
+    let with = Server::over(restored.clone(), Arc::clone(&old.app.provider));
+    let _comparing = compare(&with);
+    eventually("the comparison", async || !is_pending().await).await;
+    assert_eq!(restored.lost_sales(0).await.unwrap().len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn fleet_without_providers_ends_the_comparison_after_a_restore() {
+    let none = || -> Arc<dyn Provider> { Arc::new(Routed::new(Vec::new(), Vec::new())) };
+    let old = Server::with_provider(none());
+    Running::as_holder(&old).await.kill();
+
+    let new = Server::over(old.cluster.restored().await, none());
+    tokio::spawn(after_restore::run(
+        new.app.clone(),
+        repair::check_for_search,
+        CancellationToken::new(),
+    ));
+    eventually("the comparison", async || consumer_names(&new).await == ["api-reconciler"]).await;
+}
+
+/// Returns an event on sale in `shard`.
+async fn event_in(server: &Server, venue: &str, shard: ShardId) -> String {
+    loop {
+        let event = server.event_with(venue, serde_json::json!({})).await;
+        if server.cluster.shard_of(event.parse::<EventId>().unwrap().slot()) == shard {
+            return event;
+        }
+    }
+}
+
+/// Holds one seat of each event, and pays for them up to the attached intent. Returns the bookings and that intent.
+async fn begin_order(
+    server: &Server,
+    events: &[String; 2],
+    seat: usize,
+) -> ([BookingId; 2], String) {
+    let (cluster, mut shares) = (&server.cluster, Vec::new());
+    for event in events {
+        let seats = server.seats(event).await;
+        let held = http!(server, "alice" POST "/bookings" {"eventId": event, "seatIds": [seats[seat]]} => 201);
+        let hold = cluster.booking_now(held.id().parse().unwrap()).await;
+        shares.push(OrderShare::new(hold.id, hold.total));
+    }
+
+    let lead = shares[0].booking;
+    let begun = cluster.begin_order(lead, &shares, CLUSTER, request_key()).await.unwrap().value;
+    cluster.join_parts(begun.as_lead().unwrap()).await.unwrap();
+
+    let (key, booking, amount) = (format!("{lead}:1"), lead.to_string(), begun.amount_due());
+    let intent = server.provider().create(NewIntent { key, booking, amount, ..card_intent() });
+    let intent = intent.await.unwrap().id;
+    cluster.attach_intent(lead, 1, &intent, CLUSTER, request_key()).await.unwrap();
+    ([lead, shares[1].booking], intent)
+}
+
+#[tokio::test]
+async fn p11_order_whose_shards_have_different_holders_is_sold_whole_or_not_at_all() {
+    let psp = Psp::start().await.unwrap();
+    let of_lead = Server::over(Cluster::with_shards(2), Arc::new(psp.client(false)));
+    let of_part = of_lead.sibling();
+    of_lead.app.reconciled_shards.set(ShardId(1), Duty::Off);
+    of_part.app.reconciled_shards.set(ShardId(0), Duty::Off);
+
+    let (cluster, venue, later) = (&of_lead.cluster, of_lead.venue().await, 2 * STALE_AFTER);
+    let events = [
+        event_in(&of_lead, &venue, ShardId(0)).await,
+        event_in(&of_lead, &venue, ShardId(1)).await,
+    ];
+    let cases = [(true, true), (true, false), (false, true), (false, false)];
+    for (seat, (is_charged, is_decided)) in cases.into_iter().enumerate() {
+        let ([lead, part], intent) = begin_order(&of_lead, &events, seat).await;
+        if is_charged {
+            of_lead.provider().confirm(&intent).await.unwrap();
+        }
+
+        // The holder of the part's shard neither asks the provider nor decides the order.
+        let calls = psp.calls();
+        let knows_part = async || of_part.reconciler.lock_backlog().payments.contains_key(&part);
+        of_part.reconcile_until(Duration::ZERO, knows_part).await;
+        of_part.reconcile(later).await;
+        assert_eq!(
+            [of_part.state(lead).await, of_part.state(part).await],
+            [BookingState::Paying; 2]
+        );
+        assert_eq!(psp.calls(), calls);
+
+        // Either the paying server has died just after the decision, or the lead's holder makes it.
+        let expected = if is_charged { BookingState::Confirmed } else { BookingState::Held };
+        if !is_decided {
+            of_lead.reconcile_to(lead, expected, later).await;
+        } else if is_charged {
+            cluster.confirm_payment(lead, 1, &intent, CLUSTER, request_key()).await.unwrap();
+        } else {
+            cluster.fail_payment(lead, 1, "declined", CLUSTER, request_key()).await.unwrap();
+        }
+        of_part.reconcile_to(part, expected, later).await;
+        assert_eq!(psp.account(&lead.to_string()).charges, u32::from(is_charged));
+    }
 }
 
 #[tokio::test(start_paused = true)]

@@ -4,6 +4,7 @@ pub(crate) mod foreign;
 mod known_holds;
 mod late_charges;
 mod leases;
+mod order_outline;
 mod paying;
 pub(crate) mod paypal;
 mod paypal_unknown_orders;

@@ -33,6 +33,8 @@ struct Books {
     token_ended: bool,
     /// The next refund fails.
     refund_fails: bool,
+    /// Limit of the refunds of one capture.
+    refunds_max: Option<usize>,
     disputes: BTreeMap<String, Value>,
     /// Number of reads of forgotten orders.
     asked_in_vain: u32,
@@ -178,6 +180,22 @@ impl Fake {
         let unit = order.body["purchase_units"][0].clone();
         let part = json!({"currency_code": unit["amount"]["currency_code"], "value": value});
         order.pay_back(&unit["custom_id"], Some(&part));
+    }
+
+    pub(crate) fn limit_refunds(&self, count: usize) {
+        self.books.lock().unwrap().refunds_max = Some(count);
+    }
+
+    /// Makes the last refund of the last order fail.
+    pub(crate) fn fail_last_refund(&self) {
+        let mut books = self.books.lock().unwrap();
+        books.orders.last_mut().unwrap().refunds.last_mut().unwrap()["status"] = json!("FAILED");
+    }
+
+    /// Returns the description of the last order.
+    pub(crate) fn description(&self) -> Value {
+        let books = self.books.lock().unwrap();
+        books.orders.last().unwrap().body["purchase_units"][0]["description"].clone()
     }
 
     /// Makes PayPal forget all orders that it has now, or know them again.
@@ -336,6 +354,9 @@ async fn refund(
     fake.keyed(&headers, |books| {
         let fails = std::mem::take(&mut books.refund_fails);
         let order = &mut books.orders[number(&id)];
+        if books.refunds_max == Some(order.refunds.len()) {
+            return issue("MAX_NUMBER_OF_REFUNDS_EXCEEDED");
+        }
         let amount = body.0.get("amount");
         if !amount.is_none_or(is_written_well) {
             return issue("DECIMALS_NOT_SUPPORTED");

@@ -1,13 +1,16 @@
-//! The calls that a server makes to Stripe for refunds and webhooks, and their metrics.
+//! The calls that a server makes to a provider for refunds and webhooks, their pace, and their metrics.
 
 use std::time::Duration;
 
+use futures_util::future::join_all;
 use rowlock_client::types::BookingId;
 use serde_json::{Value, json};
 
+use super::paypal::Fake;
 use super::provider_webhooks::tell;
-use crate::harness::Server;
+use crate::harness::{Reply, Server, pass};
 use crate::psp::Fault;
+use crate::support::saga::Bank;
 
 /// Returns the three events that Stripe sends for a booking's first refund.
 async fn refund_events(server: &Server, id: BookingId, refund_id: &str) -> [Value; 3] {
@@ -125,4 +128,75 @@ async fn retry_after_a_rate_limit_is_counted() {
     let metrics = server.metrics().await;
     assert!(metrics.contains(&counted("create_intent", "request", 2)), "{metrics}");
     check!(metrics => has "payment_provider_rate_limits_total{provider=\"stripe\"} 1");
+}
+
+/// Returns an event that takes a turn of the quota. Its id is none of Stripe's, so it needs no call.
+fn idle_event() -> Value {
+    json!({"type": "charge.dispute.created", "data": {"object": {"id": "not-an-id"}}})
+}
+
+/// Delivers all events at once, on a paused clock.
+async fn flood(server: &Server, events: &[Value]) -> Vec<Reply> {
+    tokio::time::pause();
+    let replies = join_all(events.iter().map(|event| tell(server, event))).await;
+    tokio::time::resume();
+    replies
+}
+
+fn count_accepted(replies: &[Reply]) -> usize {
+    for reply in replies.iter().filter(|reply| reply.status != 200) {
+        reply.problem(503, "payment-provider-down");
+    }
+    replies.iter().filter(|reply| reply.status == 200).count()
+}
+
+#[tokio::test]
+async fn p6_webhook_that_a_flood_crowds_out_gets_503_and_is_handled_when_it_is_repeated() {
+    let (psp, server) = Server::with_stripe(false).await;
+    let booked = server.buy(&server.event().await, "alice").await;
+    psp.dispute("dp_1", "pi_0", 16_000, "needs_response");
+    let dispute = psp.events().pop().unwrap();
+
+    // Webhooks get one turn a second, and wait for five seconds.
+    server.app.payment_quota.set_per_second(5);
+    let mut events = vec![idle_event(); 40];
+    events.push(dispute.clone());
+    let (calls, replies) = (psp.calls(), flood(&server, &events).await);
+    assert!((4..=7).contains(&count_accepted(&replies)), "{}", count_accepted(&replies));
+    assert_eq!((replies[40].status.as_u16(), psp.calls()), (503, calls));
+
+    server.app.payment_quota.set_per_second(u16::MAX);
+    check!(tell(&server, &dispute).await => 200);
+    http!(server, "organiser" GET "/bookings/{booked}" => .chargebacks len 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn flood_of_paypal_webhooks_gets_503_instead_of_waiting_in_line() {
+    let fake = Fake::start().await;
+    let server = Server::with_provider(fake.client(true).await);
+    server.app.payment_quota.set_per_second(5);
+
+    // The id is none of PayPal's, so the webhook takes a turn and needs no call.
+    let deliver = async || {
+        http!(server, anyone POST "/webhooks/paypal"
+            {"event_type": "CUSTOMER.DISPUTE.CREATED", "resource": {"dispute_id": "not_an_id"}})
+    };
+    let replies = join_all((0..40).map(|_| deliver())).await;
+    assert!((5..=12).contains(&count_accepted(&replies)), "{}", count_accepted(&replies));
+}
+
+#[tokio::test]
+async fn rate_limit_of_the_provider_slows_background_work_for_a_while() {
+    let (psp, server) = Server::with_stripe(false).await;
+    server.app.payment_quota.set_per_second(25);
+    let events = vec![idle_event(); 20];
+    assert_eq!(count_accepted(&flood(&server, &events).await), 20);
+
+    psp.fail_next("read", Fault::TooMany);
+    assert!(server.provider().retrieve("pi_0").await.is_err());
+    let accepted = count_accepted(&flood(&server, &events).await);
+    assert!(accepted <= 7, "{accepted}");
+
+    pass(Duration::from_secs(10)).await;
+    assert_eq!(count_accepted(&flood(&server, &events).await), 20);
 }

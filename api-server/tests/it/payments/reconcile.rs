@@ -19,6 +19,8 @@ pub(super) fn card_intent() -> NewIntent {
         booking: String::new(),
         event: String::new(),
         user: String::new(),
+        reference: String::new(),
+        description: String::new(),
         amount: 16_000,
         currency: "USD".to_owned(),
         method: "pm_card_visa".to_owned(),

@@ -196,8 +196,9 @@ async fn refused_refund_is_requested_again() {
     check!(server.pay_with(&booking, "pm_card_visa", "k").await => 200);
     psp.refuse_refunds(1);
     http!(server, "organiser" POST "/bookings/{booking}/refund" {"reason": "closed"} => .refunds[0].status == "OWED");
+    server.cluster.advance(2 * 3_600_000);
     let done = async || psp.account(&booking).refunded != 0;
-    server.reconcile_until(Duration::from_secs(60), done).await;
+    server.reconcile_until(Duration::from_secs(3_600), done).await;
     assert_eq!(psp.account(&booking).refunded, 16_000);
 }
 

@@ -124,15 +124,6 @@ async fn seat_that_one_plan_adds_is_not_sold_for_the_season() {
 }
 
 #[tokio::test]
-async fn paypal_is_refused_for_a_season_that_outlasts_its_refunds() {
-    let (server, venue) = &Server::with_venue().await;
-    let mut events = dates(server, venue, 1).await;
-    events.push(server.event_with(venue, json!({"date": in_days(server, 181)})).await);
-    let held = Season::of(server, events, json!({})).await.hold("alice", &[0]).await;
-    http!(server, "alice" POST "/bookings/{held}/payment" {"paymentMethodId": "paypal", "amount": 100} => 422 "invalid", .field == "paymentMethodId");
-}
-
-#[tokio::test]
 async fn corrected_or_deleted_buyer_changes_on_all_dates() {
     let server = &Server::new();
     let season = Season::open(server).await;

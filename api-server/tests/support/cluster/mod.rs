@@ -1,4 +1,4 @@
-//! The real inventory in this process: one node with one shard, on a disk in memory and by a clock that tests move.
+//! The real inventory in this process: one node, normally with one shard, on a disk in memory and by a clock that tests move.
 //!
 //! Owns: the transport to the test kit's node, with the faults that tests inject (`transport`). Must not: know a rule
 //! of the inventory.
@@ -67,6 +67,12 @@ impl Cluster {
     pub(crate) fn at_version(version: ClusterVersion) -> Self {
         let now_ms = jiff::Timestamp::now().as_millisecond();
         Self::on(LocalNode::new(u64::try_from(now_ms).unwrap(), version))
+    }
+
+    /// Creates an empty inventory of several shards. The methods that read its state directly see only the first.
+    pub(crate) fn with_shards(count: u16) -> Self {
+        let now_ms = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap();
+        Self::on(LocalNode::with_shards(now_ms, ClusterVersion::NEWEST, count))
     }
 
     /// Raises the cluster version to the newest.

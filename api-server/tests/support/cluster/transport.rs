@@ -15,7 +15,6 @@ use rowlock_proto::v1::call::Body;
 use rowlock_proto::v1::command::Kind as Command;
 use rowlock_proto::v1::money_command::Kind as Money;
 use rowlock_proto::v1::query::Kind as Query;
-use rowlock_testkit::node::map;
 use tokio::sync::oneshot;
 
 use super::Cluster;
@@ -375,8 +374,8 @@ impl Transport for FaultyTransport {
         })
     }
 
-    fn map(&self, _: &str) -> Carried<'_, Option<v1::ClusterMap>> {
-        Box::pin(async { Some(map()) })
+    fn map(&self, address: &str) -> Carried<'_, Option<v1::ClusterMap>> {
+        Transport::map(&*self.cluster.site, address)
     }
 
     fn watch(&self, _: &str, request: v1::WatchRequest) -> Carried<'_, Result<Feed, Status>> {

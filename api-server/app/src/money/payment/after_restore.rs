@@ -11,6 +11,7 @@
 //!
 //! The code handles these failures:
 //! - The server dies: the name of the lease's holder has the progress, and the next holder continues there.
+//! - The server lacks a provider that others have, and would find none of its payments: it leaves the work to them.
 //! - A slow server works on after its lease ended: recording a refund twice changes nothing.
 //! - The provider or the cluster does not answer: the page is read again after a pause.
 //! - A ticket is scanned, or a booking refunded, before its turn: [`check_booking`] compares that booking first.
@@ -49,7 +50,7 @@ use super::lost_sales::{Listed, find_booking, has_charge};
 use super::ownership::is_foreign;
 use super::paid::{is_already_paid, is_in_payment};
 use super::quota;
-use super::reconcile::reconcile_booking;
+use super::reconcile::{consumer_with_more_providers, reconcile_booking};
 use super::shares::Shares;
 use crate::app::App;
 use crate::app::supervisor::supervise;
@@ -80,6 +81,8 @@ pub(super) enum Failure {
     Provider(#[from] provider::Error),
     #[error("booking {0} is charged, and its payment is not finished yet")]
     StillPaying(BookingId),
+    #[error("the consumer {0} names a payment provider that this server lacks")]
+    MissingProvider(String),
 }
 
 /// A consumer that a restore or a search registered.
@@ -205,10 +208,14 @@ pub async fn reconcile(app: &App, check_moves: CheckMoves) {
     let server = format!("api-{:08x}", rand::random::<u32>());
     let mut progress = Progress::default();
     let mut marker_name = String::new();
+    let mut has_warned_of_provider = false;
     loop {
         let turn = async {
             let mut markers = read_markers(app).await?.into_iter();
             let Some(marker) = markers.next() else { return Ok(true) };
+            if let Some(consumer) = consumer_with_more_providers(app).await? {
+                return Err(Failure::MissingProvider(consumer));
+            }
             if marker.shard != ShardId(0) {
                 app.inventory.register_consumer(ShardId(0), &marker.consumer.name, None).await?;
                 return Ok(false);
@@ -242,6 +249,11 @@ pub async fn reconcile(app: &App, check_moves: CheckMoves) {
             // Another server has the lease, or the cluster does not serve yet.
             Err(Failure::Cluster(error)) => {
                 tracing::debug!(%error, "payment reconciliation after the restore is delayed; retrying");
+            }
+            Err(Failure::MissingProvider(_)) if has_warned_of_provider => {}
+            Err(error @ Failure::MissingProvider(_)) => {
+                has_warned_of_provider = true;
+                tracing::warn!(%error, "the comparison of payments waits for a server with all providers");
             }
             Err(error) => {
                 tracing::warn!(%error, "reconciling payments after the restore failed; retrying");
@@ -420,10 +432,10 @@ async fn read_page(
 
 /// Returns the provider's answer; `None` if it does not know the payment. Fails if it may answer later.
 fn known<T>(answer: Result<T, provider::Error>) -> Result<Option<T>, Failure> {
-    use provider::Error::{Down, NoIntent, NoResponse, Pending, Refused};
+    use provider::Error::{Down, NoIntent, NoResponse, Pending, Refused, RefusedForGood};
     match answer {
         Ok(value) => Ok(Some(value)),
-        Err(NoIntent(_) | Refused(_) | Pending(_)) => Ok(None),
+        Err(NoIntent(_) | Refused(_) | RefusedForGood(_) | Pending(_)) => Ok(None),
         Err(error @ (NoResponse(_) | Down(_))) => Err(error.into()),
     }
 }

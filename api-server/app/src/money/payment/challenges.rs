@@ -38,7 +38,10 @@ pub async fn complete_challenge(
                 ErrorCode::PaymentProviderDown,
                 "the payment provider is not responding; retry the request",
             ),
-            Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_) => not_found(),
+            Error::NoIntent(_)
+            | Error::Refused(_)
+            | Error::RefusedForGood(_)
+            | Error::Pending(_) => not_found(),
         },
     )?;
     if let Ok(booking) = intent.booking.parse() {
@@ -58,9 +61,9 @@ pub async fn booking_of_intent(app: &App, intent: &str) -> Result<String, Proble
     let intent = if app.provider.owns(intent) { own } else { add_test_prefix(own) };
     match app.provider.retrieve(&intent).await {
         Ok(intent) => Ok(intent.booking),
-        Err(Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_)) => {
-            Err(Problem::booking_not_found())
-        }
+        Err(
+            Error::NoIntent(_) | Error::Refused(_) | Error::RefusedForGood(_) | Error::Pending(_),
+        ) => Err(Problem::booking_not_found()),
         Err(Error::NoResponse(_) | Error::Down(_)) => {
             let detail = "the payment provider is not responding; try again in a moment";
             Err(Problem::new(ErrorCode::PaymentProviderDown, detail))

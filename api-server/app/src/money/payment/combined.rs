@@ -1,9 +1,12 @@
 //! Orders for several dates (P11): which holds can be paid together, and the steps around their one payment.
 
+use std::time::Duration;
+
 use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::places::places;
+use futures_util::future::try_join_all;
 use rowlock_client::combined::{BOOKINGS_MAX, CombinedOrder, JoinError, OrderShare};
 use rowlock_client::key::request_key;
 use rowlock_client::types::{Booking, BookingState, DirectSale, Tender};
@@ -16,6 +19,13 @@ use crate::app::App;
 
 /// The field of a request that names the other bookings.
 pub const FIELD: &str = "withBookingIds";
+
+/// Limit of the times that one request begins again after a collision.
+const COLLISIONS_MAX: u32 = 2;
+/// After a collision, a request waits this long for each booking of its order that is lower than its lead.
+const COLLISION_PAUSE: Duration = Duration::from_millis(50);
+/// Limit of the further pauses in which it waits for the other request to give the bookings up.
+const COLLISION_POLLS_MAX: u32 = 20;
 
 /// Refuses too many other bookings, before any is read.
 pub fn check_count(others: usize) -> Result<(), Problem> {
@@ -114,6 +124,50 @@ pub(super) async fn join(
     abort_unless(app, order, unchanged).await
 }
 
+/// Counts the collisions of one request. Two requests collide if they pay for the same holds at once with different leads:
+/// each finds the other's lead in payment, and both fail their attempts.
+#[derive(Debug, Default)]
+pub(super) struct Collisions(u32);
+
+impl Collisions {
+    /// Waits until an order whose [`join`] has failed may begin again, or else returns that `problem`. The request with the
+    /// lower lead begins first, and the other then finds its own lead in payment.
+    pub(super) async fn wait_for_retry(
+        &mut self,
+        app: &App,
+        order: &CombinedOrder,
+        problem: Problem,
+    ) -> Result<(), Problem> {
+        if problem.code() != ErrorCode::PaymentInProgress || self.0 == COLLISIONS_MAX {
+            return Err(problem);
+        }
+        self.0 += 1;
+
+        let lower = order.parts().filter(|part| part.booking < order.lead).count();
+        tokio::time::sleep(COLLISION_PAUSE * u32::try_from(lower).unwrap_or(0)).await;
+
+        for _ in 0..COLLISION_POLLS_MAX {
+            let reads = Vec::from_iter(
+                order.shares.iter().map(|share| Box::pin(app.inventory.booking(share.booking))),
+            );
+            let Ok(found) = try_join_all(reads).await else { break };
+            if found.iter().all(|booking| booking.value.state == BookingState::Held) {
+                return Ok(());
+            }
+
+            let may_become_free = |booking: &Booking| match booking.state {
+                BookingState::Paying => booking.id != order.lead,
+                state => state == BookingState::Held,
+            };
+            if !found.iter().all(|booking| may_become_free(&booking.value)) {
+                break;
+            }
+            tokio::time::sleep(COLLISION_PAUSE).await;
+        }
+        Err(problem)
+    }
+}
+
 async fn abort_unless<T>(
     app: &App,
     order: &CombinedOrder,
@@ -163,22 +217,29 @@ pub(crate) async fn sell(
         return Err(amount_mismatch(total, &lead.currency));
     }
 
-    if found.as_lead().is_none_or(|order| !order.has_bookings(&shares)) {
-        found = inventory
-            .begin_order(lead.id, &shares, principal, request_key())
-            .await
-            .map_err(of_lead)?
-            .value;
-    }
+    let mut collisions = Collisions::default();
+    let order = loop {
+        if found.as_lead().is_none_or(|order| !order.has_bookings(&shares)) {
+            found = inventory
+                .begin_order(lead.id, &shares, principal, request_key())
+                .await
+                .map_err(of_lead)?
+                .value;
+        }
 
-    let order = found.as_lead().ok_or(Error::Unknown)?;
-    if !order.prepared {
-        abort_unless(app, order, check_unchanged(lead, &found)).await?;
-        join(app, order, parts).await?;
-    }
+        let order = found.as_lead().cloned().ok_or(Error::Unknown)?;
+        if order.prepared {
+            break order;
+        }
+        abort_unless(app, &order, check_unchanged(lead, &found)).await?;
+        let Err(problem) = Box::pin(join(app, &order, parts)).await else { break order };
+
+        Box::pin(collisions.wait_for_retry(app, &order, problem)).await?;
+        found = inventory.order(lead.id).await?.value;
+    };
 
     let sold = inventory.sell_order(lead.id, order.attempt, sale, principal, request_key()).await;
     let sold = sold.map_err(|error| of_lead(error).after_side_effect())?;
-    inventory.settle_parts(order).await.map_err(|_| Error::Unknown)?;
+    inventory.settle_parts(&order).await.map_err(|_| Error::Unknown)?;
     Ok(sold.map(|order| order.booking))
 }

@@ -4,10 +4,12 @@ use std::time::Duration;
 
 use api_payments::provider::{Error, NewIntent, NewRefund, with_timeout};
 use api_payments::saga::{self, Outcome, Step, StepResult};
+use rowlock_client::life::LATE_REFUND;
 use rowlock_client::types::{Booking, BookingId, RequestKey};
 use rowlock_client::{Answered, Error as ClusterError, key};
 use rowlock_proto::ErrorCode;
 
+use super::refunds::Unfinished;
 use super::{combined, ownership, refunds};
 use crate::app::App;
 
@@ -22,6 +24,7 @@ pub(crate) struct PaymentAttempt {
     pub(crate) number: u32,
     /// The booking's total, and that of the others in its order.
     pub(crate) amount: u64,
+    pub(crate) description: String,
     pub(crate) method: String,
     pub(crate) request: String,
     pub(crate) fingerprint: String,
@@ -37,6 +40,7 @@ impl PaymentAttempt {
             // Only `Step::Create` reads the amount, and the intent has been created already or never will be.
             amount: 0,
             booking,
+            description: String::new(),
             method: String::new(),
             request: String::new(),
             fingerprint: String::new(),
@@ -50,14 +54,14 @@ impl PaymentAttempt {
 pub(crate) struct Ended {
     pub(crate) outcome: Outcome,
     pub(crate) booking: Option<Answered<Booking>>,
-    /// True if the attempt is open only because the provider has accepted its refund, and not paid it yet.
-    pub(crate) is_refund_pending: bool,
+    /// The reason, if the outcome is [`Outcome::Open`].
+    pub(super) unfinished: Unfinished,
 }
 
 /// Carries out the saga's steps, beginning with `step`, until the saga ends.
 pub(crate) async fn run_saga(app: &App, attempt: &PaymentAttempt, mut step: Step) -> Ended {
     let mut booking = None;
-    let mut is_refund_pending = false;
+    let mut unfinished = Unfinished::Open;
     // A failure erases the list of parts, so it is read first.
     let order = Box::pin(combined::led_by(app, &attempt.booking)).await;
 
@@ -77,11 +81,10 @@ pub(crate) async fn run_saga(app: &App, attempt: &PaymentAttempt, mut step: Step
             {
                 tracing::debug!(lead = %order.lead, %error, "the reconciler will settle the parts of an order");
             }
-            return Ended { outcome, booking, is_refund_pending };
+            return Ended { outcome, booking, unfinished };
         }
 
-        let step_result =
-            execute_step(app, attempt, &step, &mut booking, &mut is_refund_pending).await;
+        let step_result = execute_step(app, attempt, &step, &mut booking, &mut unfinished).await;
         if let (Step::Record { .. }, StepResult::Fenced | StepResult::SeatsGone) =
             (&step, &step_result)
         {
@@ -96,7 +99,7 @@ async fn execute_step(
     attempt: &PaymentAttempt,
     step: &Step,
     last: &mut Option<Answered<Booking>>,
-    is_refund_pending: &mut bool,
+    unfinished: &mut Unfinished,
 ) -> StepResult {
     let provider = &app.provider;
     match step {
@@ -106,6 +109,8 @@ async fn execute_step(
                 booking: attempt.booking.id.to_string(),
                 event: attempt.booking.event.to_string(),
                 user: attempt.booking.user.to_string(),
+                reference: attempt.booking.id.reference().to_string(),
+                description: attempt.description.clone(),
                 amount: attempt.amount,
                 currency: attempt.booking.currency.clone(),
                 method: attempt.method.clone(),
@@ -126,16 +131,22 @@ async fn execute_step(
         Step::Cancel { intent: id, .. } => await_intent(attempt, provider.cancel(id)).await,
         Step::Refund { intent: id } => {
             let new = whole_refund(attempt.booking.id, id);
+            let booking = last.as_ref().map_or(&attempt.booking, |answered| &answered.value);
+            let is_recorded = booking.owes_late() && booking.intent == *id;
             let reference = match with_timeout(provider.refund(new)).await {
                 Ok(reference) => reference,
+                Err(error) if is_recorded && !matches!(error, Error::NoIntent(_)) => {
+                    *unfinished =
+                        Box::pin(refunds::note_unpaid(app, booking, LATE_REFUND, &error)).await;
+                    return StepResult::NoProvider;
+                }
                 Err(Error::Pending(_)) => {
-                    *is_refund_pending = true;
+                    *unfinished = Unfinished::PendingRefund;
                     return StepResult::NoProvider;
                 }
                 Err(error) => return provider_failure(attempt, &error),
             };
 
-            let booking = last.as_ref().map_or(&attempt.booking, |answered| &answered.value);
             // If recording the refund in the log fails, the reconciler later repeats the refund under the same key.
             match refunds::record_late_refund(app, booking, id, &reference).await {
                 true => StepResult::Refunded,
@@ -210,7 +221,7 @@ async fn await_intent(
 
 fn provider_failure(attempt: &PaymentAttempt, error: &Error) -> StepResult {
     match error {
-        Error::Refused(reason) => {
+        Error::Refused(reason) | Error::RefusedForGood(reason) => {
             tracing::warn!(booking = %attempt.booking.id, reason, "the payment provider refused a call");
             StepResult::Refused(reason.clone())
         }

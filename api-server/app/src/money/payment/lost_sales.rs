@@ -7,6 +7,7 @@
 //! - The provider's answer is lost, two servers pay, or the list is restored: there is one key for the charge, and the
 //!   provider is asked only for what is left of it. The same holds after a refund in its dashboard.
 //! - The provider refuses: the entry is open again, with the reason. If it only accepts, the entry stays until it pays.
+//! - The server lacks the charge's provider, and others may have it: the entry is left to them.
 //! - The backup has the hold, and paying that again takes the old charge: the hold is released before the refund. If the
 //!   customer was faster, nothing is refunded.
 //! - The lost order was moved to a shard that ends later, and its charge pays for tickets there: the refund is refused.
@@ -33,6 +34,7 @@ use rowlock_proto::version::ClusterVersion;
 use tokio_util::sync::CancellationToken;
 
 use super::quota;
+use super::reconcile::consumer_with_more_providers;
 use crate::app::App;
 use crate::app::supervisor::supervise;
 
@@ -211,6 +213,9 @@ async fn advance(app: &App, sale: &LostSale) -> Result<Option<(LostSaleState, St
     if sale.state != Refunding {
         return Ok(None);
     }
+    if !app.provider.owns(&sale.payment) && consumer_with_more_providers(app).await?.is_some() {
+        return Ok(None);
+    }
     let turn = quota::await_turn(app, Work::LostSale).await;
     // A long list takes minutes, in which another server may have dealt with this entry.
     if read(app, sale.number).await?.as_ref() != Some(sale) {
@@ -235,10 +240,10 @@ async fn advance(app: &App, sale: &LostSale) -> Result<Option<(LostSaleState, St
 }
 
 async fn pay(app: &App, refund: NewRefund) -> (LostSaleState, String) {
-    use provider::Error::{Down, NoIntent, NoResponse, Pending, Refused};
+    use provider::Error::{Down, NoIntent, NoResponse, Pending, Refused, RefusedForGood};
     match with_timeout(app.provider.refund(refund)).await {
         Ok(reference) => (Refunded, reference),
-        Err(error @ (Refused(_) | NoIntent(_))) => (Open, error.to_string()),
+        Err(error @ (Refused(_) | RefusedForGood(_) | NoIntent(_))) => (Open, error.to_string()),
         Err(error @ Pending(_)) => (Refunding, error.to_string()),
         Err(NoResponse(_) | Down(_)) => {
             (Refunding, "the payment provider does not answer; retrying".to_owned())

@@ -1,6 +1,7 @@
 //! Carries out payments and refunds: the calls to the cluster and the provider that the saga of `api_payments` decides.
 //!
 //! Owns: the loop that carries steps out (`drive`), requests to pay ([`pay`]), refunds that bookings owe ([`refunds`]),
+//! those that a provider refuses or fails to pay ([`refund_refusals`], `failed_refunds`),
 //! payments that other servers left unfinished ([`reconcile`]), webhooks from providers ([`provider_webhooks`]),
 //! and payments that a restore lost ([`after_restore`], [`lost_sales`]).
 //! Must not: use this machine's clock for any decision, except for when to check a payment again and whether a customer
@@ -11,8 +12,10 @@ pub mod challenges;
 pub(crate) mod chargeback_shifts;
 pub mod combined;
 mod drive;
+mod failed_refunds;
 mod lost_refunds;
 pub mod lost_sales;
+pub mod order_outline;
 pub(crate) mod ownership;
 mod paid;
 pub mod pay;
@@ -21,6 +24,7 @@ pub mod quota;
 pub mod reconcile;
 mod recorded_refunds;
 pub mod refund_note;
+pub mod refund_refusals;
 pub mod refunds;
 mod shares;
 pub(crate) mod unfinished;

@@ -30,14 +30,14 @@ use rowlock_proto::{ErrorCode, RequestKey, UserId};
 use serde_json::json;
 use tokio::time::Instant;
 
-use super::combined;
+use super::combined::{self, Collisions};
 use super::drive::{Ended, PaymentAttempt, run_saga};
+use super::order_outline::OrderOutline;
 use super::ownership::is_foreign;
 use super::reconcile::resume_step;
 use crate::app::App;
 use crate::money::risk_checks;
 use crate::request::Request;
-use crate::seasons::holds::can_refund;
 
 /// Timeout for waiting on an attempt that another request began.
 const JOIN_TIME_MAX: Duration = Duration::from_secs(15);
@@ -109,17 +109,6 @@ pub async fn pay_in_current_task(app: &App, mut payment: Payment) -> Result<Paid
     };
 
     combined::check(app, &found.value, &payment.parts).await?;
-    for part in &payment.parts {
-        if part.state == BookingState::Held
-            && !can_refund(app, &payment.method, &*app.cached_event(part.event).await?)
-            && Box::pin(app.inventory.order(part.id)).await?.value.ledger.season.is_some()
-        {
-            return Err(Problem::field(
-                "paymentMethodId",
-                "can't refund for as long as this season lasts; choose another",
-            ));
-        }
-    }
 
     let paid = Box::pin(pay_lead(app, &payment, found)).await?;
     if !payment.parts.is_empty() {
@@ -202,6 +191,7 @@ async fn begin_or_join(
     let deadline = Instant::now() + JOIN_TIME_MAX;
     let mut begin_key = key::request_key();
     let mut may_have_begun = false;
+    let mut collisions = Collisions::default();
     loop {
         let booking = &found.value;
         check_shown(payment, booking)?;
@@ -223,6 +213,9 @@ async fn begin_or_join(
             }
             BookingState::Held => {}
         }
+
+        let outline = Box::pin(OrderOutline::read(app, booking, &payment.parts)).await?;
+        outline.check_method(app, &payment.method)?;
 
         // If the provider is down, refuse before the payment starts, so that the hold's price and deadline stay
         // unchanged.
@@ -250,6 +243,7 @@ async fn begin_or_join(
                         .as_ref()
                         .map_or(begun.total, |order| OrderShare::sum(&order.shares)),
                     booking: begun,
+                    description: outline.description(),
                     method: payment.method.clone(),
                     request: request_id(payment),
                     fingerprint: hex::encode(payment.fingerprint),
@@ -261,8 +255,13 @@ async fn begin_or_join(
                     run_saga(app, &attempt, Step::Fail { reason: CANCELED.to_owned() }).await;
                     return Err(changed);
                 }
-                if let Some(order) = &order {
-                    Box::pin(combined::join(app, order, &payment.parts)).await?;
+                if let Some(order) = &order
+                    && let Err(problem) = Box::pin(combined::join(app, order, &payment.parts)).await
+                {
+                    Box::pin(collisions.wait_for_retry(app, order, problem)).await?;
+                    begin_key = key::request_key();
+                    found = own_booking_in_payment(app, payment).await?;
+                    continue;
                 }
 
                 *own_attempt = Some(attempt.number);

@@ -11,13 +11,15 @@ use std::time::Duration;
 use api_base::problem::Problem;
 use api_base::time;
 use api_payments::provider::{
-    Dispute, DisputeState, Error, Intent, IntentState, ProviderWebhook, WebhookError, with_timeout,
+    Dispute, DisputeState, Error, Intent, IntentState, ProviderWebhook, RefundReport, WebhookError,
+    with_timeout,
 };
 use api_payments::saga::{Outcome, ResumeReason, Step};
 use api_payments::traffic::{Turn, Work};
 use rowlock_client::types::{Booking, BookingId, BookingState, ChargebackOrder};
 use rowlock_client::{Answered, CLUSTER, Error as ClusterError};
 use rowlock_proto::ErrorCode;
+use tokio::sync::SemaphorePermit;
 
 use super::drive::{PaymentAttempt, run_saga};
 use super::paid::{is_in_payment, is_paid};
@@ -25,13 +27,25 @@ use super::reconcile::reconcile_booking;
 use super::refunds::{decided_total, owes_refund};
 use super::shares::Shares;
 use super::webhook_triage::{Need, triage};
-use super::{after_restore, quota};
+use super::{after_restore, failed_refunds, quota};
 use crate::app::{App, Call};
 use crate::money::chargebacks;
 use crate::request::Request;
 
 /// Longest wait for the provider's quota. A provider waits only seconds for the answer to a webhook.
 const QUOTA_WAIT_MAX: Duration = Duration::from_secs(5);
+
+/// Waits for room for a webhook that may have no signature. During a flood, the others hold their permits while they wait
+/// for the quota, so this wait has a limit too.
+pub async fn admit_unsigned(app: &App) -> Result<SemaphorePermit<'_>, Problem> {
+    let permit = tokio::time::timeout(QUOTA_WAIT_MAX, app.unsigned_webhook_permits.acquire()).await;
+    permit.map_err(|_| quota_problem())?.map_err(|_| Problem::internal())
+}
+
+fn quota_problem() -> Problem {
+    let detail = "the quota for calls to the payment provider is used up; send the webhook again";
+    Problem::new(ErrorCode::PaymentProviderDown, detail)
+}
 
 /// Checks the signature of a webhook, and handles it.
 pub async fn receive(
@@ -73,10 +87,7 @@ async fn handle(app: &App, request: &Request, webhook: ProviderWebhook) -> Resul
         }
         Need::ReadProvider => {
             let turn = tokio::time::timeout(QUOTA_WAIT_MAX, quota::await_turn(app, Work::Webhook));
-            let turn = turn.await.map_err(|_| {
-                let detail = "the quota for calls to the payment provider is used up; send the webhook again";
-                Problem::new(ErrorCode::PaymentProviderDown, detail)
-            })?;
+            let turn = turn.await.map_err(|_| quota_problem())?;
             turn.run(read_and_handle(app, request, webhook)).await
         }
     }
@@ -112,10 +123,16 @@ async fn read_and_handle(
                 None => Ok(()),
             }
         }
-        ProviderWebhook::Refunds { intent: id, .. } => match find_intent(app, &id).await? {
-            Some((intent, booking)) => handle_refunds(app, &intent, &booking.value).await,
-            None => Ok(()),
-        },
+        ProviderWebhook::Refunds { intent: id, report } => {
+            let Some((intent, mut booking)) = find_intent(app, &id).await? else { return Ok(()) };
+            if let Some(RefundReport::Failed { id: refund }) = report
+                && booking.value.intent == intent.id
+            {
+                Box::pin(handle_failed_refund(app, &booking.value, &refund)).await?;
+                booking = app.inventory.booking(booking.value.id).await?;
+            }
+            Box::pin(handle_refunds(app, &intent, &booking.value)).await
+        }
         ProviderWebhook::Other => Ok(()),
     }
 }
@@ -124,7 +141,9 @@ async fn read_and_handle(
 fn none_if_missing<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
     match answer {
         Ok(value) => Ok(Some(value)),
-        Err(Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_)) => Ok(None),
+        Err(
+            Error::NoIntent(_) | Error::Refused(_) | Error::RefusedForGood(_) | Error::Pending(_),
+        ) => Ok(None),
         Err(error @ (Error::NoResponse(_) | Error::Down(_))) => {
             tracing::warn!(%error, "fetching the object of a provider webhook failed");
             let what = "the payment provider is not responding; retry the request";
@@ -198,6 +217,9 @@ async fn handle_dispute(app: &App, request: &Request, dispute: Dispute) -> Resul
         return Ok(());
     }
     if dispute.state == DisputeState::Inquiry {
+        // An inquiry leaves no record in the cluster, but the provider may have refused refunds until its end.
+        let others = Box::pin(Shares::read(app, &booking)).await?.others;
+        Box::pin(pay_owed_refunds(app, &others, &booking)).await;
         return Ok(());
     }
 
@@ -258,6 +280,21 @@ async fn handle_dispute(app: &App, request: &Request, dispute: Dispute) -> Resul
     Ok(())
 }
 
+/// Records the failure of the refund with the provider's id `refund`, if the provider confirms it.
+async fn handle_failed_refund(app: &App, booking: &Booking, refund: &str) -> Result<(), Problem> {
+    let charge = none_if_missing(with_timeout(app.provider.charge_of(&booking.intent)).await)?;
+    let Some(charge) = charge else { return Ok(()) };
+    let Some(entry) = charge.refunds.iter().find(|entry| entry.id == refund) else { return Ok(()) };
+
+    // No later webhook would report the failure.
+    if entry.is_effective {
+        let detail =
+            "the payment provider does not show this refund as failed yet; send the webhook again";
+        return Err(Problem::new(ErrorCode::PaymentProviderDown, detail));
+    }
+    Ok(Box::pin(failed_refunds::record(app, booking, &charge, entry)).await?)
+}
+
 /// Compares the provider's refunds with the booking's. Refunds that this shop did not make, and those that failed at
 /// the provider, are logged as errors for an operator.
 async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result<(), Problem> {
@@ -297,10 +334,15 @@ async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result
     }
 
     // A refund that was pending at the provider may be paid by now, or has to be paid again.
+    Box::pin(pay_owed_refunds(app, &others, booking)).await;
+    Ok(())
+}
+
+/// Asks for the owed refunds of the bookings that share a charge, even if the provider has refused them recently.
+async fn pay_owed_refunds(app: &App, others: &[Booking], booking: &Booking) {
     for booking in others.iter().chain([booking]) {
         if owes_refund(booking) && !app.running_payments.contains(booking.id) {
             reconcile_booking(app, booking.id, |_| ResumeReason::Poll).await;
         }
     }
-    Ok(())
 }

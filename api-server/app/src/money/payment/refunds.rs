@@ -10,7 +10,9 @@
 //!   records it.
 //! - The provider accepts a refund but lacks the funds: the refund stays owed, and is checked once an hour, or after a
 //!   webhook.
-//! - The provider doesn't respond, or refuses: the refund stays owed, raises an alert, and is retried.
+//! - The provider doesn't respond: the refund stays owed, raises an alert, and is retried within seconds.
+//! - The provider refuses: likewise, but the reconciler waits for an hour (`refund_refusals`).
+//! - The refund fails after it was settled: `failed_refunds` makes it owed again.
 //! - The payment is foreign (`ownership`): the refund stays owed until its program settles it.
 //! - Another date of the purchase records a chargeback that should reduce the refund: `chargeback_shifts` deducts it.
 //!   Before cluster version 4, the refund is withheld like a pending one.
@@ -20,12 +22,14 @@
 //!   asked for.
 #![expect(clippy::disallowed_methods, reason = "records what a provider has paid")]
 
+use std::time::Duration;
+
 use api_base::problem::Problem;
 use api_domain::movements::{self, Refund, Totals};
 use api_domain::owner::StoredOrder;
 use api_domain::purchase::Purchase;
 use api_payments::provider::{Error, NewRefund, PriorRefunds, with_timeout};
-use api_payments::refund_plan::NOTHING_TO_PAY;
+use api_payments::refund_plan::{NOTHING_TO_PAY, has_deducted};
 use rowlock_client::key::request_key;
 use rowlock_client::life::LATE_REFUND;
 use rowlock_client::types::{Booking, BookingId, BookingState, RequestKey};
@@ -33,6 +37,7 @@ use rowlock_client::{Answered, CLUSTER};
 use rowlock_proto::ErrorCode;
 
 use super::refund_note::Note;
+use super::refund_refusals::{self, RefusalKind};
 use super::shares::{Shares, key_prefix, provider_refunds};
 use super::{ownership, recorded_refunds};
 use crate::app::App;
@@ -116,11 +121,16 @@ async fn request_refund(
     }
 
     let recorded = Box::pin(recorded_refunds::read(app, booking)).await;
+    let deducting_later = provider_refunds(booking)
+        .filter(|other| other.number > number && has_deducted(&other.reference))
+        .map(|other| (other.number, other.amount))
+        .collect();
     let new = NewRefund {
         // `refund_plan` extends the key after a failure, which it learns from the provider.
         key: format!("{}{number}", key_prefix(booking)),
         note: if is_latest { Note::of(booking).to_string() } else { String::new() },
         recorded: recorded.map_err(|error| Error::no_response(error.to_string()))?,
+        deducting_later,
         is_last: is_latest && booking.state == BookingState::Refunded,
         intent: booking.intent.clone(),
         amount: Some(refund.amount),
@@ -130,27 +140,114 @@ async fn request_refund(
     with_timeout(app.provider.refund(new)).await.map(Some)
 }
 
+/// Logs why the provider has not paid a refund, and keeps the record of its refusal up to date.
+pub(super) async fn note_unpaid(
+    app: &App,
+    booking: &Booking,
+    number: u32,
+    error: &Error,
+) -> Unfinished {
+    let (noted, unfinished) = match error {
+        Error::NoIntent(_) => return Unfinished::ForeignRefund,
+        Error::NoResponse(_) => {
+            tracing::error!(booking = %booking.id, number, %error, "paying a refund failed");
+            return Unfinished::Open;
+        }
+        Error::Down(pause) => {
+            tracing::error!(booking = %booking.id, number, %error, "paying a refund failed");
+            return Unfinished::Paused(*pause);
+        }
+        Error::Pending(_) => {
+            tracing::info!(booking = %booking.id, number, %error, "a refund is pending");
+            (refund_refusals::forget(app, booking.id, number).await, Unfinished::PendingRefund)
+        }
+        Error::Refused(reason) | Error::RefusedForGood(reason) => {
+            let is_final = matches!(error, Error::RefusedForGood(_));
+            let kind = if is_final { RefusalKind::Final } else { RefusalKind::Temporary };
+            let recorded = refund_refusals::record(app, booking, number, kind, reason).await;
+            (recorded, Unfinished::Refused { is_final })
+        }
+    };
+
+    if let Err(error) = noted {
+        tracing::debug!(booking = %booking.id, number, %error, "storing the answer about a refund failed");
+    }
+    unfinished
+}
+
+/// Asks the provider for a refund. Returns the reference that settles it.
+async fn reference_from_provider(
+    app: &App,
+    booking: &Booking,
+    refund: Refund<'_>,
+    shares: &Shares,
+) -> Result<String, Unfinished> {
+    let number = refund.number;
+    match request_refund(app, booking, refund, shares).await {
+        Ok(Some(reference)) => Ok(reference),
+        Ok(None) => {
+            tracing::info!(booking = %booking.id, number, "a refund is withheld because of a chargeback");
+            Err(Unfinished::PendingRefund)
+        }
+        Err(error) => Err(Box::pin(note_unpaid(app, booking, number, &error)).await),
+    }
+}
+
+async fn settle(
+    app: &App,
+    booking: BookingId,
+    number: u32,
+    reference: &str,
+    key: RequestKey,
+) -> Result<Booking, Unfinished> {
+    match app.inventory.settle_refund(booking, number, reference, CLUSTER, key).await {
+        Ok(settled) => {
+            app.metrics.count_payment("paid_back");
+            Ok(settled.value)
+        }
+        Err(error) => {
+            tracing::warn!(%booking, number, %error, "recording a refund failed");
+            Err(Unfinished::Open)
+        }
+    }
+}
+
 /// The state of an owed refund at its provider.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum AtProvider {
-    Refused,
-    /// It is paid, pending or unanswered.
+    Paid,
+    Refused {
+        is_final: bool,
+    },
+    /// It is pending or unanswered.
     MayBePaid,
     /// Only another program can ask, and it may have paid without recording that.
     Foreign,
 }
 
-/// Requests an owed refund again, which may make the provider pay after all.
+/// Requests an owed refund again, which may make the provider pay after all. It is then settled.
 pub(crate) async fn request_again(app: &App, booking: &Booking, refund: Refund<'_>) -> AtProvider {
+    // The provider's payment is no effect of the request that asks.
+    let app = &app.for_attempt(None);
     let Ok(shares) = Box::pin(Shares::read(app, booking)).await else {
         return AtProvider::MayBePaid;
     };
-    match request_refund(app, booking, refund, &shares).await {
-        Err(Error::Refused(_)) => AtProvider::Refused,
-        Err(Error::NoIntent(_)) => AtProvider::Foreign,
-        Ok(_) | Err(Error::Pending(_) | Error::NoResponse(_) | Error::Down(_)) => {
-            AtProvider::MayBePaid
+
+    match Box::pin(reference_from_provider(app, booking, refund, &shares)).await {
+        Ok(reference) => {
+            // After a failure, the reconciler finds the refund at the provider.
+            Box::pin(settle(app, booking.id, refund.number, &reference, request_key())).await.ok();
+            AtProvider::Paid
         }
+        Err(Unfinished::Refused { is_final }) => AtProvider::Refused { is_final },
+        Err(Unfinished::ForeignRefund) => AtProvider::Foreign,
+        Err(
+            Unfinished::Open
+            | Unfinished::Paused(_)
+            | Unfinished::AwaitsCustomer
+            | Unfinished::PendingRefund
+            | Unfinished::ForeignAttempt(_),
+        ) => AtProvider::MayBePaid,
     }
 }
 
@@ -261,6 +358,10 @@ pub async fn pay_owed(app: &App, booking: &Booking) -> Option<Booking> {
 pub(super) enum Unfinished {
     /// A later check may finish it.
     Open,
+    /// The provider must not be called again for this long.
+    Paused(Duration),
+    /// The provider has refused a refund. With `is_final`, it will never pay that one.
+    Refused { is_final: bool },
     /// The customer has to authenticate or approve the payment.
     AwaitsCustomer,
     /// Each refund that is still owed is withheld, or accepted by the provider and not paid yet.
@@ -297,6 +398,10 @@ async fn pay_with_waiting_shares(
         && let Ok(shares) = Box::pin(Shares::read(app, booking)).await
     {
         for mut other in shares.others {
+            // A refused refund has its own time for a retry, or each date would ask for those of all others.
+            if Box::pin(refund_refusals::all_refused_at_ms(app, &other)).await.is_some() {
+                continue;
+            }
             let _work = app.running_payments.enter(other.id);
             // The reconciler knows these refunds, and tries again.
             Box::pin(pay_own_refunds(app, &mut other, None)).await.ok();
@@ -358,57 +463,33 @@ async fn request_and_settle(
 ) -> Result<(), Unfinished> {
     let booking = &current.clone();
     let mut is_pending = false;
-    let mut is_refused = false;
+    let mut refused = None;
 
     for refund in owed_refunds(booking) {
         let number = refund.number;
         let reference = if refund.amount == 0 {
             NOTHING_TO_PAY.to_owned()
         } else {
-            match request_refund(app, booking, refund, shares).await {
-                Ok(Some(reference)) => reference,
-                Ok(None) => {
-                    tracing::info!(booking = %booking.id, number, "a refund is withheld because of a chargeback");
+            match reference_from_provider(app, booking, refund, shares).await {
+                Ok(reference) => reference,
+                Err(Unfinished::PendingRefund) => {
                     is_pending = true;
                     continue;
                 }
-                Err(Error::NoIntent(_)) => return Err(Unfinished::ForeignRefund),
-                Err(error @ Error::Pending(_)) => {
-                    tracing::info!(booking = %booking.id, number, %error, "a refund is pending");
-                    is_pending = true;
+                // An outage affects all refunds, but one refused refund must not block the others.
+                Err(refusal @ Unfinished::Refused { .. }) => {
+                    refused = Some(refusal);
                     continue;
                 }
-                Err(error) => {
-                    tracing::error!(booking = %booking.id, number, %error, "paying a refund failed");
-                    // An outage affects all refunds, but one refused refund must not block the others.
-                    if let Error::Refused(_) = error {
-                        is_refused = true;
-                        continue;
-                    }
-                    return Err(Unfinished::Open);
-                }
+                Err(unfinished) => return Err(unfinished),
             }
         };
 
         let is_latest = provider_refunds(booking).all(|other| other.number <= number);
         let key = key_of_latest.filter(|_| is_latest).unwrap_or_else(request_key);
-        let settling = app.inventory.settle_refund(booking.id, number, &reference, CLUSTER, key);
-        match settling.await {
-            Ok(answered) => *current = answered.value,
-            Err(error) => {
-                tracing::warn!(booking = %booking.id, number, %error, "recording a refund failed");
-                return Err(Unfinished::Open);
-            }
-        }
-        app.metrics.count_payment("paid_back");
+        *current = settle(app, booking.id, number, &reference, key).await?;
     }
 
-    // A pending refund silences the alert and slows the checks, so it must not hide a refused one.
-    if is_refused {
-        Err(Unfinished::Open)
-    } else if is_pending {
-        Err(Unfinished::PendingRefund)
-    } else {
-        Ok(())
-    }
+    // A pending refund silences the alert, so it must not hide a refused one.
+    refused.or(is_pending.then_some(Unfinished::PendingRefund)).map_or(Ok(()), Err)
 }

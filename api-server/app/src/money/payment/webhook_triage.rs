@@ -32,6 +32,8 @@ pub(super) async fn triage(app: &App, webhook: &ProviderWebhook) -> Result<Need,
                 RefundReport::Refund { id, name, has_new_status } => {
                     is_known_refund(app, id, name, *has_new_status).await?
                 }
+                // The booking may well have recorded this refund, but as paid.
+                RefundReport::Failed { .. } => false,
                 RefundReport::Total { booking, amount } => {
                     is_known_total(app, intent, booking, *amount).await?
                 }

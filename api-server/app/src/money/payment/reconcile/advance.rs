@@ -86,8 +86,7 @@ pub(super) async fn advance(
     let _work = app.running_payments.enter(id);
     let ended = run_saga(app, &PaymentAttempt::current(found.value), step).await;
     match ended.outcome {
-        Outcome::Open if ended.is_refund_pending => Err(Unfinished::PendingRefund),
-        Outcome::Open => Err(Unfinished::Open),
+        Outcome::Open => Err(ended.unfinished),
         Outcome::Action { .. } => Err(Unfinished::AwaitsCustomer),
         Outcome::Paid | Outcome::Declined { .. } | Outcome::Overtaken | Outcome::Refunded => Ok(()),
     }

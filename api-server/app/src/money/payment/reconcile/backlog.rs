@@ -146,7 +146,7 @@ impl Reconciler {
             ChangeKind::RefundSettled { booking, .. } => {
                 // Another server or a clerk has settled it, and the next check may be an hour away.
                 if self.lock_backlog().waits_for_refund(*booking) {
-                    self.schedule_check_within(*booking, ROUND_INTERVAL);
+                    self.schedule_check(*booking, ROUND_INTERVAL);
                 }
             }
             ChangeKind::EventChanged { .. }

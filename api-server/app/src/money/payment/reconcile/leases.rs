@@ -5,6 +5,7 @@
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use rowlock_client::Error;
 use rowlock_client::types::{Change, ShardId};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
@@ -18,12 +19,31 @@ use crate::app::supervisor::supervise;
 const CONSUMER: &str = "api-reconciler";
 const TASK: &str = "payments";
 
+fn provider_names(app: &App) -> Vec<&'static str> {
+    app.provider.health().into_iter().map(|(name, _)| name).collect()
+}
+
 /// Returns a name such as `api-reconciler.paypal.stripe`.
 fn consumer_name(app: &App) -> String {
-    let mut parts = Vec::from_iter(app.provider.health().into_iter().map(|(name, _)| name));
+    let mut parts = provider_names(app);
     parts.sort_unstable();
     parts.insert(0, CONSUMER);
     parts.join(".")
+}
+
+/// Returns the consumer of servers that have a provider which this one lacks. A backup contains the consumers, so after a
+/// restore they are known before those servers have started.
+pub(in crate::money::payment) async fn consumer_with_more_providers(
+    app: &App,
+) -> Result<Option<String>, Error> {
+    let consumers = app.inventory.consumers(ShardId(0)).await?.value;
+
+    let own = provider_names(app);
+    let has_more = |name: &String| {
+        let mut parts = name.split('.');
+        parts.next() == Some(CONSUMER) && parts.any(|provider| !own.contains(&provider))
+    };
+    Ok(consumers.into_iter().map(|consumer| consumer.name).find(has_more))
 }
 
 impl Reconciler {

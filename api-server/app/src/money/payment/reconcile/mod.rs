@@ -13,6 +13,7 @@
 //! The code handles these cases:
 //! - A request or webhook on another server leaves a payment open, or a refund owed: that is in the log, and so in the
 //!   feed. The holder learns from the provider whether such a refund is pending.
+//! - The provider has refused a refund: whichever server holds the lease waits for an hour from then (`refund_refusals`).
 //! - Another server is still working on a payment: an attempt counts as abandoned only once this server has known that
 //!   same attempt for [`STALE_AFTER`], however late the feed is.
 //! - The lease ends during a round: running checks finish, no other begins, and the next round drops the shard's backlog.
@@ -27,6 +28,7 @@ mod scan;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use api_base::time;
 use api_payments::traffic::{Turn, Work};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use rowlock_client::types::{Booking, BookingId, ShardId};
@@ -37,8 +39,9 @@ use tokio_util::sync::CancellationToken;
 pub use self::advance::reconcile_booking;
 pub(super) use self::advance::resume_step;
 pub use self::backlog::{Backlog, SETTLED_MAX, STALE_AFTER};
+pub(super) use self::leases::consumer_with_more_providers;
 use super::refunds::Unfinished;
-use super::{ownership, quota};
+use super::{ownership, quota, refund_refusals};
 use crate::app::App;
 
 pub const ROUND_INTERVAL: Duration = Duration::from_secs(2);
@@ -121,7 +124,18 @@ impl Reconciler {
         if Instant::now() >= until || !may_check() {
             return;
         }
-        let Some(turn) = await_turn(app, booking, until).await else { return };
+        let work = match Box::pin(need_of(app, booking)).await {
+            Need::Cluster => None,
+            Need::Provider(work) => Some(work),
+            Need::Wait(time_left) => {
+                if self.take_if_due(booking, now) {
+                    self.set_accepted(booking, false);
+                    self.schedule_check_within(booking, time_left);
+                }
+                return;
+            }
+        };
+        let Some(turn) = await_turn(app, work, until).await else { return };
 
         // The scheduled check is removed first, so that a payment that starts during this check can schedule a new
         // one.
@@ -136,6 +150,12 @@ impl Reconciler {
         match result {
             Ok(()) => self.mark_settled(booking),
             Err(Unfinished::Open) => self.schedule_check_within(booking, RETRY_AFTER),
+            Err(Unfinished::Paused(pause)) => {
+                self.schedule_check_within(booking, pause.max(RETRY_AFTER));
+            }
+            Err(Unfinished::Refused { .. }) => {
+                self.schedule_check_within(booking, refund_refusals::RETRY_AFTER);
+            }
             Err(Unfinished::AwaitsCustomer) => self.wait_for_customer(booking),
             Err(Unfinished::PendingRefund) => {
                 self.schedule_check_within(booking, PENDING_REFUND_RETRY_AFTER);
@@ -165,14 +185,30 @@ impl Reconciler {
     }
 }
 
-/// Waits for the provider's quota, if the booking needs the provider. Returns `None` if there was none `until` then.
-async fn await_turn(app: &App, booking: BookingId, until: Instant) -> Option<Turn> {
-    let work = match app.inventory.booking(booking).await {
-        Ok(found) => advance::work_at_provider(app, &found.value),
-        Err(Error::Refused(_)) => None,
-        Err(_) => Some(Work::PaymentCheck),
-    };
+/// The probable need of a booking's next check.
+#[derive(Clone, Copy, Debug)]
+enum Need {
+    Cluster,
+    Provider(Work),
+    /// The provider has refused all its refunds, and this much of the pause is left.
+    Wait(Duration),
+}
 
+async fn need_of(app: &App, booking: BookingId) -> Need {
+    let found = match app.inventory.booking(booking).await {
+        Ok(found) => found,
+        Err(Error::Refused(_)) => return Need::Cluster,
+        Err(_) => return Need::Provider(Work::PaymentCheck),
+    };
+    let Some(work) = advance::work_at_provider(app, &found.value) else { return Need::Cluster };
+
+    let time_left =
+        refund_refusals::time_to_wait(app, &found.value, time::now(found.at).ms()).await;
+    time_left.map_or(Need::Provider(work), Need::Wait)
+}
+
+/// Waits for the provider's quota, if there is `work` for it. Returns `None` if there was none `until` then.
+async fn await_turn(app: &App, work: Option<Work>, until: Instant) -> Option<Turn> {
     match work {
         Some(work) => tokio::time::timeout_at(until, quota::await_turn(app, work)).await.ok(),
         None => Some(quota::turn_on_credit(app, Work::PaymentCheck)),
