@@ -84,6 +84,9 @@ def snapshot(repository: Path) -> str:
 def check_testkit(project: Path, testkit: Path, patch: str) -> None:
     example = re.findall(r"(?ms)^```rust\n(.*?)^```", (testkit / "README.md").read_text())[0]
     sources = {"tests/readme.rs": example.replace("tokio::main", "tokio::test")}
+
+    # Cargo would build the tutorial too, whose dependencies must not be there for the test kit to lean on.
+    shutil.rmtree(project / "src")
     create_project(project, f'{TOKIO}{CLIENT}[dev-dependencies]\nrowlock-testkit = "*"\n{patch}', sources)
     print("the test kit, without a C++ compiler:", run(project, "cargo", "test", "--test=readme").split("\n")[-3])
 
