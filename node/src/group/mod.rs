@@ -431,7 +431,8 @@ impl Group {
 
     /// Returns true if this replica was up to date less than `age_max` ago, or a majority confirms that it is now.
     async fn is_current(&self, age_max: Duration) -> bool {
-        self.staleness.is_within(age_max, async { self.reader.refresh().await.is_ok() }).await
+        let reader = Arc::clone(&self.reader);
+        self.staleness.is_within(age_max, async move { reader.refresh().await.is_ok() }).await
     }
 
     /// Queues a query, or answers it at once if this replica is current enough. Never waits.

@@ -5,10 +5,11 @@
 //! leader. That index covers everything acknowledged before the request. Once the follower has applied it, the follower
 //! is up to date as of the time of its request, measured by its own clock.
 
-use std::sync::{Mutex, PoisonError};
+use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
 use rowlock_proto::v1;
+use rowlock_raft_store::runtime::on_this_machine;
 use tokio::time::Instant;
 
 /// Consistency that a query requires, which decides which replicas may answer it.
@@ -67,15 +68,32 @@ impl Staleness {
     ///
     /// Hundreds of feeds ask at the same moment, so callers share the refresh that is running. It may have begun before
     /// the call, so queries must not use this (P9).
-    pub async fn is_within(&self, age_max: Duration, refresh: impl Future<Output = bool>) -> bool {
-        let is_recent = || Consistency::Within(age_max).allows(self.age());
-        if is_recent() {
+    pub async fn is_within(
+        self: &Arc<Self>,
+        age_max: Duration,
+        refresh: impl Future<Output = bool> + Send + 'static,
+    ) -> bool {
+        if self.is_recent(age_max) {
             return true;
         }
 
-        let asked_at = Instant::now();
+        // A feed is not polled while its watcher does not read. If it held the lock then, all other feeds would stop.
+        let shared = Arc::clone(self).share_refresh(age_max, Instant::now(), refresh);
+        tokio::spawn(on_this_machine(shared)).await.unwrap_or(false)
+    }
+
+    fn is_recent(&self, age_max: Duration) -> bool {
+        Consistency::Within(age_max).allows(self.age())
+    }
+
+    async fn share_refresh(
+        self: Arc<Self>,
+        age_max: Duration,
+        asked_at: Instant,
+        refresh: impl Future<Output = bool>,
+    ) -> bool {
         let mut last_refresh = self.last_refresh.lock().await;
-        if is_recent() {
+        if self.is_recent(age_max) {
             return true;
         }
         if let Some((ended_at, has_succeeded)) = *last_refresh
