@@ -3,8 +3,19 @@
 use std::collections::BTreeMap;
 
 /// Labels whose values our code chooses. Operators choose those of others, such as a bucket's address.
-const SAFE_LABELS: &[&str] =
-    &["certificate", "commit", "kind", "le", "node", "outcome", "shard", "task", "version", "what"];
+const SAFE_LABELS: &[&str] = &[
+    "certificate",
+    "commit",
+    "kind",
+    "le",
+    "node",
+    "outcome",
+    "shard",
+    "task",
+    "thread",
+    "version",
+    "what",
+];
 /// The reconciler's consumer is named after the payment providers, as in `api-reconciler.paypal.stripe`.
 const SAFE_CONSUMER_PARTS: &[&str] =
     &["api-buyer-expiry", "api-reconciler", "paypal", "sandbox", "stripe"];
