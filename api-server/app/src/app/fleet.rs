@@ -9,6 +9,7 @@
 //! server takes every free lease.
 
 pub mod assignment;
+mod renewals;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -27,6 +28,13 @@ use crate::app::App;
 const ROSTER_AGE_MAX: Duration = Duration::from_secs(10);
 /// Keeps an announcement within the nodes' limit. Further shards are announced once these are handed over.
 const AWAITED_SHARDS_MAX: usize = 64;
+/// A larger fleet spaces out the reads that each server makes for itself, so that it makes no more than this many servers.
+const FULL_RATE_SERVERS_MAX: u32 = 20;
+
+/// Returns the factor by which a fleet of `servers` lengthens the interval of such reads.
+pub(crate) const fn slowdown(servers: u32) -> u32 {
+    servers.div_ceil(FULL_RATE_SERVERS_MAX)
+}
 
 /// This server's knowledge of the running API servers, and the leases that it competes for.
 #[derive(Debug, Default)]
@@ -63,6 +71,20 @@ impl Fleet {
     pub fn size(&self) -> u32 {
         let listed = self.lock().view.as_ref().map_or(0, |view| view.roster.len());
         u32::try_from(listed).unwrap_or(u32::MAX).max(1)
+    }
+
+    /// Returns the interval of a read that every server makes, and that has the interval `usual` in a small fleet.
+    pub(crate) fn poll_interval(&self, usual: Duration) -> Duration {
+        usual * slowdown(self.size())
+    }
+
+    /// Returns true if this server holds the consumer's lease in `shard`.
+    pub(crate) fn holds(&self, consumer: &str, shard: ShardId) -> bool {
+        self.lock().leases.values().any(|lease| {
+            lease.status == LeaseStatus::Holding
+                && lease.shard == shard
+                && lease.consumer == consumer
+        })
     }
 
     /// Returns the consumers that this server has to announce.
@@ -163,6 +185,10 @@ impl Preference for Claim {
 
     fn is_awaited(&self) -> bool {
         self.assignment().is_some_and(|assignment| assignment.is_awaited)
+    }
+
+    fn renewal_time(&self, due: Instant, interval: Duration) -> Instant {
+        renewals::align(due, interval)
     }
 
     fn report(&self, status: LeaseStatus) {

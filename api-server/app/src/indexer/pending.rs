@@ -9,9 +9,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use rowlock_client::types::EventId;
 
-/// Every server reads the counts for itself. For each this many servers, they do so one refresh less often, so that the
-/// nodes never answer more reads than this many servers would make.
-const SERVERS_PER_REFRESH: u32 = 20;
+use crate::app::fleet;
 
 #[derive(Debug, Default)]
 pub struct Pending {
@@ -70,7 +68,7 @@ impl Pending {
     /// Returns the events to read at this refresh, in a fleet of `servers`. Edited events never wait for a later one.
     pub fn next_refresh(&mut self, servers: u32, count_max: usize) -> Vec<EventId> {
         self.refreshes += 1;
-        if self.refreshes < servers.div_ceil(SERVERS_PER_REFRESH) {
+        if self.refreshes < fleet::slowdown(servers) {
             return self.edited.iter().copied().take(count_max).collect();
         }
 

@@ -122,6 +122,11 @@ impl<'a> LeaseHolder<'a> {
                 let number = granted.value.lease.map_or(0, |lease| lease.number);
                 let after = granted.value.position;
                 self.turn.leased(asked, number, after);
+                if let Some(preference) = self.preference {
+                    let choose = |due, interval| preference.renewal_time(due, interval);
+                    self.turn.advance_renewal(asked, choose);
+                }
+
                 if before != Some(number) {
                     tracing::info!(
                         shard = self.shard.0,

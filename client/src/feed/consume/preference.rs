@@ -1,5 +1,9 @@
 //! Lets processes that know of each other choose which of them holds a lease.
 
+use std::time::Duration;
+
+use tokio::time::Instant;
+
 /// Tells one process its position among those that could hold one lease. Its methods are called often, and must not
 /// block.
 ///
@@ -14,6 +18,12 @@ pub trait Preference: Sync {
     /// Returns true if the preferred process is another one, and has reported [`LeaseStatus::Waiting`]. A holder then
     /// finishes the changes that it has begun, acknowledges them, and gives the lease back.
     fn is_awaited(&self) -> bool;
+
+    /// Returns the time of a holder's next renewal, which is `due` one `interval` after the last. Processes that choose
+    /// the same times share log entries. A time after `due` is ignored.
+    fn renewal_time(&self, due: Instant, _interval: Duration) -> Instant {
+        due
+    }
 
     /// Receives this process's status, repeatedly.
     fn report(&self, status: LeaseStatus);

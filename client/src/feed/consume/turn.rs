@@ -28,6 +28,13 @@ pub(super) struct Pace {
     pub(super) pause_max: Duration,
 }
 
+impl Pace {
+    /// Returns the longest time between two renewals.
+    fn renewal_interval(self) -> Duration {
+        self.lease / 3
+    }
+}
+
 /// The next step.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Step {
@@ -148,7 +155,7 @@ impl Turn {
 
     /// The lease was granted or renewed, after a request at `asked`.
     pub(super) fn leased(&mut self, asked: Instant, lease: u64, position: u64) {
-        let (until, renew_at) = (asked + self.pace.lease, asked + self.pace.lease / 3);
+        let (until, renew_at) = (asked + self.pace.lease, asked + self.pace.renewal_interval());
         match &mut self.work {
             Some(work) if work.lease == lease => {
                 work.until = work.until.max(until);
@@ -168,6 +175,19 @@ impl Turn {
                     failures: 0,
                 });
             }
+        }
+    }
+
+    /// Brings the next renewal forward to the time that `choose` returns for its usual time and interval. The last
+    /// renewal was at `asked`.
+    pub(super) fn advance_renewal(
+        &mut self,
+        asked: Instant,
+        choose: impl FnOnce(Instant, Duration) -> Instant,
+    ) {
+        if let Some(work) = &mut self.work {
+            let chosen = choose(work.renew_at, self.pace.renewal_interval());
+            work.renew_at = chosen.max(asked + self.pace.pause_min).min(work.renew_at);
         }
     }
 

@@ -43,6 +43,10 @@ impl consume::Job for Minimal {
     }
 }
 
+fn choose_renewal(preference: &dyn consume::Preference, due: Instant) -> Instant {
+    preference.renewal_time(due, Duration::ZERO)
+}
+
 impl consume::Preference for Shared {
     fn rank(&self) -> Option<u32> {
         None

@@ -61,6 +61,15 @@ fn a_lease_is_renewed_early_and_counted_from_the_asking() {
 }
 
 #[test]
+fn renewal_can_be_brought_forward_but_neither_delayed_nor_made_at_once() {
+    for (chosen, expected) in [(s(4), s(4)), (s(11), s(10)), (s(0), PACE.pause_min)] {
+        let (mut turn, start) = working();
+        turn.advance_renewal(start, |_, _| start + chosen);
+        assert_eq!(turn.next(start), Step::Work(start + expected));
+    }
+}
+
+#[test]
 fn who_gets_no_answer_gives_up_before_another_begins() {
     let (mut turn, start) = working();
     turn.handled(12);
