@@ -53,10 +53,6 @@ pub async fn start(
     tokio::spawn(repair::run(app.clone(), background.clone()));
     tokio::spawn(api_app::orders::pending_changes::run(&app, &background));
 
-    let watched = app.clone();
-    let watch = move |_| watched.clone().watch_load().boxed();
-    tokio::spawn(supervise(app.clone(), "overload", watch));
-
     let mut lists = user_lists::start(&app, &background);
     let mut notifiers = notify::start(&app, &transports, &background);
     let mut calls = webhooks::start(&app, &background);

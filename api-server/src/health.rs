@@ -31,7 +31,7 @@ pub(crate) async fn readyz(Call { app, .. }: Call<()>) -> Result<String, Problem
             "this server is still building its search index",
         ));
     }
-    let unavailable = app.quorum_check.unavailable_shards(&app.inventory).await;
+    let unavailable = app.quorum_check.unavailable_shards(&app.inventory, app.fleet.size()).await;
     if unavailable.len() >= usize::try_from(app.inventory.shard_count()).unwrap_or(usize::MAX) {
         return Err(Problem::new(ErrorCode::Unavailable, "no shard of the cluster answers"));
     }

@@ -4,6 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use anyhow::Context;
+use api_app::app::supervisor::supervise;
 use api_app::app::{App, Options};
 use api_app::delivery::webhook_sender::Sender;
 use api_app::limits::rate_limit::{Quotas, StoreConfig};
@@ -26,6 +27,7 @@ use api_documents::tickets::wallet::Wallet;
 use api_http::serve::{Limits, serve};
 use api_search::{Identity, Index};
 use api_shop::web;
+use futures_util::FutureExt as _;
 use futures_util::future::LocalBoxFuture;
 use rowlock_client::Client;
 use rowlock_client::tls::{Files, Tls};
@@ -177,6 +179,10 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     };
     let Loops { leases, searches } =
         background::start(app.clone(), settings, transports, registrant, background.clone()).await;
+
+    let measured = app.clone();
+    let watch_load = move |_| measured.clone().watch_load().boxed();
+    tokio::spawn(supervise(app.clone(), "overload", watch_load));
 
     if config.public_url.is_none() && !config.listen.ip().is_loopback() {
         tracing::warn!("links in emails use the --listen address; set --public-url");

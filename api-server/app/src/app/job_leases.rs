@@ -14,6 +14,7 @@ use rowlock_client::Error;
 use rowlock_client::consume::{Consumer, Handle};
 use rowlock_client::types::{Change, ShardId};
 use rowlock_proto::ErrorCode;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::duties::{Duties, Duty};
@@ -21,7 +22,8 @@ use crate::app::{App, fleet};
 
 /// Other servers take over from a dead one after this time.
 const LEASE: Duration = Duration::from_secs(20);
-/// Interval at which a server checks that the consumer exists, or can be registered.
+/// Interval at which a server checks that the consumer exists, or can be registered. In a large fleet, only the preferred
+/// server checks so often.
 const ROOM_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
@@ -110,8 +112,16 @@ async fn newest_revision(app: &App, shard: ShardId) -> Result<u64, Error> {
 }
 
 async fn until_room_is(expected: bool, app: &App, shard: ShardId, name: &str) {
+    let mut checked = Instant::now();
     loop {
         tokio::time::sleep(ROOM_CHECK_INTERVAL).await;
+
+        let is_standby = app.fleet.assignment(name, shard).is_some_and(|it| it.rank > 0);
+        if is_standby && checked.elapsed() < app.fleet.poll_interval(ROOM_CHECK_INTERVAL) {
+            continue;
+        }
+
+        checked = Instant::now();
         if has_room(app, shard, name).await.is_ok_and(|has_room| has_room == expected) {
             return;
         }

@@ -4,7 +4,9 @@ use std::collections::BTreeMap;
 use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, Mutex, PoisonError};
 
-use rowlock_client::types::BookingId;
+use rowlock_client::types::{BookingId, ChangeKind, ShardId};
+use rowlock_proto::backup::RESTORE_CONSUMER;
+use tokio::sync::Notify;
 
 /// The bookings whose payment this server is working on, each with its number of running tasks.
 #[derive(Clone, Debug, Default)]
@@ -45,9 +47,21 @@ pub(crate) struct PendingRestore {
     /// Set once the moves of all shards are checked.
     pub(crate) are_moves_checked: AtomicBool,
     since_ms: Mutex<Option<u64>>,
+    /// Notified when a restore's or a search's marker is registered or removed.
+    pub(crate) markers_changed: Notify,
 }
 
 impl PendingRestore {
+    /// Every search begins in the first shard, and every comparison ends there.
+    pub(crate) fn observe(&self, shard: ShardId, change: &ChangeKind) {
+        if let ChangeKind::Consumer { name, .. } = change
+            && shard == ShardId(0)
+            && name.starts_with(RESTORE_CONSUMER)
+        {
+            self.markers_changed.notify_one();
+        }
+    }
+
     pub(crate) fn set(&self, since_ms: Option<u64>) {
         *self.since_ms.lock().unwrap_or_else(PoisonError::into_inner) = since_ms;
         self.is_known.store(true, Ordering::Release);

@@ -133,6 +133,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64) {
                     apply_change(app, change, &mut changed, &mut pending);
                     app.broadcasters.observe(change.revision, &change.kind);
                     app.payment_quota.observe(shard, change);
+                    app.pending_restore.observe(shard, &change.kind);
                     app.change_backlog.observe(change);
                     app.idempotency_cache.observe(change);
                     app.metrics.count_expired_holds(app.expiry_tracker.observe(&change.kind));

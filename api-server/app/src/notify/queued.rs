@@ -6,10 +6,10 @@ use futures_util::FutureExt as _;
 use rowlock_client::types::ShardId;
 use tokio_util::sync::CancellationToken;
 
-use super::Notifier;
 use super::notice::{Queued, Written};
+use super::{Notifier, Transport};
 use crate::app::App;
-use crate::delivery::email_queue::{Outcome, Place, Prepared, Priority};
+use crate::delivery::email_queue::{Outcome, Place, Prepared, Priority, Role};
 
 /// Bookings of a rescheduled event that one attempt notifies. Other entries of the queue wait meanwhile.
 const PAGE_BOOKINGS: u32 = 32;
@@ -60,7 +60,18 @@ pub async fn send_queued(app: &App, ahead: Duration) {
 }
 
 pub(super) async fn run_queue(app: App, place: Place, stop: CancellationToken) {
-    app.email_queue
-        .run(&app.inventory, place, &|json| prepare(app.clone(), json).boxed(), &stop)
-        .await;
+    let role = || role_in(&app, place);
+    let write = |json| prepare(app.clone(), json).boxed();
+    app.email_queue.run(&app.inventory, place, &role, &write, &stop).await;
+}
+
+/// The server that sends the emails of a shard's feed also retries those in its queue. A server of 0.2.0 polls every
+/// queue, so it does that too if it holds the lease.
+fn role_in(app: &App, place: Place) -> Role {
+    match place {
+        Place::Shard(shard) if !app.fleet.holds(Transport::Email.consumer(), shard) => {
+            Role::Standby { servers: app.fleet.size() }
+        }
+        Place::Shard(_) | Place::Local => Role::Main,
+    }
 }

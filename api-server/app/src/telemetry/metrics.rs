@@ -435,9 +435,9 @@ impl EmailMetrics {
         registry.register("rowlock_emails_queued", what, metrics.queued.clone());
         let [queued, delayed] = metrics.shared.clone();
         let what =
-            "Emails in the cluster's queue that wait for the mail server; the same on all servers";
+            "Emails in the cluster's queue that wait for the mail server; each server reports all";
         registry.register("rowlock_shared_emails_queued", what, queued);
-        let what = "Entries in the cluster's queue that an organisation's budget has delayed; the same on all servers";
+        let what = "Entries in the cluster's queue that an organisation's budget has delayed; each server reports all";
         registry.register("rowlock_shared_emails_delayed", what, delayed);
         metrics
     }

@@ -17,7 +17,8 @@
 //! - A recipient does not exist: the email is dropped. One that is deferred is retried for five days.
 //! - This server is lost with its disk: `submit` returns only once the email is accepted or stored. An email that the
 //!   server was sending is due again when its lease ends.
-//! - Two servers want the same email: the cluster leases it to one.
+//! - Two servers want the same email: the cluster leases it to one. That is rare, since only one server polls a shard
+//!   often (`retries::Role`).
 //! - The reply that accepts an email is lost, or its removal fails: the repeat has the same Message-ID.
 //! - The cluster does not take an email, before version 3, on a low disk or in an outage: this server keeps it in its
 //!   folder, retries it, and hands it over as soon as it can. It is deleted here only after that.
@@ -61,7 +62,7 @@ pub use self::job::Priority;
 pub(crate) use self::job::{Job, Recipient};
 pub use self::outcome::Outcome;
 use self::retries::LEASE_MS;
-pub(crate) use self::retries::Prepared;
+pub(crate) use self::retries::{Prepared, Role};
 use self::sender::{Progress, Sender};
 pub(crate) use self::store::Place;
 use self::store::Store;

@@ -11,7 +11,7 @@ use rowlock_client::Client;
 use rowlock_client::email_queue::QueuedEmail;
 use rowlock_client::types::OrganisationId;
 use rowlock_facts::attributes::keys::email_backlog::{DELAYED, DROPPED};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::job::{Content, Priority};
@@ -22,8 +22,30 @@ use super::{EmailQueue, backlog};
 
 pub(super) const LEASE_MS: u64 = 60_000;
 const RENEWAL_INTERVAL: Duration = Duration::from_millis(LEASE_MS / 3);
-/// Interval at which a server looks for emails that are due.
+/// Interval at which the main sender looks for emails that are due.
 const POLL: Duration = Duration::from_secs(3);
+/// Limit of the mean time between two polls by one standby. Each poll also updates the server's metrics.
+const STANDBY_POLL_MAX: Duration = Duration::from_secs(5 * 60);
+
+/// A server's part in retrying the emails of one place.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Role {
+    /// The server polls often, and works through a backlog.
+    Main,
+    /// The server takes one page now and then, since the main sender may be dead, lack a key, or fail to reach the mail
+    /// server. All standbys among the `servers` together poll about as often as the main sender.
+    Standby { servers: u32 },
+}
+
+impl Role {
+    /// Returns the mean time for which the server skips its polls.
+    fn pause(self) -> Duration {
+        match self {
+            Self::Main => Duration::ZERO,
+            Self::Standby { servers } => (POLL * servers.saturating_sub(1)).min(STANDBY_POLL_MAX),
+        }
+    }
+}
 
 /// An entry, just before its attempt.
 #[derive(Debug)]
@@ -47,14 +69,26 @@ impl EmailQueue {
         self: &Arc<Self>,
         inventory: &Client,
         place: Place,
+        current_role: &(dyn Fn() -> Role + Sync),
         write: WriteNotice<'_>,
         stop: &CancellationToken,
     ) {
+        let mut polled: Option<Instant> = None;
+        // Without jitter, servers that started together would poll together, and want the same emails.
+        let jitter: f64 = rand::random_range(0.5..1.5);
+
         while !stop.is_cancelled() {
             let added = self.added.notified();
-            if !self.retry_due(inventory, place, 0, write, stop).await {
-                stop.run_until_cancelled(tokio::time::timeout(POLL, added).map(drop)).await;
+            let role = current_role();
+
+            if polled.is_none_or(|at| at.elapsed() >= role.pause().mul_f64(jitter)) {
+                let has_retried = self.retry_due(inventory, place, 0, write, stop).await;
+                polled = Some(Instant::now());
+                if has_retried && role == Role::Main {
+                    continue;
+                }
             }
+            stop.run_until_cancelled(tokio::time::timeout(POLL, added).map(drop)).await;
         }
     }
 

@@ -60,7 +60,7 @@ const LEASE: Duration = Duration::from_secs(30);
 const RENEW_AFTER: Duration = Duration::from_secs(10);
 /// Pause after a failure, and while another server has the lease.
 const RETRY_AFTER: Duration = Duration::from_secs(2);
-/// Time between two checks for a new search. Each is one read of the first shard.
+/// Time between two checks for a new search in a small fleet. The feed usually reports it sooner.
 const SEARCH_POLL: Duration = Duration::from_secs(5);
 /// Providers repeat a webhook for three days.
 const LATE_CHARGE_MS_MAX: u64 = 3 * 24 * 60 * 60 * 1_000;
@@ -185,14 +185,23 @@ async fn watch(app: &App, check_moves: CheckMoves) {
         let is_done = read_markers(app).await.is_ok_and(|markers| markers.is_empty());
         if is_done {
             while !has_marker(app).await {
-                tokio::time::sleep(SEARCH_POLL).await;
+                until_markers_may_differ(app, SEARCH_POLL).await;
             }
         } else if app.reconciled_shards.contains(ShardId(0)) {
             Box::pin(reconcile(app, check_moves)).await;
         } else {
-            tokio::time::sleep(RETRY_AFTER).await;
+            tokio::select! {
+                () = until_markers_may_differ(app, RETRY_AFTER) => {}
+                () = app.reconciled_shards.until_on_duty(ShardId(0)) => {}
+            }
         }
     }
+}
+
+/// Waits until the feed reports a marker, or for an interval that grows with the fleet, since the feed may have a gap.
+async fn until_markers_may_differ(app: &App, interval: Duration) {
+    let reported = app.pending_restore.markers_changed.notified();
+    tokio::time::timeout(app.fleet.poll_interval(interval), reported).await.ok();
 }
 
 async fn has_marker(app: &App) -> bool {
@@ -225,6 +234,13 @@ pub async fn reconcile(app: &App, check_moves: CheckMoves) {
             // Between two checkpoints there is no lease, so the progress that was read last is kept.
             if let Some(lease) = &marker.consumer.lease {
                 progress = Progress::of_holder(&lease.holder).unwrap_or_default();
+
+                // A request could arrive during the holder's checkpoint, and would then take the lease from it.
+                let now = time::now(app.inventory.stats(ShardId(0)).await?.at);
+                if !lease.holder.starts_with(&server) && !now.has_reached(lease.until_ms) {
+                    tokio::time::sleep(RETRY_AFTER).await;
+                    return Ok(false);
+                }
             }
             let holder = format!("{server} {progress}");
             let (server, marker) = (server.as_str(), &marker);
