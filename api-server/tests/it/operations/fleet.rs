@@ -1,193 +1,28 @@
 //! The background loops of several servers in one process, and their announcements. Time is paused, so the sleeps take
 //! none.
 
-use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::{AtomicU64, Ordering};
-use std::sync::{Arc, Mutex};
+mod doubles;
+mod installation;
+mod sizes;
+
+use std::sync::Arc;
 use std::time::Duration;
 
-use api_app::app::{App, Options};
-use api_app::delivery::webhook_sender::Sender;
-use api_app::notify;
+use api_app::delivery::email_queue::Priority;
 use api_app::organisations::webhooks::retries::ROUND_PAUSE_MAX;
-use api_app::tokens::Tokens;
-use api_base::email::Spool;
-use api_base::outbound::Outbound;
-use api_documents::tickets::Signer;
-use api_payments::provider::Provider;
-use api_payments::sandbox::Sandbox;
-use api_search::{Identity, Index};
-use ed25519_dalek::SigningKey;
-use futures_util::future::BoxFuture;
-use rowlock_api_server::background::{self, Registrant};
-use rowlock_client::transport::{Broken, Carried, Feed, Status, Transport};
+use api_base::email::Email;
 use rowlock_client::types::ShardId;
-use rowlock_client::{Client, Config};
 use rowlock_node::grpc::presence::{Service, WARM_UP};
 use rowlock_proto::v1;
-use rowlock_proto::version::ClusterVersion;
-use rowlock_registry::Setup;
-use rowlock_registry::presence::{self, Announcer, Heard};
-use rowlock_testkit::node::{ADDRESS, CLUSTER_ID, LocalNode};
-use tokio::time::{Instant, advance, sleep};
-use tokio_util::sync::CancellationToken;
+use rowlock_registry::presence::{Announcer, Heard};
+use tokio::time::{advance, sleep};
 
-const SHARDS: u16 = 4;
-const CONSUMERS: [&str; 3] = ["letters", "user-lists", "webhooks"];
+use self::doubles::{GREYLISTING_DOMAIN, Nodes, SHARDS};
+use self::installation::{Installation, metrics};
+
+const LEASE: Duration = Duration::from_secs(20);
 /// Longer than the nodes' warm-up and a handover together.
 const SETTLING: Duration = Duration::from_secs(20);
-
-/// The `Presence` services of the nodes that are up, by address.
-#[derive(Clone, Debug, Default)]
-struct Nodes {
-    services: Arc<Mutex<BTreeMap<String, Service>>>,
-    /// True if the nodes drop the fields that 0.2.0 lacks.
-    are_earlier: bool,
-    /// Addresses of the nodes that were asked for their roster.
-    asked: Arc<Mutex<Vec<String>>>,
-}
-
-impl Nodes {
-    fn at(addrs: &[&str]) -> Self {
-        let services = addrs.iter().map(|&addr| (addr.to_owned(), Service::default())).collect();
-        Self { services: Arc::new(Mutex::new(services)), ..Self::default() }
-    }
-
-    fn announcer(&self) -> Announcer {
-        Announcer::over(Box::new(self.clone()))
-    }
-
-    fn take_asked(&self) -> Vec<String> {
-        std::mem::take(&mut *self.asked.lock().unwrap())
-    }
-}
-
-impl presence::Transport for Nodes {
-    fn announce(
-        &mut self,
-        requests: Vec<(String, v1::ApiServer)>,
-    ) -> BoxFuture<'_, Vec<(String, v1::ApiServers)>> {
-        let mut answers = Vec::new();
-        for (addr, mut server) in requests {
-            if self.are_earlier {
-                server.fleet = None;
-            }
-            if server.fleet.as_ref().is_some_and(|fleet| fleet.known_roster.is_some()) {
-                self.asked.lock().unwrap().push(addr.clone());
-            }
-            if let Some(service) = self.services.lock().unwrap().get(&addr) {
-                answers.push((addr, service.answer(server, Instant::now())));
-            }
-        }
-        Box::pin(std::future::ready(answers))
-    }
-}
-
-/// A node that counts the commands in its logs.
-#[derive(Debug)]
-struct CountingNode {
-    node: LocalNode,
-    logged: AtomicU64,
-}
-
-impl Transport for CountingNode {
-    fn call(&self, _: &str, call: v1::Call, _: Instant) -> Carried<'_, Result<v1::Answer, Broken>> {
-        let is_command = matches!(call.body, Some(v1::call::Body::Command(_)));
-        Box::pin(async move {
-            let answer = Box::pin(self.node.serve(call)).await?;
-            self.logged.fetch_add(u64::from(is_command && answer.at.is_some()), Ordering::Relaxed);
-            Ok(answer)
-        })
-    }
-
-    fn map(&self, addr: &str) -> Carried<'_, Option<v1::ClusterMap>> {
-        self.node.map(addr)
-    }
-
-    fn watch(&self, addr: &str, request: v1::WatchRequest) -> Carried<'_, Result<Feed, Status>> {
-        self.node.watch(addr, request)
-    }
-}
-
-/// One node with several shards, and the servers that run their loops on it.
-struct Installation {
-    node: Arc<CountingNode>,
-    presence: Nodes,
-    provider: Arc<dyn Provider>,
-    dir: tempfile::TempDir,
-    servers: Vec<(App, CancellationToken)>,
-}
-
-impl Installation {
-    fn new() -> Self {
-        let now_ms = u64::try_from(jiff::Timestamp::now().as_millisecond()).unwrap();
-        let node = LocalNode::with_shards(now_ms, ClusterVersion::NEWEST, SHARDS);
-        let dir = tempfile::tempdir().unwrap();
-        Self {
-            node: Arc::new(CountingNode { node, logged: AtomicU64::new(0) }),
-            presence: Nodes::at(&[ADDRESS]),
-            provider: Arc::new(Sandbox::open(&dir.path().join("ledger.jsonl")).unwrap()),
-            dir,
-            servers: Vec::new(),
-        }
-    }
-
-    async fn client(&self) -> Client {
-        let config = Config { endpoints: vec![ADDRESS.to_owned()], ..Config::default() };
-        Box::pin(Client::over(Arc::<CountingNode>::clone(&self.node), config, 1)).await.unwrap()
-    }
-
-    async fn start_server(&mut self) {
-        let key = SigningKey::from_bytes(&[1; 32]);
-        let sender = Sender::new(std::slice::from_ref(&key), Outbound::new(false).unwrap(), true);
-        let options = Options {
-            mailer: Arc::new(Spool::open(self.dir.path().join("mail"), "shop".to_owned()).unwrap()),
-            webhooks: Some(Arc::new(sender)),
-            ..Options::default()
-        };
-        let identity = Identity { cluster: CLUSTER_ID, shards: SHARDS.into() };
-        let (client, index) = (self.client().await, Index::in_memory(identity).unwrap());
-        let (tokens, tickets) = (Tokens::new(&key), Signer::new(key.clone()));
-        let app = App::new(client, Arc::clone(&self.provider), index, tokens, tickets, options);
-
-        let registrant = Registrant {
-            name: format!("api-{}", self.servers.len()),
-            setup: Setup::default(),
-            announcer: self.presence.announcer(),
-        };
-        let config = background::Config { payment_quota: 10, keep_buyers_days: None };
-        let (transports, stop) = (vec![notify::Transport::Email], CancellationToken::new());
-        Box::pin(background::start(app.clone(), config, transports, registrant, stop.clone()))
-            .await;
-        self.servers.push((app, stop));
-    }
-
-    /// Returns the number and holder of a consumer's lease in each shard.
-    async fn leases(&self, name: &str) -> Vec<(u64, String)> {
-        let (client, mut leases) = (self.client().await, Vec::new());
-        for shard in (0..SHARDS.into()).map(ShardId) {
-            let consumers = client.consumers(shard).await.unwrap().value;
-            let consumer = consumers.into_iter().find(|it| it.name == name).expect(name);
-            let lease = consumer.lease.expect(name);
-            leases.push((lease.number, lease.holder));
-        }
-        leases
-    }
-
-    async fn assert_holders(&self, count: usize) {
-        for name in CONSUMERS {
-            let holders = BTreeSet::from_iter(self.leases(name).await.into_iter().map(|it| it.1));
-            assert_eq!(holders.len(), count, "{name}: {holders:?}");
-        }
-    }
-
-    /// Returns the number of commands that enter the logs in the duration of a lease.
-    async fn idle_commands(&self) -> u64 {
-        let before = self.node.logged.load(Ordering::Relaxed);
-        sleep(Duration::from_secs(20)).await;
-        self.node.logged.load(Ordering::Relaxed) - before
-    }
-}
 
 #[tokio::test(start_paused = true)]
 async fn servers_share_the_leases_and_write_no_more_than_one_does() {
@@ -195,7 +30,7 @@ async fn servers_share_the_leases_and_write_no_more_than_one_does() {
     installation.start_server().await;
     sleep(Duration::from_secs(1)).await;
     installation.assert_holders(1).await;
-    let of_one = installation.idle_commands().await;
+    let of_one = installation.count_for(LEASE).await.commands;
 
     for _ in 1..4 {
         installation.start_server().await;
@@ -207,13 +42,81 @@ async fn servers_share_the_leases_and_write_no_more_than_one_does() {
     // The retries of webhooks acknowledge the first changes in their second round.
     sleep(ROUND_PAUSE_MAX).await;
     let settled = installation.leases("letters").await;
-    let of_four = installation.idle_commands().await;
+    let of_four = installation.count_for(LEASE).await.commands;
     assert!(of_four <= of_one + of_one / 5, "{of_four} commands instead of {of_one}");
     assert_eq!(installation.leases("letters").await, settled);
 
     installation.servers[0].1.cancel();
     sleep(SETTLING).await;
     installation.assert_holders(3).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn queued_email_is_sent_although_the_holder_of_its_shard_does_nothing() {
+    // The node's clock stands still, so these leases never expire.
+    let mut installation = Installation::new();
+    let client = installation.own_client().await;
+    for shard in (0..SHARDS.into()).map(ShardId) {
+        client.register_consumer(shard, "letters", None).await.unwrap();
+        client.lease_consumer(shard, "letters", "api-stuck", LEASE).await.unwrap();
+    }
+    for _ in 0..3 {
+        installation.start_server().await;
+    }
+    sleep(SETTLING / 2).await;
+
+    let (app, stop) = &installation.servers[0];
+    stop.cancel();
+    let email = Email { to: format!("ann@{GREYLISTING_DOMAIN}"), ..Email::default() };
+    Box::pin(app.email_queue.submit(&app.inventory, email, Priority::Personal)).await.unwrap();
+    assert_eq!(installation.mail_server.deferred.lock().unwrap().len(), 1);
+
+    Box::pin(installation.make_deferred_emails_due()).await;
+    sleep(SETTLING / 2).await;
+    assert_eq!(installation.mail_server.accepted.lock().unwrap().len(), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn readiness_check_of_a_large_fleet_asks_the_shards_in_turn() {
+    let installation = Installation::new();
+    let app = Box::pin(installation.new_app()).await;
+    app.inventory.consumers(ShardId(0)).await.unwrap();
+
+    // Returns the shards that are reported as unavailable, and the number of those that answered.
+    let check = async |servers: u32, unreachable: &[u32]| {
+        *installation.node.unreachable.lock().unwrap() = unreachable.to_vec();
+        sleep(Duration::from_secs(2)).await;
+        installation.take_counts();
+
+        let reported = Box::pin(app.quorum_check.unavailable_shards(&app.inventory, servers)).await;
+        let reported: Vec<u32> = reported.into_iter().map(|shard| shard.0).collect();
+        (reported, installation.take_counts().queries)
+    };
+
+    assert_eq!(check(500, &[]).await, (vec![], 1));
+    // It is this shard's turn, so the others have to show that the server is ready.
+    assert_eq!(check(500, &[1]).await, (vec![1], 3));
+    assert_eq!(check(500, &[]).await, (vec![], 2));
+    assert_eq!(check(500, &[0, 1, 2, 3]).await, (vec![0, 1, 2, 3], 0));
+    assert_eq!(check(500, &[]).await, (vec![], 4));
+    assert_eq!(check(20, &[3]).await, (vec![3], 3));
+}
+
+#[tokio::test(start_paused = true)]
+async fn server_learns_of_a_search_from_the_feed_and_leaves_it_to_its_holder() {
+    let mut installation = Installation::new();
+    installation.start_server().await;
+    // The server has just polled for searches, and does so again in four seconds.
+    sleep(Duration::from_secs(6)).await;
+
+    let (client, search) = (installation.own_client().await, "restore-1-2");
+    client.register_consumer(ShardId(0), search, None).await.unwrap();
+    client.lease_consumer(ShardId(0), search, "api-other 0/0/0 provider:", LEASE).await.unwrap();
+    sleep(Duration::from_secs(1)).await;
+    assert!(metrics(&installation.servers[0].0).contains("\nrowlock_restore_pending 1\n"));
+
+    // A request could take the lease at one of the holder's checkpoints.
+    assert_eq!(installation.count_for(LEASE / 2).await.refused_requests, 0);
 }
 
 const ADDRS: [&str; 3] = ["node-1", "node-2", "node-3"];
