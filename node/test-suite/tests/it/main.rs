@@ -7,6 +7,8 @@ mod cluster;
 mod consumers;
 mod exchange;
 mod failure;
+mod feed_lag;
+mod feed_spread;
 mod holds;
 mod integrity;
 mod leaders_together;
