@@ -83,6 +83,12 @@ pub trait Handle: Send {
         oldest: Option<u64>,
     ) -> impl Future<Output = Result<u64, Self::Error>> + Send;
 
+    /// Returns the last revision that the handler has worked on, if it reads beyond the changes that it is given. The
+    /// lease is handed over to a [preferred](Preference) process only once that revision is acknowledged.
+    fn furthest_revision(&self, _shard: ShardId) -> Option<u64> {
+        None
+    }
+
     /// Called when this process gets the lease, before the first change under it. Other processes may have handled
     /// changes since its last lease.
     fn lease_began(&mut self, _shard: ShardId) {}
@@ -298,7 +304,12 @@ async fn handle<H: Handle>(
     for step in changes.chunks(H::STEP_MAX) {
         let Some(last) = step.last() else { break };
         holder.turn.began(last.revision);
-        match holder.alongside(handler.changes(holder.shard, step)).await {
+        let outcome = holder.alongside(handler.changes(holder.shard, step)).await;
+        if let Some(revision) = handler.furthest_revision(holder.shard) {
+            holder.turn.began(revision);
+        }
+
+        match outcome {
             Some(Ok(())) => holder.turn.handled(last.revision),
             ended @ (Some(Err(_)) | None) => return ended,
         }

@@ -50,7 +50,7 @@ struct Work {
     lease: u64,
     until: Instant,
     renew_at: Instant,
-    /// The last revision that the handler was given.
+    /// The last revision that the handler was given, or has read by itself.
     begun: u64,
     done: u64,
     acknowledged: u64,
@@ -191,7 +191,7 @@ impl Turn {
         }
     }
 
-    /// The handler is given the changes up to `revision`.
+    /// The handler works on the changes up to `revision`.
     pub(super) fn began(&mut self, revision: u64) {
         if let Some(work) = &mut self.work {
             work.begun = work.begun.max(revision);

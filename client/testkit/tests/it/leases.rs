@@ -26,6 +26,8 @@ struct Board {
     preferred: Mutex<&'static str>,
     statuses: Mutex<BTreeMap<&'static str, LeaseStatus>>,
     log: Mutex<Vec<(&'static str, Event)>>,
+    /// The revision up to which the handlers say that they have read ahead.
+    furthest_revision: Option<u64>,
 }
 
 impl Board {
@@ -101,6 +103,10 @@ impl Handle for Process<'_> {
         Err("nothing is gone")
     }
 
+    fn furthest_revision(&self, _: ShardId) -> Option<u64> {
+        self.board.furthest_revision
+    }
+
     fn lease_began(&mut self, _: ShardId) {
         self.note(Event::Began);
     }
@@ -131,10 +137,9 @@ fn without_changes(mut log: Vec<(&'static str, Event)>) -> Vec<(&'static str, Ev
 const IN_TURN: [(&str, Event); 4] =
     [("a", Event::Began), ("a", Event::Ended), ("b", Event::Began), ("b", Event::Ended)];
 
-#[tokio::test(start_paused = true)]
-async fn handover_under_load_handles_each_change_once() {
-    let (cluster, board) = (TestCluster::start().await, Board::default());
-    let (client, [a, b]) = (cluster.client(), processes(&board));
+/// Makes twelve changes, and prefers `b` to `a` after the fourth.
+async fn hand_over_under_load(cluster: &TestCluster, board: &Board) {
+    let (client, [a, b]) = (cluster.client(), processes(board));
     board.prefer("a");
 
     // Each registration is a change. They come faster than they are handled, so a step is always under way.
@@ -147,9 +152,25 @@ async fn handover_under_load_handles_each_change_once() {
             }
         }
     };
-    tokio::join!(a.consume(&cluster), b.consume(&cluster), Box::pin(load));
+    tokio::join!(a.consume(cluster), b.consume(cluster), Box::pin(load));
+}
 
-    let newest = client.consumers(SHARD).await.unwrap().at.revision;
+#[tokio::test(start_paused = true)]
+async fn handover_waits_for_the_changes_that_the_handler_has_read_ahead() {
+    let cluster = TestCluster::start().await;
+    let board = Board { furthest_revision: Some(11), ..Board::default() };
+    Box::pin(hand_over_under_load(&cluster, &board)).await;
+
+    assert!(board.log().contains(&("a", Event::Handled(11))), "{:?}", board.log());
+    assert_eq!(without_changes(board.log()), IN_TURN);
+}
+
+#[tokio::test(start_paused = true)]
+async fn handover_under_load_handles_each_change_once() {
+    let (cluster, board) = (TestCluster::start().await, Board::default());
+    Box::pin(hand_over_under_load(&cluster, &board)).await;
+
+    let newest = cluster.client().consumers(SHARD).await.unwrap().at.revision;
     let mut handled = board.log();
     handled.retain(|(_, event)| matches!(event, Event::Handled(_)));
     let (handlers, changes): (Vec<_>, Vec<_>) = handled.into_iter().unzip();

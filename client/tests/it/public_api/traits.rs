@@ -37,6 +37,10 @@ fn notify_of_lease<H: consume::Handle>(handler: &mut H, shard: ShardId) {
     handler.lease_ended(shard);
 }
 
+fn furthest_revision<H: consume::Handle>(handler: &H, shard: ShardId) -> Option<u64> {
+    handler.furthest_revision(shard)
+}
+
 impl consume::Job for Minimal {
     async fn round(&mut self) -> Duration {
         Duration::ZERO
