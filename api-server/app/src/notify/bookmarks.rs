@@ -38,11 +38,14 @@ impl Bookmarks {
         Box::pin(attributes::read(&self.inventory, self.holder)).await
     }
 
-    pub(super) async fn write(&self, patch: Patch<Notified>) {
+    /// Returns false if the patch may not be stored.
+    pub(super) async fn write(&self, patch: Patch<Notified>) -> bool {
         let write = attributes::write(&self.inventory, self.holder, patch, CLUSTER, request_key());
-        if !matches!(timeout(WRITE_TIME_MAX, Box::pin(write)).await, Ok(Ok(()))) {
+        let is_written = matches!(timeout(WRITE_TIME_MAX, Box::pin(write)).await, Ok(Ok(())));
+        if !is_written {
             tracing::debug!("recording the progress of notifications failed");
         }
+        is_written
     }
 
     /// Returns the booking number after which the mailing about the new date of `revision` goes on; `None` if it is done.

@@ -288,6 +288,52 @@ async fn server_that_takes_over_sends_the_mailing_but_not_what_overtook_it() {
 }
 
 #[tokio::test]
+async fn handover_after_a_mailing_repeats_no_ticket_even_without_bookmarks() {
+    let post = Post::holding_fans();
+    let server = &post.server(&Cluster::new());
+    let event = event_with_buyers(server, &fans(3)).await;
+    let position = server.cluster.revision().await;
+    cancel(server, &event).await;
+
+    let mut lanes = Lanes::new(server.app.clone(), Transport::Email, SHARD);
+    let mailing = server.cluster.changes(position).await;
+    let overtake = async {
+        post.until_held(3).await;
+        Order::new(server).await;
+        post.until_accepted(ANN, 1).await;
+        post.gate.close();
+    };
+    tokio::join!(Box::pin(lanes.changes(SHARD, &mailing)), Box::pin(overtake)).0.unwrap();
+
+    // The consumer acknowledges this revision before it hands over, and a server of 0.2.0 sends everything after it.
+    server.send_emails_after(lanes.furthest_revision(SHARD).unwrap()).await;
+    assert_eq!((post.count(ANN), post.count("fan")), (1, 3));
+}
+
+#[tokio::test]
+async fn bookmark_whose_write_failed_is_written_after_the_next_change() {
+    let post = Post::holding_fans();
+    let server = &post.server(&Cluster::new());
+    let event = event_with_buyers(server, &fans(3)).await;
+    let position = server.cluster.revision().await;
+    cancel(server, &event).await;
+    Order::new(server).await;
+
+    let faults = &server.cluster.faults;
+    faults.commands_left.store(0, SeqCst);
+    faults.record_calls();
+    let recover = async {
+        let has_failed = async || faults.recorded_calls().iter().any(|it| it == "SetAttributes");
+        until("the failed write", has_failed).await;
+        faults.commands_left.store(u64::MAX, SeqCst);
+
+        server.venue().await;
+        until_bookmark_is_written(server).await;
+    };
+    die_after(server, position, Box::pin(recover)).await;
+}
+
+#[tokio::test]
 async fn rollback_in_a_mailing_loses_nothing_and_the_next_upgrade_repeats_nothing() {
     let post = Post::holding_fans();
     let server = post.server(&Cluster::new());

@@ -58,6 +58,11 @@ impl Lane {
         self.attempted = self.position;
     }
 
+    /// Returns the last revision whose notifications this lane may have sent.
+    pub(super) const fn furthest_revision(&self) -> u64 {
+        self.attempted
+    }
+
     fn batch_of(&self, changes: &[Change]) -> Batch {
         let is_due =
             |change: &&Change| change.revision > self.position && Class::of(change) == self.class;
@@ -149,8 +154,9 @@ impl Lane {
     }
 
     async fn write_bookmark(&mut self) {
-        if std::mem::take(&mut self.is_bookmark_stale) {
-            self.bookmarks.write(Patch::default().set(self.class.bookmark(), self.position)).await;
+        if self.is_bookmark_stale {
+            let patch = Patch::default().set(self.class.bookmark(), self.position);
+            self.is_bookmark_stale = !self.bookmarks.write(patch).await;
         }
     }
 }

@@ -11,7 +11,9 @@
 //! for servers of earlier releases, for `rowctl backup seal` and for alerts. Without a mailing, no lane reads ahead.
 //!
 //! The code handles these failures:
-//! - The server stops, or its lease moves: each lane's bookmark tells the next server what to skip.
+//! - The server stops, or loses its lease: each lane's bookmark tells the next server what to skip.
+//! - The preferred server waits for the lease: it gets it once the consumer has caught up with all lanes, since a server
+//!   of 0.2.0 may take it first.
 //! - A server of 0.2.0 or earlier has the lease: it sends everything, and no lane runs. If it takes over during a mailing,
 //!   it repeats what had overtaken that mailing, and loses nothing.
 //! - A mailing fails again and again: it is retried in its lane, and the faster ones go on.
@@ -79,6 +81,10 @@ impl Handle for Lanes {
 
     fn lease_began(&mut self, _: ShardId) {
         self.has_resumed = false;
+    }
+
+    fn furthest_revision(&self, _: ShardId) -> Option<u64> {
+        [&self.personal, &self.automatic, &self.mass].into_iter().map(Lane::furthest_revision).max()
     }
 
     async fn changes(&mut self, _: ShardId, changes: &[Change]) -> Result<(), Error> {
