@@ -93,6 +93,28 @@ async fn server_that_takes_minutes_to_confirm_gets_one_copy_and_holds_up_no_othe
 }
 
 #[tokio::test]
+async fn slow_email_stays_in_the_feed_if_the_cluster_does_not_queue_it() {
+    let (post, server) = Post::start("250 ok").await;
+    Order::new(&server).await;
+    server.cluster.faults.commands_left.store(0, SeqCst);
+
+    let send = async {
+        server.send_emails().await;
+        assert!(post.answers_ann.is_cancelled(), "the feed has moved on without a confirmation");
+    };
+    let confirm = async {
+        until("Ann's email", async || post.to_ann.load(SeqCst) == 1).await;
+        for _ in 0..10 {
+            pass(Duration::from_secs(5)).await;
+            assert_eq!(server.app.email_queue.unshared(), 0);
+        }
+        post.answers_ann.cancel();
+    };
+    tokio::join!(Box::pin(send), Box::pin(confirm));
+    assert_eq!(post.to_ann.load(SeqCst), 1);
+}
+
+#[tokio::test]
 async fn email_that_a_slow_server_refuses_in_the_end_is_sent_again() {
     let (post, server) = Post::start("451 4.3.0 try again").await;
     Order::new(&server).await;

@@ -11,7 +11,7 @@
 //! The code handles these failures:
 //! - The mail server is down, silent or over its quota: emails are retried for as long as that lasts.
 //! - The mail server is slow to confirm an email: the attempt goes on in the background, and keeps the email leased in the
-//!   queue. Nobody repeats it meanwhile, and the feed moves on.
+//!   queue. Nobody repeats it meanwhile, and the feed moves on. If the cluster does not take the email, the feed waits.
 //! - The mail server gets a whole email, and never confirms it: it gets at most five copies.
 //! - The mail server allows fewer connections than are set: `connections` lowers their number.
 //! - A recipient does not exist: the email is dropped. One that is deferred is retried for five days.
@@ -64,7 +64,7 @@ use self::retries::LEASE_MS;
 pub(crate) use self::retries::Prepared;
 use self::sender::{Progress, Sender};
 pub(crate) use self::store::Place;
-use self::store::Store;
+use self::store::{Fallback, Store};
 use super::email_budget::EmailBudget;
 use crate::telemetry::metrics::EmailMetrics;
 use crate::tokens::Tokens;
@@ -226,7 +226,8 @@ impl EmailQueue {
             return self.add(inventory, job, outcome).await;
         }
 
-        let entry = self.add_leased(inventory, job).await.ok_or_else(full_problem)?;
+        let entry =
+            self.add_leased(inventory, job, Fallback::Local).await.ok_or_else(full_problem)?;
         self.finish_in_background(inventory, entry, attempt.boxed(), None);
         Ok(())
     }
@@ -243,12 +244,13 @@ impl EmailQueue {
         let sent = match progress {
             Progress::Ended(sent) => sent,
             Progress::Waiting(rest) => {
-                if let Some(entry) = self.add_leased(inventory, job.clone()).await {
+                if let Some(entry) = self.add_leased(inventory, job.clone(), Fallback::Refuse).await
+                {
                     let rest = rest.map(|sent| Outcome::of(&sent, 0)).boxed();
                     self.finish_in_background(inventory, entry, rest, None);
                     return Ok(());
                 }
-                // Without an entry, only the feed remembers the email, and so has to wait.
+                // Only the feed would still have the email if this server were lost, so it has to wait.
                 rest.await
             }
         };
@@ -264,9 +266,14 @@ impl EmailQueue {
         if is_queued { Ok(()) } else { Err(unsent.failure) }
     }
 
-    /// Stores a job whose attempt is under way. `None`: there is no room.
-    async fn add_leased(&self, inventory: &Client, job: Job) -> Option<QueuedEmail> {
-        Box::pin(self.store.add(inventory, job, time::now_ms() + LEASE_MS)).await
+    /// Stores a job whose attempt is under way. `None`: it was not stored.
+    async fn add_leased(
+        &self,
+        inventory: &Client,
+        job: Job,
+        fallback: Fallback,
+    ) -> Option<QueuedEmail> {
+        Box::pin(self.store.add(inventory, job, time::now_ms() + LEASE_MS, fallback)).await
     }
 
     /// Queues a job that may wait for days. Without room it is dropped, since everybody else would wait for it.
@@ -285,7 +292,7 @@ impl EmailQueue {
         let now_ms = time::now_ms();
         if let Some(due_ms) = outcome.next_ms(now_ms, now_ms) {
             let holder = backlog::holder_of(&job.content);
-            if Box::pin(self.store.add(inventory, job, due_ms)).await.is_none() {
+            if Box::pin(self.store.add(inventory, job, due_ms, Fallback::Local)).await.is_none() {
                 // After an outage, the feed delivers the email's change again.
                 if outcome != Outcome::Outage {
                     backlog::record(inventory, holder, DROPPED).await;

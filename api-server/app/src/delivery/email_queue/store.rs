@@ -30,6 +30,15 @@ pub(crate) enum Place {
     Shard(ShardId),
 }
 
+/// The treatment of an email that the cluster does not take.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum Fallback {
+    /// This server keeps it.
+    Local,
+    /// It is not stored, because the caller has a safer place for it.
+    Refuse,
+}
+
 /// A file of an earlier release.
 #[derive(Deserialize)]
 #[serde(rename_all = "camelCase")]
@@ -91,16 +100,17 @@ impl Store {
         entry
     }
 
-    /// Stores a job. `None`: there is no room.
+    /// Stores a job. `None`: there is no room, or no place that `fallback` allows.
     pub(super) async fn add(
         &self,
         inventory: &Client,
         mut job: Job,
         due_ms: u64,
+        fallback: Fallback,
     ) -> Option<QueuedEmail> {
         let mut entry = self.entry(&mut job, due_ms);
         if keep_only_text(&mut job) {
-            if self.put(inventory, &entry, 1).await {
+            if self.put(inventory, &entry, 1, fallback).await {
                 return Some(entry);
             }
             entry.content = self.encrypt(&job.content);
@@ -110,14 +120,21 @@ impl Store {
             Priority::Bulk => 3,
             Priority::Delayed => 2,
         };
-        self.put(inventory, &entry, quarters).await.then_some(entry)
+        self.put(inventory, &entry, quarters, fallback).await.then_some(entry)
     }
 
     /// Stores an entry unless that fills more than these `quarters` of the queue.
-    async fn put(&self, inventory: &Client, entry: &QueuedEmail, quarters: u64) -> bool {
+    async fn put(
+        &self,
+        inventory: &Client,
+        entry: &QueuedEmail,
+        quarters: u64,
+        fallback: Fallback,
+    ) -> bool {
         match inventory.queue_email(entry, shard_bytes_max(inventory) / 4 * quarters).await {
             Ok(_) => true,
             Err(Error::Refused(refusal)) if refusal.code == ErrorCode::RateLimited => false,
+            Err(_) if fallback == Fallback::Refuse => false,
             Err(_) => {
                 let mut local = self.local.lock().await;
                 let has_room = local.has_room(entry, BYTES_MAX / 4 * quarters);
