@@ -2,6 +2,7 @@
 
 use serde::Deserialize;
 
+use super::custom_id;
 use crate::provider::{ProviderWebhook, RefundReport};
 
 #[derive(Deserialize)]
@@ -19,6 +20,22 @@ struct Resource {
     supplementary_data: Option<Supplement>,
     #[serde(default)]
     links: Vec<Link>,
+    #[serde(default)]
+    purchase_units: Vec<Unit>,
+}
+
+#[derive(Deserialize)]
+struct Unit {
+    reference_id: Option<String>,
+    custom_id: Option<String>,
+}
+
+impl Unit {
+    /// Returns `None` for another program's order.
+    fn booking(&self) -> Option<&str> {
+        let is_own = self.custom_id.as_deref().is_some_and(custom_id::is_own);
+        self.reference_id.as_deref().filter(|_| is_own)
+    }
 }
 
 #[derive(Deserialize)]
@@ -37,9 +54,10 @@ struct Related {
     order_id: Option<String>,
 }
 
-/// Returns an intent webhook with an empty booking, since each event type names the booking in a different field.
-fn intent_webhook(id: String) -> ProviderWebhook {
-    ProviderWebhook::Intent { id, booking: String::new(), may_be_charged: true }
+fn intent_webhook(order: Option<String>, booking: Option<&str>) -> ProviderWebhook {
+    let Some(id) = order else { return ProviderWebhook::Other };
+    let booking = booking.unwrap_or_default().to_owned();
+    ProviderWebhook::Intent { id, booking, may_be_charged: true }
 }
 
 /// Parses a webhook's body; `None` if it is not a PayPal event.
@@ -48,15 +66,12 @@ pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
     let related = resource.supplementary_data.and_then(|data| data.related_ids);
     let order = related.and_then(|ids| ids.order_id);
 
-    let webhook = |id: Option<String>, variant: fn(String) -> ProviderWebhook| {
-        id.map_or(ProviderWebhook::Other, variant)
-    };
     let has_prefix =
         |prefixes: &[&str]| prefixes.iter().any(|prefix| event_type.starts_with(prefix));
 
     // Refunds are matched before captures, since some of their types begin with `PAYMENT.CAPTURE.` too.
     Some(if has_prefix(&["CHECKOUT.ORDER."]) {
-        webhook(resource.id, intent_webhook)
+        intent_webhook(resource.id, resource.purchase_units.first().and_then(Unit::booking))
     } else if has_prefix(&[
         "PAYMENT.CAPTURE.REFUNDED",
         "PAYMENT.CAPTURE.REVERSED",
@@ -75,9 +90,9 @@ pub(super) fn parse(body: &[u8]) -> Option<ProviderWebhook> {
             .or(capture)
             .map_or(ProviderWebhook::Other, |intent| ProviderWebhook::Refunds { intent, report })
     } else if has_prefix(&["PAYMENT.AUTHORIZATION.", "PAYMENT.CAPTURE."]) {
-        webhook(order, intent_webhook)
+        intent_webhook(order, resource.custom_id.as_deref().and_then(custom_id::booking))
     } else if has_prefix(&["CUSTOMER.DISPUTE."]) {
-        webhook(resource.dispute_id, ProviderWebhook::Dispute)
+        resource.dispute_id.map_or(ProviderWebhook::Other, ProviderWebhook::Dispute)
     } else {
         ProviderWebhook::Other
     })
@@ -89,14 +104,34 @@ mod tests {
 
     use super::*;
 
+    fn of_order(booking: &str) -> ProviderWebhook {
+        let (id, booking) = ("5O1".to_owned(), booking.to_owned());
+        ProviderWebhook::Intent { id, booking, may_be_charged: true }
+    }
+
+    #[test]
+    fn event_names_the_booking_only_of_an_order_that_a_server_has_made() {
+        for (custom_id, in_order, in_capture) in
+            [("r:f::bkg-1", "bkg-1", "bkg-1"), ("r:f:4N0", "bkg-1", ""), ("cart-7", "", "")]
+        {
+            let approved = json!({"event_type": "CHECKOUT.ORDER.APPROVED", "resource": {"id": "5O1",
+                "purchase_units": [{"reference_id": "bkg-1", "custom_id": custom_id}]}});
+            assert_eq!(parse(approved.to_string().as_bytes()), Some(of_order(in_order)));
+
+            let captured = json!({"event_type": "PAYMENT.CAPTURE.COMPLETED", "resource": {"id": "2GG",
+                "custom_id": custom_id, "supplementary_data": {"related_ids": {"order_id": "5O1"}}}});
+            assert_eq!(parse(captured.to_string().as_bytes()), Some(of_order(in_capture)));
+        }
+    }
+
     #[test]
     fn event_is_parsed_into_the_object_to_fetch() {
         let read = |value: serde_json::Value| parse(value.to_string().as_bytes());
         let approved = json!({"event_type": "CHECKOUT.ORDER.APPROVED", "resource": {"id": "5O1"}});
-        assert_eq!(read(approved), Some(intent_webhook("5O1".to_owned())));
+        assert_eq!(read(approved), Some(of_order("")));
         let captured = json!({"event_type": "PAYMENT.CAPTURE.COMPLETED", "resource": {"id": "2GG",
             "supplementary_data": {"related_ids": {"order_id": "5O1"}}}});
-        assert_eq!(read(captured), Some(intent_webhook("5O1".to_owned())));
+        assert_eq!(read(captured), Some(of_order("")));
         let up = json!({"rel": "up", "href": "https://api.paypal.com/v2/payments/captures/0JF"});
         let refunded = json!({"event_type": "PAYMENT.CAPTURE.REFUNDED",
             "resource": {"id": "1Y1", "links": [{"rel": "self", "href": "https://x/1Y1"}, up]}});

@@ -16,6 +16,7 @@
 //! - Only the transaction search lists payments. It needs a permission and lags by up to three hours, so it is used to
 //!   find charges, and refunds are read from each order.
 
+mod custom_id;
 mod event;
 mod signature;
 mod wire;

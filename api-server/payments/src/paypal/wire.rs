@@ -7,6 +7,7 @@ use api_base::{money, time};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
+use super::custom_id;
 use crate::provider::{
     Action, Charge, Dispute, DisputeState, Entry, Error, Intent, IntentState, NewIntent,
     RefundSummary,
@@ -248,7 +249,7 @@ pub(super) fn order_request_body(new: &NewIntent, return_url: &str) -> Result<Va
         "intent": "AUTHORIZE",
         "purchase_units": [{
             "reference_id": new.booking,
-            "custom_id": format!("{}:{}:{}", new.request, new.fingerprint, new.previous),
+            "custom_id": custom_id::of(new),
             "amount": amount_json(new.amount, &new.currency)?,
         }],
         "payment_source": {"paypal": {"experience_context": {
@@ -323,7 +324,7 @@ impl WireOrder {
         }
     }
 
-    /// Returns a part of the `custom_id`, which `order_request_body` writes as `request:fingerprint:previous`.
+    /// Returns a part of the `custom_id`, which begins with `request:fingerprint:previous`.
     fn custom_id_part(&self, index: usize) -> &str {
         let custom_id = self.purchase_unit().map_or("", |unit| unit.custom_id.as_str());
         custom_id.split(':').nth(index).unwrap_or("")
@@ -331,7 +332,7 @@ impl WireOrder {
 
     /// Returns `None` for another program's order. Its reference may be a booking too, but its `custom_id` differs.
     pub(super) fn booking(&self) -> Option<&str> {
-        let unit = self.purchase_unit().filter(|unit| unit.custom_id.split(':').count() >= 3)?;
+        let unit = self.purchase_unit().filter(|unit| custom_id::is_own(&unit.custom_id))?;
         Some(&unit.reference_id)
     }
 

@@ -482,6 +482,28 @@ async fn p6_paypal_webhook_triggers_lookup_and_its_body_is_not_trusted() {
 }
 
 #[tokio::test]
+async fn webhooks_of_a_paypal_sale_leave_the_quota_to_disputes() {
+    let (fake, server, booking) = asked().await;
+    fake.approve_all();
+    let order = fake.books.lock().unwrap().orders[0].show(0);
+    let part = json!({"custom_id": order["purchase_units"][0]["custom_id"],
+        "supplementary_data": {"related_ids": {"order_id": "O0"}}});
+
+    for (kind, resource) in [
+        ("CHECKOUT.ORDER.APPROVED", &order),
+        ("PAYMENT.AUTHORIZATION.CREATED", &part),
+        ("PAYMENT.CAPTURE.COMPLETED", &part),
+    ] {
+        let event = json!({"event_type": kind, "resource": resource});
+        http!(server, anyone POST "/webhooks/paypal" with event => 200);
+    }
+
+    assert_eq!(server.state(booking.parse().unwrap()).await, BookingState::Confirmed);
+    let metrics = server.metrics().await;
+    assert!(!metrics.contains(r#"work="webhook""#), "{metrics}");
+}
+
+#[tokio::test]
 async fn return_page_leads_to_tickets() {
     let fake = Fake::start().await;
     let server = Server::with_provider(fake.client(true).await);
