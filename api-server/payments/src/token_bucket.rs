@@ -3,6 +3,7 @@
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
 /// Limits of one wait for a token. The rate may have risen by the end of it.
@@ -14,6 +15,8 @@ pub struct TokenBucket {
     level: Mutex<Level>,
     /// Tokio's mutex is fair, so callers get their tokens in the order in which they asked.
     queue: tokio::sync::Mutex<()>,
+    /// Wakes the first caller in the queue. Otherwise a returned token could overflow the bucket while that one sleeps.
+    returned: Notify,
 }
 
 #[derive(Debug)]
@@ -49,7 +52,11 @@ impl TokenBucket {
     /// Returns a bucket that keeps the unused tokens of `burst`, and at least one.
     pub fn new(burst: Duration) -> Self {
         let level = Level { tokens: 0.0, per_second: 0.0, burst, refilled: None };
-        Self { level: Mutex::new(level), queue: tokio::sync::Mutex::default() }
+        Self {
+            level: Mutex::new(level),
+            queue: tokio::sync::Mutex::default(),
+            returned: Notify::new(),
+        }
     }
 
     fn level(&self) -> MutexGuard<'_, Level> {
@@ -77,7 +84,7 @@ impl TokenBucket {
         loop {
             self.set_rate(per_second());
             let Err(wait) = self.try_take(Instant::now()) else { return };
-            tokio::time::sleep(wait).await;
+            tokio::time::timeout(wait, self.returned.notified()).await.ok();
         }
     }
 
@@ -91,5 +98,6 @@ impl TokenBucket {
 
     pub(crate) fn give_back(&self, tokens: f64) {
         self.level().tokens += tokens;
+        self.returned.notify_one();
     }
 }

@@ -1,8 +1,9 @@
 //! Counts and paces the HTTP calls to a provider, retries included.
 //!
 //! Background work runs in a [`Turn`], for which it has taken one token of a [`TokenBucket`]. A token pays for four calls,
-//! and at Stripe for only one call to each endpoint. Each further call is charged to the bucket as it is made. Calls
-//! outside a turn belong to a request, and never wait.
+//! and at Stripe for only one call to each endpoint. Each further call is charged to the bucket as it is made, and the
+//! unused part is returned: all of it if the circuit breaker is open. Calls outside a turn belong to a request, and never
+//! wait.
 //!
 //! The first token is taken before the work reads its booking, so that it does not act on old data after a long wait.
 //! Later waits are short, since they count towards the timeouts that open the circuit breaker. A debt that is left delays
@@ -157,10 +158,7 @@ impl Turn {
 impl Drop for Turn {
     fn drop(&mut self) {
         let spent = lock(&self.spent);
-        // The sandbox makes no HTTP calls. Its turns cost a whole token, so that a rehearsal has the pace of real refunds.
-        if let Some(bucket) = &self.bucket
-            && spent.calls > 0
-        {
+        if let Some(bucket) = &self.bucket {
             bucket.give_back(spent.tokens_taken - spent.cost());
         }
     }

@@ -58,6 +58,20 @@ async fn turn_waits_less_than_a_timeout_and_leaves_its_debt_to_the_next() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn turn_without_a_call_passes_its_token_to_the_next_at_once() {
+    let bucket = empty_bucket(0.1);
+    let began = Instant::now();
+    let rejected_check = async || {
+        bucket.take(|| 0.1).await;
+        let turn = Turn::prepaid(Work::PaymentCheck, Arc::clone(&bucket));
+        turn.run(tokio::time::sleep(Duration::from_millis(1))).await;
+    };
+    futures_util::future::join_all((0..50).map(|_| rejected_check())).await;
+
+    assert_eq!(began.elapsed().as_secs(), 10, "the time of one token");
+}
+
+#[tokio::test(start_paused = true)]
 async fn calls_of_requests_are_counted_and_never_wait() {
     let traffic = Traffic::new("bank", Limits::TotalAndEndpoints);
     let began = Instant::now();

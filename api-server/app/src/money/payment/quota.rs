@@ -15,6 +15,11 @@ pub(super) async fn await_turn(app: &App, work: Work) -> Turn {
 
     let bucket = app.payment_quota.bucket(lane);
     bucket.take(|| rate(app, lane)).await;
+
+    // The sandbox makes no HTTP calls. Its turns keep their tokens, so that a rehearsal has the pace of real refunds.
+    if app.provider.traffic().is_empty() {
+        return Turn::unpaced(work);
+    }
     Turn::prepaid(work, Arc::clone(bucket))
 }
 

@@ -12,6 +12,7 @@ use rowlock_client::{Answered, exchange};
 use rowlock_proto::Slot;
 use tokio::time::Instant;
 
+use super::refund_share::RefundShare;
 use super::{RETRY_AFTER, ROUND_INTERVAL, Reconciler};
 use crate::app::App;
 use crate::app::payment_quota::is_start_of_charge;
@@ -43,6 +44,7 @@ pub struct Backlog {
     /// Bookings whose foreign attempt the cluster has put into the feed.
     reported: BTreeSet<BookingId>,
     pub(super) has_recorded_marks: bool,
+    pub(super) refund_share: RefundShare,
     /// Events to scan, since they have bookings that this server has not seen in the feed.
     pub(super) events: VecDeque<EventId>,
     /// Shards whose events still have to be checked, each with the last event checked so far.
@@ -267,28 +269,41 @@ impl Reconciler {
         self.lock_backlog().reported.insert(booking);
     }
 
-    /// Returns the bookings whose check is due and that are not `busy`, the most urgent first. Among equals the longest
-    /// overdue is first, so that bookings that can never be settled don't starve the others.
+    /// Returns the bookings whose check is due and that are not `busy`, in the order of `refund_share`. Among equals the
+    /// longest overdue is first, so that bookings that can never be settled don't starve the others.
     pub fn due_bookings(
         &self,
         now: Instant,
         is_busy: impl Fn(BookingId) -> bool,
     ) -> Vec<BookingId> {
-        let open = self.lock_backlog();
+        let mut open = self.lock_backlog();
         let due = open.payments.iter().filter(|(booking, at)| **at <= now && !is_busy(**booking));
         let mut due =
             Vec::from_iter(due.map(|(&booking, &at)| (open.urgency(booking, now), at, booking)));
         due.sort_unstable();
 
-        due.into_iter().take(SETTLED_MAX).map(|(.., booking)| booking).collect()
+        let payment_count = due.partition_point(|(urgency, ..)| *urgency != Urgency::Refund);
+        let bookings = Vec::from_iter(due.into_iter().map(|(.., booking)| booking));
+        let (payments, refunds) = bookings.split_at(payment_count);
+
+        let mut order = open.refund_share.arrange(payments, refunds);
+        order.truncate(SETTLED_MAX);
+        order
     }
 
     /// Removes a booking's check if it is still due. While it waited for its turn, a new payment may have begun, which
     /// must not be ended as abandoned.
     pub fn take_if_due(&self, booking: BookingId, now: Instant) -> bool {
         let mut open = self.lock_backlog();
-        open.payments.get(&booking).is_some_and(|at| *at <= now)
-            && open.payments.remove(&booking).is_some()
+        let is_taken = open.payments.get(&booking).is_some_and(|at| *at <= now)
+            && open.payments.remove(&booking).is_some();
+
+        // A foreign booking usually needs no quota, so it takes nobody's turn.
+        if is_taken && !open.foreign.contains_key(&booking) {
+            let is_refund = open.owing.contains(&booking);
+            open.refund_share.note_check(is_refund);
+        }
+        is_taken
     }
 
     /// Drops the bookings and scans of the shards that this server does not reconcile.

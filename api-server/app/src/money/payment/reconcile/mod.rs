@@ -5,8 +5,8 @@
 //! same saga brings it to its end (`advance`). Any number of servers may do this at once: the fence in the log lets one of
 //! them win, and every step can be repeated.
 //!
-//! A round checks a window of bookings at once, open payments first, and the next follows at once under a backlog.
-//! `quota` paces the checks that call a provider.
+//! A round checks a window of bookings at once, and the next follows at once under a backlog. Open payments come first,
+//! but leave refunds a share (`refund_share`). `quota` paces the checks that call a provider.
 //!
 //! A foreign payment (`ownership`) is only watched: it is logged once, counted, and reported to its shop by the feed.
 //!
@@ -22,6 +22,7 @@
 mod advance;
 mod backlog;
 mod leases;
+mod refund_share;
 mod scan;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -99,7 +100,8 @@ impl Reconciler {
         self.continue_scans(app).await;
 
         let due = self.due_bookings(now, |booking| app.running_payments.contains(booking));
-        let is_full = due.len() == SETTLED_MAX;
+        let is_full =
+            due.len() == SETTLED_MAX || self.lock_backlog().refund_share.is_turn_of_refund();
         // A backlog must not hold up a scan, which continues only between rounds.
         let time_max = if self.is_scanning() { ROUND_INTERVAL } else { ROUND_TIME_MAX };
         let until = Instant::now() + time_max;

@@ -43,3 +43,30 @@ fn open_payment_is_checked_before_a_backlog_of_older_refunds() {
     let due = reconciler.due_bookings(Instant::now() + STALE_AFTER, |it| it == busy);
     assert_eq!((due.len(), due[0], due.contains(&busy)), (SETTLED_MAX, open, false));
 }
+
+#[test]
+fn stuck_payments_leave_refunds_a_share_however_few_checks_a_round_has_quota_for() {
+    for checks_per_round in [1, 2, 3, 4, 40] {
+        let reconciler = Reconciler::default();
+        let is_refund = |booking: BookingId| booking.0 >= 50;
+        (0..50).for_each(|id| reconciler.schedule_check(BookingId(id), Duration::ZERO));
+        (50..200).for_each(|id| reconciler.mark_owing(BookingId(id)));
+
+        let mut checked = Vec::new();
+        while checked.len() < 100 {
+            let now = Instant::now() + STALE_AFTER;
+            for booking in
+                reconciler.due_bookings(now, |_| false).into_iter().take(checks_per_round)
+            {
+                assert!(reconciler.take_if_due(booking, now));
+                checked.push(booking);
+                if !is_refund(booking) {
+                    reconciler.schedule_check(booking, Duration::ZERO);
+                }
+            }
+        }
+
+        let refunds = checked.into_iter().take(100).filter(|&booking| is_refund(booking)).count();
+        assert!((20..=25).contains(&refunds), "{refunds} refunds at {checks_per_round} a round");
+    }
+}
