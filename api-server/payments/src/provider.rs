@@ -385,6 +385,11 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     fn health(&self) -> Vec<(&'static str, bool)> {
         vec![(self.name(), self.outage_retry_after("").is_none())]
     }
+    /// Returns the time from the first to the last of the calls that have failed since the last answer. It is zero if
+    /// that last failure is long ago. With several providers, the longest such time counts.
+    fn failing_for(&self) -> Duration {
+        Duration::ZERO
+    }
     /// Returns the HTTP calls of this provider, or of each one that it routes to.
     fn traffic(&self) -> Vec<&Traffic> {
         Vec::new()

@@ -177,6 +177,10 @@ impl Provider for Routed {
         self.all.iter().flat_map(|provider| provider.health()).collect()
     }
 
+    fn failing_for(&self) -> Duration {
+        self.all.iter().map(|provider| provider.failing_for()).max().unwrap_or_default()
+    }
+
     fn traffic(&self) -> Vec<&Traffic> {
         self.all.iter().flat_map(|provider| provider.traffic()).collect()
     }

@@ -116,6 +116,9 @@ impl Provider for TestMode {
     fn health(&self) -> Vec<(&'static str, bool)> {
         self.inner.health()
     }
+    fn failing_for(&self) -> Duration {
+        self.inner.failing_for()
+    }
     fn traffic(&self) -> Vec<&Traffic> {
         self.inner.traffic()
     }

@@ -1,6 +1,7 @@
 //! Circuit breaker around a provider. After too many unanswered calls, the provider is not called for a while, and
 //! payments are refused at once instead of timing out.
 
+mod failures;
 mod state;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -8,6 +9,7 @@ use std::time::Duration;
 
 use tokio::time::Instant;
 
+use self::failures::Failures;
 use self::state::Breaker;
 use crate::provider::{
     Activity, Answer, CardForm, Charge, Dispute, Error, FraudSignals, Intent, IntentChain,
@@ -22,16 +24,26 @@ const CALL_TIME_MAX: Duration = Duration::from_millis(7_500);
 pub struct CircuitBreaker {
     inner: Arc<dyn Provider>,
     breaker: Mutex<Breaker>,
+    failures: Mutex<Failures>,
     started: Instant,
 }
 
 impl CircuitBreaker {
     pub fn new(inner: Arc<dyn Provider>) -> Self {
-        Self { inner, breaker: Mutex::default(), started: Instant::now() }
+        Self {
+            inner,
+            breaker: Mutex::default(),
+            failures: Mutex::default(),
+            started: Instant::now(),
+        }
     }
 
     fn breaker(&self) -> MutexGuard<'_, Breaker> {
         self.breaker.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn failures(&self) -> MutexGuard<'_, Failures> {
+        self.failures.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
     fn now(&self) -> Duration {
@@ -45,6 +57,7 @@ impl CircuitBreaker {
             let answer = tokio::time::timeout(CALL_TIME_MAX, call).await.unwrap_or_else(|_| late());
             match &answer {
                 Err(Error::NoResponse(_)) => {
+                    self.failures().record_failure(self.now());
                     if self.breaker().record_failure(self.now()) {
                         tracing::error!(
                             "the payment provider does not respond; the circuit breaker is open"
@@ -56,6 +69,7 @@ impl CircuitBreaker {
                     Error::NoIntent(_) | Error::Refused(_) | Error::Pending(_) | Error::Down(_),
                 ) => {
                     self.breaker().record_success();
+                    self.failures().record_success();
                 }
             }
             answer
@@ -96,6 +110,9 @@ impl Provider for CircuitBreaker {
     }
     fn outage_retry_after(&self, _method: &str) -> Option<Duration> {
         self.breaker().retry_after(self.now())
+    }
+    fn failing_for(&self) -> Duration {
+        self.failures().duration(self.now())
     }
     fn expires_unapproved(&self, intent: &str) -> bool {
         self.inner.expires_unapproved(intent)
