@@ -1,7 +1,9 @@
 //! The facts that API servers and `rowctl` share, and that the cluster does not interpret.
 //!
-//! Owns: the names, types and encodings of [`attributes`], and the [`assumed_length`] of an event without an end.
+//! Owns: the names, types and encodings of [`attributes`], the [`assumed_length`] of an event without an end, and the
+//! names of [`job_consumers`].
 //! Must not: check rights, cache, or know HTTP.
 
 pub mod assumed_length;
 pub mod attributes;
+pub mod job_consumers;

@@ -15,6 +15,7 @@ use rowlock_client::types::ShardId;
 use rowlock_cluster_admin as admin;
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::reporter::Reporter;
+use rowlock_facts::job_consumers::is_job_consumer;
 use rowlock_location::Location;
 use rowlock_proto::backup::RESTORE_CONSUMER;
 use rowlock_proto::v1;
@@ -329,6 +330,13 @@ async fn catch_up(archiver: &Archiver) -> anyhow::Result<Vec<End>> {
     Ok(ends.collect())
 }
 
+/// Returns true if a consumer that lags at the seal would leave work undone.
+pub fn needs_every_change(consumer: &str) -> bool {
+    ![WEBHOOK_RETRIES, LISTS_READING].contains(&consumer)
+        && !consumer.starts_with(RESTORE_CONSUMER)
+        && !is_job_consumer(consumer)
+}
+
 /// Returns the revision of each shard, and the number of changes that each consumer lacks up to `targets`, or else up to
 /// the ends of the feeds.
 async fn lags(
@@ -343,9 +351,7 @@ async fn lags(
     for (consumers, target) in found.into_iter().zip(targets.unwrap_or(&revisions)) {
         for consumer in consumers.value.into_iter().filter(|it| it.position < *target) {
             let name = consumer.name;
-            let reads_changes = ![WEBHOOK_RETRIES, LISTS_READING].contains(&&*name)
-                && !name.starts_with(RESTORE_CONSUMER);
-            if reads_changes && !abandoned.contains(&name) {
+            if needs_every_change(&name) && !abandoned.contains(&name) {
                 *lags.entry(name).or_default() += target - consumer.position;
             }
         }

@@ -5,9 +5,9 @@ use std::collections::BTreeMap;
 /// Labels whose values our code chooses. Operators choose those of others, such as a bucket's address.
 const SAFE_LABELS: &[&str] =
     &["certificate", "commit", "kind", "le", "node", "outcome", "shard", "task", "version", "what"];
-/// The reconciler's consumer is named after the payment providers, as in `api-reconciler.paypal.stripe`.
-const SAFE_CONSUMER_PARTS: &[&str] =
-    &["api-buyer-expiry", "api-reconciler", "paypal", "sandbox", "stripe"];
+/// The consumers of these jobs are named after settings, as in `api-reconciler.stripe.test` or `api-buyer-expiry.30`.
+const JOBS: &[&str] = &["api-buyer-expiry", "api-reconciler"];
+const SAFE_JOB_SETTINGS: &[&str] = &["paypal", "sandbox", "stripe", "test"];
 /// Consumers of the change feed that are part of the product.
 const SAFE_CONSUMERS: &[&str] =
     &["letters", "texts", "user-lists", "user-lists.reading", "webhook-retries", "webhooks"];
@@ -67,9 +67,7 @@ impl Metrics {
         let mut numbers = BTreeMap::new();
         for (name, value) in self.series.values_mut().flatten().flat_map(|it| &mut it.labels) {
             let is_safe = SAFE_LABELS.contains(&name.as_str())
-                || (name == "consumer" && SAFE_CONSUMERS.contains(&value.as_str()))
-                || (name == "consumer"
-                    && value.split('.').all(|part| SAFE_CONSUMER_PARTS.contains(&part)));
+                || (name == "consumer" && is_safe_consumer(value));
             if !is_safe {
                 let next = numbers.len() + 1;
                 *value = format!("redacted-{}", numbers.entry(value.clone()).or_insert(next));
@@ -90,6 +88,15 @@ impl Metrics {
         let lines = self.series.iter().flat_map(|(name, all)| all.iter().map(|it| line(name, it)));
         lines.collect()
     }
+}
+
+fn is_safe_consumer(name: &str) -> bool {
+    let mut parts = name.split('.');
+    let is_job = parts.next().is_some_and(|first| JOBS.contains(&first));
+    let is_safe_setting =
+        |part: &str| SAFE_JOB_SETTINGS.contains(&part) || part.parse::<u32>().is_ok();
+
+    SAFE_CONSUMERS.contains(&name) || (is_job && parts.all(is_safe_setting))
 }
 
 fn parse_line(line: &str) -> Option<(&str, Series)> {

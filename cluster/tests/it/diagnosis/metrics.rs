@@ -24,3 +24,17 @@ fn labels_that_operators_choose_are_redacted() {
         "a{location=\"redacted-1\"} 1\nb{shard=\"0\",consumer=\"redacted-2\"} 2\nb{shard=\"0\",consumer=\"texts\"} 3\n"
     );
 }
+
+#[test]
+fn consumer_of_a_job_is_redacted_only_if_its_name_has_an_unknown_part() {
+    for (name, is_kept) in [
+        ("api-reconciler.stripe.test", true),
+        ("api-buyer-expiry.30", true),
+        ("api-reconciler.ann", false),
+        ("30", false),
+    ] {
+        let mut metrics = Metrics::parse(&format!("lag{{consumer=\"{name}\"}} 1\n"));
+        metrics.redact();
+        assert_eq!(metrics.text().contains(name), is_kept, "{name}");
+    }
+}
