@@ -9,6 +9,7 @@
 //! server takes every free lease.
 
 pub mod assignment;
+pub(crate) mod standing;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,6 +22,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::assignment::{Assignment, Assignments, Roster, assign};
+use self::standing::Standing;
 use crate::app::App;
 
 /// An older roster is ignored: the server that it prefers may be gone.
@@ -38,6 +40,7 @@ struct State {
     /// The leases of this server's running loops, by the numbers of their [`Claim`]s.
     leases: BTreeMap<u64, OwnLease>,
     next_claim: u64,
+    standings: BTreeMap<String, Standing>,
 }
 
 #[derive(Debug)]
@@ -68,9 +71,14 @@ impl Fleet {
     /// Returns the consumers that this server has to announce.
     pub fn own_consumers(&self) -> Vec<v1::ApiServerConsumer> {
         let mut consumers: BTreeMap<String, v1::ApiServerConsumer> = BTreeMap::new();
-        for OwnLease { consumer: name, shard, status } in self.lock().leases.values() {
+        let state = self.lock();
+        for OwnLease { consumer: name, shard, status } in state.leases.values() {
             let consumer = consumers.entry(name.clone()).or_default();
             consumer.name.clone_from(name);
+            if state.standings.get(name).is_some_and(|standing| !standing.is_candidate()) {
+                continue;
+            }
+
             consumer.shards = consumer.shards.max(shard.0 + 1);
 
             let has_room = consumer.awaited_shards.len() < AWAITED_SHARDS_MAX;
@@ -163,6 +171,7 @@ impl Preference for Claim {
 
     fn is_awaited(&self) -> bool {
         self.assignment().is_some_and(|assignment| assignment.is_awaited)
+            && self.app.fleet.standing(&self.consumer).hands_over()
     }
 
     fn report(&self, status: LeaseStatus) {

@@ -4,8 +4,9 @@
 //! consumer's position is of no value. The code handles these cases:
 //! - The holder dies: its lease runs out, and another server begins.
 //! - The feed has a gap: the job begins again.
-//! - The last server stops, perhaps for a rollback: it unregisters the consumer, which would otherwise pin the feed, raise
-//!   alerts and hold up a seal. If other servers run, one of them registers it again.
+//! - The last server stops, perhaps for a rollback: it unregisters the consumer, which would otherwise pin the feed and
+//!   raise alerts. If other servers run, one of them registers it again.
+//! - The last server is killed, and the next ones have other settings: `job_leftovers` removes the consumer.
 //! - The shard has no room for another consumer: every server does the job, until there is room.
 
 use std::time::Duration;

@@ -6,6 +6,7 @@ mod change_backlog;
 pub mod duties;
 pub mod fleet;
 pub(crate) mod job_leases;
+pub(crate) mod job_leftovers;
 pub mod payment_quota;
 pub(crate) mod payment_state;
 pub(crate) mod quorum;

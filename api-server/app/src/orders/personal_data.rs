@@ -13,6 +13,7 @@ use api_domain::purchase::Purchase;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_client::types::{BookingId, Event, EventId, ShardId, UserId};
+use rowlock_facts::job_consumers::BUYER_EXPIRY;
 use tokio_util::sync::CancellationToken;
 
 use super::pending_changes::{self, current_purchase};
@@ -25,8 +26,7 @@ use crate::purchase;
 use crate::request::Request;
 use crate::tickets::friends;
 
-/// The consumer whose lease chooses the server for the daily run, and its shard.
-const CONSUMER: &str = "api-buyer-expiry";
+/// The shard of the consumer whose lease chooses the server for the daily run.
 const LEASE_SHARD: ShardId = ShardId(0);
 const DAY: Duration = Duration::from_secs(24 * 60 * 60);
 const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
@@ -121,7 +121,8 @@ pub(crate) async fn delete_buyers_of_account(app: &App, user: UserId) -> Result<
 
 /// Returns a loop that deletes, once a day, the buyers of purchases whose last date ended more than `days` ago.
 ///
-/// One server does this for the whole cluster. It has a lease of its own, because other servers may lack the setting.
+/// One server does this for the whole cluster. Each value of `days` has a lease of its own, so that the shortest applies
+/// if the servers' settings differ.
 pub fn expire_daily(app: &App, days: u32, stop: &CancellationToken) -> BoxFuture<'static, ()> {
     let (own, stop) = (app.clone(), stop.clone());
     supervise(app.clone(), "buyers", move |_| {
@@ -130,7 +131,8 @@ pub fn expire_daily(app: &App, days: u32, stop: &CancellationToken) -> BoxFuture
             let duties = Duties::default();
             duties.set(LEASE_SHARD, Duty::Off);
 
-            let competing = job_leases::compete(&app, LEASE_SHARD, CONSUMER, &duties, &stop);
+            let consumer = format!("{BUYER_EXPIRY}.{days}");
+            let competing = job_leases::compete(&app, LEASE_SHARD, &consumer, &duties, &stop);
             let expiring = stop.run_until_cancelled(expire_on_duty(&app, days, &duties));
             tokio::join!(competing.boxed(), expiring.boxed());
         }

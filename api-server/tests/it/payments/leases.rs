@@ -6,11 +6,13 @@ use std::sync::atomic::{AtomicBool, AtomicU32, Ordering};
 use std::time::Duration;
 
 use api_app::app::duties::Duty;
+use api_app::app::fleet::assignment::Roster;
 use api_app::money::payment::reconcile::{Reconciler, STALE_AFTER};
 use api_app::money::payment::{after_restore, lost_sales};
 use api_app::orders::moves::repair;
 use api_app::orders::{pending_changes, personal_data};
-use api_payments::provider::{Answer, Error, Intent, NewIntent, NewRefund, Provider};
+use api_payments::circuit_breaker::CircuitBreaker;
+use api_payments::provider::{Activity, Answer, Error, Intent, NewIntent, NewRefund, Provider};
 use api_payments::routed::Routed;
 use api_payments::saga::ResumeReason;
 use rowlock_client::CLUSTER;
@@ -51,7 +53,7 @@ impl Line {
 
     fn unless_down<'a, T: Send + 'a>(&self, call: impl FnOnce() -> Answer<'a, T>) -> Answer<'a, T> {
         match self.is_down.load(Ordering::SeqCst) {
-            true => Box::pin(async { Err(Error::Down(SETTLING)) }),
+            true => Box::pin(async { Err(Error::no_response("the line is down".to_owned())) }),
             false => call(),
         }
     }
@@ -89,6 +91,9 @@ impl Provider for Line {
     fn refund(&self, new: NewRefund) -> Answer<'_, String> {
         self.unless_down(|| self.sandbox.refund(new))
     }
+    fn activity<'a>(&'a self, since_ms: u64, cursor: &'a str) -> Answer<'a, Activity> {
+        self.unless_down(|| self.sandbox.activity(since_ms, cursor))
+    }
 }
 
 /// The reconciler's loops on one server.
@@ -121,6 +126,46 @@ impl Running {
     }
 }
 
+/// Two servers that know of each other, and whose lines to the provider are down.
+struct Pair {
+    lines: [Arc<Line>; 2],
+    servers: [Server; 2],
+    _running: [Running; 2],
+}
+
+impl Pair {
+    /// Returns once the preferred server has the lease, and before it has checked any payment.
+    async fn start(shop: &Server) -> Self {
+        let lines = [Line::of(shop), Line::of(shop)];
+        let servers = lines.each_ref().map(|line| {
+            line.is_down.store(true, Ordering::SeqCst);
+            let breaker = CircuitBreaker::new(Arc::clone(line) as Arc<dyn Provider>);
+            Server::over(shop.cluster.clone(), Arc::new(breaker))
+        });
+
+        let apps = [("a", servers[0].app.clone()), ("b", servers[1].app.clone())];
+        tokio::spawn(async move {
+            loop {
+                let announced =
+                    apps.iter().map(|(name, app)| ((*name).to_owned(), app.fleet.own_consumers()));
+                let roster = Arc::new(Roster::from_iter(announced));
+                for (name, app) in &apps {
+                    app.fleet.set_roster(Arc::clone(&roster), name, 1);
+                }
+                sleep(Duration::from_secs(2)).await;
+            }
+        });
+
+        let running = servers.each_ref().map(Running::start);
+        sleep(4 * SETTLING).await;
+        Self { lines, servers, _running: running }
+    }
+
+    fn index_of(&self, wanted: Duty) -> usize {
+        self.servers.iter().position(|server| duty(server) == wanted).unwrap()
+    }
+}
+
 fn duty(server: &Server) -> Duty {
     server.app.reconciled_shards.of(SHARD)
 }
@@ -141,6 +186,10 @@ async fn until_confirmed(server: &Server, id: BookingId) {
 async fn consumer_names(server: &Server) -> Vec<String> {
     let consumers = server.cluster.consumers(SHARD).await.unwrap().value;
     consumers.into_iter().map(|consumer| consumer.name).collect()
+}
+
+async fn lease_number(server: &Server) -> u64 {
+    server.cluster.consumers(SHARD).await.unwrap().value.remove(0).lease.unwrap().number
 }
 
 fn calls_of_kind(server: &Server, kinds: &[&str]) -> usize {
@@ -201,10 +250,10 @@ async fn lease_passes_on_at_a_stop_and_the_last_server_leaves_no_consumer() {
     holding.stop().await;
     eventually("the handover", async || duty(&second) == Duty::Alone).await;
     assert_eq!(duty(&first), Duty::Off);
-    assert_eq!(consumer_names(&first).await, ["api-reconciler.sandbox"]);
+    assert_eq!(consumer_names(&first).await, ["api-reconciler.sandbox.test"]);
 
     Running::start(&first).stop().await;
-    assert_eq!(consumer_names(&first).await, ["api-reconciler.sandbox"]);
+    assert_eq!(consumer_names(&first).await, ["api-reconciler.sandbox.test"]);
     waiting.stop().await;
     assert_eq!(consumer_names(&first).await, Vec::<String>::new());
 }
@@ -217,6 +266,77 @@ async fn p6_server_without_the_provider_does_not_keep_a_payment_from_one_that_ha
     let _first = Running::as_holder(&without).await;
     let _second = Running::start(&shop);
     until_confirmed(&shop, charged).await;
+}
+
+#[tokio::test(start_paused = true)]
+async fn p6_server_that_cannot_use_its_provider_leaves_the_shard_to_one_that_can() {
+    let (shop, charged, _) = left_behind(2).await;
+    let pair = Pair::start(&shop).await;
+    let standby = pair.index_of(Duty::Off);
+
+    pair.lines[standby].is_down.store(false, Ordering::SeqCst);
+    until_confirmed(&shop, charged).await;
+    assert_eq!(pair.index_of(Duty::Alone), standby);
+}
+
+#[tokio::test(start_paused = true)]
+async fn p6_outage_of_the_provider_for_all_servers_moves_no_lease() {
+    let (shop, charged, intent) = left_behind(2).await;
+    let pair = Pair::start(&shop).await;
+    let lease = lease_number(&shop).await;
+
+    // Buyers keep both servers calling the provider.
+    for server in &pair.servers {
+        let (provider, intent) = (Arc::clone(&server.app.provider), intent.clone());
+        tokio::spawn(async move {
+            loop {
+                provider.retrieve(&intent).await.ok();
+                sleep(SETTLING).await;
+            }
+        });
+    }
+    sleep(Duration::from_secs(180)).await;
+
+    // The standby is the first to get an answer, and the holder follows after its breaker's next pause.
+    let (standby, holder) = (pair.index_of(Duty::Off), pair.index_of(Duty::Alone));
+    pair.lines[standby].is_down.store(false, Ordering::SeqCst);
+    let has_answer = async || pair.servers[standby].app.provider.failing_for().is_zero();
+    eventually("an answer", has_answer).await;
+    pair.lines[holder].is_down.store(false, Ordering::SeqCst);
+
+    until_confirmed(&shop, charged).await;
+    sleep(Duration::from_secs(100)).await;
+    assert_eq!(lease_number(&shop).await, lease);
+}
+
+#[tokio::test(start_paused = true)]
+async fn failing_comparison_after_a_restore_is_left_to_the_next_reconciler() {
+    let (old, _) = Server::with_booking().await;
+    let line = Line::of(&old);
+    line.is_down.store(true, Ordering::SeqCst);
+    let server = Server::over(old.cluster.restored().await, line);
+
+    let mut comparing = Box::pin(after_restore::reconcile(&server.app, repair::check_for_search));
+    assert!(tokio::time::timeout(SETTLING, &mut comparing).await.is_err());
+    server.app.reconciled_shards.set(SHARD, Duty::Off);
+    tokio::time::timeout(SETTLING, comparing).await.unwrap();
+}
+
+#[tokio::test(start_paused = true)]
+async fn consumers_of_jobs_that_no_server_does_are_removed_and_others_stay() {
+    let server = Server::new();
+    let cluster = &server.cluster;
+    let (killed, running) = ("api-reconciler.stripe", "api-reconciler.paypal");
+    for name in [killed, running, "api-buyer-expiry.30", "letters"] {
+        cluster.register_consumer(SHARD, name, None).await.unwrap();
+    }
+    cluster.lease_consumer(SHARD, killed, "a", Duration::from_secs(20)).await.unwrap();
+    cluster.advance(3 * PAST_LEASE_MS);
+    cluster.lease_consumer(SHARD, running, "b", Duration::from_secs(20)).await.unwrap();
+
+    let _running = Running::as_holder(&server).await;
+    let expected = [running, "api-reconciler.sandbox.test", "letters"];
+    eventually("the removal", async || consumer_names(&server).await == expected).await;
 }
 
 #[tokio::test(start_paused = true)]
@@ -349,15 +469,15 @@ async fn work_after_a_restore_is_left_to_the_server_that_reconciles_the_first_sh
 }
 
 #[tokio::test(start_paused = true)]
-async fn one_of_several_servers_deletes_old_buyers() {
+async fn old_buyers_are_deleted_by_one_server_for_each_retention_period() {
     let first = Server::new();
     let servers = [first.sibling(), first.sibling(), first];
     servers[0].cluster.faults.record_calls();
 
     let stop = CancellationToken::new();
-    for server in &servers {
-        tokio::spawn(personal_data::expire_daily(&server.app, 30, &stop));
+    for (server, days) in servers.iter().zip([365, 365, 30]) {
+        tokio::spawn(personal_data::expire_daily(&server.app, days, &stop));
     }
     sleep(3 * SETTLING).await;
-    assert_eq!(calls_of_kind(&servers[0], &["ListEventIds"]), 1);
+    assert_eq!(calls_of_kind(&servers[0], &["ListEventIds"]), 2);
 }

@@ -6,7 +6,7 @@
 //! Invariants:
 //! - The result depends only on the roster and the number of shards, so servers with the same roster agree. Servers of
 //!   different releases must agree too: changing a score would stop handovers between them.
-//! - A lease goes only to a server that runs its consumer.
+//! - A lease goes only to a server that runs its consumer, and has not withdrawn from it.
 //! - The servers' shares of one consumer differ by at most one lease. If all run the same consumers, so do their totals.
 
 use std::cmp::Reverse;
@@ -15,6 +15,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use rowlock_client::types::ShardId;
 use rowlock_proto::shard::{hash64, mix64};
 use rowlock_proto::v1;
+
+use super::standing::is_withdrawn;
 
 /// The running servers by name, each with the consumers that it runs.
 pub type Roster = BTreeMap<String, Vec<v1::ApiServerConsumer>>;
@@ -49,7 +51,7 @@ struct Pair {
 pub fn assign(roster: &Roster, own_name: &str, shard_count: u32) -> Assignments {
     let mut by_consumer: BTreeMap<&str, Vec<Candidate<'_>>> = BTreeMap::new();
     for (name, consumers) in roster {
-        for consumer in consumers {
+        for consumer in consumers.iter().filter(|consumer| !is_withdrawn(consumer)) {
             by_consumer.entry(&consumer.name).or_default().push(Candidate { name, consumer });
         }
     }

@@ -200,7 +200,7 @@ async fn has_marker(app: &App) -> bool {
     consumers.value.into_iter().any(|consumer| Marker::of(ShardId(0), consumer).is_some())
 }
 
-/// Returns once no restore or search is left to compare.
+/// Returns once no restore or search is left to compare, or after a failure if another server has the first shard.
 pub async fn reconcile(app: &App, check_moves: CheckMoves) {
     let server = format!("api-{:08x}", rand::random::<u32>());
     let mut progress = Progress::default();
@@ -245,6 +245,10 @@ pub async fn reconcile(app: &App, check_moves: CheckMoves) {
             }
             Err(error) => {
                 tracing::warn!(%error, "reconciling payments after the restore failed; retrying");
+                // The first shard's new reconciler may reach the provider, and needs the marker's lease.
+                if !app.reconciled_shards.contains(ShardId(0)) {
+                    return;
+                }
             }
         }
         tokio::time::sleep(RETRY_AFTER).await;

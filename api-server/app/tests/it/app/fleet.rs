@@ -93,6 +93,17 @@ fn server_is_never_preferred_for_a_consumer_that_it_does_not_announce() {
 }
 
 #[test]
+fn server_that_announces_no_shards_is_not_preferred_and_comes_last() {
+    let mut servers = roster(0..3, 4);
+    servers.extend(roster(3..4, 0));
+    assert!(preferred(&servers, 4).iter().all(|(_, server)| server != "api-3"));
+    assert_eq!(assign(&servers, "api-3", 4)["letters"][&ShardId(0)].rank, 3);
+
+    // If all have withdrawn, each takes any lease that is free.
+    assert!(assign(&roster(0..3, 0), "api-0", 4).is_empty());
+}
+
+#[test]
 fn lease_is_awaited_only_if_the_preferred_server_says_so() {
     let mut roster = roster(0..3, 1);
     let first = assign(&roster, "", 1)["letters"][&ShardId(0)].preferred.clone();

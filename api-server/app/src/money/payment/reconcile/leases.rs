@@ -1,29 +1,41 @@
 //! Starts the reconciler, and gives it the shards whose leases this server holds.
 //!
-//! The consumer's name lists the server's providers. A server thus never keeps a shard from one that has a provider which it
-//! lacks, as while a provider is being added to a fleet.
+//! The consumer's name lists the server's providers and their mode. A server thus never keeps a shard from one whose payments
+//! are foreign to it, as while a provider is being added to a fleet, or a shop goes live.
 
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use rowlock_client::types::{Change, ShardId};
+use rowlock_facts::job_consumers::{RECONCILER, TEST_MODE};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-use super::Reconciler;
-use crate::app::App;
+use super::{Reconciler, withdrawal};
 use crate::app::duties::Duty;
 use crate::app::job_leases::{self, Job};
 use crate::app::supervisor::supervise;
+use crate::app::{App, job_leftovers};
 
-const CONSUMER: &str = "api-reconciler";
 const TASK: &str = "payments";
 
 /// Returns a name such as `api-reconciler.paypal.stripe`.
 fn consumer_name(app: &App) -> String {
     let mut parts = Vec::from_iter(app.provider.health().into_iter().map(|(name, _)| name));
     parts.sort_unstable();
-    parts.insert(0, CONSUMER);
+    parts.insert(0, RECONCILER);
+    if app.provider.is_test() {
+        parts.push(TEST_MODE);
+    }
     parts.join(".")
+}
+
+async fn maintain_leases(app: App, stop: CancellationToken) {
+    let name = consumer_name(&app);
+    tokio::select! {
+        () = withdrawal::watch_providers(&app, &name) => {}
+        () = Box::pin(job_leftovers::remove_regularly(&app)) => {}
+        () = stop.cancelled() => {}
+    }
 }
 
 impl Reconciler {
@@ -41,6 +53,10 @@ impl Reconciler {
             let compete = move |_| job.clone().compete(shard, stop.clone()).boxed();
             loops.spawn(supervise(app.clone(), TASK, compete));
         }
+
+        let (own, own_stop) = (app.clone(), stop.clone());
+        let maintain = move |_| maintain_leases(own.clone(), own_stop.clone()).boxed();
+        loops.spawn(supervise(app.clone(), TASK, maintain));
 
         let (own, stop) = (app.clone(), stop.clone());
         let run = move |again| self.clone().run_rounds(own.clone(), stop.clone(), again).boxed();

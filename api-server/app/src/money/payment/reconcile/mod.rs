@@ -16,6 +16,7 @@
 //! - Another server is still working on a payment: an attempt counts as abandoned only once this server has known that
 //!   same attempt for [`STALE_AFTER`], however late the feed is.
 //! - The lease ends during a round: running checks finish, no other begins, and the next round drops the shard's backlog.
+//! - The holder can't use a provider: it leaves its shards to servers that can (`withdrawal`).
 //! - An order has dates in several shards: each date is in the backlog of its own shard, and follows the lead's decision.
 //! - Servers of earlier releases reconcile every shard without a lease: that only costs calls.
 
@@ -24,6 +25,7 @@ mod backlog;
 mod leases;
 mod refund_share;
 mod scan;
+mod withdrawal;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;

@@ -1,0 +1,50 @@
+//! Removes the consumers of jobs that no server does any more, since they would pin the feed and raise alerts.
+//!
+//! They are left when servers are killed or a backup is restored, and the next servers have other settings. Removing one by
+//! mistake only costs a scan: its servers register it again.
+
+use std::time::Duration;
+
+use rowlock_client::Error;
+use rowlock_client::types::ShardId;
+use rowlock_facts::job_consumers::is_job_consumer;
+
+use crate::app::App;
+
+const INTERVAL: Duration = Duration::from_secs(60);
+/// Together with the interval, this is shorter than the five minutes after which a lag is reported.
+const UNUSED_MS_MIN: u64 = 2 * 60 * 1_000;
+
+/// Checks the shards that this server reconciles, and never returns. Every server runs a reconciler, so no shard is left out.
+pub(crate) async fn remove_regularly(app: &App) {
+    loop {
+        tokio::time::sleep(INTERVAL).await;
+
+        let shards = (0..app.inventory.shard_count()).map(ShardId);
+        for shard in shards {
+            if app.reconciled_shards.contains(shard)
+                && let Err(error) = remove(app, shard).await
+            {
+                tracing::debug!(shard = shard.0, %error, "removing unused consumers failed");
+            }
+        }
+    }
+}
+
+async fn remove(app: &App, shard: ShardId) -> Result<(), Error> {
+    let found = app.inventory.consumers(shard).await?;
+    let now_ms = found.at.log_time_ms;
+
+    for consumer in found.value {
+        let name = consumer.name.as_str();
+        let used_ms = consumer.lease.as_ref().map_or(consumer.moved_ms, |lease| lease.until_ms);
+        let is_unused = now_ms.saturating_sub(used_ms) >= UNUSED_MS_MIN
+            && app.fleet.assignment(name, shard).is_none();
+
+        if is_job_consumer(name) && is_unused {
+            app.inventory.unregister_consumer(shard, name).await?;
+            tracing::info!(shard = shard.0, consumer = name, "removed an unused consumer");
+        }
+    }
+    Ok(())
+}
