@@ -9,6 +9,8 @@
 //! server takes every free lease.
 
 pub mod assignment;
+mod renewals;
+pub(crate) mod standing;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -21,12 +23,20 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use self::assignment::{Assignment, Assignments, Roster, assign};
+use self::standing::Standing;
 use crate::app::App;
 
 /// An older roster is ignored: the server that it prefers may be gone.
 const ROSTER_AGE_MAX: Duration = Duration::from_secs(10);
 /// Keeps an announcement within the nodes' limit. Further shards are announced once these are handed over.
 const AWAITED_SHARDS_MAX: usize = 64;
+/// A larger fleet spaces out the reads that each server makes for itself, so that it makes no more than this many servers.
+const FULL_RATE_SERVERS_MAX: u32 = 20;
+
+/// Returns the factor by which a fleet of `servers` lengthens the interval of such reads.
+pub(crate) const fn slowdown(servers: u32) -> u32 {
+    servers.div_ceil(FULL_RATE_SERVERS_MAX)
+}
 
 /// This server's knowledge of the running API servers, and the leases that it competes for.
 #[derive(Debug, Default)]
@@ -38,6 +48,7 @@ struct State {
     /// The leases of this server's running loops, by the numbers of their [`Claim`]s.
     leases: BTreeMap<u64, OwnLease>,
     next_claim: u64,
+    standings: BTreeMap<String, Standing>,
 }
 
 #[derive(Debug)]
@@ -65,12 +76,31 @@ impl Fleet {
         u32::try_from(listed).unwrap_or(u32::MAX).max(1)
     }
 
+    /// Returns the interval of a read that every server makes, and that has the interval `usual` in a small fleet.
+    pub(crate) fn poll_interval(&self, usual: Duration) -> Duration {
+        usual * slowdown(self.size())
+    }
+
+    /// Returns true if this server holds the consumer's lease in `shard`.
+    pub(crate) fn holds(&self, consumer: &str, shard: ShardId) -> bool {
+        self.lock().leases.values().any(|lease| {
+            lease.status == LeaseStatus::Holding
+                && lease.shard == shard
+                && lease.consumer == consumer
+        })
+    }
+
     /// Returns the consumers that this server has to announce.
     pub fn own_consumers(&self) -> Vec<v1::ApiServerConsumer> {
         let mut consumers: BTreeMap<String, v1::ApiServerConsumer> = BTreeMap::new();
-        for OwnLease { consumer: name, shard, status } in self.lock().leases.values() {
+        let state = self.lock();
+        for OwnLease { consumer: name, shard, status } in state.leases.values() {
             let consumer = consumers.entry(name.clone()).or_default();
             consumer.name.clone_from(name);
+            if state.standings.get(name).is_some_and(|standing| !standing.is_candidate()) {
+                continue;
+            }
+
             consumer.shards = consumer.shards.max(shard.0 + 1);
 
             let has_room = consumer.awaited_shards.len() < AWAITED_SHARDS_MAX;
@@ -163,6 +193,11 @@ impl Preference for Claim {
 
     fn is_awaited(&self) -> bool {
         self.assignment().is_some_and(|assignment| assignment.is_awaited)
+            && self.app.fleet.standing(&self.consumer).hands_over()
+    }
+
+    fn renewal_time(&self, due: Instant, interval: Duration) -> Instant {
+        renewals::align(due, interval)
     }
 
     fn report(&self, status: LeaseStatus) {

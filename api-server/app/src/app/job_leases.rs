@@ -4,8 +4,9 @@
 //! consumer's position is of no value. The code handles these cases:
 //! - The holder dies: its lease runs out, and another server begins.
 //! - The feed has a gap: the job begins again.
-//! - The last server stops, perhaps for a rollback: it unregisters the consumer, which would otherwise pin the feed, raise
-//!   alerts and hold up a seal. If other servers run, one of them registers it again.
+//! - The last server stops, perhaps for a rollback: it unregisters the consumer, which would otherwise pin the feed and
+//!   raise alerts. If other servers run, one of them registers it again.
+//! - The last server is killed, and the next ones have other settings: `job_leftovers` removes the consumer.
 //! - The shard has no room for another consumer: every server does the job, until there is room.
 
 use std::time::Duration;
@@ -14,6 +15,7 @@ use rowlock_client::Error;
 use rowlock_client::consume::{Consumer, Handle};
 use rowlock_client::types::{Change, ShardId};
 use rowlock_proto::ErrorCode;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::duties::{Duties, Duty};
@@ -21,7 +23,8 @@ use crate::app::{App, fleet};
 
 /// Other servers take over from a dead one after this time.
 const LEASE: Duration = Duration::from_secs(20);
-/// Interval at which a server checks that the consumer exists, or can be registered.
+/// Interval at which a server checks that the consumer exists, or can be registered. In a large fleet, only the preferred
+/// server checks so often.
 const ROOM_CHECK_INTERVAL: Duration = Duration::from_secs(30);
 const RETRY_AFTER: Duration = Duration::from_millis(500);
 
@@ -110,8 +113,16 @@ async fn newest_revision(app: &App, shard: ShardId) -> Result<u64, Error> {
 }
 
 async fn until_room_is(expected: bool, app: &App, shard: ShardId, name: &str) {
+    let mut checked = Instant::now();
     loop {
         tokio::time::sleep(ROOM_CHECK_INTERVAL).await;
+
+        let is_standby = app.fleet.assignment(name, shard).is_some_and(|it| it.rank > 0);
+        if is_standby && checked.elapsed() < app.fleet.poll_interval(ROOM_CHECK_INTERVAL) {
+            continue;
+        }
+
+        checked = Instant::now();
         if has_room(app, shard, name).await.is_ok_and(|has_room| has_room == expected) {
             return;
         }

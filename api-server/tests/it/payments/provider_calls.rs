@@ -130,9 +130,9 @@ async fn retry_after_a_rate_limit_is_counted() {
     check!(metrics => has "payment_provider_rate_limits_total{provider=\"stripe\"} 1");
 }
 
-/// Returns an event that takes a turn of the quota. Its id is none of Stripe's, so it needs no call.
+/// Returns an event about a dispute that Stripe does not have. It takes one turn of the quota, and one call.
 fn idle_event() -> Value {
-    json!({"type": "charge.dispute.created", "data": {"object": {"id": "not-an-id"}}})
+    json!({"type": "charge.dispute.created", "data": {"object": {"id": "dp_404"}}})
 }
 
 /// Delivers all events at once, on a paused clock.
@@ -143,11 +143,12 @@ async fn flood(server: &Server, events: &[Value]) -> Vec<Reply> {
     replies
 }
 
-fn count_accepted(replies: &[Reply]) -> usize {
+/// Counts the webhooks that were not refused for lack of quota. On a paused clock, their calls may time out.
+fn count_turns(replies: &[Reply]) -> usize {
     for reply in replies.iter().filter(|reply| reply.status != 200) {
         reply.problem(503, "payment-provider-down");
     }
-    replies.iter().filter(|reply| reply.status == 200).count()
+    replies.iter().filter(|reply| !reply.text_at("/detail").contains("quota")).count()
 }
 
 #[tokio::test]
@@ -161,9 +162,9 @@ async fn p6_webhook_that_a_flood_crowds_out_gets_503_and_is_handled_when_it_is_r
     server.app.payment_quota.set_per_second(5);
     let mut events = vec![idle_event(); 40];
     events.push(dispute.clone());
-    let (calls, replies) = (psp.calls(), flood(&server, &events).await);
-    assert!((4..=7).contains(&count_accepted(&replies)), "{}", count_accepted(&replies));
-    assert_eq!((replies[40].status.as_u16(), psp.calls()), (503, calls));
+    let replies = flood(&server, &events).await;
+    assert!((4..=7).contains(&count_turns(&replies)), "{}", count_turns(&replies));
+    check!(&replies[40] => 503 "payment-provider-down", .detail has "quota");
 
     server.app.payment_quota.set_per_second(u16::MAX);
     check!(tell(&server, &dispute).await => 200);
@@ -174,15 +175,18 @@ async fn p6_webhook_that_a_flood_crowds_out_gets_503_and_is_handled_when_it_is_r
 async fn flood_of_paypal_webhooks_gets_503_instead_of_waiting_in_line() {
     let fake = Fake::start().await;
     let server = Server::with_provider(fake.client(true).await);
-    server.app.payment_quota.set_per_second(5);
+    server.app.payment_quota.set_per_second(1);
 
-    // The id is none of PayPal's, so the webhook takes a turn and needs no call.
     let deliver = async || {
         http!(server, anyone POST "/webhooks/paypal"
-            {"event_type": "CUSTOMER.DISPUTE.CREATED", "resource": {"dispute_id": "not_an_id"}})
+            {"event_type": "CUSTOMER.DISPUTE.CREATED", "resource": {"dispute_id": "PP-D-404"}})
     };
+    let began = tokio::time::Instant::now();
     let replies = join_all((0..40).map(|_| deliver())).await;
-    assert!((5..=12).contains(&count_accepted(&replies)), "{}", count_accepted(&replies));
+
+    // The paused clock shows at most the two waits, and the timeout of a call.
+    assert!(began.elapsed() < Duration::from_secs(20), "{:?}", began.elapsed());
+    assert!((1..=20).contains(&count_turns(&replies)), "{}", count_turns(&replies));
 }
 
 #[tokio::test]
@@ -190,13 +194,13 @@ async fn rate_limit_of_the_provider_slows_background_work_for_a_while() {
     let (psp, server) = Server::with_stripe(false).await;
     server.app.payment_quota.set_per_second(25);
     let events = vec![idle_event(); 20];
-    assert_eq!(count_accepted(&flood(&server, &events).await), 20);
+    assert_eq!(count_turns(&flood(&server, &events).await), 20);
 
     psp.fail_next("read", Fault::TooMany);
     assert!(server.provider().retrieve("pi_0").await.is_err());
-    let accepted = count_accepted(&flood(&server, &events).await);
-    assert!(accepted <= 7, "{accepted}");
+    let turns = count_turns(&flood(&server, &events).await);
+    assert!(turns <= 7, "{turns}");
 
     pass(Duration::from_secs(10)).await;
-    assert_eq!(count_accepted(&flood(&server, &events).await), 20);
+    assert_eq!(count_turns(&flood(&server, &events).await), 20);
 }

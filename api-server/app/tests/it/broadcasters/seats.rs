@@ -11,8 +11,10 @@ use rowlock_api_server_app::broadcasters::seats::{
 use rowlock_client::types::EventId;
 use tokio::sync::Semaphore;
 
+use super::snapshot_of;
+
 fn state_after_read(before: Option<&State>, states: &str, read: u64) -> State {
-    State::advance(before, super::snapshot_of(states), read)
+    State::advance(before, snapshot_of(states), read)
 }
 
 fn kinds_and_revisions(messages: &[Message]) -> Vec<(&'static str, u64)> {
@@ -57,7 +59,7 @@ fn sale_opening_is_broadcast_without_a_seat_change() {
         )
     };
     let show = |states: &str, status: EventStatus, read: u64| {
-        let mut snapshot = super::snapshot_of(states);
+        let mut snapshot = snapshot_of(states);
         snapshot.status = status;
         broadcaster.publish(snapshot, read);
     };
@@ -84,7 +86,7 @@ fn sale_opening_is_broadcast_without_a_seat_change() {
 
 #[test]
 fn viewers_get_the_full_state_after_a_change_of_the_plan() {
-    let (first, mut larger) = (state_after_read(None, "AA", 3), super::snapshot_of("AAA"));
+    let (first, mut larger) = (state_after_read(None, "AA", 3), snapshot_of("AAA"));
     larger.map.0[0] = 1;
     let now = state_after_read(Some(&first), "AR", 4);
     let now = State::advance(Some(&now), larger, 5);

@@ -5,8 +5,8 @@
 //! same saga brings it to its end (`advance`). Any number of servers may do this at once: the fence in the log lets one of
 //! them win, and every step can be repeated.
 //!
-//! A round checks a window of bookings at once, open payments first, and the next follows at once under a backlog.
-//! `quota` paces the checks that call a provider.
+//! A round checks a window of bookings at once, and the next follows at once under a backlog. Open payments come first,
+//! but leave refunds a share (`refund_share`). `quota` paces the checks that call a provider.
 //!
 //! A foreign payment (`ownership`) is only watched: it is logged once, counted, and reported to its shop by the feed.
 //!
@@ -17,13 +17,16 @@
 //! - Another server is still working on a payment: an attempt counts as abandoned only once this server has known that
 //!   same attempt for [`STALE_AFTER`], however late the feed is.
 //! - The lease ends during a round: running checks finish, no other begins, and the next round drops the shard's backlog.
+//! - The holder can't use a provider: it leaves its shards to servers that can (`withdrawal`).
 //! - An order has dates in several shards: each date is in the backlog of its own shard, and follows the lead's decision.
 //! - Servers of earlier releases reconcile every shard without a lease: that only costs calls.
 
 mod advance;
 mod backlog;
 mod leases;
+mod refund_share;
 mod scan;
+mod withdrawal;
 
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
@@ -102,7 +105,8 @@ impl Reconciler {
         self.continue_scans(app).await;
 
         let due = self.due_bookings(now, |booking| app.running_payments.contains(booking));
-        let is_full = due.len() == SETTLED_MAX;
+        let is_full =
+            due.len() == SETTLED_MAX || self.lock_backlog().refund_share.is_turn_of_refund();
         // A backlog must not hold up a scan, which continues only between rounds.
         let time_max = if self.is_scanning() { ROUND_INTERVAL } else { ROUND_TIME_MAX };
         let until = Instant::now() + time_max;
