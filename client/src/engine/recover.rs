@@ -40,7 +40,8 @@ pub struct Recovered {
     /// Their refunds are paid now.
     #[cfg_attr(feature = "serde", serde(serialize_with = "super::text::ids"))]
     pub refunded: Vec<BookingId>,
-    /// Their payment is undecided, or a refund is still owed. Alert on an order that stays here.
+    /// Their payment is undecided, or a refund is still owed. Alert on an order that stays here. An undecided payment
+    /// for several dates is listed once, by the order on which it began.
     #[cfg_attr(feature = "serde", serde(serialize_with = "super::text::ids"))]
     pub open: Vec<BookingId>,
     /// The orders of all four lists, as they were last seen. Comparisons leave them out.
@@ -224,6 +225,8 @@ impl Engine {
                 let parts = match &paid {
                     // An attempt without a payment has turned out to be another provider's.
                     Paid::Sold(order) if order.payment_at(provider.name()).is_none() => continue,
+                    // Its lead may be in an event that comes later, and stands for the whole payment.
+                    Paid::Open(order) if order.details.as_open_part().is_some() => continue,
                     Paid::Sold(order) => Box::pin(order.sold_parts()).await,
                     _ => Vec::new(),
                 };

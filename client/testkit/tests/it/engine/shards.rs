@@ -105,6 +105,22 @@ async fn p11_both_dates_are_sold_after_either_shard_was_down_during_the_charge()
     }
 }
 
+#[tokio::test(start_paused = true)]
+async fn recovery_lists_both_dates_as_sold_whichever_it_reads_first() {
+    for lead in 0..2 {
+        let (dates, bank) = (Dates::open().await, Bank::new(Status::Charged));
+        let mut orders = dates.hold_both().await;
+        orders.swap(0, lead);
+
+        // The shop stops after the charge.
+        drop(bank.run_until("after charge", orders[0].pay_with(&orders[1..], &bank)).await);
+        let recovered = dates.cluster.engine().recover(&bank).await.unwrap();
+
+        let both = vec![orders[0].id, orders[1].id];
+        assert_eq!((recovered.sold, recovered.open), (both, vec![]), "lead on shard {lead}");
+    }
+}
+
 #[tokio::test]
 async fn advance_ends_the_holds_of_every_shard() {
     let dates = Dates::open().await;
