@@ -5,7 +5,7 @@
 //! - The holder dies: its lease runs out, and another server begins.
 //! - The feed has a gap: the job begins again.
 //! - The last server stops, perhaps for a rollback: it unregisters the consumer, which would otherwise pin the feed and
-//!   raise alerts. If other servers run, one of them registers it again.
+//!   raise alerts. If other servers run, one of them registers it again. `job_leftovers` has the one exception.
 //! - The last server is killed, and the next ones have other settings: `job_leftovers` removes the consumer.
 //! - The shard has no room for another consumer: every server does the job, until there is room.
 
@@ -19,7 +19,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::app::duties::{Duties, Duty};
-use crate::app::{App, fleet};
+use crate::app::{App, fleet, job_leftovers};
 
 /// Other servers take over from a dead one after this time.
 const LEASE: Duration = Duration::from_secs(20);
@@ -151,7 +151,7 @@ async fn unregister_if_unused(app: &App, shard: ShardId, name: &str) -> Result<(
     };
 
     if consumer.lease.as_ref().is_none_or(|lease| lease.until_ms < found.at.log_time_ms) {
-        app.inventory.unregister_consumer(shard, name).await?;
+        job_leftovers::unregister(app, shard, name, &found.value).await?;
     }
     Ok(())
 }

@@ -487,7 +487,12 @@ async fn p6_server_without_the_provider_leaves_the_comparison_after_a_restore_to
         async || consumer_names(&without).await.iter().any(|name| name.starts_with("restore-"));
     let _waiting = (compare(&without), Running::as_holder(&without).await);
 
-    // Unused consumers are removed after this time, but not the one that names the missing provider.
+    // The consumer that names the missing provider outlasts the clean stop of its last server.
+    let stopped = Server::over(restored.clone(), Arc::clone(&old.app.provider));
+    restored.advance(PAST_LEASE_MS);
+    Running::as_holder(&stopped).await.stop().await;
+
+    // It also outlasts the time after which unused consumers are removed.
     restored.advance(3 * PAST_LEASE_MS);
     sleep(Duration::from_secs(70)).await;
     assert!(is_pending().await);
