@@ -114,6 +114,24 @@ async fn foreign_intent_in_the_same_stripe_account_is_neither_cancelled_nor_refu
 }
 
 #[tokio::test]
+async fn p6_foreign_refund_that_is_due_in_every_round_does_not_keep_payments_from_being_checked() {
+    let server = Server::new();
+    let (cluster, foreign) = (&server.cluster, held(&server).await);
+    begin(&server, foreign, "ext:shop:1").await;
+    cluster.confirm_payment(foreign, 1, "ext:shop:1", CLUSTER, request_key()).await.unwrap();
+    http!(server, "organiser" POST "/bookings/{foreign}/refund" {"reason": "ill"} => .refunds[0].status == "OWED");
+    reconciled(&server, foreign).await;
+
+    // The turn of a refund comes after three payments.
+    for _ in 0..5 {
+        let abandoned = held(&server).await;
+        let total = cluster.booking_now(abandoned).await.total;
+        cluster.begin_payment(abandoned, total, CLUSTER, request_key()).await.unwrap();
+        server.reconcile_to(abandoned, BookingState::Held, LATER).await;
+    }
+}
+
+#[tokio::test]
 async fn server_without_a_provider_says_so_and_takes_no_test_card() {
     let server = Server::with_provider(Arc::new(Routed::new(Vec::new(), Vec::new())));
     let event = server.event().await;

@@ -286,7 +286,9 @@ impl Reconciler {
         let bookings = Vec::from_iter(due.into_iter().map(|(.., booking)| booking));
         let (payments, refunds) = bookings.split_at(payment_count);
 
-        let mut order = open.refund_share.arrange(payments, refunds);
+        let Backlog { refund_share, foreign, .. } = &mut *open;
+        let mut order =
+            refund_share.arrange(payments, refunds, |booking| foreign.contains_key(&booking));
         order.truncate(SETTLED_MAX);
         order
     }

@@ -2,6 +2,8 @@
 //!
 //! A round ends after a fixed time, which at a low quota allows fewer than four checks. So the count goes on in the next
 //! round. A refund whose turn has come gets a round to itself, because the checks of a round don't reach the quota in order.
+//!
+//! Foreign bookings usually need no quota, so they neither count nor get a turn. A turn that one of them got would never end.
 
 use rowlock_client::types::BookingId;
 
@@ -9,7 +11,7 @@ const PAYMENTS_PER_REFUND: usize = 3;
 
 #[derive(Debug, Default)]
 pub(super) struct RefundShare {
-    /// Number of payments that were checked since the last refund; `None` while no refund is due.
+    /// Number of payments that were checked since the last refund; `None` while no refund of our own is due.
     payments_in_a_row: Option<usize>,
 }
 
@@ -19,15 +21,12 @@ impl RefundShare {
         &mut self,
         payments: &[BookingId],
         refunds: &[BookingId],
+        is_foreign: impl Fn(BookingId) -> bool,
     ) -> Vec<BookingId> {
-        let Some(&first_refund) = refunds.first() else {
-            self.payments_in_a_row = None;
-            return payments.to_vec();
-        };
-
-        self.payments_in_a_row.get_or_insert(0);
-        if self.is_turn_of_refund() {
-            return vec![first_refund];
+        match refunds.iter().find(|&&refund| !is_foreign(refund)) {
+            Some(&first_own) if self.is_turn_of_refund() => return vec![first_own],
+            Some(_) => _ = self.payments_in_a_row.get_or_insert(0),
+            None => self.payments_in_a_row = None,
         }
 
         let mut refunds = refunds.iter();
