@@ -156,6 +156,8 @@ pub struct NewRefund {
     pub is_last: bool,
     /// Present if the booking has only a share of the charge.
     pub shared: Option<SharedCharge>,
+    /// True if the refund is requested however often it has failed.
+    pub ignores_failures: bool,
 }
 
 /// The bookings that share a charge, each by the text that the keys of its refunds begin with.
@@ -290,9 +292,12 @@ pub enum Error {
     NoResponse(Failure),
     #[error("payment intent {0} was not found at the payment provider")]
     NoIntent(String),
-    /// A call is useless for this long: the circuit breaker is open, or the provider limits our rate or repeats an error.
+    /// A call is useless for this long: the circuit breaker is open, or the provider limits our rate.
     #[error("calls to the payment provider are paused for {0:?}")]
     Down(Duration),
+    /// This refund has no usable idempotency key for this long, and another request may be paying it. Others are not affected.
+    #[error("the refund can be requested again in {0:?}")]
+    Postponed(Duration),
     /// The provider has accepted the refund with this id, but not paid it yet: perhaps the organiser's account is short
     /// of money.
     #[error("the payment provider has accepted refund {0}, and not paid it yet")]

@@ -13,7 +13,7 @@
 //! - A refund was accepted, but waits for funds in the organiser's account: it stays owed until paid, since it may
 //!   fail.
 //! - A refund has failed, before or after it was settled: it is requested under a new key, which counts the provider's
-//!   refunds of that name. After [`TRIES_MAX`] failures it is left to staff.
+//!   refunds of that name. After [`TRIES_MAX`] failures it is left to staff, unless the caller ignores them.
 //! - A refund fails after a later one has deducted a manual refund: it does not deduct that again.
 //! - A larger amount was refused, and the provider replays that refusal: the remainder is requested under a new key.
 //! - A restore lost a refund, and a new one has its key: the lost one counts for the refund that has recorded it. If
@@ -105,7 +105,9 @@ impl Charge {
         let latest = failures.iter().max_by_key(|entry| entry.created_ms);
 
         match (self.next_step_of_share(new, refused), latest) {
-            (Next::Request(_), Some(latest)) if failures.len() >= TRIES_MAX => {
+            (Next::Request(_), Some(latest))
+                if failures.len() >= TRIES_MAX && !new.ignores_failures =>
+            {
                 Next::GiveUp(latest.failure().to_owned())
             }
             (next, _) => next,

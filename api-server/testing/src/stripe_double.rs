@@ -120,6 +120,8 @@ struct Ledger {
     replayed: bool,
     /// Number of refunds to refuse.
     refuse_refunds: u32,
+    /// Number of refunds that end in a server error.
+    break_refunds: u32,
     /// True if the account has no money, so that new refunds stay pending.
     lacks_funds: bool,
     faults: VecDeque<(&'static str, Fault)>,
@@ -178,6 +180,11 @@ impl Psp {
     /// Refuses the next `refunds` refunds. A retry with the same idempotency key gets the refusal again.
     pub fn refuse_refunds(&self, refunds: u32) {
         self.with_ledger(|ledger| ledger.refuse_refunds = refunds);
+    }
+
+    /// Ends the next `refunds` refunds with a server error, which a retry with the same idempotency key gets again.
+    pub fn break_refunds(&self, refunds: u32) {
+        self.with_ledger(|ledger| ledger.break_refunds = refunds);
     }
 
     /// Makes refunds wait for money in the account from now on.
@@ -673,6 +680,10 @@ impl Ledger {
         let Some(number) = self.find(&of) else {
             return error_reply(404, "invalid_request_error", "resource_missing", None);
         };
+        if self.break_refunds > 0 {
+            self.break_refunds -= 1;
+            return error_reply(500, "api_error", "broken", None);
+        }
         if self.refuse_refunds > 0 {
             self.refuse_refunds -= 1;
             return error_reply(400, "invalid_request_error", "charge_disputed", None);

@@ -6,6 +6,7 @@
 //! - A shop's provider has paid, and its answer was lost: no server can ask it, so the manager must state its refusal.
 //! - Staff name their own transfer as the provider's refund: that is refused once the provider has reported on it.
 //! - The shop and the desk settle at once: the cluster accepts only the first.
+//! - The refund is that of a late payment: the same holds, but the cluster takes no tender for it.
 
 use api_base::problem::Problem;
 use api_base::time;
@@ -13,7 +14,7 @@ use api_domain::movements;
 use api_domain::owner::StoredOrder;
 use api_domain::places::places;
 use api_domain::purchase::{DateCommand, has_links};
-use rowlock_client::life::RefundLine;
+use rowlock_client::life::{LATE_REFUND, RefundLine};
 use rowlock_client::returns::ReturnQuote;
 use rowlock_client::types::{Booking, BookingState, EventId, Tender};
 use rowlock_client::{Answered, Principal};
@@ -105,44 +106,34 @@ pub async fn settle(
         return Ok(apply_to_date(app, booking.id, command, by, request.key()).await?.booking);
     }
 
-    let refund = refund.ok_or_else(missing)?;
-    if refund.is_owed() && is_linked {
-        require_payable(app, booking).await?;
-    }
+    if let Some(refund) = refund {
+        if refund.is_owed() && is_linked {
+            require_payable(app, booking).await?;
+        }
 
-    let replaces_provider = !refund.is_at_desk() && (refund.is_owed() || !is_external);
-    let manual_from_ms = refund.decided_ms.saturating_add(PROVIDER_TIME_MS);
-    let is_early = now_ms < manual_from_ms;
-    if replaces_provider
-        && (!refund.is_owed() || (is_early && !was_refused(app, booking, number).await?))
-    {
-        return Err(too_early_problem(manual_from_ms));
-    }
-    if !refund.is_owed() && refund.reference != reference {
-        let detail = "the refund was paid already";
-        let problem = Problem::new(ErrorCode::BookingStateConflict, detail);
-        return Err(problem.with("refundId", json!(refund.reference)));
-    }
-
-    if replaces_provider {
-        match Box::pin(request_again(app, booking, refund)).await {
-            AtProvider::Paid => {
-                let detail =
-                    "the payment provider has paid this refund after all; don't pay it yourself";
-                return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
-            }
-            AtProvider::Refused { is_final: false } | AtProvider::Foreign if is_early => {
-                return Err(too_early_problem(manual_from_ms));
-            }
-            AtProvider::MayBePaid => {
-                let detail = "this refund can't be settled manually, because the payment provider may still pay it";
-                return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
-            }
-            AtProvider::Foreign if tender.is_some() && !provider_refused => {
+        if refund.is_owed() && !refund.is_at_desk() {
+            let answer = require_refusal(app, booking, number, refund.decided_ms, now_ms).await?;
+            if answer == AtProvider::Foreign && tender.is_some() && !provider_refused {
                 return Err(possibly_paid_problem(&found.value, number));
             }
-            AtProvider::Foreign | AtProvider::Refused { .. } => {}
+        } else if !refund.is_at_desk() && !is_external {
+            return Err(too_early_problem(refund.decided_ms));
+        } else if !refund.is_owed() && refund.reference != reference {
+            let detail = "the refund was paid already";
+            let problem = Problem::new(ErrorCode::BookingStateConflict, detail);
+            return Err(problem.with("refundId", json!(refund.reference)));
         }
+    } else if booking.owes_late() && number == LATE_REFUND {
+        if tender.is_some() {
+            return Err(Problem::field(
+                "tender",
+                "must be absent for the refund of a late payment",
+            ));
+        }
+        // The cluster does not record when the payment came.
+        require_refusal(app, booking, number, booking.created_ms, now_ms).await?;
+    } else {
+        return Err(missing());
     }
 
     let seller = Principal::seller(caller.user);
@@ -150,14 +141,47 @@ pub async fn settle(
     Ok(apply_to_date(app, booking.id, command, seller, request.key()).await?.booking)
 }
 
+/// Asks the provider for an owed refund once more, and fails unless staff may pay it instead. Returns the answer.
+async fn require_refusal(
+    app: &App,
+    booking: &Booking,
+    number: u32,
+    decided_ms: u64,
+    now_ms: u64,
+) -> Result<AtProvider, Problem> {
+    let is_early = now_ms < manual_from_ms(decided_ms);
+    if is_early && !was_refused(app, booking, number).await? {
+        return Err(too_early_problem(decided_ms));
+    }
+
+    let answer = Box::pin(request_again(app, booking, number)).await;
+    let detail = match answer {
+        AtProvider::Refused { is_final: false } | AtProvider::Foreign if is_early => {
+            return Err(too_early_problem(decided_ms));
+        }
+        AtProvider::Refused { .. } | AtProvider::Foreign => return Ok(answer),
+        AtProvider::Paid => {
+            "the payment provider has paid this refund after all; don't pay it yourself"
+        }
+        AtProvider::MayBePaid => {
+            "this refund can't be settled manually, because the payment provider may still pay it"
+        }
+    };
+    Err(Problem::new(ErrorCode::BookingStateConflict, detail))
+}
+
+const fn manual_from_ms(decided_ms: u64) -> u64 {
+    decided_ms.saturating_add(PROVIDER_TIME_MS)
+}
+
 async fn was_refused(app: &App, booking: &Booking, number: u32) -> Result<bool, Problem> {
     Ok(Box::pin(refund_refusals::read(app, booking.id)).await?.contains_key(&number))
 }
 
-fn too_early_problem(manual_from_ms: u64) -> Problem {
+fn too_early_problem(decided_ms: u64) -> Problem {
     let detail = format!(
         "the payment provider pays this refund; if it can't, you can settle it manually after {}",
-        time::rfc3339(manual_from_ms)
+        time::rfc3339(manual_from_ms(decided_ms))
     );
     Problem::new(ErrorCode::BookingStateConflict, detail)
 }

@@ -70,6 +70,7 @@ impl CircuitBreaker {
                     | Error::Refused(_)
                     | Error::RefusedForGood(_)
                     | Error::Pending(_)
+                    | Error::Postponed(_)
                     | Error::Down(_),
                 ) => {
                     self.breaker().record_success();

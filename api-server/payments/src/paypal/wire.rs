@@ -470,7 +470,7 @@ pub(super) fn classify_refund_error(error: Error) -> Error {
 pub(super) fn is_transient(error: &Error) -> bool {
     match error {
         Error::NoResponse(failure) => !matches!(failure.status, Some(401 | 403 | 404)),
-        Error::Down(_) => true,
+        Error::Down(_) | Error::Postponed(_) => true,
         Error::NoIntent(_) | Error::Refused(_) | Error::RefusedForGood(_) | Error::Pending(_) => {
             false
         }

@@ -15,7 +15,7 @@ const HOUR_BEGIN_MS: u64 = 60 * 1000;
 /// Returns the key that replaces `first_key` now. P6: it fails while another server may still pay under the last one.
 pub(super) fn key(first_key: &str, now_ms: u64) -> Result<String, Error> {
     if now_ms % HOUR_MS < HOUR_BEGIN_MS {
-        return Err(Error::Down(time_until_next(now_ms)));
+        return Err(Error::Postponed(time_until_next(now_ms)));
     }
     Ok(format!("{first_key}:hour:{}", now_ms / HOUR_MS))
 }
@@ -33,7 +33,10 @@ mod tests {
     #[test]
     fn first_minute_of_an_hour_is_a_pause_and_no_refusal() {
         let paused = key("k", 7 * HOUR_MS + 15_000);
-        assert!(matches!(paused, Err(Error::Down(wait)) if wait.as_secs() == 45), "{paused:?}");
+        assert!(
+            matches!(paused, Err(Error::Postponed(wait)) if wait.as_secs() == 45),
+            "{paused:?}"
+        );
 
         assert_eq!(key("k", 7 * HOUR_MS + HOUR_BEGIN_MS).unwrap(), "k:hour:7");
         assert_eq!(key("k", 8 * HOUR_MS - 1).unwrap(), "k:hour:7");

@@ -72,6 +72,8 @@ const PAGE: u32 = 100;
 const METHOD_CHARS_MAX: usize = 255;
 /// Longest value that Stripe accepts in metadata.
 const METADATA_CHARS_MAX: usize = 500;
+/// The reason that staff see for a refund whose requests keep ending in a server error.
+const SERVER_ERROR: &str = "server_error";
 
 const CREATE_INTENT: Operation = Operation::post("create_intent");
 const GET_INTENT: Operation = Operation::get("get_intent");
@@ -490,11 +492,15 @@ impl Stripe {
                 }
                 // A chargeback has changed the amount since the first request.
                 Err(Failed { is_key_reused: true, .. }) if !replayed => replayed = true,
-                // This hour's key is spent. That is no refusal, and must not open the circuit breaker either.
-                Err(
-                    Failed { error: Error::NoResponse(_), is_replay: true, .. }
-                    | Failed { is_key_reused: true, .. },
-                ) => return Err(Error::Down(hourly_keys::time_until_next(now_ms))),
+                // The request that has spent this hour's key may have paid since the refunds were read.
+                Err(Failed { is_key_reused: true, .. }) => {
+                    return Err(Error::Postponed(hourly_keys::time_until_next(now_ms)));
+                }
+                // Stripe has failed under two keys, and lists no such refund. That counts as a refusal: it is no outage, and
+                // staff could otherwise never pay the refund themselves.
+                Err(Failed { error: Error::NoResponse(_), is_replay: true, .. }) => {
+                    return Err(Error::Refused(SERVER_ERROR.to_owned()));
+                }
                 Err(failed) => return Err(wire::classify_refund_error(failed.error)),
                 Ok(refund) => {
                     let entry = Refund::entry(&refund);

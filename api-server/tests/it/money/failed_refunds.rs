@@ -156,6 +156,26 @@ async fn refund_that_fails_three_times_is_left_to_staff_at_once() {
 }
 
 #[tokio::test]
+async fn p6_refund_is_not_left_to_staff_while_servers_that_never_give_up_may_run() {
+    let order = Order::paid(ClusterVersion::V3).await;
+    let Order { psp, server, id } = &order;
+    psp.set_insufficient_funds();
+    order.refund(0).await;
+    for refund in ["re_0", "re_1", "re_2"] {
+        order.fail(refund).await;
+    }
+
+    // A server of 0.2.0 makes this fourth request too, under the same key.
+    assert_eq!(order.at_stripe(), (0, 4));
+    http!(server, "organiser" POST "/bookings/{id}/refunds/0/settle" {"reference": "transfer 7"} => 409);
+
+    server.cluster.finalize().await;
+    order.fail("re_3").await;
+    http!(server, "organiser" POST "/bookings/{id}/refunds/0/settle" {"reference": "transfer 7"} => 200);
+    assert_eq!(order.at_stripe(), (0, 4));
+}
+
+#[tokio::test]
 async fn p6_failed_refund_is_owed_less_what_the_buyer_has_got_in_other_ways() {
     let charged_back = Order::refunded().await;
     http!(charged_back.server, "organiser" POST ("/bookings/{}/chargebacks", charged_back.id)

@@ -145,6 +145,40 @@ async fn refused_refund_of_a_late_charge_waits_and_shows_its_reason() {
 }
 
 #[tokio::test]
+async fn p6_refund_of_a_late_charge_is_settled_by_hand_only_once_the_provider_has_given_up() {
+    let (psp, server) = Server::with_stripe(false).await;
+    let (event, booking) = charged_late(&server, &psp).await;
+    let (charge, settle) =
+        (psp.events().pop().unwrap(), format!("/bookings/{booking}/refunds/0/settle"));
+    http!(server, "organiser" POST settle {"reference": "transfer 7"} => 409 "booking-state-conflict");
+
+    looked_after(&server, async || !server.cluster.booking_now(booking).await.owes_late()).await;
+    for refund in ["re_0", "re_1", "re_2"] {
+        check!(crate::payments::provider_webhooks::tell(&server, &psp.fail_refund(refund)).await => 200);
+    }
+    http!(server, "organiser" POST "/bookings/{booking}/refunds/1/settle" {"reference": "transfer 7"} => 404);
+    http!(server, "organiser" POST settle {"reference": "transfer 7", "tender": "cash"} => 422, .field == "tender");
+    http!(server, "organiser" POST settle {"reference": "transfer 7"} => 200, .refunds[0].refundId == "transfer 7");
+
+    check!(crate::payments::provider_webhooks::tell(&server, &charge).await => 200);
+    looked_after(&server, async || server.metrics().await.contains("\nrefunds_owed 0\n")).await;
+    assert_eq!((owed_for(&server, &event).await, psp.refund_count()), (0, 3));
+}
+
+#[tokio::test]
+async fn p6_attempt_to_settle_a_late_charge_is_refused_if_the_provider_pays_after_all() {
+    let (psp, server) = Server::with_stripe(false).await;
+    let (event, booking) = charged_late(&server, &psp).await;
+    psp.refuse_refunds(1);
+    until_put_off(&server, booking).await;
+
+    http!(server, "organiser" POST "/bookings/{booking}/refunds/0/settle" {"reference": "transfer 7"}
+        => 409, .detail has "has paid");
+    assert_eq!(psp.account(&booking.to_string()).refunded, 16_000);
+    assert_eq!(owed_for(&server, &event).await, 0);
+}
+
+#[tokio::test]
 async fn p6_failed_refund_of_a_late_charge_is_paid_again_once() {
     let (psp, server) = Server::with_stripe(false).await;
     let (_, booking) = charged_late(&server, &psp).await;

@@ -100,6 +100,43 @@ async fn outage_is_no_refusal_and_is_retried_soon() {
 }
 
 #[tokio::test]
+async fn refund_with_lasting_server_errors_blocks_no_later_one_and_is_settled_by_hand_after_a_day()
+{
+    let (psp, server, id) = paid(ClusterVersion::NEWEST).await;
+    psp.break_refunds(2);
+    let (refund, settle) =
+        (format!("/bookings/{id}/refund"), format!("/bookings/{id}/refunds/0/settle"));
+    http!(server, "organiser" POST refund {"places": [0], "reason": "ill"} => .refunds[0].status == "OWED");
+    until_put_off(&server, id).await;
+
+    http!(server, "organiser" POST refund {"places": [1], "reason": "ill"}
+        => .refunds[0].providerRefusal.reason == "server_error", .refunds[1].status == "PAID");
+    http!(server, "organiser" POST settle {"reference": "transfer 7"} => 409, .detail has "manually after");
+
+    server.cluster.advance(25 * 60 * MINUTE_MS);
+    // The shard's clock moves only with a command.
+    server.venue().await;
+    http!(server, "organiser" POST settle {"reference": "transfer 7"} => 200, .refunds[0].status == "PAID");
+    assert_eq!(psp.account(&id.to_string()).refunded, 8_000);
+}
+
+#[tokio::test]
+async fn p6_refund_that_waits_for_a_new_key_blocks_no_later_one_and_is_not_settled_by_hand() {
+    let psp = Psp::start().await.unwrap();
+    let in_first_minute = psp.client(false).with_clock(|| 15_000);
+    let server = Server::with_provider(Arc::new(in_first_minute));
+    let id = server.buy(&server.event().await, "alice").await.id();
+    psp.refuse_refunds(1);
+
+    let refund = format!("/bookings/{id}/refund");
+    http!(server, "organiser" POST refund {"places": [0], "reason": "ill"} => .refunds[0].status == "OWED");
+    http!(server, "organiser" POST refund {"places": [1], "reason": "ill"}
+        => .refunds[0].status == "OWED", .refunds[1].status == "PAID");
+    http!(server, "organiser" POST "/bookings/{id}/refunds/0/settle" {"reference": "transfer 7"}
+        => 409, .detail has "may still pay");
+}
+
+#[tokio::test]
 async fn refusal_is_forgotten_once_the_provider_accepts_the_refund() {
     let (psp, server, id) = refused().await;
     psp.set_insufficient_funds();

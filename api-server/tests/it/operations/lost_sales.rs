@@ -109,6 +109,21 @@ async fn refused_refund_is_open_again_and_a_pending_one_stays_until_it_is_paid()
 }
 
 #[tokio::test]
+async fn failed_refund_of_a_lost_sale_raises_the_alert_only_in_the_cluster_that_lists_it() {
+    let (psp, new, _) = lose_one().await;
+    decide(&new, Refunding).await;
+    assert_eq!(poll(&new).await, Refunded);
+
+    let (failure, other) =
+        (psp.fail_refund("re_0"), Server::with_provider(Arc::clone(&new.app.provider)));
+    for server in [&new, &other] {
+        check!(tell(server, &failure).await => 200);
+    }
+    check!(new.metrics().await => has "payments_total{outcome=\"refund_failed\"} 1");
+    check!(other.metrics().await => lacks "payments_total{outcome=\"refund_failed\"} 1");
+}
+
+#[tokio::test]
 async fn server_without_the_provider_leaves_a_refund_to_one_that_has_it() {
     let (psp, new, sale) = lose_one().await;
     new.cluster.register_consumer(ShardId(0), "api-reconciler.stripe", None).await.unwrap();

@@ -452,11 +452,13 @@ async fn read_page(
 
 /// Returns the provider's answer; `None` if it does not know the payment. Fails if it may answer later.
 fn known<T>(answer: Result<T, provider::Error>) -> Result<Option<T>, Failure> {
-    use provider::Error::{Down, NoIntent, NoResponse, Pending, Refused, RefusedForGood};
+    use provider::Error::{
+        Down, NoIntent, NoResponse, Pending, Postponed, Refused, RefusedForGood,
+    };
     match answer {
         Ok(value) => Ok(Some(value)),
         Err(NoIntent(_) | Refused(_) | RefusedForGood(_) | Pending(_)) => Ok(None),
-        Err(error @ (NoResponse(_) | Down(_))) => Err(error.into()),
+        Err(error @ (NoResponse(_) | Down(_) | Postponed(_))) => Err(error.into()),
     }
 }
 

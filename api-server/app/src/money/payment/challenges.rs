@@ -34,7 +34,7 @@ pub async fn complete_challenge(
 ) -> Result<(IntentState, String), Problem> {
     let intent = app.provider.complete_challenge(intent, secret, approved).await.map_err(
         |error| match error {
-            Error::NoResponse(_) | Error::Down(_) => Problem::new(
+            Error::NoResponse(_) | Error::Down(_) | Error::Postponed(_) => Problem::new(
                 ErrorCode::PaymentProviderDown,
                 "the payment provider is not responding; retry the request",
             ),
@@ -64,7 +64,7 @@ pub async fn booking_of_intent(app: &App, intent: &str) -> Result<String, Proble
         Err(
             Error::NoIntent(_) | Error::Refused(_) | Error::RefusedForGood(_) | Error::Pending(_),
         ) => Err(Problem::booking_not_found()),
-        Err(Error::NoResponse(_) | Error::Down(_)) => {
+        Err(Error::NoResponse(_) | Error::Down(_) | Error::Postponed(_)) => {
             let detail = "the payment provider is not responding; try again in a moment";
             Err(Problem::new(ErrorCode::PaymentProviderDown, detail))
         }

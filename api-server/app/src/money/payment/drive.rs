@@ -2,10 +2,10 @@
 
 use std::time::Duration;
 
-use api_payments::provider::{Error, NewIntent, NewRefund, with_timeout};
+use api_payments::provider::{Error, NewIntent, with_timeout};
 use api_payments::saga::{self, Outcome, Step, StepResult};
 use rowlock_client::life::LATE_REFUND;
-use rowlock_client::types::{Booking, BookingId, RequestKey};
+use rowlock_client::types::{Booking, BookingState, RequestKey};
 use rowlock_client::{Answered, Error as ClusterError, key};
 use rowlock_proto::ErrorCode;
 
@@ -130,10 +130,15 @@ async fn execute_step(
         Step::Capture { intent: id } => await_intent(attempt, provider.capture(id)).await,
         Step::Cancel { intent: id, .. } => await_intent(attempt, provider.cancel(id)).await,
         Step::Refund { intent: id } => {
-            let new = whole_refund(attempt.booking.id, id);
+            let new = refunds::whole_refund(attempt.booking.id, id);
             let booking = last.as_ref().map_or(&attempt.booking, |answered| &answered.value);
-            let is_recorded = booking.owes_late() && booking.intent == *id;
-            let reference = match with_timeout(provider.refund(new)).await {
+            let is_recorded = booking.state == BookingState::RefundDue && booking.intent == *id;
+            // P6: staff may have paid the refund, and the provider would not know.
+            if is_recorded && !booking.owes_late() {
+                return StepResult::Refunded;
+            }
+
+            let reference = match Box::pin(refunds::ask_provider(app, booking.id, new)).await {
                 Ok(reference) => reference,
                 Err(error) if is_recorded && !matches!(error, Error::NoIntent(_)) => {
                     *unfinished =
@@ -170,12 +175,6 @@ async fn execute_step(
         }
         Step::End(_) => StepResult::NoCluster,
     }
-}
-
-/// Returns the refund of a charge that has bought nothing.
-pub(super) fn whole_refund(booking: BookingId, intent: &str) -> NewRefund {
-    let key = format!("{booking}:{intent}:late");
-    NewRefund { key, intent: intent.to_owned(), amount: None, ..NewRefund::default() }
 }
 
 /// Carries out the steps that are commands to the cluster.
@@ -225,7 +224,11 @@ fn provider_failure(attempt: &PaymentAttempt, error: &Error) -> StepResult {
             tracing::warn!(booking = %attempt.booking.id, reason, "the payment provider refused a call");
             StepResult::Refused(reason.clone())
         }
-        Error::NoResponse(_) | Error::Down(_) | Error::NoIntent(_) | Error::Pending(_) => {
+        Error::NoResponse(_)
+        | Error::Down(_)
+        | Error::Postponed(_)
+        | Error::NoIntent(_)
+        | Error::Pending(_) => {
             tracing::error!(booking = %attempt.booking.id, %error, "a call to the payment provider failed");
             StepResult::NoProvider
         }

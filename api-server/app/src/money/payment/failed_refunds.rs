@@ -26,8 +26,8 @@ use rowlock_client::life::LATE_REFUND;
 use rowlock_client::types::Booking;
 use rowlock_client::{CLUSTER, Error};
 
-use super::drive::whole_refund;
 use super::refund_refusals::{self, RefusalKind};
+use super::refunds::whole_refund;
 use super::shares::{Shares, key_prefix, provider_refunds};
 use crate::app::App;
 

@@ -18,7 +18,7 @@ use std::sync::atomic::Ordering;
 use std::time::Duration;
 
 use api_base::time;
-use api_payments::provider::{self, NewRefund, with_timeout};
+use api_payments::provider::{self, NewRefund};
 use api_payments::traffic::Work;
 use futures_util::FutureExt as _;
 use rowlock_client::key::request_key;
@@ -35,6 +35,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::quota;
 use super::reconcile::consumer_with_more_providers;
+use super::refunds::{ask_provider, whole_refund};
 use crate::app::App;
 use crate::app::supervisor::supervise;
 
@@ -86,6 +87,12 @@ impl Listed {
             }
         }
     }
+}
+
+/// Returns the list's entry for a charge.
+pub(super) async fn find(app: &App, payment: &str) -> Result<Option<LostSale>, Error> {
+    let sales = app.inventory.lost_sales(0).await?;
+    Ok(sales.into_iter().find(|sale| sale.payment == payment))
 }
 
 /// Records that `order` has a share of a charge whose own order may be lost.
@@ -235,17 +242,19 @@ async fn advance(app: &App, sale: &LostSale) -> Result<Option<(LostSaleState, St
         }
     }
     // A provider's webhook makes the saga refund such a charge, under the same key.
-    let refund = super::drive::whole_refund(sale.booking, &sale.payment);
-    Ok(Some(turn.run(pay(app, refund)).await))
+    let refund = whole_refund(sale.booking, &sale.payment);
+    Ok(Some(turn.run(pay(app, sale.booking, refund)).await))
 }
 
-async fn pay(app: &App, refund: NewRefund) -> (LostSaleState, String) {
-    use provider::Error::{Down, NoIntent, NoResponse, Pending, Refused, RefusedForGood};
-    match with_timeout(app.provider.refund(refund)).await {
+async fn pay(app: &App, booking: BookingId, refund: NewRefund) -> (LostSaleState, String) {
+    use provider::Error::{
+        Down, NoIntent, NoResponse, Pending, Postponed, Refused, RefusedForGood,
+    };
+    match Box::pin(ask_provider(app, booking, refund)).await {
         Ok(reference) => (Refunded, reference),
         Err(error @ (Refused(_) | RefusedForGood(_) | NoIntent(_))) => (Open, error.to_string()),
         Err(error @ Pending(_)) => (Refunding, error.to_string()),
-        Err(NoResponse(_) | Down(_)) => {
+        Err(NoResponse(_) | Down(_) | Postponed(_)) => {
             (Refunding, "the payment provider does not answer; retrying".to_owned())
         }
     }

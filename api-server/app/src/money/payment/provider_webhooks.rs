@@ -11,8 +11,8 @@ use std::time::Duration;
 use api_base::problem::Problem;
 use api_base::time;
 use api_payments::provider::{
-    Dispute, DisputeState, Error, Intent, IntentState, ProviderWebhook, RefundReport, WebhookError,
-    with_timeout,
+    Charge, Dispute, DisputeState, Entry, Error, Intent, IntentState, ProviderWebhook,
+    RefundReport, WebhookError, with_timeout,
 };
 use api_payments::saga::{Outcome, ResumeReason, Step};
 use api_payments::traffic::{Turn, Work};
@@ -27,7 +27,7 @@ use super::reconcile::reconcile_booking;
 use super::refunds::{decided_total, owes_refund};
 use super::shares::Shares;
 use super::webhook_triage::{Need, triage};
-use super::{after_restore, failed_refunds, quota};
+use super::{after_restore, failed_refunds, lost_sales, quota};
 use crate::app::{App, Call};
 use crate::money::chargebacks;
 use crate::request::Request;
@@ -124,7 +124,12 @@ async fn read_and_handle(
             }
         }
         ProviderWebhook::Refunds { intent: id, report } => {
-            let Some((intent, mut booking)) = find_intent(app, &id).await? else { return Ok(()) };
+            let Some((intent, mut booking)) = find_intent(app, &id).await? else {
+                if let Some(RefundReport::Failed { id: refund }) = report {
+                    Box::pin(handle_failed_refund_of_lost_sale(app, &id, &refund)).await?;
+                }
+                return Ok(());
+            };
             if let Some(RefundReport::Failed { id: refund }) = report
                 && booking.value.intent == intent.id
             {
@@ -144,7 +149,7 @@ fn none_if_missing<T>(answer: Result<T, Error>) -> Result<Option<T>, Problem> {
         Err(
             Error::NoIntent(_) | Error::Refused(_) | Error::RefusedForGood(_) | Error::Pending(_),
         ) => Ok(None),
-        Err(error @ (Error::NoResponse(_) | Error::Down(_))) => {
+        Err(error @ (Error::NoResponse(_) | Error::Down(_) | Error::Postponed(_))) => {
             tracing::warn!(%error, "fetching the object of a provider webhook failed");
             let what = "the payment provider is not responding; retry the request";
             Err(Problem::new(ErrorCode::PaymentProviderDown, what))
@@ -280,11 +285,17 @@ async fn handle_dispute(app: &App, request: &Request, dispute: Dispute) -> Resul
     Ok(())
 }
 
-/// Records the failure of the refund with the provider's id `refund`, if the provider confirms it.
-async fn handle_failed_refund(app: &App, booking: &Booking, refund: &str) -> Result<(), Problem> {
-    let charge = none_if_missing(with_timeout(app.provider.charge_of(&booking.intent)).await)?;
-    let Some(charge) = charge else { return Ok(()) };
-    let Some(entry) = charge.refunds.iter().find(|entry| entry.id == refund) else { return Ok(()) };
+/// Returns a charge and its refund with the provider's id `refund`, if the provider confirms that this has failed.
+async fn confirm_failure(
+    app: &App,
+    intent: &str,
+    refund: &str,
+) -> Result<Option<(Charge, Entry)>, Problem> {
+    let charge = none_if_missing(with_timeout(app.provider.charge_of(intent)).await)?;
+    let Some(charge) = charge else { return Ok(None) };
+    let Some(entry) = charge.refunds.iter().find(|entry| entry.id == refund).cloned() else {
+        return Ok(None);
+    };
 
     // No later webhook would report the failure.
     if entry.is_effective {
@@ -292,7 +303,34 @@ async fn handle_failed_refund(app: &App, booking: &Booking, refund: &str) -> Res
             "the payment provider does not show this refund as failed yet; send the webhook again";
         return Err(Problem::new(ErrorCode::PaymentProviderDown, detail));
     }
-    Ok(Box::pin(failed_refunds::record(app, booking, &charge, entry)).await?)
+    Ok(Some((charge, entry)))
+}
+
+async fn handle_failed_refund(app: &App, booking: &Booking, refund: &str) -> Result<(), Problem> {
+    if let Some((charge, entry)) = confirm_failure(app, &booking.intent, refund).await? {
+        Box::pin(failed_refunds::record(app, booking, &charge, &entry)).await?;
+    }
+    Ok(())
+}
+
+/// A charge without a booking is another cluster's, unless it is on the list of lost sales.
+async fn handle_failed_refund_of_lost_sale(
+    app: &App,
+    intent: &str,
+    refund: &str,
+) -> Result<(), Problem> {
+    if let Some(sale) = lost_sales::find(app, intent).await?
+        && confirm_failure(app, intent, refund).await?.is_some()
+    {
+        report_failed_refunds(app, sale.booking, intent, &[refund.to_owned()]);
+    }
+    Ok(())
+}
+
+/// Raises the alert `RefundFailed`.
+fn report_failed_refunds(app: &App, booking: BookingId, intent: &str, refunds: &[String]) {
+    tracing::error!(%booking, intent, ?refunds, "the payment provider reports failed refunds");
+    app.metrics.count_payment("refund_failed");
 }
 
 /// Compares the provider's refunds with the booking's. Refunds that this shop did not make, and those that failed at
@@ -329,8 +367,7 @@ async fn handle_refunds(app: &App, intent: &Intent, booking: &Booking) -> Result
         app.metrics.count_payment("refunded_elsewhere");
     }
     if !summary.failed.is_empty() {
-        tracing::error!(booking = %booking.id, refunds = ?summary.failed, "the payment provider reports failed refunds");
-        app.metrics.count_payment("refund_failed");
+        report_failed_refunds(app, booking.id, &intent.id, &summary.failed);
     }
 
     // A refund that was pending at the provider may be paid by now, or has to be paid again.

@@ -35,6 +35,7 @@ use rowlock_client::life::LATE_REFUND;
 use rowlock_client::types::{Booking, BookingId, BookingState, RequestKey};
 use rowlock_client::{Answered, CLUSTER};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 
 use super::refund_note::Note;
 use super::refund_refusals::{self, RefusalKind};
@@ -136,8 +137,37 @@ async fn request_refund(
         amount: Some(refund.amount),
         before: prior_refunds(booking, number),
         shared: shares.charge(booking, Some(refund)),
+        ignores_failures: false,
     };
-    with_timeout(app.provider.refund(new)).await.map(Some)
+    Box::pin(ask_provider(app, booking.id, new)).await.map(Some)
+}
+
+/// Returns the refund of a charge that has bought nothing.
+pub(super) fn whole_refund(booking: BookingId, intent: &str) -> NewRefund {
+    let key = format!("{booking}:{intent}:late");
+    NewRefund { key, intent: intent.to_owned(), amount: None, ..NewRefund::default() }
+}
+
+/// Sends a booking's refund to the provider. Every refund goes through here.
+///
+/// P6: servers of 0.2.0 request a refund however often it has failed, so one of them could pay it while staff do. A refund
+/// is therefore given up only from cluster version 4, at which none of them runs.
+pub(super) async fn ask_provider(
+    app: &App,
+    booking: BookingId,
+    new: NewRefund,
+) -> Result<String, Error> {
+    let answer = with_timeout(app.provider.refund(new.clone())).await;
+    if !matches!(answer, Err(Error::RefusedForGood(_))) {
+        return answer;
+    }
+
+    let shard = app.inventory.shard_of(booking.slot());
+    let version = Box::pin(app.inventory.cluster_version(shard)).await;
+    if version.map_err(|error| Error::no_response(error.to_string()))? >= ClusterVersion::V4 {
+        return answer;
+    }
+    with_timeout(app.provider.refund(NewRefund { ignores_failures: true, ..new })).await
 }
 
 /// Logs why the provider has not paid a refund, and keeps the record of its refusal up to date.
@@ -156,6 +186,10 @@ pub(super) async fn note_unpaid(
         Error::Down(pause) => {
             tracing::error!(booking = %booking.id, number, %error, "paying a refund failed");
             return Unfinished::Paused(*pause);
+        }
+        Error::Postponed(pause) => {
+            tracing::info!(booking = %booking.id, number, %error, "a refund is postponed");
+            return Unfinished::Postponed(*pause);
         }
         Error::Pending(_) => {
             tracing::info!(booking = %booking.id, number, %error, "a refund is pending");
@@ -225,18 +259,40 @@ pub(crate) enum AtProvider {
     Foreign,
 }
 
+/// Asks the provider for the owed refund `number`. Returns the reference that settles it.
+async fn reference_of_owed(
+    app: &App,
+    booking: &Booking,
+    number: u32,
+) -> Result<String, Unfinished> {
+    if let Some(refund) = movements::refund(booking, number) {
+        let shares = Box::pin(Shares::read(app, booking)).await.map_err(|_| Unfinished::Open)?;
+        return Box::pin(reference_from_provider(app, booking, refund, &shares)).await;
+    }
+
+    // Only the refund of a late payment is owed without a record. All of a charge is refunded, so nothing else may get here.
+    if !booking.owes_late() {
+        return Err(Unfinished::Open);
+    }
+    if ownership::is_foreign(app, booking) {
+        return Err(Unfinished::ForeignRefund);
+    }
+    let new = whole_refund(booking.id, &booking.intent);
+    match Box::pin(ask_provider(app, booking.id, new)).await {
+        Ok(reference) => Ok(reference),
+        Err(error) => Err(Box::pin(note_unpaid(app, booking, number, &error)).await),
+    }
+}
+
 /// Requests an owed refund again, which may make the provider pay after all. It is then settled.
-pub(crate) async fn request_again(app: &App, booking: &Booking, refund: Refund<'_>) -> AtProvider {
+pub(crate) async fn request_again(app: &App, booking: &Booking, number: u32) -> AtProvider {
     // The provider's payment is no effect of the request that asks.
     let app = &app.for_attempt(None);
-    let Ok(shares) = Box::pin(Shares::read(app, booking)).await else {
-        return AtProvider::MayBePaid;
-    };
 
-    match Box::pin(reference_from_provider(app, booking, refund, &shares)).await {
+    match Box::pin(reference_of_owed(app, booking, number)).await {
         Ok(reference) => {
             // After a failure, the reconciler finds the refund at the provider.
-            Box::pin(settle(app, booking.id, refund.number, &reference, request_key())).await.ok();
+            Box::pin(settle(app, booking.id, number, &reference, request_key())).await.ok();
             AtProvider::Paid
         }
         Err(Unfinished::Refused { is_final }) => AtProvider::Refused { is_final },
@@ -244,6 +300,7 @@ pub(crate) async fn request_again(app: &App, booking: &Booking, refund: Refund<'
         Err(
             Unfinished::Open
             | Unfinished::Paused(_)
+            | Unfinished::Postponed(_)
             | Unfinished::AwaitsCustomer
             | Unfinished::PendingRefund
             | Unfinished::ForeignAttempt(_),
@@ -360,6 +417,8 @@ pub(super) enum Unfinished {
     Open,
     /// The provider must not be called again for this long.
     Paused(Duration),
+    /// One refund must not be requested again for this long.
+    Postponed(Duration),
     /// The provider has refused a refund. With `is_final`, it will never pay that one.
     Refused { is_final: bool },
     /// The customer has to authenticate or approve the payment.
@@ -464,6 +523,7 @@ async fn request_and_settle(
     let booking = &current.clone();
     let mut is_pending = false;
     let mut refused = None;
+    let mut postponed = None;
 
     for refund in owed_refunds(booking) {
         let number = refund.number;
@@ -481,6 +541,10 @@ async fn request_and_settle(
                     refused = Some(refusal);
                     continue;
                 }
+                Err(pause @ Unfinished::Postponed(_)) => {
+                    postponed = Some(pause);
+                    continue;
+                }
                 Err(unfinished) => return Err(unfinished),
             }
         };
@@ -490,6 +554,7 @@ async fn request_and_settle(
         *current = settle(app, booking.id, number, &reference, key).await?;
     }
 
-    // A pending refund silences the alert, so it must not hide a refused one.
-    refused.or(is_pending.then_some(Unfinished::PendingRefund)).map_or(Ok(()), Err)
+    // A postponed refund is due first. A pending one silences the alert, so it must not hide the others.
+    let pending = is_pending.then_some(Unfinished::PendingRefund);
+    postponed.or(refused).or(pending).map_or(Ok(()), Err)
 }

@@ -154,7 +154,7 @@ impl Reconciler {
         match result {
             Ok(()) => self.mark_settled(booking),
             Err(Unfinished::Open) => self.schedule_check_within(booking, RETRY_AFTER),
-            Err(Unfinished::Paused(pause)) => {
+            Err(Unfinished::Paused(pause) | Unfinished::Postponed(pause)) => {
                 self.schedule_check_within(booking, pause.max(RETRY_AFTER));
             }
             Err(Unfinished::Refused { .. }) => {
