@@ -434,10 +434,10 @@ groups:
           summary: "{{ $labels.instance }} came too late for some changes, and did not publish them"
           runbook: docs/build/webhooks-and-brokers.md#troubleshooting
 
-      # Each server counts the shards that it reconciles.
+      # Each server counts all that it knows of.
       - alert: RefundsOwed
         expr: |
-          sum(refunds_owed) > 0
+          max(refunds_owed) > 0
         for: 30m
         labels:
           severity: critical

@@ -167,7 +167,7 @@ impl Default for Metrics {
         );
         registry.register(
             "refunds_owed",
-            "Bookings that money has to go back for, in the shards that this server reconciles",
+            "Bookings that money has to go back for, as far as this server knows",
             refunds_owed.clone(),
         );
         let provider_calls = Family::default();
@@ -179,12 +179,12 @@ impl Default for Metrics {
         let (payments_unresolved, payments_unresolved_age) = (Gauge::default(), Gauge::default());
         registry.register(
             "payments_unresolved",
-            "Payment attempts that have been open for 30 seconds at a provider that this server does not have, in the shards that it reconciles",
+            "Payment attempts that have been open for 30 seconds at a provider that this server does not have",
             payments_unresolved.clone(),
         );
         registry.register(
             "payments_unresolved_age_seconds",
-            "Time since this server noticed the oldest unresolved payment",
+            "Time since a server noticed the oldest unresolved payment",
             payments_unresolved_age.clone(),
         );
         let restore_pending = Gauge::default();

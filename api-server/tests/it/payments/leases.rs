@@ -23,6 +23,7 @@ use tokio::task::JoinHandle;
 use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
+use super::foreign::begin;
 use super::reconcile::{card_intent, left_behind};
 use crate::cluster::Cluster;
 use crate::harness::Server;
@@ -388,6 +389,96 @@ async fn server_that_has_lost_a_lease_drops_the_backlog_and_its_counts() {
     server.reconcile(Duration::from_secs(60)).await;
     assert_eq!(psp.calls(), calls);
     check!(server.metrics().await => has "\nrefunds_owed 0\n");
+}
+
+/// Leaves a payment open and a refund owed, which only the shop that began them can finish. Returns their bookings.
+async fn foreign_payment_and_refund(shop: &Server) -> [BookingId; 2] {
+    let open: BookingId = shop.booking().await.parse().unwrap();
+    let refunded: BookingId = shop.booking().await.parse().unwrap();
+    begin(shop, open, "ext:open").await;
+    begin(shop, refunded, "ext:paid").await;
+
+    shop.cluster.confirm_payment(refunded, 1, "ext:paid", CLUSTER, request_key()).await.unwrap();
+    http!(shop, "organiser" POST "/bookings/{refunded}/refund" {"reason": "ill"} => .refunds[0].status == "OWED");
+    [open, refunded]
+}
+
+async fn finish_foreign(shop: &Server, [open, refunded]: [BookingId; 2]) {
+    shop.cluster.confirm_payment(open, 1, "ext:open", CLUSTER, request_key()).await.unwrap();
+    shop.cluster.settle_refund(refunded, 0, "re_1", CLUSTER, request_key()).await.unwrap();
+}
+
+async fn gauge(server: &Server, name: &str) -> u64 {
+    let text = server.metrics().await;
+    let value = text.lines().find_map(|line| line.strip_prefix(name)?.strip_prefix(' '));
+    value.unwrap().parse().unwrap()
+}
+
+/// Returns the numbers of owed refunds and unresolved payments.
+async fn gauges(server: &Server) -> [u64; 2] {
+    [gauge(server, "refunds_owed").await, gauge(server, "payments_unresolved").await]
+}
+
+#[tokio::test(start_paused = true)]
+async fn server_without_a_lease_reports_the_backlog_also_through_its_take_over() {
+    let holder = Server::new();
+    let standby = holder.sibling();
+    let holding = Running::as_holder(&holder).await;
+    let _waiting = Running::start(&standby);
+    let bookings = foreign_payment_and_refund(&holder).await;
+    eventually("the counts", async || gauges(&standby).await == [1, 1]).await;
+    assert_eq!((duty(&standby), gauges(&holder).await), (Duty::Off, [1, 1]));
+
+    holder.cluster.faults.record_calls();
+    sleep(3 * SETTLING).await;
+    assert_eq!(calls_of_kind(&holder, &["SetAttributes"]), 0, "nothing has changed");
+
+    holding.kill();
+    holder.cluster.advance(3 * PAST_LEASE_MS);
+    for second in 0..75 {
+        sleep(Duration::from_secs(1)).await;
+        assert_eq!(gauges(&standby).await, [1, 1], "after {second} seconds");
+    }
+    assert_eq!(duty(&standby), Duty::Alone);
+    assert!(gauge(&standby, "payments_unresolved_age_seconds").await >= 60);
+
+    finish_foreign(&standby, bookings).await;
+    eventually("the end", async || gauges(&standby).await == [0, 0]).await;
+    assert_eq!(gauge(&standby, "payments_unresolved_age_seconds").await, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn outdated_counts_in_a_backup_are_corrected_for_all_servers() {
+    let old = Server::new();
+    let holding = Running::as_holder(&old).await;
+    let bookings = foreign_payment_and_refund(&old).await;
+    eventually("the counts", async || gauges(&old).await == [1, 1]).await;
+    sleep(2 * SETTLING).await;
+    holding.kill();
+    finish_foreign(&old, bookings).await;
+
+    let first = Server::over(old.cluster.restored().await, Arc::clone(&old.app.provider));
+    let second = first.sibling();
+    let _running = [&first, &second].map(Running::start);
+    eventually("the stored counts", async || gauges(&second).await == [1, 1]).await;
+
+    first.cluster.advance(PAST_LEASE_MS);
+    for server in [&first, &second] {
+        eventually("the correction", async || gauges(server).await == [0, 0]).await;
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn holder_at_version_1_reports_its_counts_and_does_not_try_to_store_them() {
+    let server = Server::at_version_1();
+    let _holding = Running::as_holder(&server).await;
+    let id: BookingId = server.booking().await.parse().unwrap();
+    begin(&server, id, "ext:open").await;
+
+    server.cluster.faults.record_calls();
+    eventually("the count", async || gauges(&server).await == [0, 1]).await;
+    sleep(2 * SETTLING).await;
+    assert_eq!(calls_of_kind(&server, &["SetAttributes"]), 0);
 }
 
 #[tokio::test]

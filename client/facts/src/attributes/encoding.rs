@@ -8,7 +8,9 @@ use rowlock_client::shared_attributes;
 use rowlock_proto::SeatMapHash;
 use serde_json::{Map, Value, json};
 
-use super::values::{Identity, NameClaim, RefundRefusal, RefusalKind};
+use super::values::{
+    Identity, NameClaim, RefundRefusal, RefusalKind, ShardBacklog, UnresolvedPayment,
+};
 
 #[derive(Clone, Debug)]
 pub(super) struct Encoding<V> {
@@ -118,6 +120,32 @@ pub(super) const REFUND_REFUSAL: Encoding<RefundRefusal> = Encoding {
             _ => return None,
         };
         Some(RefundRefusal { at_ms: at_ms.parse().ok()?, kind, reason: reason.to_owned() })
+    },
+};
+
+pub(super) const SHARD_BACKLOG: Encoding<ShardBacklog> = Encoding {
+    encode: |backlog| {
+        let counts = format!("{} {}", backlog.refunds_owed, backlog.payments_unresolved);
+        match backlog.oldest_unresolved {
+            Some(UnresolvedPayment { booking, attempt, noticed_ms }) => {
+                format!("{counts} {booking} {attempt} {noticed_ms}")
+            }
+            None => counts,
+        }
+    },
+    decode: |text| {
+        let mut words = text.split(' ');
+        let refunds_owed = words.next()?.parse().ok()?;
+        let payments_unresolved = words.next()?.parse().ok()?;
+        let oldest_unresolved = match words.next() {
+            Some(booking) => Some(UnresolvedPayment {
+                booking: booking.parse().ok()?,
+                attempt: words.next()?.parse().ok()?,
+                noticed_ms: words.next()?.parse().ok()?,
+            }),
+            None => None,
+        };
+        Some(ShardBacklog { refunds_owed, payments_unresolved, oldest_unresolved })
     },
 };
 

@@ -16,15 +16,15 @@ use serde_json::{Map, Value};
 
 use super::encoding::{
     HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM, OFF, ONE, PADDED_HEX,
-    PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER, REFUND_REFUSAL, REFUSAL_PREFIX, RGB, TRUE,
-    WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
+    PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER, REFUND_REFUSAL, REFUSAL_PREFIX, RGB,
+    SHARD_BACKLOG, TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
 };
 use super::key::{Family, Key};
 use super::names;
 use super::row::{Copying, Erasure, Restoring, Row, table};
+use super::values::{Identity, NameClaim, RefundRefusal, ShardBacklog};
 #[cfg(test)]
-use super::values::RefusalKind;
-use super::values::{Identity, NameClaim, RefundRefusal};
+use super::values::{RefusalKind, UnresolvedPayment};
 
 /// Begins the id of every season.
 pub const SEASON_ID_PREFIX: &str = shared::SEASON_ID_PREFIX;
@@ -195,6 +195,16 @@ table! {
         /// The time since which all servers set [`booking::OWN_ATTEMPT`].
         MARKED_SINCE: Key<u64> = ("marked-since-ms", plain()), Kept, NotCopied, Unchanged,
             1_500 => "marked-since-ms=1500";
+    }
+
+    mod reconciler_backlog for names::ReconcilerBacklog {
+        /// The backlog of each shard that has one, by the shard's number.
+        SHARDS: Family<u32, ShardBacklog> = ("", plain(), SHARD_BACKLOG), Kept, NotCopied, Updated,
+            (12, ShardBacklog {
+                refunds_owed: 3,
+                payments_unresolved: 2,
+                oldest_unresolved: Some(UnresolvedPayment { booking: BookingId(7), attempt: 1, noticed_ms: 1_500 }),
+            }) => "12=3 2 bkg-00000000000000000000000007 1 1500";
     }
 
     mod restores for names::Restores {

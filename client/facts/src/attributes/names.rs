@@ -44,6 +44,8 @@ names! {
     /// The progress of one consumer's notifications in a shard.
     Notified = "notified";
     Payments = "payments";
+    /// The backlogs of a range of shards, as the reconcilers with one consumer have counted them.
+    ReconcilerBacklog = "reconciler-backlog";
     Restores = "restores";
     /// One time in the calendar of a run, which one date can claim.
     RunTimeClaim = "run-time";
@@ -156,6 +158,21 @@ impl Notified {
 impl Payments {
     pub fn of_cluster() -> Self {
         Self(hash(Self::KIND, ""))
+    }
+}
+
+impl ReconcilerBacklog {
+    /// A holder has at most 64 keys.
+    const SHARDS: u32 = 64;
+
+    /// Returns the holder that has the backlog of `shard`.
+    pub fn of(consumer: &str, shard: ShardId) -> Self {
+        Self(hash(Self::KIND, format!("{consumer} {}", shard.0 / Self::SHARDS)))
+    }
+
+    pub fn all(consumer: &str, shard_count: u32) -> Vec<Self> {
+        let parts = 0..shard_count.div_ceil(Self::SHARDS);
+        parts.map(|part| Self::of(consumer, ShardId(part * Self::SHARDS))).collect()
     }
 }
 

@@ -81,6 +81,11 @@ fn names_have_their_golden_kinds_and_texts() {
     check(names::MovesChecked::of(ShardId(12)), "moves-checked", "12");
     check(names::Notified::of("letters", ShardId(3), |_| ShardId(3)), "notified", "letters 3 0");
     check(names::Payments::of_cluster(), "payments", "");
+    check(
+        names::ReconcilerBacklog::of("api-reconciler", ShardId(64)),
+        "reconciler-backlog",
+        "api-reconciler 1",
+    );
     check(names::Restores::of_cluster(), "restores", "");
     check(names::RunTimeClaim::of(EventId(7), 15), "run-time", "evt-00000000000000000000000007 15");
     check(names::SeasonList::of(None), "seasons", "");

@@ -1,6 +1,6 @@
 //! Values of attributes that have several fields.
 
-use rowlock_proto::OrganisationId;
+use rowlock_proto::{BookingId, OrganisationId};
 use serde::{Deserialize, Serialize};
 
 /// An organisation's claim of a short name or a host name.
@@ -43,4 +43,20 @@ pub enum RefusalKind {
     Final,
     /// The refund has failed after it was settled, and the cluster could not make it owed again. It is left to staff.
     Returned,
+}
+
+/// The work that one shard's reconciler could not finish, as the metrics of all API servers report it.
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
+pub struct ShardBacklog {
+    pub refunds_owed: usize,
+    pub payments_unresolved: usize,
+    pub oldest_unresolved: Option<UnresolvedPayment>,
+}
+
+/// A payment attempt that only another program can finish.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct UnresolvedPayment {
+    pub booking: BookingId,
+    pub attempt: u32,
+    pub noticed_ms: u64,
 }

@@ -9,9 +9,11 @@ use rowlock_client::types::{
     Booking, BookingId, Change, ChangeDetail, ChangeKind, EventId, MoneyChange, ShardId,
 };
 use rowlock_client::{Answered, exchange};
+use rowlock_facts::attributes::values::UnresolvedPayment;
 use rowlock_proto::Slot;
 use tokio::time::Instant;
 
+use super::gauges::{Count, Gauges};
 use super::refund_share::RefundShare;
 use super::{RETRY_AFTER, ROUND_INTERVAL, Reconciler};
 use crate::app::App;
@@ -39,8 +41,8 @@ pub struct Backlog {
     /// Bookings whose refunds were all pending at the provider at the last check. They raise no alert, since an
     /// operator can do nothing about them, but such a refund may still fail.
     accepted: BTreeSet<BookingId>,
-    /// Bookings that wait for another program, each with the time at which this server noticed it.
-    foreign: BTreeMap<BookingId, (Unfinished, Instant)>,
+    /// Bookings that wait for another program, each with the time at which this server noticed it, in milliseconds since 1970.
+    foreign: BTreeMap<BookingId, (Unfinished, u64)>,
     /// Bookings whose foreign attempt the cluster has put into the feed.
     reported: BTreeSet<BookingId>,
     pub(super) has_recorded_marks: bool,
@@ -49,6 +51,11 @@ pub struct Backlog {
     pub(super) events: VecDeque<EventId>,
     /// Shards whose events still have to be checked, each with the last event checked so far.
     pub(super) shards: BTreeMap<ShardId, Option<EventId>>,
+    /// Shards whose events were all listed since this server began to reconcile them.
+    pub(super) listed: BTreeSet<ShardId>,
+    /// Open payments that a scan has found, until their next check.
+    pub(super) unchecked: BTreeSet<BookingId>,
+    pub(super) gauges: Gauges,
 }
 
 /// The latest payment attempt of a booking that this server knows.
@@ -87,6 +94,34 @@ impl Backlog {
         self.reported.remove(&booking);
         self.owing.remove(&booking);
         self.accepted.remove(&booking);
+        self.unchecked.remove(&booking);
+    }
+
+    /// Counts the backlog by shard. A shard of which nothing is known yet is left out.
+    pub(super) fn count_by_shard(&self, app: &App) -> BTreeMap<ShardId, Count> {
+        let shard_of = |slot: Slot| app.inventory.shard_of(slot);
+        let mut counts: BTreeMap<ShardId, Count> = BTreeMap::new();
+
+        for &shard in &self.listed {
+            counts.entry(shard).or_default().is_scanned = !self.shards.contains_key(&shard);
+        }
+        for event in &self.events {
+            counts.entry(shard_of(event.slot())).or_default().is_scanned = false;
+        }
+        for booking in &self.unchecked {
+            counts.entry(shard_of(booking.slot())).or_default().has_unchecked_attempts = true;
+        }
+
+        for booking in self.owing.difference(&self.accepted) {
+            counts.entry(shard_of(booking.slot())).or_default().refunds_owed += 1;
+        }
+        for (&booking, &(what, noticed_ms)) in &self.foreign {
+            if let Unfinished::ForeignAttempt(attempt) = what {
+                let payment = UnresolvedPayment { booking, attempt, noticed_ms };
+                counts.entry(shard_of(booking.slot())).or_default().unresolved.push(payment);
+            }
+        }
+        counts
     }
 
     /// Returns the entry of this attempt, which replaces that of any other.
@@ -254,12 +289,12 @@ impl Reconciler {
     }
 
     /// Records that a booking waits for another program. Returns true if that has been reported to the cluster.
-    pub(super) fn note_foreign(&self, booking: BookingId, what: Unfinished, now: Instant) -> bool {
+    pub(super) fn note_foreign(&self, booking: BookingId, what: Unfinished, now_ms: u64) -> bool {
         let mut open = self.lock_backlog();
         if open.foreign.get(&booking).is_none_or(|(known, _)| *known != what) {
             let waits_for = if what == Unfinished::ForeignRefund { "refund" } else { "payment" };
             tracing::info!(%booking, waits_for, "a booking waits for a provider that this server does not have");
-            open.foreign.insert(booking, (what, now));
+            open.foreign.insert(booking, (what, now_ms));
             open.reported.remove(&booking);
         }
         open.reported.contains(&booking)
@@ -300,6 +335,10 @@ impl Reconciler {
         let is_taken = open.payments.get(&booking).is_some_and(|at| *at <= now)
             && open.payments.remove(&booking).is_some();
 
+        if is_taken {
+            open.unchecked.remove(&booking);
+        }
+
         // A foreign booking usually needs no quota, so it takes nobody's turn.
         if is_taken && !open.foreign.contains_key(&booking) {
             let is_refund = open.owing.contains(&booking);
@@ -315,19 +354,11 @@ impl Reconciler {
         let is_own = |slot: Slot| app.reconciled_shards.contains(app.inventory.shard_of(slot));
 
         open.shards.retain(|shard, _| app.reconciled_shards.contains(*shard));
+        open.listed.retain(|shard| app.reconciled_shards.contains(*shard));
         open.events.retain(|event| is_own(event.slot()));
         let of_others = open.payments.keys().copied().filter(|booking| !is_own(booking.slot()));
         for booking in Vec::from_iter(of_others) {
             open.remove(booking);
         }
-    }
-
-    pub(super) fn set_metrics(&self, app: &App, now: Instant) {
-        let open = self.lock_backlog();
-        app.metrics.set_refunds_owed(open.owing.difference(&open.accepted).count());
-
-        let attempts = open.foreign.values().filter(|(kind, _)| *kind != Unfinished::ForeignRefund);
-        let ages = attempts.map(|(_, since)| now.saturating_duration_since(*since));
-        app.metrics.set_payments_unresolved(ages.clone().count(), ages.max().unwrap_or_default());
     }
 }

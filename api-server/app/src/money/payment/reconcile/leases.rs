@@ -56,11 +56,12 @@ pub(in crate::money::payment) async fn consumer_with_more_providers(
     Ok(consumers.into_iter().map(|consumer| consumer.name).find(has_more))
 }
 
-async fn maintain_leases(app: App, stop: CancellationToken) {
+async fn maintain(reconciler: Reconciler, app: App, stop: CancellationToken) {
     let name = consumer_name(&app);
     tokio::select! {
         () = withdrawal::watch_providers(&app, &name) => {}
         () = Box::pin(job_leftovers::remove_regularly(&app)) => {}
+        () = Box::pin(reconciler.share_gauges(&app, &name)) => {}
         () = stop.cancelled() => {}
     }
 }
@@ -81,9 +82,9 @@ impl Reconciler {
             loops.spawn(supervise(app.clone(), TASK, compete));
         }
 
-        let (own, own_stop) = (app.clone(), stop.clone());
-        let maintain = move |_| maintain_leases(own.clone(), own_stop.clone()).boxed();
-        loops.spawn(supervise(app.clone(), TASK, maintain));
+        let (reconciler, own, own_stop) = (self.clone(), app.clone(), stop.clone());
+        let upkeep = move |_| maintain(reconciler.clone(), own.clone(), own_stop.clone()).boxed();
+        loops.spawn(supervise(app.clone(), TASK, upkeep));
 
         let (own, stop) = (app.clone(), stop.clone());
         let run = move |again| self.clone().run_rounds(own.clone(), stop.clone(), again).boxed();

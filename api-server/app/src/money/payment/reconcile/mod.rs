@@ -8,7 +8,8 @@
 //! A round checks a window of bookings at once, and the next follows at once under a backlog. Open payments come first,
 //! but leave refunds a share (`refund_share`). `quota` paces the checks that call a provider.
 //!
-//! A foreign payment (`ownership`) is only watched: it is logged once, counted, and reported to its shop by the feed.
+//! A foreign payment (`ownership`) is only watched: it is logged once, counted, and reported to its shop by the feed. Every
+//! server's metrics have the counts of all shards (`gauges`).
 //!
 //! The code handles these cases:
 //! - A request or webhook on another server leaves a payment open, or a refund owed: that is in the log, and so in the
@@ -23,6 +24,7 @@
 
 mod advance;
 mod backlog;
+mod gauges;
 mod leases;
 mod refund_share;
 mod scan;
@@ -94,7 +96,7 @@ impl Reconciler {
         self.forget_shards_of_others(app);
         let mut shards = (0..app.inventory.shard_count()).map(ShardId);
         if !shards.any(|shard| app.reconciled_shards.contains(shard)) {
-            self.set_metrics(app, now);
+            self.update_gauges(app);
             return false;
         }
 
@@ -115,7 +117,7 @@ impl Reconciler {
         );
         stream::iter(checks).buffer_unordered(WINDOW).collect::<()>().await;
 
-        self.set_metrics(app, now);
+        self.update_gauges(app);
         is_full || Instant::now() >= until
     }
 
@@ -165,15 +167,15 @@ impl Reconciler {
                 self.schedule_check_within(booking, PENDING_REFUND_RETRY_AFTER);
             }
             Err(foreign @ (Unfinished::ForeignAttempt(_) | Unfinished::ForeignRefund)) => {
-                self.watch_foreign(app, booking, foreign, now).await;
+                self.watch_foreign(app, booking, foreign).await;
             }
         }
     }
 
-    async fn watch_foreign(&self, app: &App, booking: BookingId, what: Unfinished, now: Instant) {
+    async fn watch_foreign(&self, app: &App, booking: BookingId, what: Unfinished) {
         self.schedule_check_within(booking, FOREIGN_RETRY_AFTER);
 
-        let is_reported = self.note_foreign(booking, what, now);
+        let is_reported = self.note_foreign(booking, what, app.index.now().ms());
         let (Unfinished::ForeignAttempt(attempt), false) = (what, is_reported) else { return };
         match app
             .inventory

@@ -5,6 +5,7 @@ use api_base::place_counts::count_places;
 use futures_util::future::try_join_all;
 use rowlock_client::Error;
 use rowlock_client::types::{BookingState, Event, EventId, EventState, ShardId};
+use rowlock_proto::ErrorCode;
 
 use super::{Reconciler, STALE_AFTER};
 use crate::app::App;
@@ -41,7 +42,10 @@ impl Reconciler {
         let shards = std::mem::take(&mut self.lock_backlog().shards);
         for (shard, after) in shards {
             let next = match self.scan_shard_page(app, shard, after).await {
-                Ok(None) => continue,
+                Ok(None) => {
+                    self.lock_backlog().listed.insert(shard);
+                    continue;
+                }
                 Ok(last) => last,
                 Err(error) => {
                     tracing::debug!(shard = shard.0, %error, "scanning a shard for payments failed");
@@ -54,7 +58,10 @@ impl Reconciler {
 
         for _ in 0..EVENTS_MAX {
             let Some(event) = self.lock_backlog().events.pop_front() else { break };
-            if let Err(error) = self.scan_event(app, event).await {
+            // The search index may list an event that a restore has lost. Its scan must end too.
+            if let Err(error) = self.scan_event(app, event).await
+                && error.code() != Some(ErrorCode::EventNotFound)
+            {
                 tracing::debug!(%event, %error, "scanning an event for open payments failed");
                 self.schedule_event_scan(event);
                 break;
@@ -92,6 +99,7 @@ impl Reconciler {
                     BookingState::Paying | BookingState::Capturing => {
                         self.note_attempt(booking.id, booking.attempt);
                         self.schedule_check_within(booking.id, STALE_AFTER);
+                        self.lock_backlog().unchecked.insert(booking.id);
                     }
                     BookingState::Confirmed | BookingState::Refunded | BookingState::RefundDue => {
                         if refunds::owes_refund(booking) {
