@@ -435,6 +435,8 @@ async fn server_without_a_lease_reports_the_backlog_also_through_its_take_over()
 
     holding.kill();
     holder.cluster.advance(3 * PAST_LEASE_MS);
+    // Servers learn the cluster's time from its changes.
+    standby.venue().await;
     for second in 0..75 {
         sleep(Duration::from_secs(1)).await;
         assert_eq!(gauges(&standby).await, [1, 1], "after {second} seconds");
