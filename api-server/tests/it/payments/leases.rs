@@ -524,6 +524,7 @@ async fn buyer_at_the_bank_is_checked_with_growing_pauses_and_expires_on_time() 
     let deadline_ms = server.cluster.booking_now(id).await.payment_deadline_ms;
     server.cluster.advance(deadline_ms - server.cluster.clock_ms() - 205_000);
 
+    // The scan finds the payment. The feed reports its start only after the first check, which must not change the pauses.
     let next_check = || server.reconciler.lock_backlog().payments.get(&id).copied();
     server.reconcile_until(Duration::ZERO, async || next_check().is_some()).await;
     let mut checks = Vec::new();

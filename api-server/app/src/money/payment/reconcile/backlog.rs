@@ -159,10 +159,16 @@ impl Reconciler {
             // The new places of an exchange are paid for, but a refund of the old ones may still be owed.
             ChangeKind::SeatsSold { .. } if change.command == exchange::COMMAND => {}
             ChangeKind::PaymentStarted { booking, attempt, .. } => {
-                self.note_attempt(*booking, *attempt);
                 // An attempt without a charge waits for another booking, and its customer may have paid already.
                 let after = if is_start_of_charge(change) { STALE_AFTER } else { ROUND_INTERVAL };
-                self.schedule_check(*booking, after);
+
+                // A scan or a check may be ahead of the feed, and its next check must not be put off.
+                if self.knows_attempt(*booking, *attempt) {
+                    self.schedule_check_within(*booking, after);
+                } else {
+                    self.note_attempt(*booking, *attempt);
+                    self.schedule_check(*booking, after);
+                }
             }
             ChangeKind::Money { booking, change: MoneyChange::PaymentCommitted { .. } } => {
                 self.schedule_check(*booking, STALE_AFTER);
@@ -229,6 +235,10 @@ impl Reconciler {
     pub fn mark_owing(&self, booking: BookingId) {
         self.schedule_check_within(booking, ROUND_INTERVAL);
         self.lock_backlog().owing.insert(booking);
+    }
+
+    fn knows_attempt(&self, booking: BookingId, number: u32) -> bool {
+        self.lock_backlog().attempts.get(&booking).is_some_and(|known| known.number == number)
     }
 
     pub(super) fn note_attempt(&self, booking: BookingId, number: u32) {
