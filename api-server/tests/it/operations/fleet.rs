@@ -53,7 +53,7 @@ async fn servers_share_the_leases_and_write_no_more_than_one_does() {
 
 #[tokio::test(start_paused = true)]
 async fn queued_email_is_sent_although_the_holder_of_its_shard_does_nothing() {
-    // The node's clock stands still, so these leases never expire.
+    // The node's clock barely moves, so these leases never expire.
     let mut installation = Installation::new();
     let client = installation.own_client().await;
     for shard in (0..SHARDS.into()).map(ShardId) {

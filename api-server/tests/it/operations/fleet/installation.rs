@@ -33,9 +33,11 @@ use crate::harness::TOKEN_SEED;
 
 const LEDGER: &str = "ledger.jsonl";
 const CONSUMERS: [&str; 3] = ["letters", "user-lists", "webhooks"];
-/// The node's clock stands still, whereas servers also judge holds by the wall clock. With this lead, no hold expires in a
+/// The node's clock barely moves, whereas servers also judge holds by the wall clock. With this lead, no hold expires in a
 /// slow run.
 const CLOCK_LEAD_MS: u64 = 60 * 60 * 1_000;
+/// Together with the interval of renewals, this is shorter than a lease.
+const CLOCK_STEP_INTERVAL: Duration = Duration::from_secs(10);
 
 pub(super) struct Installation {
     pub(super) node: Arc<CountingNode>,
@@ -49,6 +51,18 @@ pub(super) struct Installation {
 async fn client_over(transport: Arc<dyn Transport>, seed: u32) -> Client {
     let config = Config { endpoints: vec![ADDRESS.to_owned()], ..Config::default() };
     Box::pin(Client::over(transport, config, seed)).await.unwrap()
+}
+
+/// Moves the node's clock by single milliseconds, so that nothing expires. On a clock that stands still, a renewal would
+/// not change its lease, and standbys would take the holder for dead.
+async fn nudge_clock(node: Arc<LocalNode>) {
+    loop {
+        sleep(CLOCK_STEP_INTERVAL).await;
+        node.advance(1);
+
+        // The next call brings the time into the logs. Calls of the servers would be delayed by that, and share fewer entries.
+        Box::pin(node.state()).await;
+    }
 }
 
 /// Returns a server's metrics, as a scrape shows them.
@@ -65,6 +79,7 @@ impl Installation {
 
         let clock_ms = time::now_ms() + CLOCK_LEAD_MS;
         let node = Arc::new(LocalNode::with_shards(clock_ms, ClusterVersion::NEWEST, SHARDS));
+        tokio::spawn(nudge_clock(Arc::clone(&node)));
 
         Self {
             node: Arc::new(CountingNode { node, counts, unreachable: Mutex::default() }),

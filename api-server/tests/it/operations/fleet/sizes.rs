@@ -208,26 +208,36 @@ fn measure(servers: usize, idle_time: Duration) -> Load {
     runtime.block_on(Box::pin(play_story(servers, idle_time)))
 }
 
+/// One number of the table.
+#[derive(Clone, Copy)]
+enum Cell {
+    /// The number differs between fleets only by chance.
+    Steady(usize),
+    /// Each server adds to the number.
+    Growing(usize),
+}
+
 /// Returns the numbers of one row of the table.
-fn columns(servers: usize, counts: &Counts) -> [usize; 8] {
+fn columns(servers: usize, counts: &Counts) -> [Cell; 8] {
     [
-        counts.provider_calls,
-        counts.commands,
-        counts.entries.len(),
-        counts.queries,
-        counts.email_polls,
-        counts.call_bytes,
-        counts.feed_messages / servers,
-        counts.feed_bytes / servers,
+        Cell::Steady(counts.provider_calls),
+        Cell::Steady(counts.commands),
+        Cell::Steady(counts.entries.len()),
+        Cell::Growing(counts.queries),
+        Cell::Growing(counts.email_polls),
+        Cell::Growing(counts.call_bytes),
+        Cell::Steady(counts.feed_messages / servers),
+        Cell::Steady(counts.feed_bytes / servers),
     ]
 }
 
-fn row(part: &str, fleet: &str, numbers: [usize; 8]) -> String {
-    let cells = numbers.map(|number| number.to_string()).join(" | ");
-    format!("| {part} | {fleet} | {cells} |\n")
+fn row(part: &str, fleet: &str, cells: [Cell; 8]) -> String {
+    let texts = cells.map(|(Cell::Steady(number) | Cell::Growing(number))| number.to_string());
+    format!("| {part} | {fleet} | {} |\n", texts.join(" | "))
 }
 
-/// Returns the table's rows for one part of the story. The last row continues the growth between the two largest fleets.
+/// Returns the table's rows for one part of the story. The last row continues the growth between the two largest fleets,
+/// and repeats the steady numbers of the largest.
 fn rows(part: &str, loads: &[Load], counts_of: impl Fn(&Load) -> &Counts) -> String {
     let numbers = |load: &Load| columns(load.servers, counts_of(load));
     let mut text = String::new();
@@ -238,9 +248,11 @@ fn rows(part: &str, loads: &[Load], counts_of: impl Fn(&Load) -> &Counts) -> Str
     let [.., smaller, larger] = loads else { panic!("there are several fleets") };
     let (added, further) = (larger.servers - smaller.servers, COMPUTED_SERVERS - larger.servers);
     let mut computed = numbers(larger);
-    for (number, before) in computed.iter_mut().zip(numbers(smaller)) {
-        let growth = number.saturating_sub(before);
-        *number += growth * further / added;
+    for pair in computed.iter_mut().zip(numbers(smaller)) {
+        if let (Cell::Growing(number), Cell::Growing(before)) = pair {
+            let growth = number.saturating_sub(before);
+            *number += growth * further / added;
+        }
     }
 
     text.push_str(&row(part, &format!("{COMPUTED_SERVERS}, computed"), computed));
