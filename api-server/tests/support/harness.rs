@@ -3,7 +3,7 @@
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 use std::sync::{Arc, OnceLock};
-use std::time::Duration;
+use std::time::{Duration, Instant};
 
 use api_app::app::{App, Options};
 use api_app::delivery::webhook_sender::Sender;
@@ -513,13 +513,14 @@ impl Server {
 
     /// Runs the reconciler until `done`.
     pub(crate) async fn reconcile_until(&self, ahead: Duration, done: impl AsyncFn() -> bool) {
+        let (what, began) = ("the reconciler's result", Instant::now());
         let rounds = async {
             while !done().await {
                 self.reconcile(ahead).await;
-                tokio::task::yield_now().await;
+                yield_or_time_out(what, began).await;
             }
         };
-        tokio::time::timeout(TIMEOUT, rounds).await.expect("the reconciler's result");
+        tokio::time::timeout(TIMEOUT, rounds).await.expect(what);
     }
 
     /// Runs the reconciler until the booking is in this state.
@@ -606,14 +607,24 @@ fn reads_search_index(request: &Request<Body>) -> bool {
         && (path.starts_with("/o/") || ends.iter().any(|end| path.ends_with(end)))
 }
 
+/// Lets other tasks run, or fails the test if it `began` to wait too long ago. A task that only yields keeps a paused clock
+/// from moving, so tokio's timeouts would never end its loop.
+async fn yield_or_time_out(what: &str, began: Instant) {
+    assert!(began.elapsed() < TIMEOUT, "timed out: {what}");
+    tokio::task::yield_now().await;
+}
+
 /// Polls until there is a value. `what` names it if the time runs out.
+///
+/// On a paused clock, `poll` has to sleep, or no timer of another task fires.
 pub(crate) async fn wait_for<T>(what: &str, mut poll: impl AsyncFnMut() -> Option<T>) -> T {
+    let began = Instant::now();
     let waiting = async {
         loop {
             if let Some(value) = poll().await {
                 return value;
             }
-            tokio::task::yield_now().await;
+            yield_or_time_out(what, began).await;
         }
     };
     tokio::time::timeout(TIMEOUT, waiting).await.expect(what)

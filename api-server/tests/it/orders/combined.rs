@@ -196,6 +196,8 @@ async fn payment_or_desk_sale_begins_again_only_if_the_colliding_order_gives_up(
         };
         let collision = async {
             let has_failed = async || {
+                // The paused clock moves only while all tasks sleep, and the request has timers.
+                tokio::time::sleep(Duration::from_millis(10)).await;
                 let booking = server.cluster.booking_now(lead).await;
                 (booking.attempt, booking.state) == (1, BookingState::Held)
             };
