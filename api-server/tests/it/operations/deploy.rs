@@ -22,6 +22,8 @@ const WORDS: [&str; 10] = [
 ];
 /// Metrics that Prometheus makes itself.
 const ITS_OWN: [&str; 1] = ["up"];
+/// Keys of a payment's metadata at Stripe, which begin like metrics.
+const METADATA_KEYS: [&str; 1] = ["rowlock_reference"];
 
 fn root() -> PathBuf {
     PathBuf::from("..")
@@ -145,7 +147,8 @@ fn every_documented_alert_and_metric_exists() {
         pages.map(|page| std::fs::read_to_string(page.unwrap().path()).unwrap()).collect();
     let exported = all_exported();
     let is_part = |it: char| it.is_ascii_alphanumeric() || it == '_';
-    for word in text.split(|it| !is_part(it)).filter(|word| word.starts_with("rowlock_")) {
+    let is_metric = |word: &&str| word.starts_with("rowlock_") && !METADATA_KEYS.contains(word);
+    for word in text.split(|it| !is_part(it)).filter(is_metric) {
         assert!(exported.iter().any(|name| name.starts_with(word)), "{word} is not exported");
     }
 }
