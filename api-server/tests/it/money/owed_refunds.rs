@@ -150,6 +150,8 @@ async fn p6_refund_of_a_late_charge_is_settled_by_hand_only_once_the_provider_ha
     let (event, booking) = charged_late(&server, &psp).await;
     let (charge, settle) =
         (psp.events().pop().unwrap(), format!("/bookings/{booking}/refunds/0/settle"));
+    // The booking is a day old, so the server asks the provider, which would otherwise pay.
+    psp.fail_next("refund", Fault::Broken);
     http!(server, "organiser" POST settle {"reference": "transfer 7"} => 409 "booking-state-conflict");
 
     looked_after(&server, async || !server.cluster.booking_now(booking).await.owes_late()).await;
