@@ -274,10 +274,16 @@ fn scans_let_a_later_query_and_other_tasks_pass() {
     play(async |scene| {
         let leader = scene.node(scene.leader().1);
         let event = Bytes::copy_from_slice(&scene.event.to_bytes());
-        let ask = async |is_scan: bool| {
+        let ask = async |number: u32| {
+            let is_scan = number < 20;
             let (slot, event) = (scene.event.slot().number().into(), event.clone());
             let kind = if is_scan {
-                v1::query::Kind::GetSeats(v1::GetSeats { event })
+                // Equal scans would be answered together.
+                v1::query::Kind::ListBookings(v1::ListBookings {
+                    event,
+                    after_seq: number,
+                    limit: 10,
+                })
             } else {
                 v1::query::Kind::GetEvent(v1::GetEvent { event })
             };
@@ -291,7 +297,7 @@ fn scans_let_a_later_query_and_other_tasks_pass() {
             assert!(matches!(answer.body, Some(v1::answer::Body::Result(_))), "{answer:?}");
             is_scan
         };
-        let mut asked: FuturesUnordered<_> = (0..=20).map(|number| ask(number < 20)).collect();
+        let mut asked: FuturesUnordered<_> = (0..=20).map(&ask).collect();
         assert_eq!(asked.next().await, Some(false), "the last query is answered first");
         assert_eq!(asked.next().await, Some(true));
         let ready = std::iter::from_fn(|| asked.next().now_or_never().flatten()).count();
