@@ -45,6 +45,7 @@ fn only_purchases_payments_and_moves_are_exempt_from_the_ban_on_commands() {
     let exempt = [
         "app/src/purchase.rs",
         "money/payment/refunds.rs",
+        "money/payment/failed_refunds.rs",
         "money/payment/lost_refunds.rs",
         "money/payment/unfinished.rs",
         "orders/moves/mod.rs",
