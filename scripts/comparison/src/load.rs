@@ -182,6 +182,8 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<()> {
         cpu_us_per_hold: cost.cpu_us_per_hold,
         worked_on_s: cost.worked_on_s,
         generator_us_per_hold: Some(cost.generator_us_per_hold),
+        raft_us_per_hold: None,
+        busiest_raft_us_per_hold: None,
     };
     writeln!(std::io::stdout(), "{}", serde_json::to_string(&run)?)?;
     anyhow::ensure!(run.double_sales == 0, "{} seats were sold twice", run.double_sales);

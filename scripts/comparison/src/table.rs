@@ -61,7 +61,9 @@ fn markdown(lines: &[Line]) -> String {
     }
     for runs in groups(&all, |measured| measured.part) {
         let (title, tables) = match runs[0].part {
-            Part::Local => ("No delay between replicas", figures(&runs) + &ratios(&runs) + &together(&runs)),
+            Part::Local => {
+                ("No delay between replicas", figures(&runs) + &ratios(&runs) + &together(&runs))
+            }
             Part::Delayed => {
                 ("Replicas behind the delaying proxy", figures(&runs) + &ratios(&runs))
             }
@@ -157,7 +159,8 @@ fn together(runs: &[&Measured]) -> String {
         let ratio = |other: Design| {
             let rounds = groups(&load, |measured| measured.round).into_iter();
             let ratios = rounds.filter_map(|round| {
-                let of = |design| Some(round.iter().find(|it| it.design == design)?.run.holds_per_s);
+                let of =
+                    |design| Some(round.iter().find(|it| it.design == design)?.run.holds_per_s);
                 Some(of(Design::Together)? / of(other)?)
             });
             Spread::of(ratios.collect()).map(|it| it.show(|ratio| format!("{ratio:.2}")))
