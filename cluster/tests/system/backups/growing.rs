@@ -440,7 +440,10 @@ async fn p10_three_shards_become_twelve_under_load_and_lose_nothing() {
     until("all emails", async || recipients(dir).len() >= addresses.len()).await;
     assert_eq!(recipients(dir), addresses);
     let log = fs::read_to_string(dir.join("api.log")).unwrap();
-    assert!(!log.contains("ERROR") && !log.contains("reloading the state"), "{log}");
+    // The seal does not wait for the reconciler, which reads the state in any case.
+    let has_reloaded =
+        |line: &str| line.contains("reloading the state") && !line.contains("api-reconciler");
+    assert!(!log.contains("ERROR") && !log.lines().any(has_reloaded), "{log}");
     for (event, _) in &events {
         let audit = new.run(&format!("audit verify {event} --from feeds")).await.exits(0).json();
         assert_eq!((&audit["matches"], &audit["unchecked"]), (&json!(true), &json!(0)), "{audit}");
