@@ -7,7 +7,7 @@ use api_payments::test_mode::wrap_if_test;
 use rowlock_client::types::{BookingId, BookingState};
 use serde_json::json;
 
-use crate::crash_points::CrashPoint;
+use crate::crash_points::{CrashPoint, CrashingProvider, ProviderFault};
 use crate::harness::{Server, visa};
 use crate::psp::{Account, Fault, Psp, Status};
 
@@ -175,6 +175,36 @@ async fn p6_a_confirmation_that_never_came_is_cancelled() {
     assert_eq!(psp.intents()[0].status, Status::Canceled);
     check!(server.pay_with(&booking, "pm_card_visa", "k").await => 200);
     assert_eq!(psp.account(&booking), PAID);
+}
+
+#[tokio::test]
+async fn payment_in_flight_when_its_event_is_cancelled_does_not_ask_for_a_retry() {
+    for (method, status, code, detail) in [
+        ("pm_card_visa", 409, "sale-closed", "the event was cancelled"),
+        ("pm_card_visa_chargeDeclined", 402, "card-declined", "the booking was released"),
+    ] {
+        // Each call has two crash points, so the payment stops when the bank has answered.
+        let (psp, gate) = (Psp::start().await.unwrap(), CrashPoint::new(3));
+        let server = Server::with_provider(Arc::new(CrashingProvider {
+            inner: Arc::new(psp.client(true)),
+            gate: Arc::clone(&gate),
+            create: ProviderFault::None,
+            fault: ProviderFault::None,
+        }));
+        let event = server.event().await;
+        let booking = server.book(&event, "alice").await.id();
+
+        let (reply, ()) = tokio::join!(server.pay_with(&booking, method, "k"), async {
+            gate.stopped().await;
+            http!(server, "organiser" POST "/events/{event}/cancel" {} => 200);
+            gate.open();
+        });
+
+        reply.problem(status, code);
+        assert!(reply.text.contains(detail), "{}", reply.text);
+        assert_eq!(server.state(booking.parse().unwrap()).await, BookingState::Released);
+        assert_eq!(psp.account(&booking), Account::default());
+    }
 }
 
 #[tokio::test]

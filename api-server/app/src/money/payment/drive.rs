@@ -199,7 +199,9 @@ async fn execute_on_cluster(
 
     result.unwrap_or_else(|error| match error {
         ClusterError::Refused(refusal) => {
-            if refusal.code != ErrorCode::PaymentFenced {
+            if refusal.code == ErrorCode::SaleClosed {
+                tracing::info!(booking = %id, ?step, "the event was cancelled during a payment");
+            } else if refusal.code != ErrorCode::PaymentFenced {
                 tracing::error!(booking = %id, %refusal, ?step, "the cluster refused a payment step");
             }
             StepResult::Fenced

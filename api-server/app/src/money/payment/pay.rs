@@ -24,7 +24,9 @@ use api_payments::saga::{
 };
 use rowlock_client::combined::{CombinedOrder, OrderShare};
 use rowlock_client::transport::requests;
-use rowlock_client::types::{Booking, BookingId, BookingState, DirectSale, Tender};
+use rowlock_client::types::{
+    Booking, BookingId, BookingState, DirectSale, EventId, EventState, Tender,
+};
 use rowlock_client::{Answered, Error, key};
 use rowlock_proto::{ErrorCode, RequestKey, UserId};
 use serde_json::json;
@@ -48,6 +50,7 @@ const POLL_INTERVAL: Duration = Duration::from_secs(1);
 
 /// Failure reasons that mean an attempt was interrupted, not declined, so that another attempt may begin.
 const INTERRUPTED: [&str; 3] = [ABANDONED, CANCELED, OVERTAKEN];
+const EXPIRED_DETAIL: &str = "the hold has expired; nothing was charged";
 
 /// A customer's request to pay.
 #[derive(Clone, Debug)]
@@ -199,8 +202,7 @@ async fn begin_or_join(
             BookingState::Confirmed => return Ok(Paid::Done(found)),
             BookingState::Expired => return Err(expired_problem(app)),
             BookingState::Released | BookingState::RefundDue | BookingState::Refunded => {
-                let what = "the booking was released and can't be paid";
-                return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+                return Err(released_problem());
             }
             BookingState::Paying | BookingState::Capturing => {
                 match join_attempt(app, payment, booking.attempt, deadline).await? {
@@ -389,7 +391,17 @@ async fn result_of_attempt(
         }
         (Outcome::Declined { reason }, booking) => {
             let booking = booking.map_or(attempt.booking, |answered| answered.value);
-            Err(declined_problem(&reason, &booking))
+            let problem = declined_problem(&reason, &booking);
+
+            let has_lost_hold = matches!(
+                problem.code(),
+                ErrorCode::BookingStateConflict | ErrorCode::BookingExpired
+            );
+            if has_lost_hold && Box::pin(is_cancelled(app, booking.event)).await {
+                let what = "the event was cancelled; nothing was charged";
+                return Err(Problem::new(ErrorCode::SaleClosed, what));
+            }
+            Err(problem)
         }
         (Outcome::Refunded, _) => Err(Problem::new(
             ErrorCode::BookingExpired,
@@ -404,6 +416,12 @@ async fn result_of_attempt(
         }
         (Outcome::Open, _) => Err(unknown_outcome_problem()),
     }
+}
+
+/// Returns false if the event can't be read, since the outcome of the payment is certain without it.
+async fn is_cancelled(app: &App, event: EventId) -> bool {
+    let found = app.inventory.event(event).await;
+    found.is_ok_and(|found| found.value.state == EventState::Cancelled)
 }
 
 /// Waits for an attempt that another request started, and returns its result. If no task on this server is running the
@@ -443,8 +461,7 @@ async fn join_attempt(
             }
             BookingState::Expired => return Err(expired_problem(app)),
             BookingState::Released | BookingState::RefundDue | BookingState::Refunded => {
-                let what = "the booking was released and can't be paid";
-                return Err(Problem::new(ErrorCode::BookingStateConflict, what));
+                return Err(released_problem());
             }
             BookingState::Paying | BookingState::Capturing | BookingState::Held => {}
         }
@@ -679,6 +696,16 @@ fn request_id(payment: &Payment) -> String {
 
 /// Returns the problem for a customer whose payment failed for this reason.
 pub fn declined_problem(reason: &str, booking: &Booking) -> Problem {
+    // These failures would ask for a retry, which is useless once the hold has ended.
+    if INTERRUPTED.contains(&reason) || reason == PROVIDER_DOWN {
+        if booking.state == BookingState::Released {
+            return released_problem();
+        }
+        if booking.state == BookingState::Expired {
+            return Problem::new(ErrorCode::BookingExpired, EXPIRED_DETAIL);
+        }
+    }
+
     match reason {
         ABANDONED | CANCELED | OVERTAKEN => interrupted_problem(),
         PROVIDER_DOWN => Problem::new(
@@ -700,6 +727,7 @@ pub fn declined_problem(reason: &str, booking: &Booking) -> Problem {
         reason => {
             let hold_status = match booking.state {
                 BookingState::Expired => "the hold has expired",
+                BookingState::Released => "the booking was released",
                 _ => "the seats are still held: try another card",
             };
             // These decline codes give no further reason.
@@ -743,7 +771,11 @@ fn provider_down_problem(wait: Duration) -> Problem {
 
 fn expired_problem(app: &App) -> Problem {
     app.metrics.count_payment("too_late");
-    Problem::new(ErrorCode::BookingExpired, "the hold has expired; nothing was charged")
+    Problem::new(ErrorCode::BookingExpired, EXPIRED_DETAIL)
+}
+
+fn released_problem() -> Problem {
+    Problem::new(ErrorCode::BookingStateConflict, "the booking was released and can't be paid")
 }
 
 fn unknown_outcome_problem() -> Problem {
