@@ -21,8 +21,8 @@ use tokio::time::{Instant, timeout_at};
 use crate::cards::contains_card_number;
 use crate::incoming::Declaration;
 
-/// Timeout of a request. It is longer than any route waits for the cluster or a provider, so that the route gives up
-/// first and can report what it knows.
+/// Timeout of a request. It is longer than a route waits for one call to the cluster or a provider, so that the route
+/// usually gives up first and can report what it knows.
 const ROUTE_TIME_MAX: Duration = Duration::from_secs(30);
 const REQUEST_ID: HeaderName = HeaderName::from_static("x-request-id");
 const REQUEST_ID_CHARS_MAX: usize = 64;

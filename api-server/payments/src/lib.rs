@@ -12,6 +12,7 @@
 //!   charged. If the provider no longer knows the intent, that counts only where [`saga::resume_expired`] says so.
 //! - A provider's timeout never ends an attempt: the booking stays in payment and keeps its seats.
 
+mod call_timeout;
 pub mod circuit_breaker;
 pub mod paypal;
 pub mod provider;

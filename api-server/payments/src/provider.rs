@@ -6,10 +6,16 @@ use api_base::secret::Secret;
 use api_base::trace;
 use futures_util::future::BoxFuture;
 
+use crate::call_timeout;
 use crate::traffic::Traffic;
 
-/// Timeout of a call to a provider. After it, the outcome of the call is unknown.
+/// Timeout of each call that an operation makes to a provider. After it, the outcome of the operation is unknown.
 const PROVIDER_TIME_MAX: Duration = Duration::from_secs(8);
+/// Timeout of all calls of an operation together. The circuit breaker does not count it, since the provider answers.
+///
+/// P6: it is shorter than the pause between two of Stripe's hourly keys. Otherwise a refund that began before staff paid
+/// it themselves could go on under the next hour's key.
+const OPERATION_TIME_MAX: Duration = Duration::from_secs(45);
 /// PayPal keeps 127 characters of a description, and Stripe more.
 pub const DESCRIPTION_BYTES_MAX: usize = 127;
 
@@ -331,11 +337,13 @@ impl Error {
 
 pub type Answer<'a, T> = BoxFuture<'a, Result<T, Error>>;
 
-/// Awaits a provider call in a tracing span. Returns `NoResponse` if the call takes longer than `PROVIDER_TIME_MAX`.
+/// Awaits an operation of a provider in a tracing span. Returns `NoResponse` if one of its calls takes longer than
+/// `PROVIDER_TIME_MAX`, or all of them longer than `OPERATION_TIME_MAX`.
 pub async fn with_timeout<T>(answer: Answer<'_, T>) -> Result<T, Error> {
     let answer = async {
-        let answer = tokio::time::timeout(PROVIDER_TIME_MAX, answer).await;
-        answer.unwrap_or_else(|_| Err(Error::no_response("no answer in time".to_owned())))
+        let calls = call_timeout::run(PROVIDER_TIME_MAX, answer);
+        let answer = Box::pin(tokio::time::timeout(OPERATION_TIME_MAX, calls)).await.ok().flatten();
+        answer.unwrap_or_else(|| Err(Error::no_response("no answer in time".to_owned())))
     };
     trace::client_span(|| "payment provider".into(), answer).await
 }
@@ -469,5 +477,36 @@ pub trait Provider: Send + Sync + std::fmt::Debug {
     /// charge has to be read.
     fn lists_refunds(&self, _intent: Option<&str>) -> bool {
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::traffic::{Limits, Operation};
+
+    /// Returns true if an operation whose calls take these times ends before its timeout.
+    async fn ends_in_time(seconds_of_calls: &[u64]) -> bool {
+        let traffic = Traffic::new("paypal", Limits::Total);
+        let operation: Answer<'_, ()> = Box::pin(async {
+            for seconds in seconds_of_calls {
+                traffic.admit(Operation::get("read")).await;
+                tokio::time::sleep(Duration::from_secs(*seconds)).await;
+            }
+            Ok(())
+        });
+        with_timeout(operation).await.is_ok()
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn each_call_of_an_operation_has_its_own_timeout() {
+        assert!(ends_in_time(&[7, 7, 7, 7]).await);
+        assert!(!ends_in_time(&[9]).await);
+        assert!(!ends_in_time(&[1, 9, 1]).await);
+    }
+
+    #[tokio::test(start_paused = true)]
+    async fn p6_operation_of_many_slow_calls_ends_within_a_minute() {
+        assert!(!ends_in_time(&[6; 10]).await);
     }
 }

@@ -1,4 +1,4 @@
-//! Counts and paces the HTTP calls to a provider, retries included.
+//! Counts and paces the HTTP calls to a provider, retries included. Each call restarts its operation's `call_timeout`.
 //!
 //! Background work runs in a [`Turn`], for which it has taken one token of a [`TokenBucket`]. A token pays for four calls,
 //! and at Stripe for only one call to each endpoint. Each further call is charged to the bucket as it is made, and the
@@ -6,8 +6,8 @@
 //! wait.
 //!
 //! The first token is taken before the work reads its booking, so that it does not act on old data after a long wait.
-//! Later waits are short, since they count towards the timeouts that open the circuit breaker. A debt that is left delays
-//! the next turn instead.
+//! Later waits are short, since at Stripe they count towards the timeout of their call. A debt that is left delays the
+//! next turn instead.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError};
@@ -16,6 +16,7 @@ use std::time::Duration;
 use axum::http::Method;
 use tokio::time::Instant;
 
+use crate::call_timeout;
 use crate::token_bucket::TokenBucket;
 
 const CALLS_PER_TOKEN: f64 = 4.0;
@@ -191,6 +192,8 @@ impl Traffic {
         let charged = TURN.try_with(|turn| turn.charge(operation.name, self.limits));
         let wait = charged.unwrap_or_default();
         if !wait.is_zero() {
+            // The wait must not use up the time of the previous call, which was answered.
+            call_timeout::restart();
             tokio::time::sleep(wait).await;
         }
         self.count(operation.name);
@@ -198,6 +201,8 @@ impl Traffic {
 
     /// Counts a call that must not wait, because sales wait for its answer too.
     pub(crate) fn count(&self, operation: &'static str) {
+        call_timeout::restart();
+
         let work = TURN.try_with(|turn| turn.work).unwrap_or(Work::Request);
         *lock(&self.counts).calls.entry((operation, work)).or_default() += 1;
     }

@@ -16,6 +16,7 @@ use rowlock_client::{Answered, Error, Principal, Refusal};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::{cash_step, round_cash};
 use serde_json::json;
+use tokio::time::Instant;
 
 use super::pending_changes::current_purchase;
 use crate::access::order::OrderAccess;
@@ -234,10 +235,13 @@ async fn pay_out(Call { app, request, .. }: &Call, purchase: &Purchase, applied:
     let is_disputed =
         purchase.bookings().any(|order| movements::standing_chargebacks(order).next().is_some());
 
+    let deadline = Instant::now() + refunds::PAY_OUT_TIME_MAX;
     for Outcome { booking: after, refund } in &mut applied.outcomes {
         if let Some(before) = purchase.booking(after.value.id).filter(|_| refund.is_some()) {
             let key = part_key(request.step_key(), before.id);
-            *after = Box::pin(refunds::pay_out_under(app, before, after.clone(), Some(key))).await;
+            *after =
+                Box::pin(refunds::pay_out_under(app, before, after.clone(), Some(key), deadline))
+                    .await;
             if is_disputed {
                 refunds::cut_desk_refunds(app, &mut after.value).await;
             }

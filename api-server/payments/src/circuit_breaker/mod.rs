@@ -11,13 +11,14 @@ use tokio::time::Instant;
 
 use self::failures::Failures;
 use self::state::Breaker;
+use crate::call_timeout;
 use crate::provider::{
     Activity, Answer, CardForm, Charge, Dispute, Error, FraudSignals, Intent, IntentChain,
     NewIntent, NewRefund, Provider, ProviderWebhook, RefundSummary, WebhookError,
 };
 use crate::traffic::Traffic;
 
-/// Timeout of a call. Shorter than the time that the saga gives a provider.
+/// Timeout of each HTTP call of an operation. Shorter than the time that the saga gives a provider.
 const CALL_TIME_MAX: Duration = Duration::from_millis(7_500);
 
 #[derive(Debug)]
@@ -54,7 +55,7 @@ impl CircuitBreaker {
         Box::pin(async move {
             self.breaker().admit(self.now()).map_err(Error::Down)?;
             let late = || Err(Error::no_response(format!("no answer in {CALL_TIME_MAX:?}")));
-            let answer = tokio::time::timeout(CALL_TIME_MAX, call).await.unwrap_or_else(|_| late());
+            let answer = call_timeout::run(CALL_TIME_MAX, call).await.unwrap_or_else(late);
             match &answer {
                 Err(Error::NoResponse(_)) => {
                     self.failures().record_failure(self.now());

@@ -8,8 +8,8 @@ use std::time::Duration;
 use crate::provider::Error;
 
 const HOUR_MS: u64 = 60 * 60 * 1000;
-/// Time at the start of each hour in which no key is used. It exceeds the duration of a call and the clock skew between
-/// servers, so that calls with the previous hour's key have ended.
+/// Time at the start of each hour in which no key is used. It exceeds the duration of an operation and the clock skew
+/// between servers, so that refunds that began in the previous hour have ended.
 const HOUR_BEGIN_MS: u64 = 60 * 1000;
 
 /// Returns the key that replaces `first_key` now. P6: it fails while another server may still pay under the last one.

@@ -14,6 +14,7 @@ pub(crate) mod provider_webhooks;
 mod providers;
 mod reconcile;
 mod reported_issues;
+mod slow_provider;
 mod stripe;
 pub(crate) mod three_d_secure;
 mod whole_units;

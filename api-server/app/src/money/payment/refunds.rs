@@ -12,6 +12,7 @@
 //!   webhook.
 //! - The provider doesn't respond: the refund stays owed, raises an alert, and is retried within seconds.
 //! - The provider refuses: likewise, but the reconciler waits for an hour (`refund_refusals`).
+//! - The provider is slow: a request stops waiting in time to answer, and the reconciler pays what is still owed.
 //! - The refund fails after it was settled: `failed_refunds` makes it owed again.
 //! - The payment is foreign (`ownership`): the refund stays owed until its program settles it.
 //! - Another date of the purchase records a chargeback that should reduce the refund: `chargeback_shifts` deducts it.
@@ -36,6 +37,7 @@ use rowlock_client::types::{Booking, BookingId, BookingState, RequestKey};
 use rowlock_client::{Answered, CLUSTER};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
+use tokio::time::{Instant, timeout_at};
 
 use super::refund_note::Note;
 use super::refund_refusals::{self, RefusalKind};
@@ -43,6 +45,9 @@ use super::shares::{Shares, key_prefix, provider_refunds};
 use super::{ownership, recorded_refunds};
 use crate::app::App;
 use crate::money::receipts;
+
+/// Longest time that a request waits for the payment of all its refunds, so that it can answer before its timeout.
+pub(crate) const PAY_OUT_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// Returns the refunds that are not paid yet.
 fn owed_refunds(booking: &Booking) -> impl Iterator<Item = Refund<'_>> {
@@ -375,20 +380,25 @@ pub(crate) async fn pay_out(
     before: &Booking,
     after: Answered<Booking>,
 ) -> Answered<Booking> {
-    Box::pin(pay_out_under(app, before, after, None)).await
+    let deadline = Instant::now() + PAY_OUT_TIME_MAX;
+    Box::pin(pay_out_under(app, before, after, None, deadline)).await
 }
 
-/// Like [`pay_out`]. The payment of the booking's latest refund at the provider is recorded under `key`.
+/// Like [`pay_out`], until `deadline`. The payment of the booking's latest refund at the provider is recorded under `key`.
 pub(crate) async fn pay_out_under(
     app: &App,
     before: &Booking,
     mut after: Answered<Booking>,
     key: Option<RequestKey>,
+    deadline: Instant,
 ) -> Answered<Booking> {
     receipts::note_refund(app, before, &after.value).await;
 
-    let _work = app.running_payments.enter(before.id);
-    Box::pin(pay_with_waiting_shares(app, &mut after.value, key)).await.ok();
+    if Instant::now() < deadline {
+        let _work = app.running_payments.enter(before.id);
+        let paying = Box::pin(pay_with_waiting_shares(app, &mut after.value, key));
+        timeout_at(deadline, paying).await.ok();
+    }
     after
 }
 
@@ -401,7 +411,8 @@ pub(crate) async fn pay_out_unlinked(
     receipts::note_refund(app, before, &after.value).await;
 
     let _work = app.running_payments.enter(before.id);
-    Box::pin(pay_own_refunds(app, &mut after.value, None)).await.ok();
+    let deadline = Instant::now() + PAY_OUT_TIME_MAX;
+    timeout_at(deadline, Box::pin(pay_own_refunds(app, &mut after.value, None))).await.ok();
     after
 }
 
