@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use api_app::delivery::email_queue::Priority;
 use api_app::notify::{self, Lanes, Transport};
@@ -19,7 +20,7 @@ use tokio::sync::Semaphore;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::Cluster;
-use crate::harness::{Server, until, venue_with_floor};
+use crate::harness::{Server, pass, until, venue_with_floor};
 use crate::support::seasons::{Season, subscriber};
 use crate::support::transfers::{ANN, Order};
 use crate::support::waiting::sold_out;
@@ -121,6 +122,14 @@ async fn reschedule(server: &Server, event: &str) {
     http!(server, "organiser" PATCH "/events/{event}" {"date": "2099-12-22T19:00:00Z"} => 200);
 }
 
+/// Puts Bob on the waitlist of a sold-out event. Returns the event, and the booking that has all its seats.
+async fn bob_waits(server: &Server) -> (String, String) {
+    let (event, all) = sold_out(server).await;
+    server.add_user("bob").await;
+    http!(server, "bob" POST "/events/{event}/waitlist" {"quantity": 1} => 201);
+    (event, all)
+}
+
 /// Takes the consumer over at the revision `after`, and handles all changes so far.
 async fn take_over(server: &Server, after: u64) {
     let mut lanes = Lanes::new(server.app.clone(), Transport::Email, SHARD);
@@ -198,9 +207,7 @@ async fn ticket_and_waitlist_offer_overtake_renewals_and_the_ticket_also_the_off
     let post = Post::holding(|email| email.to != ANN);
     let server = &post.server(&Cluster::new());
     let season = Season::kept(server).await;
-    let (event, all) = sold_out(server).await;
-    server.add_user("bob").await;
-    http!(server, "bob" POST "/events/{event}/waitlist" {"quantity": 1} => 201);
+    let (_, all) = bob_waits(server).await;
 
     let position = server.cluster.revision().await;
     check!(season.offer(&json!([subscriber("fan", &[1])])).await => .kept == 1);
@@ -219,6 +226,32 @@ async fn ticket_and_waitlist_offer_overtake_renewals_and_the_ticket_also_the_off
     };
     die_after(server, position, Box::pin(overtake)).await;
     assert_eq!([ANN, "bob", "fan"].map(|to| post.count(to)), [1, 1, 1]);
+}
+
+#[tokio::test]
+async fn waitlist_offer_overtakes_a_ticket_of_the_same_batch_or_an_earlier_one() {
+    for is_same_batch in [true, false] {
+        let post = Post::holding(|email| email.to == ANN);
+        let server = &post.server(&Cluster::new());
+        let (_, all) = bob_waits(server).await;
+
+        let position = server.cluster.revision().await;
+        Order::new(server).await;
+        if is_same_batch {
+            give_back(server, &all, &[0]).await;
+        }
+
+        let overtake = async {
+            post.until_held(1).await;
+            if !is_same_batch {
+                give_back(server, &all, &[0]).await;
+                pass(Duration::from_secs(1)).await;
+            }
+            post.until_accepted("bob", 1).await;
+        };
+        die_after(server, position, Box::pin(overtake)).await;
+        assert_eq!((post.count("bob"), post.count(ANN)), (1, 0));
+    }
 }
 
 #[tokio::test]

@@ -1,17 +1,16 @@
-//! Sends the notifications of one class in the order of the feed, and reads ahead while slower lanes work.
+//! Sends the notifications of one class in the order of the feed, and reads ahead while other lanes work.
 
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use futures_util::future::{BoxFuture, join};
 use rowlock_client::types::{Change, ShardId};
 use rowlock_client::{Error, Watch};
 use rowlock_facts::attributes::names::Notified;
 use rowlock_facts::attributes::{AttributesOf, Patch};
-use tokio_util::sync::CancellationToken;
 
 use super::STEP_MAX;
 use super::class::Class;
+use super::round::Round;
 use crate::notify::bookmarks::Bookmarks;
 use crate::notify::trigger::Batch;
 use crate::notify::{Notifier, unavailable};
@@ -95,51 +94,47 @@ impl Lane {
     }
 
     /// Sends this lane's part of `changes`, however many attempts that takes. If a failure went to the consumer, its pause
-    /// would stop the faster lanes too. Fails only if the feed can't be read.
-    pub(super) async fn finish(&mut self, changes: &[Change]) -> Result<(), Error> {
+    /// would stop the other lanes too. Fails only if the feed can't be read. The caller must keep `round` going.
+    pub(super) async fn finish(&mut self, changes: &[Change], round: &Round) -> Result<(), Error> {
         if self.send(changes).await.is_ok() {
             return Ok(());
         }
 
         // The retries take in later changes too, whose emails show whether the mail server works.
         let last_revision = changes.last().map_or(0, |change| change.revision);
-        Box::pin(self.follow(last_revision, &CancellationToken::new())).await
+        Box::pin(self.follow(last_revision, round)).await
     }
 
-    /// Runs `slower`, and follows the feed meanwhile. A batch that has begun by the end of `slower` is completed.
-    pub(super) async fn overtake(
-        &mut self,
-        slower: BoxFuture<'_, Result<(), Error>>,
-    ) -> Result<(), Error> {
-        let is_over = CancellationToken::new();
-        let slower = async {
-            let result = slower.await;
-            is_over.cancel();
-            result
-        };
+    /// Follows the feed until the round is over.
+    pub(super) async fn read_ahead(&mut self, round: &Round) {
+        if round.is_over() {
+            return;
+        }
 
-        let ahead = async {
-            self.write_bookmark().await;
-            if let Err(error) = self.follow(u64::MAX, &is_over).await {
-                tracing::warn!(shard = self.shard.0, %error, "reading ahead of a mailing failed");
-            }
-        };
-        join(slower, Box::pin(ahead)).await.0
+        self.write_bookmark().await;
+        if let Err(error) = Box::pin(self.follow(u64::MAX, round)).await {
+            tracing::warn!(shard = self.shard.0, %error, "reading ahead in the feed failed");
+        }
     }
 
-    /// Reads the feed after this lane's position, and sends its part of it, up to the revision `end` or until `stop`.
-    async fn follow(&mut self, end: u64, stop: &CancellationToken) -> Result<(), Error> {
+    /// Reads the feed after this lane's position, and sends its part of it, up to the revision `end` or until the round
+    /// is over.
+    async fn follow(&mut self, end: u64, round: &Round) -> Result<(), Error> {
         let mut feed = self.watch();
         let mut pause = Duration::ZERO;
 
         while self.position < end {
-            let next = stop.run_until_cancelled(Box::pin(next_batch(&mut feed))).await;
+            let next = round.unless_over(Box::pin(next_batch(&mut feed))).await;
             let Some(changes) = next.transpose()? else { break };
 
-            if let Err(error) = self.send(&changes).await {
+            let work = round.begin_work();
+            let sent = self.send(&changes).await;
+            drop(work);
+
+            if let Err(error) = sent {
                 tracing::warn!(shard = self.shard.0, %error, "sending notifications failed");
                 pause = (pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
-                stop.run_until_cancelled(tokio::time::sleep(pause)).await;
+                round.unless_over(tokio::time::sleep(pause)).await;
                 feed = self.watch();
             } else {
                 pause = Duration::ZERO;

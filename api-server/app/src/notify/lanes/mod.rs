@@ -1,14 +1,16 @@
-//! Follows a shard's feed in three lanes, so that a ticket never waits behind a mass mailing (decision 0105).
+//! Follows a shard's feed in three lanes, so that a ticket never waits behind a mass mailing, and a waitlist offer behind
+//! neither (decision 0105).
 //!
 //! ```text
 //!   feed       ...|== the consumer's batch ==|-------- later changes -------->
-//!   personal      |  first                   | reads ahead until both others are done
-//!   automatic     |  second                  | reads ahead until `mass` is done
-//!   mass          |  last                    |
+//!   personal      |  at once                 | reads ahead while another lane sends
+//!   automatic     |  at once                 | reads ahead while another lane sends
+//!   mass          |  after `personal`        |
 //! ```
 //!
 //! All lanes run under the lease of one consumer. Its position means that every notification up to it is sent, as it does
-//! for servers of earlier releases, for `rowctl backup seal` and for alerts. Without a mailing, no lane reads ahead.
+//! for servers of earlier releases, for `rowctl backup seal` and for alerts. A quick batch of tickets needs no
+//! reading ahead.
 //!
 //! The code handles these failures:
 //! - The server stops, or loses its lease: each lane's bookmark tells the next server what to skip.
@@ -23,14 +25,19 @@
 
 mod class;
 mod lane;
+mod round;
+
+use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use futures_util::future::join;
 use rowlock_client::Error;
 use rowlock_client::consume::Handle;
 use rowlock_client::types::{Change, ShardId};
 
 use self::class::Class;
 use self::lane::Lane;
+use self::round::Round;
 use super::bookmarks::Bookmarks;
 use super::{Notifier, Transport};
 use crate::app::App;
@@ -38,6 +45,8 @@ use crate::app::App;
 /// Limit of changes per batch. At most this many changes are handled twice in each lane after a server dies. A purchase
 /// is four or five, and a batch must have several windows of emails, since each ends with the wait for its slowest.
 const STEP_MAX: usize = 1_024;
+/// Offers wait this long for a batch of tickets. Reading ahead opens a second feed, which most batches are too short for.
+const READ_AHEAD_DELAY: Duration = Duration::from_secs(1);
 
 /// Sends the notifications of one shard by one transport. Clones share the keys of what was sent.
 #[derive(Clone, Debug)]
@@ -69,6 +78,52 @@ impl Lanes {
         self.has_resumed = true;
         Ok(())
     }
+
+    /// Sends the notifications of `changes`, and those of later changes that come up meanwhile.
+    async fn send(&mut self, changes: &[Change]) -> Result<(), Error> {
+        if !self.has_resumed {
+            self.resume().await?;
+        }
+
+        let round = Round::default();
+        let round = &round;
+        let (main_work, automatic_work) = (round.begin_work(), round.begin_work());
+
+        let Self { personal, automatic, mass, .. } = self;
+        let (has_automatic, has_mailing) = (automatic.has_work(changes), mass.has_work(changes));
+
+        let tickets_and_mailing = async move {
+            // The consumer can retry a failure only once the other lane has finished.
+            if has_automatic {
+                personal.finish(changes, round).await?;
+            } else {
+                personal.send(changes).await?;
+            }
+
+            let mailing = async move {
+                let result = mass.finish(changes, round).await;
+                drop(main_work);
+                result
+            };
+            join(mailing.boxed(), personal.read_ahead(round).boxed()).await.0
+        };
+
+        let offers = async move {
+            let result = automatic.finish(changes, round).await;
+            drop(automatic_work);
+
+            if result.is_ok() {
+                if !has_mailing {
+                    round.unless_over(tokio::time::sleep(READ_AHEAD_DELAY)).await;
+                }
+                automatic.read_ahead(round).await;
+            }
+            result
+        };
+
+        let (first, second) = join(tickets_and_mailing.boxed(), offers.boxed()).await;
+        first.and(second)
+    }
 }
 
 impl Handle for Lanes {
@@ -88,27 +143,7 @@ impl Handle for Lanes {
     }
 
     async fn changes(&mut self, _: ShardId, changes: &[Change]) -> Result<(), Error> {
-        if !self.has_resumed {
-            self.resume().await?;
-        }
-
-        let Self { personal, automatic, mass, .. } = self;
-        personal.send(changes).await?;
-
-        let has_mailing = mass.has_work(changes);
-        if !has_mailing && !automatic.has_work(changes) {
-            return Ok(());
-        }
-
-        let slower = async move {
-            automatic.finish(changes).await?;
-            if has_mailing {
-                automatic.overtake(mass.finish(changes).boxed()).await
-            } else {
-                Ok(())
-            }
-        };
-        Box::pin(personal.overtake(slower.boxed())).await
+        self.send(changes).await
     }
 
     async fn read_anew(&mut self, shard: ShardId, oldest: Option<u64>) -> Result<u64, Error> {

@@ -1,0 +1,41 @@
+//! Decides how long lanes read ahead: until the first moment at which none of them is sending.
+
+use std::sync::atomic::{AtomicUsize, Ordering};
+
+use tokio_util::sync::CancellationToken;
+
+/// The handling of one batch of the consumer. All lanes run in one task, so none begins to send after the end.
+#[derive(Debug, Default)]
+pub(super) struct Round {
+    working: AtomicUsize,
+    end: CancellationToken,
+}
+
+/// Keeps a round going, until it is dropped.
+#[derive(Debug)]
+pub(super) struct Work<'a>(&'a Round);
+
+impl Round {
+    pub(super) fn begin_work(&self) -> Work<'_> {
+        self.working.fetch_add(1, Ordering::Relaxed);
+        Work(self)
+    }
+
+    pub(super) fn is_over(&self) -> bool {
+        self.end.is_cancelled()
+    }
+
+    /// Returns the result of `waiting`; `None` as soon as the round is over.
+    pub(super) async fn unless_over<F: Future>(&self, waiting: F) -> Option<F::Output> {
+        let result = self.end.run_until_cancelled(waiting).await;
+        if self.is_over() { None } else { result }
+    }
+}
+
+impl Drop for Work<'_> {
+    fn drop(&mut self) {
+        if self.0.working.fetch_sub(1, Ordering::Relaxed) == 1 {
+            self.0.end.cancel();
+        }
+    }
+}
