@@ -4,6 +4,7 @@
 use api_base::email::Email;
 use api_domain::moves::{RefundKind, moved_from};
 use api_domain::owner::{Contact, Owner, StoredOrder};
+use futures_util::FutureExt as _;
 use rowlock_client::Error;
 use rowlock_client::people::UserKind;
 use rowlock_client::types::{BookingId, Event, EventId, UserId};
@@ -23,7 +24,7 @@ use crate::app::App;
 use crate::app::attributes::Attributes;
 use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
-use crate::delivery::email_queue::{Job, Priority};
+use crate::delivery::email_queue::{Job, Priority, Recheck};
 use crate::money::bill::Bill;
 use crate::seasons::cards::SeasonCards;
 use crate::seasons::holds::is_open_renewal;
@@ -124,6 +125,28 @@ impl Notice {
     fn applies(&self, order: &StoredOrder, event: &Event) -> bool {
         let person = self.person();
         self.trigger.recipients(order, event).into_iter().any(|user| person.is(user))
+    }
+
+    const fn has_one_date(&self) -> bool {
+        !self.with_other_dates && self.other_notices.is_empty()
+    }
+
+    /// Returns the check for its email after a wait. An email about several orders has none, since a part may still apply.
+    pub(super) fn recheck(&self, app: &App) -> Recheck {
+        if !self.has_one_date() || self.with_old_order {
+            return None;
+        }
+
+        let (notice, app) = (self.clone(), app.for_attempt(None));
+        let still_applies = async move {
+            match read_order(&app, notice.booking).await {
+                Ok(Some((order, event))) => notice.applies(&order, &event),
+                Ok(None) => false,
+                // An outdated email does less harm than a lost one.
+                Err(_) => true,
+            }
+        };
+        Some(still_applies.boxed())
     }
 
     /// Like [`address_of`]. A friend loses a user whenever a ticket is taken back, so any of them may have it.
@@ -348,8 +371,7 @@ impl Notice {
             (order, event) = (old.order, old.event);
         }
 
-        let has_one_date = !self.with_other_dates && self.other_notices.is_empty();
-        if has_one_date && !self.applies(&order, &event) {
+        if self.has_one_date() && !self.applies(&order, &event) {
             return Ok(Written::Nothing);
         }
         Box::pin(self.write(app, &order, &event)).await

@@ -20,7 +20,7 @@ async fn prepare(app: App, json: String) -> (Prepared, Option<String>) {
         Ok(Queued::Order(mut notice)) => {
             let was_admitted = notice.is_admitted;
             let prepared = match notice.write_if_due(&app).await {
-                Ok(Written::Email(email)) => Prepared::Email(email),
+                Ok(Written::Email(email)) => Prepared::Email(email, notice.recheck(&app)),
                 Ok(Written::Nothing) => Prepared::Ended(Outcome::Done),
                 Ok(Written::OverBudget) => Prepared::Ended(Outcome::OverBudget),
                 Err(_) => Prepared::Ended(Outcome::Outage),

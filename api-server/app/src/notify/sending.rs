@@ -12,7 +12,7 @@ use super::templates::Notification;
 use super::trigger::Trigger;
 use super::{Notifier, none_if_missing, unavailable};
 use crate::brand::language::order_language;
-use crate::delivery::email_queue::{Job, Outcome, Priority};
+use crate::delivery::email_queue::{Job, Outcome, Priority, Recheck};
 
 impl Notifier {
     /// Sends or queues a notice, unless that was done before.
@@ -46,7 +46,8 @@ impl Notifier {
         let app = &self.app;
         match Box::pin(notice.write(app, order, event)).await? {
             Written::Email(email) => {
-                Box::pin(self.send_email(*email, notice.job(order, self.priority))).await?;
+                let job = notice.job(order, self.priority);
+                Box::pin(self.send_email(*email, job, notice.recheck(app))).await?;
             }
             Written::Nothing => {}
             Written::OverBudget => {
@@ -59,13 +60,19 @@ impl Notifier {
     }
 
     /// Sends an email, or queues `job` in its place. After an error, the feed delivers its change again.
-    pub(super) async fn send_email(&self, email: Email, job: Job) -> Result<(), Error> {
+    pub(super) async fn send_email(
+        &self,
+        email: Email,
+        job: Job,
+        recheck: Recheck,
+    ) -> Result<(), Error> {
         let (queue, inventory) = (&self.app.email_queue, &self.app.inventory);
         if self.follows_feed {
-            return queue.send_from_feed(inventory, email, job).await.map_err(unavailable);
+            let sent = queue.send_from_feed(inventory, email, job, recheck).await;
+            return sent.map_err(unavailable);
         }
 
-        let submitted = queue.submit_as(inventory, email, job).await;
+        let submitted = queue.submit_as(inventory, email, job, recheck).await;
         submitted.map_err(|problem| unavailable(problem.code().as_str()))
     }
 

@@ -32,7 +32,7 @@ impl Notifier {
         let message = language.sync_scope(|| templates::passed_over(skipped, &event, to, &brand));
 
         let job = Job::email(message.clone(), self.priority, None);
-        Box::pin(self.send_email(message, job)).await?;
+        Box::pin(self.send_email(message, job, None)).await?;
         self.lock_sent_keys().insert(skipped.dedup_key());
         Ok(())
     }

@@ -255,6 +255,35 @@ async fn waitlist_offer_overtakes_a_ticket_of_the_same_batch_or_an_earlier_one()
 }
 
 #[tokio::test]
+async fn offer_that_waited_for_a_connection_is_sent_unless_it_has_expired() {
+    for has_expired in [false, true] {
+        let post = Post::holding_fans();
+        let server = &post.server(&Cluster::new());
+        let (event, all) = bob_waits(server).await;
+        let position = server.cluster.revision().await;
+        give_back(server, &all, &[0]).await;
+
+        let connections = server.app.email_queue.connections();
+        let mut taken = Vec::new();
+        for _ in 0..CONNECTIONS {
+            taken.push(connections.acquire(Priority::Bulk).await);
+        }
+
+        let wait = async {
+            until("the offer's email", async || connections.waiting(Priority::Bulk) == 1).await;
+            if has_expired {
+                server.cluster.advance(1_801_000);
+                http!(server, "bob" GET "/events/{event}/waitlist" => .status == "EXPIRED");
+            }
+            pass(Duration::from_secs(2)).await;
+            drop(taken);
+        };
+        tokio::join!(Box::pin(take_over(server, position)), Box::pin(wait));
+        assert_eq!(post.count("bob"), usize::from(!has_expired));
+    }
+}
+
+#[tokio::test]
 async fn mailing_that_keeps_failing_holds_up_no_ticket() {
     let post = Post::holding_fans();
     let server = &post.server(&Cluster::new());

@@ -1,7 +1,8 @@
 //! Shares this server's connections to the mail server among the emails that wait for one.
 //!
 //! Personal emails go first. While any of them wait, the others keep a quarter of the connections, so that a long
-//! on-sale can't stop a mailing. Either kind gets all connections that the other leaves unused.
+//! on-sale can't stop a mailing. With fewer than four connections, they get every fourth turn instead. Either kind gets
+//! all connections that the other leaves unused.
 //!
 //! A mail server may allow fewer connections than the operator has set. The limit then falls with each refusal, and
 //! rises again slowly.
@@ -15,7 +16,7 @@ use tokio::time::Instant;
 
 use super::job::Priority;
 
-/// Emails that are not personal keep one in so many connections.
+/// Emails that are not personal keep one in so many connections, or turns.
 const BULK_SHARE: usize = 4;
 /// A lowered limit rises by one connection in this time. Each rise may cost a refusal.
 const WIDEN_INTERVAL: Duration = Duration::from_secs(30);
@@ -31,6 +32,8 @@ struct Line {
 struct State {
     personal: Line,
     bulk: Line,
+    /// Number of connections that personal emails have got since any other email got one.
+    personal_turns: usize,
     /// From 1 to the configured limit.
     limit: usize,
     limit_changed: Instant,
@@ -52,8 +55,11 @@ impl State {
 
     /// Returns the kind of email that gets a connection next; `None` if all are in use.
     fn next_turn(&self) -> Option<Priority> {
-        let is_bulk_owed =
-            !self.bulk.waiting.is_empty() && self.bulk.sending < self.limit / BULK_SHARE;
+        let is_below_share = match self.limit / BULK_SHARE {
+            0 => self.personal_turns >= BULK_SHARE - 1,
+            share => self.bulk.sending < share,
+        };
+        let is_bulk_owed = is_below_share && !self.bulk.waiting.is_empty();
 
         if self.sending() >= self.limit {
             None
@@ -85,6 +91,7 @@ impl Connections {
         let state = State {
             personal: Line::default(),
             bulk: Line::default(),
+            personal_turns: 0,
             limit: limit_max,
             limit_changed: Instant::now(),
             was_down: false,
@@ -125,6 +132,10 @@ impl Connections {
             if !grant.is_closed() {
                 let others_at_start = state.sending();
                 state.line(priority).sending += 1;
+                state.personal_turns = match priority {
+                    Priority::Personal => state.personal_turns.saturating_add(1),
+                    Priority::Bulk | Priority::Delayed => 0,
+                };
                 return Some((
                     grant,
                     Connection { all: Arc::clone(self), priority, others_at_start },

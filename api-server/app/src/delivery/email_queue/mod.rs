@@ -14,6 +14,7 @@
 //!   queue. Nobody repeats it meanwhile, and the feed moves on. If the cluster does not take the email, the feed waits.
 //! - The mail server gets a whole email, and never confirms it: it gets at most five copies.
 //! - The mail server allows fewer connections than are set: `connections` lowers their number.
+//! - An offer expires, or an order changes, while its email waits for a connection: a [`Recheck`] drops the email.
 //! - A recipient does not exist: the email is dropped. One that is deferred is retried for five days.
 //! - This server is lost with its disk: `submit` returns only once the email is accepted or stored. An email that the
 //!   server was sending is due again when its lease ends.
@@ -63,6 +64,7 @@ pub(crate) use self::job::{Job, Recipient};
 pub use self::outcome::Outcome;
 use self::retries::LEASE_MS;
 pub(crate) use self::retries::{Prepared, Role};
+pub(crate) use self::sender::Recheck;
 use self::sender::{Progress, Sender};
 pub(crate) use self::store::Place;
 use self::store::{Fallback, Store};
@@ -133,7 +135,7 @@ impl EmailQueue {
     }
 
     #[doc(hidden)]
-    pub fn connections(&self) -> &Connections {
+    pub fn connections(&self) -> &Arc<Connections> {
         &self.sender.connections
     }
 
@@ -166,7 +168,7 @@ impl EmailQueue {
     ) -> Result<(), Problem> {
         email.dedup_key.get_or_insert_with(unique_name);
         let job = Job { recipient: recipient.key(), ..Job::email(email.clone(), priority, None) };
-        Box::pin(self.submit_as(inventory, email, job)).await
+        Box::pin(self.submit_as(inventory, email, job, None)).await
     }
 
     /// Like [`Self::submit`]. If a `seller`'s staff have caused the email, it waits until their budget allows it.
@@ -199,6 +201,7 @@ impl EmailQueue {
         inventory: &Client,
         email: Email,
         job: Job,
+        recheck: Recheck,
     ) -> Result<(), Problem> {
         if inventory.attempt().is_some_and(Attempt::is_replay) {
             return Ok(());
@@ -214,7 +217,7 @@ impl EmailQueue {
 
         let (sender, priority) = (Arc::clone(&self.sender), job.priority);
         let attempt = async move {
-            let progress = sender.attempt(email, priority).await;
+            let progress = sender.attempt(email, priority, recheck).await;
             drop(permit);
             let sent = match progress {
                 Progress::Ended(sent) => sent,
@@ -240,8 +243,9 @@ impl EmailQueue {
         inventory: &Client,
         email: Email,
         job: Job,
+        recheck: Recheck,
     ) -> Result<(), Failure> {
-        let progress = self.sender.attempt(email, job.priority).await;
+        let progress = self.sender.attempt(email, job.priority, recheck).await;
         let sent = match progress {
             Progress::Ended(sent) => sent,
             Progress::Waiting(rest) => {

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::job::{Content, Priority};
 use super::outcome::{DEFERRED_MS_MAX, Outcome, PAUSE_MS_MIN};
-use super::sender::Progress;
+use super::sender::{Progress, Recheck};
 use super::store::Place;
 use super::{EmailQueue, backlog};
 
@@ -48,9 +48,8 @@ impl Role {
 }
 
 /// An entry, just before its attempt.
-#[derive(Debug)]
 pub(crate) enum Prepared {
-    Email(Box<Email>),
+    Email(Box<Email>, Recheck),
     /// There is nothing to send now.
     Ended(Outcome),
 }
@@ -181,7 +180,7 @@ impl EmailQueue {
             }
             Content::Email { mut email, seller, .. } => {
                 if self.is_within_budget(inventory, seller.map(OrganisationId), &mut email).await {
-                    let prepared = Prepared::Email(email.clone());
+                    let prepared = Prepared::Email(email.clone(), None);
                     (prepared, seller.map(|_| Content::Email { email, seller: None, copies }))
                 } else {
                     (Prepared::Ended(Outcome::OverBudget), None)
@@ -190,8 +189,8 @@ impl EmailQueue {
         };
 
         let progress = match prepared {
-            Prepared::Email(email) => {
-                let attempt = self.sender.attempt(*email, priority).await;
+            Prepared::Email(email, recheck) => {
+                let attempt = self.sender.attempt(*email, priority, recheck).await;
                 attempt.map(move |sent| Outcome::of(&sent, copies))
             }
             Prepared::Ended(outcome) => Progress::Ended(outcome),

@@ -21,6 +21,11 @@ const FOREGROUND_TIME_MAX: Duration = Duration::from_secs(2);
 /// An email with an unclear failure holds up the feed this long if no other email shows that the server works.
 const HOLD_UP_TIME_MAX: Duration = Duration::from_secs(5 * 60);
 const SUSPECTS_MAX: usize = 65_536;
+/// An email that has waited this long for a connection is checked again before it leaves.
+const RECHECK_AFTER: Duration = Duration::from_secs(1);
+
+/// Finds out whether an email still applies; `None` for one that always does.
+pub(crate) type Recheck = Option<BoxFuture<'static, bool>>;
 
 /// A failed attempt that is to be repeated.
 #[derive(Debug)]
@@ -90,14 +95,17 @@ impl Sender {
         self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes one attempt. `Ok` means that the email was accepted, or rejected for good.
+    /// Makes one attempt. `Ok` means that the email was accepted, was rejected for good, or no longer applies.
     pub(super) async fn attempt(
         self: &Arc<Self>,
         email: Email,
         priority: Priority,
+        recheck: Recheck,
     ) -> Progress<Result<(), Unsent>> {
         let history = self.take_history(&email);
-        let (connection, begun) = self.begin(email, priority).await;
+        let Some((connection, begun)) = self.begin(email, priority, recheck).await else {
+            return Progress::Ended(Ok(()));
+        };
 
         let sender = Arc::clone(self);
         let rest = async move {
@@ -128,14 +136,23 @@ impl Sender {
     }
 
     /// Waits for a connection, and begins the dialogue. If the mail server allows fewer connections, the email waits for
-    /// one of those.
+    /// one of those. Returns `None` if the email no longer applies after its wait.
     async fn begin(
         &self,
         email: Email,
         priority: Priority,
-    ) -> (Connection, Result<Confirmation, Failure>) {
+        mut recheck: Recheck,
+    ) -> Option<(Connection, Result<Confirmation, Failure>)> {
+        let written = Instant::now();
         loop {
             let connection = self.connections.acquire(priority).await;
+            if written.elapsed() >= RECHECK_AFTER
+                && let Some(still_applies) = recheck.take()
+                && !still_applies.await
+            {
+                return None;
+            }
+
             let begun = timeout(BEGIN_TIME_MAX, self.mailer.begin_sending(email.clone())).await;
             let begun =
                 begun.unwrap_or_else(|_| Err(Fault::Unavailable.because("no answer in time")));
@@ -143,7 +160,7 @@ impl Sender {
             let is_refused =
                 begun.as_ref().is_err_and(|failure| failure.fault == Fault::ConnectionRefused);
             if !is_refused || !connection.narrow() {
-                return (connection, begun);
+                return Some((connection, begun));
             }
         }
     }

@@ -70,6 +70,24 @@ async fn mailing_has_all_connections_until_tickets_wait_and_then_keeps_a_quarter
 }
 
 #[tokio::test(start_paused = true)]
+async fn mailing_gets_every_fourth_turn_at_fewer_than_four_connections() {
+    for limit in 1..=3 {
+        let connections = Connections::new(limit);
+        let mut tickets = Emails::ask(&connections, Personal, 100);
+        let mut mailing = Emails::ask(&connections, Bulk, 100);
+
+        let (mut tickets_sent, mut mailing_sent) = (0, 0);
+        for _ in 0..8 {
+            tickets_sent += tickets.count_sending();
+            mailing_sent += mailing.count_sending();
+            tickets.accept();
+            mailing.accept();
+        }
+        assert_eq!((tickets_sent, mailing_sent), (6 * limit, 2 * limit));
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn email_that_stops_waiting_takes_no_connection_with_it() {
     let connections = Connections::new(1);
     let first = Emails::ask(&connections, Personal, 1);
