@@ -8,7 +8,7 @@ use api_app::app::supervisor::supervise;
 use api_app::app::{App, Options};
 use api_app::delivery::webhook_sender::Sender;
 use api_app::limits::rate_limit::{Quotas, StoreConfig};
-use api_app::notify::Transport;
+use api_app::notify::{FINISH_TIME_MAX, Transport};
 use api_app::telemetry::traces::Traces;
 use api_app::telemetry::visits::Visits;
 use api_app::tokens::Tokens;
@@ -35,6 +35,7 @@ use rowlock_client::tls::{Files, Tls};
 use rowlock_location::{Location, Retry};
 use rowlock_registry::{Kind, Secrets};
 use tokio::net::TcpListener;
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::background::{self, Loops, Registrant};
@@ -213,7 +214,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
             app.stop();
             tokio::time::sleep(wait).await;
             close.cancel();
-            has_lost_index
+            (has_lost_index, Instant::now())
         }
     };
     let serving = serve(listener, router(app.clone()), public_limits(), close.clone());
@@ -223,7 +224,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
             serve(monitoring, monitoring_router(app.clone()), limits, close.clone()).await;
         }
     };
-    let ((), (), has_lost_index) = tokio::join!(serving, watched, shutdown);
+    let ((), (), (has_lost_index, closed_at)) = tokio::join!(serving, watched, shutdown);
     // The loops give back their leases, so that other servers don't have to wait until they expire.
     background.cancel();
     let emails = async {
@@ -232,14 +233,16 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         app.until_emails_are_queued().await;
         app.email_queue.hand_over(&app.inventory).await;
     };
-    let (leases, emails) = tokio::join!(
-        tokio::time::timeout(YIELD_TIME_MAX, leases),
-        tokio::time::timeout(YIELD_TIME_MAX, emails),
-    );
-    if emails.is_err() {
+    if tokio::time::timeout(YIELD_TIME_MAX, emails).await.is_err() {
         tracing::warn!("handing emails over to the cluster timed out");
     }
-    if leases.is_err() {
+
+    // Open emails have the same deadline as running requests, so the two waits don't add up.
+    let open_emails = app.email_queue.until_finished();
+    if tokio::time::timeout_at(closed_at + FINISH_TIME_MAX, open_emails).await.is_err() {
+        tracing::warn!("the mail server has not confirmed all emails; they may be sent twice");
+    }
+    if tokio::time::timeout(YIELD_TIME_MAX, leases).await.is_err() {
         tracing::warn!("releasing the leases timed out");
     }
     if tokio::time::timeout(COMMIT_TIME_MAX, searches).await.is_err() {

@@ -53,13 +53,14 @@ use std::fmt::Display;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
+use futures_util::future::join;
 use rowlock_client::Error;
 use rowlock_client::consume::Consumer;
 use rowlock_client::types::{ShardId, UserId};
 use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
-pub use self::lanes::Lanes;
+pub use self::lanes::{FINISH_TIME_MAX, Lanes};
 pub use self::notifier::{Notifier, Transport};
 #[doc(hidden)]
 pub use self::queued::send_queued;
@@ -89,8 +90,12 @@ fn unavailable(error: impl Display) -> Error {
     Error::Unavailable { reason: error.to_string() }
 }
 
-/// Starts one consumer loop for each shard and transport, and the retries of queued emails. Each consumer releases its
-/// lease when `stop` is cancelled.
+fn stopping() -> Error {
+    unavailable("the server is stopping")
+}
+
+/// Starts one consumer loop for each shard and transport, and the retries of queued emails. When `stop` is cancelled,
+/// each consumer finishes its open notifications, and then releases its lease.
 pub fn start(app: &App, transports: &[Transport], stop: &CancellationToken) -> JoinSet<()> {
     let mut loops = JoinSet::new();
     for place in queue_places(app).filter(|_| app.mailer.is_configured()) {
@@ -105,23 +110,24 @@ pub fn start(app: &App, transports: &[Transport], stop: &CancellationToken) -> J
         for transport in transports {
             let name = transport.consumer();
             let consumer = Consumer { name: name.to_owned(), holder: holder.clone(), lease: LEASE };
-            let lanes = Lanes::new(app.clone(), transport.clone(), shard);
-            let (own, stop) = (app.clone(), stop.clone());
+            let lanes = Lanes::new(app.clone(), transport.clone(), shard, stop.clone());
+            let own = app.clone();
             loops.spawn(supervise(app.clone(), name, move |_| {
-                consume_feed(own.clone(), shard, consumer.clone(), lanes.clone(), stop.clone())
-                    .boxed()
+                consume_feed(own.clone(), shard, consumer.clone(), lanes.clone()).boxed()
             }));
         }
     }
     loops
 }
 
-async fn consume_feed(
-    app: App,
-    shard: ShardId,
-    consumer: Consumer,
-    mut lanes: Lanes,
-    stop: CancellationToken,
-) {
-    Box::pin(fleet::consume(&app, shard, &consumer, &mut lanes, &stop)).await;
+async fn consume_feed(app: App, shard: ShardId, consumer: Consumer, mut lanes: Lanes) {
+    // A consumer drops its batch when it leaves, so it has to stay until the lanes have stopped.
+    let (leave, stopped) = (CancellationToken::new(), lanes.until_stopped());
+    let leave_when_stopped = async {
+        stopped.await;
+        leave.cancel();
+    };
+
+    let consume = Box::pin(fleet::consume(&app, shard, &consumer, &mut lanes, &leave));
+    join(consume, leave_when_stopped).await;
 }

@@ -8,7 +8,6 @@ use rowlock_client::types::EventId;
 use tokio::time::Instant;
 
 use super::notice::Queued;
-use super::notifier::run_all;
 use super::trigger::{Reschedule, Trigger};
 use super::{NOBODY, Notifier, PAGE_BOOKINGS, none_if_missing};
 use crate::access::booking_pages::read_orders;
@@ -88,7 +87,7 @@ impl Notifier {
         }
 
         let delayed = self.lock_sent_keys().delayed;
-        let sent = run_all(tasks, self.window()).await;
+        let sent = self.run_until_stop(tasks).await;
         let outcome = match next {
             None => Outcome::Done,
             Some(_) if self.lock_sent_keys().delayed > delayed => Outcome::OverBudget,

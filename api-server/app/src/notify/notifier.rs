@@ -14,6 +14,7 @@ use rowlock_client::Error;
 use rowlock_client::consume::Handle;
 use rowlock_client::types::{BookingId, Change, Event, ShardId, UserId};
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::booking_locks::BookingLocks;
 use super::bookmarks::Bookmarks;
@@ -21,7 +22,7 @@ use super::notice::{Notice, read_order};
 use super::sent_keys::SentKeys;
 use super::ticket_change::TicketChange;
 use super::trigger::{Batch, Cause, Trigger};
-use super::{moves, new_codes};
+use super::{moves, new_codes, stopping};
 use crate::access::sold_by;
 use crate::app::App;
 use crate::delivery::email_queue::Priority;
@@ -68,6 +69,8 @@ pub struct Notifier {
     pub(super) bookmarks: Option<Bookmarks>,
     /// False if a request causes the notification: no feed delivers it again after a failure.
     pub(super) follows_feed: bool,
+    /// Once this is cancelled, no further booking is begun.
+    pub(super) stop: CancellationToken,
     sent: Arc<Mutex<SentKeys>>,
 }
 
@@ -80,6 +83,7 @@ impl Notifier {
             locks: Arc::default(),
             bookmarks: None,
             follows_feed: true,
+            stop: CancellationToken::new(),
             sent: Arc::default(),
         }
     }
@@ -103,7 +107,7 @@ impl Notifier {
     }
 
     /// Returns the number of notifications that are sent at once.
-    pub(super) fn window(&self) -> usize {
+    fn window(&self) -> usize {
         match self.transport {
             Transport::Email => self.app.mailer.concurrency() + EMAILS_AHEAD,
             Transport::Sms(_) => SMS_WINDOW,
@@ -120,16 +124,33 @@ impl Notifier {
     pub(super) async fn send(&self, batch: Batch) -> Result<(), Error> {
         let began = Instant::now();
 
-        let mut by_booking = BTreeMap::<BookingId, Vec<_>>::new();
+        let mut by_booking = BTreeMap::<BookingId, (u64, Vec<_>)>::new();
         for ((booking, trigger), cause) in batch.bookings {
-            let task = self.notify_change(booking, trigger, cause).boxed();
-            by_booking.entry(booking).or_default().push(task);
+            let (first_revision, tasks) =
+                by_booking.entry(booking).or_insert_with(|| (cause.revision, Vec::new()));
+            *first_revision = cause.revision.min(*first_revision);
+            tasks.push(self.notify_change(booking, trigger, cause).boxed());
         }
-        let mut tasks: Vec<_> = by_booking.into_values().map(run_in_turn).collect();
-        for skipped in batch.passed_over {
-            tasks.push(self.notify_passed_over(skipped).boxed());
+
+        let mut parts = Vec::new();
+        for (revision, tasks) in by_booking.into_values() {
+            parts.push((revision, run_in_turn(tasks)));
         }
-        let result = run_all(tasks, self.window()).await;
+        for (skipped, revision) in batch.passed_over {
+            parts.push((revision, self.notify_passed_over(skipped).boxed()));
+        }
+
+        // The parts begin in the order of the feed, so that one revision says how far a stopped batch has got.
+        parts.sort_by_key(|(revision, _)| *revision);
+        let mut unfinished: Vec<u64> = batch.plans.values().copied().collect();
+        unfinished.extend(batch.reschedules.values().map(|reschedule| reschedule.revision));
+        let mut tasks = Vec::new();
+        for (revision, part) in parts {
+            unfinished.push(revision);
+            tasks.push(self.finish_part(revision, part).boxed());
+        }
+        self.lock_sent_keys().unfinished = unfinished;
+        let result = self.run_until_stop(tasks).await;
 
         // The bookmark of a new date stands for all earlier ones too.
         let mut reschedules = Vec::from_iter(batch.reschedules);
@@ -144,6 +165,36 @@ impl Notifier {
         result?;
         self.pause_if_overloaded(began).await;
         Ok(())
+    }
+
+    async fn finish_part(
+        &self,
+        revision: u64,
+        part: BoxFuture<'_, Result<(), Error>>,
+    ) -> Result<(), Error> {
+        part.await?;
+        self.lock_sent_keys().finish(revision);
+        Ok(())
+    }
+
+    /// Runs the tasks in their order, a window at a time. After a stop, those that have begun are completed, and the others
+    /// fail.
+    pub(super) async fn run_until_stop(
+        &self,
+        tasks: Vec<BoxFuture<'_, Result<(), Error>>>,
+    ) -> Result<(), Error> {
+        let mut guarded = Vec::new();
+        for task in tasks {
+            guarded.push(self.run_unless_stopped(task).boxed());
+        }
+        run_all(guarded, self.window()).await
+    }
+
+    async fn run_unless_stopped(
+        &self,
+        task: BoxFuture<'_, Result<(), Error>>,
+    ) -> Result<(), Error> {
+        if self.stop.is_cancelled() { Err(stopping()) } else { task.await }
     }
 
     /// Notifies the recipients of a booking's trigger. `Ok` means that the trigger needs no retry.
@@ -235,10 +286,7 @@ impl Notifier {
 
 /// Runs all futures to completion, `window` at once, and returns an error if one failed. A panic is delayed until the
 /// others end: if they were cancelled, each restart would notify their users again.
-pub(super) async fn run_all(
-    tasks: Vec<BoxFuture<'_, Result<(), Error>>>,
-    window: usize,
-) -> Result<(), Error> {
+async fn run_all(tasks: Vec<BoxFuture<'_, Result<(), Error>>>, window: usize) -> Result<(), Error> {
     let tasks: Vec<_> =
         tasks.into_iter().map(|task| AssertUnwindSafe(task).catch_unwind()).collect();
     let outcomes: Vec<_> = stream::iter(tasks).buffer_unordered(window).collect().await;

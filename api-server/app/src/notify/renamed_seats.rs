@@ -18,7 +18,7 @@ use rowlock_facts::attributes::keys::event::ANNOUNCED_MAP;
 use tokio::time::Instant;
 
 use super::notice::read_order;
-use super::notifier::{run_all, run_in_turn};
+use super::notifier::run_in_turn;
 use super::ticket_change::TicketChange;
 use super::trigger::Trigger;
 use super::{NOBODY, Notifier, PAGE_BOOKINGS, Transport, none_if_missing};
@@ -63,7 +63,7 @@ impl Notifier {
                     tasks.push(self.notify_order_of_names(order.id, seats, revision).boxed());
                 }
             }
-            run_all(tasks, self.window()).await?;
+            self.run_until_stop(tasks).await?;
             self.pause_if_overloaded(began).await;
         }
         Ok(())

@@ -16,6 +16,8 @@ pub(super) struct SentKeys {
     pub(super) delayed: u64,
     /// The addresses of the holders that this batch has read; `None` for those who are no friends.
     pub(super) friends: BTreeMap<UserId, Option<String>>,
+    /// The first revision of each part of the last batch that may not be done.
+    pub(super) unfinished: Vec<u64>,
 }
 
 impl SentKeys {
@@ -25,6 +27,13 @@ impl SentKeys {
 
     pub(super) fn insert(&mut self, key: String) {
         self.current.insert(key);
+    }
+
+    /// Records that one part of the batch is done. Several can have the same revision.
+    pub(super) fn finish(&mut self, revision: u64) {
+        if let Some(at) = self.unfinished.iter().position(|&it| it == revision) {
+            self.unfinished.swap_remove(at);
+        }
     }
 
     /// Starts the next batch of changes. The keys of the last one are kept for one more, because a sale can consist of two

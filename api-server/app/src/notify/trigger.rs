@@ -65,9 +65,10 @@ pub struct Reschedule {
     pub to_ms: u64,
 }
 
-/// The author and the time of a change.
+/// The revision, the author and the time of a change.
 #[derive(Clone, Copy, Debug)]
 pub struct Cause {
+    pub revision: u64,
     pub by: UserId,
     pub at_ms: u64,
 }
@@ -80,8 +81,8 @@ pub struct Batch {
     pub reschedules: BTreeMap<EventId, Reschedule>,
     /// Events with a new plan, and the revision of the last change.
     pub(super) plans: BTreeMap<EventId, u64>,
-    /// Waitlist entries that were passed over.
-    pub(super) passed_over: BTreeSet<PassedOver>,
+    /// Waitlist entries that were passed over, and the revision of that change.
+    pub(super) passed_over: BTreeMap<PassedOver, u64>,
 }
 
 /// A waitlist entry that was skipped, since its user has reached the purchase limit.
@@ -124,7 +125,9 @@ impl Batch {
             if let ChangeKind::Waitlist { event, change } = &change.kind
                 && let WaitlistChange::PassedOver { user, entry } = *change
             {
-                batch.passed_over.insert(PassedOver { event: *event, entry, user });
+                batch
+                    .passed_over
+                    .insert(PassedOver { event: *event, entry, user }, change.revision);
             }
             if let ChangeKind::EventChanged { event, .. } = change.kind
                 && change.command == plan_changes::COMMAND
@@ -154,7 +157,8 @@ impl Batch {
                 )
         );
         if !(is_sent_by_request && change.key.is_some_and(is_part_key)) {
-            let cause = Cause { by: author(change), at_ms: change.time_ms };
+            let cause =
+                Cause { revision: change.revision, by: author(change), at_ms: change.time_ms };
             self.bookings.insert((booking, trigger), cause);
         }
     }

@@ -17,6 +17,7 @@ use rowlock_facts::attributes::keys::notified::PERSONAL;
 use rowlock_facts::attributes::names::Notified;
 use serde_json::json;
 use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::Cluster;
@@ -132,7 +133,8 @@ async fn bob_waits(server: &Server) -> (String, String) {
 
 /// Takes the consumer over at the revision `after`, and handles all changes so far.
 async fn take_over(server: &Server, after: u64) {
-    let mut lanes = Lanes::new(server.app.clone(), Transport::Email, SHARD);
+    let mut lanes =
+        Lanes::new(server.app.clone(), Transport::Email, SHARD, CancellationToken::new());
     let changes = server.cluster.changes(after).await;
     Box::pin(lanes.changes(SHARD, &changes)).await.unwrap();
 }
@@ -144,6 +146,25 @@ async fn die_after(server: &Server, after: u64, meanwhile: impl Future<Output = 
         std::future::pending::<()>().await;
     };
     drop(select(Box::pin(follow), Box::pin(meanwhile)).await);
+}
+
+/// Starts a server's loops, and tells them to stop once the mail server holds so many emails.
+async fn stop_while_sending(post: &Post, server: &Server, held: usize) -> JoinSet<()> {
+    let stop = CancellationToken::new();
+    let loops = notify::start(&server.app, &[Transport::Email], &stop);
+    post.until_held(held).await;
+    stop.cancel();
+
+    // The loops have time to drop their emails, if nothing stops them.
+    server.venue().await;
+    loops
+}
+
+/// Lets another server go on where a stopped one has left the consumer.
+async fn take_over_from(post: &Arc<Post>, stopped: &Server) {
+    let consumers = Box::pin(stopped.cluster.consumers(SHARD)).await.unwrap().value;
+    let letters = consumers.iter().find(|consumer| consumer.name == "letters").unwrap();
+    Box::pin(take_over(&post.server(&stopped.cluster), letters.position)).await;
 }
 
 async fn until_bookmark_is_written(server: &Server) {
@@ -350,6 +371,55 @@ async fn server_that_takes_over_sends_the_mailing_but_not_what_overtook_it() {
 }
 
 #[tokio::test]
+async fn stopping_server_finishes_its_open_ticket_and_the_next_does_not_repeat_it() {
+    let post = Post::holding(|email| email.to == ANN);
+    let server = &post.server(&Cluster::new());
+    server.cluster.register_consumer(SHARD, "letters", None).await.unwrap();
+    Order::new(server).await;
+
+    let loops = stop_while_sending(&post, server, 1).await;
+    post.gate.close();
+    loops.join_all().await;
+    assert_eq!(post.recipients(), [ANN]);
+
+    take_over_from(&post, server).await;
+    assert_eq!(post.recipients(), [ANN]);
+}
+
+#[tokio::test]
+async fn stopping_server_leaves_the_rest_of_its_batch_to_the_next() {
+    let post = Post::holding_fans();
+    let server = &post.server(&Cluster::new());
+    let event = event_with_buyers(server, &fans(24)).await;
+    server.cluster.register_consumer(SHARD, "letters", None).await.unwrap();
+    cancel(server, &event).await;
+
+    let loops = stop_while_sending(&post, server, CONNECTIONS).await;
+    post.gate.close();
+    loops.join_all().await;
+    assert!((CONNECTIONS..24).contains(&post.count("fan")), "{:?}", post.recipients());
+
+    take_over_from(&post, server).await;
+    assert_eq!((post.count("fan"), BTreeSet::from_iter(post.recipients()).len()), (24, 24));
+}
+
+#[tokio::test]
+async fn stopping_server_leaves_a_ticket_to_the_next_if_the_mail_server_hangs() {
+    let post = Post::holding(|email| email.to == ANN);
+    let server = &post.server(&Cluster::new());
+    server.cluster.register_consumer(SHARD, "letters", None).await.unwrap();
+    Order::new(server).await;
+
+    let loops = stop_while_sending(&post, server, 1).await;
+    pass(notify::FINISH_TIME_MAX).await;
+    loops.join_all().await;
+
+    post.gate.close();
+    take_over_from(&post, server).await;
+    assert_eq!(post.recipients(), [ANN]);
+}
+
+#[tokio::test]
 async fn handover_after_a_mailing_repeats_no_ticket_even_without_bookmarks() {
     let post = Post::holding_fans();
     let server = &post.server(&Cluster::new());
@@ -357,7 +427,8 @@ async fn handover_after_a_mailing_repeats_no_ticket_even_without_bookmarks() {
     let position = server.cluster.revision().await;
     cancel(server, &event).await;
 
-    let mut lanes = Lanes::new(server.app.clone(), Transport::Email, SHARD);
+    let mut lanes =
+        Lanes::new(server.app.clone(), Transport::Email, SHARD, CancellationToken::new());
     let mailing = server.cluster.changes(position).await;
     let overtake = async {
         post.until_held(3).await;

@@ -93,6 +93,20 @@ async fn server_that_takes_minutes_to_confirm_gets_one_copy_and_holds_up_no_othe
 }
 
 #[tokio::test]
+async fn stopping_server_waits_until_a_slow_confirmation_is_recorded() {
+    let (post, server) = Post::start("250 ok").await;
+    Order::new(&server).await;
+    post.delay(1, server.send_emails()).await;
+
+    let queue = &server.app.email_queue;
+    assert!(queue.until_finished().now_or_never().is_none());
+
+    post.answers_ann.cancel();
+    queue.until_finished().await;
+    assert!(queued(&server).await.is_empty());
+}
+
+#[tokio::test]
 async fn slow_email_stays_in_the_feed_if_the_cluster_does_not_queue_it() {
     let (post, server) = Post::start("250 ok").await;
     Order::new(&server).await;

@@ -14,10 +14,11 @@
 //!   queue. Nobody repeats it meanwhile, and the feed moves on. If the cluster does not take the email, the feed waits.
 //! - The mail server gets a whole email, and never confirms it: it gets at most five copies.
 //! - The mail server allows fewer connections than are set: `connections` lowers their number.
-//! - An offer expires, or an order changes, while its email waits for a connection: a [`Recheck`] drops the email.
+//! - An offer expires, or an order changes, while its email waits for a connection: a `Recheck` drops the email.
 //! - A recipient does not exist: the email is dropped. One that is deferred is retried for five days.
 //! - This server is lost with its disk: `submit` returns only once the email is accepted or stored. An email that the
 //!   server was sending is due again when its lease ends.
+//! - This server stops: it waits for its open attempts, as long as it may (`until_finished`).
 //! - Two servers want the same email: the cluster leases it to one. That is rare, since only one server polls a shard
 //!   often (`retries::Role`).
 //! - The reply that accepts an email is lost, or its removal fails: the repeat has the same Message-ID.
@@ -54,7 +55,7 @@ use rowlock_client::types::OrganisationId;
 use rowlock_client::{Client, Error};
 use rowlock_facts::attributes::keys::email_backlog::{DELAYED, DROPPED};
 use rowlock_proto::ErrorCode;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, timeout_at};
 
 pub use self::backlog::Backlog;
@@ -91,6 +92,8 @@ pub struct EmailQueue {
     messages: Arc<Semaphore>,
     personal: Arc<Semaphore>,
     added: Notify,
+    /// Has a receiver for each piece of work that a stopping server waits for.
+    open_work: watch::Sender<()>,
 }
 
 fn full_problem() -> Problem {
@@ -116,6 +119,7 @@ impl EmailQueue {
             messages: Arc::new(Semaphore::new(connections)),
             personal: Arc::new(Semaphore::new(PERSONAL_MAX)),
             added: Notify::new(),
+            open_work: watch::Sender::new(()),
         }
     }
 
@@ -127,6 +131,16 @@ impl EmailQueue {
     /// Moves the emails that only this server has to the cluster, as far as it takes them.
     pub async fn hand_over(&self, inventory: &Client) {
         self.store.hand_over(inventory).await;
+    }
+
+    /// Makes [`Self::until_finished`] wait until the result is dropped.
+    pub(crate) fn begin_work(&self) -> watch::Receiver<()> {
+        self.open_work.subscribe()
+    }
+
+    /// Waits until no batch of the feed, retry or slow confirmation is under way, and their outcomes are recorded.
+    pub async fn until_finished(&self) {
+        self.open_work.closed().await;
     }
 
     /// Returns the number of emails that only this server has.

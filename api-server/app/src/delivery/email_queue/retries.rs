@@ -120,6 +120,7 @@ impl EmailQueue {
         now_ms: u64,
         write: WriteNotice<'_>,
     ) -> bool {
+        let _work = self.begin_work();
         let is_outdated = entry.due_ms.saturating_add(DEFERRED_MS_MAX) < now_ms;
         let found = self.store.decrypt(&entry);
         let renewed = found.as_ref().filter(|(_, has_older_key)| *has_older_key).map(|it| &it.0);
@@ -231,9 +232,11 @@ impl EmailQueue {
     ) {
         // The task may outlive a request, so it is no step of it.
         let (queue, inventory) = (Arc::clone(self), inventory.for_attempt(None));
+        let work = self.begin_work();
         let finish = async move {
             let outcome = queue.keep_leased(&inventory, &mut entry, rest).await;
             queue.finish(&inventory, entry, outcome, changed).await;
+            drop(work);
         };
         tokio::spawn(finish.boxed());
     }

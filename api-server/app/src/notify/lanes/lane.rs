@@ -13,7 +13,7 @@ use super::class::Class;
 use super::round::Round;
 use crate::notify::bookmarks::Bookmarks;
 use crate::notify::trigger::Batch;
-use crate::notify::{Notifier, unavailable};
+use crate::notify::{Notifier, stopping, unavailable};
 
 /// The pause after a failure doubles, within these limits.
 const PAUSE_MIN: Duration = Duration::from_millis(200);
@@ -94,7 +94,8 @@ impl Lane {
     }
 
     /// Sends this lane's part of `changes`, however many attempts that takes. If a failure went to the consumer, its pause
-    /// would stop the other lanes too. Fails only if the feed can't be read. The caller must keep `round` going.
+    /// would stop the other lanes too. Fails only if the feed can't be read, or the server stops. The caller must keep
+    /// `round` going.
     pub(super) async fn finish(&mut self, changes: &[Change], round: &Round) -> Result<(), Error> {
         if self.send(changes).await.is_ok() {
             return Ok(());
@@ -102,7 +103,8 @@ impl Lane {
 
         // The retries take in later changes too, whose emails show whether the mail server works.
         let last_revision = changes.last().map_or(0, |change| change.revision);
-        Box::pin(self.follow(last_revision, round)).await
+        Box::pin(self.follow(last_revision, round)).await?;
+        if self.position < last_revision { Err(stopping()) } else { Ok(()) }
     }
 
     /// Follows the feed until the round is over.
@@ -132,6 +134,9 @@ impl Lane {
             drop(work);
 
             if let Err(error) = sent {
+                if self.notifier.stop.is_cancelled() {
+                    break;
+                }
                 tracing::warn!(shard = self.shard.0, %error, "sending notifications failed");
                 pause = (pause * 2).clamp(PAUSE_MIN, PAUSE_MAX);
                 round.unless_over(tokio::time::sleep(pause)).await;
@@ -142,6 +147,17 @@ impl Lane {
             }
         }
         Ok(())
+    }
+
+    /// Tells the next holder of the lease how far this lane has got, even within a batch.
+    pub(super) async fn record_progress(&mut self) {
+        let first_unfinished = self.notifier.lock_sent_keys().unfinished.iter().copied().min();
+        let done = first_unfinished.map_or(0, |revision| revision.saturating_sub(1));
+        if done > self.position {
+            self.position = done;
+            self.is_bookmark_stale = true;
+        }
+        self.write_bookmark().await;
     }
 
     fn watch(&self) -> Watch {

@@ -13,7 +13,9 @@
 //! reading ahead.
 //!
 //! The code handles these failures:
-//! - The server stops, or loses its lease: each lane's bookmark tells the next server what to skip.
+//! - The server stops: the lanes begin no further booking, finish the open ones, and record how far they have got. Only
+//!   then is the lease given back.
+//! - The server dies, or loses its lease: each lane's bookmark tells the next server what to skip.
 //! - The preferred server waits for the lease: it gets it once the consumer has caught up with all lanes, since a server
 //!   of 0.2.0 may take it first.
 //! - A server of 0.2.0 or earlier has the lease: it sends everything, and no lane runs. If it takes over during a mailing,
@@ -27,19 +29,22 @@ mod class;
 mod lane;
 mod round;
 
+use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use futures_util::future::join;
+use futures_util::future::{BoxFuture, join};
 use rowlock_client::Error;
 use rowlock_client::consume::Handle;
 use rowlock_client::types::{Change, ShardId};
+use tokio::sync::Mutex;
+use tokio_util::sync::CancellationToken;
 
 use self::class::Class;
 use self::lane::Lane;
 use self::round::Round;
 use super::bookmarks::Bookmarks;
-use super::{Notifier, Transport};
+use super::{Notifier, Transport, stopping};
 use crate::app::App;
 
 /// Limit of changes per batch. At most this many changes are handled twice in each lane after a server dies. A purchase
@@ -47,6 +52,8 @@ use crate::app::App;
 const STEP_MAX: usize = 1_024;
 /// Offers wait this long for a batch of tickets. Reading ahead opens a second feed, which most batches are too short for.
 const READ_AHEAD_DELAY: Duration = Duration::from_secs(1);
+/// Time that open notifications get after a stop. Running requests get as long, so stop timeouts allow for it.
+pub const FINISH_TIME_MAX: Duration = Duration::from_secs(20);
 
 /// Sends the notifications of one shard by one transport. Clones share the keys of what was sent.
 #[derive(Clone, Debug)]
@@ -55,19 +62,40 @@ pub struct Lanes {
     bookmarks: Bookmarks,
     /// False until the bookmarks are read under the current lease.
     has_resumed: bool,
+    /// Locked while a batch is being sent or recorded.
+    busy: Arc<Mutex<()>>,
     personal: Lane,
     automatic: Lane,
     mass: Lane,
 }
 
 impl Lanes {
-    pub fn new(app: App, transport: Transport, shard: ShardId) -> Self {
+    pub fn new(app: App, transport: Transport, shard: ShardId, stop: CancellationToken) -> Self {
         let bookmarks = Bookmarks::new(app.inventory.clone(), transport.consumer(), shard);
-        let notifier = Notifier::new(app, transport);
+        let mut notifier = Notifier::new(app, transport);
+        notifier.stop = stop;
 
         let [personal, automatic, mass] = [Class::Personal, Class::Automatic, Class::Mass]
             .map(|class| Lane::new(class, shard, &notifier, &bookmarks));
-        Self { notifier, bookmarks, has_resumed: false, personal, automatic, mass }
+        Self {
+            notifier,
+            bookmarks,
+            has_resumed: false,
+            busy: Arc::default(),
+            personal,
+            automatic,
+            mass,
+        }
+    }
+
+    /// Returns a future that ends after the stop, once the lease can be given back.
+    pub(super) fn until_stopped(&self) -> BoxFuture<'static, ()> {
+        let (stop, busy) = (self.notifier.stop.clone(), Arc::clone(&self.busy));
+        let stopped = async move {
+            stop.cancelled().await;
+            drop(busy.lock().await);
+        };
+        stopped.boxed()
     }
 
     async fn resume(&mut self) -> Result<(), Error> {
@@ -79,13 +107,36 @@ impl Lanes {
         Ok(())
     }
 
+    /// Like [`Self::send`], but a stop limits its time, and makes it record its progress.
+    async fn send_until_stop(&mut self, changes: &[Change]) -> Result<(), Error> {
+        let _work = self.notifier.app.email_queue.begin_work();
+        let stop = self.notifier.stop.clone();
+
+        let time_is_up = async {
+            stop.cancelled().await;
+            tokio::time::sleep(FINISH_TIME_MAX).await;
+        };
+        let result = tokio::select! {
+            biased;
+            result = self.send(changes).boxed() => result,
+            () = time_is_up => Err(stopping()),
+        };
+
+        if stop.is_cancelled() && self.has_resumed {
+            self.personal.record_progress().await;
+            self.automatic.record_progress().await;
+            self.mass.record_progress().await;
+        }
+        result
+    }
+
     /// Sends the notifications of `changes`, and those of later changes that come up meanwhile.
     async fn send(&mut self, changes: &[Change]) -> Result<(), Error> {
         if !self.has_resumed {
             self.resume().await?;
         }
 
-        let round = Round::default();
+        let round = Round::new(&self.notifier.stop);
         let round = &round;
         let (main_work, automatic_work) = (round.begin_work(), round.begin_work());
 
@@ -143,7 +194,17 @@ impl Handle for Lanes {
     }
 
     async fn changes(&mut self, _: ShardId, changes: &[Change]) -> Result<(), Error> {
-        self.send(changes).await
+        let busy = Arc::clone(&self.busy).lock_owned().await;
+        if !self.notifier.stop.is_cancelled() {
+            let result = self.send_until_stop(changes).boxed().await;
+            if result.is_ok() || !self.notifier.stop.is_cancelled() {
+                return result;
+            }
+        }
+
+        // The consumer drops this call when it gives back the lease. It would log an error as a failure, and try again.
+        drop(busy);
+        std::future::pending().await
     }
 
     async fn read_anew(&mut self, shard: ShardId, oldest: Option<u64>) -> Result<u64, Error> {

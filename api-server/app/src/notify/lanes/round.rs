@@ -1,11 +1,11 @@
-//! Decides how long lanes read ahead: until the first moment at which none of them is sending.
+//! Decides how long lanes read ahead: until the first moment at which none of them is sending, or the server stops.
 
 use std::sync::atomic::{AtomicUsize, Ordering};
 
 use tokio_util::sync::CancellationToken;
 
 /// The handling of one batch of the consumer. All lanes run in one task, so none begins to send after the end.
-#[derive(Debug, Default)]
+#[derive(Debug)]
 pub(super) struct Round {
     working: AtomicUsize,
     end: CancellationToken,
@@ -16,6 +16,10 @@ pub(super) struct Round {
 pub(super) struct Work<'a>(&'a Round);
 
 impl Round {
+    pub(super) fn new(stop: &CancellationToken) -> Self {
+        Self { working: AtomicUsize::new(0), end: stop.child_token() }
+    }
+
     pub(super) fn begin_work(&self) -> Work<'_> {
         self.working.fetch_add(1, Ordering::Relaxed);
         Work(self)
