@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 use std::sync::atomic::AtomicUsize;
 use std::sync::atomic::Ordering::SeqCst;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
 use api_app::delivery::email_queue::Priority;
 use api_app::notify::{self, Lanes, Transport};
@@ -16,10 +17,11 @@ use rowlock_facts::attributes::keys::notified::PERSONAL;
 use rowlock_facts::attributes::names::Notified;
 use serde_json::json;
 use tokio::sync::Semaphore;
+use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 
 use crate::cluster::Cluster;
-use crate::harness::{Server, until, venue_with_floor};
+use crate::harness::{Server, pass, until, venue_with_floor};
 use crate::support::seasons::{Season, subscriber};
 use crate::support::transfers::{ANN, Order};
 use crate::support::waiting::sold_out;
@@ -121,9 +123,18 @@ async fn reschedule(server: &Server, event: &str) {
     http!(server, "organiser" PATCH "/events/{event}" {"date": "2099-12-22T19:00:00Z"} => 200);
 }
 
+/// Puts Bob on the waitlist of a sold-out event. Returns the event, and the booking that has all its seats.
+async fn bob_waits(server: &Server) -> (String, String) {
+    let (event, all) = sold_out(server).await;
+    server.add_user("bob").await;
+    http!(server, "bob" POST "/events/{event}/waitlist" {"quantity": 1} => 201);
+    (event, all)
+}
+
 /// Takes the consumer over at the revision `after`, and handles all changes so far.
 async fn take_over(server: &Server, after: u64) {
-    let mut lanes = Lanes::new(server.app.clone(), Transport::Email, SHARD);
+    let mut lanes =
+        Lanes::new(server.app.clone(), Transport::Email, SHARD, CancellationToken::new());
     let changes = server.cluster.changes(after).await;
     Box::pin(lanes.changes(SHARD, &changes)).await.unwrap();
 }
@@ -135,6 +146,25 @@ async fn die_after(server: &Server, after: u64, meanwhile: impl Future<Output = 
         std::future::pending::<()>().await;
     };
     drop(select(Box::pin(follow), Box::pin(meanwhile)).await);
+}
+
+/// Starts a server's loops, and tells them to stop once the mail server holds so many emails.
+async fn stop_while_sending(post: &Post, server: &Server, held: usize) -> JoinSet<()> {
+    let stop = CancellationToken::new();
+    let loops = notify::start(&server.app, &[Transport::Email], &stop);
+    post.until_held(held).await;
+    stop.cancel();
+
+    // The loops have time to drop their emails, if nothing stops them.
+    server.venue().await;
+    loops
+}
+
+/// Lets another server go on where a stopped one has left the consumer.
+async fn take_over_from(post: &Arc<Post>, stopped: &Server) {
+    let consumers = Box::pin(stopped.cluster.consumers(SHARD)).await.unwrap().value;
+    let letters = consumers.iter().find(|consumer| consumer.name == "letters").unwrap();
+    Box::pin(take_over(&post.server(&stopped.cluster), letters.position)).await;
 }
 
 async fn until_bookmark_is_written(server: &Server) {
@@ -198,9 +228,7 @@ async fn ticket_and_waitlist_offer_overtake_renewals_and_the_ticket_also_the_off
     let post = Post::holding(|email| email.to != ANN);
     let server = &post.server(&Cluster::new());
     let season = Season::kept(server).await;
-    let (event, all) = sold_out(server).await;
-    server.add_user("bob").await;
-    http!(server, "bob" POST "/events/{event}/waitlist" {"quantity": 1} => 201);
+    let (_, all) = bob_waits(server).await;
 
     let position = server.cluster.revision().await;
     check!(season.offer(&json!([subscriber("fan", &[1])])).await => .kept == 1);
@@ -219,6 +247,61 @@ async fn ticket_and_waitlist_offer_overtake_renewals_and_the_ticket_also_the_off
     };
     die_after(server, position, Box::pin(overtake)).await;
     assert_eq!([ANN, "bob", "fan"].map(|to| post.count(to)), [1, 1, 1]);
+}
+
+#[tokio::test]
+async fn waitlist_offer_overtakes_a_ticket_of_the_same_batch_or_an_earlier_one() {
+    for is_same_batch in [true, false] {
+        let post = Post::holding(|email| email.to == ANN);
+        let server = &post.server(&Cluster::new());
+        let (_, all) = bob_waits(server).await;
+
+        let position = server.cluster.revision().await;
+        Order::new(server).await;
+        if is_same_batch {
+            give_back(server, &all, &[0]).await;
+        }
+
+        let overtake = async {
+            post.until_held(1).await;
+            if !is_same_batch {
+                give_back(server, &all, &[0]).await;
+                pass(Duration::from_secs(1)).await;
+            }
+            post.until_accepted("bob", 1).await;
+        };
+        die_after(server, position, Box::pin(overtake)).await;
+        assert_eq!((post.count("bob"), post.count(ANN)), (1, 0));
+    }
+}
+
+#[tokio::test]
+async fn offer_that_waited_for_a_connection_is_sent_unless_it_has_expired() {
+    for has_expired in [false, true] {
+        let post = Post::holding_fans();
+        let server = &post.server(&Cluster::new());
+        let (event, all) = bob_waits(server).await;
+        let position = server.cluster.revision().await;
+        give_back(server, &all, &[0]).await;
+
+        let connections = server.app.email_queue.connections();
+        let mut taken = Vec::new();
+        for _ in 0..CONNECTIONS {
+            taken.push(connections.acquire(Priority::Bulk).await);
+        }
+
+        let wait = async {
+            until("the offer's email", async || connections.waiting(Priority::Bulk) == 1).await;
+            if has_expired {
+                server.cluster.advance(1_801_000);
+                http!(server, "bob" GET "/events/{event}/waitlist" => .status == "EXPIRED");
+            }
+            pass(Duration::from_secs(2)).await;
+            drop(taken);
+        };
+        tokio::join!(Box::pin(take_over(server, position)), Box::pin(wait));
+        assert_eq!(post.count("bob"), usize::from(!has_expired));
+    }
 }
 
 #[tokio::test]
@@ -288,6 +371,55 @@ async fn server_that_takes_over_sends_the_mailing_but_not_what_overtook_it() {
 }
 
 #[tokio::test]
+async fn stopping_server_finishes_its_open_ticket_and_the_next_does_not_repeat_it() {
+    let post = Post::holding(|email| email.to == ANN);
+    let server = &post.server(&Cluster::new());
+    server.cluster.register_consumer(SHARD, "letters", None).await.unwrap();
+    Order::new(server).await;
+
+    let loops = stop_while_sending(&post, server, 1).await;
+    post.gate.close();
+    loops.join_all().await;
+    assert_eq!(post.recipients(), [ANN]);
+
+    take_over_from(&post, server).await;
+    assert_eq!(post.recipients(), [ANN]);
+}
+
+#[tokio::test]
+async fn stopping_server_leaves_the_rest_of_its_batch_to_the_next() {
+    let post = Post::holding_fans();
+    let server = &post.server(&Cluster::new());
+    let event = event_with_buyers(server, &fans(24)).await;
+    server.cluster.register_consumer(SHARD, "letters", None).await.unwrap();
+    cancel(server, &event).await;
+
+    let loops = stop_while_sending(&post, server, CONNECTIONS).await;
+    post.gate.close();
+    loops.join_all().await;
+    assert!((CONNECTIONS..24).contains(&post.count("fan")), "{:?}", post.recipients());
+
+    take_over_from(&post, server).await;
+    assert_eq!((post.count("fan"), BTreeSet::from_iter(post.recipients()).len()), (24, 24));
+}
+
+#[tokio::test]
+async fn stopping_server_leaves_a_ticket_to_the_next_if_the_mail_server_hangs() {
+    let post = Post::holding(|email| email.to == ANN);
+    let server = &post.server(&Cluster::new());
+    server.cluster.register_consumer(SHARD, "letters", None).await.unwrap();
+    Order::new(server).await;
+
+    let loops = stop_while_sending(&post, server, 1).await;
+    pass(notify::FINISH_TIME_MAX).await;
+    loops.join_all().await;
+
+    post.gate.close();
+    take_over_from(&post, server).await;
+    assert_eq!(post.recipients(), [ANN]);
+}
+
+#[tokio::test]
 async fn handover_after_a_mailing_repeats_no_ticket_even_without_bookmarks() {
     let post = Post::holding_fans();
     let server = &post.server(&Cluster::new());
@@ -295,7 +427,8 @@ async fn handover_after_a_mailing_repeats_no_ticket_even_without_bookmarks() {
     let position = server.cluster.revision().await;
     cancel(server, &event).await;
 
-    let mut lanes = Lanes::new(server.app.clone(), Transport::Email, SHARD);
+    let mut lanes =
+        Lanes::new(server.app.clone(), Transport::Email, SHARD, CancellationToken::new());
     let mailing = server.cluster.changes(position).await;
     let overtake = async {
         post.until_held(3).await;

@@ -14,9 +14,11 @@
 //!   queue. Nobody repeats it meanwhile, and the feed moves on. If the cluster does not take the email, the feed waits.
 //! - The mail server gets a whole email, and never confirms it: it gets at most five copies.
 //! - The mail server allows fewer connections than are set: `connections` lowers their number.
+//! - An offer expires, or an order changes, while its email waits for a connection: a `Recheck` drops the email.
 //! - A recipient does not exist: the email is dropped. One that is deferred is retried for five days.
 //! - This server is lost with its disk: `submit` returns only once the email is accepted or stored. An email that the
 //!   server was sending is due again when its lease ends.
+//! - This server stops: it waits for its open attempts, as long as it may (`until_finished`).
 //! - Two servers want the same email: the cluster leases it to one. That is rare, since only one server polls a shard
 //!   often (`retries::Role`).
 //! - The reply that accepts an email is lost, or its removal fails: the repeat has the same Message-ID.
@@ -53,7 +55,7 @@ use rowlock_client::types::OrganisationId;
 use rowlock_client::{Client, Error};
 use rowlock_facts::attributes::keys::email_backlog::{DELAYED, DROPPED};
 use rowlock_proto::ErrorCode;
-use tokio::sync::{Notify, Semaphore};
+use tokio::sync::{Notify, Semaphore, watch};
 use tokio::time::{Instant, timeout_at};
 
 pub use self::backlog::Backlog;
@@ -63,6 +65,7 @@ pub(crate) use self::job::{Job, Recipient};
 pub use self::outcome::Outcome;
 use self::retries::LEASE_MS;
 pub(crate) use self::retries::{Prepared, Role};
+pub(crate) use self::sender::Recheck;
 use self::sender::{Progress, Sender};
 pub(crate) use self::store::Place;
 use self::store::{Fallback, Store};
@@ -89,6 +92,8 @@ pub struct EmailQueue {
     messages: Arc<Semaphore>,
     personal: Arc<Semaphore>,
     added: Notify,
+    /// Has a receiver for each piece of work that a stopping server waits for.
+    open_work: watch::Sender<()>,
 }
 
 fn full_problem() -> Problem {
@@ -114,6 +119,7 @@ impl EmailQueue {
             messages: Arc::new(Semaphore::new(connections)),
             personal: Arc::new(Semaphore::new(PERSONAL_MAX)),
             added: Notify::new(),
+            open_work: watch::Sender::new(()),
         }
     }
 
@@ -127,13 +133,23 @@ impl EmailQueue {
         self.store.hand_over(inventory).await;
     }
 
+    /// Makes [`Self::until_finished`] wait until the result is dropped.
+    pub(crate) fn begin_work(&self) -> watch::Receiver<()> {
+        self.open_work.subscribe()
+    }
+
+    /// Waits until no batch of the feed, retry or slow confirmation is under way, and their outcomes are recorded.
+    pub async fn until_finished(&self) {
+        self.open_work.closed().await;
+    }
+
     /// Returns the number of emails that only this server has.
     pub fn unshared(&self) -> i64 {
         self.metrics.queued()
     }
 
     #[doc(hidden)]
-    pub fn connections(&self) -> &Connections {
+    pub fn connections(&self) -> &Arc<Connections> {
         &self.sender.connections
     }
 
@@ -166,7 +182,7 @@ impl EmailQueue {
     ) -> Result<(), Problem> {
         email.dedup_key.get_or_insert_with(unique_name);
         let job = Job { recipient: recipient.key(), ..Job::email(email.clone(), priority, None) };
-        Box::pin(self.submit_as(inventory, email, job)).await
+        Box::pin(self.submit_as(inventory, email, job, None)).await
     }
 
     /// Like [`Self::submit`]. If a `seller`'s staff have caused the email, it waits until their budget allows it.
@@ -199,6 +215,7 @@ impl EmailQueue {
         inventory: &Client,
         email: Email,
         job: Job,
+        recheck: Recheck,
     ) -> Result<(), Problem> {
         if inventory.attempt().is_some_and(Attempt::is_replay) {
             return Ok(());
@@ -214,7 +231,7 @@ impl EmailQueue {
 
         let (sender, priority) = (Arc::clone(&self.sender), job.priority);
         let attempt = async move {
-            let progress = sender.attempt(email, priority).await;
+            let progress = sender.attempt(email, priority, recheck).await;
             drop(permit);
             let sent = match progress {
                 Progress::Ended(sent) => sent,
@@ -240,8 +257,9 @@ impl EmailQueue {
         inventory: &Client,
         email: Email,
         job: Job,
+        recheck: Recheck,
     ) -> Result<(), Failure> {
-        let progress = self.sender.attempt(email, job.priority).await;
+        let progress = self.sender.attempt(email, job.priority, recheck).await;
         let sent = match progress {
             Progress::Ended(sent) => sent,
             Progress::Waiting(rest) => {
