@@ -3,8 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
+use api_app::money::payment::refunds::pay_owed;
 use api_payments::circuit_breaker::CircuitBreaker;
+use rowlock_client::budgets::DAY_MS;
 
+use crate::crash_points::{CrashPoint, CrashingProvider, ProviderFault};
 use crate::harness::{Server, pass, until};
 use crate::psp::{Fault, Psp};
 
@@ -64,4 +67,41 @@ async fn request_leaves_refunds_to_the_reconciler_before_it_would_time_out() {
     let is_paid = async || psp.account(&booking).refunded == 16_000;
     server.reconcile_until(Duration::from_secs(3_600), is_paid).await;
     assert_eq!(psp.refund_count(), 2);
+}
+
+#[tokio::test]
+async fn p6_refund_that_staff_settle_while_an_earlier_one_is_paid_is_not_requested() {
+    let (psp, server, booking) = paid().await;
+    psp.set_down(true);
+    for place in [0, 1] {
+        http!(server, "organiser" POST "/bookings/{booking}/refund" {"places": [place], "reason": "Illness"} => 200);
+    }
+    psp.set_down(false);
+
+    server.cluster.advance(2 * DAY_MS);
+    // The shard's clock moves only with a command.
+    server.venue().await;
+
+    // Another server has read both refunds, and waits for the answer about the first.
+    let gate = CrashPoint::new(1);
+    let provider = CrashingProvider {
+        inner: Arc::new(psp.client(true)),
+        gate: Arc::clone(&gate),
+        create: ProviderFault::None,
+        fault: ProviderFault::None,
+    };
+    let slow = Server::over(server.cluster.clone(), Arc::new(provider));
+    let owing = server.cluster.booking_now(booking.parse().unwrap()).await;
+
+    // Stripe refuses the second refund when staff ask, and would pay it under its next key.
+    let settle = Box::pin(async {
+        gate.stopped().await;
+        psp.refuse_refunds(1);
+        http!(server, "organiser" POST "/bookings/{booking}/refunds/1/settle" {"reference": "transfer 7"} => 200);
+        gate.open();
+    });
+    let (settled, ()) = tokio::join!(Box::pin(pay_owed(&slow.app, &owing)), settle);
+
+    assert_eq!(psp.account(&booking).refunded, 8_000);
+    assert!(settled.is_some());
 }

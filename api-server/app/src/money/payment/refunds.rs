@@ -13,6 +13,8 @@
 //! - The provider doesn't respond: the refund stays owed, raises an alert, and is retried within seconds.
 //! - The provider refuses: likewise, but the reconciler waits for an hour (`refund_refusals`).
 //! - The provider is slow: a request stops waiting in time to answer, and the reconciler pays what is still owed.
+//! - Staff settle a refund while the provider works on an earlier one: the booking is read again before each further
+//!   request.
 //! - The refund fails after it was settled: `failed_refunds` makes it owed again.
 //! - The payment is foreign (`ownership`): the refund stays owed until its program settles it.
 //! - Another date of the purchase records a chargeback that should reduce the refund: `chargeback_shifts` deducts it.
@@ -412,7 +414,9 @@ pub(crate) async fn pay_out_unlinked(
 
     let _work = app.running_payments.enter(before.id);
     let deadline = Instant::now() + PAY_OUT_TIME_MAX;
-    timeout_at(deadline, Box::pin(pay_own_refunds(app, &mut after.value, None))).await.ok();
+    let mut freshness = Freshness::JustRead;
+    let paying = Box::pin(pay_own_refunds(app, &mut after.value, None, &mut freshness));
+    timeout_at(deadline, paying).await.ok();
     after
 }
 
@@ -442,6 +446,17 @@ pub(super) enum Unfinished {
     ForeignRefund,
 }
 
+/// State of the bookings that were read to pay their refunds.
+///
+/// P6: staff may settle a refund that Stripe has refused under this hour's key. The pause before the next key covers only
+/// one operation of a provider, so a refund is never requested from a booking that was read before an earlier operation.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+enum Freshness {
+    JustRead,
+    /// The provider has been called since.
+    MayBeOutdated,
+}
+
 pub(super) async fn try_pay_owed(app: &App, booking: &Booking) -> Result<Booking, Unfinished> {
     let mut current = booking.clone();
     cut_desk_refunds(app, &mut current).await;
@@ -452,7 +467,8 @@ pub(super) async fn try_pay_owed(app: &App, booking: &Booking) -> Result<Booking
 /// Like [`try_pay_owed`], for a booking without links.
 pub(super) async fn try_pay_unlinked(app: &App, booking: &Booking) -> Result<(), Unfinished> {
     let mut current = booking.clone();
-    Box::pin(pay_own_refunds(app, &mut current, None)).await
+    let mut freshness = Freshness::JustRead;
+    Box::pin(pay_own_refunds(app, &mut current, None, &mut freshness)).await
 }
 
 /// Like the functions that it calls, this keeps `booking` up to date, even if a refund stays owed.
@@ -461,6 +477,8 @@ async fn pay_with_waiting_shares(
     booking: &mut Booking,
     key_of_latest: Option<RequestKey>,
 ) -> Result<(), Unfinished> {
+    let mut freshness = Freshness::JustRead;
+
     // This booking's refund may have deducted the last part of a chargeback, for which those of other dates were waiting.
     // A change of several dates pays each of them itself, under its own key.
     if key_of_latest.is_none()
@@ -474,34 +492,37 @@ async fn pay_with_waiting_shares(
             }
             let _work = app.running_payments.enter(other.id);
             // The reconciler knows these refunds, and tries again.
-            Box::pin(pay_own_refunds(app, &mut other, None)).await.ok();
+            Box::pin(pay_own_refunds(app, &mut other, None, &mut freshness)).await.ok();
         }
     }
 
-    Box::pin(pay_own_refunds(app, booking, key_of_latest)).await
+    Box::pin(pay_own_refunds(app, booking, key_of_latest, &mut freshness)).await
 }
 
 async fn pay_own_refunds(
     app: &App,
     booking: &mut Booking,
     key_of_latest: Option<RequestKey>,
+    freshness: &mut Freshness,
 ) -> Result<(), Unfinished> {
     let mut shares = read_shares(app, booking).await?;
 
     // The clocks of two shards differ, so a refund that follows ours may have been decided before it. Whoever is paying that
     // one does not know of ours, and deducts a manual refund. Once it is settled, it precedes ours.
     let later = shares.owing_later(booking);
-    if !later.is_empty() && Box::pin(may_have_manual_refunds(app, booking, &shares)).await {
+    if !later.is_empty()
+        && Box::pin(may_have_manual_refunds(app, booking, &shares, freshness)).await
+    {
         for mut other in later {
             let _work = app.running_payments.enter(other.id);
             let of_other = read_shares(app, &mut other).await?;
             // One that stays owed is computed again, and then finds that ours precedes it.
-            Box::pin(request_and_settle(app, &mut other, &of_other, None)).await.ok();
+            Box::pin(request_and_settle(app, &mut other, &of_other, None, freshness)).await.ok();
         }
         shares = read_shares(app, booking).await?;
     }
 
-    Box::pin(request_and_settle(app, booking, &shares, key_of_latest)).await
+    Box::pin(request_and_settle(app, booking, &shares, key_of_latest, freshness)).await
 }
 
 async fn read_shares(app: &App, booking: &mut Booking) -> Result<Shares, Unfinished> {
@@ -515,13 +536,41 @@ async fn read_shares(app: &App, booking: &mut Booking) -> Result<Shares, Unfinis
     })
 }
 
-async fn may_have_manual_refunds(app: &App, booking: &Booking, shares: &Shares) -> bool {
+async fn may_have_manual_refunds(
+    app: &App,
+    booking: &Booking,
+    shares: &Shares,
+    freshness: &mut Freshness,
+) -> bool {
     let is_payable = !shares.withholds_refunds && !ownership::is_foreign(app, booking);
     let Some(shared) = shares.charge(booking, None).filter(|_| is_payable) else { return false };
 
+    *freshness = Freshness::MayBeOutdated;
     match with_timeout(app.provider.charge_of(&booking.intent)).await {
         Ok(charge) => charge.has_unknown_refunds(&shared),
         Err(error) => !matches!(error, Error::NoIntent(_)),
+    }
+}
+
+/// Reads the booking again. Returns false if `refund` has been settled, and fails if its amount has changed.
+async fn is_still_owed(
+    app: &App,
+    current: &mut Booking,
+    refund: Refund<'_>,
+) -> Result<bool, Unfinished> {
+    let id = current.id;
+    let found = app.inventory.booking(id).await.map_err(|error| {
+        tracing::warn!(booking = %id, %error, "reading a booking before its refund failed");
+        Unfinished::Open
+    })?;
+    *current = found.value;
+
+    let owed = owed_refunds(current).find(|owed| owed.number == refund.number);
+    match owed {
+        None => Ok(false),
+        Some(owed) if owed.amount == refund.amount => Ok(true),
+        // The other shares of the charge may have changed too, so the reconciler starts again.
+        Some(_) => Err(Unfinished::Open),
     }
 }
 
@@ -530,6 +579,7 @@ async fn request_and_settle(
     current: &mut Booking,
     shares: &Shares,
     key_of_latest: Option<RequestKey>,
+    freshness: &mut Freshness,
 ) -> Result<(), Unfinished> {
     let booking = &current.clone();
     let mut is_pending = false;
@@ -541,7 +591,14 @@ async fn request_and_settle(
         let reference = if refund.amount == 0 {
             NOTHING_TO_PAY.to_owned()
         } else {
-            match reference_from_provider(app, booking, refund, shares).await {
+            if *freshness == Freshness::MayBeOutdated
+                && !Box::pin(is_still_owed(app, current, refund)).await?
+            {
+                continue;
+            }
+
+            *freshness = Freshness::MayBeOutdated;
+            match reference_from_provider(app, current, refund, shares).await {
                 Ok(reference) => reference,
                 Err(Unfinished::PendingRefund) => {
                     is_pending = true;
