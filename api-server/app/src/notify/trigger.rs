@@ -122,12 +122,11 @@ impl Batch {
                 let (revision, at_ms) = (change.revision, change.time_ms);
                 batch.reschedules.insert(*event, Reschedule { revision, at_ms, from_ms, to_ms });
             }
-            if let ChangeKind::Waitlist { event, change } = &change.kind
-                && let WaitlistChange::PassedOver { user, entry } = *change
+            if let ChangeKind::Waitlist { event, change: in_waitlist } = &change.kind
+                && let WaitlistChange::PassedOver { user, entry } = *in_waitlist
             {
-                batch
-                    .passed_over
-                    .insert(PassedOver { event: *event, entry, user }, change.revision);
+                let skipped = PassedOver { event: *event, entry, user };
+                batch.passed_over.insert(skipped, change.revision);
             }
             if let ChangeKind::EventChanged { event, .. } = change.kind
                 && change.command == plan_changes::COMMAND

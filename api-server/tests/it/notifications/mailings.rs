@@ -276,6 +276,36 @@ async fn waitlist_offer_overtakes_a_ticket_of_the_same_batch_or_an_earlier_one()
 }
 
 #[tokio::test]
+async fn offers_stop_reading_ahead_half_a_minute_after_their_batch() {
+    let post = Post::holding(|_| true);
+    let server = &post.server(&Cluster::new());
+    let (event, all) = bob_waits(server).await;
+    server.add_user("dora").await;
+    http!(server, "dora" POST "/events/{event}/waitlist" {"quantity": 1} => 201);
+    let position = server.cluster.revision().await;
+    give_back(server, &all, &[0]).await;
+
+    let overlap = async {
+        post.until_held(1).await;
+        Order::new(server).await;
+        post.until_held(2).await;
+        post.gate.add_permits(1);
+        post.until_accepted("bob", 1).await;
+
+        pass(Duration::from_secs(30)).await;
+        give_back(server, &all, &[1]).await;
+        // The lane has time to write its email, if nothing stops it.
+        server.event().await;
+        post.gate.close();
+    };
+    tokio::join!(Box::pin(take_over(server, position)), Box::pin(overlap));
+    assert_eq!([ANN, "bob", "dora"].map(|to| post.count(to)), [1, 1, 0]);
+
+    take_over(server, position).await;
+    assert_eq!(post.count("dora"), 1);
+}
+
+#[tokio::test]
 async fn offer_that_waited_for_a_connection_is_sent_unless_it_has_expired() {
     for has_expired in [false, true] {
         let post = Post::holding_fans();

@@ -103,7 +103,7 @@ impl Lane {
 
         // The retries take in later changes too, whose emails show whether the mail server works.
         let last_revision = changes.last().map_or(0, |change| change.revision);
-        Box::pin(self.follow(last_revision, round)).await?;
+        Box::pin(self.follow(Some(last_revision), round)).await?;
         if self.position < last_revision { Err(stopping()) } else { Ok(()) }
     }
 
@@ -114,20 +114,25 @@ impl Lane {
         }
 
         self.write_bookmark().await;
-        if let Err(error) = Box::pin(self.follow(u64::MAX, round)).await {
+        if let Err(error) = Box::pin(self.follow(None, round)).await {
             tracing::warn!(shard = self.shard.0, %error, "reading ahead in the feed failed");
         }
     }
 
     /// Reads the feed after this lane's position, and sends its part of it, up to the revision `end` or until the round
     /// is over.
-    async fn follow(&mut self, end: u64, round: &Round) -> Result<(), Error> {
+    async fn follow(&mut self, end: Option<u64>, round: &Round) -> Result<(), Error> {
         let mut feed = self.watch();
         let mut pause = Duration::ZERO;
 
-        while self.position < end {
+        while end.is_none_or(|end| self.position < end) {
             let next = round.unless_over(Box::pin(next_batch(&mut feed))).await;
             let Some(changes) = next.transpose()? else { break };
+
+            // Two busy lanes could keep a round going for ever. Offers give way, so that no ticket waits for them.
+            if end.is_none() && self.class == Class::Automatic && round.is_overdue() {
+                break;
+            }
 
             let work = round.begin_work();
             let sent = self.send(&changes).await;

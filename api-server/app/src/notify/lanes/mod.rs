@@ -21,6 +21,8 @@
 //! - A server of 0.2.0 or earlier has the lease: it sends everything, and no lane runs. If it takes over during a mailing,
 //!   it repeats what had overtaken that mailing, and loses nothing.
 //! - A mailing fails again and again: it is retried in its lane, and the faster ones go on.
+//! - Tickets and offers keep coming, so that one of their lanes is always sending: the automatic lane stops reading
+//!   ahead after a while (`Round::is_overdue`), and the consumer gets to its next batch.
 //! - Two lanes write to one buyer: each email is written from the booking as it is then, under the booking's lock. So the
 //!   later email is never the older one, and no tickets follow a cancellation.
 //! - The feed is compacted: the consumer skips to the oldest change, and the lanes go on from there.
@@ -138,10 +140,13 @@ impl Lanes {
 
         let round = Round::new(&self.notifier.stop);
         let round = &round;
-        let (main_work, automatic_work) = (round.begin_work(), round.begin_work());
 
         let Self { personal, automatic, mass, .. } = self;
         let (has_automatic, has_mailing) = (automatic.has_work(changes), mass.has_work(changes));
+
+        // A lane without work must not keep the round going, or the personal lane would read ahead for nothing.
+        let main_work = round.begin_work();
+        let automatic_work = has_automatic.then(|| round.begin_work());
 
         let tickets_and_mailing = async move {
             // The consumer can retry a failure only once the other lane has finished.
@@ -153,6 +158,7 @@ impl Lanes {
 
             let mailing = async move {
                 let result = mass.finish(changes, round).await;
+                round.begin_overtime();
                 drop(main_work);
                 result
             };

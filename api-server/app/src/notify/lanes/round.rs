@@ -1,13 +1,20 @@
 //! Decides how long lanes read ahead: until the first moment at which none of them is sending, or the server stops.
 
+use std::sync::OnceLock;
 use std::sync::atomic::{AtomicUsize, Ordering};
+use std::time::Duration;
 
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
+
+/// The automatic lane reads ahead for this long after the batch's tickets and mailings are sent.
+const OVERTIME_MAX: Duration = Duration::from_secs(30);
 
 /// The handling of one batch of the consumer. All lanes run in one task, so none begins to send after the end.
 #[derive(Debug)]
 pub(super) struct Round {
     working: AtomicUsize,
+    overtime_began: OnceLock<Instant>,
     end: CancellationToken,
 }
 
@@ -17,12 +24,26 @@ pub(super) struct Work<'a>(&'a Round);
 
 impl Round {
     pub(super) fn new(stop: &CancellationToken) -> Self {
-        Self { working: AtomicUsize::new(0), end: stop.child_token() }
+        Self {
+            working: AtomicUsize::new(0),
+            overtime_began: OnceLock::new(),
+            end: stop.child_token(),
+        }
     }
 
     pub(super) fn begin_work(&self) -> Work<'_> {
         self.working.fetch_add(1, Ordering::Relaxed);
         Work(self)
+    }
+
+    /// Notes that the tickets and mailings of the consumer's batch are sent.
+    pub(super) fn begin_overtime(&self) {
+        self.overtime_began.get_or_init(Instant::now);
+    }
+
+    /// True if reading ahead has kept the consumer from its next batch for too long.
+    pub(super) fn is_overdue(&self) -> bool {
+        self.overtime_began.get().is_some_and(|began| began.elapsed() >= OVERTIME_MAX)
     }
 
     pub(super) fn is_over(&self) -> bool {
