@@ -72,16 +72,18 @@ impl Rowctl {
         eventually(|| self.run(line), Output::is_success);
     }
 
+    /// Runs `rowctl doctor`, and returns its first fault, or null.
+    pub(crate) fn first_fault(&self) -> Value {
+        let output = self.run("doctor --output json");
+        let report = output.json();
+        let fault = Some(&report["findings"][0]).filter(|it| it["severity"] == "fault");
+        output.exits(fault.is_some().into());
+        fault.cloned().unwrap_or_default()
+    }
+
     /// Runs `rowctl doctor` until its first fault is of this kind, and returns that. `None` waits for a healthy cluster.
     pub(crate) fn await_diagnosis(&self, kind: Option<&str>) -> Value {
-        let first_fault = || {
-            let output = self.run("doctor --output json");
-            let report = output.json();
-            let fault = Some(&report["findings"][0]).filter(|it| it["severity"] == "fault");
-            output.exits(fault.is_some().into());
-            fault.cloned().unwrap_or_default()
-        };
-        eventually(first_fault, |fault| fault["kind"].as_str() == kind)
+        eventually(|| self.first_fault(), |fault| fault["kind"].as_str() == kind)
     }
 }
 

@@ -2,25 +2,44 @@
 
 use std::fs::{self, OpenOptions};
 use std::os::unix::fs::FileExt as _;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use rowlock_client::types::ShardId;
 use rowlock_testing::{eventually, until};
+use serde_json::Value;
 
 use crate::support::playground::Playground;
 use crate::support::sale::Sale;
 
-/// Flips a byte in the middle of a node's largest write-ahead log.
-pub(super) fn flip_a_byte(data: &Path, node: u64) {
+/// Flips a byte in the middle of a node's largest write-ahead log, and returns that log.
+pub(super) fn flip_a_byte(data: &Path, node: u64) -> PathBuf {
     let files = fs::read_dir(data.join(format!("node-{node}/store"))).unwrap();
     let logs = files.map(|file| file.unwrap().path());
     let logs = logs.filter(|path| path.extension().is_some_and(|end| end == "log"));
-    let (length, path) = logs.map(|path| (fs::metadata(&path).unwrap().len(), path)).max().unwrap();
-    let file = OpenOptions::new().read(true).write(true).open(path).unwrap();
+    let path = logs.max_by_key(|path| fs::metadata(path).unwrap().len()).unwrap();
+
+    let file = OpenOptions::new().read(true).write(true).open(&path).unwrap();
+    let length = eventually(|| file.metadata().unwrap().len(), |length| *length > 0);
     let mut byte = [0];
     file.read_exact_at(&mut byte, length / 2).unwrap();
     file.write_all_at(&[!byte[0]], length / 2).unwrap();
+    path
+}
+
+/// Flips a byte in the log of a running node, and returns the fault that `rowctl doctor` reports for it.
+///
+/// If the byte is near the end that the node last saw, the node notices the change at once, saves the log's writes from
+/// memory, and deletes the file. No damage is left then, so the next log is damaged instead.
+fn damage_running_node(cluster: &Playground, node: u64) -> Value {
+    let mut damaged_log = flip_a_byte(&cluster.data, node);
+    let first_fault = || {
+        if !damaged_log.exists() {
+            damaged_log = flip_a_byte(&cluster.data, node);
+        }
+        cluster.first_fault()
+    };
+    eventually(first_fault, |fault| fault["kind"] == "replica-damaged")
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -31,9 +50,8 @@ async fn p3_flipped_byte_is_found_and_repaired_in_a_running_and_in_a_stopped_nod
     let lagging = client.register_consumer(shard, "lagging", None).await.unwrap().value.position;
     let sale = Sale::start(client.clone(), 4, Duration::from_millis(25)).await;
 
-    flip_a_byte(data, 2);
     // The alarm names the command.
-    let cause = cluster.await_diagnosis(Some("replica-damaged"));
+    let cause = damage_running_node(&cluster, 2);
     assert_eq!(cause["nodes"], serde_json::json!([2]));
     assert_eq!(cause["steps"][0]["run"], format!("rowctl node repair 2 --data {}", data.display()));
     let found = cluster.run("verify").exits(1).text();
