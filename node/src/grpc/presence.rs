@@ -32,7 +32,7 @@ const SWEEP_INTERVAL: Duration = Duration::from_secs(1);
 struct Servers {
     /// The last announcement of each server, without its `fleet`.
     announcements: BTreeMap<String, (Instant, v1::ApiServer)>,
-    /// Those of them that run.
+    /// The servers that are running.
     roster: Roster,
     first_heard: Option<Instant>,
     swept: Option<Instant>,

@@ -37,7 +37,7 @@ pub(super) struct Counts {
     /// Requests for a lease that the leader refused without a log entry.
     pub(super) refused_requests: usize,
     pub(super) queries: usize,
-    /// Those of the queries that read a queue of emails.
+    /// Number of queries that read a queue of emails.
     pub(super) email_polls: usize,
     /// Encoded size of all calls and their answers.
     pub(super) call_bytes: usize,

@@ -47,7 +47,7 @@ impl Broker for Producer {
         &'a mut self,
         events: &'a [Event],
     ) -> BoxFuture<'a, anyhow::Result<Vec<DeadLetter>>> {
-        self.store_all(events).boxed()
+        self.produce_all(events).boxed()
     }
 }
 
@@ -71,7 +71,7 @@ impl Producer {
         self
     }
 
-    async fn store_all(&mut self, events: &[Event]) -> anyhow::Result<Vec<DeadLetter>> {
+    async fn produce_all(&mut self, events: &[Event]) -> anyhow::Result<Vec<DeadLetter>> {
         // Another publisher may have taken over the events of an earlier call, which then never come again.
         let ids: BTreeSet<String> = events.iter().map(Event::unique_id).collect();
         self.outcomes.retain(|id, _| ids.contains(id));
