@@ -95,9 +95,12 @@ fn stopping() -> Error {
 }
 
 /// Starts one consumer loop for each shard and transport, and the retries of queued emails. When `stop` is cancelled,
-/// each consumer finishes its open notifications, and then releases its lease.
+/// the server begins no further email. Each consumer finishes its open notifications, and then releases its lease.
 pub fn start(app: &App, transports: &[Transport], stop: &CancellationToken) -> JoinSet<()> {
     let mut loops = JoinSet::new();
+    let (own, stopped) = (app.clone(), stop.clone().cancelled_owned());
+    loops.spawn(stopped.map(move |()| own.email_queue.stop()));
+
     for place in queue_places(app).filter(|_| app.mailer.is_configured()) {
         let (own, stop) = (app.clone(), stop.clone());
         let run = move |_| run_queue(own.clone(), place, stop.clone()).boxed();

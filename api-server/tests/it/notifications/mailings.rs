@@ -164,7 +164,9 @@ async fn stop_while_sending(post: &Post, server: &Server, held: usize) -> JoinSe
 async fn take_over_from(post: &Arc<Post>, stopped: &Server) {
     let consumers = Box::pin(stopped.cluster.consumers(SHARD)).await.unwrap().value;
     let letters = consumers.iter().find(|consumer| consumer.name == "letters").unwrap();
-    Box::pin(take_over(&post.server(&stopped.cluster), letters.position)).await;
+    let next = post.server(&stopped.cluster);
+    Box::pin(take_over(&next, letters.position)).await;
+    Box::pin(notify::send_queued(&next.app, Duration::ZERO)).await;
 }
 
 async fn until_bookmark_is_written(server: &Server) {
@@ -427,7 +429,7 @@ async fn stopping_server_leaves_the_rest_of_its_batch_to_the_next() {
     let loops = stop_while_sending(&post, server, CONNECTIONS).await;
     post.gate.close();
     loops.join_all().await;
-    assert!((CONNECTIONS..24).contains(&post.count("fan")), "{:?}", post.recipients());
+    assert_eq!(post.count("fan"), CONNECTIONS, "no email has begun after the stop");
 
     take_over_from(&post, server).await;
     assert_eq!((post.count("fan"), BTreeSet::from_iter(post.recipients()).len()), (24, 24));

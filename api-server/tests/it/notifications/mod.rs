@@ -8,5 +8,6 @@ mod queue;
 mod slow_server;
 mod smtp;
 mod starttls;
+mod stop;
 pub(crate) mod twilio;
 mod wording;

@@ -18,7 +18,11 @@
 //! - A recipient does not exist: the email is dropped. One that is deferred is retried for five days.
 //! - This server is lost with its disk: `submit` returns only once the email is accepted or stored. An email that the
 //!   server was sending is due again when its lease ends.
-//! - This server stops: it waits for its open attempts, as long as it may (`until_finished`).
+//! - This server stops: it begins no further dialogue, and waits for the open ones as long as it may (`until_finished`).
+//!   Emails without a connection go to the cluster's queue, and are due at once. They can't simply stay in the feed,
+//!   since later ones may have been sent.
+//! - The cluster does not take an email during a stop: one from the feed stays there. A later request's email is sent
+//!   after all, and one that was waiting already stays in this server's own queue.
 //! - Two servers want the same email: the cluster leases it to one. That is rare, since only one server polls a shard
 //!   often (`retries::Role`).
 //! - The reply that accepts an email is lost, or its removal fails: the repeat has the same Message-ID.
@@ -45,7 +49,7 @@ use std::path::PathBuf;
 use std::sync::Arc;
 use std::time::Duration;
 
-use api_base::email::{Email, Failure, Mailer, unique_name};
+use api_base::email::{Email, Failure, Fault, Mailer, unique_name};
 use api_base::problem::Problem;
 use api_base::time;
 use futures_util::FutureExt as _;
@@ -66,7 +70,7 @@ pub use self::outcome::Outcome;
 use self::retries::LEASE_MS;
 pub(crate) use self::retries::{Prepared, Role};
 pub(crate) use self::sender::Recheck;
-use self::sender::{Progress, Sender};
+use self::sender::{AtStop, Progress, Sender};
 pub(crate) use self::store::Place;
 use self::store::{Fallback, Store};
 use super::email_budget::EmailBudget;
@@ -133,12 +137,17 @@ impl EmailQueue {
         self.store.hand_over(inventory).await;
     }
 
+    /// Leaves all emails whose dialogue has not begun to other servers.
+    pub(crate) fn stop(&self) {
+        self.sender.stop.cancel();
+    }
+
     /// Makes [`Self::until_finished`] wait until the result is dropped.
     pub(crate) fn begin_work(&self) -> watch::Receiver<()> {
         self.open_work.subscribe()
     }
 
-    /// Waits until no batch of the feed, retry or slow confirmation is under way, and their outcomes are recorded.
+    /// Waits until no batch of the feed and no attempt is under way, and their outcomes are recorded.
     pub async fn until_finished(&self) {
         self.open_work.closed().await;
     }
@@ -220,6 +229,14 @@ impl EmailQueue {
         if inventory.attempt().is_some_and(Attempt::is_replay) {
             return Ok(());
         }
+
+        let _work = self.begin_work();
+        let is_stopping = self.sender.stop.is_cancelled();
+        if is_stopping && self.leave_to_others(inventory, job.clone()).await {
+            return Ok(());
+        }
+        let at_stop = if is_stopping { AtStop::Send } else { AtStop::Leave };
+
         let deadline = Instant::now() + SUBMIT_TIME_MAX;
         let permits = if job.priority == Priority::Bulk { &self.messages } else { &self.personal };
         if self.sender.is_failing() {
@@ -231,11 +248,12 @@ impl EmailQueue {
 
         let (sender, priority) = (Arc::clone(&self.sender), job.priority);
         let attempt = async move {
-            let progress = sender.attempt(email, priority, recheck).await;
+            let progress = sender.attempt(email, priority, recheck, at_stop).await;
             drop(permit);
             let sent = match progress {
-                Progress::Ended(sent) => sent,
-                Progress::Waiting(rest) => rest.await,
+                Some(Progress::Ended(sent)) => sent,
+                Some(Progress::Waiting(rest)) => rest.await,
+                None => return Outcome::Continued,
             };
             Outcome::of(&sent, 0)
         };
@@ -251,7 +269,8 @@ impl EmailQueue {
     }
 
     /// Sends an email that a change in the feed has caused, or queues `job` in its place. Fails if the mail server seems
-    /// to be down: the feed must then deliver the change again.
+    /// to be down, or if this server stops and the cluster does not take `job`. The feed must then
+    /// deliver the change again.
     pub(crate) async fn send_from_feed(
         self: &Arc<Self>,
         inventory: &Client,
@@ -259,7 +278,14 @@ impl EmailQueue {
         job: Job,
         recheck: Recheck,
     ) -> Result<(), Failure> {
-        let progress = self.sender.attempt(email, job.priority, recheck).await;
+        let attempt = self.sender.attempt(email, job.priority, recheck, AtStop::Leave).await;
+        let Some(progress) = attempt else {
+            if self.leave_to_others(inventory, job).await {
+                return Ok(());
+            }
+            return Err(Fault::Unavailable.because("the server is stopping"));
+        };
+
         let sent = match progress {
             Progress::Ended(sent) => sent,
             Progress::Waiting(rest) => {
@@ -283,6 +309,11 @@ impl EmailQueue {
 
         let is_queued = unsent.fails_alone && self.add(inventory, job, outcome).await.is_ok();
         if is_queued { Ok(()) } else { Err(unsent.failure) }
+    }
+
+    /// Queues a job in the cluster, where it is due at once. Returns false if it may not be stored.
+    async fn leave_to_others(&self, inventory: &Client, job: Job) -> bool {
+        Box::pin(self.store.add(inventory, job, time::now_ms(), Fallback::Refuse)).await.is_some()
     }
 
     /// Stores a job whose attempt is under way. `None`: it was not stored.

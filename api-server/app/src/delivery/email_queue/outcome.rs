@@ -23,7 +23,7 @@ const UNCONFIRMED_PAUSES_MS: [u64; 4] = [1_000, 30_000, 2 * 60_000, 2 * 60 * 60_
 pub enum Outcome {
     /// The email was accepted or rejected, or no longer applies.
     Done,
-    /// A part of its work is done, and the next is due.
+    /// It is due again at once: only a part of its work is done, or no attempt was made.
     Continued,
     Deferred,
     Outage,

@@ -16,7 +16,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::job::{Content, Priority};
 use super::outcome::{DEFERRED_MS_MAX, Outcome, PAUSE_MS_MIN};
-use super::sender::{Progress, Recheck};
+use super::sender::{AtStop, Progress, Recheck};
 use super::store::Place;
 use super::{EmailQueue, backlog};
 
@@ -191,8 +191,10 @@ impl EmailQueue {
 
         let progress = match prepared {
             Prepared::Email(email, recheck) => {
-                let attempt = self.sender.attempt(*email, priority, recheck).await;
-                attempt.map(move |sent| Outcome::of(&sent, copies))
+                match self.sender.attempt(*email, priority, recheck, AtStop::Leave).await {
+                    Some(progress) => progress.map(move |sent| Outcome::of(&sent, copies)),
+                    None => Progress::Ended(Outcome::Continued),
+                }
             }
             Prepared::Ended(outcome) => Progress::Ended(outcome),
         };

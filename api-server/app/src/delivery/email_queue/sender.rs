@@ -9,6 +9,7 @@ use api_base::email::{Confirmation, Email, Failure, Fault, Mailer};
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
 use tokio::time::{Instant, timeout};
+use tokio_util::sync::CancellationToken;
 
 use super::connections::{Connection, Connections};
 use super::job::Priority;
@@ -26,6 +27,23 @@ const RECHECK_AFTER: Duration = Duration::from_secs(1);
 
 /// Finds out whether an email still applies; `None` for one that always does.
 pub(crate) type Recheck = Option<BoxFuture<'static, bool>>;
+
+/// The treatment of an email whose dialogue has not begun when the server stops.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(super) enum AtStop {
+    /// The email is left to another server. The process could end before its confirmation, which causes a second copy.
+    Leave,
+    /// The email is still sent, because no other server can get it.
+    Send,
+}
+
+/// The end of an email's wait for a connection.
+enum Start {
+    Begun(Connection, Result<Confirmation, Failure>),
+    /// The email no longer applies.
+    Outdated,
+    Stopped,
+}
 
 /// A failed attempt that is to be repeated.
 #[derive(Debug)]
@@ -77,13 +95,15 @@ pub(super) struct Sender {
     accepted: AtomicU64,
     is_failing: AtomicBool,
     suspects: Mutex<HashMap<String, Suspect>>,
+    /// Cancelled when the server stops.
+    pub(super) stop: CancellationToken,
 }
 
 impl Sender {
     pub(super) fn new(mailer: Arc<dyn Mailer>, metrics: EmailMetrics) -> Self {
-        let (accepted, is_failing, suspects) = Default::default();
+        let (accepted, is_failing, suspects, stop) = Default::default();
         let connections = Connections::new(mailer.concurrency());
-        Self { mailer, connections, metrics, accepted, is_failing, suspects }
+        Self { mailer, connections, metrics, accepted, is_failing, suspects, stop }
     }
 
     /// True if the last attempt suggests an outage.
@@ -95,16 +115,20 @@ impl Sender {
         self.suspects.lock().unwrap_or_else(PoisonError::into_inner)
     }
 
-    /// Makes one attempt. `Ok` means that the email was accepted, was rejected for good, or no longer applies.
+    /// Makes one attempt. `Ok` means that the email was accepted, was rejected for good, or no longer applies. Returns
+    /// `None` if the server stops first: the mail server then has nothing, and the caller must keep the email.
     pub(super) async fn attempt(
         self: &Arc<Self>,
         email: Email,
         priority: Priority,
         recheck: Recheck,
-    ) -> Progress<Result<(), Unsent>> {
+        at_stop: AtStop,
+    ) -> Option<Progress<Result<(), Unsent>>> {
         let history = self.take_history(&email);
-        let Some((connection, begun)) = self.begin(email, priority, recheck).await else {
-            return Progress::Ended(Ok(()));
+        let (connection, begun) = match self.begin(email, priority, recheck, at_stop).await {
+            Start::Begun(connection, begun) => (connection, begun),
+            Start::Outdated => return Some(Progress::Ended(Ok(()))),
+            Start::Stopped => return None,
         };
 
         let sender = Arc::clone(self);
@@ -121,10 +145,10 @@ impl Sender {
         let mut rest = rest.boxed();
 
         let ended = timeout(FOREGROUND_TIME_MAX, &mut rest).await;
-        match ended {
+        Some(match ended {
             Ok(result) => Progress::Ended(result),
             Err(_) => Progress::Waiting(rest),
-        }
+        })
     }
 
     fn take_history(&self, email: &Email) -> History {
@@ -136,21 +160,32 @@ impl Sender {
     }
 
     /// Waits for a connection, and begins the dialogue. If the mail server allows fewer connections, the email waits for
-    /// one of those. Returns `None` if the email no longer applies after its wait.
+    /// one of those.
     async fn begin(
         &self,
         email: Email,
         priority: Priority,
         mut recheck: Recheck,
-    ) -> Option<(Connection, Result<Confirmation, Failure>)> {
+        at_stop: AtStop,
+    ) -> Start {
+        let stop = match at_stop {
+            AtStop::Leave => self.stop.clone(),
+            AtStop::Send => CancellationToken::new(),
+        };
+
         let written = Instant::now();
         loop {
-            let connection = self.connections.acquire(priority).await;
+            let granted = stop.run_until_cancelled(self.connections.acquire(priority)).await;
+            let Some(connection) = granted else { return Start::Stopped };
             if written.elapsed() >= RECHECK_AFTER
                 && let Some(still_applies) = recheck.take()
                 && !still_applies.await
             {
-                return None;
+                return Start::Outdated;
+            }
+            // The stop may have come together with the connection, or during the check.
+            if stop.is_cancelled() {
+                return Start::Stopped;
             }
 
             let begun = timeout(BEGIN_TIME_MAX, self.mailer.begin_sending(email.clone())).await;
@@ -160,7 +195,7 @@ impl Sender {
             let is_refused =
                 begun.as_ref().is_err_and(|failure| failure.fault == Fault::ConnectionRefused);
             if !is_refused || !connection.narrow() {
-                return Some((connection, begun));
+                return Start::Begun(connection, begun);
             }
         }
     }

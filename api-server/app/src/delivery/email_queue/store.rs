@@ -35,7 +35,7 @@ pub(crate) enum Place {
 pub(super) enum Fallback {
     /// This server keeps it.
     Local,
-    /// It is not stored, because the caller has a safer place for it.
+    /// It is not stored, because the caller has a safer place for it, or sends it.
     Refuse,
 }
 

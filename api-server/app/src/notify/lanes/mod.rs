@@ -13,8 +13,8 @@
 //! reading ahead.
 //!
 //! The code handles these failures:
-//! - The server stops: the lanes begin no further booking, finish the open ones, and record how far they have got. Only
-//!   then is the lease given back.
+//! - The server stops: the lanes begin no further booking, send or queue the emails of the open ones, and record how far
+//!   they have got. Only then is the lease given back.
 //! - The server dies, or loses its lease: each lane's bookmark tells the next server what to skip.
 //! - The preferred server waits for the lease: it gets it once the consumer has caught up with all lanes, since a server
 //!   of 0.2.0 may take it first.
