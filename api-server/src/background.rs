@@ -29,6 +29,8 @@ pub struct Config {
 /// The tasks that a server waits for when it stops.
 #[derive(Debug)]
 pub struct Loops {
+    /// Ends once the open calls to webhooks are recorded.
+    pub webhook_calls: JoinHandle<()>,
     /// Ends once the leases are given back, and the nodes know that the server has stopped.
     pub leases: JoinHandle<()>,
     /// Ends after the last commit of the search index.
@@ -55,7 +57,9 @@ pub async fn start(
 
     let mut lists = user_lists::start(&app, &background);
     let mut notifiers = notify::start(&app, &transports, &background);
-    let mut calls = webhooks::start(&app, &background);
+    let webhooks::Loops { calls: open_calls, leases: mut calls } =
+        webhooks::start(&app, &background);
+    let webhook_calls = tokio::spawn(open_calls.join_all().map(drop));
 
     calls.spawn(reconciling);
     if let Some(days) = config.keep_buyers_days {
@@ -73,5 +77,5 @@ pub async fn start(
         while calls.join_next().await.is_some() {}
         registered.await.ok();
     });
-    Loops { leases, searches }
+    Loops { webhook_calls, leases, searches }
 }

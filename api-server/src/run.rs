@@ -183,7 +183,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         payment_quota: config.payment_quota,
         keep_buyers_days: config.keep_buyers_days,
     };
-    let Loops { leases, searches } =
+    let Loops { webhook_calls, leases, searches } =
         background::start(app.clone(), settings, transports, registrant, background.clone()).await;
 
     let measured = app.clone();
@@ -227,6 +227,14 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     let ((), (), (has_lost_index, closed_at)) = tokio::join!(serving, watched, shutdown);
     // The loops give back their leases, so that other servers don't have to wait until they expire.
     background.cancel();
+
+    // Open webhooks and emails have the same deadline as running requests, so the waits don't add up. Webhooks come
+    // first, since an endpoint's answer can cause an email.
+    let deadline = closed_at + FINISH_TIME_MAX;
+    if tokio::time::timeout_at(deadline, webhook_calls).await.is_err() {
+        tracing::warn!("not all webhook calls are recorded; they may be repeated");
+    }
+
     let emails = async {
         // An email that waits for one shard may use up the time, and must not keep the others here.
         app.email_queue.hand_over(&app.inventory).await;
@@ -237,9 +245,8 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         tracing::warn!("handing emails over to the cluster timed out");
     }
 
-    // Open emails have the same deadline as running requests, so the two waits don't add up.
     let open_emails = app.email_queue.until_finished();
-    if tokio::time::timeout_at(closed_at + FINISH_TIME_MAX, open_emails).await.is_err() {
+    if tokio::time::timeout_at(deadline, open_emails).await.is_err() {
         tracing::warn!("the mail server has not confirmed all emails; they may be sent twice");
     }
     if tokio::time::timeout(YIELD_TIME_MAX, leases).await.is_err() {

@@ -6,7 +6,7 @@ use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
 use api_app::delivery::webhook_sender::Sender;
-use api_app::organisations::webhooks::{Dispatcher, Retries};
+use api_app::organisations::webhooks::{self, Dispatcher, Retries};
 use api_base::outbound::Outbound;
 use api_testing::webhook_double::{self, Call};
 use axum::http::{Method, Request, StatusCode};
@@ -19,6 +19,7 @@ use rowlock_client::types::{Change, ChangeKind, OrganisationId, ShardId};
 use rowlock_facts::attributes::keys::organisation::WEBHOOK_CONCURRENCY;
 use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
+use tokio_util::sync::CancellationToken;
 
 use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, pass, until};
@@ -142,6 +143,28 @@ impl Hall {
         self.server().cluster.advance(2 * 3_600_000);
         let retries = Retries::new(self.server().app.clone());
         retries.retry_due(retries.backlog().await.unwrap()).await;
+    }
+
+    /// Runs the server's loops, and tells them to stop once the receiver has so many calls.
+    async fn stop_at_call(&self, receiver: &Receiver, calls: usize) -> webhooks::Loops {
+        let stop = CancellationToken::new();
+        let loops = webhooks::start(&self.server().app, &stop);
+        until("the open call", async || receiver.calls().len() == calls).await;
+        stop.cancel();
+
+        // The loops have time to drop their calls, if nothing stops them.
+        self.server().venue().await;
+        loops
+    }
+
+    /// Sells three seats, and lets the receiver refuse the first message. Returns the bookings once their retry is due.
+    async fn sell_while_lagging(&mut self, receiver: &Receiver) -> [String; 3] {
+        self.call(receiver, json!(["booking.confirmed"])).await;
+        receiver.refuse_next(1);
+        let sold = [self.sell(0).await, self.sell(1).await, self.sell(2).await];
+        self.tell_news().await;
+        self.server().cluster.advance(60_000);
+        sold
     }
 }
 
@@ -283,6 +306,62 @@ async fn slow_endpoint_delays_others_once_and_is_then_served_separately() {
     let third = hall.sell(2).await;
     hall.tell_news_by(&mut dispatcher).await;
     assert_eq!(slow.bookings().last(), Some(&third));
+}
+
+#[tokio::test]
+async fn stopping_server_finishes_its_batch_and_the_next_repeats_nothing() {
+    let (hall, receiver) = (Hall::open().await, Receiver::start().await);
+    hall.call(&receiver, json!(["booking.confirmed"])).await;
+    let cluster = &hall.server().cluster;
+    cluster.register_consumer(ShardId(0), "webhooks", None).await.unwrap();
+    let sold = [hall.sell(0).await, hall.sell(1).await];
+
+    let busy = receiver.busy.lock().await;
+    let loops = hall.stop_at_call(&receiver, 1).await;
+    drop(busy);
+    loops.leases.join_all().await;
+
+    let consumers = Box::pin(cluster.consumers(ShardId(0))).await.unwrap().value;
+    let consumer = consumers.iter().find(|consumer| consumer.name == "webhooks").unwrap();
+    hall.tell(&hall.server().sibling(), consumer.position).await;
+    hall.try_again().await;
+    assert_eq!(receiver.bookings(), sold);
+}
+
+#[tokio::test]
+async fn stopping_server_records_its_open_retry_and_begins_no_other() {
+    let (mut hall, receiver) = (Hall::open().await, Receiver::start().await);
+    let sold = Box::pin(hall.sell_while_lagging(&receiver)).await;
+
+    let busy = receiver.busy.lock().await;
+    let loops = hall.stop_at_call(&receiver, 2).await;
+    drop(busy);
+    loops.leases.join_all().await;
+    assert_eq!(receiver.calls().len(), 2);
+
+    hall.try_again().await;
+    assert_eq!(receiver.bookings(), [0, 0, 1, 2].map(|nth| sold[nth].as_str()));
+}
+
+#[tokio::test]
+async fn retry_that_hangs_at_a_stop_is_repeated_without_those_before_it() {
+    let (mut hall, receiver) = (Hall::open().await, Receiver::start().await);
+    let sold = Box::pin(hall.sell_while_lagging(&receiver)).await;
+
+    // The lock is fair, so the first retry gets it before this test takes it again.
+    let busy = receiver.busy.lock().await;
+    let answer_one = async {
+        until("the first retry", async || receiver.calls().len() == 2).await;
+        drop(busy);
+        receiver.busy.lock().await
+    };
+    let (loops, busy) = tokio::join!(Box::pin(hall.stop_at_call(&receiver, 3)), answer_one);
+    pass(webhooks::ANSWER_TIME_MAX).await;
+    loops.leases.join_all().await;
+    drop(busy);
+
+    hall.try_again().await;
+    assert_eq!(receiver.bookings(), [0, 0, 1, 1, 2].map(|nth| sold[nth].as_str()));
 }
 
 #[tokio::test]

@@ -11,6 +11,7 @@ use rowlock_client::types::ShardId;
 use rowlock_client::webhooks::{DELIVERIES_MAX, Delivery, Endpoint, Progress, Report};
 use rowlock_client::{CLUSTER, Error, key};
 use tokio::time::Instant;
+use tokio_util::sync::CancellationToken;
 
 use super::{concurrency, pauses};
 use crate::app::App;
@@ -24,6 +25,20 @@ const GONE: u32 = 410;
 /// Returns true if an endpoint that asked for `kinds` gets messages of this `kind`.
 pub(super) fn is_subscribed(kinds: &[String], kind: &str) -> bool {
     (kinds.is_empty() && !OPT_IN_KINDS.contains(&kind)) || kinds.iter().any(|it| it == kind)
+}
+
+/// The moment from which no further call begins.
+#[derive(Clone, Debug)]
+pub(super) struct Deadline {
+    pub(super) at: Instant,
+    /// If this is cancelled, the deadline passes early.
+    pub(super) stop: Option<CancellationToken>,
+}
+
+impl Deadline {
+    fn has_passed(&self) -> bool {
+        Instant::now() >= self.at || self.stop.as_ref().is_some_and(CancellationToken::is_cancelled)
+    }
 }
 
 /// Results of the messages that were sent to an endpoint.
@@ -69,7 +84,7 @@ pub(super) async fn send_all(
     app: &App,
     (target, shard): (&Target, ShardId),
     messages: &[Arc<Message>],
-    (until, may_fail): (Instant, bool),
+    (until, may_fail): (&Deadline, bool),
     sent: &mut Sent,
 ) -> bool {
     let Some(sender) = &app.webhooks else { return false };
@@ -82,7 +97,7 @@ pub(super) async fn send_all(
         }
     }
     for message in messages {
-        if Instant::now() >= until {
+        if until.has_passed() {
             sent.first_failed = sent.first_failed.or(Some(message.revision));
             return false;
         }
@@ -107,7 +122,7 @@ async fn send_at_once(
     sender: &Sender,
     (target, shard): (&Target, ShardId),
     messages: &[Arc<Message>],
-    (until, window): (Instant, usize),
+    (until, window): (&Deadline, usize),
     sent: &mut Sent,
 ) -> bool {
     let (mut ready, mut follower, mut latest) = (BTreeSet::new(), BTreeMap::new(), BTreeMap::new());
@@ -123,7 +138,7 @@ async fn send_at_once(
     loop {
         while !has_failed
             && calls.len() < window
-            && Instant::now() < until
+            && !until.has_passed()
             && let Some(index) = ready.pop_first()
         {
             calls.push(call(index));

@@ -13,8 +13,11 @@ use rowlock_client::types::{Change, OrganisationId, ShardId};
 use rowlock_client::webhooks::Progress;
 use tokio::time::{Instant, timeout_at};
 
-use super::delivery::{Sent, disable_endpoint, is_subscribed, report_deliveries, send_all};
+use super::delivery::{
+    Deadline, Sent, disable_endpoint, is_subscribed, report_deliveries, send_all,
+};
 use super::reader::Reader;
+use super::stop::Stop;
 use crate::app::App;
 use crate::delivery::webhook_sender::Target;
 use crate::delivery::webhook_sender::message::Message;
@@ -55,8 +58,11 @@ async fn deliver(
     if is_lagging {
         sent.first_failed = Some(first.revision);
     } else {
+        // A batch is short, so a stop lets it finish. Otherwise the endpoint would have to wait for the retries.
+        let deadline = Deadline { at: until, stop: None };
+
         // The return value is not needed, because `send_all` records the first failed message in `sent.first_failed`.
-        let sending = send_all(&app, (&target, shard), &messages, (until, false), &mut sent);
+        let sending = send_all(&app, (&target, shard), &messages, (&deadline, false), &mut sent);
         if timeout_at(until, sending).await.is_err() {
             // A call was cut off. Its outcome is unknown, so that message is sent again.
             sent.first_failed = sent.first_open(&messages).map(|it| it.revision);
@@ -85,11 +91,16 @@ pub struct Dispatcher {
     reader: Reader,
     /// Slow endpoints, and the time until which each counts as lagging.
     slow: BTreeMap<EndpointId, Instant>,
+    stop: Stop,
 }
 
 impl Dispatcher {
     pub fn new(app: App) -> Self {
-        Self { reader: Reader::new(app.clone()), app, slow: BTreeMap::new() }
+        Self::with_stop(app, Stop::default())
+    }
+
+    pub(super) fn with_stop(app: App, stop: Stop) -> Self {
+        Self { reader: Reader::new(app.clone()), app, slow: BTreeMap::new(), stop }
     }
 
     /// Returns the deliveries to make to the endpoints of one organisation.
@@ -140,6 +151,8 @@ impl Handle for Dispatcher {
         for (owner, messages) in by_owner {
             tasks.extend(self.delivery_tasks(owner, shard, &messages, until).await?);
         }
+
+        let _calls = self.stop.begin_calls().await;
         let results: Vec<_> = stream::iter(tasks).buffer_unordered(CONCURRENCY_MAX).collect().await;
         let over = Instant::now() + SLOW_FOR;
         self.slow.extend(results.iter().flatten().flatten().map(|slow| (*slow, over)));

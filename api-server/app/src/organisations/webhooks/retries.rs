@@ -19,10 +19,12 @@ use rowlock_client::webhooks::{Late, Progress};
 use rowlock_client::{Client, Error, WatchError};
 use rowlock_proto::ErrorCode;
 use tokio::time::Instant;
-use tokio_util::sync::CancellationToken;
 
-use super::delivery::{Sent, disable_endpoint, is_subscribed, report_deliveries, send_all};
+use super::delivery::{
+    Deadline, Sent, disable_endpoint, is_subscribed, report_deliveries, send_all,
+};
 use super::reader::Reader;
+use super::stop::Stop;
 use super::{dispatcher, pauses};
 use crate::app::{App, fleet};
 use crate::delivery::webhook_sender::Target;
@@ -126,6 +128,7 @@ pub struct Retries {
     /// The cluster records progress by change, but one change can expire more holds than an endpoint accepts in a
     /// round. So this process remembers the last accepted message; its successor repeats that one change.
     accepted: Arc<Mutex<LastAccepted>>,
+    stop: Stop,
 }
 
 /// Revision and number of a message, by webhook and shard.
@@ -133,7 +136,7 @@ type LastAccepted = BTreeMap<(u128, ShardId), (u64, usize)>;
 
 impl Retries {
     pub fn new(app: App) -> Self {
-        Self { app, accepted: Arc::default() }
+        Self { app, accepted: Arc::default(), stop: Stop::default() }
     }
 
     fn lock_accepted(&self) -> MutexGuard<'_, LastAccepted> {
@@ -179,6 +182,8 @@ impl Retries {
 
     /// Calls the endpoints that are due.
     pub async fn retry_due(&self, backlog: Backlog) {
+        let _calls = self.stop.begin_calls().await;
+
         let until = Instant::now() + ROUND_TIME_MAX;
         let trying = backlog.into_due_endpoints().into_iter().map(|entry| {
             async move {
@@ -207,8 +212,13 @@ async fn send_missed_messages(
     let (mut to, mut sent) = (lag.after, Sent { last_accepted, ..Sent::default() });
     let mut reader = Reader::new(app.clone());
     let mut feed = app.inventory.watch(*shard, to);
+
+    let stop = &retries.stop;
+    let deadline = Deadline { at: until, stop: Some(stop.signal.clone()) };
     while to < lag.until {
-        let batch = match tokio::time::timeout_at(until, feed.next_shared()).await {
+        let next = Box::pin(tokio::time::timeout_at(until, feed.next_shared()));
+        let Some(next) = stop.signal.run_until_cancelled(next).await else { break };
+        let batch = match next {
             Err(_) => break,
             Ok(Ok(batch)) => batch,
             Ok(Err(WatchError::Compacted { oldest: Some(oldest) })) if oldest > to => {
@@ -231,8 +241,21 @@ async fn send_missed_messages(
             .map(|(_, message)| message)
             .filter(|it| Some((it.revision, it.nth)) > last_accepted)
             .collect();
-        let how = (until, lag.tries >= TRIES_MAX);
-        if !send_all(app, (target, *shard), &subscribed, how, &mut sent).await {
+
+        let how = (&deadline, lag.tries >= TRIES_MAX);
+        let sending = Box::pin(send_all(app, (target, *shard), &subscribed, how, &mut sent));
+        let answered = tokio::select! {
+            biased;
+            is_complete = sending => Some(is_complete),
+            () = stop.until_answers_are_overdue() => None,
+        };
+        let Some(is_complete) = answered else {
+            // A call was cut off, so that the server can record the earlier ones before it ends.
+            let first_open = sent.first_open(&subscribed).map(|message| message.revision);
+            sent.first_failed = sent.first_failed.or(first_open);
+            break;
+        };
+        if !is_complete {
             break;
         }
         to = changes.last().map_or(to, |last| last.revision);
@@ -255,10 +278,10 @@ async fn send_missed_messages(
 }
 
 /// Runs the retries until `stop`, whenever this process holds the lease.
-pub(super) async fn run(app: App, consumer: consume::Consumer, stop: CancellationToken) {
-    let retries = Retries::new(app.clone());
+pub(super) async fn run(app: App, consumer: consume::Consumer, stop: Stop) {
+    let retries = Retries { stop: stop.clone(), ..Retries::new(app.clone()) };
     let mut worker = Worker { client: app.inventory.clone(), consumer: consumer.clone(), retries };
-    fleet::run_job(&app, LEASE_SHARD, &consumer, &mut worker, &stop).await;
+    fleet::run_job(&app, LEASE_SHARD, &consumer, &mut worker, &stop.leave).await;
 }
 
 /// Runs the retry rounds, and releases the parts of the feeds that are no longer needed.
