@@ -10,10 +10,11 @@ use std::time::{Duration, Instant, SystemTime};
 use anyhow::Context as _;
 use clap::builder::PossibleValuesParser;
 
-use crate::plan::{self, Design, Only, Part, Turn};
+use crate::plan::{self, Design, Load, Only, Part, Turn};
 use crate::proxy::{self, Proxy};
+use crate::rates::{self, Rates};
 use crate::results::{Line, Measured, Purchases, Run, Writer};
-use crate::servers::{self, PORTS, PROGRAMS, REPLICAS, Site};
+use crate::servers::{self, PORTS, PROGRAMS, REPLICAS, Servers, Site};
 use crate::table;
 
 const ROUND_TRIP: Duration = Duration::from_millis(2);
@@ -27,20 +28,25 @@ const REPORT_S: u64 = 60;
 const PURCHASES_S: u64 = 25;
 const PEAK_S: u64 = 70;
 const REFUNDS_S: u64 = 80;
+const MEMORY_S: u64 = 15;
 const EARLIER_SALE_S: u64 = 20;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
-    /// Seconds of a run.
+    /// Seconds of a run. In the part `rate`, a run lasts at least 6.
     #[arg(long, default_value_t = 4, value_parser = clap::value_parser!(u64).range(1..=999))]
     seconds: u64,
-    /// Rounds of the parts `purchase`, `peak`, `refunds`, `local`, `delayed` and `feeds`.
+    /// Rounds of the parts `purchase`, `peak`, `refunds`, `local`, `delayed`, `rate`, `memory` and `feeds`.
     #[arg(long, default_value_t = 5, value_parser = clap::value_parser!(u16).range(1..=999))]
     rounds: u16,
     /// Parts (purchase to reports), designs (rowlock to redis) and loads to run, with commas. Of a kind that is not named,
-    /// all run. The previous release runs in `delayed` and `millions` only if it is named.
+    /// all run. The previous release runs in `delayed`, `rate` and `millions` only if it is named.
     #[arg(long, value_delimiter = ',', value_parser = PossibleValuesParser::new(plan::words()))]
     only: Vec<String>,
+    /// Requests a second of the three loads of the part `rate` [default: three quarters of PostgreSQL's holds a second
+    /// with 64 clients].
+    #[arg(long, value_name = "ONSALE,SPREAD,ROW")]
+    rates: Option<Rates>,
     /// Folder with rowctl, rowlock-node and rowlock-api. Its rowctl loads the previous release too [default:
     /// target/release].
     #[arg(long, value_name = "DIR")]
@@ -85,7 +91,7 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
 
     let file = or_built(&args.results, &format!("bench/{began}.jsonl"));
     let results = Writer::open(&file)?;
-    leave_out_missing(&site, &mut turns, &results)?;
+    leave_out_missing(&site, args.rates.is_some(), &mut turns, &results)?;
     eprintln!(
         "This takes about {} minutes. Results are kept in {}.",
         expected_s(&turns, args.seconds, reports).div_ceil(60),
@@ -103,13 +109,29 @@ pub(crate) fn run(args: &Args) -> anyhow::Result<()> {
     }
 
     let mut failures = 0;
-    for turn in &turns {
-        if let Err(error) = take_turn(&site, turn, began, &results) {
-            failures += 1;
-            let Turn { part, round, design, .. } = turn;
-            results.note(format!("FAILED: {design}, {part:?}, round {round}: {error:#}"))?;
+    let mut rates = args.rates.clone().unwrap_or_default();
+    for of_part in turns.chunk_by(|one, next| one.part == next.part) {
+        if of_part[0].part == Part::Rate && args.rates.is_none() {
+            let measured = measure_rates(&site, &of_part[0].loads, &results);
+            site.clear()?;
+            match measured {
+                Ok(measured) => rates = measured,
+                Err(error) => {
+                    failures += 1;
+                    results.note(format!("FAILED: measuring PostgreSQL's rates: {error:#}"))?;
+                    continue;
+                }
+            }
         }
-        site.clear()?;
+
+        for turn in of_part {
+            if let Err(error) = take_turn(&site, turn, &rates, began, &results) {
+                failures += 1;
+                let Turn { part, round, design, .. } = turn;
+                results.note(format!("FAILED: {design}, {part:?}, round {round}: {error:#}"))?;
+            }
+            site.clear()?;
+        }
     }
     table::print(&[file])?;
     for report in reports {
@@ -125,20 +147,29 @@ fn has_programs(folder: &Path) -> bool {
     PROGRAMS.iter().all(|program| folder.join(program).is_file())
 }
 
-fn leave_out_missing(site: &Site, turns: &mut Vec<Turn>, results: &Writer) -> anyhow::Result<()> {
-    let mut leave_out = |is_it: fn(Design) -> bool, why: &str| {
-        let count = turns.extract_if(.., |turn| is_it(turn.design)).count();
+fn leave_out_missing(
+    site: &Site,
+    has_rates: bool,
+    turns: &mut Vec<Turn>,
+    results: &Writer,
+) -> anyhow::Result<()> {
+    let mut leave_out = |is_it: fn(&Turn) -> bool, why: &str| {
+        let count = turns.extract_if(.., |turn| is_it(turn)).count();
         if count > 0 { results.note(why.to_owned()) } else { Ok(()) }
     };
     if !has_programs(&site.previous) {
         let why = "The previous release is left out: scripts/previous-release has not built it, \
                    or its commit is not in this clone.";
-        leave_out(|design| design == Design::Previous, why)?;
+        leave_out(|turn| turn.design == Design::Previous, why)?;
     }
     let installed = "command -v redis-server && ls /usr/lib/postgresql/*/bin/postgres";
     if servers::run(Command::new("sh").args(["-c", installed])).is_err() {
         let why = "To compare with PostgreSQL and Redis: apt-get install postgresql redis-server";
-        leave_out(|design| !design.is_rowlock(), why)?;
+        leave_out(|turn| !turn.design.is_rowlock(), why)?;
+        if !has_rates {
+            let why = "The part `rate` is left out: without PostgreSQL, it needs --rates.";
+            leave_out(|turn| turn.part == Part::Rate, why)?;
+        }
     }
     Ok(())
 }
@@ -148,6 +179,8 @@ fn expected_s(turns: &[Turn], seconds: u64, reports: &[&str]) -> u64 {
         Part::Purchase => PURCHASES_S,
         Part::Peak => PEAK_S,
         Part::Refunds => REFUNDS_S,
+        Part::Rate => rates::run_s(seconds) + OVERHEAD_S,
+        Part::Memory => MEMORY_S,
         Part::Millions => MILLION_S,
         Part::Local | Part::Delayed | Part::Feeds | Part::Extras => seconds + OVERHEAD_S,
     };
@@ -192,13 +225,59 @@ fn field<'a>(text: &'a str, name: &str) -> Option<&'a str> {
     text.lines().find_map(|line| line.trim().strip_prefix(name)?.strip_prefix(':')).map(str::trim)
 }
 
-fn memory_gib(name: &str) -> anyhow::Result<f64> {
-    let text = fs::read_to_string("/proc/meminfo")?;
+/// Reads a line such as `MemTotal: 1024 kB` from a file of `/proc`.
+fn read_kib(path: &str, name: &str) -> anyhow::Result<f64> {
+    let text = fs::read_to_string(path).with_context(|| format!("read {path}"))?;
     let kib: Option<f64> = field(&text, name).and_then(|it| it.strip_suffix(" kB")?.parse().ok());
-    Ok(kib.with_context(|| format!("/proc/meminfo has no {name}"))? / f64::from(1 << 20))
+    kib.with_context(|| format!("{path} has no {name}"))
 }
 
-fn take_turn(site: &Site, turn: &Turn, began: u64, results: &Writer) -> anyhow::Result<()> {
+fn memory_gib(name: &str) -> anyhow::Result<f64> {
+    Ok(read_kib("/proc/meminfo", name)? / f64::from(1 << 20))
+}
+
+/// Returns the most resident memory that any node has had since its start.
+fn node_peak_mib(servers: &Servers<'_>) -> anyhow::Result<f64> {
+    let mut peak_kib = 0.0_f64;
+    for pid in servers.node_pids()? {
+        peak_kib = peak_kib.max(read_kib(&format!("/proc/{pid}/status"), "VmHWM")?);
+    }
+    Ok(peak_kib / 1024.0)
+}
+
+fn warm_up(servers: &Servers<'_>, part: Part) -> anyhow::Result<()> {
+    let Some(arguments) = part.earlier_sale() else { return Ok(()) };
+    servers::check(&servers.load(arguments)?).context(arguments)
+}
+
+/// Runs `loads` on PostgreSQL as the part `local` does, and derives the rates of the part `rate` from the results.
+fn measure_rates(site: &Site, loads: &[Load], results: &Writer) -> anyhow::Result<Rates> {
+    eprintln!("Rate: measuring PostgreSQL with 64 clients");
+    let servers = site.start(Design::Postgres, Part::Rate)?;
+    warm_up(&servers, Part::Rate)?;
+
+    let mut rates = Rates::default();
+    for &load in loads {
+        let output = servers.load(&format!("{} --clients 64", load.arguments))?;
+        servers::check(&output).context(load.arguments)?;
+        let run: Run = serde_json::from_slice(&output.stdout).context(load.arguments)?;
+
+        let rate = rates.derive(load, run.holds_per_s);
+        results.note(format!(
+            "The fixed rate of the {} load is {rate} requests/s. With 64 clients, PostgreSQL reached {:.0} holds/s.",
+            load.name, run.holds_per_s
+        ))?;
+    }
+    Ok(rates)
+}
+
+fn take_turn(
+    site: &Site,
+    turn: &Turn,
+    rates: &Rates,
+    began: u64,
+    results: &Writer,
+) -> anyhow::Result<()> {
     let &Turn { part, round, design, .. } = turn;
     eprintln!("{part:?}, round {round}: {design}");
     let before = proxy::delayed_connections();
@@ -208,17 +287,20 @@ fn take_turn(site: &Site, turn: &Turn, began: u64, results: &Writer) -> anyhow::
         anyhow::ensure!(links >= 2, "the proxy has recognised {links} connections of replicas");
         eprintln!("  {links} connections between replicas are delayed");
     }
-    if let Some(arguments) = part.earlier_sale() {
-        servers::check(&servers.load(arguments)?).context(arguments)?;
-    }
+    warm_up(&servers, part)?;
     for (done, load) in turn.loads.iter().enumerate() {
         if part == Part::Millions && memory_gib("MemAvailable")? < MILLION_GIB {
             return results.note(format!(
                 "{design}: the on-sale ends after {done} million, with less than {MILLION_GIB} GiB of memory free."
             ));
         }
+        let arguments = if part == Part::Rate {
+            rates.arguments(*load, site.seconds)?
+        } else {
+            load.arguments.to_owned()
+        };
         let started = Instant::now();
-        let output = servers.load(load.arguments)?;
+        let output = servers.load(&arguments)?;
         let printed = String::from_utf8_lossy(&output.stdout);
         let last = printed.lines().last().unwrap_or_default();
         if part.has_purchases() {
@@ -243,15 +325,18 @@ fn take_turn(site: &Site, turn: &Turn, began: u64, results: &Writer) -> anyhow::
         // A run that sold a seat twice fails, and belongs in the table.
         let run = serde_json::from_str::<Run>(last);
         if run.is_ok() {
-            let (load, run) = (load.name.to_owned(), serde_json::from_str(last)?);
+            let mut run: serde_json::Value = serde_json::from_str(last)?;
+            if part == Part::Memory {
+                run["node_peak_mib"] = node_peak_mib(&servers)?.into();
+            }
+            let load = load.name.to_owned();
             let measured = Measured { part, round: (began, round), load, design, run };
             results.write(&Line::Measured(measured))?;
         }
-        servers::check(&output).context(load.arguments)?;
-        let run = run.with_context(|| format!("{}: no result: {last}", load.arguments))?;
+        servers::check(&output).with_context(|| arguments.clone())?;
+        let run = run.with_context(|| format!("{arguments}: no result: {last}"))?;
         eprintln!(
-            "  {}: {:.0} holds/s, p99 {:.1} ms, {:.1} µs (took {:.1} s)",
-            load.arguments,
+            "  {arguments}: {:.0} holds/s, p99 {:.1} ms, {:.1} µs (took {:.1} s)",
             run.holds_per_s,
             run.p99_ms,
             run.cpu_us_per_hold,

@@ -9,11 +9,14 @@ use anyhow::Context as _;
 use hdrhistogram::Histogram;
 use rand::RngExt as _;
 use tokio::sync::{mpsc, oneshot};
+use tokio::task::JoinSet;
 
 use crate::cpu::Meter;
 use crate::locks::Locked;
 use crate::postgres::{self, Connection, Hold, Job};
+use crate::rates::RATE_MAX;
 use crate::results::Run;
+use crate::schedule::Schedule;
 
 /// Connections that the clients of the locking design share: more were slower on two cores.
 const LOCKED_CONNECTIONS: usize = 16;
@@ -41,8 +44,12 @@ enum Kind {
 pub(crate) struct Args {
     #[arg(value_enum)]
     kind: Kind,
-    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=1_000))]
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=10_000))]
     clients: u64,
+    /// Send this number of requests a second, however long the answers take. Latency counts from the moment when a
+    /// request was due, and includes the wait for a free client.
+    #[arg(long, value_parser = clap::value_parser!(u64).range(1..=RATE_MAX))]
+    rate: Option<u64>,
     #[arg(long, value_parser = clap::value_parser!(u64).range(1..=999))]
     seconds: u64,
     /// Hotseats: give seats back at once.
@@ -94,7 +101,10 @@ struct Seats {
 impl Seats {
     fn of(args: &Args) -> Self {
         let (events, per_event) = match args.kind {
-            Kind::Onsale => (args.seconds * ONSALE_EVENTS_PER_S + 1, ONSALE_SEATS),
+            Kind::Onsale => {
+                let offered = args.rate.unwrap_or(0).div_ceil(ONSALE_SEATS / 2);
+                (args.seconds * ONSALE_EVENTS_PER_S.max(offered) + 1, ONSALE_SEATS)
+            }
             Kind::Spread => (SPREAD_EVENTS, FEW_SEATS),
             Kind::Hotseats => (1, FEW_SEATS),
         };
@@ -158,32 +168,41 @@ pub(crate) async fn run(args: &Args) -> anyhow::Result<()> {
     let began = Instant::now();
     let seen = Arc::new(Mutex::new(Seen { won: 0, latency_us, ended: began }));
     let until = began + Duration::from_secs(args.seconds);
-    let clients: Vec<_> = (0..args.clients)
-        .zip(ways.iter().cycle())
-        .map(|(_, way)| client(way.clone(), Arc::clone(&seats), until, Arc::clone(&seen)))
-        .map(tokio::spawn)
-        .collect();
-    for client in clients {
-        client.await??;
+    let schedule = args.rate.map(|rate| Arc::new(Schedule::new(began, rate, args.seconds)));
+    let mut clients = JoinSet::new();
+    for (_, way) in (0..args.clients).zip(ways.iter().cycle()) {
+        let (seats, seen) = (Arc::clone(&seats), Arc::clone(&seen));
+        clients.spawn(client(way.clone(), seats, until, schedule.clone(), seen));
     }
+
+    // The clients end before the time is over if all is sold.
+    if let Ok(ended) = tokio::time::timeout_at(until.into(), join(&mut clients)).await {
+        ended?;
+    }
+    let in_time = (seen.lock().unwrap_or_else(PoisonError::into_inner).won, began.elapsed());
+    let not_sent = schedule.map_or(0, |schedule| schedule.end(Instant::now()));
+    join(&mut clients).await?;
     let seen = Arc::into_inner(seen).context("a client goes on")?;
     let seen = seen.into_inner().unwrap_or_else(PoisonError::into_inner);
 
     let cost = meter.stop(seen.won).await?;
     let ms = |quantile| seen.latency_us.value_at_quantile(quantile) as f64 / 1_000.0;
     let kept = if args.release { 0 } else { seen.won };
+    // As in `rowctl`, the rate of an open loop leaves out the answers that came after the measured time.
+    let (holds, time) = if args.rate.is_some() { in_time } else { (seen.won, seen.ended - began) };
     let run = Run {
         clients: args.clients,
         holds_ok: seen.won,
-        holds_per_s: seen.won as f64 / (seen.ended - began).as_secs_f64(),
+        holds_per_s: holds as f64 / time.as_secs_f64(),
         p50_ms: ms(0.5),
         p99_ms: ms(0.99),
         double_sales: read_back(&database, kept).await?,
         cpu_us_per_hold: cost.cpu_us_per_hold,
         worked_on_s: cost.worked_on_s,
         generator_us_per_hold: Some(cost.generator_us_per_hold),
-        raft_us_per_hold: None,
-        busiest_raft_us_per_hold: None,
+        offered_per_s: args.rate,
+        not_sent,
+        ..Run::default()
     };
     writeln!(std::io::stdout(), "{}", serde_json::to_string(&run)?)?;
     anyhow::ensure!(run.double_sales == 0, "{} seats were sold twice", run.double_sales);
@@ -219,17 +238,35 @@ async fn ways(args: &Args) -> anyhow::Result<Vec<Way>> {
     Ok(locked.into_iter().map(Way::Locks).collect())
 }
 
-/// Runs one client, until its time is over or nothing is left.
+/// Waits for all clients, or until one fails.
+async fn join(clients: &mut JoinSet<anyhow::Result<()>>) -> anyhow::Result<()> {
+    while let Some(ended) = clients.join_next().await {
+        ended??;
+    }
+    Ok(())
+}
+
+/// Runs one client, until its time is over or nothing is left. Without a `schedule`, it asks again at once.
 async fn client(
     way: Way,
     free: Arc<Seats>,
     until: Instant,
+    schedule: Option<Arc<Schedule>>,
     seen: Arc<Mutex<Seen>>,
 ) -> anyhow::Result<()> {
     while Instant::now() < until {
+        let due = match &schedule {
+            Some(schedule) => {
+                let Some(due) = schedule.next(Instant::now()) else { break };
+                tokio::time::sleep_until(due.into()).await;
+                Some(due)
+            }
+            None => None,
+        };
+
         let Some(seats) = free.next() else { break };
         let hold = Hold { seats, buyer: rand::random(), booking: rand::random() };
-        let began = Instant::now();
+        let began = due.unwrap_or_else(Instant::now);
         let won = way.hold(hold).await?;
         let answered = Instant::now();
         let took_us = u64::try_from((answered - began).as_micros())?;

@@ -1,9 +1,9 @@
 //! The benchmark: the loads of `rowctl workload` on Rowlock, on its previous release and on other designs.
 //!
-//! Owns: which runs are made ([`plan`]), making them ([`mod@bench`]) on servers of its own ([`servers`]), the delay between
-//! replicas ([`proxy`]), the file of results ([`results`]) and its tables ([`table`]). For the other designs it also owns
-//! holds on PostgreSQL ([`postgres`]), with locks in Redis if wanted ([`locks`]), and the clients ([`load`]), whose CPU
-//! time is counted as `rowctl workload` counts it.
+//! Owns: which runs are made ([`plan`]) and at which fixed rates ([`rates`]), making them ([`mod@bench`]) on servers of its
+//! own ([`servers`]), the delay between replicas ([`proxy`]), the file of results ([`results`]) and its tables ([`table`]).
+//! For the other designs it also owns holds on PostgreSQL ([`postgres`]), with locks in Redis if wanted ([`locks`]), and
+//! the clients ([`load`]), which are paced and whose CPU time is counted by the code of `rowctl workload`.
 //!
 //! Must not: be linked by anything that is shipped.
 
@@ -16,7 +16,10 @@ mod locks;
 mod plan;
 mod postgres;
 mod proxy;
+mod rates;
 mod results;
+#[path = "../../../cluster/load/src/workload/schedule.rs"]
+mod schedule;
 mod servers;
 mod table;
 

@@ -18,6 +18,10 @@ pub(crate) enum Part {
     Local,
     /// The same with a delay between replicas.
     Delayed,
+    /// Loads at a fixed rate, the same for all designs, in several rounds.
+    Rate,
+    /// A node's memory after a fixed number of holds, in several rounds.
+    Memory,
     /// On-sales with many readers of the change feed, in several rounds. Rowlock's nodes have client threads.
     Feeds,
     /// One on-sale of ten million holds, a million at a time.
@@ -49,9 +53,14 @@ impl Part {
     /// the upkeep of their data, and leave it all to the one that follows.
     pub(crate) const fn earlier_sale(self) -> Option<&'static str> {
         match self {
-            Self::Local | Self::Delayed => Some("onsale --clients 256 --seconds 10"),
+            Self::Local | Self::Delayed | Self::Rate => Some("onsale --clients 256 --seconds 10"),
             Self::Feeds => Some("onsale --clients 256 --seconds 3"),
-            Self::Purchase | Self::Peak | Self::Refunds | Self::Millions | Self::Extras => None,
+            Self::Purchase
+            | Self::Peak
+            | Self::Refunds
+            | Self::Memory
+            | Self::Millions
+            | Self::Extras => None,
         }
     }
 }
@@ -106,6 +115,15 @@ const FEEDS: [Load; 2] = [
     load("onsale-64", "on-sale, 50 feed readers", "onsale --clients 64 --feed-readers 50"),
     load("onsale-256", "on-sale, 50 feed readers", "onsale --clients 256 --feed-readers 50"),
 ];
+/// Loads of the part `rate`, in the order of `--rates`. Their arguments lack the clients and the rate.
+pub(crate) const PACED: [Load; 3] = [
+    load("onsale-64", "on-sale", "onsale"),
+    load("spread-64", "spread", "spread"),
+    load("row", "contested row", "hotseats --release"),
+];
+/// Twenty events, until they are sold out. Memory grows with the holds, so a timed sale would count against the faster
+/// release.
+const MEMORY: Load = load("", "on-sale", "onsale --clients 256 --events 20 --seconds 300");
 /// A hundred events of 10,000 pairs, until they are sold out.
 const MILLION: Load = load("", "on-sale", "onsale --clients 256 --events 100 --seconds 300");
 const MILLIONS: usize = 10;
@@ -120,12 +138,14 @@ const PEAK: Load = load("", "peak", "purchase --rate 167 --seconds 60 --last-ste
 const REFUNDS: Load =
     load("", "1,000 refunds", "purchase --rate 50 --seconds 20 --last-step payment --cancel");
 
-const PARTS: [(&str, Part); 8] = [
+const PARTS: [(&str, Part); 10] = [
     ("purchase", Part::Purchase),
     ("peak", Part::Peak),
     ("refunds", Part::Refunds),
     ("local", Part::Local),
     ("delayed", Part::Delayed),
+    ("rate", Part::Rate),
+    ("memory", Part::Memory),
     ("feeds", Part::Feeds),
     ("millions", Part::Millions),
     ("extras", Part::Extras),
@@ -180,8 +200,9 @@ impl Only<'_> {
         let previous = self.names("previous");
         let names_load = load_words().any(|word| self.names(word));
         let names_part = PARTS.iter().any(|&(word, it)| it == part && self.names(word));
+        let has_own_loads = part.has_purchases() || part == Part::Memory;
         let loads = match (part, design) {
-            _ if part.has_purchases() && names_load && !names_part => Vec::new(),
+            _ if has_own_loads && names_load && !names_part => Vec::new(),
             (Part::Purchase, Design::Rowlock | Design::Previous) => return PURCHASES.to_vec(),
             (Part::Peak, Design::Rowlock) => return vec![PEAK],
             (Part::Refunds, Design::Rowlock) => return vec![REFUNDS],
@@ -189,6 +210,8 @@ impl Only<'_> {
             (Part::Local | Part::Delayed, Design::Postgres)
             | (Part::Delayed, Design::Rowlock)
             | (Part::Extras, Design::OneShard | Design::Redis) => COMPARED.to_vec(),
+            (Part::Rate, Design::Rowlock | Design::Postgres) => PACED.to_vec(),
+            (Part::Memory, Design::Rowlock | Design::Previous) => return vec![MEMORY],
             (Part::Feeds, Design::Rowlock | Design::Previous) => FEEDS.to_vec(),
             (Part::Local, Design::Together) => {
                 COMPARED.into_iter().filter(|load| load.name == "spread").collect()
@@ -196,6 +219,7 @@ impl Only<'_> {
             (Part::Extras, Design::Rowlock) => EXTRA.to_vec(),
             (Part::Millions, Design::Rowlock) => return vec![MILLION; MILLIONS],
             (Part::Delayed, Design::Previous) if previous => COMPARED.to_vec(),
+            (Part::Rate, Design::Previous) if previous => PACED.to_vec(),
             (Part::Millions, Design::Previous) if previous => return vec![MILLION; MILLIONS],
             _ => Vec::new(),
         };
@@ -247,7 +271,9 @@ mod tests {
     #[test]
     fn compared_designs_take_turns_and_the_rest_runs_once() {
         use Design::{OneShard, Postgres, Previous, Redis, Rowlock, Together};
-        use Part::{Delayed, Extras, Feeds, Local, Millions, Peak, Purchase, Refunds};
+        use Part::{
+            Delayed, Extras, Feeds, Local, Memory, Millions, Peak, Purchase, Rate, Refunds,
+        };
         let expected = [
             (Purchase, 1, Previous, 3),
             (Purchase, 1, Rowlock, 3),
@@ -269,6 +295,14 @@ mod tests {
             (Delayed, 1, Postgres, 5),
             (Delayed, 2, Postgres, 5),
             (Delayed, 2, Rowlock, 5),
+            (Rate, 1, Rowlock, 3),
+            (Rate, 1, Postgres, 3),
+            (Rate, 2, Postgres, 3),
+            (Rate, 2, Rowlock, 3),
+            (Memory, 1, Previous, 1),
+            (Memory, 1, Rowlock, 1),
+            (Memory, 2, Rowlock, 1),
+            (Memory, 2, Previous, 1),
             (Feeds, 1, Previous, 2),
             (Feeds, 1, Rowlock, 2),
             (Feeds, 2, Rowlock, 2),
@@ -289,6 +323,9 @@ mod tests {
         assert_eq!(planned(&["row", "postgres", "local", "http"], 1), [local(Design::Postgres, 1)]);
         let delayed = [(Part::Delayed, 1, Design::Previous, 5)];
         assert_eq!(planned(&["delayed", "previous"], 1), delayed);
+        let rate = [(Part::Rate, 1, Design::Previous, 1)];
+        assert_eq!(planned(&["rate", "previous", "spread-64"], 1), rate);
+        assert!(planned(&["row"], 1).iter().all(|turn| turn.0 != Part::Memory));
         assert_eq!(planned(&[REPORTS], 1), []);
         assert!(planned(&["row"], 1).iter().all(|turn| !turn.0.has_purchases()));
     }

@@ -10,7 +10,7 @@ use serde::{Deserialize, Serialize};
 use crate::plan::{Design, Part};
 
 /// Fields of a run that are shown. The JSON of `rowctl workload` has these among others.
-#[derive(Clone, Copy, Debug, Serialize, Deserialize)]
+#[derive(Clone, Copy, Debug, Default, Serialize, Deserialize)]
 pub(crate) struct Run {
     pub(crate) clients: u64,
     pub(crate) holds_ok: u64,
@@ -25,6 +25,19 @@ pub(crate) struct Run {
     /// Only runs with feed readers have this figure and the next.
     pub(crate) raft_us_per_hold: Option<f64>,
     pub(crate) busiest_raft_us_per_hold: Option<f64>,
+    /// Only runs at a fixed rate have this figure.
+    pub(crate) offered_per_s: Option<u64>,
+    /// Requests that were dropped because no client was free.
+    #[serde(default)]
+    pub(crate) not_sent: u64,
+    /// Requests without an answer in time. These and the next are missing from the latencies.
+    #[serde(default)]
+    pub(crate) unknown: u64,
+    /// Requests that no node could decide.
+    #[serde(default)]
+    pub(crate) unavailable: u64,
+    /// The benchmark adds this figure to the runs of the part `memory`.
+    pub(crate) node_peak_mib: Option<f64>,
 }
 
 /// Fields of a run of `rowctl workload purchase` that are shown.

@@ -10,6 +10,7 @@ use std::process::{Command, Output};
 use std::time::Duration;
 
 use anyhow::Context as _;
+use serde::Deserialize;
 
 use crate::plan::{Design, Part};
 use crate::proxy::Proxy;
@@ -58,6 +59,17 @@ pub(crate) struct Servers<'a> {
     pids: String,
     /// The flag that names the port of the mail server, if emails are not written to files.
     smtp: Option<String>,
+}
+
+/// Fields of `playground.json` that are used.
+#[derive(Debug, Deserialize)]
+struct Playground {
+    nodes: Vec<Node>,
+}
+
+#[derive(Debug, Deserialize)]
+struct Node {
+    pid: u32,
 }
 
 impl Site {
@@ -197,6 +209,15 @@ impl Servers<'_> {
             command.args(["--seconds", &site.seconds.to_string()]);
         }
         command.output().context("start the load")
+    }
+
+    /// Returns the process ids of Rowlock's nodes.
+    pub(crate) fn node_pids(&self) -> anyhow::Result<Vec<u32>> {
+        let path = self.site.data.join("rowlock/playground.json");
+        let context = || format!("read {}", path.display());
+        let text = fs::read_to_string(&path).with_context(context)?;
+        let playground: Playground = serde_json::from_str(&text).with_context(context)?;
+        Ok(playground.nodes.iter().map(|node| node.pid).collect())
     }
 }
 

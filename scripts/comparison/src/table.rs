@@ -1,7 +1,9 @@
 //! The results as tables in Markdown.
 
 mod feeds;
+mod memory;
 mod purchases;
+mod rate;
 
 use std::io::Write as _;
 use std::path::PathBuf;
@@ -33,6 +35,8 @@ hold. The servers are three nodes and an API server, or three PostgreSQL servers
 until they have been idle for a second. The generator is the process of all clients: one `rowctl`, with its client
 library, loads both releases of Rowlock. The proxy is counted in neither.
 ";
+
+type Figure = fn(&Run) -> Option<f64>;
 
 pub(crate) fn print(files: &[PathBuf]) -> anyhow::Result<()> {
     let mut lines = Vec::new();
@@ -67,6 +71,8 @@ fn markdown(lines: &[Line]) -> String {
             Part::Delayed => {
                 ("Replicas behind the delaying proxy", figures(&runs) + &ratios(&runs))
             }
+            Part::Rate => ("Latency at an equal rate", rate::markdown(&runs)),
+            Part::Memory => ("Memory after an equal number of holds", memory::markdown(&runs)),
             Part::Feeds => ("Many readers of the feed", figures(&runs) + &feeds::markdown(&runs)),
             Part::Millions => ("One on-sale, in which no hold ends", millions(&runs)),
             Part::Purchase | Part::Peak | Part::Refunds => continue,
@@ -97,6 +103,21 @@ fn by_load<'a>(runs: &[&'a Measured]) -> Vec<Vec<&'a Measured>> {
 fn table(head: &str, rows: &[Vec<String>]) -> String {
     let rows: String = rows.iter().map(|cells| format!("| {} |\n", cells.join(" | "))).collect();
     if rows.is_empty() { rows } else { format!("\n{head}{rows}") }
+}
+
+fn median_of(runs: &[&Measured], figure: Figure) -> String {
+    let values = runs.iter().filter_map(|measured| figure(&measured.run));
+    Spread::of(values.collect()).map(|it| format!("{:.1}", it.median)).unwrap_or_default()
+}
+
+/// Compares each of `runs` with the `other` design's run of the same round, among those of the `load`.
+fn ratio_to(other: Design, runs: &[&Measured], load: &[&Measured], figure: Figure) -> String {
+    let ratios = runs.iter().filter(|own| own.design != other).filter_map(|own| {
+        let paired = load.iter().find(|it| it.design == other && it.round == own.round);
+        Some(figure(&own.run)? / figure(&paired?.run)?)
+    });
+    let spread = Spread::of(ratios.collect());
+    spread.map(|it| it.show(|ratio| format!("{ratio:.2}"))).unwrap_or_default()
 }
 
 fn figures(runs: &[&Measured]) -> String {
@@ -245,6 +266,11 @@ mod tests {
         json!({ "measured": measured }).to_string()
     }
 
+    /// Adds `fields` to the run of a line.
+    fn with(fields: &str, line: &str) -> String {
+        line.replace(r#""run":{"#, &format!(r#""run":{{{fields},"#))
+    }
+
     fn printed(lines: &[String]) -> String {
         markdown(&results::parse(&lines.join("\n")).unwrap())
     }
@@ -283,6 +309,43 @@ mod tests {
         ];
         assert_eq!(rows(&lines, "## ").len(), 2);
         assert!(!printed(&lines).contains('÷'));
+    }
+
+    #[test]
+    fn p99_is_compared_within_a_round_at_the_same_rate_and_lost_requests_show() {
+        let run = |round, design, p99, fields| {
+            with(fields, &line("rate", round, design, [9e3, p99, 40.0]))
+        };
+        let lines = [
+            run(1, "rowlock", 2.0, r#""offered_per_s":9000,"unknown":1,"unavailable":2"#),
+            run(1, "postgres", 4.0, r#""offered_per_s":9000,"not_sent":1200"#),
+            run(2, "postgres", 6.0, r#""offered_per_s":9000,"not_sent":34"#),
+            run(2, "rowlock", 9.0, r#""offered_per_s":9000"#),
+            run(2, "previous", 7.0, r#""offered_per_s":500"#),
+        ];
+        let expected = [
+            "| spread | 9,000 | Rowlock | 2 | 1.0 | 5.5 | 1.00 (0.50 to 1.50) | 0 | 3 | 0 |",
+            "| spread | 9,000 | PostgreSQL, batched | 2 | 1.0 | 5.0 |  | 1,234 | 0 | 0 |",
+            "| spread | 500 | previous release | 1 | 1.0 | 7.0 |  | 0 | 0 | 0 |",
+        ];
+        assert_eq!(rows(&lines, "| spread"), expected);
+    }
+
+    #[test]
+    fn memory_is_compared_with_the_previous_release_within_a_round() {
+        let run = |round, design, mib: u32| {
+            let measured = line("memory", round, design, [9e3, 2.0, 40.0]);
+            with(&format!(r#""node_peak_mib":{mib}"#), &measured)
+        };
+        let lines = [
+            run(1, "previous", 200),
+            run(1, "rowlock", 220),
+            run(2, "rowlock", 270),
+            run(2, "previous", 300),
+        ];
+        let own = "| Rowlock | 2 | 1,000,000 | 245.0 | 1.00 (0.90 to 1.10) |";
+        assert_eq!(rows(&lines, "| Rowlock"), [own]);
+        assert_eq!(rows(&lines, "| previous"), ["| previous release | 2 | 1,000,000 | 250.0 |  |"]);
     }
 
     #[test]

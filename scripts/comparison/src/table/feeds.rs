@@ -1,8 +1,8 @@
 //! The table of the Raft threads' CPU time under many feed readers.
 
-use super::{Spread, by_load, groups, table};
+use super::{Figure, by_load, groups, median_of, ratio_to, table};
 use crate::plan::Design;
-use crate::results::{Measured, Run};
+use crate::results::Measured;
 
 const METHOD: &str = "
 Rowlock's nodes have two client threads here. The time of the Raft threads is for each hold, from the start of a load
@@ -12,8 +12,6 @@ const HEAD: &str = "\
 | load | clients | design | all Raft threads µs | ÷ previous release's | busiest Raft thread µs | ÷ previous release's |
 |---|--:|---|--:|--:|--:|--:|
 ";
-
-type Figure = fn(&Run) -> Option<f64>;
 
 const FIGURES: [Figure; 2] = [|run| run.raft_us_per_hold, |run| run.busiest_raft_us_per_hold];
 
@@ -25,7 +23,10 @@ pub(super) fn markdown(runs: &[&Measured]) -> String {
             let Measured { load: name, design, run, .. } = runs[0];
             let mut row = vec![name.clone(), run.clients.to_string(), design.to_string()];
             for figure in FIGURES {
-                row.extend([median(&runs, figure), ratio(&runs, &load, figure)]);
+                row.extend([
+                    median_of(&runs, figure),
+                    ratio_to(Design::Previous, &runs, &load, figure),
+                ]);
             }
             rows.push(row);
         }
@@ -33,25 +34,11 @@ pub(super) fn markdown(runs: &[&Measured]) -> String {
     format!("{METHOD}{}", table(HEAD, &rows))
 }
 
-fn median(runs: &[&Measured], figure: Figure) -> String {
-    let values = runs.iter().filter_map(|measured| figure(&measured.run));
-    Spread::of(values.collect()).map(|it| format!("{:.1}", it.median)).unwrap_or_default()
-}
-
-/// Compares each of `runs` with the previous release's run of the same round, among those of the `load`.
-fn ratio(runs: &[&Measured], load: &[&Measured], figure: Figure) -> String {
-    let ratios = runs.iter().filter(|own| own.design != Design::Previous).filter_map(|own| {
-        let before = load.iter().find(|it| it.design == Design::Previous && it.round == own.round);
-        Some(figure(&own.run)? / figure(&before?.run)?)
-    });
-    let spread = Spread::of(ratios.collect());
-    spread.map(|it| it.show(|ratio| format!("{ratio:.2}"))).unwrap_or_default()
-}
-
 #[cfg(test)]
 mod tests {
     use super::*;
     use crate::plan::Part;
+    use crate::results::Run;
 
     fn run(round: usize, design: Design, all_us: f64, busiest_us: f64) -> Measured {
         let run = Run {
@@ -66,6 +53,7 @@ mod tests {
             generator_us_per_hold: None,
             raft_us_per_hold: Some(all_us),
             busiest_raft_us_per_hold: Some(busiest_us),
+            ..Run::default()
         };
         Measured { part: Part::Feeds, round: (7, round), load: "sale".to_owned(), design, run }
     }
