@@ -24,6 +24,7 @@ use std::collections::btree_map::Entry;
 use std::ops::ControlFlow;
 use std::sync::Arc;
 
+use ring::digest::{SHA256, digest};
 use rowlock_core::codec::ChainRecord;
 use rowlock_core::codec::record_key::EventNo;
 use rowlock_core::division::{self, Shards, shard_of};
@@ -32,7 +33,6 @@ use rowlock_proto::backup::restores;
 use rowlock_proto::ids::EventId;
 use rowlock_proto::shard::{SLOTS, ShardId};
 use rowlock_types::{About, Change};
-use sha2::{Digest as _, Sha256};
 
 use crate::engine::Batch;
 use crate::engine::fault::{Disk, Fault};
@@ -104,9 +104,14 @@ impl OldShard {
     }
 }
 
+/// On processors without SHA instructions, `ring` has vector code, and `sha2` has none.
+fn sha256(bytes: &[u8]) -> [u8; 32] {
+    digest(&SHA256, bytes).as_ref().try_into().expect("SHA-256 has 32 bytes")
+}
+
 /// Returns the head after one more change, given that change's hash.
 pub fn fold(head: &[u8; 32], change: &[u8; 32]) -> [u8; 32] {
-    Sha256::new().chain_update(head).chain_update(change).finalize().into()
+    sha256([*head, *change].as_flattened())
 }
 
 /// Heads of recently changed events.
@@ -257,13 +262,13 @@ impl Chains {
                 if events.is_empty() {
                     continue;
                 }
-                let digest: [u8; 32] = Sha256::digest(bytes).into();
+                let hash = sha256(bytes);
                 for &no in &events {
                     let record = match heads.entry(no) {
                         Entry::Occupied(known) => known.into_mut(),
                         Entry::Vacant(new) => new.insert(read_head(disk, group, generation, no)?),
                     };
-                    let (head, changes) = (fold(&record.head, &digest), record.changes + 1);
+                    let (head, changes) = (fold(&record.head, &hash), record.changes + 1);
                     *record = ChainRecord { head, changes, revision: change.revision };
                 }
             }

@@ -2,6 +2,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::ids::{BookingId, BookingLocator, RequestKey, UserId};
 use rowlock_proto::shard::Slot;
 use rowlock_types::{ChangeKind, CommandCode, EventState, SeatsReturned};
+use sha2::{Digest as _, Sha256};
 
 use super::*;
 use crate::engine::memory::MemEngine;
