@@ -425,8 +425,10 @@ impl Store {
 
         let write_behind = || self.write_behind.lock().unwrap_or_else(PoisonError::into_inner);
         let waker = write_behind().waker();
+        let node = self.lock_identity().node;
         let group = group::Group::open(group::Parts {
             id: shard,
+            node,
             disk: self.disk.clone(),
             syncer: self.log_writer.syncer(),
             pins: self.pins(),

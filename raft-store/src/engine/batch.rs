@@ -67,6 +67,17 @@ impl Batch {
         self.push(Kind::DeleteRange, space, first_end);
     }
 
+    /// Adds the writes of another batch after those of this one.
+    pub(crate) fn extend(&mut self, later: &Self) {
+        let offset = self.bytes.len();
+        self.bytes.extend_from_slice(&later.bytes);
+        self.records.extend(later.records.iter().map(|record| Record {
+            first_end: offset + record.first_end,
+            second_end: offset + record.second_end,
+            ..*record
+        }));
+    }
+
     fn push(&mut self, kind: Kind, space: Space, first_end: usize) {
         self.records.push(Record { kind, space, first_end, second_end: self.bytes.len() });
     }

@@ -6,7 +6,7 @@
 /// All fail points, in the order in which an entry passes them.
 #[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord, Debug)]
 pub enum Point {
-    /// The entry is written, its sync not yet asked for.
+    /// The entry is queued for the disk, its sync not yet asked for.
     LogWritten,
     /// The entry is applied, its answer not yet given.
     Applied,

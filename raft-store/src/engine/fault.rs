@@ -14,6 +14,7 @@ use tokio::sync::watch;
 use crate::engine::doubt::Doubt;
 use crate::engine::keys::{KeyRange, Space};
 use crate::engine::mark::Mark;
+use crate::engine::write_queue::WriteQueue;
 use crate::engine::{Batch, Engine, Error, View};
 
 /// Fault for which this node must stop. Clones share the cause.
@@ -58,13 +59,15 @@ pub(crate) struct Disk {
     marked_incarnation: Option<u64>,
     /// The engine's sequence, as far as it is durable.
     synced: Arc<AtomicU64>,
+    queue: Arc<WriteQueue>,
 }
 
 impl Disk {
     pub(crate) fn new(engine: Arc<dyn Engine>) -> Self {
         // An engine makes durable all that it finds when it opens.
         let synced = Arc::new(AtomicU64::new(engine.sequence()));
-        Self { engine, first: watch::Sender::new(None), marked_incarnation: None, synced }
+        let queue = Arc::default();
+        Self { engine, first: watch::Sender::new(None), marked_incarnation: None, synced, queue }
     }
 
     /// Writes the mark now, and after every later sync. The store's identity must be durable.
@@ -141,11 +144,39 @@ impl Disk {
     }
 
     pub(crate) fn write(&self, what: &'static str, batch: &Batch) -> Result<(), Fault> {
+        self.write_queued()?;
+        self.write_to_engine(what, batch)
+    }
+
+    fn write_to_engine(&self, what: &'static str, batch: &Batch) -> Result<(), Fault> {
         self.check()?;
         self.or_raise(what, self.engine.write(batch))
     }
 
+    /// Writes rows of a Raft log without waiting for the engine: see `write_queue.rs`. The caller must ask for a sync,
+    /// which also reports a failure of the write.
+    pub(crate) fn append(&self, batch: &Batch) -> Result<(), Fault> {
+        self.check()?;
+        let is_full = self.queue.push(batch);
+        if is_full { self.write_queued() } else { Ok(()) }
+    }
+
+    /// Hands the queued appends to the engine.
+    pub(crate) fn write_queued(&self) -> Result<(), Fault> {
+        self.queue.drain(|batch| self.write_to_engine("append to a log", batch))
+    }
+
+    /// Makes the queued appends visible, if they may have rows in `space`.
+    fn prepare_read(&self, space: Space) -> Result<(), Fault> {
+        match space {
+            Space::Log | Space::Meta => self.write_queued(),
+            Space::State | Space::Feed => Ok(()),
+        }
+    }
+
     pub(crate) fn sync(&self) -> Result<(), Fault> {
+        // Another thread may have failed to write the queue, so the check must follow.
+        self.write_queued()?;
         self.check()?;
 
         // Writes go on during the sync, so a number that is read afterwards could name one that is not durable.
@@ -176,6 +207,7 @@ impl Disk {
     }
 
     pub(crate) fn get(&self, space: Space, key: &[u8]) -> Result<Option<Vec<u8>>, Fault> {
+        self.prepare_read(space)?;
         self.or_raise("read a row", self.engine.get(space, key))
     }
 
@@ -185,6 +217,7 @@ impl Disk {
         range: &KeyRange,
         visit: &mut crate::engine::Visit<'_>,
     ) -> Result<(), Fault> {
+        self.prepare_read(space)?;
         self.or_raise("read rows", self.engine.scan(space, range, visit))
     }
 
@@ -198,6 +231,7 @@ impl Disk {
     }
 
     pub(crate) fn view(&self) -> Result<Box<dyn View>, Fault> {
+        self.write_queued()?;
         self.or_raise("open a database snapshot", self.engine.view())
     }
 

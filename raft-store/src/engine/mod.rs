@@ -22,6 +22,7 @@ pub mod rocks;
 #[cfg(feature = "rocksdb")]
 mod scrub;
 pub mod wal;
+mod write_queue;
 
 use std::fmt::Debug;
 use std::ops::ControlFlow;

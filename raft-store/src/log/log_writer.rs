@@ -1,18 +1,19 @@
 //! One thread per node that makes the logs of all groups durable.
 //!
-//! Owns: the queue of writes that wait for a sync. Must not: write rows.
+//! Owns: the queue of writes that wait for a sync. Must not: know what a row says.
 //!
 //! ```text
-//! group 1 --append--> write unsynced --.
-//! group 2 --append--> write unsynced --+--> queue --> take all, sync ONCE, complete in order
+//! group 1 --append--> queue its rows --.
+//! group 2 --append--> queue its rows --+--> queue --> take all, write and sync ONCE, complete in order
 //! group 3 --vote----> write unsynced --'
 //! ```
 //!
 //! Invariants:
-//! - Every waiter in the queue has already written its rows: the queue is taken before the sync begins, so the sync
-//!   covers all of them.
+//! - Every waiter in the queue has already given its rows to the disk (`engine/write_queue.rs`): the queue is taken
+//!   before the sync begins, so the sync covers all of them.
 //! - Completion is in the order of the queue, and a group queues in the order of its writes.
-//! - While one sync runs, the next queue forms. This is all that group commit needs.
+//! - While one sync runs, the next queue forms. An idle thread is woken only after the tasks that are ready have run, so
+//!   that their appends share the sync too.
 //! - After a failed sync, nothing is ever reported as durable.
 
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -21,6 +22,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use openraft::storage::IOFlushed;
+use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
 
@@ -37,6 +39,8 @@ struct Queue {
     waiting: Vec<Waiter>,
     /// True while the thread sleeps. Without this flag, every wake-up would cost a system call.
     parked: bool,
+    /// True while a task is about to wake the thread.
+    is_wake_scheduled: bool,
     stop: bool,
 }
 
@@ -149,6 +153,8 @@ impl Rounds {
             if !waiting.is_empty() {
                 // The caller lets the sync's time pass before it ends the round.
                 self.shared.begin_sync();
+                // A failure is recorded in `disk`, and fails the sync.
+                self.shared.disk.write_queued().ok();
                 return Round { shared: Arc::clone(&self.shared), waiting };
             }
 
@@ -182,13 +188,25 @@ impl Drop for LogWriter {
 impl Syncer {
     /// Completes `done` when all that was written so far is durable.
     pub(crate) fn append_done(&self, done: IOFlushed<TypeConfig>) {
-        self.queue(Waiter::Append(done));
+        let Some(mut queue) = self.queue(Waiter::Append(done)) else { return };
+        if !queue.parked || queue.is_wake_scheduled {
+            return;
+        }
+
+        // Other groups may be about to append. A new task runs after theirs.
+        let Ok(runtime) = Handle::try_current() else { return self.shared.wake(queue) };
+        queue.is_wake_scheduled = true;
+        drop(queue);
+        let wake = WakeOnDrop(Arc::clone(&self.shared));
+        runtime.spawn(async move { drop(wake) });
     }
 
     /// Returns when all that was written before the call is durable.
     pub(crate) async fn barrier(&self) -> Result<(), Fault> {
         let (done, is_done) = oneshot::channel();
-        self.queue(Waiter::Barrier(done));
+        if let Some(queue) = self.queue(Waiter::Barrier(done)) {
+            self.shared.wake(queue);
+        }
         match is_done.await {
             Ok(result) => result,
             Err(gone) => Err(self.shared.disk.raise("wait for a sync", gone)),
@@ -200,21 +218,20 @@ impl Syncer {
         self.shared.manual.is_some()
     }
 
-    fn queue(&self, waiter: Waiter) {
+    /// Adds a waiter, and returns the queue, which is still locked. `None`: the store is closed, and the waiter has failed.
+    fn queue(&self, waiter: Waiter) -> Option<MutexGuard<'_, Queue>> {
         let mut queue = self.shared.lock();
         if queue.stop {
             drop(queue);
             complete(waiter, Err(self.shared.disk.raise("append to a closed store", Closed)));
-            return;
+            return None;
         }
 
         queue.waiting.push(waiter);
         if let Some(queued) = &self.shared.manual {
             queued.notify_one();
         }
-        if std::mem::take(&mut queue.parked) {
-            self.shared.wake.notify_one();
-        }
+        Some(queue)
     }
 
     pub(crate) fn totals(&self) -> Totals {
@@ -229,6 +246,17 @@ impl Syncer {
     /// Calls `observe` with the duration of each sync from now on. Only the first observer is kept.
     pub(crate) fn on_sync(&self, observe: impl Fn(Duration) + Send + Sync + 'static) {
         self.shared.observer.get_or_init(|| Box::new(observe));
+    }
+}
+
+/// Wakes the thread when it is dropped, so also if its task is cancelled.
+struct WakeOnDrop(Arc<Shared>);
+
+impl Drop for WakeOnDrop {
+    fn drop(&mut self) {
+        let mut queue = self.0.lock();
+        queue.is_wake_scheduled = false;
+        self.0.wake(queue);
     }
 }
 
@@ -266,6 +294,15 @@ impl Shared {
 
     fn lock(&self) -> MutexGuard<'_, Queue> {
         self.queue.lock().expect("nothing panics while it holds the queue")
+    }
+
+    /// Wakes the thread if it sleeps. The queue is unlocked first, or the thread would at once wait for it again.
+    fn wake(&self, mut queue: MutexGuard<'_, Queue>) {
+        let was_parked = std::mem::take(&mut queue.parked);
+        drop(queue);
+        if was_parked {
+            self.wake.notify_one();
+        }
     }
 
     fn rounds(&self) {
@@ -321,5 +358,45 @@ impl Shared {
         // `round` is empty here. Swapping reuses both allocations.
         std::mem::swap(&mut queue.waiting, round);
         true
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use openraft::type_config::TypeConfigExt as _;
+
+    use super::*;
+    use crate::engine::Batch;
+    use crate::engine::keys::Space;
+    use crate::engine::memory::MemEngine;
+
+    #[tokio::test]
+    async fn appends_of_tasks_that_are_ready_together_share_one_write_and_one_sync() {
+        let engine = Arc::new(MemEngine::new());
+        let disk = Disk::new(Arc::<MemEngine>::clone(&engine));
+        let writer = LogWriter::start(disk.clone(), Duration::ZERO).unwrap();
+        while !writer.syncer.shared.lock().parked {
+            std::thread::yield_now();
+        }
+
+        let appends = (0..100_u8).map(|group| {
+            let (disk, syncer) = (disk.clone(), writer.syncer());
+            tokio::spawn(async move {
+                let mut batch = Batch::default();
+                batch.put(Space::Log, &[group], b"entry");
+                disk.append(&batch).unwrap();
+
+                let (done, is_done) = TypeConfig::oneshot();
+                syncer.append_done(IOFlushed::signal(done));
+                // This gives a thread that was woken too early the time to sync.
+                std::thread::yield_now();
+                is_done.await.unwrap().unwrap();
+            })
+        });
+        futures_util::future::try_join_all(appends).await.unwrap();
+
+        let Totals { syncs, waiters, .. } = writer.syncer().totals();
+        assert_eq!((syncs, waiters, engine.step()), (1, 100, 2));
+        assert!((0..100).all(|group| engine.has_durably(&[group], b"entry")));
     }
 }

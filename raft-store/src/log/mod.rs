@@ -512,7 +512,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
             });
         }
 
-        self.shared.disk.write("append to a log", &batch)?;
+        self.shared.disk.append(&batch)?;
         failpoint::pass(Point::LogWritten);
 
         {

@@ -15,7 +15,6 @@ use crate::feed::audit::Chains;
 use crate::feed::{Rows, Tail};
 use crate::raft::types::{SnapshotMeta, StoredMembership};
 use crate::state::applied::Applied;
-use crate::state::backlog::Backlog;
 use crate::state::group::{Group, Progress};
 use crate::state::index;
 use crate::state::residency::load_state;
@@ -137,7 +136,7 @@ fn replace_live_state(group: &Group, applied: Applied, state: State, feed: Rows)
         live.tail = Tail::at(applied.revision);
         live.feed = feed.usage();
         live.generation = applied.generation;
-        live.backlog = Backlog::default();
+        live.backlog.clear();
         live.halted = None;
         Progress {
             applied: applied.log_id,

@@ -4,6 +4,11 @@
 //! - Entries that change few records, as in an on-sale, are flushed in small batches. Waiting would save few writes.
 //! - Entries that are spread over many records wait for longer than the interval, while more keep coming. Each flush
 //!   writes whole blocks again, however few of their bookings are new, so such a flush is never small.
+//!
+//! The replicas of a group apply the same entries, and would all begin a large flush at the same one. So its limits differ
+//! from node to node: while one node's syncs wait behind a flush, the others commit.
+
+use rowlock_proto::NodeId;
 
 /// The write-behind thread looks at each group this many times in an interval.
 pub(crate) const ROUNDS_PER_INTERVAL: u32 = 4;
@@ -19,10 +24,13 @@ const SMALL_BYTES_PER_RECORD: usize = 1 << 10;
 const BYTES_MAX: usize = 2 << 20;
 /// Number of records at which every flush begins. It bounds the time for which a flush holds the state's lock.
 const RECORDS_MAX: usize = 8_192;
+/// A node's limits of a large flush, in percent of those above. Nodes with consecutive ids get different ones.
+const LIMIT_PERCENTS: [u16; 5] = [80, 100, 95, 90, 85];
 
 /// The entries that a group has applied since its last flush.
-#[derive(Clone, Copy, Debug, Default)]
+#[derive(Clone, Copy, Debug)]
 pub(crate) struct Backlog {
+    limit_percent: u16,
     bytes: usize,
     /// Rounds in which a large flush was put off, and `bytes` in the last of them.
     rounds: u32,
@@ -30,6 +38,15 @@ pub(crate) struct Backlog {
 }
 
 impl Backlog {
+    pub(crate) fn new(node: NodeId) -> Self {
+        let turn = usize::try_from(node.0 % LIMIT_PERCENTS.len() as u64).expect("an index fits");
+        Self { limit_percent: LIMIT_PERCENTS[turn], bytes: 0, rounds: 0, bytes_seen: 0 }
+    }
+
+    pub(crate) const fn clear(&mut self) {
+        *self = Self { bytes: 0, rounds: 0, bytes_seen: 0, ..*self };
+    }
+
     pub(crate) const fn add(&mut self, entry_bytes: usize) {
         self.bytes += entry_bytes;
     }
@@ -39,7 +56,8 @@ impl Backlog {
         if records <= SMALL_RECORDS_MAX {
             self.bytes > SMALL_BYTES_MIN.max(records * SMALL_BYTES_PER_RECORD)
         } else {
-            self.bytes > BYTES_MAX || records > RECORDS_MAX
+            let limit = |max: usize| max * usize::from(self.limit_percent) / 100;
+            self.bytes > limit(BYTES_MAX) || records > limit(RECORDS_MAX)
         }
     }
 
@@ -50,18 +68,21 @@ impl Backlog {
         }
         self.rounds += 1;
         let is_quiet = std::mem::replace(&mut self.bytes_seen, self.bytes) == self.bytes;
-        is_quiet || self.rounds >= ROUNDS_MAX || self.is_full(records)
+        let rounds_max = ROUNDS_MAX * u32::from(self.limit_percent) / 100;
+        is_quiet || self.rounds >= rounds_max || self.is_full(records)
     }
 }
 
 #[cfg(test)]
 mod tests {
+    use std::collections::BTreeSet;
+
     use super::*;
 
     const MANY: usize = SMALL_RECORDS_MAX + 1;
 
     fn of(bytes: usize) -> Backlog {
-        Backlog { bytes, ..Backlog::default() }
+        Backlog { bytes, ..Backlog::new(NodeId(1)) }
     }
 
     #[test]
@@ -84,6 +105,27 @@ mod tests {
             backlog.is_due(MANY, true)
         });
         assert_eq!(flushed_in, Some(ROUNDS_MAX));
+    }
+
+    #[test]
+    fn neighbouring_nodes_begin_a_large_flush_at_different_entries_and_in_different_rounds() {
+        let (mut entries, mut rounds) = (BTreeSet::new(), BTreeSet::new());
+        for node in (7..12).map(NodeId) {
+            let mut backlog = Backlog::new(node);
+            entries.insert((1..=BYTES_MAX).find(|_| {
+                backlog.add(1 << 10);
+                backlog.is_full(MANY)
+            }));
+
+            backlog.clear();
+            rounds.insert((1..=ROUNDS_MAX).find(|_| {
+                backlog.add(50);
+                backlog.is_due(MANY, true)
+            }));
+        }
+
+        assert_eq!(entries.iter().flatten().count(), 5);
+        assert_eq!(rounds.iter().flatten().count(), 5);
     }
 
     #[test]

@@ -29,6 +29,7 @@ use std::sync::{Arc, Mutex, MutexGuard, RwLock, RwLockReadGuard, RwLockWriteGuar
 use rowlock_core::codec::record_key::EventNo;
 use rowlock_core::fault_injection::{Bug, is_injected};
 use rowlock_core::{Captured, RecordKey, State, codec};
+use rowlock_proto::NodeId;
 use rowlock_proto::ids::EventId;
 use rowlock_proto::shard::ShardId;
 use rowlock_proto::version::{ClusterVersion, TooNew};
@@ -185,6 +186,7 @@ pub(crate) struct Group {
 #[derive(Debug)]
 pub(crate) struct Parts {
     pub(crate) id: ShardId,
+    pub(crate) node: NodeId,
     pub(crate) disk: Disk,
     pub(crate) syncer: Syncer,
     pub(crate) pins: Arc<Pins>,
@@ -299,7 +301,7 @@ impl Group {
                 state,
                 applied: applied.log_id,
                 membership: applied.membership.clone(),
-                backlog: Backlog::default(),
+                backlog: Backlog::new(parts.node),
                 cache: Cache::new(event_cache_bytes),
                 rows: row_cache::Counters::default(),
                 installing: false,
@@ -470,7 +472,7 @@ impl Group {
     /// Captures the dirty records and the applied record, at one moment.
     fn take_dirty(&self, on_disk: &Applied) -> Option<FlushData> {
         let mut live = self.write();
-        live.backlog = Backlog::default();
+        live.backlog.clear();
         if live.halted.is_some() || live.applied == on_disk.log_id {
             return None;
         }
