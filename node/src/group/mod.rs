@@ -7,7 +7,7 @@
 //!   propose ──> queue ──> proposer.rs ──> one entry ──> Raft ──> answers, fanned out
 //!   query   ──> queue ──> reads.rs ──> one read-index round ──> state      followers too: staleness.rs
 //!   consumers/lease_filter.rs: requests for a taken lease are refused without an entry
-//!   gather.rs: how many commands an entry waits for
+//!   gather.rs: how many commands an entry waits for      proposals.rs: entries of different shards begin together
 //!   cold_queue.rs: calls about an event or a user on disk wait there until it is loaded
 //!   admission.rs, seal.rs: which writes this node accepts       failover.rs: elects at once if the leader is gone
 //!   sweeper.rs: proposes what is due on leaders       feed.rs: changes after a revision
@@ -36,6 +36,7 @@ pub mod leadership;
 pub mod limits;
 mod members;
 pub mod metrics;
+pub mod proposals;
 pub mod proposer;
 mod query;
 pub mod queue;
@@ -83,6 +84,7 @@ pub(crate) use feed::{Feed, FeedThread};
 pub(crate) use followers::Follower;
 use leadership::Leadership;
 pub use limits::Limits;
+use proposals::Proposals;
 pub(crate) use query::Found;
 pub use query::Query;
 pub(crate) use staleness::Consistency;
@@ -106,6 +108,7 @@ pub(crate) struct Parts {
     pub(crate) admission: Arc<dyn Admission>,
     pub(crate) metrics: GroupMetrics,
     pub(crate) limits: Limits,
+    pub(crate) proposals: Arc<Proposals>,
 }
 
 /// A shard's replica on this node.
@@ -140,8 +143,8 @@ impl Group {
     /// Starts the group's tasks on the runtime that this is called on. They end some time after
     /// `shutdown`, when their queues are empty.
     pub(crate) fn start(parts: Parts, shutdown: CancellationToken) -> Arc<Self> {
-        let Parts { shard, here, replica, raft, others, state, clock, admission, metrics, limits } =
-            parts;
+        let Parts { shard, here, replica, raft, others, state, clock, admission, .. } = parts;
+        let Parts { metrics, limits, proposals, .. } = parts;
         let mut tasks = JoinSet::new();
         let leadership = Arc::new(Leadership::new(here));
         let staleness = Arc::new(Staleness::default());
@@ -205,6 +208,7 @@ impl Group {
             clock,
             seal: Arc::clone(admission.seal()),
             batch_commands_max: limits.batch_commands,
+            proposals,
             metrics: metrics.clone(),
         };
         tasks.spawn(on_this_machine(proposer.run(waiting, shutdown.clone())));
@@ -463,16 +467,19 @@ impl Group {
 
 /// The groups of this node, by shard. Replicas come and go.
 #[derive(Debug, Default)]
-pub struct Groups(RwLock<BTreeMap<ShardId, Arc<Group>>>);
+pub struct Groups {
+    by_shard: RwLock<BTreeMap<ShardId, Arc<Group>>>,
+    pub(crate) proposals: Arc<Proposals>,
+}
 
 impl Groups {
     pub(crate) fn insert(&self, group: Arc<Group>) {
-        let mut groups = self.0.write().unwrap_or_else(PoisonError::into_inner);
+        let mut groups = self.by_shard.write().unwrap_or_else(PoisonError::into_inner);
         groups.insert(group.shard, group);
     }
 
     pub(crate) fn remove(&self, shard: ShardId) -> Option<Arc<Group>> {
-        self.0.write().unwrap_or_else(PoisonError::into_inner).remove(&shard)
+        self.by_shard.write().unwrap_or_else(PoisonError::into_inner).remove(&shard)
     }
 
     pub fn get(&self, shard: ShardId) -> Option<Arc<Group>> {
@@ -496,7 +503,7 @@ impl Groups {
     }
 
     fn read(&self) -> RwLockReadGuard<'_, BTreeMap<ShardId, Arc<Group>>> {
-        self.0.read().unwrap_or_else(PoisonError::into_inner)
+        self.by_shard.read().unwrap_or_else(PoisonError::into_inner)
     }
 }
 

@@ -22,6 +22,7 @@ use tokio_util::sync::CancellationToken;
 use super::cold_queue::ColdQueue;
 use super::gather::{Gather, Round, Wait};
 use super::leadership::Leadership;
+use super::proposals::Proposals;
 use super::queue::Receiver;
 use super::{Answer, Body, Call, NO_LEADER_RETRY_MS, Position, Retry, Trace, members};
 use crate::base::clock::Clock;
@@ -55,18 +56,35 @@ pub(super) struct Proposer {
     pub(super) clock: Arc<Clock>,
     pub(super) seal: Arc<Seal>,
     pub(super) batch_commands_max: usize,
+    pub(super) proposals: Arc<Proposals>,
     pub(super) metrics: GroupMetrics,
 }
 
 /// Calls stay in one vector from the queue until they are answered, since they are too large to move often.
 pub type Calls = Vec<Call<Command>>;
 
-/// Waits for more commands in `queue`, if `gather` expects them soon.
-pub async fn wait_for_more(gather: &mut Gather, queue: &mut Receiver<Command>) {
-    if let Some(Wait { commands, until }) = gather.wait(queue.len(), Instant::now()) {
-        tokio::time::timeout_at(until, queue.wait_for(commands)).await.ok();
-        gather.record_wait(queue.len(), Instant::now());
-    }
+/// Waits for more commands in `queue`, if `gather` expects them soon. Within the same time, waits for a moment at which
+/// the entry can begin together with those of the node's other shards.
+pub async fn wait_for_more(
+    gather: &mut Gather,
+    queue: &mut Receiver<Command>,
+    proposals: &Proposals,
+) {
+    let Some(Wait { commands, until }) = gather.wait(queue.len(), Instant::now()) else { return };
+
+    let has_enough = async {
+        queue.wait_for(commands).await;
+        proposals.until_all_have_ended().await;
+    };
+    let is_due = async {
+        tokio::select! {
+            biased;
+            () = proposals.until_one_begins() => {}
+            () = has_enough => {}
+        }
+    };
+    tokio::time::timeout_at(until, is_due).await.ok();
+    gather.record_wait(queue.len(), Instant::now());
 }
 
 /// Returns the event that a command concerns.
@@ -103,7 +121,7 @@ impl Proposer {
                 for _ in 0..YIELDS {
                     tokio::task::yield_now().await;
                 }
-                wait_for_more(&mut gather, queue).await;
+                wait_for_more(&mut gather, queue, &self.proposals).await;
             }
 
             let room = self.batch_commands_max - waiting.len();
@@ -113,7 +131,9 @@ impl Proposer {
 
             let taken = waiting.len();
             let began = Instant::now();
+            let in_flight = self.proposals.begin();
             self.round(&mut waiting, began).await;
+            drop(in_flight);
 
             let answered = taken - waiting.len();
             gather.record_round(Round {

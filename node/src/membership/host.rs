@@ -112,6 +112,7 @@ impl Opener {
             admission: Arc::clone(&self.admission),
             metrics: GroupMetrics::new(&self.metrics, shard.0),
             limits: self.limits,
+            proposals: Arc::clone(&self.groups.proposals),
         };
         let group = Group::start(parts, self.shutdown.child_token());
         self.groups.insert(Arc::clone(&group));

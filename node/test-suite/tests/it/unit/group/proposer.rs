@@ -1,12 +1,16 @@
 //! Tests of `src/group/proposer.rs`.
 
+use std::pin::pin;
+
+use futures_util::FutureExt as _;
 use rowlock_node::group::Call;
-use rowlock_node::group::gather::{Gather, Round};
+use rowlock_node::group::gather::{Gather, Round, WAIT_MAX};
 use rowlock_node::group::limits::BATCH_COMMANDS_MAX;
+use rowlock_node::group::proposals::Proposals;
 use rowlock_node::group::proposer::{
     BATCH_BYTES_MAX, Calls, count_fitting, subject_of, wait_for_more,
 };
-use rowlock_node::group::queue::{Sender, queue};
+use rowlock_node::group::queue::{Receiver, Sender, queue};
 use rowlock_proto::RequestKey;
 use rowlock_types::{Command, CommandKind, SYSTEM};
 use tokio::time::Instant;
@@ -31,10 +35,58 @@ async fn batch_waits_briefly_for_the_previous_callers() {
         gather.record_round(Round { began: now, ended: now, answered, queued: 0 });
         ask(&sender, 1);
         tokio::spawn(async move { ask(&sender, soon) });
-        wait_for_more(&mut gather, &mut receiver).await;
+        wait_for_more(&mut gather, &mut receiver, &Proposals::default()).await;
         assert_eq!((receiver.len(), now.elapsed().as_millis()), (gathered, ms), "of {answered}");
         tokio::task::yield_now().await;
     }
+}
+
+/// Returns a shard that has answered 20 callers, of whom one has come back. It waits for 15.
+fn shard_with_one_call() -> (Gather, Sender<Command>, Receiver<Command>) {
+    let (sender, receiver) = queue(BATCH_COMMANDS_MAX, subject_of);
+    sender.put(call(0)).unwrap();
+
+    let (mut gather, now) = (Gather::default(), Instant::now());
+    gather.record_round(Round { began: now, ended: now, answered: 20, queued: 0 });
+    (gather, sender, receiver)
+}
+
+#[tokio::test(start_paused = true)]
+async fn waiting_batch_begins_together_with_the_entry_of_another_shard() {
+    let (mut gather, _sender, mut receiver) = shard_with_one_call();
+    let proposals = Proposals::default();
+    let mut waiting = pin!(wait_for_more(&mut gather, &mut receiver, &proposals));
+    assert!(waiting.as_mut().now_or_never().is_none());
+
+    let _other = proposals.begin();
+    assert!(waiting.now_or_never().is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn full_batch_waits_for_the_entries_of_other_shards_that_are_in_flight() {
+    let (mut gather, sender, mut receiver) = shard_with_one_call();
+    let proposals = Proposals::default();
+    let mut others = vec![proposals.begin(), proposals.begin()];
+    let mut waiting = pin!(wait_for_more(&mut gather, &mut receiver, &proposals));
+    assert!(waiting.as_mut().now_or_never().is_none());
+
+    (0..19).for_each(|_| sender.put(call(0)).unwrap());
+    while !others.is_empty() {
+        assert!(waiting.as_mut().now_or_never().is_none());
+        others.pop();
+    }
+    assert!(waiting.now_or_never().is_some());
+}
+
+#[tokio::test(start_paused = true)]
+async fn shard_without_a_majority_delays_the_others_only_by_the_usual_wait() {
+    let (mut gather, _sender, mut receiver) = shard_with_one_call();
+    let proposals = Proposals::default();
+    let _stuck = proposals.begin();
+
+    let began = Instant::now();
+    wait_for_more(&mut gather, &mut receiver, &proposals).await;
+    assert_eq!(began.elapsed(), WAIT_MAX);
 }
 
 #[test]
