@@ -18,15 +18,15 @@
 //! # The path of a write
 //!
 //! ```text
-//! append   GroupLog writes the entry without a sync, and queues a callback
-//! sync     the log writer syncs once for all groups, and runs their callbacks
+//! append   GroupLog queues the entry, and a callback
+//! sync     the log writer writes and syncs once for all groups, and runs their callbacks
 //! commit   openraft sees that a majority has synced the entry
 //! apply    StateMachine runs the commands in memory; the leader answers
 //! flush    later, the write-behind thread writes the changed records
 //! ```
 //!
 //! A sync is the slow step, so all groups share it. While one sync runs, the appends for the next one queue up. More
-//! load thus puts more entries into each sync, and an idle node syncs at once.
+//! load thus puts more entries into each sync, and an idle node syncs without delay.
 //!
 //! A reply never waits for the periodic flush, since the log alone makes a command durable (P3). A flush runs about
 //! once a second by default, and writes each changed record once, however many commands changed it. The same batch has

@@ -573,13 +573,20 @@ impl Store {
         Ok(Some(body.to_vec()))
     }
 
-    /// Writes a row without a sync. It becomes durable no later than any entry or vote that follows it.
+    /// Writes a row without waiting for the disk. It becomes durable no later than any entry or vote that follows it.
     pub fn write_row(&self, row: NodeRow, body: &[u8]) -> Result<(), Fault> {
         let mut batch = Batch::default();
         batch.put_with(Space::Meta, &row.key(), |out| {
             checksum::wrap(NODE_ROW_VERSION, out, |out| out.extend_from_slice(body));
         });
-        self.disk.write("write a row of the node", &batch)
+        self.disk.write_later(&batch)
+    }
+
+    /// Copies the whole store to `dir`, which must not exist yet. A failure does not stop the store.
+    pub fn checkpoint(&self, dir: &std::path::Path) -> Result<(), crate::engine::Error> {
+        // A store that can't write any more is still worth saving.
+        self.disk.write_queued().ok();
+        self.engine().checkpoint(dir)
     }
 
     /// Blocks until all that was written is durable.

@@ -150,9 +150,11 @@ impl Observer {
 
         let first = now.purged.map_or(0, |purged| purged + 1);
         for index in replica.compared.max(first)..=applied {
-            // A missing row was purged after the replica had reported its progress.
+            // A missing row is still queued behind a slow sync, or was purged after the replica had reported its
+            // progress. The next report tells which.
             let Ok(Some(row)) = engine.get(Space::Log, &keys::log(now.shard, index)) else {
-                continue;
+                replica.compared = index;
+                return;
             };
 
             let sum: [u8; 32] = Sha256::digest(&row).into();

@@ -358,7 +358,7 @@ impl Checkpoint {
         let checkpoint = Self { copy, _turn: turn };
 
         let dir = &checkpoint.copy.dir;
-        let linked = store.engine().checkpoint(dir).context("make a checkpoint of the store");
+        let linked = store.checkpoint(dir).context("make a checkpoint of the store");
         let error = match linked.and_then(|()| checkpoint.copy.save(shard)) {
             Ok(saved) => return Ok((saved, checkpoint)),
             Err(error) => error,

@@ -131,9 +131,7 @@ impl Proposer {
 
             let taken = waiting.len();
             let began = Instant::now();
-            let in_flight = self.proposals.begin();
             self.round(&mut waiting, began).await;
-            drop(in_flight);
 
             let answered = taken - waiting.len();
             gather.record_round(Round {
@@ -258,6 +256,7 @@ impl Proposer {
         let count = u32::try_from(calls.len()).expect("a batch is bounded");
         self.metrics.batch_commands.observe(f64::from(count));
 
+        let _in_flight = self.proposals.begin();
         let write = self.raft.client_write(EntryPayload::new(count, bytes));
         match tokio::time::timeout(ENTRY_WAIT_MAX, write).await {
             Ok(Ok(written)) => Proposed::Answers(written.data),

@@ -153,9 +153,9 @@ impl Disk {
         self.or_raise(what, self.engine.write(batch))
     }
 
-    /// Writes rows of a Raft log without waiting for the engine: see `write_queue.rs`. The caller must ask for a sync,
-    /// which also reports a failure of the write.
-    pub(crate) fn append(&self, batch: &Batch) -> Result<(), Fault> {
+    /// Writes rows of `Space::Log` or `Space::Meta` without waiting for the engine: see `write_queue.rs`. The next sync
+    /// reports a failure of the write.
+    pub(crate) fn write_later(&self, batch: &Batch) -> Result<(), Fault> {
         self.check()?;
         let is_full = self.queue.push(batch);
         if is_full { self.write_queued() } else { Ok(()) }
@@ -163,7 +163,9 @@ impl Disk {
 
     /// Hands the queued appends to the engine.
     pub(crate) fn write_queued(&self) -> Result<(), Fault> {
-        self.queue.drain(|batch| self.write_to_engine("append to a log", batch))
+        // A panic must become a fault too, or a later sync would succeed without these rows.
+        let what = "append to a log";
+        self.queue.drain(|batch| self.guard(what, || self.write_to_engine(what, batch))?)
     }
 
     /// Makes the queued appends visible, if they may have rows in `space`.
@@ -197,6 +199,7 @@ impl Disk {
     }
 
     pub(crate) fn secure_mark(&self) -> Result<(), Fault> {
+        self.write_queued()?;
         self.check()?;
         self.or_raise("check the store's files", self.engine.secure_mark())
     }

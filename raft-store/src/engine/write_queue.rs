@@ -11,7 +11,8 @@
 //! - Another thread is writing the queue: the caller waits until that is done.
 //! - Writing the queue fails: the fault is recorded before the next caller gets its turn, so no sync reports success.
 //! - The disk hangs: the queue is bounded, and the append that fills it waits.
-//! - The process ends: queued appends are lost, like all that is not synced. Nobody was told that they are durable.
+//! - No sync follows, as after a peer's mark on an idle node: the upkeep of the mark writes the queue once a second.
+//! - The process is killed: queued appends are lost, like all that is not synced. Nobody was told that they are durable.
 
 use std::sync::{Mutex, MutexGuard, PoisonError};
 
@@ -79,9 +80,9 @@ mod tests {
     #[test]
     fn appends_wait_for_the_sync_and_keep_their_order() {
         let (engine, disk) = open();
-        disk.append(&put(Space::Log, b"a", b"old")).unwrap();
-        disk.append(&put(Space::Log, b"bb", b"other")).unwrap();
-        disk.append(&put(Space::Log, b"a", b"newer")).unwrap();
+        disk.write_later(&put(Space::Log, b"a", b"old")).unwrap();
+        disk.write_later(&put(Space::Log, b"bb", b"other")).unwrap();
+        disk.write_later(&put(Space::Log, b"a", b"newer")).unwrap();
         assert_eq!(engine.step(), 0);
 
         disk.sync().unwrap();
@@ -90,7 +91,8 @@ mod tests {
 
     #[test]
     fn every_kind_of_read_finds_a_queued_row() {
-        let reads: [fn(&Disk, Space) -> Option<Vec<u8>>; 3] = [
+        type Read = fn(&Disk, Space) -> Option<Vec<u8>>;
+        let reads: [Read; 3] = [
             |disk, space| disk.get(space, b"key").unwrap(),
             |disk, space| disk.view().unwrap().get(space, b"key").unwrap(),
             |disk, space| {
@@ -107,7 +109,7 @@ mod tests {
         for read in reads {
             for space in [Space::Log, Space::Meta] {
                 let (_, disk) = open();
-                disk.append(&put(space, b"key", b"row")).unwrap();
+                disk.write_later(&put(space, b"key", b"row")).unwrap();
                 assert_eq!(read(&disk, space).as_deref(), Some(&b"row"[..]));
             }
         }
@@ -116,7 +118,7 @@ mod tests {
     #[test]
     fn p3_power_cut_never_keeps_a_state_without_the_entry_before_it() {
         let (engine, disk) = open();
-        disk.append(&put(Space::Log, b"key", b"entry")).unwrap();
+        disk.write_later(&put(Space::Log, b"key", b"entry")).unwrap();
         disk.write("flush", &put(Space::State, b"key", b"state")).unwrap();
 
         let mut outcomes = Vec::new();
@@ -132,22 +134,22 @@ mod tests {
     #[test]
     fn p3_sync_fails_if_a_reader_has_failed_to_write_the_queue() {
         let (engine, disk) = open();
-        disk.append(&put(Space::Log, b"key", b"entry")).unwrap();
+        disk.write_later(&put(Space::Log, b"key", b"entry")).unwrap();
         engine.inject(1, StepFault::Failure);
 
         disk.get(Space::Log, b"key").unwrap_err();
         assert_eq!(disk.sync().unwrap_err().what, "append to a log");
-        disk.append(&put(Space::Log, b"next", b"entry")).unwrap_err();
+        disk.write_later(&put(Space::Log, b"next", b"entry")).unwrap_err();
     }
 
     #[test]
     fn append_that_fills_the_queue_writes_it() {
         let (engine, disk) = open();
         let half = vec![0; QUEUED_BYTES_MAX / 2];
-        disk.append(&put(Space::Log, b"a", &half)).unwrap();
+        disk.write_later(&put(Space::Log, b"a", &half)).unwrap();
         assert_eq!(engine.step(), 0);
 
-        disk.append(&put(Space::Log, b"b", &half)).unwrap();
+        disk.write_later(&put(Space::Log, b"b", &half)).unwrap();
         assert_eq!(engine.step(), 1);
     }
 }

@@ -182,6 +182,8 @@ impl Drop for LogWriter {
         if let Some(thread) = self.thread.take() {
             thread.join().ok();
         }
+        // Some queued rows have no waiter. A failure is recorded in `disk`.
+        shared.disk.write_queued().ok();
     }
 }
 
@@ -384,7 +386,7 @@ mod tests {
             tokio::spawn(async move {
                 let mut batch = Batch::default();
                 batch.put(Space::Log, &[group], b"entry");
-                disk.append(&batch).unwrap();
+                disk.write_later(&batch).unwrap();
 
                 let (done, is_done) = TypeConfig::oneshot();
                 syncer.append_done(IOFlushed::signal(done));

@@ -512,7 +512,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
             });
         }
 
-        self.shared.disk.append(&batch)?;
+        self.shared.disk.write_later(&batch)?;
         failpoint::pass(Point::LogWritten);
 
         {

@@ -78,6 +78,8 @@ impl Store {
     /// deleted while they were open.
     pub fn copy_shard(&self, shard: ShardId, dir: &Path) -> Result<(), Error> {
         let copy = RocksEngine::open(dir)?;
+        // A store that can't write any more is still worth saving.
+        self.disk.write_queued().ok();
         let mut view = self.engine().view()?;
 
         for (space, group) in

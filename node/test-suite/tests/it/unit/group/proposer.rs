@@ -80,13 +80,14 @@ async fn full_batch_waits_for_the_entries_of_other_shards_that_are_in_flight() {
 
 #[tokio::test(start_paused = true)]
 async fn shard_without_a_majority_delays_the_others_only_by_the_usual_wait() {
-    let (mut gather, _sender, mut receiver) = shard_with_one_call();
+    let (mut gather, sender, mut receiver) = shard_with_one_call();
     let proposals = Proposals::default();
     let _stuck = proposals.begin();
+    tokio::spawn(async move { (0..19).for_each(|_| sender.put(call(0)).unwrap()) });
 
     let began = Instant::now();
     wait_for_more(&mut gather, &mut receiver, &proposals).await;
-    assert_eq!(began.elapsed(), WAIT_MAX);
+    assert_eq!((receiver.len(), began.elapsed()), (20, WAIT_MAX));
 }
 
 #[test]
