@@ -2,14 +2,14 @@
 
 use std::sync::{Arc, LazyLock};
 
-use fast_qr::qr::QRCodeError;
-use fast_qr::{ECL, Module, QRBuilder};
+use qrcode::types::QrError;
 
+use super::qr;
 use crate::cache::Cache;
 
 /// Width of the quiet zone around the code, in squares. Scanners need it.
 pub(crate) const QUIET: usize = 4;
-/// Each takes about two kilobytes.
+/// Each takes less than a kilobyte.
 const CACHED_MAX: usize = 4_096;
 
 /// The latest grids, by their text. A purchase shows each code on its page, in its email and in two PDFs.
@@ -17,37 +17,37 @@ static GRIDS: LazyLock<Cache<String, Arc<Grid>>> = LazyLock::new(|| Cache::new(C
 
 #[derive(Debug, PartialEq, Eq)]
 pub(crate) struct Grid {
-    /// Number of squares along one side, without the quiet zone. At most 177.
+    /// Number of squares along one side, without the quiet zone. At most [`qr::SIDE_MAX`].
     pub(crate) side: usize,
-    runs: Box<[[u8; 3]]>,
+    /// Bit `n` of a row is set if the square in column `n` is dark.
+    rows: Box<[u64]>,
 }
 
 impl Grid {
-    pub(crate) fn of(text: &str) -> Result<Arc<Self>, QRCodeError> {
-        GRIDS.try_get(text.to_owned(), |text| Self::encode(text).map(Arc::new))
+    pub(crate) fn of(text: &str) -> Result<Arc<Self>, QrError> {
+        GRIDS.try_get(text.to_owned(), |text| {
+            qr::encode(text).map(|rows| Arc::new(Self { side: rows.len(), rows }))
+        })
     }
 
-    fn encode(text: &str) -> Result<Self, QRCodeError> {
-        let code = QRBuilder::new(text).ecl(ECL::M).build()?;
-        let narrow =
-            |squares: usize| u8::try_from(squares).expect("a side has at most 177 squares");
-        let mut runs = Vec::new();
-        for row in 0..code.size {
-            let mut column = 0;
-            for run in code[row].chunk_by(|a, b| a.value() == b.value()) {
-                if run.first().copied().is_some_and(Module::value) {
-                    runs.push([row, column, run.len()].map(narrow));
-                }
-                column += run.len();
-            }
-        }
-        Ok(Self { side: code.size, runs: runs.into() })
+    pub(crate) fn is_dark(&self, row: usize, column: usize) -> bool {
+        self.rows[row] & (1 << column) != 0
     }
 
     /// Returns the horizontal runs of dark squares as (row, first column, length). Each run is drawn as one rectangle,
     /// so that no hairline shows between its squares.
     pub(crate) fn runs(&self) -> impl Iterator<Item = (usize, usize, usize)> {
-        self.runs.iter().map(|run| run.map(usize::from).into())
+        self.rows.iter().copied().enumerate().flat_map(|(row, mut rest)| {
+            std::iter::from_fn(move || {
+                if rest == 0 {
+                    return None;
+                }
+                let column = rest.trailing_zeros();
+                let length = (rest >> column).trailing_ones();
+                rest &= u64::MAX << (column + length);
+                Some((row, column as usize, length as usize))
+            })
+        })
     }
 }
 
@@ -62,8 +62,9 @@ mod tests {
         for (row, column, length) in grid.runs() {
             drawn[row * grid.side + column..][..length].fill(true);
         }
-        let code = QRBuilder::new("RWL1.test").ecl(ECL::M).build().unwrap();
-        assert!(code.data.iter().take(drawn.len()).map(|it| it.value()).eq(drawn));
+        for (index, is_drawn) in drawn.into_iter().enumerate() {
+            assert_eq!(is_drawn, grid.is_dark(index / grid.side, index % grid.side));
+        }
         // The first run is the top edge of the upper left finder pattern.
         assert_eq!(grid.runs().next(), Some((0, 0, 7)));
     }

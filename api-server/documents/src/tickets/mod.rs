@@ -17,6 +17,7 @@ mod keyboards;
 pub mod pdf;
 mod picture;
 pub mod printed;
+mod qr;
 pub mod wallet;
 
 use std::sync::{LazyLock, PoisonError, RwLock};
@@ -151,7 +152,7 @@ impl Signer {
 #[derive(Debug, thiserror::Error)]
 pub enum RenderError {
     #[error("the ticket code is too long for a QR code")]
-    Code(#[from] fast_qr::qr::QRCodeError),
+    Code(#[from] qrcode::types::QrError),
     #[error("failed to encode the QR image")]
     Png(#[from] ::png::EncodingError),
 }

@@ -4,10 +4,11 @@
 use std::sync::LazyLock;
 
 use api_base::i18n::{Language, t};
-use fast_qr::qr::QRCodeError;
+use qrcode::types::QrError;
 
 use super::grid::Grid;
 use super::printed::{PrintedTicket, location};
+use super::qr::SIDE_MAX;
 use crate::cache::Cache;
 use crate::pdf::{Document, Logo};
 
@@ -71,7 +72,7 @@ pub fn pdf(
     letterhead: &Letterhead,
     title: &str,
     page_size: PageSize,
-) -> Result<Vec<u8>, QRCodeError> {
+) -> Result<Vec<u8>, QrError> {
     let logo_bytes = letterhead.logo.as_ref().map_or(0, |logo| logo.jpeg.len());
     if tickets.len() > CACHED_TICKETS_MAX || logo_bytes > CACHED_LOGO_BYTES_MAX {
         return render(tickets, letterhead, title, page_size);
@@ -88,7 +89,7 @@ fn render(
     letterhead: &Letterhead,
     title: &str,
     page_size: PageSize,
-) -> Result<Vec<u8>, QRCodeError> {
+) -> Result<Vec<u8>, QrError> {
     let (width, height) = page_size.size();
     let mut document = Document::new(width, height);
     for (index, ticket) in tickets.iter().enumerate() {
@@ -275,16 +276,12 @@ impl Page<'_> {
 
     /// Draws the code with its upper left corner at `(left, top)`. The caller leaves room for the quiet zone around it.
     fn draw_code(&mut self, grid: &Grid, (left, top): (f32, f32), side: f32) {
-        let number = |squares: usize| f32::from(u16::try_from(squares).unwrap_or(u16::MAX));
-        let square = side / number(grid.side);
+        let square = side / f32::from(u16::try_from(grid.side).unwrap_or(u16::MAX));
         self.document.picture(t!("The ticket's QR code"), |content| {
             // Whole numbers of squares take a third of the bytes that points would.
             content.save_state().transform([square, 0.0, 0.0, -square, left, top]);
-            content.set_fill_gray(0.0);
-            for (row, column, length) in grid.runs() {
-                content.rect(number(column), number(row), number(length), 1.0);
-            }
-            content.fill_nonzero().restore_state();
+            content.set_fill_gray(0.0).op(&fill_operations(grid));
+            content.restore_state();
         });
     }
 
@@ -299,6 +296,23 @@ impl Page<'_> {
             self.y = bottom;
         }
     }
+}
+
+/// Returns the PDF operations that fill the dark squares. A code has some 600 rectangles, and `Content::rect` would format
+/// the same few numbers again for each.
+fn fill_operations(grid: &Grid) -> String {
+    static OPERANDS: LazyLock<Vec<String>> =
+        LazyLock::new(|| (0..=SIDE_MAX).map(|number| format!("{number} ")).collect());
+
+    let mut operations = String::with_capacity(4 * grid.side * grid.side);
+    for (row, column, length) in grid.runs() {
+        for number in [column, row, length] {
+            operations.push_str(&OPERANDS[number]);
+        }
+        operations.push_str("1 re\n");
+    }
+    operations.push('f');
+    operations
 }
 
 #[cfg(test)]

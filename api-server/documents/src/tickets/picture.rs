@@ -6,21 +6,26 @@ use super::grid::{Grid, QUIET};
 
 /// Side of one square, in pixels.
 const SCALE: usize = 6;
+/// The pixels of one line of a square, at the start of two bytes.
+const SQUARE: u16 = u16::MAX << (16 - SCALE);
 
 pub(super) fn png(grid: &Grid) -> Result<Vec<u8>, png::EncodingError> {
     let side = (grid.side + 2 * QUIET) * SCALE;
     let stride = side.div_ceil(8);
     let mut pixels = vec![0xff_u8; stride * side];
-    for (row, column, length) in grid.runs() {
-        let (top, left) = ((row + QUIET) * SCALE, (column + QUIET) * SCALE);
-        for x in left..left + length * SCALE {
-            pixels[top * stride + x / 8] &= !(0x80 >> (x % 8));
+    let rows = pixels.chunks_exact_mut(stride * SCALE).skip(QUIET).take(grid.side);
+    for (row, lines) in rows.enumerate() {
+        for column in 0..grid.side {
+            let left = (column + QUIET) * SCALE;
+            let dark = if grid.is_dark(row, column) { SQUARE } else { 0 };
+            let [first, second] = (dark >> (left % 8)).to_be_bytes();
+            lines[left / 8] &= !first;
+            lines[left / 8 + 1] &= !second;
         }
+        // All lines of a row of squares are like its first.
+        (1..SCALE).for_each(|line| lines.copy_within(..stride, line * stride));
     }
-    // All lines of a row of squares are like its first.
-    for row in pixels.chunks_exact_mut(stride * SCALE) {
-        (1..SCALE).for_each(|line| row.copy_within(..stride, line * stride));
-    }
+
     let mut bytes = Vec::new();
     let pixels_side = u32::try_from(side).unwrap_or(u32::MAX);
     let mut encoder = png::Encoder::new(&mut bytes, pixels_side, pixels_side);
