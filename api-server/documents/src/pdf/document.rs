@@ -154,8 +154,12 @@ impl Document {
             let mut span = content.begin_marked_content_with_properties(Name(b"Span"));
             span.properties().actual_text(TextStr(&line.text));
         }
-        content.save_state();
-        content.set_fill_gray(grey).set_stroke_gray(grey).set_line_width(size * OUTLINE);
+        content.save_state().set_fill_gray(grey);
+        let is_outlined = |no: FaceNo| line.bold && !fonts::face(no).is_bold;
+        let has_outlines = line.glyphs.iter().any(|glyph| is_outlined(glyph.face));
+        if has_outlines {
+            content.set_stroke_gray(grey).set_line_width(size * OUTLINE);
+        }
         content.begin_text();
         let mut start = x;
         let same = |(a, _): &(&Glyph, u16), (b, _): &(&Glyph, u16)| {
@@ -163,10 +167,14 @@ impl Document {
         };
         for run in glyphs.chunk_by(same) {
             let Some(&(Glyph { face: no, dy, .. }, _)) = run.first() else { continue };
-            let outlined = line.bold && !fonts::face(*no).is_bold;
-            let mode =
-                if outlined { TextRenderingMode::FillStroke } else { TextRenderingMode::Fill };
-            content.set_font(Name(font_name(*no).as_bytes()), size).set_text_rendering_mode(mode);
+            content.set_font(Name(font_name(*no).as_bytes()), size);
+            if has_outlines {
+                content.set_text_rendering_mode(if is_outlined(*no) {
+                    TextRenderingMode::FillStroke
+                } else {
+                    TextRenderingMode::Fill
+                });
+            }
             content.set_text_matrix([1.0, 0.0, 0.0, 1.0, start, y + dy * size]);
             start += size * draw_glyphs(content, run);
         }
