@@ -8,6 +8,8 @@
 //!
 //! A level with only one part is left out.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use lettre::Address;
 use lettre::address::{AddressError, Envelope};
 use lettre::message::header::{
@@ -20,6 +22,8 @@ use crate::invisible::is_invisible;
 
 /// Longest line of a message, without its CRLF.
 const LINE_BYTES_MAX: usize = 998;
+/// Length of a line of base64, without its CRLF.
+const BASE64_LINE_BYTES: usize = 76;
 /// Longest name of a sender, in characters.
 const NAME_CHARS_MAX: usize = 64;
 
@@ -120,14 +124,20 @@ fn parts(email: &Email, text: SinglePart) -> Result<MultiPart, Failure> {
 }
 
 fn file_part(file: &Attachment) -> Result<SinglePart, Failure> {
-    let unencodable = || Fault::Rejected.because("an attachment can't be encoded");
-    let kind = ContentType::parse(&file.media_type).map_err(|_| unencodable())?;
-    let body = Body::new_with_encoding(file.bytes.clone(), ContentTransferEncoding::Base64);
+    let kind = ContentType::parse(&file.media_type)
+        .map_err(|_| Fault::Rejected.because("an attachment can't be encoded"))?;
     let part = match &file.content_id {
         Some(id) => message::Attachment::new_inline_with_name(id.clone(), file.name.clone()),
         None => message::Attachment::new(file.name.clone()),
     };
-    Ok(part.body(body.map_err(|_| unencodable())?, kind))
+    Ok(part.body(base64_body(&file.bytes), kind))
+}
+
+/// Encodes a file in one piece. lettre would need a copy, and encodes line by line, which is slower.
+fn base64_body(bytes: &[u8]) -> Body {
+    let encoded = STANDARD.encode(bytes);
+    let lines: Vec<&[u8]> = encoded.as_bytes().chunks(BASE64_LINE_BYTES).collect();
+    Body::dangerous_pre_encoded(lines.join(b"\r\n".as_slice()), ContentTransferEncoding::Base64)
 }
 
 fn body(text: &str, encoding: Encoding) -> Body {
@@ -186,6 +196,16 @@ mod tests {
         for name in ["A\r\nBcc: <all@example.org>", "\"Ü\", x\\", &"ü".repeat(300)] {
             let line = line(name);
             assert!(line.ends_with("<shop@example.org>") && line.matches('@').count() == 1);
+        }
+    }
+
+    #[test]
+    fn attachment_is_encoded_as_lettre_would() {
+        for length in [0, 1, 56, 57, 58, 114, 1_000] {
+            let bytes: Vec<u8> = (0..=u8::MAX).cycle().take(length).collect();
+            let encoded = base64_body(&bytes).into_vec();
+            let expected = Body::new_with_encoding(bytes, ContentTransferEncoding::Base64).unwrap();
+            assert_eq!(encoded, expected.into_vec(), "{length}");
         }
     }
 
