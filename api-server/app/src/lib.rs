@@ -33,6 +33,7 @@ pub mod doors;
 pub mod download;
 pub mod events;
 pub mod fields;
+pub mod hash;
 pub mod identity;
 pub mod indexer;
 pub mod layout;

@@ -17,7 +17,8 @@ use rowlock_client::Error;
 use rowlock_proto::{BookingId, ErrorCode, RequestKey};
 use serde::Serialize;
 use serde_json::json;
-use sha2::{Digest, Sha256};
+
+use crate::hash::sha256;
 
 /// Number of requests whose body hashes this server remembers.
 const REMEMBERED_MAX: usize = 65_536;
@@ -174,7 +175,7 @@ impl Request {
     /// Returns an identity that also depends on the body's hash, so that a different body gives a different key.
     #[must_use]
     pub fn with_body(&self, body: &[u8; 32]) -> Self {
-        let digest = Sha256::new().chain_update(self.digest).chain_update(body).finalize().into();
+        let digest = sha256(&[self.digest.as_slice(), body.as_slice()]);
         Self { digest, ..self.clone() }
     }
 
@@ -186,14 +187,14 @@ impl Request {
     /// Returns the salt for a password that this request sets. It depends on the user, since programs may send the
     /// same key for all their users.
     pub fn salt(&self, user: &[u8]) -> [u8; 16] {
-        let digest = Sha256::digest(user).into();
+        let digest = sha256(&[user]);
         self.with_body(&digest).bytes(2)
     }
 
     /// Returns a seed for long-lived secrets. An attacker who steals the servers' keys can't derive it without the
     /// Idempotency-Key, which is stored nowhere.
     pub fn seed(&self) -> [u8; 32] {
-        Sha256::new().chain_update(self.digest).chain_update(b"seed").finalize().into()
+        sha256(&[self.digest.as_slice(), b"seed".as_slice()])
     }
 
     /// Derives sixteen bytes that are unique to this request and `purpose`.
@@ -202,7 +203,7 @@ impl Request {
     }
 
     fn derive_number(&self, purpose: u8) -> u128 {
-        let hash = Sha256::new().chain_update(self.digest).chain_update([purpose]).finalize();
+        let hash = sha256(&[self.digest.as_slice(), [purpose].as_slice()]);
         let mut head = [0; 16];
         head.copy_from_slice(&hash[..16]);
         u128::from_be_bytes(head)
@@ -210,14 +211,14 @@ impl Request {
 }
 
 pub fn digest(parts: &[&str]) -> [u8; 32] {
-    let mut hash = Sha256::new();
-    hash.update(b"rowlock request:");
+    let mut bytes: Vec<u8> = Vec::with_capacity(256);
+    bytes.extend_from_slice(b"rowlock request:");
     for part in parts {
         // The length keeps ("ab", "c") apart from ("a", "bc").
-        hash.update((part.len() as u64).to_be_bytes());
-        hash.update(part.as_bytes());
+        bytes.extend_from_slice(&(part.len() as u64).to_be_bytes());
+        bytes.extend_from_slice(part.as_bytes());
     }
-    hash.finalize().into()
+    sha256(&[bytes.as_slice()])
 }
 
 /// The body hashes of the latest requests, by idempotency key.
@@ -263,7 +264,7 @@ impl RecentRequests {
     pub fn check_value(&self, request: &Request, body: &impl Serialize) -> Result<(), Problem> {
         let mut value = json!(body);
         value.sort_all_objects();
-        self.check(request, Sha256::digest(value.to_string()).into())
+        self.check(request, sha256(&[value.to_string().as_bytes()]))
     }
 
     /// Refuses a key that was used with another body before.

@@ -8,6 +8,7 @@ use crate::rules::{Cards, OnRepeat, ValueLimit};
 use axum::http::HeaderValue;
 use std::sync::{Arc, OnceLock};
 
+use api_app::hash::sha256;
 use api_base::problem::Problem;
 use axum::http::header;
 use bytes::{Bytes, BytesMut};
@@ -152,7 +153,7 @@ impl Upload {
         check_content_type(self.content_type.as_ref())?;
         let decode = || {
             let value = parse(bytes, self.cards, Some(self.route))?;
-            Ok(Json { value, fingerprint: Sha256::digest(bytes).into() })
+            Ok(Json { value, fingerprint: sha256(&[bytes]) })
         };
         // Other tasks move to another thread while megabytes are parsed. The parser itself can't move, because it
         // reports ignored fields to its task.

@@ -4,14 +4,14 @@
 use std::collections::HashMap;
 use std::sync::{Mutex, PoisonError};
 
-use sha2::{Digest as _, Sha256};
+use crate::hash::sha256;
 
 /// Number of tokens in one generation. Two generations are kept, which take about 25 megabytes for access tokens.
 pub const GENERATION_MAX: usize = 50_000;
 
 /// Returns the cache key of a token that is presented for `purpose`.
 pub fn digest(purpose: &str, token: &str) -> [u8; 32] {
-    Sha256::new().chain_update(purpose).chain_update([0]).chain_update(token).finalize().into()
+    sha256(&[purpose.as_bytes(), [0_u8].as_slice(), token.as_bytes()])
 }
 
 /// Digests of tokens that were valid apart from their expiry, each with a `T` that includes that expiry.
