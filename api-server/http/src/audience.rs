@@ -5,7 +5,7 @@ use std::sync::Arc;
 use api_app::access::holding::{Holding, NamedTicket, StaffTicket};
 use api_app::access::order::{OrderAccess, VisibleOrder};
 use api_app::access::shop::Shop;
-use api_app::access::{self, Permission, find};
+use api_app::access::{self, Permission, find, max_age};
 use api_app::app::{App, Call, Unchecked};
 use api_app::events::managed::ManagedEvent;
 use api_app::identity::caller::Caller;
@@ -191,8 +191,8 @@ audience! {
     /// Anyone who can see the event. Only its managers see a draft.
     pub EventViewer: Optional, |incoming| -> Result<(App, EventId), Problem> {
         // Not from the cache: while the cluster is down, a stream must be refused rather than stay silent.
-        let found = access::visible_event(&incoming.app, incoming.parameter("eventId"), incoming.credentials.valid());
-        Ok((incoming.app.clone(), found.await?.value.id))
+        let found = max_age::visible_event_id(&incoming.app, incoming.parameter("eventId"), incoming.credentials.valid());
+        Ok((incoming.app.clone(), found.await?))
     }
 }
 

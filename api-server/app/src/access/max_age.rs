@@ -19,10 +19,10 @@ use api_base::position::with_age;
 use api_base::problem::Problem;
 use api_base::query::Query;
 use http::Response;
-use rowlock_client::types::{Event, EventId};
+use rowlock_client::types::{Event, EventId, EventState};
 use rowlock_client::{Answered, Client, Error};
 
-use crate::access;
+use crate::access::{self, find};
 use crate::app::App;
 use crate::caches::seats::SeatSnapshot;
 use crate::identity::caller::Caller;
@@ -61,6 +61,29 @@ impl MaxAge {
     pub const fn reads(self, app: &App, event: EventId) -> Reads<'_> {
         Reads { app, event, age_max: self.0, oldest_ms: AtomicU32::new(0) }
     }
+}
+
+/// Returns a client whose reads need no round among the replicas, and may be a second old. It is for data that can't
+/// change once it exists, so a caller who doesn't find it must read again, or rely on a command.
+pub(crate) fn recent_reads(app: &App) -> Client {
+    app.inventory.from_replicas(NORMAL_AGE_MAX)
+}
+
+/// Returns the id of an event that the caller may see. Unlike the cache of events, it fails while the shard is down.
+pub async fn visible_event_id(
+    app: &App,
+    id: &str,
+    caller: Option<&Caller>,
+) -> Result<EventId, Problem> {
+    let event = find::event_id(id)?;
+    let inventory = recent_reads(app);
+    let is_published = find::optional(inventory.event(event).await)?
+        .is_some_and(|found| found.value.state != EventState::Draft);
+
+    if !is_published {
+        Box::pin(access::visible_event(app, id, caller)).await?;
+    }
+    Ok(event)
 }
 
 /// Makes the reads of an event for one response, and tracks the age of the oldest.

@@ -79,3 +79,14 @@ async fn p9_anonymous_read_sees_changes_made_through_same_server() {
     http!(server, anyone GET path => 503 "unavailable");
     drop(follower);
 }
+
+#[tokio::test]
+async fn stream_opens_for_event_that_follower_lacks_but_not_while_cluster_is_down() {
+    let (server, venue) = Server::with_venue().await;
+    *server.cluster.faults.follower.lock().unwrap() = Some(server.cluster.copy());
+    let event = server.event_with(&venue, json!({"name": "New"})).await;
+    http!(server, anyone GET "/events/{event}/seats/stream?max=1" => text counts {"event: state": 1});
+
+    server.cluster.faults.down.store(true, std::sync::atomic::Ordering::SeqCst);
+    http!(server, anyone GET "/events/{event}/seats/stream?max=1" => 503 "unavailable");
+}
