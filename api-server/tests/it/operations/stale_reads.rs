@@ -90,3 +90,15 @@ async fn stream_opens_for_event_that_follower_lacks_but_not_while_cluster_is_dow
     server.cluster.faults.down.store(true, std::sync::atomic::Ordering::SeqCst);
     http!(server, anyone GET "/events/{event}/seats/stream?max=1" => 503 "unavailable");
 }
+
+#[tokio::test]
+async fn receipt_is_issued_once_while_follower_lacks_it() {
+    let (server, event) = Server::with_event().await;
+    let id = server.buy(&event, "alice").await.id();
+    *server.cluster.faults.follower.lock().unwrap() = Some(server.cluster.copy());
+
+    let path = format!("/bookings/{id}/receipt.pdf");
+    let first = http!(server, "alice" GET path => 200);
+    rename(&server, &event, "Another name").await;
+    http!(server, "alice" GET path => text == first.text);
+}

@@ -41,6 +41,7 @@ pub(crate) use self::content::Content;
 pub use self::content::Subject;
 use self::lines::{History, Notes, RefundNote};
 use crate::access::find;
+use crate::access::max_age::recent_reads;
 use crate::app::App;
 use crate::money::bill;
 use crate::tickets::printed;
@@ -106,7 +107,7 @@ pub async fn of_order(app: &App, found: &Answered<StoredOrder>) -> Result<Vec<Is
         let what = "receipts are unavailable because no seller is configured; the operator must set `seller`";
         return Err(Problem::new(ErrorCode::BookingStateConflict, what));
     }
-    let stored = app.inventory.papers(booking.id).await?.value;
+    let stored = stored_before_issue(app, booking, &due).await?;
     let seller = seller_id_of(&event);
     // Numbering is safe to repeat, so a first receipt needs no look at the numbers before it.
     let is_first = stored.is_empty();
@@ -136,6 +137,25 @@ pub async fn of_order(app: &App, found: &Answered<StoredOrder>) -> Result<Vec<Is
         Some(Issued { subject, number: number_of(subject, &content)?, corrects, content })
     });
     Ok(issued.collect())
+}
+
+/// Returns what is stored with a booking. If only the receipt of its sale is due, a stale read will do: that receipt
+/// depends on no other and never changes, and storing it a second time has no effect.
+async fn stored_before_issue(
+    app: &App,
+    booking: &Booking,
+    due: &[content::Due],
+) -> Result<Vec<Paper>, Problem> {
+    let is_only_sale =
+        booking.extras.refunds.is_empty() && matches!(due, [only] if only.subject == Subject::Sale);
+    if is_only_sale {
+        let inventory = recent_reads(app);
+        let found = find::optional(inventory.papers(booking.id).await)?;
+        if let Some(found) = found {
+            return Ok(found.value);
+        }
+    }
+    Ok(app.inventory.papers(booking.id).await?.value)
 }
 
 /// Returns the receipts that are stored with a booking, without issuing any.
