@@ -7,9 +7,9 @@
 use api_base::i18n::{decimal, t};
 use api_base::ticket_days::remove_expired_types;
 use api_base::{money, time};
-use rowlock_client::Error;
 use rowlock_client::terms::{EventTerms, PriceRules, Sum, TicketType};
 use rowlock_client::types::{Event, EventId};
+use rowlock_client::{Answered, Error};
 use rowlock_proto::currency::steps;
 pub use rowlock_types::terms::Price;
 use rowlock_types::terms::{self as stored, Priced, Tariff};
@@ -35,6 +35,14 @@ pub struct PriceList {
     rules: stored::PriceRules,
     /// The taxes that are added to some price, such as `GST 5 %`.
     added_taxes: Vec<String>,
+}
+
+/// Reads an event's terms without their access codes.
+pub async fn read_terms(
+    reads: &Reads<'_>,
+    id: EventId,
+) -> Result<Answered<(EventTerms, PriceRules)>, Error> {
+    reads.read(|client| async move { client.terms_with_price_rules(id, 0, 0).await }).await
 }
 
 fn narrow(categories: &[u32]) -> Vec<u8> {
@@ -92,13 +100,14 @@ impl PriceList {
 
     /// Reads the event's terms. Ticket types whose last day is over are left out.
     pub async fn read(reads: &Reads<'_>, event: &Event) -> Result<Self, Error> {
-        let id = event.id;
-        let read =
-            reads.read(|client| async move { client.terms_with_price_rules(id, 0, 0).await });
-        let found = read.await?;
+        Ok(Self::on_sale(event, read_terms(reads, event.id).await?))
+    }
+
+    /// Like [`Self::read`], for terms from [`read_terms`].
+    pub fn on_sale(event: &Event, found: Answered<(EventTerms, PriceRules)>) -> Self {
         let (mut terms, rules) = found.value;
         remove_expired_types(&mut terms, time::now(found.at).ms());
-        Ok(Self::of(event, &terms, &rules))
+        Self::of(event, &terms, &rules)
     }
 
     /// Returns the ticket types, each with its price in every category before fees and added taxes.

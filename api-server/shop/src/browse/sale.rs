@@ -9,12 +9,13 @@ use api_app::access::sold_by;
 use api_app::app::App;
 use api_app::availability::Availability;
 use api_app::caches::seats::SeatSnapshot;
-use api_app::events::prices::PriceList;
+use api_app::events::prices::{PriceList, read_terms};
 use api_app::events::seats;
 use api_app::layout::Layout;
 use api_app::orders::{buyers, checkout};
 use api_app::places::SEATS_MAX;
 use api_app::seasons::{Season, stock};
+use api_app::waiting::room::with_position;
 use api_base::i18n::{number, t};
 use api_base::problem::Problem;
 use api_base::query::encode;
@@ -68,17 +69,29 @@ impl Sale {
         visitor: &Visitor,
         selection: &Selection,
     ) -> Result<Self, Problem> {
-        let app = reads.app;
-        let found = seats::find(reads, visitor.caller.as_ref()).await?;
+        let (app, id, caller) = (reads.app, reads.event, visitor.caller.as_ref());
+
+        // In an on-sale a replica asks its leader before it answers, once for all queries that arrive together.
+        let both = join(with_position(reads, id, caller), read_terms(reads, id));
+        let (found, (mut room, mut terms)) = Box::pin(join(seats::find(reads, caller), both)).await;
+        let found = found?;
         let event = &found.seats.value.event;
         sold_by::require_page(app, event.id).await?;
         let layout = app.layout_of(event).await?;
-        // In an on-sale a replica asks its leader before it answers, once for all queries that arrive together.
-        let both =
-            join(WaitingRoom::find_open(reads, visitor, event), PriceList::read(reads, event));
-        let (room, prices) = Box::pin(both).await;
+
+        // The seats may have been read later, after the event was published or changed.
+        let are_outdated = match &terms {
+            Ok(terms) => terms.at.revision < event.revision,
+            Err(error) => error.code().is_some(),
+        };
+        if are_outdated {
+            let both = join(with_position(reads, id, caller), read_terms(reads, id));
+            (room, terms) = Box::pin(both).await;
+        }
+        let room = room?.map(|it| WaitingRoom::of(it, event)).filter(|it| !it.is_closed());
         // Without the fees, the page would show a price that nobody can buy at.
-        let (room, prices) = (room?, prices?);
+        let prices = PriceList::on_sale(event, terms?);
+
         let own = Reservation::find(app, visitor, event.id).await;
         let selection = own.preselect(selection);
         let rules = buyers::rules_best_effort(app, event.id).await;

@@ -14,6 +14,7 @@ use api_base::time;
 use api_http::path::BASE;
 use axum::response::Response;
 use maud::{Markup, html};
+use rowlock_client::Answered;
 use rowlock_client::queue::{Queue, QueuePhase, QueuePlace, QueueStanding};
 use rowlock_client::types::{Event, EventId};
 use rowlock_proto::ErrorCode;
@@ -60,22 +61,30 @@ impl WaitingRoom {
         event: &Event,
     ) -> Result<Option<Self>, Problem> {
         let found = room::with_position(reads, event.id, visitor.caller.as_ref()).await?;
-        Ok(found.map(|(room, place)| Self {
+        Ok(found.map(|found| Self::of(found, event)))
+    }
+
+    pub(crate) fn of((room, place): (Answered<Queue>, Option<QueuePlace>), event: &Event) -> Self {
+        Self {
             now_ms: time::now(room.at).ms(),
             queue: room.value,
             place,
             zone: event.spec.time_zone.clone(),
-        }))
+        }
     }
 
     /// Returns the event's waiting room, unless it is closed.
-    pub(crate) async fn find_open(
+    async fn find_open(
         reads: &Reads<'_>,
         visitor: &Visitor,
         event: &Event,
     ) -> Result<Option<Self>, Problem> {
         let found = Self::find(reads, visitor, event).await?;
-        Ok(found.filter(|room| room.queue.phase != QueuePhase::Closed))
+        Ok(found.filter(|room| !room.is_closed()))
+    }
+
+    pub(crate) fn is_closed(&self) -> bool {
+        self.queue.phase == QueuePhase::Closed
     }
 
     /// Returns when the visitor's admission ends, if they are admitted.
