@@ -4,11 +4,16 @@ use api_domain::places::{BookedPlace, places};
 use api_domain::ticket::Ticket;
 use jiff::SignedDuration;
 use rowlock_client::life::DayMove;
-use rowlock_client::terms::{Day, EventTerms, TicketType};
+use rowlock_client::terms::{Day, EventTerms};
 use rowlock_client::types::{Booking, Event};
 use rowlock_client::{Client, Error};
 
 use crate::time;
+
+/// True if any place of the booking has a ticket type.
+pub fn has_ticket_types(booking: &Booking) -> bool {
+    places(booking).any(|place| !place.ticket_type.is_empty())
+}
 
 /// The days of each ticket type of a booking.
 #[derive(Clone, Debug, Default)]
@@ -17,24 +22,19 @@ pub struct DaysByType(Vec<(String, Vec<Day>)>);
 impl DaysByType {
     /// Reads the days from the event's terms. A booking without ticket types needs no read.
     pub async fn read(inventory: &Client, booking: &Booking) -> Result<Self, Error> {
-        Ok(Self::read_with_types(inventory, booking).await?.0)
+        if !has_ticket_types(booking) {
+            return Ok(Self::default());
+        }
+        Ok(Self::from_terms(&inventory.terms(booking.event, 0, 0).await?.value, booking))
     }
 
-    /// Like [`Self::read`], and returns the event's ticket types too.
-    pub async fn read_with_types(
-        inventory: &Client,
-        booking: &Booking,
-    ) -> Result<(Self, Vec<TicketType>), Error> {
+    /// Like [`Self::read`], for terms that were read already.
+    pub fn from_terms(terms: &EventTerms, booking: &Booking) -> Self {
         let mut names: Vec<&str> = places(booking).map(|place| place.ticket_type).collect();
         names.retain(|name| !name.is_empty());
         names.sort_unstable();
         names.dedup();
-        if names.is_empty() {
-            return Ok((Self::default(), Vec::new()));
-        }
-        let terms = inventory.terms(booking.event, 0, 0).await?.value;
-        let days = names.into_iter().map(|name| (name.to_owned(), terms.days_of(name))).collect();
-        Ok((Self(days), terms.ticket_types.into_iter().map(|(it, _)| it).collect()))
+        Self(names.into_iter().map(|name| (name.to_owned(), terms.days_of(name))).collect())
     }
 
     /// Returns the days on which any of these places is valid.

@@ -13,6 +13,7 @@ use rowlock_proto::currency::{cash_step, steps};
 use crate::app::App;
 use crate::events::prices::PriceList;
 use crate::layout::Layout;
+use crate::tickets::printed::Printer;
 
 const WHOLE: u128 = 10_000;
 
@@ -56,7 +57,7 @@ impl Bill {
 
     /// Reads the event's terms, if the booking has fees or added taxes. Without them the bill still adds up.
     pub async fn read(app: &App, event: &Event, booking: &Booking, layout: &Layout) -> Self {
-        if (booking.extras.fees != 0 || booking.extras.taxes.iter().any(|tax| !tax.included))
+        if needs_terms(booking)
             && let Ok(found) = app.inventory.terms_with_price_rules(event.id, 0, 0).await
         {
             let (terms, rules) = found.value;
@@ -69,11 +70,27 @@ impl Bill {
         }
     }
 
+    /// Like [`Self::read`], for the printer's booking. It uses the printer's terms, if there are any.
+    pub async fn of_printer(app: &App, printer: &Printer) -> Self {
+        let Printer { event, booking, layout, terms, .. } = printer;
+        match terms.as_deref() {
+            Some((terms, rules)) if needs_terms(booking) => {
+                Self::new(booking, layout, PriceList::of(event, terms, rules), &terms.fees)
+            }
+            Some(_) | None => Self::read(app, event, booking, layout).await,
+        }
+    }
+
     /// Returns the amount in the line of a place.
     pub fn price_of(&self, layout: &Layout, place: BookedPlace<'_>) -> u64 {
         let full = |prices: &PriceList| prices.without_order_fees(&[priced(layout, place)]);
         self.full_prices.as_ref().map_or(place.price, full)
     }
+}
+
+/// True if the booking has fees or added taxes.
+fn needs_terms(booking: &Booking) -> bool {
+    booking.extras.fees != 0 || booking.extras.taxes.iter().any(|tax| !tax.included)
 }
 
 /// Returns the category and the face value of a place.

@@ -287,7 +287,7 @@ impl Notice {
             Box::pin(Details::read(app, (order, event), (trigger, by), (recipient, &to))).await?;
         let other_dates = other_dates.into_iter().map(|date| date.event).collect();
         let details = Details { other_dates, other_users: person.other_users, ..details };
-        let bill = Bill::read(app, event, order, &printer.layout).await;
+        let bill = Bill::of_printer(app, &printer).await;
         let language = order_language(app, event, order, attributes_of(order)).await;
         let (renderer, app, order) = (app, app.clone(), order.clone());
         let write = move || {
@@ -490,7 +490,7 @@ async fn write_combined(
     for PersonsDate { order, event, trigger, person, can_sign_in } in orders {
         news.push((trigger, person, can_sign_in));
         let printer = read_printer(app, &order, event).await?;
-        let bill = Bill::read(app, &printer.event, &order, &printer.layout).await;
+        let bill = Bill::of_printer(app, &printer).await;
         dates.push((order, printer, bill));
     }
     let (language, own) =

@@ -48,6 +48,7 @@ impl Checkout {
     pub async fn read(app: &App, hold: &Booking, event: Event) -> Result<Self, Problem> {
         let found = app.inventory.terms_with_price_rules(event.id, 0, 0).await?;
         let (mut terms, rules) = found.value;
+        let days = DaysByType::from_terms(&terms, hold).of(places(hold));
         remove_expired_types(&mut terms, time::now(found.at).ms());
         Ok(Self {
             seller: Seller::of(app, &event).await,
@@ -55,7 +56,7 @@ impl Checkout {
             prices: PriceList::of(&event, &terms, &rules),
             fees: terms.fees,
             now: time::now(found.at),
-            days: DaysByType::read(&app.inventory, hold).await?.of(places(hold)),
+            days,
             event,
         })
     }

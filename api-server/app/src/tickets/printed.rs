@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use api_base::i18n::t;
 use api_base::problem::Problem;
-use api_base::ticket_days::{DaysByType, TicketDays};
+use api_base::ticket_days::{DaysByType, TicketDays, has_ticket_types};
 use api_base::time;
 use api_documents::pdf::Logo;
 use api_documents::tickets::calendar::{self, Entry};
@@ -16,7 +16,7 @@ use api_domain::movements::movements;
 use api_domain::places::{BookedPlace, PlaceKind};
 use api_domain::ticket::Ticket;
 use api_payments::test_mode::is_test_payment;
-use rowlock_client::terms::TicketType;
+use rowlock_client::terms::{EventTerms, PriceRules, TicketType};
 use rowlock_client::types::{Booking, Event, EventState};
 use tokio::time::timeout;
 
@@ -52,6 +52,8 @@ pub struct Printer {
     pub layout: Arc<Layout>,
     pub days: DaysByType,
     pub ticket_types: Vec<TicketType>,
+    /// The event's terms, if the booking has ticket types. Its bill then needs no second read of them.
+    pub terms: Option<Box<(EventTerms, PriceRules)>>,
     /// The venue's street address on one line, or empty.
     pub street: String,
     pub seller: Option<Seller>,
@@ -65,7 +67,16 @@ impl Printer {
         if !layout.covers(&booking) {
             layout = Box::pin(find::layout_for(app, &booking)).await?;
         }
-        let (days, ticket_types) = DaysByType::read_with_types(&app.inventory, &booking).await?;
+
+        let mut terms = None;
+        let (mut days, mut ticket_types) = (DaysByType::default(), Vec::new());
+        if has_ticket_types(&booking) {
+            let found = app.inventory.terms_with_price_rules(booking.event, 0, 0).await?.value;
+            days = DaysByType::from_terms(&found.0, &booking);
+            ticket_types = found.0.ticket_types.iter().map(|(it, _)| it.clone()).collect();
+            terms = Some(Box::new(found));
+        }
+
         let (street, seller, brand) = Box::pin(async {
             tokio::join!(
                 venues::street_within(app, &event, DETAIL_TIME_MAX),
@@ -76,7 +87,7 @@ impl Printer {
         .await;
         let street = one_line(&street);
         let (seller, logo) = (seller.ok().flatten(), logo(app, &brand).await);
-        Ok(Self { event, booking, layout, days, ticket_types, street, seller, brand, logo })
+        Ok(Self { event, booking, layout, days, ticket_types, terms, street, seller, brand, logo })
     }
 
     /// Returns the organiser's name as visitors know it; empty if it is unknown.

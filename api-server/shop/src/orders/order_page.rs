@@ -99,7 +99,7 @@ async fn confirmed(
 ) -> Result<Markup, Problem> {
     let booking = &order.booking;
     let Printer { event, layout, .. } = printer;
-    let bill = Bill::read(app, event, booking, layout).await;
+    let bill = Bill::of_printer(app, printer).await;
     let context = transfer_rule::cached_context(app, order).await;
     let mut cards = Vec::new();
     for ticket in order.tickets() {

@@ -126,6 +126,7 @@ fn printer((event_state, state): (EventState, BookingState)) -> Printer {
         layout: Arc::new(layout()),
         days: DaysByType::default(),
         ticket_types: Vec::new(),
+        terms: None,
         street: "1 Main Street".to_owned(),
         seller: None,
         brand: Brand::plain(BASE),
