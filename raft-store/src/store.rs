@@ -583,7 +583,7 @@ impl Store {
     }
 
     /// Copies the whole store to `dir`, which must not exist yet. A failure does not stop the store.
-    pub fn checkpoint(&self, dir: &std::path::Path) -> Result<(), crate::engine::Error> {
+    pub fn checkpoint(&self, dir: &std::path::Path) -> Result<(), engine::Error> {
         // A store that can't write any more is still worth saving.
         self.disk.write_queued().ok();
         self.engine().checkpoint(dir)

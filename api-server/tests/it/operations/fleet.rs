@@ -66,10 +66,10 @@ async fn queued_email_is_sent_although_the_holder_of_its_shard_does_nothing() {
     sleep(SETTLING / 2).await;
 
     let (app, stop) = &installation.servers[0];
-    stop.cancel();
     let email = Email { to: format!("ann@{GREYLISTING_DOMAIN}"), ..Email::default() };
     Box::pin(app.email_queue.submit(&app.inventory, email, Priority::Personal)).await.unwrap();
     assert_eq!(installation.mail_server.deferred.lock().unwrap().len(), 1);
+    stop.cancel();
 
     Box::pin(installation.make_deferred_emails_due()).await;
     sleep(SETTLING / 2).await;
