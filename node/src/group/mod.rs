@@ -129,6 +129,8 @@ pub struct Group {
     has_left: AtomicBool,
     /// Term in which this replica transferred its leadership on request; 0 if it did not.
     transferred_term: AtomicU64,
+    /// True if leaders are kept together, and this shard's belongs on another node.
+    gathers_elsewhere: AtomicBool,
     admission: Arc<dyn Admission>,
     conditions: Mutex<condition::Conditions>,
     /// Number of open feeds.
@@ -250,6 +252,7 @@ impl Group {
             staleness,
             has_left: AtomicBool::new(false),
             transferred_term: AtomicU64::new(0),
+            gathers_elsewhere: AtomicBool::new(false),
             admission,
             conditions: Mutex::default(),
             watchers: AtomicU32::new(0),
@@ -314,8 +317,15 @@ impl Group {
         Some(self.transferred_term.load(Ordering::Relaxed)).filter(|&term| term > 0)
     }
 
+    /// A transfer that only gathers the leaders is not kept: if they gather here a moment later, this node must be free to
+    /// ask for the shard again.
     pub(crate) fn set_transferred_term(&self, term: Option<u64>) {
+        let term = term.filter(|_| !self.gathers_elsewhere.load(Ordering::Relaxed));
         self.transferred_term.store(term.unwrap_or(0), Ordering::Relaxed);
+    }
+
+    pub(crate) fn set_gathers_elsewhere(&self, gathers_elsewhere: bool) {
+        self.gathers_elsewhere.store(gathers_elsewhere, Ordering::Relaxed);
     }
 
     pub(crate) fn admission(&self) -> &dyn Admission {

@@ -109,6 +109,7 @@ impl Rebalancer {
                     Some(leaders) => leaders.get(&shard.0).copied().map(NodeId),
                     None => map.preferred_leader(shard),
                 };
+                group.set_gathers_elsewhere(gathered.is_some() && wanted_leader != Some(here));
                 if wanted_leader != Some(here) || health.is_drained() {
                     claims.remove(&shard);
                     group.set_transferred_term(None);
