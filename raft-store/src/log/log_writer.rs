@@ -12,8 +12,8 @@
 //! - Every waiter in the queue has already given its rows to the disk (`engine/write_queue.rs`): the queue is taken
 //!   before the sync begins, so the sync covers all of them.
 //! - Completion is in the order of the queue, and a group queues in the order of its writes.
-//! - While one sync runs, the next queue forms. An idle thread is woken only after the tasks that are ready have run, so
-//!   that their appends share the sync too.
+//! - While one sync runs, the next queue forms. While several groups append, an idle thread is woken only after the tasks
+//!   that are ready have run, so that their appends share the sync too.
 //! - After a failed sync, nothing is ever reported as durable.
 
 use std::sync::atomic::{AtomicU64, Ordering};
@@ -22,6 +22,7 @@ use std::thread::JoinHandle;
 use std::time::Duration;
 
 use openraft::storage::IOFlushed;
+use rowlock_proto::shard::ShardId;
 use tokio::runtime::Handle;
 use tokio::sync::{Notify, oneshot};
 use tokio::time::Instant;
@@ -41,6 +42,8 @@ struct Queue {
     parked: bool,
     /// True while a task is about to wake the thread.
     is_wake_scheduled: bool,
+    /// The group that made the latest append.
+    last_group: Option<ShardId>,
     stop: bool,
 }
 
@@ -189,10 +192,14 @@ impl Drop for LogWriter {
 
 impl Syncer {
     /// Completes `done` when all that was written so far is durable.
-    pub(crate) fn append_done(&self, done: IOFlushed<TypeConfig>) {
+    pub(crate) fn append_done(&self, group: ShardId, done: IOFlushed<TypeConfig>) {
         let Some(mut queue) = self.queue(Waiter::Append(done)) else { return };
+        let is_only_busy_group = queue.last_group.replace(group) == Some(group);
         if !queue.parked || queue.is_wake_scheduled {
             return;
+        }
+        if is_only_busy_group {
+            return self.shared.wake(queue);
         }
 
         // Other groups may be about to append. A new task runs after theirs.
@@ -372,14 +379,34 @@ mod tests {
     use crate::engine::keys::Space;
     use crate::engine::memory::MemEngine;
 
+    fn await_idle(writer: &LogWriter) {
+        while !writer.syncer.shared.lock().parked {
+            std::thread::yield_now();
+        }
+    }
+
+    #[tokio::test]
+    async fn group_that_appends_alone_does_not_wait_for_other_tasks() {
+        let disk = Disk::new(Arc::new(MemEngine::new()));
+        let writer = LogWriter::start(disk, Duration::ZERO).unwrap();
+
+        let mut waits = Vec::new();
+        for group in [1, 1, 1, 2, 1].map(ShardId) {
+            await_idle(&writer);
+            let (done, is_done) = TypeConfig::oneshot();
+            writer.syncer.append_done(group, IOFlushed::signal(done));
+            waits.push(writer.syncer.shared.lock().is_wake_scheduled);
+            is_done.await.unwrap().unwrap();
+        }
+        assert_eq!(waits, [true, false, false, true, true]);
+    }
+
     #[tokio::test]
     async fn appends_of_tasks_that_are_ready_together_share_one_write_and_one_sync() {
         let engine = Arc::new(MemEngine::new());
         let disk = Disk::new(Arc::<MemEngine>::clone(&engine));
         let writer = LogWriter::start(disk.clone(), Duration::ZERO).unwrap();
-        while !writer.syncer.shared.lock().parked {
-            std::thread::yield_now();
-        }
+        await_idle(&writer);
 
         let appends = (0..100_u8).map(|group| {
             let (disk, syncer) = (disk.clone(), writer.syncer());
@@ -389,7 +416,7 @@ mod tests {
                 disk.write_later(&batch).unwrap();
 
                 let (done, is_done) = TypeConfig::oneshot();
-                syncer.append_done(IOFlushed::signal(done));
+                syncer.append_done(ShardId(group.into()), IOFlushed::signal(done));
                 // This gives a thread that was woken too early the time to sync.
                 std::thread::yield_now();
                 is_done.await.unwrap().unwrap();

@@ -530,7 +530,7 @@ impl RaftLogStorage<TypeConfig> for GroupLog {
         if is_injected(Bug::AppendNotAwaited) {
             callback.io_completed(Ok(()));
         } else {
-            self.shared.syncer.append_done(callback);
+            self.shared.syncer.append_done(group, callback);
         }
         Ok(())
     }
