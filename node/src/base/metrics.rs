@@ -139,7 +139,7 @@ metrics! {
     log_syncs: Gauge,
     /// Appends and votes that syncs of the log made durable
     log_sync_waiters: Gauge,
-    /// How long syncs of the log took, including the write of their entries
+    /// Duration of each sync of the log, including the write of its entries
     log_sync_seconds: Histogram = histogram(0.000_25, 2.0, 16),
     /// How long the sync that is under way has taken; 0 if none is
     log_sync_running_seconds: Gauge<f64, AtomicU64>,
