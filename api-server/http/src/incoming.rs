@@ -12,7 +12,7 @@ use api_base::problem::Problem;
 use axum::body::HttpBody as _;
 use axum::extract::{ConnectInfo, FromRequestParts as _, RawPathParams};
 use axum::http::request::Parts;
-use axum::http::{HeaderMap, HeaderName, Method, header};
+use axum::http::{Extensions, HeaderMap, HeaderName, Method, Uri, header};
 use rowlock_client::Answered;
 use rowlock_client::buyers::Order;
 use rowlock_client::types::OrganisationId;
@@ -143,6 +143,14 @@ impl Incoming {
                 read.iter().map(|(name, value)| (name.to_owned(), value.to_owned())).collect();
         }
         Ok(())
+    }
+
+    /// Frees the headers, the URI and the extensions. They point into the connection's read buffer, so they would keep
+    /// over ten kilobytes in use while the handler waits for the cluster.
+    pub(crate) fn drop_head(&mut self) {
+        self.parts.headers = HeaderMap::new();
+        self.parts.uri = Uri::default();
+        self.parts.extensions = Extensions::new();
     }
 
     /// Returns the length that the client has stated for its body.

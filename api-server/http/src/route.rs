@@ -168,6 +168,7 @@ macro_rules! handlers {
                             Ok(grant) => grant,
                             Err(refusal) => break 'handled refusal.into_response(),
                         };
+                        incoming.drop_head();
                         self($($grant,)* $($input,)*).await.into_response()
                     };
 
