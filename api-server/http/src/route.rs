@@ -150,7 +150,10 @@ macro_rules! handlers {
         {
             #[expect(non_snake_case, reason = "each argument is named after its type")]
             fn serve(self, mut incoming: Incoming) -> BoxFuture<'static, Response> {
-                Box::pin(async move {
+                // The box is allocated first, so that the compiler builds the future in it. `Box::pin` would copy
+                // kilobytes from the stack, most of which are not initialised yet.
+                let place = Box::new_uninit();
+                let serving = Box::write(place, async move {
                     $(let $input = match $input::read(&mut incoming).await {
                         Ok(input) => input,
                         Err(problem) => return problem.into_response(),
@@ -173,7 +176,8 @@ macro_rules! handlers {
                     };
 
                     arrival.finish(response).await
-                })
+                });
+                Box::into_pin(serving)
             }
         }
     )*};
