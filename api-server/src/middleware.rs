@@ -145,7 +145,7 @@ impl Endpoint {
             return charge.report(response);
         }
 
-        let served = pin!(self.route.serve(incoming));
+        let served = pin!(self.route.serve(app, incoming));
         charge.report(prefix.scope(body::with_ignored_fields(api_routes::openapi, served)).await)
     }
 }
@@ -155,7 +155,8 @@ impl Handler<(), App> for Endpoint {
 
     fn call(self, request: Request, app: App) -> Self::Future {
         if self.surface == Surface::Monitoring {
-            return Box::pin(self.route.serve(Incoming::new(app, self.declaration(), request)));
+            let incoming = Incoming::new(app.clone(), self.declaration(), request);
+            return Box::pin(async move { self.route.serve(&app, incoming).await });
         }
         Box::pin(self.answer(app, request))
     }

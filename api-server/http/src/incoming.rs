@@ -231,7 +231,7 @@ impl Incoming {
         let template = match self.route.rules.idempotency {
             Idempotency::Safe | Idempotency::Unkeyed => return String::new(),
             Idempotency::Keyed | Idempotency::KeyedWithBody => {
-                format!("{} {}", self.route.method, self.route.api_path())
+                [self.route.method.as_str(), " ", self.route.api_path()].concat()
             }
             Idempotency::KeyedAs(scope) | Idempotency::Nonce(scope) => scope.to_owned(),
         };

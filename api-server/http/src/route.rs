@@ -16,6 +16,7 @@
 
 use std::ops::ControlFlow;
 
+use api_app::app::App;
 use axum::http::Method;
 use axum::response::{IntoResponse, Response};
 use futures_util::future::BoxFuture;
@@ -71,7 +72,7 @@ impl Route {
         }
     }
 
-    pub async fn serve(&self, mut incoming: Incoming) -> Response {
+    pub async fn serve(&self, app: &App, mut incoming: Incoming) -> Response {
         if let Err(problem) = incoming.check_head().await {
             return problem.into_response();
         }
@@ -104,7 +105,6 @@ impl Route {
                 || (checks_key && response.status().is_server_error())
                 || (rules.refusal_frees_key && response.status().is_client_error())
         };
-        let app = incoming.app.clone();
         app.recent_requests.serve((self.handler)(incoming), forgets_body).await
     }
 }
