@@ -7,12 +7,13 @@ use serde_json::value::RawValue;
 
 use crate::i18n::{self, Language};
 
-/// Currencies without a minor unit. This list and the next two are sorted, for binary search.
+/// Currencies without a minor unit.
 const WHOLE: &[&str] = &[
     "BIF", "CLP", "DJF", "GNF", "ISK", "JPY", "KMF", "KRW", "PYG", "RWF", "UGX", "VND", "VUV",
     "XAF", "XOF", "XPF",
 ];
 const THOUSANDTHS: &[&str] = &["BHD", "IQD", "JOD", "KWD", "LYD", "OMR", "TND"];
+/// This list is sorted, for binary search.
 const HUNDREDTHS: &[&str] = &[
     "AED", "AFN", "ALL", "AMD", "ANG", "AOA", "ARS", "AUD", "AWG", "AZN", "BAM", "BBD", "BDT",
     "BGN", "BMD", "BND", "BOB", "BRL", "BSD", "BTN", "BWP", "BYN", "BZD", "CAD", "CDF", "CHF",
@@ -29,21 +30,24 @@ const HUNDREDTHS: &[&str] = &[
 
 /// Returns the number of decimal places of a currency; `None` if the currency is unknown.
 pub fn decimal_places(currency: &str) -> Option<u32> {
-    let among = |list: &[&str]| list.binary_search(&currency).is_ok();
-    if among(HUNDREDTHS) {
-        Some(2)
-    } else if among(WHOLE) {
-        Some(0)
-    } else if among(THOUSANDTHS) {
-        Some(3)
+    let places = decimal_places_or_two(currency);
+    (places != 2 || HUNDREDTHS.binary_search(&currency).is_ok()).then_some(places)
+}
+
+/// Like [`decimal_places`], with two for an unknown currency. It needs no search of the long list.
+fn decimal_places_or_two(currency: &str) -> u32 {
+    if WHOLE.contains(&currency) {
+        0
+    } else if THOUSANDTHS.contains(&currency) {
+        3
     } else {
-        None
+        2
     }
 }
 
 /// Formats minor units as a decimal number: 1234 as `12.34` if the currency has two decimal places.
 pub fn decimal(minor: u64, currency: &str) -> String {
-    let places = usize::try_from(decimal_places(currency).unwrap_or(2)).unwrap_or(2);
+    let places = usize::try_from(decimal_places_or_two(currency)).unwrap_or(2);
     let digits = minor.to_string();
     if places == 0 {
         return digits;
@@ -108,7 +112,7 @@ pub fn display(minor: impl Into<i128>, currency: &str) -> String {
 pub fn display_short(minor: u64, currency: &str) -> String {
     let whole = display(minor, currency);
     let point = if Language::current() == Language::German { "," } else { "." };
-    match decimal_places(currency).unwrap_or(2) {
+    match decimal_places_or_two(currency) {
         0 => whole,
         3 => whole.replacen(&format!("{point}000"), "", 1),
         _ => whole.replacen(&format!("{point}00"), "", 1),
@@ -189,7 +193,7 @@ impl Decimal {
     }
 
     pub fn minor(&self, currency: &str) -> Result<u64, Error> {
-        self.to_scaled_integer(decimal_places(currency).unwrap_or(2))
+        self.to_scaled_integer(decimal_places_or_two(currency))
     }
 
     /// Reads the number as a percentage of at most 100, and returns it in hundredths of a percent.
@@ -296,8 +300,14 @@ mod tests {
     }
 
     #[test]
-    fn currency_lists_are_sorted() {
-        assert!([WHOLE, THOUSANDTHS, HUNDREDTHS].iter().all(|list| list.is_sorted()));
+    fn each_currency_has_the_decimal_places_of_its_list() {
+        for (list, places) in [(WHOLE, 0), (HUNDREDTHS, 2), (THOUSANDTHS, 3)] {
+            for currency in list {
+                assert_eq!(decimal_places(currency), Some(places), "{currency}");
+            }
+        }
+        assert_eq!(decimal_places("XYZ"), None);
+        assert_eq!(decimal(1_234, "XYZ"), "12.34");
     }
 
     #[test]
