@@ -203,11 +203,14 @@ impl Request {
     }
 
     fn derive_number(&self, purpose: u8) -> u128 {
-        let hash = sha256(&[self.digest.as_slice(), [purpose].as_slice()]);
-        let mut head = [0; 16];
-        head.copy_from_slice(&hash[..16]);
-        u128::from_be_bytes(head)
+        first_128_bits(&sha256(&[self.digest.as_slice(), [purpose].as_slice()]))
     }
+}
+
+fn first_128_bits(hash: &[u8; 32]) -> u128 {
+    let mut head = [0; 16];
+    head.copy_from_slice(&hash[..16]);
+    u128::from_be_bytes(head)
 }
 
 pub fn digest(parts: &[&str]) -> [u8; 32] {
@@ -225,15 +228,16 @@ pub fn digest(parts: &[&str]) -> [u8; 32] {
 #[derive(Debug, Default)]
 pub struct RecentRequests(Mutex<Remembered>);
 
+/// Digests and hashes are cut to 128 bits, as the cluster's keys are.
 #[derive(Debug, Default)]
 struct Remembered {
-    bodies: HashMap<[u8; 32], [u8; 32]>,
-    order: VecDeque<[u8; 32]>,
+    bodies: HashMap<u128, u128>,
+    order: VecDeque<u128>,
 }
 
 tokio::task_local! {
     /// The keys that the current request has added to `RecentRequests`.
-    static ADDED: RefCell<Vec<[u8; 32]>>;
+    static ADDED: RefCell<Vec<u128>>;
 }
 
 impl RecentRequests {
@@ -273,8 +277,11 @@ impl RecentRequests {
             return Ok(());
         }
 
+        let digest = first_128_bits(&request.digest);
+        let body = first_128_bits(&body);
+
         let mut memory = self.0.lock().unwrap_or_else(PoisonError::into_inner);
-        match memory.bodies.entry(request.digest) {
+        match memory.bodies.entry(digest) {
             Entry::Occupied(before) if *before.get() != body => return Err(Problem::key_reused()),
             Entry::Occupied(_) => return Ok(()),
             Entry::Vacant(new) => new.insert(body),
@@ -285,10 +292,10 @@ impl RecentRequests {
         {
             memory.bodies.remove(&oldest);
         }
-        memory.order.push_back(request.digest);
+        memory.order.push_back(digest);
 
         // Outside `serve` the task-local is not set, and the body simply stays remembered.
-        ADDED.try_with(|added| added.borrow_mut().push(request.digest)).ok();
+        ADDED.try_with(|added| added.borrow_mut().push(digest)).ok();
         Ok(())
     }
 }
