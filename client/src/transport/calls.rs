@@ -1,8 +1,8 @@
 //! Typed commands and queries, on top of the client's retry loop.
 //!
 //! A command takes the user who asks and the key that makes its repetition safe. Queries are linearizable unless
-//! documented otherwise or made through [`Client::from_replicas`]. If the requested object does not exist, the
-//! refusal's code says so.
+//! documented otherwise or made through [`Client::from_replicas`] or [`Client::not_before`]. If the requested object
+//! does not exist, the refusal's code says so.
 
 use futures_util::future::BoxFuture;
 use rowlock_proto::v1::command::Kind;
@@ -15,7 +15,7 @@ use rowlock_proto::{ErrorCode, RequestKey, ShardId, Slot, v1};
 use crate::model::error::Error;
 use crate::model::principal::Principal;
 use crate::model::types::{Answered, Position, ShardStats};
-use crate::transport::client::Client;
+use crate::transport::client::{Client, Decided, Reads};
 use crate::transport::requests::Attempt;
 use crate::transport::wire::{self, UNEXPECTED, Unreadable, case};
 
@@ -159,13 +159,22 @@ impl Client {
         kind: Query,
     ) -> BoxFuture<'_, Result<(Found, Position), Error>> {
         Box::pin(async move {
-            let age_max_ms =
-                self.age_max().map(|max| u32::try_from(max.as_millis()).unwrap_or(u32::MAX));
+            let age_max_ms = match self.reads() {
+                Reads::FromReplicas(max) => {
+                    Some(u32::try_from(max.as_millis()).unwrap_or(u32::MAX))
+                }
+                Reads::Linearizable | Reads::NotBefore { .. } => None,
+            };
             let stale = stale || age_max_ms.is_some();
             let mut query = v1::Query { stale, age_max_ms, kind: Some(kind) };
 
             let ask = |query: &v1::Query| self.call(slot, &v1::call::Body::Query(query.clone()));
-            let (mut answer, mut at) = ask(&query).await?;
+            let (mut answer, mut at) = match self.reads() {
+                Reads::NotBefore { shard, index } => {
+                    self.ask_not_before(slot, &query, (shard, index)).await?
+                }
+                Reads::Linearizable | Reads::FromReplicas(_) => ask(&query).await?,
+            };
 
             if age_max_ms.is_some_and(|max_ms| max_ms > 0) {
                 if self.freshness().is_behind(slot, at.revision) {
@@ -196,6 +205,26 @@ impl Client {
                 | None => Err(Error::unavailable(UNEXPECTED.to_string())),
             }
         })
+    }
+
+    /// Asks the presumed leader for its state as it is. If that lacks the entry at `index`, sends `query` itself.
+    async fn ask_not_before(
+        &self,
+        slot: Slot,
+        query: &v1::Query,
+        (shard, index): (u32, u64),
+    ) -> Result<(Decided, Position), Error> {
+        let ask = |query: v1::Query| self.call(slot, &v1::call::Body::Query(query));
+        let unconfirmed = ask(v1::Query { stale: true, ..query.clone() }).await;
+
+        // P9: replicas apply only committed entries, so any that has reached the index has all earlier changes too.
+        let has_entry = |at: &Position| at.shard == shard && at.index >= index;
+        let is_final = match &unconfirmed {
+            Ok((_, at)) => has_entry(at),
+            Err(Error::Refused(refusal)) => refusal.at.as_deref().is_some_and(has_entry),
+            Err(Error::Unknown | Error::Unavailable { .. }) => true,
+        };
+        if is_final { unconfirmed } else { ask(query.clone()).await }
     }
 }
 

@@ -55,12 +55,14 @@ struct Request {
 }
 
 impl Request {
-    fn new(slot: Slot, body: &v1::call::Body) -> Self {
+    fn new(slot: Slot, body: &v1::call::Body, reads: Reads) -> Self {
         let mut encoded = Vec::with_capacity(body.encoded_len());
         body.encode(&mut encoded);
 
         let is_command = matches!(body, v1::call::Body::Command(_));
-        let read_by_any = matches!(body, v1::call::Body::Query(query) if query.stale);
+        let is_stale = matches!(body, v1::call::Body::Query(query) if query.stale);
+        // A follower would seldom have applied an entry that was answered a moment ago.
+        let read_by_any = is_stale && !matches!(reads, Reads::NotBefore { .. });
         Self { slot, body: encoded.into(), is_command, read_by_any }
     }
 }
@@ -113,6 +115,19 @@ struct Inner {
     freshness: Freshness,
 }
 
+/// The state from which a client's queries are answered.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Reads {
+    Linearizable,
+    /// Queries go to any replica, and their answers may be this old.
+    FromReplicas(Duration),
+    /// Queries go to the leader, and their answers include this entry of the log.
+    NotBefore {
+        shard: u32,
+        index: u64,
+    },
+}
+
 /// A connected client. Cloning is cheap; all clones share their streams.
 ///
 /// Nodes trust it. Queries check no rights, and each command says which it checks of its `principal`.
@@ -122,8 +137,7 @@ struct Inner {
 pub struct Client {
     inner: Arc<Inner>,
     call_timeout: Duration,
-    /// If set, queries go to any replica, and their answers may be this old.
-    age_max: Option<Duration>,
+    reads: Reads,
     /// If set, commands are sent as its steps.
     attempt: Option<Attempt>,
 }
@@ -201,7 +215,7 @@ impl Client {
         Ok(Self {
             inner: Arc::new(inner),
             call_timeout: config.call_timeout,
-            age_max: None,
+            reads: Reads::Linearizable,
             attempt: None,
         })
     }
@@ -218,7 +232,15 @@ impl Client {
     /// Commands still go to the leader.
     #[must_use]
     pub fn from_replicas(&self, age_max: Duration) -> Self {
-        Self { age_max: Some(age_max), ..self.clone() }
+        Self { reads: Reads::FromReplicas(age_max), ..self.clone() }
+    }
+
+    /// The same client with queries whose answers are no older than an earlier answer, which was given `at` this
+    /// position. That saves the round among the replicas, so it suits a read that follows a command or a linearizable
+    /// read. Queries about another shard are linearizable, and cost one call more.
+    #[must_use]
+    pub fn not_before(&self, at: Position) -> Self {
+        Self { reads: Reads::NotBefore { shard: at.shard, index: at.index }, ..self.clone() }
     }
 
     /// The same client with commands that are steps of `attempt`, or with `None` of no request. Its clones keep the
@@ -250,8 +272,8 @@ impl Client {
         self.inner.fleet_position.load(Ordering::Relaxed)
     }
 
-    pub(crate) const fn age_max(&self) -> Option<Duration> {
-        self.age_max
+    pub(crate) const fn reads(&self) -> Reads {
+        self.reads
     }
 
     pub(crate) fn freshness(&self) -> &Freshness {
@@ -384,7 +406,7 @@ impl Client {
         slot: Slot,
         body: &v1::call::Body,
     ) -> BoxFuture<'_, Result<(Decided, Position), Error>> {
-        let request = Request::new(slot, body);
+        let request = Request::new(slot, body, self.reads);
         // Boxed, because it is larger than the rest of the future, and few calls have it.
         let mut traced = followed().map(|followed| Box::new((followed.begin(body), followed)));
 

@@ -5,7 +5,7 @@ use rowlock_client::trace::{Called, Followed, Follower};
 use rowlock_client::types::{
     BookingId, Cart, ErrorCode, EventId, ExchangeOrder, Exchanged, SeatMapHash, UserId,
 };
-use rowlock_client::{Client, Error, key};
+use rowlock_client::{Client, Error, Position, key};
 use rowlock_proto::v1;
 use rowlock_proto::v1::retry::Kind;
 
@@ -320,6 +320,47 @@ async fn a_follower_that_is_silent_holds_nobody_up_and_writes_are_remembered() {
     let before = std::time::Instant::now();
     hold(&client, 3).await.unwrap();
     assert!(readers.since_write(slot).unwrap() <= before.elapsed());
+}
+
+#[tokio::test]
+async fn p9_read_after_a_position_is_repeated_with_a_round_if_the_node_is_behind() {
+    // Each case: the node's shard and index, whether it refuses, and the flag `stale` of each query that it must get.
+    let cases = [
+        (0, 7, false, vec![true]),
+        (0, 8, true, vec![true]),
+        (0, 6, false, vec![true, false]),
+        (0, 6, true, vec![true, false]),
+        (1, 9, false, vec![true, false]),
+    ];
+
+    for (shard, index, refuses, expected) in cases {
+        let asked = Arc::new(Mutex::new(Vec::new()));
+        let seen = Arc::clone(&asked);
+        let leader = each(move |call| {
+            let Some(v1::call::Body::Query(query)) = &call.body else { panic!("a query") };
+            seen.lock().unwrap().push(query.stale);
+
+            let body = if refuses && query.stale {
+                v1::answer::Body::Refusal(v1::Refusal::default())
+            } else {
+                let found = v1::query_reply::Kind::Flag(v1::Flag { value: query.stale });
+                v1::answer::Body::Result(v1::QueryReply { kind: Some(found) })
+            };
+            let at = v1::Position { shard, index, age_ms: Some(300), ..v1::Position::default() };
+            v1::Answer { id: call.id, at: Some(at), body: Some(body) }
+        });
+        let follower = each(|call| retry(call, Kind::Overloaded, 0));
+        let client = fake::cluster(vec![leader, follower]).await;
+
+        let client = client.not_before(Position { index: 7, ..Position::default() });
+        let found = client.has_seat_map(EventId(1).slot(), SeatMapHash([1; 32])).await;
+        assert_eq!(*asked.lock().unwrap(), expected, "at {index} of shard {shard}");
+
+        // The caller gets the last answer.
+        let is_first = expected.len() == 1;
+        let last = (!(refuses && is_first)).then_some((is_first, None));
+        assert_eq!(found.ok().map(|found| (found.value, found.at.age_ms)), last);
+    }
 }
 
 #[tokio::test]

@@ -159,6 +159,7 @@ functions! { Client:
     ) -> Result<Client, Error>;
     fn with_call_timeout(it: &Client, call_timeout: Duration) -> Client;
     fn from_replicas(it: &Client, age_max: Duration) -> Client;
+    fn not_before(it: &Client, at: Position) -> Client;
     fn since_write(it: &Client, slot: Slot) -> Option<Duration>;
     fn set_fleet_position(it: &Client, position: u32);
     fn map(it: &Client) -> ClusterMap;
