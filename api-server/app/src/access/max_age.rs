@@ -65,7 +65,7 @@ impl MaxAge {
 
 /// Returns a client whose reads need no round among the replicas, and may be a second old. It is for data that can't
 /// change once it exists, so a caller who doesn't find it must read again, or rely on a command.
-pub(crate) fn recent_reads(app: &App) -> Client {
+fn recent_reads(app: &App) -> Client {
     app.inventory.from_replicas(NORMAL_AGE_MAX)
 }
 

@@ -10,10 +10,10 @@ use api_domain::now::Now;
 use api_domain::owner::StoredOrder;
 use api_domain::places::places;
 use api_payments::provider::CardForm;
-use rowlock_client::Answered;
 use rowlock_client::terms::Fee;
 use rowlock_client::types::BookingState;
 use rowlock_client::types::{Booking, Event};
+use rowlock_client::{Answered, Position};
 use rowlock_proto::BookingId;
 use rowlock_proto::version::ClusterVersion;
 
@@ -45,8 +45,15 @@ pub struct Checkout {
 }
 
 impl Checkout {
-    pub async fn read(app: &App, hold: &Booking, event: Event) -> Result<Self, Problem> {
-        let found = app.inventory.terms_with_price_rules(event.id, 0, 0).await?;
+    /// This request has read the hold at the position `read_at`.
+    pub async fn read(
+        app: &App,
+        hold: &Booking,
+        read_at: Position,
+        event: Event,
+    ) -> Result<Self, Problem> {
+        let found =
+            app.inventory.not_before(read_at).terms_with_price_rules(event.id, 0, 0).await?;
         let (mut terms, rules) = found.value;
         let days = DaysByType::from_terms(&terms, hold).of(places(hold));
         remove_expired_types(&mut terms, time::now(found.at).ms());

@@ -18,6 +18,7 @@ use api_base::{money, time};
 use api_domain::order::{Order, remaining_s};
 use axum::response::Response;
 use maud::{Markup, html};
+use rowlock_client::Answered;
 use rowlock_client::types::{Booking, BookingState, Event};
 
 use crate::checkout::cart::Cart;
@@ -31,9 +32,10 @@ use crate::site::notices;
 pub(crate) async fn render(
     app: &App,
     (visitor, caller): (&Visitor, &Caller),
-    (Order { booking, ledger, .. }, event): (&Order, Event),
+    (found, event): (&Answered<Order>, Event),
     feedback: Feedback<'_>,
 ) -> Result<Response, Problem> {
+    let Order { booking, ledger, .. } = &found.value;
     let status = Notice::status_of(feedback.notice);
     // The buyer may come back from a bank that refused, with nothing but the booking to say so.
     let is_declined = booking.state == BookingState::Held && !booking.decline_reason.is_empty();
@@ -43,7 +45,7 @@ pub(crate) async fn render(
         Some(notice) => Feedback { notice: Some(notice), part: Part::Payment, ..feedback },
         None => feedback,
     };
-    let checkout = Checkout::read(app, booking, event).await?;
+    let checkout = Checkout::read(app, booking, found.at, event).await?;
     let Checkout { event, seller, .. } = &checkout;
     let ticket = Box::pin(SeasonTicket::open(app, booking)).await?;
     let is_renewal = ticket.as_ref().is_some_and(|it| it.record.renewal);

@@ -54,7 +54,7 @@ pub(crate) async fn show(
                 .await?
         }
         BookingState::Held | BookingState::Paying | BookingState::Capturing => {
-            Box::pin(page::render(app, (visitor, caller), (&found.value, event), feedback)).await?
+            Box::pin(page::render(app, (visitor, caller), (&found, event), feedback)).await?
         }
         BookingState::Released | BookingState::Expired => {
             Box::pin(lapsed::render(

@@ -102,3 +102,37 @@ async fn receipt_is_issued_once_while_follower_lacks_it() {
     rename(&server, &event, "Another name").await;
     http!(server, "alice" GET path => text == first.text);
 }
+
+/// Returns the number of recorded queries of a kind, and of those among them that need a round among the replicas.
+fn count_queries(server: &Server, kind: &str) -> (usize, usize) {
+    let faults = &server.cluster.faults;
+    let count = |calls: Vec<String>| calls.iter().filter(|it| it.as_str() == kind).count();
+    (count(faults.recorded_calls()), count(faults.recorded_calls_with_a_round()))
+}
+
+#[tokio::test]
+async fn first_receipt_is_read_back_without_a_round() {
+    let (server, event) = Server::with_event().await;
+    let id = server.buy(&event, "alice").await.id();
+
+    server.cluster.faults.record_calls();
+    http!(server, "alice" GET "/bookings/{id}/receipt.pdf" => 200);
+    assert_eq!(count_queries(&server, "GetPapers"), (2, 0));
+    assert_eq!(count_queries(&server, "GetPaperNumbers"), (1, 0));
+}
+
+#[tokio::test]
+async fn p9_checkout_reads_the_current_terms_without_a_round() {
+    let (server, event, seats) = Server::with_seats().await;
+    server.stop_indexer();
+    let path = format!("/events/{event}");
+    let mut ann = Browser::new(&server);
+    let page = http!(ann, GET path);
+    *server.cluster.faults.follower.lock().unwrap() = Some(server.cluster.copy());
+
+    server.cluster.faults.record_calls();
+    let checkout =
+        http!(ann, POST "{path}/hold" from page with ("seat={}", seats[0]) => 200, has "Checkout");
+    assert_eq!(count_queries(&server, "GetTerms"), (1, 0));
+    assert!(!is_behind(&checkout));
+}

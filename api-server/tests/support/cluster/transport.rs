@@ -38,8 +38,8 @@ pub(crate) struct Faults {
     pub(crate) rules_read: AtomicU64,
     /// Number of reads of a booking, an event or attributes.
     pub(crate) orders_read: AtomicU64,
-    /// The kind of each query and command since [`Self::record_calls`].
-    recorded: Mutex<Option<Vec<String>>>,
+    /// The kind of each query and command since [`Self::record_calls`], and true if it is a stale query.
+    recorded: Mutex<Option<Vec<(String, bool)>>>,
     /// While set, a booking is read without its event, as by a node of an earlier release.
     pub(crate) ignores_with_event: AtomicBool,
     /// Number of further event listings that panic.
@@ -129,13 +129,20 @@ impl Faults {
     }
 
     pub(crate) fn recorded_calls(&self) -> Vec<String> {
-        self.recorded.lock().unwrap().clone().unwrap_or_default()
+        let calls = self.recorded.lock().unwrap().clone().unwrap_or_default();
+        calls.into_iter().map(|(kind, _)| kind).collect()
+    }
+
+    /// Returns the recorded commands and linearizable queries, which need an answer of the other replicas.
+    pub(crate) fn recorded_calls_with_a_round(&self) -> Vec<String> {
+        let calls = self.recorded.lock().unwrap().clone().unwrap_or_default();
+        calls.into_iter().filter(|(_, is_stale)| !is_stale).map(|(kind, _)| kind).collect()
     }
 
     /// Returns true if nobody can answer the call.
     fn prevents(&self, body: &Body) -> bool {
         if let Some(calls) = self.recorded.lock().unwrap().as_mut() {
-            calls.push(kind_of(body));
+            calls.push((kind_of(body), matches!(body, Body::Query(query) if query.stale)));
         }
 
         let is_lost = match body {

@@ -41,7 +41,6 @@ pub(crate) use self::content::Content;
 pub use self::content::Subject;
 use self::lines::{History, Notes, RefundNote};
 use crate::access::find;
-use crate::access::max_age::recent_reads;
 use crate::app::App;
 use crate::money::bill;
 use crate::tickets::printed;
@@ -107,7 +106,7 @@ pub async fn of_order(app: &App, found: &Answered<StoredOrder>) -> Result<Vec<Is
         let what = "receipts are unavailable because no seller is configured; the operator must set `seller`";
         return Err(Problem::new(ErrorCode::BookingStateConflict, what));
     }
-    let stored = stored_before_issue(app, booking, &due).await?;
+    let stored = app.inventory.not_before(found.at).papers(booking.id).await?.value;
     let seller = seller_id_of(&event);
     // Numbering is safe to repeat, so a first receipt needs no look at the numbers before it.
     let is_first = stored.is_empty();
@@ -119,13 +118,16 @@ pub async fn of_order(app: &App, found: &Answered<StoredOrder>) -> Result<Vec<Is
     let has_number = |place| numbers.iter().any(|it| it.place == place);
     let rest: Vec<_> =
         receipts.iter().filter(|(it, content)| !has_number(number_key(*it, content))).collect();
-    if !rest.is_empty() {
-        for (subject, content) in rest {
-            let receipt = (booking.id, number_key(*subject, content));
-            app.inventory.number_paper(seller, receipt, content.year()).await?;
-        }
-        numbers = app.inventory.receipt_numbers(seller, booking.id).await?.value;
+
+    let mut numbered_at = None;
+    for (subject, content) in rest {
+        let receipt = (booking.id, number_key(*subject, content));
+        numbered_at = Some(app.inventory.number_paper(seller, receipt, content.year()).await?.at);
     }
+    if let Some(at) = numbered_at {
+        numbers = app.inventory.not_before(at).receipt_numbers(seller, booking.id).await?.value;
+    }
+
     let number_of = |subject: Subject, content: &Content| {
         let number = numbers.iter().find(|it| it.place == number_key(subject, content));
         number.map(ToString::to_string)
@@ -137,25 +139,6 @@ pub async fn of_order(app: &App, found: &Answered<StoredOrder>) -> Result<Vec<Is
         Some(Issued { subject, number: number_of(subject, &content)?, corrects, content })
     });
     Ok(issued.collect())
-}
-
-/// Returns what is stored with a booking. If only the receipt of its sale is due, a stale read will do: that receipt
-/// depends on no other and never changes, and storing it a second time has no effect.
-async fn stored_before_issue(
-    app: &App,
-    booking: &Booking,
-    due: &[content::Due],
-) -> Result<Vec<Paper>, Problem> {
-    let is_only_sale =
-        booking.extras.refunds.is_empty() && matches!(due, [only] if only.subject == Subject::Sale);
-    if is_only_sale {
-        let inventory = recent_reads(app);
-        let found = find::optional(inventory.papers(booking.id).await)?;
-        if let Some(found) = found {
-            return Ok(found.value);
-        }
-    }
-    Ok(app.inventory.papers(booking.id).await?.value)
 }
 
 /// Returns the receipts that are stored with a booking, without issuing any.
@@ -204,7 +187,7 @@ pub async fn store_due(app: &App, id: BookingId) -> Result<(), Problem> {
     if due.is_empty() {
         Ok(())
     } else {
-        let stored = app.inventory.papers(booking.id).await?.value;
+        let stored = app.inventory.not_before(found.at).papers(booking.id).await?.value;
         store_missing_receipts(app, (found, stored), &event, &due).await.map(drop)
     }
 }
@@ -247,6 +230,7 @@ async fn store_missing_receipts(
     {
         restores = 0;
     }
+    let mut stored_at = found.at;
     for due in new {
         let mut content = inputs.content(due, is_alone.then_some(before.as_slice()));
         content.restores = restores;
@@ -254,10 +238,10 @@ async fn store_missing_receipts(
         inputs.issued.push((due.subject, content.clone()));
         let content = serde_json::to_vec(&content).map_err(|error| serde_problem(&error))?;
         let receipt = Paper { place: due.subject.key(), content };
-        app.inventory.keep_paper(booking.id, receipt).await?;
+        stored_at = app.inventory.keep_paper(booking.id, receipt).await?.at;
     }
     // Read the receipts back, since a concurrent request may have stored its own version first.
-    decode_receipts(app.inventory.papers(booking.id).await?.value)
+    decode_receipts(app.inventory.not_before(stored_at).papers(booking.id).await?.value)
 }
 
 fn decode_receipts(stored: Vec<Paper>) -> Result<Vec<(Subject, Content)>, Problem> {
