@@ -20,9 +20,9 @@ use rowlock_proto::UserId;
 use serde::de::DeserializeOwned;
 use serde::{Deserialize, Serialize};
 use serde_json::{Value, json};
-use sha2::{Digest, Sha256};
 
 use self::verified::Verified;
+use crate::hash::sha256;
 
 pub const ISSUER: &str = "rowlock";
 pub const ACCESS: Purpose = Purpose { typ: "at+jwt", audience: "rowlock-api", checks_expiry: true };
@@ -158,18 +158,19 @@ fn check_expiry(purpose: Purpose, expires_s: u64) -> Result<(), Invalid> {
 
 /// Returns the secret from which other secrets of `key` are derived.
 fn root_secret_of(key: &SigningKey) -> [u8; 32] {
-    let secret = Sha256::new().chain_update(b"rowlock form secret:").chain_update(key.as_bytes());
-    secret.finalize().into()
+    sha256(&[b"rowlock form secret:".as_slice(), key.as_bytes().as_slice()])
 }
 
 fn derive_from_root(secret: &[u8; 32], purpose: &str, parts: &[&[u8]]) -> [u8; 32] {
-    let mut inner = Sha256::new().chain_update(secret).chain_update(purpose);
+    let mut encoded = Vec::new();
     for part in parts {
-        inner.update((part.len() as u64).to_be_bytes());
-        inner.update(part);
+        encoded.extend_from_slice(&(part.len() as u64).to_be_bytes());
+        encoded.extend_from_slice(part);
     }
+
     // Hashed twice, against length extension attacks.
-    Sha256::new().chain_update(secret).chain_update(inner.finalize()).finalize().into()
+    let inner = sha256(&[secret.as_slice(), purpose.as_bytes(), encoded.as_slice()]);
+    sha256(&[secret.as_slice(), inner.as_slice()])
 }
 
 impl std::fmt::Debug for Tokens {
@@ -298,7 +299,7 @@ impl Tokens {
 
     /// Returns the CSRF token that a form must submit together with `cookie`.
     pub fn form_token(&self, cookie: &str) -> String {
-        let digest = Sha256::new().chain_update(self.secret).chain_update(cookie).finalize();
+        let digest = sha256(&[self.secret.as_slice(), cookie.as_bytes()]);
         hex::encode(&digest[..16])
     }
 
@@ -320,9 +321,9 @@ impl Tokens {
     pub fn is_derived_secret(&self, secret: &[u8; 32], purpose: &str, parts: &[&[u8]]) -> bool {
         let all = std::iter::once(&self.secret).chain(&self.older);
         // Compares hashes, so that the time taken reveals nothing.
-        let shown = Sha256::digest(secret);
+        let shown = sha256(&[secret.as_slice()]);
         all.fold(false, |found, of| {
-            found | (Sha256::digest(derive_from_root(of, purpose, parts)) == shown)
+            found | (sha256(&[derive_from_root(of, purpose, parts).as_slice()]) == shown)
         })
     }
 }

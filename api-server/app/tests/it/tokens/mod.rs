@@ -118,3 +118,14 @@ fn derived_secret_depends_on_key_purpose_and_parts() {
     assert!(!next.is_derived_secret(&one, "a", &[b"bc", b"e"]));
     assert!(!tokens(2).is_derived_secret(&one, "a", &[b"bc", b"d"]));
 }
+
+#[test]
+fn derived_secrets_and_form_tokens_are_those_of_earlier_releases() {
+    let parts: [&[u8]; 2] = [b"bc", b"d"];
+    let secret = tokens(1).derive_secret("a", &parts);
+    assert_eq!(
+        hex::encode(secret),
+        "af80ad2929d4493aa5b59d2508f9b8379e670a42ee2a2783a179ef160ceec41f"
+    );
+    assert_eq!(tokens(1).form_token("cookie"), "1669cc02c9f1bc8bd88cf30fc1eb7c37");
+}
