@@ -349,7 +349,12 @@ async fn p9_read_after_a_position_is_repeated_with_a_round_if_the_node_is_behind
             let at = v1::Position { shard, index, age_ms: Some(300), ..v1::Position::default() };
             v1::Answer { id: call.id, at: Some(at), body: Some(body) }
         });
-        let follower = each(|call| retry(call, Kind::Overloaded, 0));
+        // If the follower were asked, its answer would end the call.
+        let follower = each(|call| {
+            let at = v1::Position { index: 9, ..v1::Position::default() };
+            let body = v1::answer::Body::Refusal(v1::Refusal::default());
+            v1::Answer { id: call.id, at: Some(at), body: Some(body) }
+        });
         let client = fake::cluster(vec![leader, follower]).await;
 
         let client = client.not_before(Position { index: 7, ..Position::default() });
