@@ -106,3 +106,16 @@ fn engine_record_with_wrong_seats_keys_or_money_is_rejected() {
             .contains("not read")
     );
 }
+
+#[test]
+fn repeat_may_show_its_first_response_after_the_hold_has_ended_or_was_sold() {
+    // Ann repeats her hold after Bob has bought the seat.
+    let mut ended = Record::right();
+    ended.calls[9].ask = ended.calls[0].ask.clone();
+    ended.shown(9).status = HELD.to_owned();
+    assert_eq!(ended.findings(), "");
+
+    let mut sold = Record::right();
+    sold.shown(8).status = HELD.to_owned();
+    assert_eq!(sold.findings(), "");
+}

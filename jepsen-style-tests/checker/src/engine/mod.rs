@@ -172,6 +172,16 @@ impl<'a> OrderCalls<'a> {
         self.0.iter().filter_map(|&call| Some((call, shown(call)?)))
     }
 
+    /// Returns true if an earlier copy of the request got the same status. During an outage, a repeat gets that stored
+    /// response, so it says nothing about the order's state at its own time.
+    fn may_be_stored_response(&self, call: &Call, status: &str) -> bool {
+        self.answers().any(|(earlier, then)| {
+            earlier.end_ns < call.start_ns
+                && (&earlier.ask.key, &earlier.ask.step) == (&call.ask.key, &call.ask.step)
+                && then.status == status
+        })
+    }
+
     fn has_sent(&self, step: &Step, before_ns: u64) -> bool {
         self.0.iter().any(|it| it.ask.step == *step && it.start_ns < before_ns)
     }
@@ -226,7 +236,11 @@ impl<'a> OrderCalls<'a> {
                 ));
             }
         }
-        if now.status != SOLD && !may_be_refunded && earlier().any(|(_, it)| it.status == SOLD) {
+        if now.status != SOLD
+            && !may_be_refunded
+            && !self.may_be_stored_response(call, &now.status)
+            && earlier().any(|(_, it)| it.status == SOLD)
+        {
             return Err(format!("was sold, and is {} after {step:?}", now.status));
         }
         Ok(())
@@ -261,7 +275,10 @@ impl<'a> OrderCalls<'a> {
             let refunds = self.0.iter().filter(|it| it.ask.step == Step::Refund);
             let until_ns = match status {
                 SOLD => refunds.map(|it| it.start_ns).min().unwrap_or(u64::MAX),
-                _ => answers().map(|(it, _)| it.start_ns).max()?,
+                _ => answers()
+                    .filter(|(it, _)| !self.may_be_stored_response(it, status))
+                    .map(|(it, _)| it.start_ns)
+                    .max()?,
             };
             Some((&shown.seats[..], first.end_ns, until_ns))
         })
