@@ -297,17 +297,21 @@ impl<'a> Up<'a> {
 
 impl Drop for Up<'_> {
     fn drop(&mut self) {
-        let mut state = self.0.lock();
-        state.is_up = false;
-        state.asks.clear();
-        state.scripts.clear();
-        self.0.metrics.store_up.set(0);
+        self.0.mark_down();
     }
 }
 
 impl Shared {
     fn lock(&self) -> MutexGuard<'_, State> {
         self.state.lock().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn mark_down(&self) {
+        let mut state = self.lock();
+        state.is_up = false;
+        state.asks.clear();
+        state.scripts.clear();
+        self.metrics.store_up.set(0);
     }
 
     fn now_ms(&self) -> u64 {
@@ -413,7 +417,10 @@ impl Shared {
     ) -> RedisResult<T> {
         self.metrics.store_calls.inc();
         // This loads the script if the store does not have it.
-        script.invoke_async(&mut link.clone()).await
+        let answer = script.invoke_async(&mut link.clone()).await;
+
+        // The store must be down before the waiting requests wake, or their next counters would wait for it too.
+        answer.inspect_err(|_| self.mark_down())
     }
 
     async fn count(
