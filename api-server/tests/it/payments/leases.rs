@@ -15,6 +15,7 @@ use api_payments::circuit_breaker::CircuitBreaker;
 use api_payments::provider::{Activity, Answer, Error, Intent, NewIntent, NewRefund, Provider};
 use api_payments::routed::Routed;
 use api_payments::saga::ResumeReason;
+use futures_util::future::join_all;
 use rowlock_client::CLUSTER;
 use rowlock_client::combined::OrderShare;
 use rowlock_client::key::request_key;
@@ -241,7 +242,52 @@ async fn p6_successor_of_a_dead_holder_finishes_its_payments_and_refunds() {
     holding.kill();
     shop.cluster.advance(PAST_LEASE_MS);
     until_confirmed(&shop, charged).await;
+    sleep(SETTLING).await;
     assert_eq!(shop.ledger_lines("refund"), 1);
+}
+
+#[tokio::test(start_paused = true)]
+async fn p6_abandoned_payment_ends_although_no_server_keeps_the_lease_for_long() {
+    for steps in [0, 1] {
+        let (shop, id, _) = left_behind(steps).await;
+        Running::as_holder(&shop.sibling()).await.kill();
+        assert_eq!(shop.state(id).await, BookingState::Paying, "the payment is still young");
+
+        shop.cluster.advance(PAST_LEASE_MS);
+        let _holding = Running::as_holder(&shop.sibling()).await;
+        assert_eq!(shop.state(id).await, BookingState::Held, "{steps} steps");
+        assert_eq!(shop.ledger_lines("succeed"), 0);
+    }
+}
+
+#[tokio::test(start_paused = true)]
+async fn p6_new_holder_leaves_each_payment_the_rest_of_its_time_also_on_a_busy_shard() {
+    let (shop, old, _) = left_behind(0).await;
+    let [young, repeated] = [shop.booking().await, shop.booking().await]
+        .map(|booking| booking.parse::<BookingId>().unwrap());
+    let begin = async |id: BookingId| {
+        shop.cluster.begin_payment(id, 16_000, CLUSTER, request_key()).await.unwrap();
+    };
+    begin(repeated).await;
+
+    shop.cluster.advance(25_000);
+    begin(young).await;
+    shop.cluster.fail_payment(repeated, 1, "declined", CLUSTER, request_key()).await.unwrap();
+    begin(repeated).await;
+    for _ in 0..300 {
+        shop.cluster.register_consumer(SHARD, "busy", None).await.unwrap();
+        shop.cluster.unregister_consumer(SHARD, "busy").await.unwrap();
+    }
+
+    // The payments are 35 and 10 seconds old when the server starts.
+    shop.cluster.advance(10_000);
+    let states = async || join_all([old, young, repeated].map(|id| shop.state(id))).await;
+    let _holding = Running::as_holder(&shop.sibling()).await;
+    sleep(Duration::from_secs(12)).await;
+    assert_eq!(states().await, [BookingState::Held, BookingState::Paying, BookingState::Paying]);
+
+    sleep(Duration::from_secs(10)).await;
+    assert_eq!(states().await, [BookingState::Held; 3]);
 }
 
 #[tokio::test(start_paused = true)]

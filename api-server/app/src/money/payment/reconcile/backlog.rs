@@ -245,6 +245,18 @@ impl Reconciler {
         self.lock_backlog().attempt(booking, number);
     }
 
+    /// Shortens the wait for an attempt that began at least `age` ago, unless it has ended meanwhile.
+    pub(super) fn note_age(&self, booking: BookingId, number: u32, age: Duration) {
+        let time_left = STALE_AFTER.saturating_sub(age);
+        match self.lock_backlog().attempts.get_mut(&booking) {
+            Some(known) if known.number == number => {
+                known.stale_at = known.stale_at.min(Instant::now() + time_left);
+            }
+            Some(_) | None => return,
+        }
+        self.schedule_check_within(booking, time_left);
+    }
+
     /// Decides how far a check may go with an open payment. The replicated clock of an idle shard does not advance, so the
     /// customer's remaining time is measured with this server's clock.
     pub fn resume_reason(&self, found: &Answered<Booking>, now: Instant) -> ResumeReason {

@@ -15,14 +15,16 @@
 //! - A request or webhook on another server leaves a payment open, or a refund owed: that is in the log, and so in the
 //!   feed. The holder learns from the provider whether such a refund is pending.
 //! - The provider has refused a refund: whichever server holds the lease waits for an hour from then (`refund_refusals`).
-//! - Another server is still working on a payment: an attempt counts as abandoned only once this server has known that
-//!   same attempt for [`STALE_AFTER`], however late the feed is.
+//! - Another server is still working on a payment: an attempt counts as abandoned only once that same attempt is
+//!   [`STALE_AFTER`] old, however late the feed is.
+//! - The lease keeps changing hands: a new holder reads the `ages` of the open attempts, so their time does not begin again.
 //! - The lease ends during a round: running checks finish, no other begins, and the next round drops the shard's backlog.
 //! - The holder can't use a provider: it leaves its shards to servers that can (`withdrawal`).
 //! - An order has dates in several shards: each date is in the backlog of its own shard, and follows the lead's decision.
 //! - Servers of earlier releases reconcile every shard without a lease: that only costs calls.
 
 mod advance;
+mod ages;
 mod backlog;
 mod gauges;
 mod leases;

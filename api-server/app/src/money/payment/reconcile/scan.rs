@@ -1,12 +1,15 @@
 //! Finds the payments and refunds that the feed has not shown to this server: those from before its lease, or from a gap.
 //! Each round reads one page of each shard's events, and the bookings of a few events.
 
+use std::collections::BTreeMap;
+
 use api_base::place_counts::count_places;
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use rowlock_client::Error;
 use rowlock_client::types::{BookingState, Event, EventId, EventState, ShardId};
 use rowlock_proto::ErrorCode;
 
+use super::ages::{Attempt, RecentStarts};
 use super::{Reconciler, STALE_AFTER};
 use crate::app::App;
 use crate::money::payment::refunds;
@@ -56,10 +59,11 @@ impl Reconciler {
             self.lock_backlog().shards.entry(shard).or_insert(next);
         }
 
+        let mut found = Vec::new();
         for _ in 0..EVENTS_MAX {
             let Some(event) = self.lock_backlog().events.pop_front() else { break };
             // The search index may list an event that a restore has lost. Its scan must end too.
-            if let Err(error) = self.scan_event(app, event).await
+            if let Err(error) = self.scan_event(app, event, &mut found).await
                 && error.code() != Some(ErrorCode::EventNotFound)
             {
                 tracing::debug!(%event, %error, "scanning an event for open payments failed");
@@ -67,6 +71,23 @@ impl Reconciler {
                 break;
             }
         }
+        Box::pin(self.note_ages(app, found)).await;
+    }
+
+    async fn note_ages(&self, app: &App, found: Vec<Attempt>) {
+        let mut by_shard: BTreeMap<ShardId, Vec<Attempt>> = BTreeMap::new();
+        for (booking, number) in found {
+            let shard = app.inventory.shard_of(booking.slot());
+            by_shard.entry(shard).or_default().push((booking, number));
+        }
+
+        let reads = by_shard.iter().map(|(&shard, attempts)| async move {
+            let recent = RecentStarts::read(app, shard, attempts).await;
+            for &(booking, number) in attempts {
+                self.note_age(booking, number, recent.age_of((booking, number)));
+            }
+        });
+        join_all(Vec::from_iter(reads)).await;
     }
 
     /// Checks one page of a shard's events for open payments. Returns the page's last event id if more pages follow.
@@ -90,7 +111,13 @@ impl Reconciler {
         Ok(page.items.last().filter(|_| page.more).map(|last| last.id))
     }
 
-    async fn scan_event(&self, app: &App, event: EventId) -> Result<(), Error> {
+    /// Schedules the checks of an event's bookings, and adds its open attempts to `found`.
+    async fn scan_event(
+        &self,
+        app: &App,
+        event: EventId,
+        found: &mut Vec<Attempt>,
+    ) -> Result<(), Error> {
         let mut after = 0;
         loop {
             let page = app.inventory.bookings(event, after, PAGE_BOOKINGS).await?.value;
@@ -100,6 +127,7 @@ impl Reconciler {
                         self.note_attempt(booking.id, booking.attempt);
                         self.schedule_check_within(booking.id, STALE_AFTER);
                         self.lock_backlog().unchecked.insert(booking.id);
+                        found.push((booking.id, booking.attempt));
                     }
                     BookingState::Confirmed | BookingState::Refunded | BookingState::RefundDue => {
                         if refunds::owes_refund(booking) {
