@@ -1,96 +1,151 @@
 //! A watch channel that wakes its receivers in the order in which they began to wait.
 //!
-//! Tokio's wakes them in a random order, so a simulated seed would not repeat if a channel has several. Raft uses
-//! this channel too, as [`OrderedWatch`].
+//! Tokio's wakes them in a random order, so a simulated seed would not repeat if a channel has several. It also locks
+//! eight lists of waiters for each change. Raft uses this channel too, as [`OrderedWatch`].
 
-use std::sync::Arc;
+use std::sync::atomic::{AtomicU64, AtomicUsize, Ordering};
+use std::sync::{Arc, PoisonError, RwLock, RwLockReadGuard};
 
-use openraft_rt::watch as raft_watch;
+use openraft_rt::watch::{RecvError, SendError};
 use openraft_rt::{OptionalSend, OptionalSync, Watch, WatchReceiver, WatchSender};
 use tokio::sync::Notify;
-use tokio::sync::watch::error::RecvError;
-use tokio::sync::watch::{self, Ref};
 
-/// Wakes all receivers when it is dropped.
-#[derive(Debug, Default)]
-struct Waiters(Arc<Notify>);
+#[derive(Debug)]
+struct Shared<T> {
+    value: RwLock<T>,
+    /// Counts the changes. It is raised only under the write lock, so a reader gets the version of its value.
+    version: AtomicU64,
+    senders: AtomicUsize,
+    receivers: AtomicUsize,
+    waiters: Notify,
+}
 
-impl Drop for Waiters {
-    fn drop(&mut self) {
-        self.0.notify_waiters();
+impl<T> Shared<T> {
+    fn read(&self) -> RwLockReadGuard<'_, T> {
+        self.value.read().unwrap_or_else(PoisonError::into_inner)
+    }
+
+    fn version(&self) -> u64 {
+        self.version.load(Ordering::SeqCst)
     }
 }
 
-/// Like [`watch::Sender`].
+/// Like [`tokio::sync::watch::Sender`].
 #[derive(Debug)]
-pub struct Sender<T> {
-    value: watch::Sender<T>,
-    /// Dropped after the last sender's `value`, so that the receivers find the channel closed.
-    waiters: Arc<Waiters>,
-}
+pub struct Sender<T>(Arc<Shared<T>>);
 
 impl<T> Clone for Sender<T> {
     fn clone(&self) -> Self {
-        Self { value: self.value.clone(), waiters: Arc::clone(&self.waiters) }
+        self.0.senders.fetch_add(1, Ordering::SeqCst);
+        Self(Arc::clone(&self.0))
+    }
+}
+
+impl<T> Drop for Sender<T> {
+    fn drop(&mut self) {
+        if self.0.senders.fetch_sub(1, Ordering::SeqCst) == 1 {
+            self.0.waiters.notify_waiters();
+        }
     }
 }
 
 impl<T> Sender<T> {
     pub fn new(value: T) -> Self {
-        Self { value: watch::Sender::new(value), waiters: Arc::default() }
+        Self(Arc::new(Shared {
+            value: RwLock::new(value),
+            version: AtomicU64::new(0),
+            senders: AtomicUsize::new(1),
+            receivers: AtomicUsize::new(0),
+            waiters: Notify::new(),
+        }))
     }
 
-    pub fn borrow(&self) -> Ref<'_, T> {
-        self.value.borrow()
+    pub fn borrow(&self) -> RwLockReadGuard<'_, T> {
+        self.0.read()
     }
 
-    pub fn send_replace(&self, value: T) {
-        self.value.send_replace(value);
-        self.waiters.0.notify_waiters();
+    pub fn send_replace(&self, mut value: T) {
+        // The old value is dropped after the lock is released.
+        self.modify(|current| {
+            std::mem::swap(current, &mut value);
+            true
+        });
     }
 
     pub fn subscribe(&self) -> Receiver<T> {
-        Receiver { value: self.value.subscribe(), waiters: Arc::clone(&self.waiters.0) }
+        Receiver::new(&self.0, self.0.version())
+    }
+
+    /// Wakes the receivers if `modify` returns true, and returns the same.
+    fn modify(&self, modify: impl FnOnce(&mut T) -> bool) -> bool {
+        let mut value = self.0.value.write().unwrap_or_else(PoisonError::into_inner);
+        if !modify(&mut value) {
+            return false;
+        }
+        self.0.version.fetch_add(1, Ordering::SeqCst);
+        drop(value);
+
+        self.0.waiters.notify_waiters();
+        true
     }
 }
 
-/// Like [`watch::Receiver`].
+/// Like [`tokio::sync::watch::Receiver`].
 #[derive(Debug)]
 pub struct Receiver<T> {
-    value: watch::Receiver<T>,
-    waiters: Arc<Notify>,
+    shared: Arc<Shared<T>>,
+    seen_version: u64,
 }
 
 impl<T> Clone for Receiver<T> {
     fn clone(&self) -> Self {
-        Self { value: self.value.clone(), waiters: Arc::clone(&self.waiters) }
+        Self::new(&self.shared, self.seen_version)
+    }
+}
+
+impl<T> Drop for Receiver<T> {
+    fn drop(&mut self) {
+        self.shared.receivers.fetch_sub(1, Ordering::SeqCst);
     }
 }
 
 impl<T> Receiver<T> {
-    pub fn borrow(&self) -> Ref<'_, T> {
-        self.value.borrow()
+    fn new(shared: &Arc<Shared<T>>, seen_version: u64) -> Self {
+        shared.receivers.fetch_add(1, Ordering::SeqCst);
+        Self { shared: Arc::clone(shared), seen_version }
     }
 
-    pub fn borrow_and_update(&mut self) -> Ref<'_, T> {
-        self.value.borrow_and_update()
+    pub fn borrow(&self) -> RwLockReadGuard<'_, T> {
+        self.shared.read()
+    }
+
+    pub fn borrow_and_update(&mut self) -> RwLockReadGuard<'_, T> {
+        let value = self.shared.read();
+        self.seen_version = self.shared.version();
+        value
     }
 
     pub fn mark_changed(&mut self) {
-        self.value.mark_changed();
+        self.seen_version = self.seen_version.wrapping_sub(1);
     }
 
-    /// Waits for a value that was not seen yet. Fails once all senders are dropped.
+    /// Waits for a value that was not seen yet. Fails once all senders are dropped. Safe to cancel.
     pub async fn changed(&mut self) -> Result<(), RecvError> {
         loop {
             // This gets all notifications from now on, even before it is polled.
-            let notified = self.waiters.notified();
-            let is_unchanged = matches!(self.value.has_changed(), Ok(false));
-            if !is_unchanged {
-                return self.value.changed().await;
+            let notified = self.shared.waiters.notified();
+            let is_closed = self.shared.senders.load(Ordering::SeqCst) == 0;
+            if is_closed || self.shared.version() != self.seen_version {
+                break;
             }
             notified.await;
         }
+
+        // A receiver that always finds a change must still let other tasks run.
+        tokio::task::consume_budget().await;
+
+        let last_seen = std::mem::replace(&mut self.seen_version, self.shared.version());
+        if last_seen == self.seen_version { Err(RecvError(())) } else { Ok(()) }
     }
 
     /// Waits until the value meets a condition. Fails if the sender is dropped before.
@@ -109,7 +164,7 @@ pub struct OrderedWatch;
 impl Watch for OrderedWatch {
     type Sender<T: OptionalSend + OptionalSync> = Sender<T>;
     type Receiver<T: OptionalSend + OptionalSync> = Receiver<T>;
-    type Ref<'a, T: OptionalSend + 'a> = Ref<'a, T>;
+    type Ref<'a, T: OptionalSend + 'a> = RwLockReadGuard<'a, T>;
 
     fn channel<T: OptionalSend + OptionalSync>(value: T) -> (Sender<T>, Receiver<T>) {
         let sender = Sender::new(value);
@@ -119,21 +174,19 @@ impl Watch for OrderedWatch {
 }
 
 impl<T: OptionalSend + OptionalSync> WatchSender<OrderedWatch, T> for Sender<T> {
-    fn send(&self, value: T) -> Result<(), raft_watch::SendError<T>> {
-        self.value.send(value).map_err(|unsent| raft_watch::SendError(unsent.0))?;
-        self.waiters.0.notify_waiters();
+    fn send(&self, value: T) -> Result<(), SendError<T>> {
+        if self.0.receivers.load(Ordering::SeqCst) == 0 {
+            return Err(SendError(value));
+        }
+        self.send_replace(value);
         Ok(())
     }
 
     fn send_if_modified<F: FnOnce(&mut T) -> bool>(&self, modify: F) -> bool {
-        let is_modified = self.value.send_if_modified(modify);
-        if is_modified {
-            self.waiters.0.notify_waiters();
-        }
-        is_modified
+        self.modify(modify)
     }
 
-    fn borrow_watched(&self) -> Ref<'_, T> {
+    fn borrow_watched(&self) -> RwLockReadGuard<'_, T> {
         self.borrow()
     }
 
@@ -143,15 +196,15 @@ impl<T: OptionalSend + OptionalSync> WatchSender<OrderedWatch, T> for Sender<T> 
 }
 
 impl<T: OptionalSend + OptionalSync> WatchReceiver<OrderedWatch, T> for Receiver<T> {
-    async fn changed(&mut self) -> Result<(), raft_watch::RecvError> {
-        Self::changed(self).await.map_err(|_| raft_watch::RecvError(()))
+    fn changed(&mut self) -> impl Future<Output = Result<(), RecvError>> + Send {
+        Self::changed(self)
     }
 
-    fn borrow_watched(&self) -> Ref<'_, T> {
+    fn borrow_watched(&self) -> RwLockReadGuard<'_, T> {
         self.borrow()
     }
 
-    fn borrow_and_update(&mut self) -> Ref<'_, T> {
+    fn borrow_and_update(&mut self) -> RwLockReadGuard<'_, T> {
         Self::borrow_and_update(self)
     }
 }
