@@ -8,10 +8,18 @@ use rowlock_client::purchases;
 use rowlock_client::types::{BookingId, Change, ChangeKind, ShardId};
 use tokio::time::Instant;
 
+use crate::app::App;
+use crate::app::feed_ages::{FeedAges, WorkKind};
+
 /// Time for which a change is left to the request that began it.
 const ABANDONED_AFTER: Duration = Duration::from_secs(15);
 /// Each server waits up to this much longer, so that they don't all finish one change, and send its email, at once.
 const SPREAD_MS: u64 = 15_000;
+
+const CHANGES: WorkKind = WorkKind {
+    begun_by: root_of_beginning,
+    wait_max: ABANDONED_AFTER.saturating_add(Duration::from_millis(SPREAD_MS)),
+};
 
 #[derive(Debug, Default)]
 pub(crate) struct ChangeBacklog(Mutex<Backlog>);
@@ -30,20 +38,28 @@ impl ChangeBacklog {
     }
 
     pub(crate) fn observe(&self, change: &Change) {
-        if let ChangeKind::IntentAttached { booking, .. } = change.kind
-            && change.command == purchases::BEGIN_COMMAND
-        {
-            self.schedule_check(booking);
+        if let Some(root) = root_of_beginning(change) {
+            self.schedule_check(root);
         }
     }
 
     pub(crate) fn schedule_check(&self, root: BookingId) {
-        self.lock().roots.insert(root, next_check());
+        self.lock().roots.insert(root, next_check(Duration::ZERO));
     }
 
-    /// Like `schedule_check`, but keeps a check that is scheduled already.
-    pub(crate) fn schedule_first_check(&self, root: BookingId) {
-        self.lock().roots.entry(root).or_insert_with(next_check);
+    /// Schedules the roots that a scan has found by the age of their changes. Keeps checks that are scheduled already.
+    pub(crate) async fn schedule_found(
+        &self,
+        app: &App,
+        shard: ShardId,
+        mut roots: Vec<BookingId>,
+    ) {
+        roots.retain(|root| !self.lock().roots.contains_key(root));
+
+        let ages = FeedAges::read(app, shard, CHANGES, &roots).await;
+        for root in roots {
+            self.lock().roots.entry(root).or_insert_with(|| next_check(ages.of(root)));
+        }
     }
 
     pub(crate) fn schedule_scan(&self, shard: ShardId) {
@@ -61,7 +77,12 @@ impl ChangeBacklog {
     }
 }
 
-fn next_check() -> Instant {
-    let spread_ms = rand::random_range(0..SPREAD_MS);
-    Instant::now() + ABANDONED_AFTER + Duration::from_millis(spread_ms)
+fn root_of_beginning(change: &Change) -> Option<BookingId> {
+    let ChangeKind::IntentAttached { booking, .. } = change.kind else { return None };
+    (change.command == purchases::BEGIN_COMMAND).then_some(booking)
+}
+
+fn next_check(age: Duration) -> Instant {
+    let wait = ABANDONED_AFTER + Duration::from_millis(rand::random_range(0..SPREAD_MS));
+    Instant::now() + wait.saturating_sub(age)
 }

@@ -4,6 +4,7 @@ mod attempt;
 pub mod attributes;
 mod change_backlog;
 pub mod duties;
+pub(crate) mod feed_ages;
 pub mod fleet;
 pub(crate) mod job_leases;
 pub(crate) mod job_leftovers;

@@ -240,7 +240,7 @@ pub async fn round(app: &App, ahead: Duration) {
                 if roots.value.len() >= SCAN_PAGE {
                     backlog.schedule_scan(shard);
                 }
-                roots.value.into_iter().for_each(|root| backlog.schedule_first_check(root));
+                backlog.schedule_found(app, shard, roots.value).await;
             }
             // Nodes of earlier releases don't know the query, and have no such changes.
             Err(error) if error.code() == Some(ErrorCode::Malformed) => {}

@@ -261,6 +261,29 @@ async fn p6_abandoned_payment_ends_although_no_server_keeps_the_lease_for_long()
 }
 
 #[tokio::test(start_paused = true)]
+async fn p6_payment_in_a_backup_is_at_least_as_old_as_the_restored_feed() {
+    let (old, id, _) = left_behind(0).await;
+    let first = Server::over(old.cluster.restored().await, Arc::clone(&old.app.provider));
+    Running::as_holder(&first).await.kill();
+    assert_eq!(first.state(id).await, BookingState::Paying);
+
+    first.cluster.advance(PAST_LEASE_MS);
+    let _holding = Running::as_holder(&first.sibling()).await;
+    assert_eq!(first.state(id).await, BookingState::Held);
+}
+
+#[tokio::test(start_paused = true)]
+async fn p6_new_holder_leaves_a_recent_capture_to_its_server() {
+    let (shop, id, intent) = left_behind(2).await;
+    shop.cluster.advance(PAST_LEASE_MS);
+    shop.cluster.commit_authorized(id, 1, &intent, CLUSTER, request_key()).await.unwrap();
+
+    let _holding = Running::as_holder(&shop.sibling()).await;
+    assert_eq!(shop.state(id).await, BookingState::Capturing);
+    until_confirmed(&shop, id).await;
+}
+
+#[tokio::test(start_paused = true)]
 async fn p6_new_holder_leaves_each_payment_the_rest_of_its_time_also_on_a_busy_shard() {
     let (shop, old, _) = left_behind(0).await;
     let [young, repeated] = [shop.booking().await, shop.booking().await]

@@ -75,6 +75,23 @@ async fn server_that_starts_later_finishes_an_abandoned_correction() {
     .await;
 }
 
+#[tokio::test(start_paused = true)]
+async fn server_that_starts_later_does_not_wait_again_for_an_old_correction() {
+    let crashed = &Server::new();
+    let dates = subscription(crashed).await;
+    interrupt_correction(crashed, &dates).await;
+    crashed.cluster.advance(30_000);
+    // The cluster's time advances only with a change.
+    crashed.venue().await;
+
+    let server = &Server::resumed(crashed.cluster.copy(), "");
+    for _ in 0..5 {
+        tokio::time::sleep(Duration::from_secs(1)).await;
+        pending_changes::round(&server.app, Duration::ZERO).await;
+    }
+    assert_eq!(addresses(server, &dates).await, [SECOND; 3]);
+}
+
 #[tokio::test]
 async fn p4_repeat_of_an_interrupted_correction_does_not_undo_a_later_one() {
     let server = &Server::new();

@@ -17,14 +17,13 @@
 //! - The provider has refused a refund: whichever server holds the lease waits for an hour from then (`refund_refusals`).
 //! - Another server is still working on a payment: an attempt counts as abandoned only once that same attempt is
 //!   [`STALE_AFTER`] old, however late the feed is.
-//! - The lease keeps changing hands: a new holder reads the `ages` of the open attempts, so their time does not begin again.
+//! - The lease keeps changing hands: a new holder reads the ages of open attempts from the feed (`feed_ages`).
 //! - The lease ends during a round: running checks finish, no other begins, and the next round drops the shard's backlog.
 //! - The holder can't use a provider: it leaves its shards to servers that can (`withdrawal`).
 //! - An order has dates in several shards: each date is in the backlog of its own shard, and follows the lead's decision.
 //! - Servers of earlier releases reconcile every shard without a lease: that only costs calls.
 
 mod advance;
-mod ages;
 mod backlog;
 mod gauges;
 mod leases;

@@ -1,17 +1,19 @@
 //! Finds the payments and refunds that the feed has not shown to this server: those from before its lease, or from a gap.
-//! Each round reads one page of each shard's events, and the bookings of a few events.
+//! Each round reads one page of each shard's events, the bookings of a few events, and the ages of their open payments.
 
 use std::collections::BTreeMap;
 
 use api_base::place_counts::count_places;
 use futures_util::future::{join_all, try_join_all};
 use rowlock_client::Error;
-use rowlock_client::types::{BookingState, Event, EventId, EventState, ShardId};
+use rowlock_client::types::{
+    BookingId, BookingState, Change, ChangeKind, Event, EventId, EventState, MoneyChange, ShardId,
+};
 use rowlock_proto::ErrorCode;
 
-use super::ages::{Attempt, RecentStarts};
 use super::{Reconciler, STALE_AFTER};
 use crate::app::App;
+use crate::app::feed_ages::{FeedAges, WorkKind};
 use crate::money::payment::refunds;
 
 /// Limit of events whose bookings are read in one round.
@@ -19,6 +21,11 @@ const EVENTS_MAX: usize = 20;
 const PAGE_BOOKINGS: u32 = 500;
 /// Number of a shard's events that are checked in one round.
 const PAGE_EVENTS: u32 = 200;
+
+const PAYMENTS: WorkKind = WorkKind { begun_by: payment_begun_by, wait_max: STALE_AFTER };
+
+/// A booking, and the number of its open payment attempt.
+type Attempt = (BookingId, u32);
 
 impl Reconciler {
     /// Schedules a scan of an event for open payments, which may have started before this server began to follow the
@@ -82,9 +89,10 @@ impl Reconciler {
         }
 
         let reads = by_shard.iter().map(|(&shard, attempts)| async move {
-            let recent = RecentStarts::read(app, shard, attempts).await;
+            let bookings = Vec::from_iter(attempts.iter().map(|(booking, _)| *booking));
+            let ages = FeedAges::read(app, shard, PAYMENTS, &bookings).await;
             for &(booking, number) in attempts {
-                self.note_age(booking, number, recent.age_of((booking, number)));
+                self.note_age(booking, number, ages.of(booking));
             }
         });
         join_all(Vec::from_iter(reads)).await;
@@ -160,4 +168,14 @@ async fn has_open_payments(app: &App, event: &Event) -> Result<bool, Error> {
         Err(Error::Refused(_)) => Ok(false),
         Err(error) => Err(error),
     }
+}
+
+/// The capture counts as a beginning too, since it may follow minutes after the start, when the buyer has authenticated.
+fn payment_begun_by(change: &Change) -> Option<BookingId> {
+    if let ChangeKind::PaymentStarted { booking, .. }
+    | ChangeKind::Money { booking, change: MoneyChange::PaymentCommitted { .. } } = change.kind
+    {
+        return Some(booking);
+    }
+    None
 }
