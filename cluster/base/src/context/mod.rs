@@ -5,6 +5,7 @@
 
 mod choice;
 mod directory;
+pub mod inventory;
 pub mod saved;
 pub mod state;
 
@@ -17,6 +18,7 @@ use rowlock_tls::{Files, Tls};
 
 pub use self::choice::{Flags, Sources, overriding_variable};
 pub use self::directory::Directory;
+use self::inventory::Folder;
 use crate::reporter::Reporter;
 
 /// Environment variable that names the nodes for a whole session, as `--endpoints` does for one command.
@@ -51,6 +53,14 @@ impl Context {
     pub fn certs(&self) -> PathBuf {
         let own = self.named.as_ref().and(self.tls.as_ref()).and_then(|it| it.ca.parent());
         own.filter(|dir| dir.join("ca.key").exists()).unwrap_or(Path::new("certs")).to_owned()
+    }
+
+    /// The folder that `rowctl cluster init` wrote for this cluster, found by the path of the CA's certificate.
+    pub fn folder(&self) -> anyhow::Result<Option<Folder>> {
+        match &self.tls {
+            Some(files) if !self.endpoints.is_empty() => Folder::of_ca(&files.ca),
+            _ => Ok(None),
+        }
     }
 
     /// The token key in the folder that `rowctl cluster init` wrote for a context, or else the playground's.
