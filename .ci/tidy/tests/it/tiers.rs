@@ -134,7 +134,7 @@ fn make_targets_run_their_tiers_without_a_filter() {
         (".ci/checks/test", "cargo test --workspace --locked --no-fail-fast\n"),
         ("Makefile", "cargo test $(COMPARISON) --locked\n"),
         (".ci/checks/system", "nextest run --workspace --locked --test system\n"),
-        (".ci/checks/system", "cargo test --workspace --locked --test purchases || status=1\n"),
+        (".ci/checks/system", "cargo test --workspace --locked --test purchases\n"),
     ] {
         let text = fs::read_to_string(root().join(file)).unwrap();
         assert!(text.contains(command), "{file} lacks: {command}");
