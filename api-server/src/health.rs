@@ -8,6 +8,9 @@ use axum::http::request::Parts;
 use axum::http::{HeaderValue, header};
 use axum::response::{IntoResponse, Response};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::v1::api_server_health::Readiness;
+
+use crate::readiness;
 
 /// Liveness probe: succeeds as long as the process runs.
 pub(crate) async fn healthz(_: Call<()>) -> &'static str {
@@ -18,23 +21,19 @@ pub(crate) async fn healthz(_: Call<()>) -> &'static str {
 /// to stop. The server stays ready while only some shards answer, since it can sell their events as well as any other
 /// server can.
 pub(crate) async fn readyz(Call { app, .. }: Call<()>) -> Result<String, Problem> {
-    if app.is_stopping() {
-        return Err(Problem::new(ErrorCode::Unavailable, "this server is stopping"));
-    }
-    if app.index.has_failed() {
-        let detail = "this server has lost its search index; restart it to rebuild the index";
-        return Err(Problem::new(ErrorCode::Unavailable, detail));
-    }
-    if !app.index.is_ready() {
-        return Err(Problem::new(
-            ErrorCode::Unavailable,
-            "this server is still building its search index",
-        ));
-    }
-    let unavailable = app.quorum_check.unavailable_shards(&app.inventory, app.fleet.size()).await;
-    if unavailable.len() >= usize::try_from(app.inventory.shard_count()).unwrap_or(usize::MAX) {
-        return Err(Problem::new(ErrorCode::Unavailable, "no shard of the cluster answers"));
-    }
+    let unavailable = readiness::check(&app).await.map_err(|reason| {
+        let detail = match reason {
+            Readiness::Stopping => "this server is stopping",
+            Readiness::IndexLost => {
+                "this server has lost its search index; restart it to rebuild the index"
+            }
+            Readiness::IndexBuilding => "this server is still building its search index",
+            Readiness::NoShard => "no shard of the cluster answers",
+            Readiness::Unknown | Readiness::Ready => "this server is not ready",
+        };
+        Problem::new(ErrorCode::Unavailable, detail)
+    })?;
+
     let unavailable = unavailable.iter().map(|shard| format!("shard {shard} does not answer\n"));
     Ok(std::iter::once("ready\n".to_owned()).chain(unavailable).collect())
 }

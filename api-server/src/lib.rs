@@ -25,6 +25,7 @@ pub mod config;
 mod health;
 mod middleware;
 pub mod providers;
+mod readiness;
 mod registration;
 mod router;
 pub mod run;

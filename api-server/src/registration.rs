@@ -12,6 +12,7 @@ use api_base::{signing_keys, time};
 use futures_util::FutureExt as _;
 use rowlock_client::tls::Tls;
 use rowlock_proto::v1;
+use rowlock_proto::v1::api_server_health::Readiness;
 use rowlock_registry::presence::{self, Announcer};
 use rowlock_registry::{KeyFiles, Kind, PublicKey, Record, Secrets, Setup, Stored, recipients};
 use tokio::sync::Mutex;
@@ -20,6 +21,7 @@ use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
 use crate::config::Config;
+use crate::readiness;
 
 /// Short, so that a shard without a leader does not make this server look stopped.
 const CALL_TIME_MAX: Duration = Duration::from_secs(2);
@@ -31,12 +33,16 @@ const FAILURES_BEFORE_WARNING: u64 = 30;
 const READ_SPACING: Duration = Duration::from_millis(40);
 /// Longest pause between two reads by one server. A retired key is admitted for so long.
 const READ_PAUSE_MAX: Duration = Duration::from_secs(20);
+/// Pause between two looks at a search index that is being built.
+const INDEX_CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// A server as it registers itself.
 #[derive(Debug)]
 pub struct Registrant {
     /// Unique among the running servers.
     pub name: String,
+    /// The name in its certificate for the cluster. Empty without TLS.
+    pub certificate_name: String,
     pub setup: Setup,
     pub announcer: Announcer,
 }
@@ -45,7 +51,14 @@ impl Registrant {
     /// Returns the server that listens at `listen` on this machine.
     pub(crate) fn on_this_host(listen: SocketAddr, setup: Setup, tls: Option<Tls>) -> Self {
         let host = std::fs::read_to_string("/proc/sys/kernel/hostname").unwrap_or_default();
-        Self { name: format!("{}/{listen}", host.trim()), setup, announcer: Announcer::new(tls) }
+        let certificate_name = tls.as_ref().map(|tls| tls.identity().name().to_owned());
+
+        Self {
+            name: format!("{}/{listen}", host.trim()),
+            certificate_name: certificate_name.unwrap_or_default(),
+            setup,
+            announcer: Announcer::new(tls),
+        }
     }
 }
 
@@ -73,7 +86,7 @@ pub(crate) async fn start(
     registrant: Registrant,
     stop: CancellationToken,
 ) -> JoinHandle<()> {
-    let Registrant { name, setup, announcer } = registrant;
+    let Registrant { name, certificate_name, setup, announcer } = registrant;
     let announcement = v1::ApiServer {
         name,
         build: crate::version::BUILD.text.to_owned(),
@@ -82,6 +95,7 @@ pub(crate) async fn start(
     };
     let mut registration = Registration {
         app: app.clone(),
+        certificate_name,
         setup,
         announcer,
         announcement,
@@ -102,6 +116,7 @@ pub(crate) async fn start(
 
 struct Registration {
     app: App,
+    certificate_name: String,
     setup: Setup,
     announcer: Announcer,
     announcement: v1::ApiServer,
@@ -116,7 +131,18 @@ impl Registration {
     async fn run(&mut self, stop: &CancellationToken) {
         let mut uploads = self.app.pictures.latest();
         while let Some(pause) = stop.run_until_cancelled(self.round()).await {
-            stop.run_until_cancelled(tokio::time::timeout(pause, uploads.changed())).await;
+            let announced = self.announcement.health.as_ref().map(v1::ApiServerHealth::readiness);
+            let was_building = announced == Some(Readiness::IndexBuilding);
+
+            // A new server announces at once that it is ready, so that `rowctl doctor` agrees with `/readyz`.
+            let news = async {
+                tokio::select! {
+                    biased;
+                    _ = uploads.changed() => {}
+                    () = until_index_is_built(&self.app), if was_building => {}
+                }
+            };
+            stop.run_until_cancelled(tokio::time::timeout(pause, news)).await;
         }
         self.announcement.stopped = true;
         self.announce().await;
@@ -176,6 +202,14 @@ impl Registration {
 
     /// Returns the ids of the setups of running servers.
     async fn announce(&mut self) -> Option<BTreeSet<String>> {
+        // A shard that gave the record has answered. The others are asked only after a failure, which spares the nodes
+        // a query with each announcement.
+        let readiness = match self.failures {
+            0 => readiness::known(&self.app),
+            1.. => Box::pin(readiness::check(&self.app)).await.err().unwrap_or(Readiness::Ready),
+        };
+        self.announcement.health = Some(health(&self.app, readiness, &self.certificate_name));
+
         let app = &self.app;
         let nodes = app.inventory.map().nodes.into_iter().map(|node| node.addr).collect();
         let consumers = app.fleet.own_consumers();
@@ -220,5 +254,26 @@ impl Registration {
             self.announcement.missing_keys.push(missing);
         }
         self.app.metrics.set_keys_missing(self.announcement.missing_keys.len());
+    }
+}
+
+async fn until_index_is_built(app: &App) {
+    while readiness::known(app) == Readiness::IndexBuilding {
+        tokio::time::sleep(INDEX_CHECK_INTERVAL).await;
+    }
+}
+
+fn health(app: &App, readiness: Readiness, certificate_name: &str) -> v1::ApiServerHealth {
+    let down = app.provider.health().into_iter().filter(|&(_, is_up)| !is_up);
+    let failing_ms = app.provider.failing_for().as_millis();
+    let expiry = app.inventory.certificate_expiry();
+
+    v1::ApiServerHealth {
+        readiness: readiness.into(),
+        down_providers: down.map(|(name, _)| name.to_owned()).collect(),
+        payments_failing_ms: u64::try_from(failing_ms).unwrap_or(u64::MAX),
+        certificate_name: certificate_name.to_owned(),
+        certificate_expires_unix_s: expiry.map_or(0, |it| it.own_unix_s),
+        ca_expires_unix_s: expiry.map_or(0, |it| it.ca_unix_s),
     }
 }

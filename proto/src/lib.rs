@@ -13,6 +13,7 @@
 //! - Codes, slots, and the bytes of ids and seat maps never change their meaning; golden tests hold
 //!   them in place.
 
+pub mod api_servers;
 pub mod backup;
 #[cfg(feature = "grpc")]
 pub mod batch;

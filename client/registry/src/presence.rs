@@ -18,11 +18,17 @@ pub const fn is_running(server: &v1::ApiServer) -> bool {
     server.age_ms <= SILENCE_MS_MAX
 }
 
-/// Returns the newest announcement of each server, unless it has stopped in order.
-pub fn merge(lists: impl IntoIterator<Item = v1::ApiServers>) -> Vec<v1::ApiServer> {
+/// Returns the newest announcement of each server.
+pub fn newest(lists: impl IntoIterator<Item = v1::ApiServers>) -> Vec<v1::ApiServer> {
     let mut all: Vec<_> = lists.into_iter().flat_map(|list| list.servers).collect();
     all.sort_by(|one, other| (&one.name, one.age_ms).cmp(&(&other.name, other.age_ms)));
     all.dedup_by(|one, other| one.name == other.name);
+    all
+}
+
+/// Returns the newest announcement of each server, unless it has stopped in order.
+pub fn merge(lists: impl IntoIterator<Item = v1::ApiServers>) -> Vec<v1::ApiServer> {
+    let mut all = newest(lists);
     all.retain(|server| !server.stopped);
     all
 }

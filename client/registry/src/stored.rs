@@ -5,16 +5,16 @@ use rowlock_client::attributes::{AttributePatch, Holder};
 use rowlock_client::key::request_key;
 use rowlock_client::{CLUSTER, Client};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::api_servers::{NAME, NAME_KIND, REMOVED, REVISION};
 use rowlock_proto::version::ClusterVersion;
 
 use crate::record::Record;
 
-const REVISION: &str = "revision";
 const PARTS: [&str; 4] = ["part-0", "part-1", "part-2", "part-3"];
 const PART_BYTES_MAX: usize = 8_100;
 
 fn holder() -> Holder {
-    Holder::name("registry", "api-servers")
+    Holder::name(NAME_KIND, NAME)
 }
 
 /// The record as it was read.
@@ -34,7 +34,8 @@ impl Stored {
         } else {
             serde_json::from_str(&json).context(what)?
         };
-        let record = record.in_cluster(&hex::encode(client.map().cluster));
+        let mut record = record.in_cluster(&hex::encode(client.map().cluster));
+        record.are_servers_removed = attributes.get(REMOVED).is_some();
         Ok(Self { record, revision: attributes.parse(REVISION) })
     }
 
@@ -46,7 +47,8 @@ impl Stored {
         }
         let mut patch = AttributePatch::default()
             .only_if(REVISION, self.revision.map(|it| it.to_string()).as_deref())
-            .set(REVISION, self.revision.unwrap_or(0) + 1);
+            .set(REVISION, self.revision.unwrap_or(0) + 1)
+            .set_or_remove(REMOVED, record.are_servers_removed.then_some(true));
         let json = serde_json::to_string(record)?;
         let mut rest = json.as_str();
         for part in PARTS {

@@ -28,6 +28,12 @@ pub struct Report {
     /// The archiver's tasks by name, each with true if it is failing.
     #[serde(default)]
     pub tasks: BTreeMap<String, bool>,
+    /// Arrival of the report, by this node's clock.
+    #[serde(default)]
+    pub received_unix_ms: Option<u64>,
+    /// Expiry of the certificate with which the archiver sent the report.
+    #[serde(default)]
+    pub certificate_expires_unix_s: Option<u64>,
 }
 
 /// Reports by location.

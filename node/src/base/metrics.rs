@@ -129,6 +129,9 @@ metrics! {
     consumer_lag_seconds: Family<ConsumerLabel, Gauge<f64, AtomicU64>>,
     /// Charges whose booking is lost, and that are not settled; 0 unless this node leads shard 0
     lost_sales: Gauge,
+    /// 1 if the cluster has had API servers, and no operator has said that they are gone on purpose; only the leader of
+    /// one shard knows it
+    api_servers_expected: Gauge,
     /// Correction to this node's clock, according to a majority
     clock_offset_seconds: Gauge<f64, AtomicU64>,
     /// 1 while a majority has recently confirmed the clock
@@ -157,6 +160,10 @@ metrics! {
     last_backup_timestamp_seconds: Gauge<f64, AtomicU64>,
     /// Time up to which a log archive has the entries of all shards
     log_archive_covered_timestamp_seconds: Family<LocationLabel, Gauge>,
+    /// Time since the archiver of a location last reported to this node
+    log_archive_report_age_seconds: Family<LocationLabel, Gauge>,
+    /// When the certificate expires with which the archiver of a location last reported, in seconds since 1970
+    backup_certificate_expiration_timestamp_seconds: Family<LocationLabel, Gauge>,
     /// 1 while a log archive has a gap after the newest backup, or no backup
     log_archive_broken: Family<LocationLabel, Gauge>,
     /// Time up to which the files in a location restore all shards; 0: they restore nothing

@@ -79,6 +79,7 @@ impl Service {
     ) -> Result<Response<v1::StatusReply>, Status> {
         let reading = self.clock.reading(self.clock.now());
         let disk = self.health.disk_usage();
+        let superseded = self.health.successors.first().unwrap_or_default();
         Ok(Response::new(v1::StatusReply {
             node: self.here.0,
             cluster: Bytes::copy_from_slice(&self.map.borrow().layout.cluster.0),
@@ -93,6 +94,8 @@ impl Service {
             suspension: self.integrity.reported_suspension(),
             kept_stores: self.integrity.kept_stores(),
             take_over: self.take_over.get(),
+            successor: superseded.successor,
+            successor_location: superseded.location,
             commit: crate::base::BUILD.commit.to_owned(),
             is_development_build: crate::base::BUILD.is_development,
             cluster_version_max: self.versions.supported.number(),

@@ -18,6 +18,7 @@ use rowlock_core::codec;
 use rowlock_proto::v1;
 use rowlock_raft_store::raft_bytes;
 use rowlock_raft_store::types::Entry;
+use rowlock_tls::Caller;
 use tokio_util::sync::CancellationToken;
 use tonic::{Request, Response, Status};
 
@@ -96,6 +97,8 @@ impl Service {
         &self,
         request: Request<v1::ArchiveReport>,
     ) -> Result<Response<v1::ArchiveReportReply>, Status> {
+        let certificate_expires_unix_s =
+            request.extensions().get::<Caller>().and_then(Caller::expires_unix_s);
         let v1::ArchiveReport {
             location,
             archived,
@@ -117,13 +120,20 @@ impl Service {
             )));
         }
         let tasks = tasks.into_iter().map(|task| (task.name, task.is_failing)).collect();
+        let report = Report {
+            archived,
+            covered_unix_ms,
+            is_broken,
+            restorable_unix_ms,
+            tasks,
+            received_unix_ms: Some(self.clock.wall_us() / 1_000),
+            certificate_expires_unix_s,
+        };
+
         let taken = self.change(move |reports| {
             let fits = reports.len() < ARCHIVES_MAX || reports.contains_key(&location);
             if fits {
-                reports.insert(
-                    location,
-                    Report { archived, covered_unix_ms, is_broken, restorable_unix_ms, tasks },
-                );
+                reports.insert(location, report);
             }
             fits
         });

@@ -48,9 +48,15 @@ impl Successors {
         std::fs::write(data.join(FILE), text)
     }
 
-    pub fn alarm(&self) -> Option<v1::Alarm> {
+    /// Returns the report that the alarm is about.
+    pub fn first(&self) -> Option<v1::SuccessorReport> {
         let known = self.known();
         let (location, successor) = known.first_key_value()?;
+        Some(v1::SuccessorReport { location: location.clone(), successor: successor.clone() })
+    }
+
+    pub fn alarm(&self) -> Option<v1::Alarm> {
+        let v1::SuccessorReport { location, successor } = self.first()?;
         let detail =
             format!("cluster {successor} was restored from this cluster's backups in {location}");
         Some(v1::Alarm { kind: ALARM.to_owned(), detail, shard: None })

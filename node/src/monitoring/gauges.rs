@@ -88,7 +88,9 @@ impl Metrics {
         self.replicas_missing.get_or_create(&ShardLabel { shard }).set(missing);
     }
 
-    fn set_log_archives(&self, data: &Path) {
+    fn set_log_archives(&self, data: &Path, wall_ms: u64) {
+        self.log_archive_report_age_seconds.clear();
+        self.backup_certificate_expiration_timestamp_seconds.clear();
         self.log_archive_covered_timestamp_seconds.clear();
         self.log_archive_broken.clear();
         self.backup_restorable_timestamp_seconds.clear();
@@ -100,6 +102,14 @@ impl Metrics {
             self.log_archive_broken.get_or_create(&label).set(i64::from(report.is_broken));
             if let Some(ms) = report.restorable_unix_ms {
                 set(&self.backup_restorable_timestamp_seconds.get_or_create(&label), ms / 1_000);
+            }
+            if let Some(received_ms) = report.received_unix_ms {
+                let age_s = wall_ms.saturating_sub(received_ms) / 1_000;
+                set(&self.log_archive_report_age_seconds.get_or_create(&label), age_s);
+            }
+            if let Some(expires_s) = report.certificate_expires_unix_s {
+                let expiries = &self.backup_certificate_expiration_timestamp_seconds;
+                set(&expiries.get_or_create(&label), expires_s);
             }
             for (task, is_failing) in report.tasks {
                 let label = BackupTaskLabel { location: label.location.clone(), task };
@@ -207,7 +217,7 @@ impl Metrics {
         self.log_sync_waiters.set(gauge_value(syncs.waiters));
         self.log_sync_running_seconds.set(syncs.syncing.as_secs_f64());
         self.set_snapshots();
-        self.set_log_archives(data);
+        self.set_log_archives(data, wall_ms);
         self.set_resources(data);
         let mut text = rowlock_process::metrics::text();
         if prometheus_client::encoding::text::encode(&mut text, &self.registry).is_err() {

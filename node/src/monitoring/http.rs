@@ -62,6 +62,11 @@ impl NodeState {
     pub(crate) fn metrics_text(&self, _turn: &OwnedMutexGuard<()>) -> String {
         self.metrics.set_access(&self.access);
         self.metrics.set_store(self.store.engine());
+
+        let map = Arc::clone(&self.map.borrow());
+        let are_expected = super::api_servers::are_expected(&map, &self.groups);
+        self.metrics.api_servers_expected.set(i64::from(are_expected));
+
         self.metrics.render(&self.groups, &self.clock, self.store.sync_totals(), &self.data)
     }
 

@@ -14,6 +14,7 @@ use api_base::email::Email;
 use rowlock_client::types::ShardId;
 use rowlock_node::grpc::presence::{Service, WARM_UP};
 use rowlock_proto::v1;
+use rowlock_proto::v1::api_server_health::Readiness;
 use rowlock_registry::presence::{Announcer, Heard};
 use tokio::time::{advance, sleep};
 
@@ -117,6 +118,33 @@ async fn server_learns_of_a_search_from_the_feed_and_leaves_it_to_its_holder() {
 
     // A request could take the lease at one of the holder's checkpoints.
     assert_eq!(installation.count_for(LEASE / 2).await.refused_requests, 0);
+}
+
+#[tokio::test(start_paused = true)]
+async fn server_announces_why_it_is_not_ready() {
+    let mut installation = Installation::new();
+    installation.start_server().await;
+    assert_eq!(installation.announced_readiness(), Readiness::IndexBuilding);
+
+    // The index is built on threads that the paused time does not wait for.
+    let app = installation.servers[0].0.clone();
+    while !app.index.is_ready() {
+        sleep(Duration::from_millis(10)).await;
+    }
+    sleep(Duration::from_millis(500)).await;
+    assert_eq!(installation.announced_readiness(), Readiness::Ready);
+
+    *installation.node.unreachable.lock().unwrap() = (0..u32::from(SHARDS)).collect();
+    sleep(SETTLING).await;
+    assert_eq!(installation.announced_readiness(), Readiness::NoShard);
+
+    installation.node.unreachable.lock().unwrap().clear();
+    sleep(SETTLING).await;
+    assert_eq!(installation.announced_readiness(), Readiness::Ready);
+
+    app.index.mark_failed();
+    sleep(SETTLING).await;
+    assert_eq!(installation.announced_readiness(), Readiness::IndexLost);
 }
 
 const ADDRS: [&str; 3] = ["node-1", "node-2", "node-3"];

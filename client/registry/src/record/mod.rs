@@ -7,6 +7,7 @@
 //! - The cluster is restored: the ticket keys that were in use count by their public halves, through further restores.
 //! - A server has the secret of such a key: the key is an ordinary one again, so dropping it ends its codes.
 //! - A running server is taken for stopped: it adds its setup again.
+//! - An operator has removed all servers: their setups stay for backups, and the next server to run ends the removal.
 
 #[cfg(test)]
 mod tests;
@@ -107,6 +108,9 @@ pub struct Record {
     pub expected: BTreeMap<Kind, PublicKey>,
     /// Ticket keys that were in use before a restore, and whose secrets no server has shown since.
     pub restored: BTreeSet<PublicKey>,
+    /// True if the cluster is meant to run without API servers. It has an attribute of its own, which nodes read.
+    #[serde(skip)]
+    pub are_servers_removed: bool,
 }
 
 impl Record {
@@ -124,6 +128,7 @@ impl Record {
 
     /// Adds the setup of a running server. `upload` is a picture that it has not recorded yet.
     pub fn join(&mut self, own: &Setup, upload: Option<&str>) {
+        self.are_servers_removed = false;
         self.setups.retain(|it| !it.is_inherited);
         match self.setups.iter_mut().find(|it| it.id == own.id) {
             Some(known) if upload.is_some() => known.latest_picture = upload.map(str::to_owned),

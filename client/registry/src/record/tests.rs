@@ -111,3 +111,11 @@ fn setup_has_secrets_only_encrypted_and_takes_five_recipients() {
     assert!(for_so_many(7).is_err());
     assert_eq!(for_so_many(0).unwrap().encrypted_keys, "");
 }
+
+#[test]
+fn server_that_runs_again_ends_the_removal_of_all_servers() {
+    let mut record = selling();
+    record.are_servers_removed = true;
+    restart(&mut record, "1", "a");
+    assert_eq!(record, selling());
+}

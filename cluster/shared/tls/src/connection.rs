@@ -12,7 +12,7 @@ use tokio::io::{AsyncRead, AsyncWrite, BufReader, ReadBuf};
 use tokio::net::TcpStream;
 use tokio_rustls::TlsStream;
 
-use crate::certificate::Identity;
+use crate::certificate::{Certificate, Identity};
 use crate::explain::explain;
 
 /// ALPN name of the frames between nodes.
@@ -67,6 +67,12 @@ impl Caller {
 
     pub fn address(&self) -> Option<SocketAddr> {
         self.address
+    }
+
+    /// Returns when the caller's certificate expires, in seconds since 1970. `None`: the connection has no TLS.
+    pub fn expires_unix_s(&self) -> Option<u64> {
+        let leaf = self.peer.as_deref()?.chain().first()?;
+        Certificate::read(leaf).ok().map(|certificate| certificate.expires_unix_s)
     }
 }
 

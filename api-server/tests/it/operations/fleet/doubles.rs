@@ -97,7 +97,7 @@ impl presence::Transport for Nodes {
         let mut answers = Vec::new();
         for (addr, mut server) in requests {
             if self.are_earlier {
-                server.fleet = None;
+                (server.fleet, server.health) = (None, None);
             }
             if server.fleet.as_ref().is_some_and(|fleet| fleet.known_roster.is_some()) {
                 self.asked.lock().unwrap().push(addr.clone());

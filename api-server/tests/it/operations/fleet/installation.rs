@@ -20,10 +20,11 @@ use rowlock_api_server::background::{self, Registrant};
 use rowlock_client::transport::Transport;
 use rowlock_client::types::ShardId;
 use rowlock_client::{Client, Config};
+use rowlock_proto::v1::api_server_health::Readiness;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_registry::Setup;
 use rowlock_testkit::node::{ADDRESS, CLUSTER_ID, LocalNode};
-use tokio::time::sleep;
+use tokio::time::{Instant, sleep};
 use tokio_util::sync::CancellationToken;
 
 use super::doubles::{
@@ -122,6 +123,7 @@ impl Installation {
         let app = Box::pin(self.new_app()).await;
         let registrant = Registrant {
             name: format!("api-{}", self.servers.len()),
+            certificate_name: String::new(),
             setup: Setup::default(),
             announcer: self.presence.announcer(),
         };
@@ -131,6 +133,12 @@ impl Installation {
         Box::pin(background::start(app.clone(), config, transports, registrant, stop.clone()))
             .await;
         self.servers.push((app, stop));
+    }
+
+    /// Returns the readiness that the first server has announced.
+    pub(super) fn announced_readiness(&self) -> Readiness {
+        let listed = self.presence.services.lock().unwrap()[ADDRESS].list(Instant::now());
+        listed.servers[0].health.as_ref().unwrap().readiness()
     }
 
     /// Returns the number and holder of a consumer's lease in each shard.
