@@ -3,6 +3,7 @@
 //! This file owns the calls to single nodes, which a routing client must not make.
 
 pub mod accept_loss;
+pub mod api_record;
 pub mod bookings;
 pub mod certs;
 pub mod clock;

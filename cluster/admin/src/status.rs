@@ -1,12 +1,17 @@
 //! The state of every node, and of every shard's replicas.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::table::{or_dash, row, table};
 use rowlock_proto::v1;
 use serde::Serialize;
 
+use crate::diagnosis::facts::{Facts, Round};
+use crate::diagnosis::findings::Summary;
+use crate::diagnosis::span;
+use crate::diagnosis::target::Target;
 use crate::majority::{self, named};
 use crate::members::View;
 use crate::upgrade;
@@ -18,8 +23,11 @@ pub(crate) type Known = BTreeMap<u64, Option<v1::StatusReply>>;
 pub struct Status {
     pub nodes: Vec<Node>,
     pub shards: Vec<Shard>,
-    /// Why the cluster is not clean.
+    /// Why the nodes and shards are not clean. Only these decide the exit code, on which rolling restarts rely.
     pub problems: Vec<String>,
+    /// The API servers, and the faults that a quick look finds.
+    #[serde(flatten)]
+    pub summary: Option<Summary>,
 }
 
 #[derive(Debug, Serialize)]
@@ -79,7 +87,13 @@ pub struct Replica {
 
 pub async fn read(context: &Context) -> anyhow::Result<Status> {
     let map = crate::map(&context.endpoints()?).await?;
-    let known = crate::statuses(&map).await;
+    let quick_look = Box::pin(Facts::after(Round::default(), Target::of(context)?, map.clone()));
+    let (status, facts) = tokio::join!(Box::pin(read_nodes(&map)), quick_look);
+    Ok(Status { summary: Some(Summary::of(&facts)), ..status })
+}
+
+async fn read_nodes(map: &v1::ClusterMap) -> Status {
+    let known = crate::statuses(map).await;
     let again = map.nodes.iter().map(|node| async {
         let Some(Some(first)) = known.get(&node.node) else { return (node.node, None) };
         (node.node, Some(crate::status(&node.addr).await.unwrap_or_else(|_| first.clone())))
@@ -87,8 +101,8 @@ pub async fn read(context: &Context) -> anyhow::Result<Status> {
     let alive = map.nodes.iter().filter(|node| matches!(known.get(&node.node), Some(Some(_))));
     let looks = futures_util::future::join_all(alive.map(|node| crate::look(&node.addr)));
     let (later, looks) = tokio::join!(futures_util::future::join_all(again), looks);
-    let view = View::of(&map, looks.into_iter().flatten().collect());
-    Ok(build(&map, &later.into_iter().collect()).with_lag_behind(&known).with_zones(&view))
+    let view = View::of(map, looks.into_iter().flatten().collect());
+    build(map, &later.into_iter().collect()).with_lag_behind(&known).with_zones(&view)
 }
 
 impl Status {
@@ -259,7 +273,7 @@ pub fn build(map: &v1::ClusterMap, known: &Known) -> Status {
     let shards: Vec<Shard> = shards.collect();
     let mut problems = problems(known, &shards);
     problems.extend(majority::advice(&majority::lost(map, known)));
-    Status { nodes: nodes.collect(), shards, problems }
+    Status { nodes: nodes.collect(), shards, problems, summary: None }
 }
 
 /// Formats the status, for the terminal and for a debug bundle.
@@ -270,7 +284,7 @@ pub fn text(status: &Status) -> String {
             "ADDRESS",
             "ALIVE",
             "LEADS",
-            "UPTIME_MS",
+            "UPTIME",
             "CLOCK_CHECKED",
             "VERSION",
             "COMMIT",
@@ -283,7 +297,7 @@ pub fn text(status: &Status) -> String {
                 node.addr,
                 node.alive,
                 node.leads,
-                or_dash(node.uptime_ms),
+                or_dash(node.uptime_ms.map(|ms| span(Duration::from_millis(ms).as_secs_f64()))),
                 or_dash(node.clock_checked),
                 or_dash(node.version.as_ref()),
                 or_dash(node.commit.as_ref()),
@@ -307,7 +321,10 @@ pub fn text(status: &Status) -> String {
             ]
         }),
     );
-    let problems: String = status.problems.iter().map(|it| format!("\n{it}")).collect();
-    let gap = if problems.is_empty() { "" } else { "\n" };
-    format!("{nodes}\n\n{shards}{gap}{problems}")
+
+    let summary = status.summary.as_ref();
+    let api_servers = summary.map(|it| it.api_servers_text(usize::MAX)).unwrap_or_default();
+    let problems: String = status.problems.iter().map(|it| format!("{it}\n")).collect();
+    let verdict = summary.map(|it| it.verdict(!problems.is_empty())).unwrap_or_default();
+    format!("{nodes}\n\n{shards}\n\n{api_servers}{problems}{verdict}")
 }

@@ -2,6 +2,7 @@
 
 mod init;
 
+use rowlock_cluster_admin::api_record;
 use rowlock_cluster_admin::majority::named;
 use rowlock_cluster_admin::rebalance::{self, Move, Node, Report};
 use rowlock_cluster_base::context::Context;
@@ -42,11 +43,17 @@ enum Action {
         #[arg(long, value_name = "SHARDS", default_value_t = rebalance::PARALLEL, value_parser = clap::value_parser!(u16).range(1..))]
         parallel: u16,
     },
+    /// Record that all API servers are removed on purpose, so that `rowctl doctor` does not miss them.
+    ///
+    /// This lasts until a server runs again, and deletes nothing. A cluster with a folder does not need it: its cluster
+    /// file says which servers it has.
+    ForgetApiServers,
 }
 
 pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     let (dry_run, parallel) = match &args.action {
         Action::Init(args) => return init::run(args, context, output).await,
+        Action::ForgetApiServers => return forget_api_servers(context, output).await,
         Action::Rebalance { dry_run, parallel } => (*dry_run, *parallel),
     };
     let announce = |planned: &[Move]| {
@@ -59,6 +66,14 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
     let report = rebalance::rebalance(context, dry_run, parallel, announce).await?;
     output.show(&report, text)?;
     Ok(report.problems.is_empty())
+}
+
+async fn forget_api_servers(context: &Context, output: Output) -> anyhow::Result<bool> {
+    Box::pin(api_record::forget_servers(context)).await?;
+    output.show(&serde_json::json!({ "api_servers_expected": false }), |_| {
+        "The cluster expects no API servers until one runs again.".to_owned()
+    })?;
+    Ok(true)
 }
 
 fn text(report: &Report) -> String {

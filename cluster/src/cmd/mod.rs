@@ -89,7 +89,9 @@ pub enum Command {
     /// Each process gets ca.crt and its own two files: --tls-ca ca.crt --tls-cert node-1.crt --tls-key node-1.key. Keep
     /// ca.key off the servers.
     Cert(cert::Args),
-    /// Show nodes, shards and replicas.
+    /// Show nodes, shards, replicas and API servers.
+    ///
+    /// The last line names any fault that a quick check finds. The exit code depends only on the nodes and shards.
     Status,
     /// Diagnose a cluster, and suggest commands that fix its faults.
     ///
@@ -227,7 +229,8 @@ async fn dispatch(cli: Cli) -> anyhow::Result<bool> {
     let (context, is_local) = (flags.choose(sources, REPORTER)?, sources == Sources::Flags);
     if !is_local {
         // The context of a lost cluster must not stop commands that need none. The others fail when they connect.
-        let tls = if context.named.is_some() {
+        // `doctor` reports an expired certificate itself.
+        let tls = if context.named.is_some() || matches!(command, Command::Doctor(_)) {
             context.tls().unwrap_or_default()
         } else {
             context.tls()?

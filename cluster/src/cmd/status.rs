@@ -1,4 +1,4 @@
-//! `rowctl status`: every node and every shard's replicas.
+//! `rowctl status`: every node, every shard's replicas and every API server.
 
 use rowlock_cluster_admin::status;
 use rowlock_cluster_base::context::Context;

@@ -81,6 +81,22 @@ impl Rowctl {
         fault.cloned().unwrap_or_default()
     }
 
+    /// Runs the curing steps of a finding in a shell, as they are printed.
+    #[track_caller]
+    pub(crate) fn cure(&self, finding: &Value) {
+        let steps = finding["steps"].as_array().unwrap().iter();
+        let cures: Vec<_> = steps.filter(|step| step["kind"] == "cure").collect();
+        assert!(!cures.is_empty(), "{finding}");
+
+        let programs = Path::new(env!("CARGO_BIN_EXE_rowctl")).parent().unwrap();
+        let path = format!("{}:/usr/bin:/bin", programs.display());
+        for cure in cures {
+            let mut shell = Command::new("sh");
+            shell.args(["-c", cure["run"].as_str().unwrap()]);
+            run(shell.current_dir(&self.dir).env("PATH", &path)).exits(0);
+        }
+    }
+
     /// Runs `rowctl doctor` until its first fault is of this kind, and returns that. `None` waits for a healthy cluster.
     pub(crate) fn await_diagnosis(&self, kind: Option<&str>) -> Value {
         eventually(|| self.first_fault(), |fault| fault["kind"].as_str() == kind)

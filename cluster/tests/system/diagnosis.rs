@@ -65,6 +65,34 @@ fn doctor_names_dead_and_frozen_nodes_and_its_command_helps() {
     Rowctl::at(&cluster.dir, text(first, "/grpc")).await_diagnosis(Some("no-answer"));
 }
 
+#[test]
+fn cluster_whose_api_server_is_gone_is_not_healthy_until_it_is_back_or_forgotten() {
+    let cluster = Playground::start("--nodes 1");
+    cluster.await_diagnosis(None);
+    assert_eq!(cluster.json("status")["api_servers"][0]["state"], "ready");
+    cluster.run("cluster forget-api-servers").exits(1).notes("is running");
+
+    signal(&cluster.state()["apis"][0], Signal::SIGTERM);
+    let down = cluster.await_diagnosis(Some("api-server-down"));
+    cluster.run("status").exits(0).says("stopped").says("Not healthy: API server");
+    cluster.cure(&down);
+    cluster.await_diagnosis(None);
+    assert_eq!(cluster.json("top --once --interval 1")["api_servers"][0]["state"], "ready");
+
+    // A restarted node has forgotten all announcements, as it does after ten minutes.
+    signal(&cluster.state()["apis"][0], Signal::SIGKILL);
+    cluster.kill(1);
+    cluster.json("playground restart-node --node 1");
+    cluster.json("cert issue read-only monitor");
+    let monitor = Rowctl::at(&cluster.dir, &cluster.addr(1))
+        .with_certificate("playground/certs", "read-only-monitor");
+    monitor.await_diagnosis(Some("no-api-server"));
+
+    cluster.json("cluster forget-api-servers");
+    monitor.await_diagnosis(None);
+    cluster.run("keys list").exits(0).says("signing");
+}
+
 #[tokio::test]
 async fn top_and_log_levels_work_and_a_bundle_has_nothing_that_was_planted() {
     let cluster = Playground::named("zeldas-home");

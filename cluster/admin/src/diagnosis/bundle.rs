@@ -19,6 +19,7 @@ use anyhow::Context as _;
 use futures_util::future::join_all;
 use jiff::Timestamp;
 use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::context::inventory::{Inventory, Machine};
 use rowlock_cluster_base::error::usage;
 use rowlock_proto::v1;
 use serde::Serialize;
@@ -27,11 +28,12 @@ use tempfile::NamedTempFile;
 use zip::ZipWriter;
 use zip::write::SimpleFileOptions;
 
-use super::facts::{self, Facts, Silence, Target};
-use super::findings::Report;
+use super::facts::{self, Facts, Silence};
+use super::findings::{Report, Summary};
 use super::load::Load;
 use super::printable;
-use crate::status;
+use super::target::Target;
+use crate::status::{self, Status};
 
 /// Deadline for a node's log lines, which may be megabytes.
 const COLLECT_WAIT: Duration = Duration::from_secs(10);
@@ -75,7 +77,7 @@ impl Bundle {
         bundle.text("doctor.txt", report.text() + "\n");
         bundle.missing.extend(facts.silent.iter().map(|(addr, why)| format!("{addr}: {why}")));
         if facts.silent.is_empty() {
-            let status = facts.status();
+            let status = Status { summary: Some(Summary::of(facts)), ..facts.status() };
             bundle.json("status.json", &status)?;
             bundle.text("status.txt", status::text(&status) + "\n");
             let load = Load::between(&facts.map, &facts.earlier, &facts.later, facts.now);
@@ -148,16 +150,34 @@ fn members(facts: &Facts) -> Value {
 
 /// Removes free text from the facts, before anything is made of them.
 pub fn redact(facts: &mut Facts) {
-    let Target { playground, flags: _, certificate } = std::mem::take(&mut facts.target);
+    let Target { playground, processes, certificate, cluster, inventory, unreadable, .. } =
+        std::mem::take(&mut facts.target);
     facts.target = Target {
         playground: playground.map(|_| "DIR".to_owned()),
-        flags: String::new(),
+        // Findings take only numbers and ports from them.
+        processes,
         certificate: certificate.map(|(_, expiry)| ("ROLE NAME".to_owned(), expiry)),
+        cluster,
+        inventory: inventory.map(redact_inventory),
+        unreadable: unreadable.map(|_| REDACTED.to_owned()),
+        ..Target::default()
     };
+
     for reading in facts.earlier.0.values_mut().chain(facts.later.0.values_mut()).flatten() {
         reading.metrics.redact();
         reading.status = redact_status(std::mem::take(&mut reading.status));
     }
+}
+
+/// Keeps the machines' names, addresses and services, and leaves out logins, paths and the location of the backups.
+fn redact_inventory(inventory: Inventory) -> Inventory {
+    let machines = inventory.machines.into_iter().map(|machine| Machine {
+        ssh: machine.ssh.as_ref().map(|_| machine.address.clone()),
+        config_dir: "DIR".to_owned(),
+        data_dir: "DIR".to_owned(),
+        ..machine
+    });
+    Inventory { machines: machines.collect(), ..Inventory::default() }
 }
 
 /// Copies the fields that are known to be safe. A field that is added later stays out until it is named here.
@@ -200,6 +220,8 @@ fn redact_status(status: v1::StatusReply) -> v1::StatusReply {
         cluster: status.cluster,
         version: status.version,
         take_over: status.take_over.map(|it| v1::TakeOver { location: REDACTED.into(), ..it }),
+        successor: status.successor,
+        successor_location: REDACTED.into(),
         commit: status.commit,
         is_development_build: status.is_development_build,
         cluster_version_max: status.cluster_version_max,

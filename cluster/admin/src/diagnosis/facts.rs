@@ -2,21 +2,21 @@
 
 use std::collections::BTreeMap;
 use std::io::ErrorKind;
-use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures_util::future::join_all;
 use futures_util::stream::FuturesUnordered;
 use futures_util::{FutureExt as _, StreamExt as _};
 use jiff::Timestamp;
-use rowlock_cluster_base::context::{Context, ENDPOINTS};
+use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
 use rowlock_registry::presence;
-use rowlock_tls::Expiry;
 use tokio::time::{Instant, timeout, timeout_at};
 
+use super::api_servers::{self, Probe};
 use super::metrics::Metrics;
 use super::printable;
+use super::target::Target;
 use crate::integrity;
 use crate::members::View;
 use crate::status::{self, Known, Status};
@@ -188,49 +188,6 @@ async fn check_small_stores(map: &v1::ClusterMap, round: &Round) {
     }
 }
 
-/// The operator's way to this cluster, which the commands in findings repeat.
-#[derive(Clone, Debug, Default)]
-pub struct Target {
-    /// Directory of a playground, quoted for a shell.
-    pub playground: Option<String>,
-    /// Flags that select the cluster, each after a space. Those that the environment gives are left out.
-    pub flags: String,
-    /// Role and name of the operator's certificate, as `rowctl cert` takes them, and its expiry.
-    pub certificate: Option<(String, Expiry)>,
-}
-
-impl Target {
-    fn of(context: &Context) -> anyhow::Result<Self> {
-        let certificate = context.tls()?.map(|tls| {
-            let identity = tls.identity();
-            (format!("{} {}", identity.role(), quoted(identity.name())), tls.expiry())
-        });
-        if context.endpoints.is_empty() {
-            let dir = quoted(&context.directory().root().to_string_lossy());
-            let flags =
-                if context.data.is_some() { format!(" --data {dir}") } else { String::new() };
-            return Ok(Self { playground: Some(dir), flags, certificate });
-        }
-        if let Some(name) = &context.named {
-            let flags = format!(" --context {}", quoted(name));
-            return Ok(Self { playground: None, flags, certificate });
-        }
-        let mut given = vec![("endpoints", ENDPOINTS, PathBuf::from(context.endpoints.join(",")))];
-        if let Some(files) = context.tls.clone() {
-            given.push(("tls-ca", "ROWLOCK_TLS_CA", files.ca));
-            given.push(("tls-cert", "ROWLOCK_TLS_CERT", files.cert));
-            given.push(("tls-key", "ROWLOCK_TLS_KEY", files.key));
-        }
-        given.retain(|(_, name, value)| {
-            std::env::var_os(name).is_none_or(|it| Path::new(&it) != value)
-        });
-        let flag = |(flag, _, value): &(_, _, PathBuf)| {
-            format!(" --{flag} {}", quoted(&value.to_string_lossy()))
-        };
-        Ok(Self { playground: None, flags: given.iter().map(flag).collect(), certificate })
-    }
-}
-
 /// Returns `word` as one word of a shell command.
 pub fn quoted(word: &str) -> String {
     let is_plain = word.chars().all(|it| it.is_ascii_alphanumeric() || "/._-:,=+@%".contains(it));
@@ -257,40 +214,70 @@ pub struct Facts {
     pub silent: Vec<(String, Silence)>,
     pub map: v1::ClusterMap,
     pub view: View,
+    /// Empty after a quick look, which leaves out the findings that take two rounds.
     pub earlier: Round,
     /// Asked a second after the last answer of `earlier`.
     pub later: Round,
+    /// The last announcement of each API server, also of those that have stopped.
     pub api_servers: Vec<v1::ApiServer>,
+    /// True if no node has sent its announcements, so that nothing is known of API servers.
+    pub lacks_announcements: bool,
+    /// Answers of API servers by their URL.
+    pub probes: BTreeMap<String, Probe>,
     /// Set by a caller that has read a location, or tried to.
     pub restorable: Option<Result<Restorable, String>>,
 }
 
 impl Facts {
     pub async fn collect(context: &Context) -> anyhow::Result<Self> {
-        let (endpoints, target) = (context.endpoints()?, Target::of(context)?);
-        let now = Timestamp::now();
+        let (target, now) = (Target::of(context), Timestamp::now());
+        if let Ok(target) = &target
+            && target.is_locked_out(now)
+        {
+            let why = Silence::Other("your certificate has expired".to_owned());
+            let silent = context.endpoints.iter().map(|addr| (addr.clone(), why.clone()));
+            return Ok(Self::without_answers(target.clone(), silent.collect()));
+        }
+
+        let (endpoints, target) = (context.endpoints()?, target?);
         let map = match map(&endpoints).await {
             Ok(map) => map,
-            Err(silent) => return Ok(Self { now, target, silent, ..Self::default() }),
+            Err(silent) => return Ok(Self::without_answers(target, silent)),
         };
         let earlier = Round::ask(&map).await;
         tokio::join!(tokio::time::sleep(ROUND_PAUSE), check_small_stores(&map, &earlier));
+        Ok(Box::pin(Self::after(earlier, target, map)).await)
+    }
+
+    fn without_answers(target: Target, silent: Vec<(String, Silence)>) -> Self {
+        Self { now: Timestamp::now(), target, silent, lacks_announcements: true, ..Self::default() }
+    }
+
+    /// Asks the nodes for the round after `earlier`, and for all that is asked only once.
+    pub(crate) async fn after(earlier: Round, target: Target, map: v1::ClusterMap) -> Self {
+        let now = Timestamp::now();
         let looks = join_all(map.nodes.iter().map(|node| ask(crate::look(&node.addr))));
-        let servers = join_all(map.nodes.iter().map(|node| ask(crate::api_servers(&node.addr))));
-        let (later, looks, servers) = tokio::join!(Round::ask(&map), looks, servers);
-        let api_servers = presence::merge(servers.into_iter().flatten());
+        let lists = join_all(map.nodes.iter().map(|node| ask(crate::api_servers(&node.addr))));
+        let (later, looks, lists) = tokio::join!(Round::ask(&map), looks, lists);
         let view = View::of(&map, looks.into_iter().flatten().collect());
-        Ok(Self {
+
+        let lacks_announcements = lists.iter().all(Result::is_err);
+        let announced = presence::newest(lists.into_iter().flatten());
+        let probes = Box::pin(api_servers::probe(&target, &announced)).await;
+
+        Self {
             now,
             target,
             silent: Vec::new(),
             map,
             view,
-            api_servers,
+            api_servers: announced,
+            lacks_announcements,
+            probes,
             earlier,
             later,
             restorable: None,
-        })
+        }
     }
 
     /// Returns what `rowctl status` would show. A replica's lag is what it still lacked a second later.

@@ -7,6 +7,7 @@ use rowlock_proto::{EventId, v1};
 use serde::Serialize;
 
 use super::facts::{Reading, Round};
+use super::findings::Summary;
 use super::metrics::Series;
 use super::printable;
 use crate::status;
@@ -20,6 +21,9 @@ pub struct Load {
     pub shards: Vec<Shard>,
     /// The busiest comes first.
     pub events: Vec<Event>,
+    /// The API servers, and the faults.
+    #[serde(flatten)]
+    pub summary: Option<Summary>,
 }
 
 #[derive(Debug, Default, Serialize)]
@@ -170,7 +174,7 @@ impl Load {
             leads: node.leads,
             ..later.get(node.id).map(|it| measure(it, intervals.get(&node.id))).unwrap_or_default()
         });
-        Self { time, nodes: nodes.collect(), shards, events: Vec::new() }
+        Self { time, nodes: nodes.collect(), shards, events: Vec::new(), summary: None }
     }
 }
 

@@ -23,7 +23,7 @@ pub struct Args {
     /// Seconds between refreshes.
     #[arg(long, value_name = "SECONDS", default_value_t = 2, value_parser = clap::value_parser!(u64).range(1..=3600))]
     interval: u64,
-    /// Number of events to show. The live view of a terminal also shows only this many shards.
+    /// Number of events to show. The live view of a terminal also shows only this many shards and API servers.
     #[arg(long, default_value_t = 10, value_parser = clap::value_parser!(u32).range(1..=100))]
     rows: u32,
 }
@@ -48,7 +48,7 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
     Ok(has_answers || !args.once)
 }
 
-fn text(load: &Load, shards_max: usize) -> String {
+fn text(load: &Load, rows_max: usize) -> String {
     let number = |value: Option<f64>, digits: usize| {
         value.map_or_else(|| "-".to_owned(), |value| format!("{value:.digits$}"))
     };
@@ -71,7 +71,7 @@ fn text(load: &Load, shards_max: usize) -> String {
     });
     let head = ["NODE", "LEADS", "CPU_%", "MEM_MIB", "FREE_MIB", "SYNC_MS", "CMD/S", "STATE"];
     let nodes = table(&head, nodes);
-    let shards = load.shards.iter().take(shards_max).map(|shard| {
+    let shards = load.shards.iter().take(rows_max).map(|shard| {
         let slowest = shard.lag_node.map(|node| format!(" (node {node})")).unwrap_or_default();
         row![
             shard.id,
@@ -85,7 +85,7 @@ fn text(load: &Load, shards_max: usize) -> String {
     });
     let head = ["SHARD", "LEADER", "CMD/S", "OVERLOADED/S", "QUEUE", "WAIT_MS", "LAG"];
     let mut shards = table(&head, shards);
-    if let Some(more @ 1..) = load.shards.len().checked_sub(shards_max) {
+    if let Some(more @ 1..) = load.shards.len().checked_sub(rows_max) {
         shards += &format!("\n and {more} more; --rows shows them");
     }
     let events = load.events.iter().map(|event| {
@@ -93,5 +93,9 @@ fn text(load: &Load, shards_max: usize) -> String {
         row![event.id, event.shard, number(Some(event.commands_per_s), 1), name]
     });
     let events = table(&["EVENT", "SHARD", "CMD/S", "NAME"], events);
-    format!("{:.0}\n\n{nodes}\n\n{shards}\n\n{events}", load.time)
+
+    let summary = load.summary.as_ref();
+    let api_servers = summary.map(|it| it.api_servers_text(rows_max)).unwrap_or_default();
+    let verdict = summary.map(|it| it.verdict(false)).unwrap_or_default();
+    format!("{:.0}\n\n{nodes}\n\n{shards}\n\n{api_servers}{events}\n\n{verdict}", load.time)
 }

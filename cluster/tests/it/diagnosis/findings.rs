@@ -12,8 +12,10 @@ use rowlock_proto::v1;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_tls::Expiry;
 
-const NOW_S: u32 = 1_800_000_000;
-const DAY_S: u32 = 86_400;
+use crate::diagnosis::commands::check_commands;
+
+pub(crate) const NOW_S: u32 = 1_800_000_000;
+pub(crate) const DAY_S: u32 = 86_400;
 const NODES: [u64; 3] = [1, 2, 3];
 
 /// Returns three nodes with two shards. Node 1 leads shard 0, and node 2 leads shard 1.
@@ -69,22 +71,22 @@ pub(crate) fn both(facts: &mut Facts, node: u64, change: impl Fn(&mut Reading)) 
     change(reading(&mut facts.later, node));
 }
 
-fn all(facts: &mut Facts, change: impl Fn(&mut Reading)) {
+pub(crate) fn all(facts: &mut Facts, change: impl Fn(&mut Reading)) {
     NODES.into_iter().for_each(|node| both(facts, node, &change));
 }
 
-fn silence(facts: &mut Facts, node: u64, why: Silence) {
+pub(crate) fn silence(facts: &mut Facts, node: u64, why: Silence) {
     facts.earlier.0.insert(node, Err(why.clone()));
     facts.later.0.insert(node, Err(why));
     facts.view.up.remove(&node);
 }
 
-fn metrics(facts: &mut Facts, node: u64, text: &str) {
+pub(crate) fn metrics(facts: &mut Facts, node: u64, text: &str) {
     both(facts, node, |it| it.metrics = Metrics::parse(text));
 }
 
 /// Makes a node look as it does without connections to others.
-fn isolate(node: &mut Reading) {
+pub(crate) fn isolate(node: &mut Reading) {
     node.status.clock_checked = false;
     node.status.replicas.iter_mut().for_each(|it| it.role = "candidate".to_owned());
 }
@@ -99,7 +101,7 @@ fn refuse(facts: &mut Facts, by: u64, node: u64, reason: &str) {
     both(facts, by, |it| it.status.refused_nodes.push(refused.clone()));
 }
 
-fn raise(node: &mut Reading, kind: &str, shard: Option<u32>) {
+pub(crate) fn raise(node: &mut Reading, kind: &str, shard: Option<u32>) {
     node.status.alarms.push(v1::Alarm { kind: kind.into(), detail: "\u{1b}[2J".into(), shard });
 }
 
@@ -116,7 +118,7 @@ fn check_manual(manual: &str) {
 /// Checks the findings' kinds and nodes, advice being marked with `?`. All their commands must be valid, and `command`
 /// among them.
 #[track_caller]
-fn check(change: impl FnOnce(&mut Facts), expected: &[&str], command: &str) {
+pub(crate) fn check(change: impl FnOnce(&mut Facts), expected: &[&str], command: &str) {
     let mut facts = healthy();
     change(&mut facts);
     let report = Report::of(&facts);
@@ -131,12 +133,8 @@ fn check(change: impl FnOnce(&mut Facts), expected: &[&str], command: &str) {
     for finding in &report.findings {
         check_manual(&finding.manual);
         assert!(!finding.steps.is_empty(), "{text}");
-        for step in finding.steps.iter().filter(|step| step.run.starts_with("rowctl ")) {
-            let words = step.run.split(' ').take_while(|word| *word != ">");
-            let parsed = <rowlock_cluster::cmd::Cli as clap::Parser>::try_parse_from(words);
-            assert!(parsed.is_ok(), "{}: {parsed:?}", step.run);
-        }
     }
+    check_commands(&facts);
 }
 
 #[test]
@@ -148,11 +146,11 @@ fn api_servers_are_listed_with_their_versions_silence_and_keys() {
                 build: "0.2.0".into(),
                 ..Default::default()
             };
-            facts.api_servers = vec![server("a/8080"), server("b\u{1b}")];
+            facts.api_servers = vec![server("a/10.0.0.8:8080"), server("b\u{1b}/10.0.0.9:8080")];
             change(&mut facts.api_servers[1]);
         }
     };
-    check(second(|_| ()), &[], "a/8080");
+    check(second(|_| ()), &[], "a/10.0.0.8:8080");
     check(second(|it| it.age_ms = 11_000), &["?api-server-silent"], "11 seconds");
     let all_silent = |facts: &mut Facts| {
         second(|it| it.age_ms = 11_000)(facts);
@@ -422,7 +420,7 @@ fn certificate_is_advice_for_a_month_and_a_fault_for_three_days() {
         facts.target.certificate = Some(("operator ann".to_owned(), expiry));
         NODES.into_iter().for_each(|node| silence(facts, node, Silence::Other("alert".into())));
     };
-    check(own, &["certificate-expiring", "no-answer"], "rowctl cert renew operator ann");
+    check(own, &["certificate-expiring"], "rowctl cert renew operator ann");
 }
 
 #[test]

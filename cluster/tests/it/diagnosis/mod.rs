@@ -1,6 +1,10 @@
 //! Tests of `admin/src/diagnosis`.
 
+mod api_servers;
+mod backup_service;
 mod bundle;
+mod certificates;
+mod commands;
 mod facts;
 mod findings;
 mod load;

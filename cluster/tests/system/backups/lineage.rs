@@ -130,7 +130,8 @@ async fn restore_beside_a_running_cluster_warns_and_raises_its_alarm() {
     archiver.ready(|it| it.stderr.contains("archiving to"));
 
     new.run("backup restore all").exits(0).notes("is still running");
-    old.await_diagnosis(Some("superseded"));
+    let steps = old.await_diagnosis(Some("superseded"))["steps"].to_string();
+    assert!(steps.contains("/all bbbb"), "the successor is not named: {steps}");
     drop(archiver);
     new.back_up();
     new.json("backup prune all --keep-last 1");

@@ -43,6 +43,16 @@ fn doctor_notices_a_backup_that_is_deleted_under_the_archiver() {
     await_line(&mut archiver, "archiving to", 1);
     let intact = eventually(|| cluster.json("doctor"), |it| it["backups"][0].is_object());
 
+    cluster.json("debug bundle bundle.zip");
+    let bundle = fs::File::open(cluster.dir.join("bundle.zip")).unwrap();
+    let mut bundle = zip::ZipArchive::new(bundle).unwrap();
+    let metrics = std::io::read_to_string(bundle.by_name("nodes/1/metrics.txt").unwrap()).unwrap();
+    for name in
+        ["log_archive_report_age_seconds{", "backup_certificate_expiration_timestamp_seconds{"]
+    {
+        assert!(metrics.contains(name), "{name}");
+    }
+
     fs::remove_file(backups(&cluster)[0].join("shard-0000.snapshot")).unwrap();
     let fault = cluster.await_diagnosis(Some("archive-broken"));
     assert!(text(&fault, "/what").contains("would lose everything"), "{fault}");

@@ -1,160 +1,285 @@
-//! The API servers that have announced themselves to the nodes, and findings about them.
+//! Checks of API servers: that the expected ones run, and that they can sell.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::time::Duration;
 
-use rowlock_cluster_base::table::{or_dash, row, table};
-use rowlock_cluster_base::version::BUILD;
+use rowlock_proto::v1;
+use rowlock_proto::v1::api_server_health::Readiness;
 use rowlock_registry::Kind;
-use rowlock_registry::presence::is_running;
-use serde::Serialize;
 
-use super::{Checks, Finding, Severity};
-use crate::diagnosis::facts::{Facts, quoted};
-use crate::diagnosis::printable;
-use crate::upgrade::earlier_api_servers;
+use super::{Checks, Finding, Severity, span};
+use crate::diagnosis::api_servers::{ApiServer, State, are_listed};
+use crate::diagnosis::commands::Service;
+use crate::diagnosis::facts::quoted;
+use crate::majority::named;
 
+const MANUAL: &str = "operate/monitoring.md#an-api-server-does-not-sell";
 const KEYS_MANUAL: &str = "operate/security.md#missing-keys";
-
-/// Servers before release 0.2.0 tell neither their version nor their keys.
-#[derive(Debug, Serialize)]
-pub struct ApiServer {
-    name: String,
-    version: Option<String>,
-    running: bool,
-    keys_fit: Option<bool>,
-}
-
-/// Names the servers of earlier releases, if any is too old to announce itself.
-///
-/// Nodes name a server by its process, and announcements by its port, so only their numbers can be compared.
-pub(super) fn unannounced(facts: &Facts) -> BTreeSet<String> {
-    let earlier = earlier_api_servers(facts.later.readings().map(|(_, reading)| &reading.status));
-    let announced =
-        facts.api_servers.iter().filter(|server| !server.build.starts_with(BUILD.version));
-
-    if earlier.len() > announced.count() { earlier } else { BTreeSet::new() }
-}
-
-pub(super) fn list(facts: &Facts) -> Vec<ApiServer> {
-    let announced = facts.api_servers.iter().map(|it| ApiServer {
-        name: printable(&it.name),
-        version: Some(printable(&it.build)),
-        running: is_running(it),
-        keys_fit: Some(it.missing_keys.is_empty()),
-    });
-    let earlier = unannounced(facts).into_iter().map(|name| ApiServer {
-        name: printable(&name),
-        version: None,
-        running: true,
-        keys_fit: None,
-    });
-    announced.chain(earlier).collect()
-}
-
-pub(super) fn text(servers: &[ApiServer]) -> String {
-    if servers.is_empty() {
-        return String::new();
-    }
-    let rows = servers.iter().map(|it| {
-        let keys = it.keys_fit.map(|fit| if fit { "fit" } else { "differ" });
-        let state = if it.running { "running" } else { "silent" };
-        row![it.name, it.version.as_deref().unwrap_or("an earlier release"), state, or_dash(keys)]
-    });
-    table(&["API SERVER", "VERSION", "STATE", "KEYS"], rows) + "\n\n"
-}
 
 fn retire<'a>(ids: impl IntoIterator<Item = &'a String>) -> String {
     ids.into_iter().fold("keys retire".to_owned(), |line, id| format!("{line} {}", quoted(id)))
 }
 
-impl Checks<'_> {
-    pub(super) fn api_servers(&mut self) {
-        let (running, silent): (Vec<_>, Vec<_>) =
-            self.facts.api_servers.iter().partition(|it| is_running(it));
+impl<'a> Checks<'a> {
+    /// Returns the running servers with their announcements.
+    fn announcing(&self) -> impl Iterator<Item = (&'a ApiServer, &'a v1::ApiServer)> + use<'a> {
+        let running = self.servers.iter().filter(|server| server.running);
+        running.filter_map(|server| Some((server, server.announcement.as_ref()?)))
+    }
 
-        let differing = || running.iter().filter(|it| !it.missing_keys.is_empty());
-        let missing: BTreeMap<_, _> =
-            differing().flat_map(|it| &it.missing_keys).map(|it| (&it.kind, &it.id)).collect();
-        if !missing.is_empty() {
-            let names: Vec<_> = differing().map(|it| it.name.as_str()).collect();
-            let what = format!("the keys of API server {} don't fit the cluster", names.join(", "));
-            let why = Kind::ALL.into_iter().filter_map(|kind| {
-                Some(format!(
-                    "Without {kind} key {}, {}.",
-                    missing.get(&kind.to_string())?,
-                    kind.loss()
-                ))
-            });
-            // The newest keys in the location may be the wrong ones by now.
-            let unpack = &missing.values().fold(
-                "rowctl backup unpack LOCATION --identity backup.key --keys-to keys".to_owned(),
-                |line, id| format!("{line} --with-key {}", quoted(id)),
-            );
-            let finding = Finding::new(
-                "api-keys-differ",
-                KEYS_MANUAL,
-                &what,
-                &Vec::from_iter(why).join(" "),
-            )
+    /// Returns the services of all running servers. Without any, it returns one whose host is not known.
+    pub(super) fn api_services(&self) -> Vec<Service<'a>> {
+        let running = self.servers.iter().filter(|server| server.running);
+        let mut services: Vec<_> = running.map(|it| self.commands.api_server(it)).collect();
+        if services.is_empty() && !are_listed(&self.facts.target) {
+            services.push(self.commands.api_server_at(None));
+        }
+        services
+    }
+
+    fn is_any_selling(&self) -> bool {
+        self.servers.iter().any(|server| server.state.is_selling())
+    }
+
+    fn effect(&self) -> &'static str {
+        match self.is_any_selling() {
+            true => "The other servers sell meanwhile.",
+            false => "No other server can sell, so the shop is down.",
+        }
+    }
+
+    pub(super) fn api_servers(&mut self) {
+        for server in self.servers {
+            let finding = match server.state {
+                State::Ready | State::Running | State::Unknown => None,
+                State::Stopped | State::Missing => Some(self.down(server)),
+                State::Silent => Some(self.silent(server)),
+                // A server waits for the shards, and is ready again once they are.
+                State::NotReady => self.explained_shards.is_empty().then(|| self.unready(server)),
+                State::PaymentsFailing => Some(self.failing_payments(server)),
+            };
+            self.findings.extend(finding);
+        }
+
+        self.too_few_api_servers();
+        self.no_api_server();
+        self.missing_keys();
+        self.restored_keys();
+        self.mixed_api_versions();
+    }
+
+    fn down(&self, server: &ApiServer) -> Finding {
+        let service = self.commands.api_server(server);
+        let (cause, cure) = match (server.state, &server.probe) {
+            (State::Stopped, _) => {
+                ("It was stopped, or has ended after an error.", service.start())
+            }
+            (_, Some(_)) => (
+                "It answers at its address, but no node has heard from it: it reaches none, or serves another cluster.",
+                service.restart(),
+            ),
+            (_, None) => (
+                "No node has heard from it lately: it was never started, fails to start, hangs, or reaches no node.",
+                service.restart(),
+            ),
+        };
+
+        let (what, why) =
+            (format!("{} is down", server.title()), format!("{cause} {}", self.effect()));
+        Finding::new("api-server-down", MANUAL, &what, &why)
+            .cure("Start it", &cure)
+            .look("If it stops again, its log says why", &service.log())
+    }
+
+    fn silent(&self, server: &ApiServer) -> Finding {
+        let age_ms = server.announcement.as_ref().map_or(0, |announcement| announcement.age_ms);
+        let silence = span(Duration::from_millis(age_ms).as_secs_f64());
+        let what = format!("{} has been silent for {silence}", server.title());
+
+        // An orchestrator replaces a server by one of another name, so nobody misses an unlisted one while others run.
+        let is_last = !are_listed(&self.facts.target) && !self.servers.iter().any(|it| it.running);
+        let (severity, effect) = match server.number.is_some() || is_last {
+            true => (Severity::Fault, self.effect()),
+            false => (Severity::Advice, "It is forgotten after ten minutes."),
+        };
+
+        let service = self.commands.api_server(server);
+        let why = format!("It crashed, hangs, or reaches no node. {effect}");
+        let finding = Finding::new("api-server-silent", MANUAL, &what, &why);
+        let finding = match severity {
+            Severity::Fault => finding.cure("Restart it", &service.restart()),
+            Severity::Advice => finding,
+        };
+        finding.look("Read its log", &service.log()).severity(severity)
+    }
+
+    fn unready(&self, server: &ApiServer) -> Finding {
+        let service = self.commands.api_server(server);
+        let reason = server.reason.as_deref().unwrap_or_default();
+        let what = format!("{} is not ready: {reason}", server.title());
+        let why = format!("Load balancers send it no buyers. {}", self.effect());
+        let finding = Finding::new("api-server-not-ready", MANUAL, &what, &why);
+
+        let readiness = server.health().map(v1::ApiServerHealth::readiness);
+        if !matches!(readiness, Some(Readiness::IndexBuilding | Readiness::Stopping)) {
+            return finding
+                .cure("Restart it", &service.restart())
+                .look("Read its log", &service.log());
+        }
+
+        // Both pass by themselves, and a restart would only prolong them.
+        let severity = if self.is_any_selling() { Severity::Advice } else { Severity::Fault };
+        finding
+            .look("Wait for it, and read its log", &service.log())
+            .step("If it does not get further, restart it", &service.restart())
+            .severity(severity)
+    }
+
+    fn failing_payments(&self, server: &ApiServer) -> Finding {
+        let service = self.commands.api_server(server);
+        let reason = server.reason.as_deref().unwrap_or_default();
+        let what = format!("payments fail on {}: {reason}", server.title());
+        let why = "The provider is down, can't be reached from there, or refuses the server's key. Buyers can't pay \
+                   with it there, and its refunds wait.";
+
+        let manual = "operate/api-servers.md#stuck-payments-and-refunds";
+        let finding = Finding::new("payments-failing", manual, &what, why)
+            .look("Its log has the provider's answers", &service.log());
+        match service.machine() {
+            Some(_) => finding.cure(
+                "Unless the provider itself is down, give the server the key and settings of the cluster file",
+                &service.restart(),
+            ),
+            None => finding.step("After correcting its key or settings, restart it", &service.restart()),
+        }
+    }
+
+    fn too_few_api_servers(&mut self) {
+        let unknown: Vec<_> = self.servers.iter().filter(|it| it.state == State::Unknown).collect();
+        let Some(first) = unknown.first() else { return };
+
+        let names = unknown.iter().map(|server| server.machine.as_ref().unwrap_or(&server.name));
+        let what = format!("an API server is down on one of {}", named("machine", names));
+        let why = "Fewer servers run than are expected. Those of earlier releases do not say which machine they are on.";
+        let finding = Finding::new("api-server-down", MANUAL, &what, why)
+            .cure("Start it", &self.commands.api_server(first).start());
+        self.findings.push(finding);
+    }
+
+    /// Finds that the last server is gone, in a cluster whose servers nothing lists.
+    fn no_api_server(&mut self) {
+        let facts = self.facts;
+        if are_listed(&facts.target) || facts.lacks_announcements || !self.servers.is_empty() {
+            return;
+        }
+
+        // Nodes of 0.2.0 lack the metric, and know only the servers that have stopped in the last ten minutes.
+        let recorded = self.series("rowlock_api_servers_expected").map(|(_, it)| it.value);
+        let recorded = recorded.reduce(f64::max).map(|value| value > 0.0);
+        if !recorded.unwrap_or(!facts.api_servers.is_empty()) {
+            return;
+        }
+
+        let why =
+            "This cluster has had API servers, and the nodes hear from none. So the shop is down.";
+        let mut finding = Finding::new("no-api-server", MANUAL, "no API server runs", why);
+        for stopped in facts.api_servers.iter().map(ApiServer::announced) {
+            let start = self.commands.api_server(&stopped).start();
+            finding = finding.cure(&format!("Start {}", stopped.title()), &start);
+        }
+        if facts.api_servers.is_empty() {
+            let start = self.commands.api_server_at(None).start();
+            finding = finding.step("On the machine of each API server, start it", &start);
+        }
+
+        let forget = self.rowctl("cluster forget-api-servers");
+        self.findings.push(finding.step("If you have removed them all on purpose", &forget));
+    }
+
+    fn missing_keys(&mut self) {
+        let differing: Vec<_> =
+            self.announcing().filter(|(_, it)| !it.missing_keys.is_empty()).collect();
+        let missing = differing.iter().flat_map(|&(_, announcement)| &announcement.missing_keys);
+        let missing: BTreeMap<&String, &String> = missing.map(|it| (&it.kind, &it.id)).collect();
+        if missing.is_empty() {
+            return;
+        }
+
+        let names: Vec<_> = differing.iter().map(|(server, _)| server.name.as_str()).collect();
+        let what = format!("the keys of API server {} don't fit the cluster", names.join(", "));
+        let losses = Kind::ALL.into_iter().filter_map(|kind| {
+            let id = missing.get(&kind.to_string())?;
+            Some(format!("Without {kind} key {id}, {}.", kind.loss()))
+        });
+        let why = Vec::from_iter(losses).join(" ");
+        let mut finding = Finding::new("api-keys-differ", KEYS_MANUAL, &what, &why);
+
+        let folder = &self.facts.target.folder;
+        let has_folder_keys = missing.values().all(|&id| folder.key_ids.contains(id));
+        if has_folder_keys && differing.iter().all(|(server, _)| server.machine.is_some()) {
+            for (server, _) in &differing {
+                let action = format!("Give {} the keys of the cluster's folder", server.title());
+                finding = finding.cure(&action, &self.commands.api_server(server).restart());
+            }
+            self.findings.push(finding);
+            return;
+        }
+
+        // The newest keys in the location may be the wrong ones by now.
+        let identity = folder.backup_key.as_deref().unwrap_or("backup.key");
+        let wanted: String =
+            missing.values().map(|id| format!(" --with-key {}", quoted(id))).collect();
+        let unpack = self.rowctl(&format!(
+            "backup unpack {} --identity {identity} --keys-to keys{wanted}",
+            self.commands.location()
+        ));
+        let finding = finding
             .step(
                 "Restart it with the keys of another server, or those of an encrypted backup",
-                unpack,
+                &unpack,
             )
             .step(
                 "If they are lost, or were replaced on purpose",
                 &self.rowctl(&retire(missing.into_values())),
             );
-            self.findings.push(finding);
+        self.findings.push(finding);
+    }
+
+    fn restored_keys(&mut self) {
+        let restored: BTreeSet<_> =
+            self.announcing().flat_map(|(_, it)| &it.restored_keys).collect();
+        if restored.is_empty() {
+            return;
         }
 
-        let restored: BTreeSet<_> = running.iter().flat_map(|it| &it.restored_keys).collect();
-        if !restored.is_empty() {
-            let what = "no API server has a ticket key of before the restore";
-            let why = "Its tickets are admitted by its public half. Whoever has its secret can still sign codes.";
-            let finding = Finding::new("restored-ticket-keys", KEYS_MANUAL, what, why).step(
-                "Once their events are over, or if it was stolen",
-                &self.rowctl(&retire(restored)),
-            );
-            self.findings.push(finding.severity(Severity::Advice));
-        }
+        let what = "no API server has a ticket key of before the restore";
+        let why = "Its tickets are admitted by its public half. Whoever has its secret can still sign codes.";
+        let finding = Finding::new("restored-ticket-keys", KEYS_MANUAL, what, why).step(
+            "Once their events are over, or if it was stolen",
+            &self.rowctl(&retire(restored)),
+        );
+        self.findings.push(finding.severity(Severity::Advice));
+    }
 
-        let is_served = list(self.facts).iter().any(|it| it.running);
-        for server in silent {
-            let what = format!(
-                "API server {} has been silent for {} seconds",
-                server.name,
-                server.age_ms / 1_000
-            );
-            let (severity, effect) = match is_served {
-                true => (Severity::Advice, "It is forgotten after ten minutes."),
-                false => (Severity::Fault, "No other runs, so the shop is down."),
-            };
-            let why = &format!("It crashed, hangs, or reaches no node. {effect}");
-            let log = match &self.facts.target.playground {
-                Some(dir) => format!("tail -n 30 {dir}/api-*.log"),
-                None => "journalctl -u rowlock-api -n 30".to_owned(),
-            };
-            let finding = Finding::new("api-server-silent", "operate/api-servers.md", &what, why);
-            self.findings.push(finding.step("Read its log", &log).severity(severity));
-        }
+    fn mixed_api_versions(&mut self) {
+        let by_build: BTreeMap<&str, &ApiServer> =
+            self.announcing().map(|(server, it)| (it.build.as_str(), server)).collect();
+        let Some(&oldest) = by_build.values().next().filter(|_| by_build.len() > 1) else { return };
 
-        let builds: BTreeSet<_> = running.iter().map(|it| it.build.as_str()).collect();
-        if builds.len() > 1 {
-            let why = format!(
-                "They run {}. This is normal only during an upgrade.",
-                Vec::from_iter(builds).join(" and ")
-            );
-            let finding = Finding::new(
-                "mixed-api-versions",
-                "operate/upgrades.md",
-                "the API servers run different versions",
-                &why,
-            )
-            .step(
-                "Install the same release on each, and restart it",
-                "systemctl restart rowlock-api",
-            );
-            self.findings.push(finding.severity(Severity::Advice));
-        }
+        let builds = Vec::from_iter(by_build.keys().copied()).join(" and ");
+        let what = "the API servers run different versions";
+        let why = format!("They run {builds}. This is normal only during an upgrade.");
+        let finding = Finding::new("mixed-api-versions", "operate/upgrades.md", what, &why);
+        let finding = match self.commands.has_inventory() {
+            true => finding.step("Install one release everywhere", &self.commands.upgrade()),
+            false => finding.step(
+                &format!(
+                    "Install the same release on each, and restart it, as for {}",
+                    oldest.title()
+                ),
+                &self.commands.api_server(oldest).restart(),
+            ),
+        };
+        self.findings.push(finding.severity(Severity::Advice));
     }
 }

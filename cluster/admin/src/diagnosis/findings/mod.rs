@@ -2,24 +2,31 @@
 //!
 //! The checks run in the order of cause and effect. A finding marks the nodes and shards that it explains, and later
 //! checks skip those: a dead node is one finding, not one for each replica, clock and move that it affects.
-//! `nodes` and `shards` have the faults that stop or endanger sales, `placement` and `upkeep` what
-//! lies ahead.
+//! `nodes`, `shards` and `api_servers` have the faults that stop or endanger sales, `certificates`, `placement` and
+//! `upkeep` what lies ahead. Every command in a finding comes from `commands`.
 
 mod api_servers;
+mod backup_service;
 mod backups;
+mod certificates;
 mod lost_sales;
 mod nodes;
 mod placement;
 mod shards;
 mod stores;
+mod summary;
 mod upkeep;
 
 use std::collections::BTreeSet;
 
+use jiff::Timestamp;
 use serde::Serialize;
 
+pub use self::summary::{Fault, Summary};
+use super::api_servers::{ApiServer, list, text as api_servers_text};
+use super::commands::Commands;
 use super::facts::Facts;
-use super::printable;
+use super::{printable, span};
 use crate::status::Status;
 
 /// The result of `rowctl doctor`.
@@ -29,8 +36,10 @@ pub struct Report {
     pub healthy: bool,
     /// Faults before advice, and causes before their effects.
     pub findings: Vec<Finding>,
-    pub api_servers: Vec<api_servers::ApiServer>,
+    pub api_servers: Vec<ApiServer>,
     backups: Vec<backups::Loss>,
+    #[serde(skip)]
+    now: Timestamp,
 }
 
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, PartialOrd, Ord, Serialize)]
@@ -61,6 +70,18 @@ pub struct Step {
     #[serde(rename = "do")]
     action: String,
     pub run: String,
+    pub kind: StepKind,
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "lowercase")]
+pub enum StepKind {
+    /// It changes nothing.
+    Look,
+    /// It loses no data, and needs nothing but the cures before it. Together they end the usual causes of the finding.
+    Cure,
+    /// A person must decide on it first, fill in a value, or do something besides.
+    Decision,
 }
 
 impl Finding {
@@ -81,16 +102,40 @@ impl Finding {
         Self { shards: shards.into_iter().collect(), ..self }
     }
 
-    fn step(mut self, action: &str, run: &str) -> Self {
-        self.steps.push(Step { action: printable(action), run: printable(run) });
+    /// Adds a step that needs a person's decision.
+    fn step(self, action: &str, run: &str) -> Self {
+        self.with_step(StepKind::Decision, action, run)
+    }
+
+    fn look(self, action: &str, run: &str) -> Self {
+        self.with_step(StepKind::Look, action, run)
+    }
+
+    fn cure(self, action: &str, run: &str) -> Self {
+        self.with_step(StepKind::Cure, action, run)
+    }
+
+    /// A command that serves several machines is listed once.
+    fn with_step(mut self, kind: StepKind, action: &str, run: &str) -> Self {
+        let (action, run) = (printable(action), printable(run));
+        if !self.steps.iter().any(|step| step.kind == kind && step.run == run) {
+            self.steps.push(Step { action, run, kind });
+        }
         self
+    }
+
+    /// Adds a step that needs a person's decision for each of these commands.
+    fn steps(self, action: &str, commands: impl IntoIterator<Item = String>) -> Self {
+        commands.into_iter().fold(self, |finding, run| finding.step(action, &run))
     }
 }
 
 /// State of the checks.
 struct Checks<'a> {
     facts: &'a Facts,
+    commands: Commands<'a>,
     status: Status,
+    servers: &'a [ApiServer],
     findings: Vec<Finding>,
     /// Nodes whose trouble has a finding. Their clocks, lag and moves need no other.
     explained_nodes: BTreeSet<u64>,
@@ -101,23 +146,17 @@ struct Checks<'a> {
 impl Checks<'_> {
     /// Returns a rowctl command for this cluster.
     fn rowctl(&self, arguments: &str) -> String {
-        format!("rowctl {arguments}{}", self.facts.target.flags)
+        self.commands.rowctl(arguments)
     }
 
-    /// Returns the command that starts a node, on its own machine unless it is a playground's.
+    /// Returns the command that starts a node.
     fn start(&self, node: u64) -> String {
-        match self.facts.target.playground {
-            Some(_) => self.rowctl(&format!("playground restart-node --node {node}")),
-            None => "systemctl start rowlock-node".to_owned(),
-        }
+        self.commands.node(node).start()
     }
 
     /// Returns the command that shows the end of a node's log.
     fn log(&self, node: u64) -> String {
-        match &self.facts.target.playground {
-            Some(dir) => format!("tail -n 30 {dir}/node-{node}.log"),
-            None => "journalctl -u rowlock-node -n 30".to_owned(),
-        }
+        self.commands.node(node).log()
     }
 
     /// Returns `node 2 (10.0.0.2:6800)`.
@@ -137,13 +176,17 @@ impl Checks<'_> {
 
 impl Report {
     pub fn of(facts: &Facts) -> Self {
+        let servers = list(facts);
         let mut checks = Checks {
             facts,
+            commands: Commands::new(facts),
             status: facts.status(),
+            servers: &servers,
             findings: Vec::new(),
             explained_nodes: BTreeSet::new(),
             explained_shards: BTreeSet::new(),
         };
+        checks.unreadable_folder();
         checks.certificates();
         if facts.later.readings().next().is_none() {
             checks.no_answer();
@@ -161,18 +204,23 @@ impl Report {
             checks.silent_replicas();
             checks.lagging_replicas();
             checks.overloaded_shards();
+            checks.api_servers();
             checks.zone_majorities();
             checks.nodes_without_zone();
             checks.drained_leaders();
             checks.partly_gathered_leaders();
             checks.kept_stores();
+            let is_backup_service_down = checks.backup_service();
             checks.archives();
+            checks.unrevoked_certificates();
             checks.processes();
             checks.versions();
-            checks.api_servers();
             checks.lost_sales();
             checks.consumers();
-            checks.backup();
+            // The service makes a backup as soon as it runs.
+            if !is_backup_service_down {
+                checks.backup();
+            }
             checks.too_few_shards();
         }
         let (backups, mut findings) = (checks.losses(), checks.findings);
@@ -180,8 +228,9 @@ impl Report {
         Self {
             healthy: findings.iter().all(|it| it.severity == Severity::Advice),
             findings,
-            api_servers: api_servers::list(facts),
+            api_servers: servers,
             backups,
+            now: facts.now,
         }
     }
 
@@ -193,12 +242,17 @@ impl Report {
                 Severity::Advice => "ADVICE",
             };
             text += &format!("{severity:<6}  {kind}: {what}\n  why   {why}\n");
-            for Step { action, run } in steps {
-                text += &format!("  do    {action}:\n          {run}\n");
+            let mut last_action = "";
+            for Step { action, run, .. } in steps {
+                if action != last_action {
+                    text += &format!("  do    {action}:\n");
+                }
+                text += &format!("          {run}\n");
+                last_action = action.as_str();
             }
             text += &format!("  see   {manual}\n\n");
         }
-        text += &api_servers::text(&self.api_servers);
+        text += &api_servers_text(&self.api_servers, self.now, usize::MAX);
         text.extend(self.backups.iter().map(backups::Loss::line));
         text + &match self.findings.iter().filter(|it| it.severity == Severity::Fault).count() {
             0 => "The cluster is healthy.".to_owned(),
@@ -206,12 +260,4 @@ impl Report {
             faults => format!("{faults} faults. Begin with the first: it may cause the others."),
         }
     }
-}
-
-/// Formats a time in the largest unit that it has two of.
-fn span(seconds: f64) -> String {
-    let units = [(86_400.0, "days"), (3_600.0, "hours"), (60.0, "minutes")];
-    let (size, unit) =
-        units.into_iter().find(|it| seconds >= 2.0 * it.0).unwrap_or((1.0, "seconds"));
-    format!("{:.0} {unit}", seconds / size)
 }

@@ -5,7 +5,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use rowlock_proto::v1;
 
 use super::{Checks, Finding, Severity, span};
-use crate::diagnosis::facts::{Round, Silence};
+use crate::diagnosis::commands::Service;
+use crate::diagnosis::facts::{Round, Silence, quoted};
 use crate::integrity::{FORKED, IN_DOUBT};
 use crate::majority::named;
 
@@ -18,6 +19,11 @@ const SHARD_CLOCK_AHEAD_S_MAX: f64 = 300.0;
 impl Checks<'_> {
     pub(super) fn no_answer(&mut self) {
         let facts = self.facts;
+        // The finding about that certificate explains the silence.
+        if facts.target.is_locked_out(facts.now) {
+            return;
+        }
+
         let nodes = facts.later.0.iter();
         let nodes = nodes.filter_map(|(id, it)| Some((self.node(*id), it.as_ref().err()?.clone())));
         let silent: Vec<_> = facts.silent.iter().cloned().chain(nodes).collect();
@@ -32,25 +38,31 @@ impl Checks<'_> {
                     "Nodes that use TLS require a client certificate. Pass yours",
                     &format!("{} {certificate}", self.rowctl("doctor")),
                 ),
-                Some(_) => finding.step(
+                Some(_) => finding.look(
                     "Check that your certificate belongs to this cluster, and is neither expired nor revoked",
-                    "rowctl cert list",
+                    &self.commands.cert("list"),
                 ),
             };
         }
+
         let start = match facts.target.playground {
             Some(_) => "Restart each node that is down",
             None => "Check the addresses and the network. Then start each node that is down",
         };
-        self.findings.push(
-            finding
-                .step(start, &self.start(1))
-                .step("If a node stops again, its log says why", &self.log(1))
-                .step(
-                    "If most disks are permanently lost, follow \"A lost majority\" in docs/operate/disasters.md. This command backs up a stopped node",
-                    "rowctl backup create --from-survivor --node-data NODE-DIR rescue",
-                ),
-        );
+        let services = self.commands.nodes();
+        for service in &services {
+            finding = finding.cure(start, &service.start());
+        }
+
+        if let Some(first) = services.first() {
+            let dir = first.data_dir();
+            let rescue = format!("rowctl backup create --from-survivor --node-data {dir} rescue");
+            finding = finding.look("If a node stops again, its log says why", &first.log()).step(
+                "If most disks are permanently lost, follow \"A lost majority\" in docs/operate/disasters.md. This command backs up a stopped node",
+                &first.run(&[&rescue]),
+            );
+        }
+        self.findings.push(finding);
     }
 
     pub(super) fn refused_nodes(&mut self) {
@@ -75,14 +87,18 @@ impl Checks<'_> {
             let why = format!("The handshake fails: {reason}.");
             let finding =
                 Finding::new("node-refused", "operate/cluster.md#troubleshooting", &what, &why);
-            let finding = match wiped {
-                Some(_) => finding.step(
+            let service = self.commands.node(node);
+            let finding = match (wiped, service.machine()) {
+                (Some(_), _) => finding.cure(
                     "Put its data directory back, or mount its volume. If the data is permanently lost, rebuild it",
                     &self.rowctl(&format!("node repair {node}")),
                 ),
-                None => finding.step(
+                (None, Some(_)) => finding
+                    .cure("Restart it with the settings of the cluster file", &service.restart())
+                    .look("Its log has the details", &service.log()),
+                (None, None) => finding.look(
                     "Start it with the same version and flags as the others. Its log has the details",
-                    &self.log(node),
+                    &service.log(),
                 ),
             };
             self.findings.push(finding.nodes([node]).shards(self.shards_on(node)));
@@ -116,34 +132,73 @@ impl Checks<'_> {
                 false => format!("A replica of {} is missing", named("shard", &shards)),
             };
             let what = format!("{} does not answer", self.node(node));
-            let mut finding = Finding::new(
-                "node-unreachable",
-                UNREACHABLE,
-                &what,
-                &format!("{cause}. {effect}."),
-            );
-            finding = match silence {
-                Silence::TimedOut => finding.step(
-                    "On its machine, look for the state T (stopped) or D (waiting for a disk)",
-                    "ps -o pid,stat,pcpu,rss,args -C rowlock-node",
-                ),
-                Silence::Refused if !shards.is_empty() => {
-                    finding.step("Start it", &self.start(node))
-                }
-                Silence::Refused | Silence::Old | Silence::Other(_) => finding,
-            };
-            finding = finding.step("Its log says why it failed", &self.log(node));
-            if *silence == Silence::Refused && !shards.is_empty() {
-                let repair = self.rowctl(&format!("node repair {node}"));
-                finding = finding.step("If the log says that its data is damaged", &repair);
-            }
-            let (when, verb) = match shards.is_empty() {
-                true => ("If it is no longer needed", "remove"),
-                false => ("Replace it only if its machine is permanently lost", "replace"),
-            };
-            finding = finding.step(when, &self.rowctl(&format!("node {verb} {node}")));
+            let why = format!("{cause}. {effect}.");
+            let finding = Finding::new("node-unreachable", UNREACHABLE, &what, &why);
+            let finding = self.with_revival(finding, node, silence, !shards.is_empty());
             self.findings.push(finding.nodes([node]).shards(shards));
         }
+    }
+
+    /// Adds the steps that bring a silent node back, or give it up.
+    fn with_revival(
+        &self,
+        finding: Finding,
+        node: u64,
+        silence: &Silence,
+        has_replicas: bool,
+    ) -> Finding {
+        let service = self.commands.node(node);
+        let is_listed = service.machine().is_some();
+        let mut finding = match silence {
+            Silence::TimedOut => finding
+                .look(
+                    "Look for the state T (stopped) or D (waiting for a disk)",
+                    &service.run(&["ps -o pid,stat,pcpu,rss,args -C rowlock-node"]),
+                )
+                .cure(
+                    "Unless it is still loading its data, get it running again",
+                    &service.restart(),
+                ),
+            Silence::Refused if has_replicas || is_listed => {
+                finding.cure("Start it", &service.start())
+            }
+            Silence::Other(_) if is_listed => finding.cure(
+                "Restart it with the settings and certificates of the cluster's folder",
+                &service.restart(),
+            ),
+            Silence::Refused | Silence::Old | Silence::Other(_) => finding,
+        };
+
+        finding = finding.look("Its log says why it failed", &service.log());
+        if *silence == Silence::Refused && has_replicas {
+            let repair = self.rowctl(&format!("node repair {node}"));
+            finding = finding.step("If the log says that its data is damaged", &repair);
+        }
+
+        match (has_replicas, is_listed) {
+            (true, _) => finding
+                .step("Replace it only if its machine is permanently lost", &service.replace(node)),
+            (false, true) => finding.step(
+                "If it is no longer needed, take it out of the cluster file, and apply that",
+                &self.commands.apply(),
+            ),
+            (false, false) => finding.step(
+                "If it is no longer needed",
+                &self.commands.rowctl_with_ca(&format!("node remove {node}")),
+            ),
+        }
+    }
+
+    /// Adds a step that looks at the machine of each of these nodes.
+    fn look_at(
+        &self,
+        finding: Finding,
+        action: &str,
+        nodes: &BTreeSet<u64>,
+        commands: &[&str],
+    ) -> Finding {
+        let each = nodes.iter().map(|&node| self.commands.node(node).run(commands));
+        each.fold(finding, |finding, run| finding.look(action, &run))
     }
 
     /// Makes one finding of each kind of alarm, because disks fill up together.
@@ -182,73 +237,124 @@ impl Checks<'_> {
         let drain = self.rowctl(&format!("node drain {first}"));
         match kind {
             "disk-low" => {
-                let dir = self.facts.target.playground.as_ref();
-                let dir = dir.map_or("/var/lib/rowlock".to_owned(), |it| format!("{it}/node-{first}"));
-                new(
+                let mut finding = new(
                     "a-full-disk",
                     "the disk is nearly full on",
                     "A shard refuses new holds while a majority of its nodes are low on disk space.",
+                );
+                for service in nodes.iter().map(|&node| self.commands.node(node)) {
+                    finding = finding.look(
+                        "Free space on that file system, or enlarge it. Delete nothing in the data directory. Sales \
+                         resume without a restart",
+                        &service.run(&[&format!("df -h {}", service.data_dir())]),
+                    );
+                }
+                finding.look(
+                    "Consumers that are behind keep data on disk",
+                    &self.rowctl("feed consumers"),
                 )
-                .step(
-                    "Free space on that file system, or enlarge it. Delete nothing in the data directory. Sales resume \
-                     without a restart",
-                    &format!("df -h {dir}"),
-                )
-                .step("Consumers that are behind keep data on disk", &self.rowctl("feed consumers"))
             }
-            "disk-slow" => new(
-                "a-slow-node",
-                "the disk is slow on",
-                "Every write waits for a sync, so a slow node hands its shards to others.",
-            )
-            .step("On its machine, check what else uses the disk, and whether the disk is failing", "iostat -x 1 5; dmesg | tail")
-            .step("If the disk stays slow, add a node and move the replicas away", &drain),
-            "starved" => new(
-                "a-slow-node",
-                "the process gets too little CPU time on",
-                "This delays every command, so the node transfers the leadership of its shards to other nodes.",
-            )
-            .step(
-                "On its machine, look for a CPU quota, steal time, swapping, or something that stops the process",
-                "vmstat 1 5; ps -o pid,stat,pcpu,cgroup -C rowlock-node",
-            )
-            .step("If it stays starved, add a node and move the replicas away", &drain),
-            "sealed" => {
-                let why = format!("{details} The cluster sells nothing, so that a successor can take over.");
-                Finding::new(kind, "operate/sizing.md#if-something-goes-wrong", &format!("a seal is set on {who}"), &why)
-                    .step("If the successor serves, switch the API servers to it, and stop these nodes", "systemctl disable --now rowlock-node")
-                    .step("If sealing was interrupted, finish it", &self.rowctl("backup seal LOCATION"))
-                    .step("If the successor does not serve, run its take-over again", "rowctl backup restore --take-over LOCATION --context NEW")
-                    .step("Or let this cluster sell again", &self.rowctl("backup seal --undo LOCATION"))
+            "disk-slow" => {
+                let effect =
+                    "Every write waits for a sync, so a slow node hands its shards to others.";
+                let finding = new("a-slow-node", "the disk is slow on", effect);
+                let action = "Check what else uses the disk, and whether the disk is failing";
+                self.look_at(finding, action, nodes, &["iostat -x 1 5", "dmesg --level err,warn"])
+                    .step("If the disk stays slow, add a node and move the replicas away", &drain)
             }
-            "superseded" => {
-                let why = format!("{details} Both clusters can sell the same seats.");
-                Finding::new(kind, "operate/backups.md#lineage", "another cluster was restored in place of this one", &why)
-                    .step("If that one replaces this cluster, stop these API servers and nodes", "systemctl disable --now rowlock-api rowlock-node")
-                    .step("If it was a rehearsal, give it up. The archiver or the next backup then ends the alarm", "rowctl backup abandon LOCATION SUCCESSOR")
+            "starved" => {
+                let effect = "This delays every command, so the node transfers the leadership of its shards to other nodes.";
+                let finding = new("a-slow-node", "the process gets too little CPU time on", effect);
+                let action = "Look for a CPU quota, steal time, swapping, or something that stops the process";
+                let commands = ["vmstat 1 5", "ps -o pid,stat,pcpu,cgroup -C rowlock-node"];
+                self.look_at(finding, action, nodes, &commands)
+                    .step("If it stays starved, add a node and move the replicas away", &drain)
             }
+            "sealed" => self.sealed(&who, &details),
+            "superseded" => self.superseded(first, &details),
             "replicas-differ" => new(
                 "if-the-repair-is-refused",
                 "replicas differ, and no majority agrees, on",
                 "Without a majority nobody can tell which of them is right.",
             )
-            .step("Start all missing replicas, and compare again. If all differ, restore a backup", &self.rowctl("verify")),
+            .step(
+                "Start all missing replicas, and compare again. If all differ, restore a backup",
+                &self.rowctl("verify"),
+            ),
             "replica-damaged" => {
                 let effect = "Its data differs from that of the other replicas, or can't be read.";
                 let finding = new("a-damaged-replica", "a replica is damaged on", effect);
                 self.damage_steps(finding, alarms)
             }
             _ => {
-                let why = format!("{details} This rowctl is older than the node, and does not know the alarm.");
-                Finding::new(kind, "operate/monitoring.md#doctor", &format!("an alarm is raised on {who}"), &why)
-                    .step("Read the node's log", &self.log(first))
+                let why = format!(
+                    "{details} This rowctl is older than the node, and does not know the alarm."
+                );
+                Finding::new(
+                    kind,
+                    "operate/monitoring.md#doctor",
+                    &format!("an alarm is raised on {who}"),
+                    &why,
+                )
+                .look("Read the node's log", &self.log(first))
             }
         }
     }
 
+    fn sealed(&self, who: &str, details: &str) -> Finding {
+        let what = format!("a seal is set on {who}");
+        let why =
+            format!("{details} The cluster sells nothing, so that a successor can take over.");
+        let commands = self.commands;
+        let (location, recipient) = (commands.location(), commands.recipient_flag());
+        let identity = commands.identity_flag();
+
+        Finding::new("sealed", "operate/sizing.md#if-something-goes-wrong", &what, &why)
+            .steps(
+                "If the successor serves, switch the API servers to it, and stop these nodes",
+                commands.nodes().iter().map(Service::disable),
+            )
+            .step(
+                "If sealing was interrupted, finish it",
+                &self.rowctl(&format!("backup seal {location}{recipient}")),
+            )
+            .step(
+                "If the successor does not serve, run its take-over again",
+                &format!("rowctl backup restore --take-over {location}{identity} --context NEW"),
+            )
+            .step(
+                "Or let this cluster sell again",
+                &self.rowctl(&format!("backup seal --undo {location}")),
+            )
+    }
+
+    fn superseded(&self, node: u64, details: &str) -> Finding {
+        // Nodes of 0.2.0 name the successor only in the alarm's text.
+        let status = self.facts.later.get(node).map(|reading| &reading.status);
+        let (location, successor) = match status.filter(|status| !status.successor.is_empty()) {
+            Some(status) => (quoted(&status.successor_location), quoted(&status.successor)),
+            None => (self.commands.location(), "SUCCESSOR".to_owned()),
+        };
+
+        let what = "another cluster was restored in place of this one";
+        let why = format!("{details} Both clusters can sell the same seats.");
+        let mut services = self.api_services();
+        services.extend(self.commands.nodes());
+
+        Finding::new("superseded", "operate/backups.md#lineage", what, &why)
+            .steps(
+                "If that one replaces this cluster, stop these API servers and nodes",
+                services.iter().map(Service::disable),
+            )
+            .step(
+                "If it was a rehearsal, give it up. The archiver or the next backup then ends the alarm",
+                &self.rowctl(&format!("backup abandon {location} {successor}")),
+            )
+    }
+
     pub(super) fn clocks(&mut self) {
         let (earlier, later) = (&self.facts.earlier, &self.facts.later);
-        let check = "timedatectl timesync-status";
+        let check = ["timedatectl status"];
         let jumped = nodes_where(later, |status| status.clock_jump_us > 0);
         let jump_us = later.readings().map(|(_, it)| it.status.clock_jump_us).max().unwrap_or(0);
         if jump_us > 0 {
@@ -257,7 +363,7 @@ impl Checks<'_> {
             let why =
                 "Nothing is sold, because a wrong time would end holds and sales irreversibly.";
             let finding = Finding::new("clock-jumped", CLOCKS, &what, why)
-                .step(
+                .look(
                     "Compare the nodes' time with a clock that you trust, and correct them",
                     &self.rowctl("clock"),
                 )
@@ -280,8 +386,9 @@ impl Checks<'_> {
             let what = format!("no majority confirms the clock of {}", named("node", &unchecked));
             let why = "Such a node accepts no writes. The clocks differ too much, or the nodes can't reach one another.";
             let finding = Finding::new("clock-unchecked", CLOCKS, &what, why)
-                .step("Compare the clocks", &self.rowctl("clock"))
-                .step("On each machine, check the network and time synchronisation", check);
+                .look("Compare the clocks", &self.rowctl("clock"));
+            let action = "Check the network and time synchronisation";
+            let finding = self.look_at(finding, action, &unchecked, &check);
             self.findings.push(finding.nodes(unchecked));
         }
         let off = nodes_where(later, |status| {
@@ -291,8 +398,8 @@ impl Checks<'_> {
             let what = format!("the clock of {} is more than 200 ms off", named("node", &off));
             let why =
                 "The node uses the majority's time meanwhile. One more wrong clock may stop sales.";
-            let finding = Finding::new("clock-offset", CLOCKS, &what, why)
-                .step("On its machine, check time synchronisation", check);
+            let finding = Finding::new("clock-offset", CLOCKS, &what, why);
+            let finding = self.look_at(finding, "Check time synchronisation", &off, &check);
             self.findings.push(finding.severity(Severity::Advice).nodes(off));
         }
         let ahead = later
@@ -306,7 +413,7 @@ impl Checks<'_> {
                 format!("the clock of {} is {} ahead", named("shard", ahead.keys()), span(most));
             let why = "It once accepted a time in the future, and can't go back. Sales that ended stay ended, and holds \
                        last until that time.";
-            let finding = Finding::new("shard-clock-ahead", CLOCKS, &what, why).step(
+            let finding = Finding::new("shard-clock-ahead", CLOCKS, &what, why).look(
                 "Check the nodes' time. Then recreate the events that ended, or restore a backup",
                 &self.rowctl("clock"),
             );

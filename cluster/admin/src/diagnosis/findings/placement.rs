@@ -49,8 +49,8 @@ impl<'a> Checks<'a> {
                 false => "A rebalance mends this once all nodes are up.",
             };
             let finding = finding(&mendable, why)
-                .step("See the moves", &self.rowctl("cluster rebalance --dry-run"))
-                .step("Make them", &self.rowctl("cluster rebalance"));
+                .look("See the moves", &self.rowctl("cluster rebalance --dry-run"))
+                .cure("Make them", &self.rowctl("cluster rebalance"));
             self.findings.push(finding);
         }
         if !lasting.is_empty() {
@@ -67,10 +67,17 @@ impl<'a> Checks<'a> {
                 view.wanted(0).len(),
                 each.collect::<Vec<_>>().join("; ")
             );
-            let finding = finding(&lasting, &why).severity(Severity::Advice).step(
-                "Add a node in another zone, and start it with --zone",
-                &self.rowctl("node add HOST:PORT"),
-            );
+            let finding = finding(&lasting, &why).severity(Severity::Advice);
+            let finding = match self.commands.has_inventory() {
+                true => finding.step(
+                    "Add a machine in another zone to the cluster file, and apply it",
+                    &self.commands.apply(),
+                ),
+                false => finding.step(
+                    "Add a node in another zone, and start it with --zone",
+                    &self.rowctl("node add HOST:PORT"),
+                ),
+            };
             self.findings.push(finding);
         }
     }
@@ -86,10 +93,18 @@ impl<'a> Checks<'a> {
         let what = format!("no zone is given to {}", named("node", &nodes));
         let why = "Other nodes have one. A node without a zone counts as a zone of its own, so it may share a \
                    failure with another replica unnoticed.";
-        let finding = Finding::new("no-zone", ZONES, &what, why).severity(Severity::Advice).step(
-            "Restart each with --zone NAME, and then move the replicas",
-            &self.rowctl("cluster rebalance"),
-        );
+        let finding = Finding::new("no-zone", ZONES, &what, why).severity(Severity::Advice);
+        let rebalance = self.rowctl("cluster rebalance");
+        let finding = match self.commands.has_inventory() {
+            true => finding
+                .step(
+                    "Give each machine a `zone` in the cluster file, and apply it",
+                    &self.commands.apply(),
+                )
+                .step("Then move the replicas", &rebalance),
+            false => finding
+                .step("Restart each with --zone NAME, and then move the replicas", &rebalance),
+        };
         self.findings.push(finding.nodes(nodes));
     }
 
@@ -118,7 +133,7 @@ impl<'a> Checks<'a> {
         let why = "Other nodes have the flag, but the leaders stay spread until all nodes have it.";
         let finding = Finding::new("leaders-together-differs", TOGETHER, &what, why)
             .severity(Severity::Advice)
-            .step(
+            .look(
                 "Set the flag on all nodes, or on none. See a node's settings",
                 &self.rowctl(&format!("node config {first}")),
             );
@@ -137,7 +152,7 @@ impl<'a> Checks<'a> {
         );
         let finding = Finding::new("too-few-shards", "operate/sizing.md#more-shards", &what, &why)
             .severity(Severity::Advice)
-            .step(
+            .look(
                 "See how busy the leaders are. If they limit sales, follow the manual",
                 &self.rowctl("top --once"),
             );

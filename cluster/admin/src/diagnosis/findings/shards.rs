@@ -7,7 +7,7 @@ use rowlock_proto::backup::REVISIONS_SKIPPED;
 use rowlock_proto::v1;
 
 use super::{Checks, Finding, Severity, span};
-use crate::diagnosis::facts::{Round, quoted};
+use crate::diagnosis::facts::{Round, Silence, quoted};
 use crate::diagnosis::load::Load;
 use crate::majority::{self, named};
 use crate::members::Standing;
@@ -46,8 +46,16 @@ impl Checks<'_> {
         let mut finding =
             Finding::new("majority-lost", "operate/disasters.md#a-lost-majority", &what, &why);
         for &node in &gone {
-            let action = format!("If node {node} still has its data, start it. No data is lost");
-            finding = finding.step(&action, &self.start(node));
+            let service = self.commands.node(node);
+            let start = "Start the missing nodes. If they still have their data, nothing is lost";
+            finding = match self.facts.later.0.get(&node) {
+                Some(Err(Silence::TimedOut)) => finding.cure(start, &service.restart_at_once()),
+                Some(Err(_)) => finding.cure(start, &service.start()),
+                Some(Ok(_)) | None => finding.look(
+                    &format!("If the data of node {node} is only misplaced, put it back, and restart the node"),
+                    &service.run(&[&format!("ls -l {}", service.data_dir())]),
+                ),
+            };
         }
         finding = finding.step(
             "If their disks are permanently lost, follow the manual. It stops the API servers, and then saves what is left",
@@ -80,22 +88,24 @@ impl Checks<'_> {
                 continue;
             } else if let Some(Err(silence)) = later.0.get(&node) {
                 self.explained_nodes.insert(node);
-                stuck(&format!(
+                let finding = stuck(&format!(
                     "The node does not answer: {silence}. The old replicas serve meanwhile."
-                ))
-                .step("If it has run before, start it", &self.start(node))
-                .step(
-                    "If it is new, create a join token, and start the node with it",
-                    &self.rowctl(&format!("node join-token {node}")),
-                )
-                .step("To cancel the move", &self.rowctl(&format!("node drain {node}")))
+                ));
+                let finding = match self.commands.node(node).machine() {
+                    Some(_) => finding.cure("Install and start it", &self.start(node)),
+                    None => finding.step("If it has run before, start it", &self.start(node)).step(
+                        "If it is new, create a join token, and start the node with it",
+                        &self.commands.rowctl_with_ca(&format!("node join-token {node}")),
+                    ),
+                };
+                finding.step("To cancel the move", &self.rowctl(&format!("node drain {node}")))
             } else if age > MOVE_TIME_MAX {
                 let age = span(age.as_secs_f64());
                 stuck(&format!(
                     "It was planned at least {age} ago, and the new replica has not caught up."
                 ))
-                .step("See if the number of missing entries falls", &show)
-                .step("Look for failed snapshots in its log", &self.log(node))
+                .look("See if the number of missing entries falls", &show)
+                .look("Look for failed snapshots in its log", &self.log(node))
             } else {
                 let lacks = match view.standing(first) {
                     Standing::Moving(Some(entries)) => {
@@ -109,7 +119,7 @@ impl Checks<'_> {
                 let why = format!("A new replica votes once it has caught up.{lacks}");
                 Finding::new("move-running", MOVES, &format!("{moving} is under way"), &why)
                     .severity(Severity::Advice)
-                    .step("Wait for it", &self.rowctl("shard list --wait"))
+                    .look("Wait for it", &self.rowctl("shard list --wait"))
             };
             self.findings.push(finding.nodes([node]).shards(shards));
         }
@@ -131,14 +141,14 @@ impl Checks<'_> {
             let why = "Most of its replicas can't apply the entry, which is a bug. The shard sells nothing, and its data \
                        is safe.";
             let finding =
-                Finding::new("shard-halted", "operate/cluster.md#a-halted-shard", &what, why).step(
+                Finding::new("shard-halted", "operate/cluster.md#a-halted-shard", &what, why).look(
                     "Save the entry for the bug report. It may contain personal data",
                     &(self.rowctl(&format!("log show {id} --details")) + " > entry.txt"),
                 );
             let rebuild = self.rowctl(&format!("shard rebuild {id}"));
             let silent = shard.replicas.iter().find(|it| it.role == "unreachable");
             let finding = match (shard.rebuild_source(), silent) {
-                (Some(node), _) => finding.step(&format!("Node {node} has applied it. Keep that node running, and rebuild the others from it"), &rebuild),
+                (Some(node), _) => finding.cure(&format!("Node {node} has applied it. Keep that node running, and rebuild the others from it"), &rebuild),
                 (None, Some(&status::Replica { node, .. })) => finding
                     .step(&format!("Start node {node}, which may have applied it"), &self.start(node))
                     .step("If it has, rebuild the others from it", &rebuild),
@@ -164,14 +174,14 @@ impl Checks<'_> {
                        to a bug that depends on its cache.";
             let mut finding =
                 Finding::new("replica-halted", "operate/cluster.md#a-halted-shard", &what, why)
-                    .step("Its log has the failure", &self.log(node));
+                    .look("Its log has the failure", &self.log(node));
             for shard in self
                 .status
                 .shards
                 .iter()
                 .filter(|it| shards.contains(&it.id) && it.rebuild_source().is_some())
             {
-                finding = finding.step(
+                finding = finding.cure(
                     "Rebuild the replica from one that has applied the entry",
                     &self.rowctl(&format!("shard rebuild {}", shard.id)),
                 );
@@ -185,6 +195,13 @@ impl Checks<'_> {
         }
     }
 
+    /// Returns the command that restores a backup into this cluster.
+    fn restore(&self) -> String {
+        let (location, identity) = (self.commands.location(), self.commands.identity_flag());
+        let script = self.facts.target.folder.restore_script.clone();
+        script.unwrap_or_else(|| self.rowctl(&format!("backup restore {location}{identity}")))
+    }
+
     pub(super) fn unbegun_shards(&mut self) {
         let replicas = self.facts.later.readings().flat_map(|(_, it)| &it.status.replicas);
         let begun: Vec<_> = replicas.filter(|replica| majority::has_begun(replica)).collect();
@@ -195,7 +212,7 @@ impl Checks<'_> {
         if unbegun.is_empty() {
             return;
         }
-        let (shards, restore) = (named("shard", &unbegun), self.rowctl("backup restore BACKUP"));
+        let (shards, restore) = (named("shard", &unbegun), self.restore());
         let take_over =
             self.facts.later.readings().find_map(|(_, it)| it.status.take_over.as_ref());
         let finding = if let Some(take_over) = take_over {
@@ -238,7 +255,9 @@ impl Checks<'_> {
             "It has not initialised {shards}. That is normal until the old cluster is sealed; from then on, neither \
              cluster sells until it finishes."
         );
-        let restore = |flag| self.rowctl(&format!("backup restore {flag} {location}"));
+        let identity = self.commands.identity_flag();
+        let restore = |flag| self.rowctl(&format!("backup restore {flag} {location}{identity}"));
+        let recipient = self.commands.recipient_flag();
         let finding = Finding::new(
             "take-over-unfinished",
             "operate/sizing.md#if-something-goes-wrong",
@@ -255,7 +274,7 @@ impl Checks<'_> {
         finding
             .step(
                 "If the old cluster still sells, seal it once the take-over is ready",
-                &format!("rowctl backup seal {location} --context OLD"),
+                &format!("rowctl backup seal {location}{recipient} --context OLD"),
             )
             .step(
                 "Only if the old cluster was permanently lost before its seal",
@@ -287,11 +306,11 @@ impl Checks<'_> {
         let why = "A majority of the nodes answers rowctl, but elects no leader, so nothing is sold there. The nodes \
                    probably can't reach one another: a firewall, a changed address, or a certificate.";
         let finding = Finding::new("no-leader", "operate/cluster.md#troubleshooting", &what, why)
-            .step(
+            .look(
                 "Look for `connection down` and `caller refused` in their logs",
                 &self.log(nodes.first().copied().unwrap_or_default()),
             )
-            .step(
+            .look(
                 "Check that each node reaches the others at these addresses",
                 &self.rowctl("node list"),
             );
@@ -323,7 +342,7 @@ impl Checks<'_> {
         let what = format!("a replica of {} does not answer its leader", named("shard", &ids));
         let why = "All nodes answer rowctl, so the connection between two of them is down. One more failure may stop sales.";
         let finding =
-            Finding::new("replica-cut-off", "operate/cluster.md#troubleshooting", &what, why).step(
+            Finding::new("replica-cut-off", "operate/cluster.md#troubleshooting", &what, why).look(
                 &format!(
                     "Search the log of {} for `connection down`, which names the other node and the reason",
                     self.node(leader)
@@ -354,9 +373,9 @@ impl Checks<'_> {
                  disk, CPU or network is too slow.",
                 shards.values().max().unwrap_or(&0)
             );
-            let finding = Finding::new("replica-lagging", SLOW, &what, &why).step(
+            let finding = Finding::new("replica-lagging", SLOW, &what, &why).look(
                 "See if LAG falls, and compare the nodes' SYNC_MS and CPU",
-                &self.rowctl("top"),
+                &self.rowctl("top --once"),
             );
             self.findings.push(finding.nodes([node]).shards(shards.into_keys()));
         }
@@ -377,7 +396,7 @@ impl Checks<'_> {
         let what = format!("the leader of {} is overloaded", named("shard", ids.clone()));
         let why = "Commands wait in the queue for more than a second, or are rejected because the queue is full.";
         let finding = Finding::new("overloaded", SLOW, &what, why)
-            .step("Find the busy event, and give it a waiting room", &self.rowctl("top"));
+            .look("Find the busy event, and give it a waiting room", &self.rowctl("top --once"));
         self.findings.push(finding.nodes(shards.iter().filter_map(|it| it.leader)).shards(ids));
     }
 }

@@ -1,20 +1,28 @@
 //! Checks of stores that are damaged or in doubt, have forked, or were kept after a repair.
 
 use std::collections::BTreeSet;
+use std::path::Path;
 
 use rowlock_proto::v1;
 
 use super::{Checks, Finding, Severity};
+use crate::diagnosis::commands::Service;
 use crate::diagnosis::facts::quoted;
 use crate::integrity::{FORKED, IN_DOUBT};
 
 impl Checks<'_> {
-    /// Returns the command that backs up a closed store. Running nodes supply the shards that it lacks.
-    fn rescue(&self, node: u64, dir: &str) -> String {
-        self.rowctl(&format!(
-            "backup create --from-survivor --node-data {} rescue-{node}",
-            quoted(dir)
-        ))
+    /// Adds the steps that back up a closed store. Running nodes supply the shards that it lacks, so the backup is made
+    /// here, where the operator's certificate is.
+    fn with_rescue(&self, finding: Finding, action: &str, node: u64, dir: &str) -> Finding {
+        let name = Path::new(dir).file_name().unwrap_or_default().to_string_lossy();
+        let copy = quoted(&format!("node-{node}-{name}"));
+        let (finding, source) = match self.commands.node(node).fetch(dir, &copy) {
+            Some(fetch) => (finding.step("Copy that store to this computer", &fetch), copy),
+            None => (finding, quoted(dir)),
+        };
+
+        let save = format!("backup create --from-survivor --node-data {source} rescue-{node}");
+        finding.step(action, &self.rowctl(&save))
     }
 
     /// Adds the steps for nodes with the alarm `replica-damaged`.
@@ -40,7 +48,7 @@ impl Checks<'_> {
         let nodes: BTreeSet<u64> = alarms.iter().map(|(node, _)| *node).collect();
         nodes.iter().fold(finding, |finding, node| {
             let action = format!("Rebuild the replicas of node {node} from their peers");
-            finding.step(&action, &self.rowctl(&format!("node repair {node}")))
+            finding.cure(&action, &self.rowctl(&format!("node repair {node}")))
         })
     }
 
@@ -84,12 +92,23 @@ impl Checks<'_> {
             }
         };
 
-        Finding::new(FORKED, "operate/disasters.md#two-histories", &what, &why)
-            .step("Stop selling until you know which seats are affected: pause the events, or stop the API servers", "systemctl stop rowlock-api")
-            .step("On its machine, save this node's history. The manual says how to read it", &self.rescue(node, &suspension.data_dir))
+        let finding = Finding::new(FORKED, "operate/disasters.md#two-histories", &what, &why).steps(
+            "Stop selling until you know which seats are affected: pause the events, or stop the API servers",
+            self.api_services().iter().map(Service::stop),
+        );
+        let save = "Save this node's history. The manual says how to read it";
+        let (location, recipient) = (self.commands.location(), self.commands.recipient_flag());
+
+        self.with_rescue(finding, save, node, &suspension.data_dir)
             .step(discard, &self.rowctl(&format!("node repair {node} --discard-fork")))
-            .step("Restart the API servers, and list the charges that have no booking any more", &self.rowctl("lost-sale search --since TIME"))
-            .step("Make a backup, since the log archive may have parts of both histories", &self.rowctl("backup create LOCATION"))
+            .step(
+                "Restart the API servers, and list the charges that have no booking any more",
+                &self.rowctl("lost-sale search --since TIME"),
+            )
+            .step(
+                "Make a backup, since the log archive may have parts of both histories",
+                &self.rowctl(&format!("backup create --add {location}{recipient}")),
+            )
     }
 
     fn in_doubt(&self, node: u64, suspension: &v1::Suspension) -> Finding {
@@ -109,7 +128,7 @@ impl Checks<'_> {
             Finding::new(IN_DOUBT, "operate/disasters.md#a-store-in-doubt", &what, &why);
 
         if suspension.can_be_repaired {
-            return finding.step(
+            return finding.cure(
                 "Make sure that its disk has room, and rebuild it from the other nodes, which have all writes",
                 &self.rowctl(&format!("node repair {node}")),
             );
@@ -118,7 +137,7 @@ impl Checks<'_> {
         for peer in self.silent_peers(node) {
             let action =
                 format!("Bring back node {peer}, which may have the only copy of those writes");
-            finding = finding.step(&action, &self.start(peer));
+            finding = finding.cure(&action, &self.start(peer));
         }
         finding = finding.step(
             "If no other node can be brought back, save what is left, and restore that into a new cluster",
@@ -126,9 +145,10 @@ impl Checks<'_> {
         );
 
         if suspension.is_unusable {
+            let (location, identity) = (self.commands.location(), self.commands.identity_flag());
             return finding.step(
                 "This store can't be opened as it is. If no node's can be saved, restore your last backup",
-                "rowctl backup restore LOCATION --context NEW",
+                &format!("rowctl backup restore {location}{identity} --context NEW"),
             );
         }
         finding.step(
@@ -151,16 +171,11 @@ impl Checks<'_> {
             for dir in &reading.status.kept_stores {
                 let what = format!("{} keeps an earlier store in {dir}", self.node(node));
                 let why = "It may have sales that the cluster lacks, so the node never deletes it. It takes disk space, and has personal data.";
-                let finding = Finding::new(
-                    "store-kept",
-                    "operate/disasters.md#kept-stores",
-                    &what,
-                    why,
-                )
-                .step(
-                    "On its machine, save it. Delete the directory once its sales are settled",
-                    &self.rescue(node, dir),
-                );
+                let finding =
+                    Finding::new("store-kept", "operate/disasters.md#kept-stores", &what, why);
+                let save =
+                    "Save it. Delete the directory on its machine once its sales are settled";
+                let finding = self.with_rescue(finding, save, node, dir);
                 self.findings.push(finding.severity(Severity::Advice).nodes([node]));
             }
         }

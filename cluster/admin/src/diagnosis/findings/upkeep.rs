@@ -1,20 +1,16 @@
-//! Checks of what will hurt later: certificates, versions, consumers and limits.
+//! Checks of what will hurt later: versions, consumers and limits.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::time::Duration;
 
 use rowlock_proto::version::ClusterVersion;
 
-use super::api_servers::unannounced;
-use super::{Checks, Finding, Severity, span};
+use super::{Checks, Finding, Severity};
+use crate::diagnosis::api_servers::unannounced;
 use crate::diagnosis::metrics::Series;
 use crate::majority::named;
 use crate::upgrade::{Stage, Survey, earlier_api_servers};
 
-const DAY_S: f64 = 86_400.0;
 // These are the thresholds of the alerts on the same subjects.
-const CERTIFICATE_ADVICE_S: f64 = 30.0 * DAY_S;
-const CERTIFICATE_FAULT_S: f64 = 3.0 * DAY_S;
 const CONSUMER_LAG_S_MAX: f64 = 300.0;
 const OPEN_FILES_SHARE_MAX: f64 = 0.8;
 /// These consumers wait on purpose.
@@ -36,65 +32,6 @@ impl<'a> Checks<'a> {
         self.facts.now.as_duration().as_secs_f64() - unix_s
     }
 
-    pub(super) fn certificates(&mut self) {
-        let seconds = |unix_s| Duration::from_secs(unix_s).as_secs_f64();
-        let own = self.facts.target.certificate.as_ref();
-        let of_nodes = |which: &'static str| {
-            let all = self.series("rowlock_certificate_expiration_timestamp_seconds");
-            all.filter(move |(_, series)| series.label("certificate") == which)
-        };
-        let expiring = |whose: &str, expires_s: f64| {
-            let left = -self.since(expires_s);
-            let what = match left > 0.0 {
-                true => format!("{whose} expires in {}", span(left)),
-                false => format!("{whose} expired {} ago", span(-left)),
-            };
-            let why = "New connections fail after the expiry, also those of a node that restarts.";
-            let finding = Finding::new(
-                "certificate-expiring",
-                "operate/security.md#tls-and-access-control",
-                &what,
-                why,
-            );
-            let severity =
-                if left < CERTIFICATE_FAULT_S { Severity::Fault } else { Severity::Advice };
-            (left < CERTIFICATE_ADVICE_S).then(|| finding.severity(severity))
-        };
-        // Without a playground, these commands run where the CA is, and need no cluster.
-        let cert = |arguments: &str| match &self.facts.target.playground {
-            Some(dir) => format!("rowctl cert {arguments} --data {dir}"),
-            None => format!("rowctl cert {arguments}"),
-        };
-        let mut found = Vec::new();
-        let ca =
-            of_nodes("ca").map(|(_, it)| it.value).chain(own.map(|it| seconds(it.1.ca_unix_s)));
-        if let Some(finding) =
-            ca.reduce(f64::min).and_then(|it| expiring("the CA's certificate", it))
-        {
-            let id = Some(self.facts.view.cluster.as_str()).filter(|id| !id.is_empty());
-            let create =
-                format!("rowctl cert create-ca --certs new-certs --cluster {}", id.unwrap_or("ID"));
-            found.push(
-                finding
-                    .step("Create a new CA, and replace the old one as the manual says", &create),
-            );
-        }
-        let renew = "Renew it where the CA is, and copy the new files over the old ones";
-        for (node, series) in of_nodes("own") {
-            let finding =
-                expiring(&format!("the certificate of {}", self.node(node)), series.value);
-            found.extend(
-                finding
-                    .map(|it| it.nodes([node]).step(renew, &cert(&format!("renew node {node}")))),
-            );
-        }
-        if let Some((name, expiry)) = own {
-            let finding = expiring("your own certificate", seconds(expiry.own_unix_s));
-            found.extend(finding.map(|it| it.step(renew, &cert(&format!("renew {name}")))));
-        }
-        self.findings.extend(found);
-    }
-
     pub(super) fn processes(&mut self) {
         let facts = self.facts;
         for (node, reading) in facts.later.readings() {
@@ -108,7 +45,7 @@ impl<'a> Checks<'a> {
                     Finding::new("open-files", "operate/cluster.md#troubleshooting", &what, why)
                         .step(
                             "Raise LimitNOFILE, and restart the node",
-                            "systemctl edit rowlock-node",
+                            &self.commands.node(node).edit_unit(),
                         );
                 self.findings.push(finding.nodes([node]));
             }
@@ -147,9 +84,14 @@ impl<'a> Checks<'a> {
             let why =
                 "It doesn't know the rules in force, and can mishandle refunds, tickets and links.";
             let step = format!("Upgrade or stop it at {}", Vec::from_iter(outdated).join(", "));
+            let statuses = facts.later.readings().map(|(_, reading)| &reading.status);
+            let hosts =
+                statuses.flat_map(|it| &it.earlier_api_servers).map(|it| it.address.as_str());
+            let stops = hosts.map(|host| self.commands.api_server_at(Some(host)).stop());
+
             let finding =
                 Finding::new("api-server-outdated", "operate/upgrades.md#finalising", what, why);
-            self.findings.push(finding.step(&step, "systemctl stop rowlock-api"));
+            self.findings.push(finding.steps(&step, stops));
         }
         let finding = if builds.len() > 1 {
             let each =
@@ -164,7 +106,7 @@ impl<'a> Checks<'a> {
                 "the nodes run different builds",
                 &why,
             )
-            .step(
+            .look(
                 "Finish the upgrade node by node, or roll it back",
                 &self.rowctl("upgrade status"),
             )
@@ -201,7 +143,7 @@ impl<'a> Checks<'a> {
             &what,
             why,
         )
-        .step("Find its process, and read that log", &self.rowctl("feed consumers"));
+        .look("Find its process, and read that log", &self.rowctl("feed consumers"));
         self.findings.push(finding.severity(Severity::Advice));
     }
 }

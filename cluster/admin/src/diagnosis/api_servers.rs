@@ -1,0 +1,413 @@
+//! Lists the API servers: those that announce themselves to the nodes, and those that the operator expects.
+//!
+//! An administrator's computer may not reach the servers' ports. So announcements decide whether a server runs, and a
+//! direct probe only adds to them: one that gets no answer shows nothing.
+//!
+//! | release | announces | is recognised by |
+//! |---|---|---|
+//! | from 0.3.0 | its readiness, payment providers and certificate | the name in its certificate |
+//! | 0.2.0, or any with nodes of 0.2.0 | its host name, address, version and keys | its address, or else counted |
+//! | earlier | nothing; the nodes notice its requests | counted |
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::net::{IpAddr, SocketAddr};
+use std::time::Duration;
+
+use futures_util::future::join_all;
+use jiff::Timestamp;
+use reqwest::StatusCode;
+use reqwest::redirect::Policy;
+use rowlock_cluster_base::socket;
+use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_base::version::BUILD;
+use rowlock_proto::v1;
+use rowlock_proto::v1::api_server_health::Readiness;
+use rowlock_registry::presence;
+use serde::Serialize;
+
+use super::facts::{Facts, ask};
+use super::target::Target;
+use super::{printable, span};
+use crate::majority::named;
+use crate::upgrade::earlier_api_servers;
+
+/// Calls to a provider that fail for this long are more than a lost connection.
+const PAYMENTS_FAILING_MS_MAX: u64 = 10_000;
+const PROBE_DETAIL_CHARS_MAX: usize = 200;
+
+#[derive(Clone, Copy, Debug, Default, PartialEq, Eq, Serialize)]
+#[serde(rename_all = "kebab-case")]
+pub enum State {
+    Ready,
+    /// It runs, and its readiness is not known.
+    #[default]
+    Running,
+    NotReady,
+    PaymentsFailing,
+    /// Its announcements have ended without a stop.
+    Silent,
+    Stopped,
+    /// It is expected, and no node has heard of it lately.
+    Missing,
+    /// Too few servers run, and they can't be told apart.
+    Unknown,
+}
+
+impl State {
+    const fn label(self) -> &'static str {
+        match self {
+            Self::Ready => "ready",
+            Self::Running => "running",
+            Self::NotReady => "not ready",
+            Self::PaymentsFailing => "payments failing",
+            Self::Silent => "silent",
+            Self::Stopped => "stopped",
+            Self::Missing => "missing",
+            Self::Unknown => "unknown",
+        }
+    }
+
+    pub(super) const fn is_selling(self) -> bool {
+        matches!(self, Self::Ready | Self::Running)
+    }
+}
+
+/// A value is `None` if the server does not tell it.
+#[derive(Clone, Debug, Default, Serialize)]
+pub struct ApiServer {
+    pub name: String,
+    pub version: Option<String>,
+    pub running: bool,
+    keys_fit: Option<bool>,
+    /// Its machine in the cluster file.
+    pub machine: Option<String>,
+    pub state: State,
+    /// The reason why a running server can't sell.
+    pub reason: Option<String>,
+    certificate_expires: Option<Timestamp>,
+    /// Its position among the servers of the cluster file or the playground, from 1.
+    #[serde(skip)]
+    pub(super) number: Option<usize>,
+    /// The address or host name of its machine.
+    #[serde(skip)]
+    pub(super) host: Option<String>,
+    #[serde(skip)]
+    pub(super) announcement: Option<v1::ApiServer>,
+    #[serde(skip)]
+    pub(super) probe: Option<Probe>,
+}
+
+/// An answer of `/readyz`.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Probe {
+    Ready,
+    /// It has the server's reason.
+    NotReady(String),
+}
+
+/// A server of the cluster file or the playground.
+struct Expected {
+    number: usize,
+    machine: Option<String>,
+    host: String,
+    url: String,
+}
+
+/// Returns `None` if only the cluster knows whether it should have servers.
+fn expected(target: &Target) -> Option<Vec<Expected>> {
+    let mut all = Vec::new();
+    if let Some(inventory) = &target.inventory {
+        for machine in &inventory.machines {
+            let Some(api) = &machine.api else { continue };
+            all.push(Expected {
+                number: all.len() + 1,
+                machine: Some(machine.name.clone()),
+                host: machine.address.clone(),
+                url: api.url.clone(),
+            });
+        }
+        return Some(all);
+    }
+
+    let (_, running) = target.processes.as_ref()?;
+    for (number, api) in (1..).zip(&running.apis) {
+        let host = api.http.rsplit_once(':').map_or("", |(host, _)| host).to_owned();
+        all.push(Expected { number, machine: None, host, url: format!("http://{}", api.http) });
+    }
+    Some(all)
+}
+
+/// Returns the host name and the listening address in the name of an announcement.
+fn place_of(server: &v1::ApiServer) -> Option<(&str, SocketAddr)> {
+    let (host_name, listen) = server.name.rsplit_once('/')?;
+    Some((host_name, listen.parse().ok()?))
+}
+
+fn first_label(host_name: &str) -> &str {
+    host_name.split('.').next().unwrap_or_default()
+}
+
+impl Expected {
+    fn has_certificate_of(&self, server: &v1::ApiServer) -> bool {
+        let name = server.health.as_ref().map(|health| &health.certificate_name);
+        name.is_some() && name == self.machine.as_ref()
+    }
+
+    fn has_address_of(&self, server: &v1::ApiServer) -> bool {
+        let Some((host_name, listen)) = place_of(server) else { return false };
+        let is_host = match self.host.parse::<IpAddr>() {
+            Ok(address) => address == listen.ip(),
+            Err(_) => first_label(&self.host).eq_ignore_ascii_case(first_label(host_name)),
+        };
+        is_host && self.url.ends_with(&format!(":{}", listen.port()))
+    }
+
+    /// Returns true if the announcement is of this server, and not of another among `all`.
+    fn is(&self, server: &v1::ApiServer, all: &[Self]) -> bool {
+        match all.iter().any(|it| it.has_certificate_of(server)) {
+            true => self.has_certificate_of(server),
+            false => self.has_address_of(server),
+        }
+    }
+
+    /// Returns the row of this server while no announcement is known to be its own.
+    fn unannounced(&self, state: State) -> ApiServer {
+        let name = printable(self.url.trim_start_matches("http://"));
+        ApiServer { name, state, running: state == State::NotReady, ..ApiServer::default() }
+    }
+
+    /// Adds to a row what the operator's side knows.
+    fn complete(&self, mut server: ApiServer, facts: &Facts) -> ApiServer {
+        server.number = Some(self.number);
+        server.machine.clone_from(&self.machine);
+        server.host = Some(self.host.clone());
+        server.probe = facts.probes.get(&self.url).cloned();
+
+        match (&server.probe, server.state) {
+            (Some(Probe::Ready), State::Running) => server.state = State::Ready,
+            (Some(Probe::NotReady(detail)), State::Running | State::NotReady) => {
+                server.state = State::NotReady;
+                server.reason = Some(printable(detail));
+            }
+            _ => {}
+        }
+        server
+    }
+}
+
+fn is_running(server: &v1::ApiServer) -> bool {
+    !server.stopped && presence::is_running(server)
+}
+
+/// Returns the state of a running server, and the reason if it can't sell.
+fn condition(health: &v1::ApiServerHealth) -> (State, Option<String>) {
+    let unready = match health.readiness() {
+        Readiness::Unknown | Readiness::Ready => None,
+        Readiness::Stopping => Some("it is stopping"),
+        Readiness::IndexLost => Some("it has lost its search index"),
+        Readiness::IndexBuilding => Some("it is still building its search index"),
+        Readiness::NoShard => Some("no shard answers it"),
+    };
+    if let Some(reason) = unready {
+        return (State::NotReady, Some(reason.to_owned()));
+    }
+
+    if !health.down_providers.is_empty() {
+        let providers = named("payment provider", &health.down_providers);
+        return (State::PaymentsFailing, Some(printable(&format!("it can't use {providers}"))));
+    }
+    if health.payments_failing_ms > PAYMENTS_FAILING_MS_MAX {
+        let time = span(Duration::from_millis(health.payments_failing_ms).as_secs_f64());
+        let reason = format!("its calls to a payment provider have failed for {time}");
+        return (State::PaymentsFailing, Some(reason));
+    }
+
+    (if health.readiness() == Readiness::Ready { State::Ready } else { State::Running }, None)
+}
+
+impl ApiServer {
+    pub(super) fn announced(server: &v1::ApiServer) -> Self {
+        let (state, reason) = match &server.health {
+            _ if server.stopped => (State::Stopped, None),
+            _ if !is_running(server) => (State::Silent, None),
+            Some(health) => condition(health),
+            None => (State::Running, None),
+        };
+        let expires_s = server.health.as_ref().map(|health| health.certificate_expires_unix_s);
+        let expires_s = expires_s.filter(|&it| it > 0).and_then(|it| i64::try_from(it).ok());
+
+        // A server behind a proxy on its own machine listens at an address that does not name that machine.
+        let host = place_of(server).map(|(host_name, listen)| match listen.ip() {
+            address if address.is_unspecified() || address.is_loopback() => host_name.to_owned(),
+            address => address.to_string(),
+        });
+
+        Self {
+            name: printable(&server.name),
+            version: Some(printable(&server.build)),
+            running: is_running(server),
+            keys_fit: Some(server.missing_keys.is_empty()),
+            state,
+            reason,
+            certificate_expires: expires_s.and_then(|it| Timestamp::from_second(it).ok()),
+            host,
+            announcement: Some(server.clone()),
+            ..Self::default()
+        }
+    }
+
+    pub(super) fn health(&self) -> Option<&v1::ApiServerHealth> {
+        self.announcement.as_ref()?.health.as_ref()
+    }
+
+    /// Returns `the API server of machine a`, or `API server web-1/0.0.0.0:8080`.
+    pub(super) fn title(&self) -> String {
+        match &self.machine {
+            Some(machine) => format!("the API server of machine {machine}"),
+            None => format!("API server {}", self.name),
+        }
+    }
+}
+
+/// Names the servers of earlier releases, if any is too old to announce itself.
+///
+/// Nodes name a server by its process, and announcements by its port, so only their numbers can be compared.
+pub(super) fn unannounced(facts: &Facts) -> BTreeSet<String> {
+    let earlier = earlier_api_servers(facts.later.readings().map(|(_, reading)| &reading.status));
+    let announced = facts.api_servers.iter().filter(|server| !server.stopped);
+    let announced = announced.filter(|server| !server.build.starts_with(BUILD.version));
+
+    if earlier.len() > announced.count() { earlier } else { BTreeSet::new() }
+}
+
+/// Returns true if the operator's side says which servers the cluster should have.
+pub(super) const fn are_listed(target: &Target) -> bool {
+    target.inventory.is_some() || target.processes.is_some()
+}
+
+pub(super) fn list(facts: &Facts) -> Vec<ApiServer> {
+    let expected = expected(&facts.target).filter(|_| !facts.lacks_announcements);
+    let expected = expected.unwrap_or_default();
+
+    // A server that has moved to another name leaves its last announcement behind, so the newest counts.
+    let mut others: Vec<&v1::ApiServer> = facts.api_servers.iter().collect();
+    others.sort_by_key(|server| (!is_running(server), server.age_ms));
+    let (mut servers, mut unmatched) = (Vec::new(), Vec::new());
+    for one in &expected {
+        match others.iter().position(|server| one.is(server, &expected)) {
+            Some(at) => servers.push(one.complete(ApiServer::announced(others.remove(at)), facts)),
+            None => unmatched.push(one),
+        }
+    }
+
+    let is_left_behind = |server: &v1::ApiServer| {
+        server.stopped
+            || (!is_running(server) && expected.iter().any(|one| one.is(server, &expected)))
+    };
+    others.retain(|server| !is_left_behind(server));
+    others.sort_by(|one, other| one.name.cmp(&other.name));
+    let mut others: Vec<_> = others.into_iter().map(ApiServer::announced).collect();
+    others.extend(unannounced(facts).iter().map(|name| ApiServer {
+        name: printable(name),
+        running: true,
+        ..ApiServer::default()
+    }));
+
+    let nameless = others.iter().filter(|it| it.running && it.health().is_none()).count();
+    servers.extend(absent(&unmatched, nameless, facts));
+    servers.sort_by_key(|server| server.number);
+    servers.extend(others);
+    servers
+}
+
+/// Returns rows for the expected servers that have no announcement, except for those that are among the `nameless`
+/// running servers of earlier releases.
+fn absent(unmatched: &[&Expected], nameless: usize, facts: &Facts) -> Vec<ApiServer> {
+    let (answering, quiet): (Vec<&Expected>, Vec<&Expected>) =
+        unmatched.iter().copied().partition(|one| facts.probes.contains_key(&one.url));
+    let row = |one: &Expected, state: State| one.complete(one.unannounced(state), facts);
+
+    let mut rows = Vec::new();
+    for (position, &one) in answering.iter().enumerate() {
+        if position >= nameless {
+            rows.push(row(one, State::Missing));
+        } else if facts.probes.get(&one.url) != Some(&Probe::Ready) {
+            rows.push(row(one, State::NotReady));
+        }
+    }
+
+    let nameless_left = nameless.saturating_sub(answering.len());
+    if quiet.len() > nameless_left {
+        let state = if nameless_left == 0 { State::Missing } else { State::Unknown };
+        rows.extend(quiet.into_iter().map(|one| row(one, state)));
+    }
+    rows
+}
+
+/// Asks the expected servers whose announcements do not tell their readiness. Returns the answers by URL.
+pub(super) async fn probe(target: &Target, announced: &[v1::ApiServer]) -> BTreeMap<String, Probe> {
+    let expected = expected(target).unwrap_or_default();
+    let telling = || announced.iter().filter(|it| is_running(it) && it.health.is_some());
+    let untold = expected.iter().filter(|one| !telling().any(|server| one.is(server, &expected)));
+    let urls: Vec<&str> = untold.map(|one| one.url.as_str()).collect();
+    if urls.is_empty() {
+        return BTreeMap::new();
+    }
+
+    let Ok(http) = socket::http().redirect(Policy::none()).build() else { return BTreeMap::new() };
+    let answers = join_all(urls.iter().map(|url| ask(readiness(&http, url)))).await;
+    let by_url = urls.into_iter().zip(answers);
+    by_url.filter_map(|(url, answer)| Some((url.to_owned(), answer.ok()?))).collect()
+}
+
+/// Fails unless the answer is that of an API server: a proxy or another program may have its port.
+async fn readiness(http: &reqwest::Client, url: &str) -> anyhow::Result<Probe> {
+    let mut reply = http.get(format!("{url}/readyz")).send().await?;
+    let body = reply.chunk().await?.unwrap_or_default();
+    if reply.status() == StatusCode::OK && body.starts_with(b"ready") {
+        return Ok(Probe::Ready);
+    }
+
+    let problem: serde_json::Value = serde_json::from_slice(&body)?;
+    anyhow::ensure!(problem["code"] == "unavailable", "the answer says nothing of readiness");
+    let detail = problem["detail"].as_str().unwrap_or_default();
+    Ok(Probe::NotReady(detail.chars().take(PROBE_DETAIL_CHARS_MAX).collect()))
+}
+
+/// Formats up to `rows_max` servers, followed by a blank line. If some are left out, those that can't sell come first.
+pub(super) fn text(servers: &[ApiServer], now: Timestamp, rows_max: usize) -> String {
+    if servers.is_empty() {
+        return String::new();
+    }
+
+    let mut shown: Vec<&ApiServer> = servers.iter().collect();
+    let mut rest = String::new();
+    if shown.len() > rows_max {
+        rest = format!("\n and {} more; --rows shows them", shown.len() - rows_max);
+        shown.sort_by_key(|server| server.state.is_selling());
+        shown.truncate(rows_max);
+    }
+
+    let head = ["API SERVER", "MACHINE", "VERSION", "KEYS", "CERTIFICATE", "STATE"];
+    let rows = table(&head, shown.into_iter().map(|server| cells(server, now)));
+    format!("{rows}{rest}\n\n")
+}
+
+fn cells(server: &ApiServer, now: Timestamp) -> Vec<String> {
+    let unknown_version = if server.running { "an earlier release" } else { "-" };
+    let keys = server.keys_fit.map(|fit| if fit { "fit" } else { "differ" });
+    let certificate = server.certificate_expires.map(|expires| {
+        let left_s = expires.duration_since(now).as_secs_f64();
+        if left_s > 0.0 { format!("{} left", span(left_s)) } else { "expired".to_owned() }
+    });
+    let reason = server.reason.as_ref().map(|reason| format!(": {reason}")).unwrap_or_default();
+
+    row![
+        server.name,
+        or_dash(server.machine.as_deref().map(printable)),
+        server.version.as_deref().unwrap_or(unknown_version),
+        or_dash(keys),
+        or_dash(certificate),
+        format_args!("{}{reason}", server.state.label())
+    ]
+}
