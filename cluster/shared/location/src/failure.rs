@@ -16,6 +16,8 @@ const TRANSIENT_CODES: [&str; 3] = ["InternalError", "SlowDown", "RequestTimeout
 pub(crate) struct Failure {
     pub(crate) text: String,
     pub(crate) is_transient: bool,
+    /// The store's error code, such as `NoSuchUpload`; empty if it sent none.
+    pub(crate) code: String,
 }
 
 impl fmt::Display for Failure {
@@ -34,7 +36,11 @@ impl From<Failure> for HttpError {
 
 impl Failure {
     pub(crate) fn silence() -> Self {
-        Self { text: "the server does not answer".to_owned(), is_transient: true }
+        Self::transient("the server does not answer".to_owned())
+    }
+
+    fn transient(text: String) -> Self {
+        Self { text, is_transient: true, code: String::new() }
     }
 
     /// Describes a connection that could not be made, or broke.
@@ -47,8 +53,9 @@ impl Failure {
                     "TLS failed ({root}): check AWS_ENDPOINT_URL, and set SSL_CERT_FILE for a private CA"
                 ),
                 is_transient: false,
+                code: String::new(),
             },
-            _ => Self { text: format!("the connection failed: {root}"), is_transient: true },
+            _ => Self::transient(format!("the connection failed: {root}")),
         }
     }
 
@@ -80,7 +87,7 @@ impl Failure {
             if code.is_empty() { status.canonical_reason().unwrap_or_default() } else { &code };
         let message = element(body, "Message").map(|it| format!(" ({it})")).unwrap_or_default();
         let text = format!("the store answered {} {name}{message}{advice}", status.as_u16());
-        Some(Self { text, is_transient })
+        Some(Self { text, is_transient, code })
     }
 }
 

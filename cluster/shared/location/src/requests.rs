@@ -3,7 +3,8 @@
 //! - A bucket with Object Lock refuses an upload without a checksum. Stores differ in the `x-amz-checksum` headers that
 //!   they take, so it is `Content-MD5`, which S3 has always had.
 //! - Each attempt is signed anew, since signatures and temporary credentials expire during a long outage.
-//! - No request is conditional, so repeating one that had succeeded does no harm.
+//! - No request is conditional, so repeating one that had succeeded does no harm. But some stores forget an upload in
+//!   parts once it is complete. If they refuse the repeat of its completion, the object itself shows the result.
 
 use std::sync::{Arc, OnceLock, Weak};
 
@@ -15,7 +16,8 @@ use md5::{Digest as _, Md5};
 use object_store::ClientOptions;
 use object_store::aws::{AmazonS3, AwsAuthorizer};
 use object_store::client::{
-    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpResponse, HttpService,
+    HttpClient, HttpConnector, HttpError, HttpErrorKind, HttpRequest, HttpRequestBody,
+    HttpResponse, HttpService,
 };
 use tokio::time::{Instant, timeout};
 
@@ -24,6 +26,8 @@ use crate::retry::Backoff;
 
 /// Every request to the bucket has this header, and no request for credentials.
 const PAYLOAD_HASH: &str = "x-amz-content-sha256";
+/// The SHA-256 of an empty body.
+const EMPTY_HASH: &str = "e3b0c44298fc1c149afbf4c8996fb92427ae41e4649b934ca495991b7852b855";
 /// An upload of this size takes no longer than a read.
 const SMALL_BYTES_MAX: usize = 128 << 10;
 
@@ -92,10 +96,41 @@ impl Requests<HttpClient> {
                 Ok(Err(failure)) => failure,
                 Err(_) => Failure::silence(),
             };
+
+            let is_repeated_completion = since.is_some()
+                && request.method() == Method::POST
+                && failure.code == "NoSuchUpload";
+            if is_repeated_completion && let Some(response) = self.find_completed(&request).await {
+                return Ok(response);
+            }
+
             let server = request.uri().authority().and_then(|it| it.as_str().rsplit('@').next());
             let since = *since.get_or_insert_with(Instant::now);
             self.backoff.pause(server.unwrap_or_default(), since, failure).await?;
         }
+    }
+
+    /// Returns the answer that `completion` would have got, if its object exists.
+    async fn find_completed(&self, completion: &HttpRequest) -> Option<HttpResponse> {
+        let url = completion.uri().to_string();
+        let (object, _) = url.split_once('?')?;
+        let head = hyper::Request::head(object).header(PAYLOAD_HASH, EMPTY_HASH);
+        let head = head.body(HttpRequestBody::empty()).ok()?;
+
+        let found = self.call(head).await.ok().filter(|it| it.status().is_success())?;
+        let tag = found.headers().get("etag")?.to_str().ok()?.trim_matches('"');
+
+        // The tag of an upload in parts ends in their number. Another number means an earlier object.
+        let parts =
+            String::from_utf8_lossy(completion.body().as_bytes()?).matches("<Part>").count();
+        let tagged_parts = tag.rsplit_once('-').and_then(|(_, count)| count.parse::<usize>().ok());
+        if tagged_parts.is_some_and(|tagged| tagged != parts) || tag.contains(['<', '&']) {
+            return None;
+        }
+
+        let result = "CompleteMultipartUploadResult";
+        let body = format!("<{result}><ETag>\"{tag}\"</ETag></{result}>");
+        Some(HttpResponse::new(body.into()))
     }
 
     async fn attempt(&self, request: HttpRequest) -> Result<HttpResponse, Failure> {

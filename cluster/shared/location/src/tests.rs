@@ -159,6 +159,33 @@ async fn completion_with_an_error_in_its_body_is_repeated() {
 }
 
 #[tokio::test(start_paused = true)]
+async fn completion_whose_answer_was_lost_succeeds_only_if_its_object_exists() {
+    for (is_lost, tag, is_complete) in [
+        (true, Some("\"ab-3\""), true),
+        (true, Some("\"ab-7\""), false),
+        (true, None, false),
+        (false, Some("\"ab-3\""), false),
+    ] {
+        let mut lost = is_lost.then(reset);
+        let bucket = bucket(Retry::LONG, move |request| {
+            if request.method() == "HEAD" {
+                assert!(request.headers().contains_key("authorization"));
+                let head = hyper::Response::builder().status(tag.map_or(404, |_| 200));
+                let head = head.header("etag", tag.unwrap_or_default());
+                return Some(Ok(head.body(String::new().into()).unwrap()));
+            }
+            if request.method() == "POST" && request.uri().query() == Some("uploadId=1") {
+                return lost.take().map(Err).or_else(|| error(404, "NoSuchUpload"));
+            }
+            success(request)
+        });
+
+        let uploaded = upload_in_parts(&bucket).await;
+        assert_eq!(uploaded.is_ok(), is_complete, "{is_lost} {tag:?}: {uploaded:?}");
+    }
+}
+
+#[tokio::test(start_paused = true)]
 async fn lasting_outage_fails_after_the_period() {
     for (retry, is_silent, seconds) in
         [(Retry::LONG, false, 300), (Retry::BRIEF, false, 1), (Retry::BRIEF, true, 8)]
