@@ -22,6 +22,7 @@ use crate::access::holding::StaffTicket;
 use crate::access::{self, Permission, find, load, moves, purchases};
 use crate::app::{App, Call, Unchecked};
 use crate::doors::cards::{KnownCard, Subscriber};
+use crate::doors::lost_tickets;
 use crate::doors::names::read_name;
 use crate::doors::old_barcodes::{self, Resolved};
 use crate::identity::caller::Caller;
@@ -479,7 +480,12 @@ async fn resolve_scan(call: &Call, scan: DoorScan<'_>) -> Result<(Payload, Booki
     if let Some(id) = event_id {
         require_event(app, caller, stub.event, id).await?;
     }
-    let found = access::booking_of_ticket(app, stub.ticket, caller, Permission::Admit).await?;
+    let found = match access::booking_of_ticket(app, stub.ticket, caller, Permission::Admit).await {
+        Ok(found) => found,
+        Err(problem) => {
+            return Err(Box::pin(lost_tickets::explain(app, caller, &stub, problem)).await);
+        }
+    };
     after_restore::check_booking(app, &found).await;
     let booking = found.value;
     load::payment_mode(app).check(&booking, stub.test)?;

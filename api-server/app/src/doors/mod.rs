@@ -3,6 +3,7 @@
 pub mod admission;
 mod cards;
 pub mod list;
+mod lost_tickets;
 pub mod names;
 pub mod offline;
 mod old_barcodes;

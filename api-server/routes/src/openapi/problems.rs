@@ -116,7 +116,7 @@ pub(super) const OTHER_MEMBERS: &[(&str, Type, &str)] = &[
     ("most", Integer, "organisation-full: the limit."),
     ("movedTo", Object(&["bookingReference", "eventId"]), "ticket-void: the booking that replaces it, with `eventDate`."),
     ("organisationId", Text, "The organisation that the problem is about."),
-    ("reason", Text, "ticket-replaced: the cause, such as EXCHANGED."),
+    ("reason", Text, "ticket-replaced, ticket-not-found: the cause, such as EXCHANGED or LOST_IN_RESTORE."),
     ("redeemedAt", Time, "ticket-redeemed: the admission."),
     ("refundable", Decimal, "refund-too-much: the amount that is left."),
     ("scan", Integer, "The index of the scan that is wrong."),

@@ -474,7 +474,9 @@ function explain({ code, message, problem }, listed) {
     "ticket-void": t("This ticket is no longer valid: it was refunded, moved or cancelled, or the bank took back its payment."),
     "order-under-review": underReview(),
     "ticket-not-redeemed": t("This visitor is not inside."),
-    "ticket-not-found": t("This isn't one of our tickets."),
+    "ticket-not-found": problem.reason === "LOST_IN_RESTORE"
+      ? t("This ticket is genuine, but its order was lost when the shop was restored from a backup. Ask the organiser.")
+      : t("This isn't one of our tickets."),
     "booking-not-found": t("There is no order with this reference."),
     "not-allowed": t("You may not admit visitors to this event. Ask the organiser."),
   };

@@ -7,8 +7,9 @@ use api_app::money::payment::reconcile::reconcile_booking;
 use api_app::orders::moves::repair;
 use api_payments::provider::NewRefund;
 use api_payments::saga::ResumeReason;
+use rowlock_client::organisations::MemberRole;
 use rowlock_client::types::{BookingId, Named, OrganisationId, ShardId};
-use rowlock_client::{CLUSTER, key};
+use rowlock_client::{CLUSTER, key, subject};
 use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
@@ -83,6 +84,25 @@ async fn p6_lost_refunds_are_recorded_once_and_void_their_tickets() {
         refund(&new, &part, "organiser", json!([0])).await;
         assert_eq!(psp.account(&part.id()).refunded, 2 * SEAT);
     }
+}
+
+#[tokio::test]
+async fn scan_of_a_lost_ticket_names_the_restore_to_those_who_may_admit() {
+    let old = Server::new();
+    let members = [(subject::user_id("olga"), MemberRole::Owner)];
+    let organisation = old.cluster.add_organisation(70, &members).await.to_string();
+    let venue =
+        http!(old, "olga" POST "/venues" {..venue_body(), "organisationId": organisation} => 201);
+    let event = old.event_by("olga", &venue.id(), json!({"organisationId": organisation})).await;
+    let new = restore(&old).await;
+    let (lost, of_lost_event) = (old.buy(&event, "alice").await, sell(&old).await);
+
+    for paid in [&lost, &of_lost_event] {
+        http!(new, "olga" POST "/tickets/redeem" {"code": paid.at("/tickets/0/code"), "door": "West"}
+            => 404 "ticket-not-found", .reason == "LOST_IN_RESTORE", .detail has "restored from a backup");
+    }
+    http!(new, "mallory" POST "/tickets/redeem" {"code": lost.at("/tickets/0/code"), "door": "West"}
+        => 403 "not-allowed");
 }
 
 #[tokio::test]
