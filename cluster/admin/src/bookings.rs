@@ -154,7 +154,7 @@ fn summary(booking: &types::Booking) -> Summary {
     }
 }
 
-fn places(booking: &types::Booking, map: &SeatMap) -> Vec<Place> {
+pub(crate) fn places(booking: &types::Booking, map: &SeatMap) -> Vec<Place> {
     let extras = &booking.extras;
     let seats = booking.seats.iter().zip(&booking.prices).map(|(&index, &price)| {
         let label = map.seats().nth(index as usize).map(|(_, section, row, seat)| {

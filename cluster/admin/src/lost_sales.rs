@@ -15,7 +15,7 @@ use rowlock_client::key::request_key;
 use rowlock_client::plan::money;
 use rowlock_client::restores::LostSale;
 use rowlock_client::restores::LostSaleState::{self, Open, Refunded, Refunding, Resolved};
-use rowlock_client::types::ShardId;
+use rowlock_client::types::{Event, ShardId};
 use rowlock_client::{CLUSTER, Client, Error};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::error::usage;
@@ -23,6 +23,8 @@ use rowlock_proto::backup::RESTORE_CONSUMER;
 use rowlock_proto::lost_sales::NOTE_BYTES_MAX;
 use rowlock_proto::version::ClusterVersion;
 use tokio::time::Instant;
+
+use crate::bookings;
 
 /// The wait for refunds ends after this time without progress.
 const PROGRESS_WAIT_MAX: Duration = Duration::from_secs(30);
@@ -35,6 +37,15 @@ pub struct List {
     /// False while API servers may still add to it.
     pub is_complete: bool,
     pub sales: Vec<LostSale>,
+}
+
+/// The event and the seats of a lost sale, as far as the cluster knows them.
+#[derive(Clone, Debug, Default)]
+pub struct Purchase {
+    /// `None` if the event is lost too. A charge for several dates has only the first.
+    pub event: Option<Event>,
+    /// Labels of the places; empty unless the cluster has the sale's hold.
+    pub places: Vec<String>,
 }
 
 impl List {
@@ -78,6 +89,41 @@ impl List {
             named.contains(&it.number) || (names.is_empty() && !it.state.is_settled())
         });
         Ok(self)
+    }
+
+    /// Returns the purchase of each sale, in their order.
+    pub async fn purchases(&self) -> anyhow::Result<Vec<Purchase>> {
+        if self.sales.is_empty() {
+            return Ok(Vec::new());
+        }
+
+        // The id of a booking contains the slot and the number of its event.
+        let events = self.client.events().await.context("list the events")?;
+        let events: BTreeMap<_, _> =
+            events.into_iter().map(|event| ((event.id.slot(), event.event_no), event)).collect();
+
+        let mut purchases = Vec::new();
+        for sale in &self.sales {
+            let locator = sale.booking.locator();
+            let event = events.get(&(locator.slot(), locator.event_no())).cloned();
+            let places = match &event {
+                Some(event) => self.held_places(sale, event).await?,
+                None => Vec::new(),
+            };
+            purchases.push(Purchase { event, places });
+        }
+        Ok(purchases)
+    }
+
+    async fn held_places(&self, sale: &LostSale, event: &Event) -> anyhow::Result<Vec<String>> {
+        let booking = match self.client.booking(sale.booking).await {
+            Ok(found) => found.value,
+            Err(Error::Refused(_)) => return Ok(Vec::new()),
+            Err(error) => return Err(error).context("read the sale's hold"),
+        };
+
+        let map = self.client.seat_map_of(event).await?;
+        Ok(bookings::places(&booking, &map).into_iter().map(|place| place.label).collect())
     }
 
     /// Returns the sales that a decision changes.

@@ -2,9 +2,11 @@
 
 use jiff::Timestamp;
 use rowlock_client::restores::{LostSale, LostSaleState};
-use rowlock_cluster_admin::lost_sales::{List, amount};
+use rowlock_cluster_admin::diagnosis::printable;
+use rowlock_cluster_admin::lost_sales::{List, Purchase, amount};
+use rowlock_cluster_backup::time::from_ms;
 use rowlock_cluster_base::context::Context;
-use rowlock_cluster_base::table::{row, table};
+use rowlock_cluster_base::table::{or_dash, row, table};
 use serde_json::{Value, json};
 
 use crate::cmd::output::Output;
@@ -84,12 +86,19 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
         }
         Action::Reopen { names } => list.select(names)?.decide(LostSaleState::Open, "").await?,
     };
-    let sales: Vec<Value> = list.sales.iter().map(fields).collect();
+
+    // The events need all shards, and the list only the first.
+    let purchases = Box::pin(list.purchases()).await.unwrap_or_else(|error| {
+        output.note(&format!("warning: events and seats are not shown: {error:#}"));
+        vec![Purchase::default(); list.sales.len()]
+    });
+    let sales = list.sales.iter().zip(&purchases);
+    let sales: Vec<Value> = sales.map(|(sale, purchase)| fields(sale, purchase)).collect();
     output.show(&json!({"complete": list.is_complete, "sales": sales}), |_| {
         if matches!(args.action, Action::Search { .. }) {
             return "The search is requested. Run `rowctl lost-sale list` until the list is complete.".to_owned();
         }
-        text(&list)
+        text(&list, &purchases)
     })?;
     let is_settled = list.sales.iter().all(|it| it.state.is_settled());
     Ok(match args.action {
@@ -99,7 +108,8 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
     })
 }
 
-fn fields(sale: &LostSale) -> Value {
+fn fields(sale: &LostSale, purchase: &Purchase) -> Value {
+    let event = purchase.event.as_ref();
     json!({
         "payment": sale.payment,
         "booking": sale.booking.to_string(),
@@ -109,27 +119,43 @@ fn fields(sale: &LostSale) -> Value {
         "state": sale.state.as_str(),
         "changed": Timestamp::from_millisecond(sale.changed_ms.cast_signed()).ok(),
         "note": sale.note,
+        "event": event.map(|it| it.id.to_string()),
+        "event_name": event.map(|it| &it.spec.name),
+        "event_date": event.map(|it| from_ms(it.spec.date_ms)),
+        "places": purchase.places,
     })
 }
 
-fn text(list: &List) -> String {
-    let rows = list.sales.iter().map(|it| {
+fn text(list: &List, purchases: &[Purchase]) -> String {
+    let rows = list.sales.iter().zip(purchases).map(|(it, Purchase { event, places })| {
+        let event = event.as_ref().map(|event| {
+            let start = from_ms(event.spec.date_ms).strftime("%F %R UTC");
+            printable(&format!("{}, {start}", event.spec.name))
+        });
+        let seats = (!places.is_empty()).then(|| printable(&places.join("; ")));
         row![
             it.payment,
             it.booking.reference(),
             amount(it.amount, &it.currency),
+            or_dash(event),
+            or_dash(seats),
             it.state.as_str(),
             it.note
         ]
     });
     let mut text = match list.sales.is_empty() {
         true => "No lost sale is open.".to_owned(),
-        false => table(&["PAYMENT", "REFERENCE", "AMOUNT", "STATE", "NOTE"], rows),
+        false => {
+            table(&["PAYMENT", "REFERENCE", "AMOUNT", "EVENT", "SEATS", "STATE", "NOTE"], rows)
+        }
     };
     let has = |state| list.sales.iter().any(|it| it.state == state);
     if has(LostSaleState::Open) {
         text += "\n\nSettle the open ones with `rowctl lost-sale refund` or `rowctl lost-sale resolve`.";
         text += "\nFind each customer by the payment: the reference may name another order by now.";
+    }
+    if has(LostSaleState::Open) && purchases.iter().any(|it| it.places.is_empty()) {
+        text += "\nSeats are known only if their hold survived. The customer's ticket email has the others.";
     }
     if has(LostSaleState::Refunding) {
         text += "\n\nAPI servers pay the requested refunds. Start one if none is running.";

@@ -84,7 +84,9 @@ async fn restored_playground_refuses_refunded_tickets_repeats_no_number_and_audi
     assert_ne!(next["bookingReference"], lost["bookingReference"]);
     eventually(|| new.run("lost-sale list --output json").json(), |it| it["complete"] == true);
     let (payment, other) = (text(&lost, "/paymentId"), text(&rebooked, "/bookingReference"));
-    new.run("lost-sale list").exits(1).says(payment).says(other);
+    new.run("lost-sale list").exits(1).says(payment).says(other).says(", seat ");
+    let listed = new.run("lost-sale list --output json").json();
+    assert_eq!([&listed["sales"][0]["event"], &listed["sales"][1]["event"]], [&json!(event); 2]);
     new.run(&format!("lost-sale refund {payment} pi_unknown")).exits(2).notes("pi_unknown");
     new.run(&format!("lost-sale resolve {other} --note rebooked")).exits(0);
     assert_eq!(shop.get(&format!("/bookings/{other}"), &anna).await["status"], "CANCELLED");
