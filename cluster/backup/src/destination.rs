@@ -27,9 +27,10 @@ const COPY_BYTES: usize = 1 << 20;
 #[group(id = "destination")]
 pub struct Args {
     /// A new directory, which becomes the backup. Or a location for many backups, in which this one is named by its
-    /// time: s3://bucket/prefix, or a directory that has such backups or a log archive.
+    /// time: s3://bucket/prefix, or a directory that has such backups or a log archive [default: the location in the
+    /// cluster's folder].
     #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
-    pub(super) location: PathBuf,
+    pub(super) location: Option<PathBuf>,
     /// Treat the directory as a location with many backups, even if it has none yet.
     #[arg(long)]
     pub(super) add: bool,
@@ -61,7 +62,7 @@ pub struct Stored {
 impl Destination {
     pub async fn open(args: &Args, api_files: api_files::Source) -> anyhow::Result<Self> {
         let recipients = Recipients::read(&args.recipients)?;
-        let mut name = args.location.clone();
+        let mut name = args.location.clone().context("the location is missing")?;
         let is_added = args.add || rowlock_location::url(&name).is_some() || holds_many(&name);
         let all = is_added.then(|| Location::create(&name)).transpose()?;
         if let Some(all) = &all {

@@ -63,17 +63,3 @@ pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
     ];
     all.map(|(what, state, action)| Difference { what, state, action }).into()
 }
-
-/// Formats the differences for a terminal.
-pub fn text(moment: jiff::Timestamp, differences: &[Difference]) -> String {
-    let mut text = format!(
-        "The cluster is as of {moment} or later. Changes after each shard's end are lost, with these effects:\n"
-    );
-    for Difference { what, state, action } in differences {
-        text += &format!("\n- {what}: {state}");
-        if !action.is_empty() {
-            text += &format!("\n  To do: {action}");
-        }
-    }
-    text
-}

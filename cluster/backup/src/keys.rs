@@ -173,7 +173,10 @@ impl Identities {
         let keys = self.keys.iter().map(|key| -> &dyn age::Identity { &**key });
         let plain = Decryptor::new_buffered(BufReader::new(from)).and_then(|it| it.decrypt(keys));
         let mut plain = plain.map_err(|error| match error {
-            DecryptError::NoMatchingKeys => anyhow!("wrong key: {file} does not decrypt {name}"),
+            DecryptError::NoMatchingKeys => anyhow!(
+                "wrong key: {file} does not decrypt {name}. If the keys were changed, put the old and the new secret \
+                 key into that file"
+            ),
             error => anyhow!("decrypt {name}: {error}"),
         })?;
         io::copy(&mut plain, to).with_context(|| format!("decrypt {name}"))?;
@@ -194,22 +197,25 @@ fn identity_file(file: &Path) -> anyhow::Result<IdentityFile<age::NoCallbacks>> 
     IdentityFile::from_buffer(lines.join("\n").as_bytes()).with_context(what)
 }
 
-/// Returns the public keys of the secret ones in `file`, one on each line. Fails unless they can decrypt a backup that
-/// has these `recipients`.
+/// Returns the public keys of the secret ones in `file` that decrypt a backup with these `recipients`, one on each line.
+/// Fails if there is none. The others are left out, since a file may keep a stolen key for the sake of old backups.
 pub fn public_keys(file: &Path, recipients: &[String]) -> anyhow::Result<String> {
     let mut text = Vec::new();
     identity_file(file)?.write_recipients_file(&mut text)?;
     let text = String::from_utf8(text)?;
+    let keys =
+        text.lines().filter(|key| recipients.is_empty() || recipients.contains(&shortened(key)));
+    let keys: Vec<&str> = keys.collect();
     ensure!(
-        recipients.is_empty() || text.lines().any(|key| recipients.contains(&shortened(key))),
+        recipients.is_empty() || !keys.is_empty(),
         "wrong key: {} does not decrypt the backup, which is encrypted for {}",
         file.display(),
         recipients.join(", ")
     );
     // Post-quantum keys can't be combined with others.
     let is_pq = |key: &str| key.parse::<pq::Recipient>().is_ok();
-    let has_pq = text.lines().any(is_pq);
-    Ok(text.lines().filter(|key| is_pq(key) == has_pq).map(|key| format!("{key}\n")).collect())
+    let has_pq = keys.iter().copied().any(is_pq);
+    Ok(keys.into_iter().filter(|key| is_pq(key) == has_pq).map(|key| format!("{key}\n")).collect())
 }
 
 /// Writes a new secret key to `file`, and its public key beside it. Returns the name of the latter, and the public key.

@@ -15,10 +15,12 @@
 //! - A directory with the name of a backup is a backup, complete and on disk.
 //! - Nothing is overwritten: neither a backup, nor a cluster that has ever begun.
 
+pub mod advice;
 pub mod api_files;
 pub mod catalog;
 pub mod check;
 pub mod create;
+pub mod defaults;
 pub mod destination;
 pub mod differences;
 pub mod divide;

@@ -8,7 +8,7 @@ use serde::Serialize;
 
 use crate::catalog::{Catalog, Window};
 use crate::keys::Identities;
-use crate::log_archive::Gap;
+use crate::log_archive::{Gap, recipients};
 use crate::source::{Choice, ShardEnd};
 use crate::{api_files, lineage};
 
@@ -26,6 +26,8 @@ pub struct Listed {
     pub histories: Vec<lineage::Summary>,
     /// Set if a restore could not be sure which history is the real one.
     pub lineage_warning: Option<String>,
+    /// Set if the newest key does not restore the latest state by itself.
+    pub key_warning: Option<String>,
     /// The end of each shard in a restore without a time.
     pub ends: Vec<ShardEnd>,
     pub restorable: Vec<Window>,
@@ -48,6 +50,8 @@ pub struct ListedBackup {
     pub(crate) commit: String,
     pub(crate) cluster_version: u32,
     pub api_files: Option<api_files::Summary>,
+    /// Like `api_files`, with the keys and pictures that were added before the next backup.
+    pub api_files_with_additions: Option<api_files::Summary>,
 }
 
 #[derive(Debug, Serialize)]
@@ -61,6 +65,15 @@ pub struct ListedGap {
 pub async fn list(location: &Path) -> anyhow::Result<Listed> {
     let mut catalog = Catalog::read(&Location::open(location)?).await?;
     catalog.check_sizes().await?;
+    let added = Box::pin(api_files::with_additions(&catalog)).await?;
+
+    let chosen = catalog.choose_history(None).ok();
+    let key_warning = match chosen {
+        Some(newest) => recipients::warning(&catalog, &Choice::most(&catalog, newest)).await?,
+        None => None,
+    };
+    let chosen_files = chosen.and_then(|it| added.get(&it.name));
+
     let backups = catalog.backups.iter().map(|backup| ListedBackup {
         name: backup.name.clone(),
         location: backup.files.to_string(),
@@ -74,16 +87,17 @@ pub async fn list(location: &Path) -> anyhow::Result<Listed> {
         commit: backup.manifest.commit.clone(),
         cluster_version: backup.manifest.cluster_version().number(),
         api_files: backup.manifest.api_files.clone(),
+        api_files_with_additions: added.get(&backup.name).cloned(),
     });
     let baseless = catalog.archives.keys().filter(|it| catalog.bases(it).next().is_none());
-    let chosen = catalog.choose_history(None).ok().and_then(|it| it.manifest.api_files.clone());
     Ok(Listed {
         location: catalog.location.to_string(),
         without_backup: baseless.map(ToString::to_string).collect(),
-        missing: chosen.unwrap_or_default().missing,
+        missing: chosen_files.map(|it| it.missing.clone()).unwrap_or_default(),
         backups: backups.collect(),
         histories: catalog.histories(),
         lineage_warning: catalog.default_doubt(),
+        key_warning,
         ends: Box::pin(ends(&catalog)).await,
         restorable: catalog.windows(),
         gaps: catalog.gaps().into_iter().map(|(gap, healed)| ListedGap { gap, healed }).collect(),

@@ -20,9 +20,8 @@ pub async fn restore(
     let endpoints = context.endpoints()?;
     targets.check()?;
     context.reporter.note(
-        "WARNING: the old cluster and the new one can sell the same seats. Before the new one serves, stop the old \
-         API servers, run `rowctl backup archive --once` if you have a log archive, and stop and disable the old nodes. \
-         To replace a cluster that still sells, use --take-over instead.",
+        "WARNING: keep the old cluster stopped, or both can sell the same seats. To replace one that still sells, \
+         use --take-over.",
     );
     let repeats_into = Box::pin(bound_cluster(&endpoints)).await;
     let source = &source::Args { repeats_into, ..source.clone() };
@@ -54,7 +53,7 @@ pub async fn restore(
     }
     if restored.is_unchanged {
         // An earlier run may have broken off before the record and the files.
-        api_files.iter().for_each(|files| context.reporter.note(&files.to_string()));
+        api_files.iter().for_each(|files| files.note(context));
         anyhow::bail!(
             "the cluster has this backup already, and nothing was changed. {}",
             restore::reconcile::text(&restored.reconciled)

@@ -10,6 +10,7 @@
 //! - The backup is damaged: all files are checked before the first is sent.
 
 pub mod reconcile;
+mod summary;
 
 use std::collections::BTreeMap;
 use std::fs::File;
@@ -55,16 +56,11 @@ pub struct Restored {
     /// True if an earlier run had left nothing to do in the cluster.
     #[serde(skip)]
     pub is_unchanged: bool,
+    /// True if the cluster's version lets new orders get the references of lost ones.
+    #[serde(skip)]
+    pub reuses_numbers: bool,
     /// `None` after a take-over.
     pub api_files: Option<Unpacked>,
-}
-
-impl Restored {
-    /// Describes the losses and the repairs for a terminal.
-    pub fn effects(&self) -> String {
-        let differences = differences::text(self.moment, &self.differences);
-        [differences, ShardEnd::table(&self.ends), reconcile::text(&self.reconciled)].join("\n\n")
-    }
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Serialize)]
@@ -120,9 +116,9 @@ pub async fn begin(
     let reconciled = Box::pin(reconcile::run(endpoints, &ends, reporter)).await;
     let is_unchanged = left.is_empty() && !reconciled.iter().any(|it| it.repaired);
     let nodes = with_retries(|| statuses(&map)).await?;
-    let mut replicas = nodes.values().flat_map(|node| &node.replicas);
-    let is_version_1 = replicas.any(|it| it.applied_index > 0 && it.cluster_version < 2);
-    let differences = differences::after_restore(is_version_1);
+    let replicas = nodes.values().flat_map(|node| &node.replicas).filter(|it| it.applied_index > 0);
+    let version = replicas.map(|it| ClusterVersion::of(it.cluster_version)).min();
+    let differences = differences::after_restore(version == Some(ClusterVersion::V1));
     Ok(Restored {
         cluster: hex::encode(&map.cluster),
         shards,
@@ -132,6 +128,7 @@ pub async fn begin(
         ends,
         reconciled,
         is_unchanged,
+        reuses_numbers: version.is_some_and(|it| it < ClusterVersion::V3),
     })
 }
 

@@ -9,6 +9,7 @@ use rowlock_cluster_base::context::Context;
 use serde::Serialize;
 
 use crate::create::{BackupSettings, create};
+use crate::defaults::Defaults;
 use crate::destination::{self, Destination};
 use crate::{Manifest, api_files, survivor};
 
@@ -26,6 +27,25 @@ pub struct CreateArgs {
     pub yes: bool,
     #[command(flatten)]
     pub survivor: survivor::Args,
+}
+
+impl CreateArgs {
+    /// Fills in the location and the keys that were not given.
+    pub fn or_defaults(mut self, defaults: &Defaults) -> anyhow::Result<Self> {
+        let given = &self.destination;
+        let location = defaults.location(given.location.as_deref())?;
+        self.destination = destination::Args {
+            add: given.add || given.location.is_none(),
+            recipients: defaults.recipients(&location, &given.recipients),
+            location: Some(location),
+        };
+
+        let survivor = &mut self.survivor;
+        if let (Some(place), None) = (&survivor.lost_shards_from, &survivor.identity) {
+            survivor.identity = defaults.identity(place);
+        }
+        Ok(self)
+    }
 }
 
 #[derive(Debug, Serialize)]

@@ -185,9 +185,14 @@ pub fn choose<'a>(catalog: &'a Catalog, args: &Args) -> anyhow::Result<Choice<'a
         let prefix = from_cluster.unwrap_or_default();
         ensure!(catalog.unreadable.is_empty(), catalog.unreadable.join("; "));
         ensure!(catalog.backups.is_empty(), "{location} holds no backup of cluster {prefix}");
+        ensure!(
+            location.dir().is_some(),
+            "{location} holds no backup: create one with `rowctl backup create`. If the bucket keeps versions, deleted \
+             backups can be brought back: see docs/operate/backups.md#deleted-backups"
+        );
         bail!("{location} holds no backup: create one with `rowctl backup create`");
     }
-    let explained = |error| anyhow::anyhow!("{error}. {}", restorable(catalog));
+    let explained = |error| anyhow::anyhow!("{error}.\n{}", restorable(catalog));
     let Some(At::Time(at)) = args.at else {
         return latest(catalog, catalog.choose_history(from_cluster).map_err(explained)?, args);
     };

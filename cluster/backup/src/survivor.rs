@@ -58,10 +58,10 @@ pub struct Args {
     pub node_data: Vec<PathBuf>,
     /// Take a shard from this backup or location if no replica survives, or if it has entries that the survivors lack.
     #[arg(long, value_name = "LOCATION", requires = "from_survivor")]
-    lost_shards_from: Option<PathBuf>,
+    pub(crate) lost_shards_from: Option<PathBuf>,
     /// File with the age secret key, if that backup is encrypted.
     #[arg(long, env = "ROWLOCK_BACKUP_IDENTITY", value_name = "FILE")]
-    identity: Option<PathBuf>,
+    pub(crate) identity: Option<PathBuf>,
     /// Directory for a copy of each --node-data, and of that backup [default: the directory for temporary files].
     #[arg(long, value_name = "DIR", requires = "from_survivor")]
     scratch: Option<PathBuf>,

@@ -16,6 +16,7 @@ use rowlock_location::Location;
 use rowlock_proto::{backup, v1};
 use serde::Serialize;
 
+use super::advice::{self, OldCluster};
 use super::catalog::{Backup, Catalog};
 use super::divide::{Division, Log, Position};
 use super::keys::Identities;
@@ -76,6 +77,9 @@ pub async fn run(
     let switch = Switch::of(&catalog.location, &base.history)?;
     // A take-over that continues has made its choice, and would be warned of itself while sales wait.
     if !switch.read().await?.successors.contains_key(&cluster) {
+        if let Some(history) = catalog.lineage.get(&base.history) {
+            catalog.check_related(history, &catalog.named(args.from_cluster.as_deref()), None)?;
+        }
         args.confirm(&catalog, base, reporter)?;
     }
     let take_over =
@@ -178,6 +182,7 @@ impl TakeOver<'_> {
             ends: Vec::new(),
             reconciled: Vec::new(),
             is_unchanged: false,
+            reuses_numbers: false,
         };
         Ok(TakenOver { restored, old_cluster, old_shards: seal.ends, pause_seconds })
     }
@@ -193,6 +198,18 @@ impl TakeOver<'_> {
         origin::of_seal(&self.base.manifest.cluster, &successor.seal, paused)
     }
 
+    fn seal_instructions(&self) -> String {
+        let history = self.catalog.lineage.get(&self.base.history);
+        let nodes = history.map_or(&[][..], |it| &it.identity.nodes);
+        let old = OldCluster {
+            location: &self.catalog.location.to_string(),
+            backup: &self.base.manifest,
+            nodes,
+            context: advice::saved_context(&self.base.manifest.cluster, nodes),
+        };
+        old.seal_instructions(self.args.identity.as_deref())
+    }
+
     /// Follows the archive until a seal is complete, and begins the shards.
     async fn follow(&self) -> anyhow::Result<(Successor, Seal)> {
         let nodes = restore::ready_nodes(&self.map, self.base.manifest.cluster_version()).await?;
@@ -203,9 +220,9 @@ impl TakeOver<'_> {
         let passed = positions.iter().map(|it| it.passed).collect();
         self.switch.put(&self.cluster, &Standby { seen: BTreeSet::new(), passed }).await?;
         self.reporter.note(&format!(
-            "The new cluster is ready, and follows the log archive. To switch, run at the old cluster:\n    rowctl \
-             backup seal {}\nUntil then, Ctrl-C changes nothing.",
-            self.catalog.location
+            "The new cluster is ready, and follows the log archive. To switch, seal the old cluster in another \
+             terminal:\n{}\nUntil then, Ctrl-C changes nothing.",
+            self.seal_instructions()
         ));
         let (mut seen, mut sealing, mut staged) = (None, None::<Instant>, Instant::now());
         loop {

@@ -10,6 +10,7 @@ use serde::Serialize;
 use crate::api_files::{self, Saved};
 use crate::catalog::Catalog;
 use crate::check::{self, FileReport};
+use crate::log_archive::recipients;
 use crate::{Manifest, source};
 
 #[derive(Debug, Serialize)]
@@ -92,7 +93,7 @@ async fn verify_location(
         Some(_) | None => {
             let choice = source::choose(&catalog, args)?;
             args.confirm(&catalog, choice.reach.backup, reporter)?;
-            reporter.note(&api_files::describe(&choice.reach.backup.manifest));
+            Box::pin(note_keys(&catalog, &choice, reporter)).await?;
             if !files_only {
                 let plain = source::build(&catalog, &choice, args, reporter).await?;
                 let mut verified =
@@ -120,6 +121,23 @@ async fn verify_location(
     });
     let (cluster, began, shards) = (manifest.cluster.clone(), manifest.began, shards.collect());
     Ok(Verified { ok: problems.is_empty(), cluster, began, shards, problems, missing: Vec::new() })
+}
+
+/// Says which of the API servers' files a restore would bring back, and whether it needs an earlier secret key.
+async fn note_keys(
+    catalog: &Catalog,
+    choice: &source::Choice<'_>,
+    reporter: Reporter,
+) -> anyhow::Result<()> {
+    let backup = choice.reach.backup;
+    let summary = api_files::with_additions(catalog).await?.remove(&backup.name);
+    reporter
+        .note(&api_files::describe(&Manifest { api_files: summary, ..backup.manifest.clone() }));
+
+    if let Some(warning) = recipients::warning(catalog, choice).await? {
+        reporter.note(&format!("warning: {warning}"));
+    }
+    Ok(())
 }
 
 async fn verify_plain(

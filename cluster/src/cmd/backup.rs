@@ -7,17 +7,19 @@ pub mod lost_sale;
 mod merge;
 mod prune;
 mod seal;
+mod wait;
 
 use std::path::{Path, PathBuf};
 
 use rowlock_cluster_backup::api_files::{self, Targets};
+use rowlock_cluster_backup::defaults::Defaults;
 use rowlock_cluster_backup::recover;
 use rowlock_cluster_backup::recover::preview::{self, Preview};
 use rowlock_cluster_backup::restore::Restored;
 use rowlock_cluster_backup::save::{self, CreateArgs, Created};
 use rowlock_cluster_backup::take_over::{self, TakenOver};
 use rowlock_cluster_backup::verify::{self, Verified};
-use rowlock_cluster_backup::{keys, mib, service, source};
+use rowlock_cluster_backup::{advice, keys, mib, service, source};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::signals::until_signal;
 use rowlock_cluster_base::table::{or_dash, row, table};
@@ -55,12 +57,19 @@ enum Action {
     /// Sales continue meanwhile. Everything that was acknowledged before is in the backup. It contains names,
     /// addresses and password hashes: encrypt it, or protect it like the disks of nodes.
     ///
-    /// For a bucket, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and, outside AWS, AWS_ENDPOINT_URL.
+    /// For a bucket, set AWS_ACCESS_KEY_ID, AWS_SECRET_ACCESS_KEY, AWS_REGION and, outside AWS, AWS_ENDPOINT_URL. The
+    /// context of a cluster from `rowctl cluster init` has these, the location and the keys.
     Create(CreateArgs),
     /// Copy the cluster's log continuously, so that any time after a backup can be restored.
     ///
     /// Use the location of the backups. Runs until Ctrl-C, and resumes where it stopped. Two may run at once.
     Archive(archive::Args),
+    /// Wait until the backup service has saved everything in a location.
+    ///
+    /// Run it after a change of the location, the recipients or the API servers' keys, once the services are restarted.
+    /// It returns when the location has a complete backup, the log after it and the API servers' keys, and each
+    /// recipient can restore them. It asks only the nodes. Exits with 1 if the service is silent or keeps failing.
+    Wait(wait::Args),
     /// Show the backups in a location, and the times that can be restored. Needs no key.
     List(list::Args),
     /// Delete old backups, and the archived log that only they need. The newest backup of each branch stays.
@@ -81,9 +90,10 @@ enum Action {
     },
     /// Check a backup or a whole location, without a cluster: the files, and every invariant of the state in them.
     Verify {
-        /// A backup, or a location with many: a directory or s3://bucket/prefix.
+        /// A backup, or a location with many: a directory or s3://bucket/prefix [default: the location in the cluster's
+        /// folder].
         #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
-        location: PathBuf,
+        location: Option<PathBuf>,
         #[command(flatten)]
         source: source::Args,
         /// Only compare the files with their hashes, and look for gaps. Needs no key.
@@ -95,9 +105,10 @@ enum Action {
     /// Start its nodes as usual, but without --bootstrap, with a new cluster id (--cluster) and with at least as many
     /// shards as the backup has (--shards). With more, the data is divided among them. Any number of nodes will do.
     Restore {
-        /// A backup, or a location with many: a directory or s3://bucket/prefix.
+        /// A backup, or a location with many: a directory or s3://bucket/prefix [default: the location in the cluster's
+        /// folder].
         #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
-        location: PathBuf,
+        location: Option<PathBuf>,
         #[command(flatten)]
         source: source::Args,
         #[command(flatten)]
@@ -121,9 +132,10 @@ enum Action {
     ///
     /// Only encrypted backups have keys. Without --keys-to and --pictures-to, shows what there is.
     Unpack {
-        /// A backup, or a location with many: a directory or s3://bucket/prefix.
+        /// A backup, or a location with many: a directory or s3://bucket/prefix [default: the location in the cluster's
+        /// folder].
         #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
-        location: PathBuf,
+        location: Option<PathBuf>,
         #[command(flatten)]
         source: source::Args,
         #[command(flatten)]
@@ -141,6 +153,8 @@ enum Action {
 }
 
 pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool> {
+    let defaults = &Defaults::load(context);
+
     match args.action {
         Action::Run(args) => {
             let location = Box::pin(service::run(&args, context)).await?;
@@ -148,6 +162,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             Ok(true)
         }
         Action::Create(args) => {
+            let args = args.or_defaults(defaults)?;
             let created = until_signal(save::save(&args, context), "no backup was made").await?;
             output.show(&created, text_of_created)?;
             output.note(&api_files::describe(&created.manifest));
@@ -156,18 +171,21 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             }
             Ok(true)
         }
-        Action::Archive(args) => Box::pin(archive::run(&args, context, output)).await,
-        Action::List(args) => list::run(&args, output).await,
-        Action::Prune(args) => prune::run(&args, output).await,
-        Action::Abandon(args) => abandon::run(&args, context, output).await,
-        Action::Merge(args) => merge::run(&args, context, output).await,
+        Action::Archive(args) => Box::pin(archive::run(&args, defaults, context, output)).await,
+        Action::Wait(args) => Box::pin(wait::run(&args, defaults, context, output)).await,
+        Action::List(args) => Box::pin(list::run(&args, defaults, output)).await,
+        Action::Prune(args) => prune::run(&args, defaults, output).await,
+        Action::Abandon(args) => abandon::run(&args, defaults, context, output).await,
+        Action::Merge(args) => merge::run(&args, defaults, context, output).await,
         Action::Keygen { file } => keygen(&file, output),
         Action::Verify { location, source, files_only } => {
+            let (location, source) = defaults.source(location.as_deref(), source)?;
             let verified = verify::verify(&location, &source, files_only, context.reporter).await?;
             output.show(&verified, text_of_verified)?;
             Ok(verified.ok)
         }
         Action::Restore { location, source, abandon_take_over, dry_run: true, .. } => {
+            let (location, source) = defaults.source(location.as_deref(), source)?;
             let preview = preview::dry_run(&location, &source, abandon_take_over, context);
             let preview = until_signal(preview, "nothing was changed").await?;
             output.show(&preview, text_of_preview)?;
@@ -182,32 +200,37 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             yes,
             ..
         } => {
+            let (location, source) = defaults.source(location.as_deref(), source)?;
             let source = source::Args { asks: !yes, ..source };
             let restored =
                 recover::restore(&location, &source, &targets, abandon_take_over, context);
             let restored = until_signal(restored, "run the same command again").await?;
-            output.show(&restored, text_of_restored)?;
-            restored.api_files.iter().for_each(|it| output.note(&it.to_string()));
+            restored.api_files.iter().for_each(|files| files.note(context));
+            output.show(&restored, |restored| text_of_restored(restored, context))?;
             Ok(targets.is_empty() || restored.api_files.is_none_or(|it| it.problems.is_empty()))
         }
         Action::Restore { location, source, targets, take_over: true, yes, .. } => {
             targets.check()?;
+            let (location, source) = defaults.source(location.as_deref(), source)?;
             let source = source::Args { asks: !yes, ..source };
             let taken = take_over::run(context, &location, &source);
             let taken = until_signal(taken, "run the same command again").await?;
-            output.show(&taken, text_of_taken_over)?;
+            output.show(&taken, |taken| text_of_taken_over(taken, context))?;
             if !targets.is_empty() {
                 let source = source::Args { from_cluster: Some(taken.old_cluster), ..source };
                 let unpacked =
                     api_files::unpack(&location, &source, &[], &targets, context.reporter);
-                output.note(&match Box::pin(unpacked).await {
-                    Ok(unpacked) => unpacked.to_string(),
-                    Err(error) => format!("warning: {error:#}; try `rowctl backup unpack`"),
-                });
+                match Box::pin(unpacked).await {
+                    Ok(unpacked) => unpacked.note(context),
+                    Err(error) => {
+                        output.note(&format!("warning: {error:#}; try `rowctl backup unpack`"))
+                    }
+                }
             }
             Ok(true)
         }
         Action::Unpack { location, source, targets, with_key } => {
+            let (location, source) = defaults.source(location.as_deref(), source)?;
             let unpacked = Box::pin(api_files::unpack(
                 &location,
                 &source,
@@ -221,7 +244,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
         }
         Action::Seal(args) => {
             let outcome = "sales may be stopped: run the same command again, or with --undo";
-            until_signal(seal::run(&args, context, output), outcome).await
+            until_signal(seal::run(&args, defaults, context, output), outcome).await
         }
     }
 }
@@ -313,23 +336,28 @@ fn table_of_shards(restored: &Restored) -> String {
     table(&["SHARD", "REVISION", "NODES"], rows)
 }
 
-fn text_of_taken_over(taken: &TakenOver) -> String {
+fn text_of_taken_over(taken: &TakenOver, context: &Context) -> String {
+    // `rowctl cluster init` has installed a backup service.
+    let services = match context.folder() {
+        Ok(Some(_)) => "Start any `rowctl feed` services for this cluster.",
+        Ok(None) | Err(_) => {
+            "Start `rowctl backup run` and any `rowctl feed` services for this cluster."
+        }
+    };
     format!(
         "{}\n\nThe cluster is serving, and has every write that cluster {} acknowledged. Sales paused for {:.1} \
          s.\n\nNext:\n\
          1. Send callers to API servers of this cluster, and stop the old ones.\n\
-         2. Make a backup of this cluster, and start its log archive and `rowctl feed` services.\n\
-         3. Run `rowctl verify`. Then stop the old nodes and their archiver.",
+         2. {services}\n\
+         3. Run `rowctl verify{}`. Then stop the old nodes and their backup service.",
         table_of_shards(&taken.restored),
         taken.old_cluster,
         taken.pause_seconds,
+        advice::flags_of(context, &taken.restored.cluster),
     )
 }
 
-fn text_of_restored(restored: &Restored) -> String {
-    let shards = table_of_shards(restored);
-    let differences = restored.effects();
-    format!(
-        "{shards}\n\n{differences}\n\nThe cluster serves. `rowctl verify` compares its replicas."
-    )
+fn text_of_restored(restored: &Restored, context: &Context) -> String {
+    let steps = restored.next_steps(&advice::flags_of(context, &restored.cluster));
+    format!("{}\n\nThe cluster serves. {steps}", restored.effects())
 }

@@ -33,6 +33,7 @@ use std::path::PathBuf;
 use std::process::ExitCode;
 
 use rowlock_cluster_admin::{self as admin, majority};
+use rowlock_cluster_backup::defaults::Defaults;
 use rowlock_cluster_base::context::{Context, Flags, Sources};
 use rowlock_cluster_base::error::Usage;
 use rowlock_cluster_load as load;
@@ -251,7 +252,11 @@ async fn run(command: Command, context: &Context, output: Output) -> anyhow::Res
         Command::Token(args) => token::run(&args, context, output),
         Command::Cert(args) => cert::run(args, context, output),
         Command::Status => status::run(context, output).await,
-        Command::Doctor(args) => doctor::run(&args, context, output).await,
+        Command::Doctor(args) => {
+            // The folder has the credentials for --backup-location.
+            Defaults::load(context);
+            doctor::run(&args, context, output).await
+        }
         Command::Top(args) => top::run(&args, context, output).await,
         Command::Debug(args) => debug::run(args, context, output).await,
         Command::LogLevel(args) => log_level::run(&args, context, output).await,

@@ -1,6 +1,7 @@
 //! `rowctl` as its users run it.
 #![cfg(test)]
 
+mod backup_defaults;
 mod booking_lifecycle;
 mod cmd;
 mod contexts;

@@ -238,7 +238,7 @@ pub fn quoted(word: &str) -> String {
 }
 
 /// The result of reading a location of backups.
-#[derive(Clone, Debug)]
+#[derive(Clone, Debug, Default)]
 pub struct Restorable {
     pub location: String,
     /// Its files restore every shard up to this time; 0 if they restore nothing.
@@ -246,6 +246,10 @@ pub struct Restorable {
     /// Idle time after that which an archiver may not have recorded yet.
     pub idle_ms_max: u64,
     pub is_broken: bool,
+    /// True if it has an unrelated history with data, or the cluster's own is abandoned.
+    pub is_contested: bool,
+    /// True if the newest key does not restore the latest state by itself.
+    pub needs_earlier_key: bool,
 }
 
 /// Everything that findings are made of.

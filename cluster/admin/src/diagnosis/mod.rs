@@ -8,6 +8,7 @@
 //! - A node that is down, frozen or old delays the result by seconds at most, and is named in it.
 //! - Text from a node reaches a terminal only through [`printable`].
 
+pub mod archive_reports;
 pub mod bundle;
 pub mod facts;
 pub mod findings;

@@ -95,6 +95,8 @@ pub struct Found {
     pub time: Timestamp,
     pub keys: Option<KeysInUse>,
     pub encrypted_keys: Option<Vec<u8>>,
+    /// The keys that `encrypted_keys` is encrypted for.
+    pub key_recipients: Vec<String>,
     /// Each with its store.
     pub pictures: BTreeMap<String, Location>,
     pub missing: Vec<Missing>,
@@ -135,6 +137,7 @@ impl Found {
     fn search_keys(&mut self, setups: &[&Setup], recipients: &Recipients) -> anyhow::Result<()> {
         if let Some(secrets) = setups.iter().find_map(|it| on_this_machine(it)) {
             self.encrypted_keys = Some(recipients.encode(&secrets.encode()?)?);
+            self.key_recipients = recipients.names();
             return Ok(());
         }
         let names = recipients.names();
@@ -145,6 +148,7 @@ impl Found {
         let left_out = left_out(best);
         if left_out.len() < names.len() {
             self.encrypted_keys = STANDARD.decode(&best.encrypted_keys).ok();
+            self.key_recipients.clone_from(&best.recipients);
         }
         if !left_out.is_empty() {
             let why = format!(
@@ -219,7 +223,7 @@ impl Found {
             progress.inc(1);
         }
         progress.finish_and_clear();
-        let index = writer.finish(self.encrypted_keys).await?;
+        let index = writer.finish(self.encrypted_keys, self.key_recipients).await?;
         Ok(Summary {
             pictures: index.pictures.len(),
             has_keys: index.secrets.is_some(),

@@ -6,14 +6,15 @@ use std::time::Duration;
 use indicatif::ProgressBar;
 use rowlock_client::Client;
 use rowlock_cluster_admin as admin;
+use rowlock_cluster_admin::diagnosis::archive_reports::task;
 use rowlock_cluster_base::context::Context;
 use rowlock_location::Location;
-use rowlock_registry::{Record, Stored};
+use rowlock_registry::{PublicKeys, Record, Stored};
 use tokio::time::Instant;
 
 use super::collect::{Found, Source};
-use super::set::{Folder, Sets, new_addition};
-use super::{Args, Missing};
+use super::set::{Folder, Set, Sets, new_addition};
+use super::{Args, Missing, Part};
 use crate::catalog::Catalog;
 use crate::keys::Recipients;
 use crate::lineage;
@@ -36,6 +37,8 @@ struct Progress {
     client: Option<Client>,
     /// The record that was compared with the location, and the time of the next comparison.
     compared: Option<(Record, Instant)>,
+    /// The API servers' keys when the location last lacked none of them.
+    saved_keys: Option<PublicKeys>,
     warnings: Vec<String>,
 }
 
@@ -48,27 +51,32 @@ impl Follower {
     pub async fn beside<T>(&self, interval: Duration, work: impl Future<Output = T>) -> T {
         tokio::select! {
             result = work => result,
-            never = self.follow(interval, |_| ()) => match never {},
+            never = self.follow(interval, |_, _| ()) => match never {},
         }
     }
 
-    /// Looks for changes every `interval`, and says each time whether something could not be saved.
-    pub async fn follow(&self, interval: Duration, has_failed: impl Fn(bool)) -> Infallible {
+    /// Looks for changes every `interval`, and tells `set_task` whether each of its tasks is failing.
+    pub async fn follow(
+        &self,
+        interval: Duration,
+        set_task: impl Fn(&'static str, bool),
+    ) -> Infallible {
         let mut progress = Progress::default();
+        set_task(task::KEYS, true);
         loop {
-            self.round(&mut progress).await;
-            has_failed(!progress.warnings.is_empty());
+            self.round(&mut progress, &set_task).await;
+            set_task(task::FILES, !progress.warnings.is_empty());
             tokio::time::sleep(if progress.client.is_some() { interval } else { RETRY_PAUSE })
                 .await;
         }
     }
 
     pub async fn catch_up(&self) {
-        self.round(&mut Progress::default()).await;
+        self.round(&mut Progress::default(), &|_, _| ()).await;
     }
 
-    async fn round(&self, progress: &mut Progress) {
-        let warnings = Box::pin(self.compare(progress)).await.unwrap_or_else(|error| {
+    async fn round(&self, progress: &mut Progress, set_task: &impl Fn(&'static str, bool)) {
+        let warnings = Box::pin(self.compare(progress, set_task)).await.unwrap_or_else(|error| {
             (progress.client, progress.compared) = (None, None);
             vec![format!("{error:#}")]
         });
@@ -79,7 +87,11 @@ impl Follower {
     }
 
     /// Returns warnings.
-    async fn compare(&self, progress: &mut Progress) -> anyhow::Result<Vec<String>> {
+    async fn compare(
+        &self,
+        progress: &mut Progress,
+        set_task: &impl Fn(&'static str, bool),
+    ) -> anyhow::Result<Vec<String>> {
         let context = &self.source.context;
         let client = match &progress.client {
             Some(client) => client,
@@ -102,11 +114,23 @@ impl Follower {
         {
             return Ok(progress.warnings.clone());
         }
+
+        // The upload may take minutes, in which the new keys must not count as saved.
+        let keys = record.current().map(|it| it.keys.clone()).unwrap_or_default();
+        if progress.saved_keys.as_ref() != Some(&keys) {
+            set_task(task::KEYS, true);
+        }
+
         let map = admin::map(&context.endpoints()?).await?;
         let history = lineage::history_of(&self.location, &map).await?;
         let found =
             Found::search(&record, self.source.pictures.as_deref(), &self.recipients).await?;
         let missing = add(&self.location, &history, found, &self.recipients).await?;
+        let has_keys =
+            missing.as_ref().is_some_and(|all| all.iter().all(|it| it.what != Part::Keys));
+        progress.saved_keys = has_keys.then_some(keys);
+        set_task(task::KEYS, !has_keys);
+
         let pause = if missing.is_some() { LIST_INTERVAL } else { RETRY_PAUSE };
         progress.compared = Some((record, Instant::now() + pause));
         Ok(missing.iter().flatten().map(ToString::to_string).collect())
@@ -130,7 +154,12 @@ pub async fn add(
         found.pictures.remove(&name);
     }
     let public = found.keys.as_ref().map(|it| &it.public);
-    if sets.iter().any(|set| set.index.saved_keys() == public) {
+    let has_as_good_copy = |set: &Set| {
+        let recipients = set.index.secret_recipients();
+        set.index.saved_keys() == public
+            && found.key_recipients.iter().all(|name| recipients.contains(name))
+    };
+    if sets.iter().any(has_as_good_copy) {
         found.encrypted_keys = None;
     }
     let known = sets.iter().find_map(|set| set.index.keys.as_ref());

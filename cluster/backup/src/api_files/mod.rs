@@ -13,11 +13,13 @@
 //! - The newest keys were not saved: older ones are not restored in their place, since they may have been stolen.
 //! - The last servers lacked a key that the cluster expects: a mistake looks like the answer to a theft, so a restore
 //!   names the key, and only `--with-key` brings it back.
+//! - The API servers get a new recipient after the backup service: their keys are saved again for it.
 //! - A writer dies: the index is written last, and a folder without one is no set.
 //! - A picture is damaged: the others are restored, and another set's copy is used.
 //! - Only an expired backup has an intact copy of a picture or of any keys: it moves to an addition first.
 //! - A key file exists where one is to be restored: it is never overwritten.
 
+mod additions;
 pub mod collect;
 pub mod follow;
 mod pruning;
@@ -29,6 +31,7 @@ use std::path::PathBuf;
 
 use serde::{Deserialize, Serialize};
 
+pub use self::additions::with_additions;
 pub use self::collect::Source;
 pub use self::follow::Follower;
 pub use self::pruning::Pruning;

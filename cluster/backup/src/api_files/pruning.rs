@@ -80,7 +80,8 @@ impl Pruning {
                     writer.add_picture(name, stored).await?;
                 }
             }
-            writer.finish(set.secrets().await?.filter(|_| *with_keys)).await?;
+            let secrets = set.secrets().await?.filter(|_| *with_keys);
+            writer.finish(secrets, index.secret_recipients().to_vec()).await?;
         }
         for folder in &self.deleted {
             folder.delete().await?;

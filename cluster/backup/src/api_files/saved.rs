@@ -9,6 +9,7 @@ use anyhow::{Context as _, ensure};
 use futures_util::TryStreamExt as _;
 use jiff::Timestamp;
 use rowlock_cluster_admin::diagnosis::printable;
+use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::{Location, url};
 use rowlock_registry::{Kind, PublicKeys, Secrets};
@@ -107,6 +108,24 @@ impl MissingKeys {
     }
 }
 
+impl Unpacked {
+    fn warnings(&self) -> impl Iterator<Item = String> {
+        let not_saved = self.not_saved.iter().map(ToString::to_string);
+        not_saved.chain(self.missing_keys.warning()).chain(self.problems.iter().cloned())
+    }
+
+    /// Reports the result of a restore into the cluster of `context`. If that has a folder, `rowctl cluster init` has
+    /// given the keys and pictures to its API servers, so only the warnings apply.
+    pub fn note(&self, context: &Context) {
+        let has_folder = context.folder().is_ok_and(|it| it.is_some());
+        if has_folder && self.keys_to.is_none() {
+            self.warnings().for_each(|it| context.reporter.note(&format!("warning: {it}")));
+        } else {
+            context.reporter.note(&self.to_string());
+        }
+    }
+}
+
 impl fmt::Display for Unpacked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let unpack = "if they are lost, run `rowctl backup unpack` with";
@@ -124,11 +143,7 @@ impl fmt::Display for Unpacked {
                 write!(f, "The backup has {count} picture files: {unpack} --pictures-to.")?
             }
         }
-        let warnings =
-            self.not_saved.iter().map(ToString::to_string).chain(self.missing_keys.warning());
-        warnings
-            .chain(self.problems.iter().cloned())
-            .try_for_each(|it| write!(f, "\nwarning: {it}"))
+        self.warnings().try_for_each(|it| write!(f, "\nwarning: {it}"))
     }
 }
 
@@ -422,6 +437,7 @@ pub async fn unpack(
         true => source::choose(&catalog, args)?.reach.backup,
         false => catalog.choose_history(args.from_cluster.as_deref())?,
     };
+    args.confirm(&catalog, backup, reporter)?;
     if backup.manifest.is_encrypted() && !targets.is_empty() {
         Identities::read(args.identity.as_deref())?.require(&backup.files.to_string())?;
     }

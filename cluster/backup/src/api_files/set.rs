@@ -37,6 +37,9 @@ pub(super) struct Index {
     /// The keys in use at that time, even if the set lacks their secrets.
     pub(super) keys: Option<KeysInUse>,
     pub(super) secrets: Option<Entry>,
+    /// The keys that `secrets` is encrypted for. They differ from `recipients` if an API server has encrypted it.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    secret_recipients: Option<Vec<String>>,
     pub(super) pictures: Vec<Entry>,
 }
 
@@ -89,6 +92,11 @@ impl Index {
     /// Returns the keys whose secrets the set has.
     pub(super) fn saved_keys(&self) -> Option<&PublicKeys> {
         self.secrets.as_ref().and(self.public_keys())
+    }
+
+    /// Releases before 0.3.0 name only the recipients of the whole set.
+    pub(super) fn secret_recipients(&self) -> &[String] {
+        self.secret_recipients.as_deref().unwrap_or(&self.recipients)
     }
 
     pub(super) fn picture_names(&self) -> impl Iterator<Item = String> {
@@ -273,7 +281,11 @@ impl Writer {
         put.map_err(described).with_context(|| format!("write {}/{PICTURES}", self.files))
     }
 
-    pub(super) async fn finish(self, encrypted_keys: Option<Vec<u8>>) -> anyhow::Result<Index> {
+    pub(super) async fn finish(
+        self,
+        encrypted_keys: Option<Vec<u8>>,
+        key_recipients: Vec<String>,
+    ) -> anyhow::Result<Index> {
         let Self { files, mut index, mut pack, pack_hash } = self;
         let mut sums = String::new();
         if !index.pictures.is_empty() {
@@ -286,6 +298,7 @@ impl Writer {
         if let Some(stored) = encrypted_keys {
             sums += &format!("{}  {KEYS}\n", hash(&stored));
             index.secrets = Some(Entry::of(KEYS, &stored));
+            index.secret_recipients = Some(key_recipients);
             files.put(KEYS, stored).await?;
         }
         let text = serde_json::to_vec_pretty(&index)?;

@@ -72,7 +72,7 @@ impl Catalog {
         self.lineage.histories.iter().filter(|it| self.newest_of(&it.name).is_some())
     }
 
-    fn archived_until(&self, history: &History) -> Option<Timestamp> {
+    pub(super) fn archived_until(&self, history: &History) -> Option<Timestamp> {
         self.archives.get(&history.name).map(|archive| time::from_ms(archive.end_ms()))
     }
 
@@ -82,7 +82,7 @@ impl Catalog {
         shards.map(|shard| shard.clock).max()
     }
 
-    fn is_empty(&self, history: &History) -> bool {
+    pub(super) fn is_empty(&self, history: &History) -> bool {
         // A release's archiver does not record the first event, so its log may have sales.
         let may_have_sold = !history.has_record
             && history.name == cluster_of(&history.name)
@@ -91,7 +91,7 @@ impl Catalog {
     }
 
     /// Returns the successors after which `history` has not changed, and that lead to a backup.
-    fn replacing<'a>(
+    pub(super) fn replacing<'a>(
         &'a self,
         history: &'a History,
     ) -> impl Iterator<Item = (&'a History, &'a History)> {
@@ -107,7 +107,7 @@ impl Catalog {
     }
 
     /// Returns the state of a history, with the current one as a branch among others.
-    fn standing(&self, history: &History) -> State {
+    pub(super) fn standing(&self, history: &History) -> State {
         if history.is_abandoned {
             State::Abandoned
         } else if self.replacing(history).next().is_some() {
@@ -170,20 +170,23 @@ impl Catalog {
         let is_rival = |it: &&History| {
             it.name != best.name && !it.identity.is_sealed && self.standing(it) == State::Branch
         };
-        for other in named.into_iter().filter(is_rival) {
+        for other in named.iter().copied().filter(is_rival) {
             let (name, rival) = (&best.name, &other.name);
             ensure!(
                 self.archived_until(other) <= Some(newest.manifest.began),
                 "the newest backup is of cluster {name}, but cluster {rival} was archived after it: choose with \
-                 --from-cluster or --at"
+                 --from-cluster or --at{}",
+                self.choices(&named)
             );
             if let Some(objection) = self.objection(best, other) {
                 bail!(
                     "the newest backup is of {name}, which {objection} {rival}: choose with --from-cluster, or give \
-                     one up with `rowctl backup abandon`"
+                     one up with `rowctl backup abandon`{}",
+                    self.choices(&named)
                 );
             }
         }
+        self.check_related(best, &named, None)?;
         Ok(newest)
     }
 
@@ -224,7 +227,7 @@ impl Catalog {
         let is_real = |it: &History| self.standing(it) >= State::Replaced;
         let has_real = named.iter().any(|it| is_real(it) && it.began() <= at);
         let mut found: Vec<_> =
-            named.into_iter().filter(|it| covering.contains(&it.name.as_str())).collect();
+            named.iter().copied().filter(|it| covering.contains(&it.name.as_str())).collect();
         let passed_over = found.first().copied();
         // A sealed cluster's archiver goes on covering times at which only the successor sold.
         let had_ended = |it: &History| {
@@ -235,8 +238,7 @@ impl Catalog {
         if !found.iter().all(|it| had_ended(it)) {
             found.retain(|it| !had_ended(it));
         }
-        let names: Vec<_> = found.into_iter().map(|it| it.name.as_str()).collect();
-        match (&names[..], passed_over) {
+        match (&found[..], passed_over) {
             ([], None) => Ok(None),
             ([], Some(other)) => bail!(
                 "only cluster {} was archived at {}, and it is {}: leave --at out, or add --from-cluster {}",
@@ -245,10 +247,14 @@ impl Catalog {
                 <&str>::from(self.standing(other)),
                 other.identity.id
             ),
-            ([name], _) => Ok(Some(name)),
+            (&[only], _) => {
+                self.check_related(only, &named, Some(at))?;
+                Ok(Some(only.name.as_str()))
+            }
             _ => bail!(
-                "several clusters were archived at {}: choose one of {names:?} with --from-cluster",
-                shown(at)
+                "several clusters were archived at {}: choose one with --from-cluster{}",
+                shown(at),
+                self.choices(&found)
             ),
         }
     }
@@ -281,6 +287,7 @@ impl Catalog {
                     }
                     (State::Branch, true) => "is another branch, and may have other sales",
                     (State::Empty, true) if other.began() > chosen.began() => "is newer, but empty",
+                    (State::Empty, true) if !is_ancestor => "is older, and empty",
                     _ => return None,
                 };
                 Some(format!("cluster {} {reason}", other.name))

@@ -245,7 +245,7 @@ impl Lineage {
         }
     }
 
-    fn predecessor_of(&self, history: &History) -> Option<String> {
+    pub(super) fn predecessor_of(&self, history: &History) -> Option<String> {
         let name = match &history.restore {
             Some(restore) => &restore.predecessor,
             None => {

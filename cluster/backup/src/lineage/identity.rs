@@ -25,6 +25,9 @@ pub struct Identity {
     /// True if the cluster was never seen with an event or a venue.
     pub is_empty: bool,
     pub is_sealed: bool,
+    /// The most events that it was seen with, by which operators tell histories apart. Releases before 0.3.0 count none.
+    #[serde(default, skip_serializing_if = "Option::is_none")]
+    pub events: Option<u64>,
     /// The last `rowctl node accept-loss` before the history began.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub accepted_loss: Option<Timestamp>,
@@ -58,6 +61,7 @@ impl Identity {
             self.stores.0.entry(*node).or_default().extend(stores.iter().cloned());
         }
         self.is_empty &= later.is_empty;
+        self.events = self.events.max(later.events);
         if !later.nodes.is_empty() {
             (self.nodes, self.is_sealed) = (later.nodes.clone(), later.is_sealed);
         }

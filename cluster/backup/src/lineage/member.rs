@@ -118,6 +118,9 @@ impl Observed {
                 .iter()
                 .flatten()
                 .all(|it| it.value.events + it.value.archived + it.value.venues == 0),
+            events: Some(
+                stats.iter().flatten().map(|it| it.value.events + it.value.archived).sum(),
+            ),
             is_sealed: statuses.values().flatten().any(is_sealed),
             accepted_loss: looks.iter().filter_map(accepted_loss).max(),
             ..Identity::default()
@@ -193,7 +196,10 @@ impl Observed {
                     known.identity.update(&self.identity);
                     known
                 }
-                None => catalog.lineage.new_history(&self.cluster, self.identity.clone()),
+                None => {
+                    let new = catalog.lineage.new_history(&self.cluster, self.identity.clone());
+                    History { predecessor: catalog.lineage.predecessor_of(&new), ..new }
+                }
             };
         history.identity.name = Some(history.name.clone());
         history
@@ -205,7 +211,8 @@ pub async fn observe(map: &v1::ClusterMap) -> anyhow::Result<Identity> {
     Ok(Observed::settled(map, |_| false).await?.identity)
 }
 
-pub(super) async fn identify(
+/// Returns the catalog without segments, and the history of a running cluster. Writes nothing.
+pub(crate) async fn identify(
     location: &Location,
     map: &v1::ClusterMap,
     purpose: Purpose,

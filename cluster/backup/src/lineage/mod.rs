@@ -4,12 +4,13 @@
 //! it, since nodes that have lost their disks bootstrap again with the same id. Its name is that of its log
 //! archive's folder: the cluster id, with a suffix if an earlier history has taken that.
 //!
-//! Owns: recognising a history (`identity`, `histories`), the records (`records`), the choice among histories (`choice`),
-//! and the parts of a running cluster (`member`) and of a restore (`succession`).
+//! Owns: recognising a history (`identity`, `histories`), the records (`records`), the choice among histories (`choice`,
+//! `unrelated`), and the parts of a running cluster (`member`) and of a restore (`succession`).
 //!
 //! | what can go wrong | guard |
 //! |---|---|
 //! | An empty cluster has the old id | Its stores differ, or it is behind the location. It gets its own history and archive |
+//! | A second cluster is set up with the same location | Once both have data, a restore needs `--from-cluster`. `doctor` reports it before |
 //! | All disks are rolled back to snapshots | The cluster is behind the location, or has another entry at the end of the archive. Likewise |
 //! | An operator accepts a loss, and the log grows past the archive again | The nodes report that, and a new history begins |
 //! | All nodes are repaired or replaced | Discarded stores stay listed, and node ids are never reused: the history goes on |
@@ -31,6 +32,7 @@ mod identity;
 pub mod member;
 pub mod records;
 pub mod succession;
+mod unrelated;
 
 pub use self::choice::{State, Summary, text};
 pub use self::histories::{History, Lineage};

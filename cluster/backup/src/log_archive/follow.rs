@@ -15,12 +15,14 @@
 mod health;
 
 use std::cell::{Cell, RefCell};
+use std::collections::BTreeSet;
 use std::time::{Duration, Instant};
 
 use anyhow::{Context as _, anyhow, bail};
 use futures_util::future::{join_all, try_join_all};
 use jiff::Timestamp;
 use rowlock_cluster_admin as admin;
+use rowlock_cluster_admin::diagnosis::archive_reports::task;
 use rowlock_location::Location;
 use rowlock_proto::v1;
 use serde::Serialize;
@@ -181,7 +183,7 @@ impl Archiver {
             }
             self.keep_reporting().await;
         };
-        let merged = |has_failed| self.set_task("merge", has_failed);
+        let merged = |has_failed| self.set_task(task::MERGE, has_failed);
         tokio::select! {
             result = self.all_shards(Some(every)) => result,
             () = self.keep_covered(every) => Ok(()),
@@ -520,8 +522,17 @@ fn refused(status: Status) -> Ended {
     }
 }
 
-/// Tells all nodes to keep no entries for the archive at `location` any more.
-pub async fn forget(endpoints: &[String], location: &str) -> anyhow::Result<()> {
+/// The nodes' answer when they are told to forget an archive.
+#[derive(Debug)]
+pub struct Forgotten {
+    /// False if no node knew the archive, as when the call is repeated.
+    pub was_known: bool,
+    /// Locations of the archives that remain.
+    pub others: BTreeSet<String>,
+}
+
+/// Tells all nodes to keep no entries for the archive at `location` any more. Fails unless all of them answer.
+pub async fn forget(endpoints: &[String], location: &str) -> anyhow::Result<Forgotten> {
     let map = admin::map(endpoints).await?;
     lineage::report(&map, location, None).await;
     let asked = map.nodes.iter().map(|node| async move {
@@ -536,10 +547,8 @@ pub async fn forget(endpoints: &[String], location: &str) -> anyhow::Result<()> 
     let replies: anyhow::Result<Vec<_>> = join_all(asked).await.into_iter().collect();
     let replies =
         replies.context("not all nodes could be reached; run this again when all are up")?;
-    if !replies.iter().any(|reply| reply.was_known) {
-        let known: std::collections::BTreeSet<_> =
-            replies.iter().flat_map(|it| &it.others).collect();
-        bail!("no node keeps its log for {location}; known archives: {known:?}");
-    }
-    Ok(())
+    Ok(Forgotten {
+        was_known: replies.iter().any(|reply| reply.was_known),
+        others: replies.into_iter().flat_map(|reply| reply.others).collect(),
+    })
 }

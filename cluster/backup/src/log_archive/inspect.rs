@@ -16,9 +16,11 @@ use rowlock_cluster_admin::diagnosis::facts::Restorable;
 use rowlock_location::{Location, Retry};
 use rowlock_proto::v1;
 
+use super::recipients::ArchiveRecipients;
 use super::{Archive, IDLE_INTERVAL_MS, Segment};
 use crate::catalog::{self, Catalog};
-use crate::{lineage, time};
+use crate::lineage::{Purpose, member};
+use crate::time;
 
 const DOCTOR_WAIT_MAX: Duration = Duration::from_secs(60);
 
@@ -54,6 +56,14 @@ pub struct Inspection {
     /// True if entries that are archived from now on can be restored too.
     pub is_continuous: bool,
     pub has_archive: bool,
+    /// True if segments follow the newest intact backup.
+    pub replays_log: bool,
+    /// True if the archiver's keys differ from those of that backup, or of the segments since.
+    pub has_new_recipients: bool,
+    /// True if one of the archiver's keys does not restore the latest state by itself. A new backup mends it.
+    pub needs_earlier_key: bool,
+    /// See [`Catalog::is_contested`].
+    pub is_contested: bool,
 }
 
 impl Inspection {
@@ -82,6 +92,7 @@ impl Inspection {
                 .map(|it| (it.name.clone(), it.manifest.began))
                 .collect(),
             unfinished: catalog.unfinished.iter().filter_map(|it| catalog::time_of(it)).max(),
+            is_contested: catalog.lineage.get(history).is_some_and(|it| catalog.is_contested(it)),
             ..Self::default()
         };
         for backup in catalog.bases(history).rev() {
@@ -89,6 +100,10 @@ impl Inspection {
                 found.indexes = backup.manifest.shards.iter().map(|it| it.index).collect();
                 let archive = Archive::read_from(location, history, &found.indexes).await?;
                 found.follow(&archive, time::to_ms(backup.manifest.began), stored, damaged);
+
+                let recipients = ArchiveRecipients::read(&archive.files).await?;
+                found.has_new_recipients = recipients.have_changed_since(&backup.manifest);
+                found.needs_earlier_key = recipients.need_earlier_key(&backup.manifest);
                 return Ok(found);
             }
             found.fault.get_or_insert_with(|| Fault::Damaged(backup.name.clone()));
@@ -103,6 +118,7 @@ impl Inspection {
         self.has_archive = !archive.covered.is_empty();
         for (shard, &index) in (0..).zip(&self.indexes) {
             let chain = archive.chain(shard, index);
+            self.replays_log |= !chain.segments.is_empty();
             let damage =
                 chain.segments.iter().position(|it| damaged.contains(&name_of(archive, it)));
             let before = |at: usize| chain.segments[..at].last().map_or(0, |it| it.until_ms);
@@ -120,8 +136,10 @@ impl Inspection {
 pub async fn restorable(place: &Path, map: &v1::ClusterMap) -> anyhow::Result<Restorable> {
     let location = Location::open_with(place, Retry::BRIEF)?;
     let look = Box::pin(async {
-        let history = lineage::history_of(&location, map).await?;
-        Inspection::of(&location, &history, &[], &Names::new()).await
+        let (catalog, history) = member::identify(&location, map, Purpose::Archive).await?;
+        let found = Inspection::of(&location, &history.name, &[], &Names::new()).await?;
+        // The location need not know this history yet.
+        anyhow::Ok(Inspection { is_contested: catalog.is_contested(&history), ..found })
     });
     let found =
         tokio::time::timeout(DOCTOR_WAIT_MAX, look).await.context("no answer came in time")??;
@@ -131,5 +149,7 @@ pub async fn restorable(place: &Path, map: &v1::ClusterMap) -> anyhow::Result<Re
         until_ms: found.until_ms,
         idle_ms_max: if may_be_idle { IDLE_INTERVAL_MS } else { 0 },
         is_broken: found.fault.is_some(),
+        is_contested: found.is_contested,
+        needs_earlier_key: found.needs_earlier_key && found.replays_log,
     })
 }

@@ -3,6 +3,7 @@
 //! ```text
 //!   log-archive/CLUSTER/0003/FIRST-LAST-UNTIL-HASH.log[.age]   a segment: consecutive entries of shard 3
 //!   log-archive/CLUSTER/covered                                 how far each shard is archived, even if it is idle
+//!   log-archive/CLUSTER/recipients                              the public keys of the segments: see `recipients.rs`
 //!   log-archive/CLUSTER/switch/                                 the records of a seal: see `switch.rs`
 //! ```
 //!
@@ -20,6 +21,7 @@ pub mod inspect;
 pub mod merge;
 mod merged;
 pub mod pending;
+pub mod recipients;
 pub mod service;
 
 use std::collections::BTreeMap;

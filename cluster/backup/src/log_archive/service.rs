@@ -3,14 +3,14 @@
 use std::path::Path;
 use std::time::Duration;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::signals::Signals;
 use rowlock_location::Location;
 
 use crate::api_files::{self, Follower};
 use crate::keys::{RecipientArgs, Recipients};
-use crate::log_archive::follow::{self, Archiver, Summary};
+use crate::log_archive::follow::{self, Archiver, Forgotten, Summary};
 
 /// Time for the last entries after a signal.
 const STOP_WAIT_MAX: Duration = Duration::from_secs(5);
@@ -61,6 +61,7 @@ pub async fn run(
 pub async fn forget(context: &Context, location: &Path) -> anyhow::Result<String> {
     let endpoints = context.endpoints()?;
     let location = rowlock_location::name_of(location)?;
-    follow::forget(&endpoints, &location).await?;
+    let Forgotten { was_known, others } = follow::forget(&endpoints, &location).await?;
+    ensure!(was_known, "no node keeps its log for {location}; known archives: {others:?}");
     Ok(location)
 }

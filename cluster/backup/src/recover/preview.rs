@@ -4,16 +4,20 @@ use std::collections::BTreeMap;
 use std::path::Path;
 
 use futures_util::future::OptionFuture;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 use serde::Serialize;
 
-use crate::api_files::{self, Targets};
+use crate::api_files::{self, Saved, Targets};
 use crate::catalog::{self, Catalog};
 use crate::keys::Identities;
+use crate::log_archive::recipients::{self, ArchiveRecipients};
 use crate::source::{self, Choice, ShardEnd};
 use crate::{Manifest, lineage, restore, take_over};
+
+const SEGMENTS_IN_FLIGHT: usize = 16;
 
 #[derive(Debug, Serialize)]
 pub struct Preview {
@@ -59,6 +63,7 @@ pub async fn dry_run(
         warnings.push(
             "the restore needs --identity, with which a dry run also checks the key".to_owned(),
         );
+        warnings.extend(recipients::warning(&catalog, &choice).await?);
         choice.ends()
     } else if choice.at.is_some() {
         // Only a replay finds the last entry before a time.
@@ -78,6 +83,10 @@ pub async fn dry_run(
                 &reporter.spinner("checking the key"),
             )
             .await?;
+        }
+        if is_encrypted {
+            let checked = Box::pin(check_log_key(&catalog, &choice, &keys, reporter)).await;
+            refusal = refusal.or_else(|| checked.err());
         }
         let plans = choice.plans(&keys).await?;
         refusal = refusal.or_else(|| source::check_gaps(&catalog, &plans, args).err());
@@ -99,7 +108,12 @@ pub async fn dry_run(
     let new = map.as_ref().filter(|_| unfit.is_none());
     warnings.extend(Box::pin(lineage::still_runs(place, manifest, new)).await);
     let saved = api_files::restore(place, manifest, args, &Targets::default(), reporter).await;
-    reporter.note(&saved.to_string());
+    saved.note(context);
+    if saved.has_keys && args.identity.is_some() {
+        let read = async { Saved::of_restore(place, manifest, args).await?.keys().await };
+        let unread = Box::pin(read).await.err();
+        warnings.extend(unread.map(|it| format!("the API servers' keys can't be read: {it:#}")));
+    }
     Ok(Preview {
         cluster: manifest.cluster.clone(),
         backup: backup.files.to_string(),
@@ -109,6 +123,36 @@ pub async fn dry_run(
         warnings,
         problems: refusal.iter().chain(&unfit).map(|error| format!("{error:#}")).collect(),
     })
+}
+
+/// Fails unless `keys` decrypt the log that the restore replays.
+async fn check_log_key(
+    catalog: &Catalog,
+    choice: &Choice<'_>,
+    keys: &Identities,
+    reporter: Reporter,
+) -> anyhow::Result<()> {
+    let backup = choice.reach.backup;
+    let Some(archive) = catalog.archives.get(&backup.history) else { return Ok(()) };
+    let recipients = ArchiveRecipients::read(&archive.files).await?;
+    let have_changed = recipients.have_changed_since(&backup.manifest);
+
+    // Without a recorded change, the last segment stands for all. It shows a change that an earlier release has made.
+    let mut segments = Vec::new();
+    for plan in choice.estimates() {
+        let first = if have_changed { 0 } else { plan.segments.len().saturating_sub(1) };
+        segments.extend_from_slice(&plan.segments[first..]);
+    }
+
+    let progress = reporter.progress("checking the key of the log");
+    progress.set_length(segments.len() as u64);
+    let reads = segments.into_iter().map(|segment| archive.parts(segment, keys));
+    let mut reads = stream::iter(reads).buffered(SEGMENTS_IN_FLIGHT);
+    while reads.try_next().await?.is_some() {
+        progress.inc(1);
+    }
+    progress.finish_and_clear();
+    Ok(())
 }
 
 /// If `place` is one backup's folder in a location, counts that location's later entries as left behind.

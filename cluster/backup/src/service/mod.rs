@@ -1,7 +1,7 @@
 //! `rowctl backup run`: archives the log, and makes, verifies and prunes backups.
 //!
-//! Owns: when each task runs (`schedule`, `tasks`), and the regular verification (`checks`). Must not: keep state
-//! outside the location, or need the secret key.
+//! Owns: when each task runs (`schedule`, `tasks`), the regular verification (`checks`), and waiting for a service
+//! from outside ([`wait`]). Must not: keep state outside the location, or need the secret key.
 //!
 //! The code handles these failures:
 //! - The cluster is down, or waits for a restore: the service waits, and writes nothing.
@@ -11,18 +11,22 @@
 //! - This process restarts: the schedule follows from the newest backup, so none is skipped or repeated.
 //! - A task fails or hangs: the others go on. It is retried, and the nodes are told.
 //! - A backup or a segment is deleted or damaged, or the log has a gap: a new backup is made.
+//! - The recipients change, so that no single key restores the latest state: a new backup is made.
+//! - The location has an unrelated history: backups go on, and the nodes are told.
 //! - New backups are damaged too: the pauses between them grow, and the newest verified one is never pruned.
 //! - Two services run: each sees the other's backups. At worst both make one.
 
 mod checks;
 pub mod schedule;
 pub mod tasks;
+pub mod wait;
 
 use std::path::PathBuf;
 use std::time::{Duration, Instant};
 
 use anyhow::ensure;
 use rowlock_cluster_admin as admin;
+use rowlock_cluster_admin::diagnosis::archive_reports::task;
 use rowlock_cluster_admin::diagnosis::facts::{self, Round, ask};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::error::usage;
@@ -122,7 +126,7 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<String> {
         let work = async {
             tokio::select! {
                 ended = Box::pin(archiver.follow(interval)) => ended,
-                never = follower.follow(interval, |it| archiver.set_task("files", it)) => match never {},
+                never = follower.follow(interval, |name, is_failing| archiver.set_task(name, is_failing)) => match never {},
                 never = tasks.run() => match never {},
             }
         };
@@ -164,7 +168,7 @@ async fn report_failed_start(endpoints: &[String], location: &str) {
     let report = v1::ArchiveReport {
         location: location.to_owned(),
         is_broken: true,
-        tasks: vec![v1::BackupTask { name: "start".to_owned(), is_failing: true }],
+        tasks: vec![v1::BackupTask { name: task::START.to_owned(), is_failing: true }],
         ..v1::ArchiveReport::default()
     };
     let round = Box::pin(Round::ask(&map)).await;

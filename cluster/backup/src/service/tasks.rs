@@ -6,6 +6,7 @@ use std::time::Duration;
 
 use anyhow::ensure;
 use jiff::Timestamp;
+use rowlock_cluster_admin::diagnosis::archive_reports::task;
 use rowlock_cluster_base::context::Context;
 use rowlock_location::Location;
 use tokio::sync::Notify;
@@ -37,6 +38,8 @@ pub(super) struct Tasks<'a> {
     verified: Cell<Option<Timestamp>>,
     /// Name of the newest backup that verification was told of.
     newest: RefCell<Option<String>>,
+    /// True once this process has made a backup.
+    has_backed_up: Cell<bool>,
     verify_now: Notify,
     prune_now: Notify,
 }
@@ -49,7 +52,7 @@ impl<'a> Tasks<'a> {
         archiver: &'a Archiver,
         reads_state: bool,
     ) -> Self {
-        archiver.set_task("backup", false);
+        archiver.set_task(task::BACKUP, false);
         Self {
             args,
             context,
@@ -58,6 +61,7 @@ impl<'a> Tasks<'a> {
             reads_state,
             verified: Cell::default(),
             newest: RefCell::new(archiver.inspection().backups.pop().map(|(name, _)| name)),
+            has_backed_up: Cell::new(false),
             verify_now: Notify::new(),
             prune_now: Notify::new(),
         }
@@ -67,7 +71,7 @@ impl<'a> Tasks<'a> {
         tokio::select! {
             never = Box::pin(self.keep_backing_up()) => never,
             never = Box::pin(self.keep_verifying()) => never,
-            never = Box::pin(self.repeat("prune", &self.prune_now, HOUR, async || self.prune().await)) => never,
+            never = Box::pin(self.repeat(task::PRUNE, &self.prune_now, HOUR, async || self.prune().await)) => never,
         }
     }
 
@@ -99,7 +103,15 @@ impl<'a> Tasks<'a> {
         let now = Timestamp::now();
         let began = found.backups.iter().map(|(_, began)| *began);
         let is_due = self.args.schedule.next(began, found.unfinished, now) + jitter <= now;
-        found.fault.map(|it| it.to_string()).or_else(|| is_due.then(|| "it is due".to_owned()))
+        // A mere difference counts once, or two services with different keys would take turns without end.
+        let has_new_recipients =
+            found.needs_earlier_key || (found.has_new_recipients && !self.has_backed_up.get());
+
+        match found.fault {
+            Some(fault) => Some(fault.to_string()),
+            None if has_new_recipients => Some("the recipients have changed".to_owned()),
+            None => is_due.then(|| "it is due".to_owned()),
+        }
     }
 
     /// Has a new backup verified, whichever process made it.
@@ -124,7 +136,7 @@ impl<'a> Tasks<'a> {
             // Backups are named by their millisecond, and two services may have started together.
             sleep(TICK.mul_f64(rand::random())).await;
             let found = self.archiver.inspect().await?;
-            let is_repair = found.fault.is_some();
+            let is_repair = found.fault.is_some() || found.needs_earlier_key;
             let Some(reason) = self.reason(found, jitter) else { return Ok(TICK) };
             self.context.reporter.note(&format!("making a backup, since {reason}"));
             self.back_up().await?;
@@ -137,19 +149,21 @@ impl<'a> Tasks<'a> {
             repaired = Instant::now();
             Ok(backoff(repairs, every.min(HOUR)))
         };
-        self.repeat("backup", &Notify::new(), every.min(RETRY_PAUSE_MAX), attempt).await
+        self.repeat(task::BACKUP, &Notify::new(), every.min(RETRY_PAUSE_MAX), attempt).await
     }
 
     async fn back_up(&self) -> anyhow::Result<()> {
         let Args { location, recipients, api_files, mib_per_second, .. } = self.args.clone();
         let create = CreateArgs {
-            destination: destination::Args { location, add: true, recipients },
+            destination: destination::Args { location: Some(location), add: true, recipients },
             mib_per_second,
             api_files,
             yes: false,
             survivor: survivor::Args::default(),
         };
         let made = Box::pin(save(&create, self.context)).await?;
+        self.has_backed_up.set(true);
+
         let (name, size) = (made.dir.display(), mib(made.bytes));
         self.context
             .reporter
@@ -168,7 +182,7 @@ impl<'a> Tasks<'a> {
             self.verify(&mut intact).await?;
             Ok(every.saturating_sub(since.elapsed()))
         };
-        self.repeat("verify", &self.verify_now, every.min(HOUR), attempt).await
+        self.repeat(task::VERIFY, &self.verify_now, every.min(HOUR), attempt).await
     }
 
     async fn verify(&self, intact: &mut Names) -> anyhow::Result<()> {
@@ -177,7 +191,8 @@ impl<'a> Tasks<'a> {
         self.archiver.set_damaged(damaged);
         let found = self.archiver.inspect().await?;
         let newest = found.backups.iter().rfind(|(name, _)| intact.contains(name));
-        if let Some((name, began)) = newest.filter(|_| found.fault.is_none())
+        if let Some((name, began)) =
+            newest.filter(|_| found.fault.is_none() && !found.needs_earlier_key)
             && self.verified.get() != Some(*began)
         {
             self.context

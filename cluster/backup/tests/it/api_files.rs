@@ -11,6 +11,7 @@ use rowlock_cluster_backup::api_files::{
 };
 use rowlock_cluster_backup::catalog::{Catalog, name_at};
 use rowlock_cluster_backup::keys::{self, Recipients};
+use rowlock_cluster_backup::list::list;
 use rowlock_cluster_backup::prune::{Policy, prune};
 use rowlock_cluster_backup::{MANIFEST, Manifest, SUMS, Shard, source, stored_file_of, time};
 use rowlock_cluster_base::reporter::Reporter;
@@ -333,4 +334,40 @@ async fn restore_without_keys_and_pictures_gives_the_reasons() {
         restore(&site.path("all"), &catalog.backups[0].manifest, &args, &targets, Reporter::SILENT)
             .await;
     assert_eq!(done.to_string().matches("are missing: ").count(), 2, "{done}");
+}
+
+#[tokio::test]
+async fn list_counts_the_keys_and_pictures_that_came_after_a_backup() {
+    let mut site = Site::new();
+    let registered = std::mem::take(&mut site.record);
+    site.backup(1).await;
+    site.record = registered;
+    site.archive(2).await;
+
+    let backup = list(&site.path("all")).await.unwrap().backups.remove(0);
+    let summaries = [backup.api_files, backup.api_files_with_additions];
+    assert_eq!(
+        summaries.map(|it| it.map(|it| (it.has_keys, it.pictures))),
+        [Some((false, 0)), Some((true, 1))]
+    );
+}
+
+#[tokio::test]
+async fn keys_are_saved_again_when_the_servers_get_a_recipient_after_the_service() {
+    let mut site = Site::new();
+    let (_, old) = keys::generate(&site.path("old")).unwrap();
+    let both = vec![old, fs::read_to_string(site.path("key.pub")).unwrap().trim().to_owned()];
+    site.recipients = Recipients::read(&keys::RecipientArgs { recipient: both.clone() }).unwrap();
+
+    site.start("a", 0, &both[..1]);
+    site.move_away();
+    assert_eq!(site.backup(1).await, [Part::Keys]);
+    assert_eq!(site.restored(None).await, "!");
+
+    site.start("a", 2, &both);
+    site.move_away();
+    site.archive(3).await;
+    site.archive(4).await;
+    assert_eq!((&*site.restored(None).await, site.additions().len()), ("a", 1));
+    assert_eq!(list(&site.path("all")).await.unwrap().missing, []);
 }

@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rowlock_cluster_backup::keys::{Identities, RecipientArgs, Recipients, generate};
+use rowlock_cluster_backup::keys::{Identities, RecipientArgs, Recipients, generate, public_keys};
 
 #[test]
 fn only_a_recipient_decrypts() {
@@ -34,4 +34,22 @@ fn only_a_recipient_decrypts() {
 
     let secret = read(vec![files[0].display().to_string()]).unwrap_err().to_string();
     assert!(secret.contains("not the secret one"), "{secret}");
+}
+
+#[test]
+fn file_with_two_keys_decrypts_for_both_and_passes_on_only_the_backups_key() {
+    let dir = tempfile::tempdir().unwrap();
+    let [old, new, both] = ["old", "new", "both"].map(|name| dir.path().join(name));
+    let public = [&old, &new].map(|file| generate(file).unwrap().1);
+    let secret = [&old, &new].map(|file| std::fs::read_to_string(file).unwrap());
+    std::fs::write(&both, secret.concat()).unwrap();
+
+    for key in public {
+        let recipients = Recipients::read(&RecipientArgs { recipient: vec![key.clone()] }).unwrap();
+        let (stored, mut plain) = (recipients.encode(b"text").unwrap(), Vec::new());
+        Identities::read(Some(&both)).unwrap().decrypt("f", stored.as_slice(), &mut plain).unwrap();
+
+        assert_eq!(plain, b"text");
+        assert_eq!(public_keys(&both, &recipients.names()).unwrap().trim(), key);
+    }
 }

@@ -11,6 +11,7 @@ use rowlock_cluster_backup::lineage::records::{self, Restore};
 use rowlock_cluster_backup::lineage::{
     History, Identity, Origin, State, Stores, discard, succession,
 };
+use rowlock_cluster_backup::log_archive::inspect::{Inspection, Names};
 use rowlock_cluster_backup::log_archive::{Archive, Covered, FOLDER, Segment};
 use rowlock_cluster_backup::prune::{Deletions, Policy};
 use rowlock_cluster_backup::switch::{End, Seal, Successor, Switch};
@@ -96,6 +97,7 @@ impl World {
             nodes: vec!["node".to_owned()],
             is_empty: cluster.revision == 0,
             is_sealed: cluster.is_sealed,
+            events: Some(cluster.revision % REVISIONS_SKIPPED),
             accepted_loss: None,
         };
         let shards = vec![Some((cluster.index, cluster.revision))];
@@ -202,6 +204,12 @@ impl World {
     async fn is_whole(&self, cluster: &Cluster) -> bool {
         let id = self.history(cluster).await.identity.id;
         self.chosen(Some(&id), None).await == Ok((cluster.number, cluster.saved.unwrap()))
+    }
+
+    /// Returns true if the cluster's backup service would report a fault of its history.
+    async fn is_contested(&self, cluster: &Cluster) -> bool {
+        let name = self.history(cluster).await.name;
+        Inspection::of(&self.location, &name, &[], &Names::new()).await.unwrap().is_contested
     }
 
     async fn states(&self) -> Vec<State> {
@@ -448,4 +456,70 @@ async fn predecessor_stays_while_its_successor_has_no_intact_backup() {
     assert!(catalog.may_expire(&catalog.lineage.histories[0]));
     catalog.backups[1].damage = Some(String::new());
     assert!(!catalog.may_expire(&catalog.lineage.histories[0]));
+}
+
+#[tokio::test]
+async fn unrelated_cluster_with_data_needs_a_choice_by_the_printed_flags() {
+    let mut world = World::new(false);
+    let lost = world.selling("aa").await;
+    let mut real = world.restore(&lost, "bb", true).await;
+    world.back_up(&mut real).await;
+    let mut mistake = world.bootstrap("cc");
+    world.back_up(&mut mistake).await;
+
+    // An empty cluster is passed over with a warning, and only its own service complains.
+    assert_eq!(world.chosen(None, None).await, Ok((real.number, 21)));
+    assert!(world.catalog().await.default_doubt().unwrap().contains("cc is newer, but empty"));
+    assert_eq!(
+        [world.is_contested(&real).await, world.is_contested(&mistake).await],
+        [false, true]
+    );
+
+    world.sell(&mut mistake, 1);
+    world.archive(&mut mistake).await;
+    assert!(world.is_contested(&real).await);
+    for at in [None, Some(world.now_ms)] {
+        let refusal = world.chosen(None, at).await.unwrap_err();
+        assert!(refusal.contains("unrelated histories"), "{refusal}");
+
+        let mut offered = Vec::new();
+        for line in refusal.lines().filter_map(|it| it.strip_prefix("  --from-cluster ")) {
+            let (id, facts) = line.split_once(' ').unwrap();
+            let events =
+                facts.split_once("events: ").unwrap().1.split_once(", shards: 1").unwrap().0;
+            offered.push((world.chosen(Some(id), None).await.unwrap().0, events));
+        }
+        assert_eq!(offered, [(real.number, "20"), (mistake.number, "1")], "{refusal}");
+    }
+
+    discard(&world.location, "cc").await.unwrap();
+    assert_eq!(world.chosen(None, None).await, Ok((real.number, 21)));
+    assert_eq!(
+        [world.is_contested(&real).await, world.is_contested(&mistake).await],
+        [false, true]
+    );
+}
+
+#[tokio::test]
+async fn cluster_that_a_release_restored_is_related_and_one_that_it_bootstrapped_is_not() {
+    let mut world = World::new(true);
+    let old = world.selling("aa").await;
+    let mut new = world.restore(&old, "bb", false).await;
+    world.back_up(&mut new).await;
+    assert_eq!(world.chosen(None, None).await, Ok((new.number, 21)));
+
+    world.selling("cc").await;
+    assert!(world.chosen(None, None).await.unwrap_err().contains("unrelated histories"));
+}
+
+#[tokio::test]
+async fn restored_cluster_that_the_location_does_not_know_yet_is_not_contested() {
+    let mut world = World::new(false);
+    let old = world.selling("aa").await;
+    let new = world.restore(&old, "bb", false).await;
+    let stranger = world.bootstrap("cc");
+
+    let catalog = world.catalog().await;
+    assert!(!catalog.is_contested(&world.history(&new).await));
+    assert!(catalog.is_contested(&world.history(&stranger).await));
 }

@@ -3,6 +3,7 @@
 
 mod api_files;
 mod catalog;
+mod defaults;
 mod differences;
 mod keys;
 mod lineage;

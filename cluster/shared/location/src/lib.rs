@@ -2,8 +2,8 @@
 //!
 //! Invariants:
 //! - A file appears whole and durable, or not at all.
-//! - Credentials come from the environment, under AWS's names. Without them nothing is tried: left to itself,
-//!   `object_store` would ask the instance metadata service.
+//! - Credentials come from the environment, under AWS's names, or from [`set_default_variables`]. Without them nothing
+//!   is tried: left to itself, `object_store` would ask the instance metadata service.
 //! - A bucket that fails is asked again for as long as [`Retry`] says. One that refuses a request is not.
 
 mod connector;
@@ -14,10 +14,11 @@ mod retry;
 #[cfg(test)]
 mod tests;
 
+use std::collections::BTreeMap;
 use std::fs::DirBuilder;
 use std::os::unix::fs::DirBuilderExt as _;
 use std::path::{Path, PathBuf};
-use std::sync::{Arc, OnceLock};
+use std::sync::{Arc, Mutex, OnceLock, PoisonError};
 use std::time::Duration;
 use std::{env, fmt};
 
@@ -46,6 +47,8 @@ const PARTS_IN_FLIGHT: usize = 2;
 const RETRY_VARIABLE: &str = "ROWLOCK_STORE_RETRY_SECONDS";
 /// Number of times that a small file is read if it is replaced meanwhile.
 const READS_MAX: usize = 5;
+
+static DEFAULT_VARIABLES: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
 
 /// A folder of a file system or of a bucket. Clones are cheap.
 #[derive(Clone)]
@@ -355,8 +358,25 @@ impl Location {
     }
 }
 
-fn variable(name: &str) -> Option<String> {
+/// Sets the values of variables that the environment lacks, for all buckets that this process opens from now on.
+pub fn set_default_variables(variables: BTreeMap<String, String>) {
+    *DEFAULT_VARIABLES.lock().unwrap_or_else(PoisonError::into_inner) = variables;
+}
+
+/// Returns true if the environment itself has an access key or a role.
+pub fn environment_has_credentials() -> bool {
+    environment_variable("AWS_ACCESS_KEY_ID").is_some() || has_role(&environment_variable)
+}
+
+fn environment_variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
+}
+
+fn variable(name: &str) -> Option<String> {
+    environment_variable(name).or_else(|| {
+        let defaults = DEFAULT_VARIABLES.lock().unwrap_or_else(PoisonError::into_inner);
+        defaults.get(name).filter(|value| !value.is_empty()).cloned()
+    })
 }
 
 /// Chooses the cryptography of this process. `reqwest` panics if it builds a client before that.

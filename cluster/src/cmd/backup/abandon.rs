@@ -1,7 +1,9 @@
 //! `rowctl backup abandon`.
 
-use std::path::PathBuf;
+use std::ffi::OsString;
+use std::path::Path;
 
+use rowlock_cluster_backup::defaults::Defaults;
 use rowlock_cluster_backup::lineage;
 use rowlock_cluster_base::context::Context;
 use serde::Serialize;
@@ -9,11 +11,13 @@ use serde::Serialize;
 use crate::cmd::output::Output;
 
 #[derive(Clone, Debug, clap::Args)]
+#[command(override_usage = "rowctl backup abandon [OPTIONS] [LOCATION] <HISTORY>")]
 pub(super) struct Args {
-    /// A directory or s3://bucket/prefix.
-    location: PathBuf,
+    /// A directory or s3://bucket/prefix. Leave it out for the location in the cluster's folder.
+    // A single word is the history. Clap's own rule for that misreads a flag between the two.
+    location: OsString,
     /// The history's name or its first digits, as `rowctl backup list` shows it.
-    history: String,
+    history: Option<String>,
     /// Let an abandoned history count again.
     #[arg(long)]
     undo: bool,
@@ -28,9 +32,20 @@ struct Changed {
     abandoned: bool,
 }
 
-pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
+pub(super) async fn run(
+    args: &Args,
+    defaults: &Defaults,
+    context: &Context,
+    output: Output,
+) -> anyhow::Result<bool> {
+    let (location, history) = match &args.history {
+        Some(history) => (Some(Path::new(&args.location)), history.clone()),
+        None => (None, args.location.to_string_lossy().into_owned()),
+    };
+    let location = defaults.location(location)?;
+
     let confirm = |warning: &str| context.reporter.confirm(warning, "Abandon it?", args.yes);
-    let history = lineage::abandon(&args.location, &args.history, args.undo, confirm).await?;
+    let history = lineage::abandon(&location, &history, args.undo, confirm).await?;
     output.show(&Changed { history, abandoned: !args.undo }, |it| match it.abandoned {
         true => format!("{} is abandoned. Its backups expire like any others.", it.history),
         false => format!("{} is no longer abandoned.", it.history),

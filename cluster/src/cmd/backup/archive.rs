@@ -4,19 +4,22 @@ use std::path::PathBuf;
 use std::time::Duration;
 
 use rowlock_cluster_backup::api_files;
+use rowlock_cluster_backup::defaults::Defaults;
 use rowlock_cluster_backup::keys::RecipientArgs;
 use rowlock_cluster_backup::log_archive::follow::Summary;
 use rowlock_cluster_backup::log_archive::service;
 use rowlock_cluster_backup::time::shown;
 use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::usage;
 
 use crate::cmd::output::Output;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
-    /// The location of the backups: a directory or s3://bucket/prefix.
+    /// The location of the backups: a directory or s3://bucket/prefix [default: the location in the
+    /// cluster's folder].
     #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
-    location: PathBuf,
+    location: Option<PathBuf>,
     #[command(flatten)]
     recipients: RecipientArgs,
     #[command(flatten)]
@@ -33,16 +36,26 @@ pub(super) struct Args {
     pub(super) forget: bool,
 }
 
-pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
+pub(super) async fn run(
+    args: &Args,
+    defaults: &Defaults,
+    context: &Context,
+    output: Output,
+) -> anyhow::Result<bool> {
     if args.forget {
-        let location = service::forget(context, &args.location).await?;
+        let Some(location) = &args.location else {
+            usage!("--forget needs the location whose archive has ended");
+        };
+        let location = service::forget(context, location).await?;
         let text = format!("The nodes keep no entries for {location} any more.");
         output.show(&serde_json::json!({ "forgotten": location }), |_| text)?;
         return Ok(true);
     }
+
+    let location = defaults.location(args.location.as_deref())?;
+    let recipients = defaults.recipients(&location, &args.recipients);
     let interval = (!args.once).then(|| Duration::from_secs(args.every));
-    let archived =
-        service::run(context, &args.location, &args.recipients, &args.api_files, interval).await?;
+    let archived = service::run(context, &location, &recipients, &args.api_files, interval).await?;
     output.show(&archived.summary, text)?;
     Ok(!archived.has_gap)
 }

@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use rowlock_cluster_backup::defaults::Defaults;
 use rowlock_cluster_backup::list::{Listed, list};
 use rowlock_cluster_backup::source::ShardEnd;
 use rowlock_cluster_backup::time::shown;
@@ -12,19 +13,21 @@ use crate::cmd::output::Output;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
-    /// A directory or s3://bucket/prefix.
+    /// A directory or s3://bucket/prefix [default: the location in the cluster's folder].
     #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
-    location: PathBuf,
+    location: Option<PathBuf>,
 }
 
-pub(super) async fn run(args: &Args, output: Output) -> anyhow::Result<bool> {
-    let listed = list(&args.location).await?;
+pub(super) async fn run(args: &Args, defaults: &Defaults, output: Output) -> anyhow::Result<bool> {
+    let location = defaults.location(args.location.as_deref())?;
+    let listed = list(&location).await?;
     output.show(&listed, text)?;
     Ok(listed.problems.is_empty())
 }
 
 fn text(listed: &Listed) -> String {
     let backups = listed.backups.iter().map(|it| {
+        let files = it.api_files_with_additions.as_ref();
         row![
             it.name,
             shown(it.began),
@@ -33,8 +36,8 @@ fn text(listed: &Listed) -> String {
             mib(it.bytes),
             if it.encrypted { "yes" } else { "no" },
             it.version,
-            if it.api_files.as_ref().is_some_and(|it| it.has_keys) { "yes" } else { "no" },
-            or_dash(it.api_files.as_ref().map(|it| it.pictures))
+            if files.is_some_and(|it| it.has_keys) { "yes" } else { "no" },
+            or_dash(files.map(|it| it.pictures))
         ]
     });
     let head = [
@@ -62,7 +65,8 @@ fn text(listed: &Listed) -> String {
         parts.push(format!("Without --at, a restore takes:\n{}", ShardEnd::table(&listed.ends)));
     }
     parts.extend((!listed.histories.is_empty()).then(|| lineage::text(&listed.histories)));
-    parts.extend(listed.lineage_warning.iter().map(|warning| format!("Warning: {warning}.")));
+    let warnings = listed.lineage_warning.iter().chain(&listed.key_warning);
+    parts.extend(warnings.map(|warning| format!("Warning: {warning}.")));
     parts.extend(listed.missing.iter().map(|it| format!("Warning: in the newest backup, {it}.")));
     let baseless = listed.without_backup.iter();
     let baseless = baseless.map(|it| format!("Cluster {it} has a log archive, but no backup."));

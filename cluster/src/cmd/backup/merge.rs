@@ -2,6 +2,7 @@
 
 use std::path::PathBuf;
 
+use rowlock_cluster_backup::defaults::Defaults;
 use rowlock_cluster_backup::log_archive::merge::{Merged, merge};
 use rowlock_cluster_base::context::Context;
 
@@ -9,18 +10,24 @@ use crate::cmd::output::Output;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
-    /// The location of the backups: a directory or s3://bucket/prefix.
+    /// The location of the backups: a directory or s3://bucket/prefix [default: the location in the
+    /// cluster's folder].
     #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
-    location: PathBuf,
+    location: Option<PathBuf>,
     /// Merge only segments that are older than this.
     #[arg(long, value_name = "N", default_value_t = 60)]
     older_than_minutes: u32,
 }
 
-pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
+pub(super) async fn run(
+    args: &Args,
+    defaults: &Defaults,
+    context: &Context,
+    output: Output,
+) -> anyhow::Result<bool> {
+    let location = defaults.location(args.location.as_deref())?;
     let progress = context.reporter.progress("segments");
-    let merged =
-        merge(&args.location, u64::from(args.older_than_minutes) * 60_000, &progress).await;
+    let merged = merge(&location, u64::from(args.older_than_minutes) * 60_000, &progress).await;
     progress.finish_and_clear();
     let merged = merged?;
     output.show(&merged, text)?;

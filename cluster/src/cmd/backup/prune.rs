@@ -1,7 +1,8 @@
 //! `rowctl backup prune`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use rowlock_cluster_backup::defaults::Defaults;
 use rowlock_cluster_backup::mib;
 use rowlock_cluster_backup::prune::{Policy, Pruned, Summary, prune};
 
@@ -9,9 +10,9 @@ use crate::cmd::output::{Output, REPORTER};
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
-    /// A directory or s3://bucket/prefix.
+    /// A directory or s3://bucket/prefix [default: the location in the cluster's folder].
     #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
-    location: PathBuf,
+    location: Option<PathBuf>,
     #[command(flatten)]
     policy: Policy,
     /// Only show what would be deleted.
@@ -22,16 +23,17 @@ pub(super) struct Args {
     yes: bool,
 }
 
-pub(super) async fn run(args: &Args, output: Output) -> anyhow::Result<bool> {
+pub(super) async fn run(args: &Args, defaults: &Defaults, output: Output) -> anyhow::Result<bool> {
+    let location = defaults.location(args.location.as_deref())?;
     if !args.dry_run && !args.yes {
-        confirm(args, &prune(&args.location, args.policy, true).await?.summary)?;
+        confirm(args, &location, &prune(&location, args.policy, true).await?.summary)?;
     }
-    let pruned = prune(&args.location, args.policy, args.dry_run).await?;
+    let pruned = prune(&location, args.policy, args.dry_run).await?;
     output.show(&pruned, text)?;
     Ok(pruned.problems.is_empty())
 }
 
-fn confirm(args: &Args, planned: &Summary) -> anyhow::Result<()> {
+fn confirm(args: &Args, location: &Path, planned: &Summary) -> anyhow::Result<()> {
     let (backups, segments) = (planned.deleted.len(), planned.segments_deleted);
     if backups == 0 && segments == 0 {
         return Ok(());
@@ -39,7 +41,7 @@ fn confirm(args: &Args, planned: &Summary) -> anyhow::Result<()> {
     let warning = format!(
         "this deletes {backups} of {} backups and {segments} log segments in {}; --dry-run lists the backups",
         backups + planned.kept.len(),
-        args.location.display()
+        location.display()
     );
     REPORTER.confirm(&warning, "Delete them?", args.yes)
 }

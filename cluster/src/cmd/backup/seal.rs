@@ -1,7 +1,8 @@
 //! `rowctl backup seal`.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
+use rowlock_cluster_backup::defaults::Defaults;
 use rowlock_cluster_backup::keys::RecipientArgs;
 use rowlock_cluster_backup::seal::{self, Sealed};
 use rowlock_cluster_backup::time::shown;
@@ -12,9 +13,10 @@ use crate::cmd::output::Output;
 
 #[derive(Clone, Debug, clap::Args)]
 pub(super) struct Args {
-    /// The location of the backups and the log archive: a directory or s3://bucket/prefix.
+    /// The location of the backups and the log archive: a directory or s3://bucket/prefix [default: the location in the
+    /// cluster's folder].
     #[arg(env = "ROWLOCK_BACKUP_LOCATION")]
-    location: PathBuf,
+    location: Option<PathBuf>,
     #[command(flatten)]
     recipients: RecipientArgs,
     #[command(flatten)]
@@ -30,13 +32,19 @@ pub(super) struct Args {
     yes: bool,
 }
 
-pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
+pub(super) async fn run(
+    args: &Args,
+    defaults: &Defaults,
+    context: &Context,
+    output: Output,
+) -> anyhow::Result<bool> {
+    let location = defaults.location(args.location.as_deref())?;
     if let Some(successor) = &args.discard {
         let warning = format!("everything that cluster {successor} has sold will be lost");
         context.reporter.confirm(&warning, "Discard it?", args.yes)?;
     }
     if args.undo {
-        let opened = seal::undo(context, &args.location, args.discard.as_deref()).await?;
+        let opened = seal::undo(context, &location, args.discard.as_deref()).await?;
         let text = match opened.is_empty() {
             true => "No node was sealed.",
             false => "The seal is undone: the cluster sells again.",
@@ -44,13 +52,14 @@ pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyho
         output.show(&serde_json::json!({ "unsealed_nodes": opened }), |_| text.to_owned())?;
         return Ok(true);
     }
-    let sealed =
-        seal::seal(context, &args.location, &args.recipients, &args.sealing, args.yes).await?;
-    output.show(&sealed, |sealed| text(sealed, args))?;
+
+    let recipients = defaults.recipients(&location, &args.recipients);
+    let sealed = seal::seal(context, &location, &recipients, &args.sealing, args.yes).await?;
+    output.show(&sealed, |sealed| text(sealed, &location))?;
     Ok(true)
 }
 
-fn text(sealed: &Sealed, args: &Args) -> String {
+fn text(sealed: &Sealed, location: &Path) -> String {
     let rows = sealed.shards.iter();
     let rows = rows.map(|it| row![it.shard, it.index, it.revision]);
     let mut text = format!(
@@ -62,8 +71,8 @@ fn text(sealed: &Sealed, args: &Args) -> String {
         text += &format!("The consumer {consumer} has not handled the last {changes} changes.\n");
     }
     text + &format!(
-        "Next: `rowctl backup restore --take-over {}` starts the new cluster; if that command is already \
-         running, it continues automatically. When it finishes, switch the API servers.",
-        args.location.display()
+        "Next: a running take-over continues by itself. If none runs, start `rowctl backup restore --take-over {}` at \
+         the new cluster. When it finishes, switch the API servers.",
+        location.display()
     )
 }

@@ -492,7 +492,9 @@ fn location_that_was_read_overrules_a_report_except_for_idle_time() {
         move |facts: &mut Facts| {
             archived(facts, 2, NOW_S - 2, "");
             let (location, until_ms) = ("/a".to_owned(), u64::from(NOW_S - 600) * 1_000);
-            facts.restorable = Some(Ok(Restorable { location, until_ms, idle_ms_max, is_broken }));
+            let seen =
+                Restorable { location, until_ms, idle_ms_max, is_broken, ..Default::default() };
+            facts.restorable = Some(Ok(seen));
         }
     };
     check(read(0, true), &["archive-broken"], "the last 10 minutes");

@@ -4,12 +4,15 @@ use std::cell::RefCell;
 use std::collections::BTreeMap;
 use std::time::{Duration, Instant};
 
+use jiff::Timestamp;
+use rowlock_cluster_admin::diagnosis::archive_reports::task;
 use rowlock_proto::v1;
 use tokio::sync::{Mutex, Notify};
 use tokio::time::sleep;
 
 use super::Archiver;
 use crate::log_archive::inspect::{Fault, Inspection, Names};
+use crate::log_archive::recipients::ArchiveRecipients;
 
 const DIRECTORY_PAUSE: Duration = Duration::from_secs(2);
 /// Requests to a bucket cost money.
@@ -50,11 +53,16 @@ impl Archiver {
     /// Looks at the location now.
     pub(crate) async fn inspect(&self) -> anyhow::Result<Inspection> {
         let _turn = self.health.turn.lock().await;
+        // Another archiver may have recorded other keys meanwhile.
+        ArchiveRecipients::record(&self.files, self.recipients.names(), Timestamp::now()).await?;
+
         let (stored, damaged) = (self.stored(), self.health.damaged.borrow().clone());
         let found = Inspection::of(&self.location, self.history(), &stored, &damaged).await?;
         if let Some(&(_, began)) = found.backups.last() {
             self.record_after_backup(began);
         }
+        self.set_task(task::HISTORY, found.is_contested);
+        self.set_task(task::RECIPIENTS, found.needs_earlier_key);
         if self.health.last.replace(found.clone()).fault != found.fault {
             self.health.changed.notify_one();
         }
@@ -93,7 +101,7 @@ impl Archiver {
 
     /// Returns true if this process mends a fault itself.
     pub(super) fn makes_backups(&self) -> bool {
-        self.health.tasks.borrow().contains_key("backup")
+        self.health.tasks.borrow().contains_key(task::BACKUP)
     }
 
     /// Returns true if entries are lost that no backup makes up for.

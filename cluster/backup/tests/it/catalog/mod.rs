@@ -287,9 +287,13 @@ async fn longer_log_of_survivor_and_archive_is_chosen_unless_a_time_is_given() {
     assert_eq!(place.end().await, (source::Source::Archive, 9, 0));
     place.survivor("aa", 14, 12);
     place.survivor("aa", 15, 11);
-    place.survivor("bb", 2, 99);
     assert_eq!(place.end().await, (source::Source::Survivor, 12, 0));
     assert_eq!(place.choose(Some(12), "").await, Ok((10, 12, vec![6])));
+
+    // Another cluster's survivor does not compete, however long its log is.
+    let latest = place.choose(None, "").await.unwrap();
+    place.survivor("bb", 2, 99);
+    assert_eq!(place.choose(None, "aa").await, Ok(latest));
 }
 
 #[tokio::test]

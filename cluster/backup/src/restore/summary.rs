@@ -1,0 +1,61 @@
+//! The text that ends a restore. It leaves out whatever went as usual; the JSON result has everything.
+
+use std::collections::BTreeSet;
+
+use jiff::SignedDuration;
+
+use super::{Restored, reconcile};
+use crate::source::{ShardEnd, Source};
+use crate::time::shown;
+
+/// The shards of an archive that ran to the end are at most a few intervals apart.
+const USUAL_SPREAD_MAX: SignedDuration = SignedDuration::from_secs(10);
+const MANUAL: &str = "docs/operate/backups.md#after-a-restore";
+
+impl Restored {
+    /// Says what was restored, and what was unusual about it.
+    pub fn effects(&self) -> String {
+        let nodes: BTreeSet<_> = self.shards.iter().flat_map(|shard| &shard.nodes).collect();
+        let mut parts = vec![format!(
+            "Restored {} on {}, as of {}. Later changes are lost.",
+            counted(self.shards.len(), "shard"),
+            counted(nodes.len(), "node"),
+            shown(self.moment)
+        )];
+
+        let is_unusual = |end: &ShardEnd| {
+            end.source == Source::Survivor
+                || end.until.duration_since(self.moment) > USUAL_SPREAD_MAX
+        };
+        if self.ends.iter().any(is_unusual) {
+            parts.push(ShardEnd::table(&self.ends));
+        }
+        if !self.reconciled.is_empty() {
+            parts.push(reconcile::text(&self.reconciled));
+        }
+        parts.join("\n\n")
+    }
+
+    /// Lists the operator's next steps. `flags` name the cluster, each after a space.
+    pub fn next_steps(&self, flags: &str) -> String {
+        let command = |action: &str, words: &str| format!("{action}:\n     rowctl {words}{flags}");
+        let mut steps = vec![command("Check the data", "verify")];
+        if self.reuses_numbers {
+            let action = "Before you sell, finalise, so that no lost order's number is used again";
+            steps.push(command(action, "upgrade finalize"));
+        }
+        steps.push(command(
+            "Once an API server runs, settle the charges that have no booking",
+            "lost-sale list",
+        ));
+        steps.push(format!("Repeat what staff did after that time, as {MANUAL} lists it."));
+
+        let lines: Vec<_> =
+            (1..).zip(steps).map(|(number, step)| format!("{number}. {step}")).collect();
+        format!("Next:\n{}", lines.join("\n"))
+    }
+}
+
+fn counted(count: usize, noun: &str) -> String {
+    format!("{count} {noun}{}", if count == 1 { "" } else { "s" })
+}
