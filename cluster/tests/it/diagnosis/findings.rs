@@ -486,6 +486,54 @@ fn loss_of_a_restore_is_always_named() {
     check(|it| metrics(it, 1, &backup), &["?no-log-archive"], "lose the 24 hours");
 }
 
+/// Returns the metrics of a backup service's report on `location` from `age_s` ago.
+fn service_report(location: &str, age_s: u32, has_backup: bool, failing: &str) -> String {
+    let covered = NOW_S - age_s;
+    format!(
+        "rowlock_log_archive_covered_timestamp_seconds{{location=\"{location}\"}} {covered}\n\
+         rowlock_backup_restorable_timestamp_seconds{{location=\"{location}\"}} {}\n\
+         rowlock_log_archive_broken{{location=\"{location}\"}} {}\n\
+         rowlock_backup_task_failing{{location=\"{location}\",task=\"backup\"}} 0\n\
+         rowlock_backup_task_failing{{location=\"{location}\",task=\"{failing}\"}} {}\n",
+        if has_backup { covered } else { 0 },
+        u8::from(!has_backup),
+        u8::from(!failing.is_empty())
+    )
+}
+
+#[test]
+fn first_backup_is_awaited_and_new_keys_and_unrelated_histories_are_faults() {
+    let first = service_report("/a", 2, false, "keys") + "rowlock_last_backup_timestamp_seconds 0";
+    check(|it| metrics(it, 1, &first), &["?first-backup"], "rowctl backup wait /a");
+
+    let new_key = service_report("/a", 2, true, "recipients");
+    check(|it| metrics(it, 1, &new_key), &["backup-key-changed"], "needs the earlier secret key");
+
+    let unrelated = service_report("/a", 2, true, "history");
+    check(|it| metrics(it, 1, &unrelated), &["backup-history-contested"], "rowctl backup list /a");
+}
+
+#[test]
+fn earlier_location_is_no_fault_once_the_new_one_has_a_backup() {
+    let about_archives = |has_backup: bool| {
+        let mut facts = healthy();
+        facts.target.inventory.get_or_insert_default().backup.location = "/b".to_owned();
+        let old = service_report("/a", 600, true, "");
+        metrics(&mut facts, 1, &(old + &service_report("/b", 2, has_backup, "")));
+
+        let mut findings = Report::of(&facts).findings;
+        findings.retain(|it| it.kind.starts_with("archive"));
+        findings
+    };
+
+    let before: Vec<_> = about_archives(false).into_iter().map(|it| it.kind).collect();
+    assert_eq!(before, ["archive-lagging", "archive-broken"]);
+
+    let after = about_archives(true);
+    assert_eq!((after.len(), after[0].severity), (1, Severity::Advice));
+    assert_eq!(after[0].steps[0].run, "rowctl backup archive /a --forget");
+}
+
 #[test]
 fn location_that_was_read_overrules_a_report_except_for_idle_time() {
     let read = |idle_ms_max, is_broken| {

@@ -121,6 +121,41 @@ async fn empty_cluster_with_the_old_id_does_not_displace_the_lost_one() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn unrelated_cluster_is_a_fault_and_no_command_restores_it_without_a_choice() {
+    let dir = tempfile::tempdir().unwrap();
+    let real = Cluster::bootstrap(dir.path(), "a");
+    real.add_events(2).await;
+    real.back_up();
+    drop(real);
+
+    let mistake = Cluster::bootstrap(dir.path(), "b");
+    mistake.back_up();
+    mistake.json("backup archive --once all");
+    mistake.run("doctor").exits(1).says("backup-history-contested");
+    mistake.add_events(1).await;
+    mistake.json("backup archive --once all");
+    mistake.back_up();
+    drop(mistake);
+
+    let new = Cluster::start(dir.path(), "c", "");
+    for line in [
+        "verify all",
+        "unpack all",
+        "restore all",
+        "restore all --dry-run",
+        "restore all --take-over",
+    ] {
+        new.run(&format!("backup {line}")).exits(1).notes("unrelated histories").notes("events: 2");
+    }
+
+    let flag = format!("--from-cluster {}", text(&new.histories("id")[0], ""));
+    new.run("backup verify all").notes(&flag);
+    assert_eq!(new.restorable_events(&flag), 2);
+    let restored = new.run(&format!("backup restore all {flag}")).exits(0).says("Restored 1 shard");
+    assert!(restored.stdout.lines().count() <= 12, "{restored}");
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn restore_beside_a_running_cluster_warns_and_raises_its_alarm() {
     let dir = tempfile::tempdir().unwrap();
     let (old, new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));

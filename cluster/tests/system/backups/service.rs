@@ -126,3 +126,37 @@ fn doctor_names_a_service_that_can_not_start_unless_it_has_a_report() {
     cluster.run("backup run saved").exits(1);
     cluster.run("doctor").exits(0).says("at most the last");
 }
+
+#[test]
+fn new_key_and_new_location_each_get_a_backup_at_once() {
+    let cluster = cluster();
+    cluster.json("backup keygen old");
+    cluster.json("backup keygen new");
+    let secrets = ["old", "new"].map(|name| fs::read_to_string(cluster.dir.join(name)).unwrap());
+    fs::write(cluster.dir.join("both"), secrets.concat()).unwrap();
+
+    // The backup needs the old key, and the log the new one.
+    cluster.json("backup create --add saved --recipient old.pub");
+    cluster.json("lost-sale search --since 2020-01-01T00:00:00Z");
+    cluster.json("backup archive saved --once --recipient new.pub");
+    cluster.run("doctor").exits(1).says("backup-key-changed").says("earlier secret key too");
+    cluster.run("backup list saved").says("the keys have changed");
+    for (key, code) in [("old", 1), ("new", 1), ("both", 0)] {
+        cluster.run(&format!("backup verify saved --identity {key}")).exits(code);
+        let dry_run = cluster.run(&format!("backup restore saved --dry-run --identity {key}"));
+        assert_eq!(dry_run.text().contains("wrong key"), code == 1, "{dry_run}");
+    }
+
+    let mut service = cluster.spawn("backup run saved --recipient new.pub");
+    await_line(&mut service, "made a backup", 1);
+    assert!(stop(service).contains("since the recipients have changed"));
+    cluster.json("backup verify saved --identity new");
+    assert!(cluster.json("backup list saved")["key_warning"].is_null());
+
+    let service = cluster.spawn("backup run moved --recipient new.pub");
+    cluster.json("backup wait moved");
+    cluster.json("backup archive saved --forget");
+    cluster.json("backup verify moved --identity new");
+    assert_eq!(cluster.json("doctor")["backups"].as_array().unwrap().len(), 1);
+    stop(service);
+}

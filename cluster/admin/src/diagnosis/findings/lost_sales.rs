@@ -18,7 +18,7 @@ impl Checks<'_> {
             let why = "Those customers have paid, but their tickets are refused, and their seats are on sale again.";
             self.findings.push(
                 Finding::new("lost-sales", MANUAL, &what, why)
-                    .step("List them", &list)
+                    .look("List them", &list)
                     .step(
                         "Tick off those that you have rebooked",
                         &self.rowctl("lost-sale resolve PAYMENT"),
