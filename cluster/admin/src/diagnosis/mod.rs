@@ -10,6 +10,7 @@
 //! - Text from a node reaches a terminal only through [`printable`].
 
 pub mod api_servers;
+pub mod archive_reports;
 pub mod bundle;
 mod commands;
 pub mod facts;
