@@ -48,7 +48,10 @@ pub(crate) async fn local_metrics(call: Call<()>, parts: Parts) -> Response {
     metrics(call).await
 }
 
-pub(crate) async fn metrics(Call { app, .. }: Call<()>) -> Response {
+pub(crate) async fn metrics(call: Call<()>) -> Response {
+    let app = call.app.clone();
+    app.metrics.set_ready(readyz(call).await.is_ok());
+
     for (provider, is_up) in app.provider.health() {
         app.metrics.set_provider_up(provider, is_up);
     }

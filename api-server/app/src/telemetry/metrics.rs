@@ -21,6 +21,25 @@ use rowlock_proto::build::Build;
 /// Label for all HTTP methods that no route has.
 pub const UNKNOWN: &str = "other";
 
+/// The counters of these outcomes start at 0, because Prometheus sees no increase in the first sample of a series.
+const WEBHOOK_OUTCOMES: [&str; 4] = ["taken", "refused", "unanswered", "lost"];
+const PAYMENT_OUTCOMES: [&str; 12] = [
+    "paid",
+    "declined",
+    "action_required",
+    "overtaken",
+    "refunded",
+    "open",
+    "too_late",
+    "paid_back",
+    "refunded_elsewhere",
+    "charged_back",
+    "restore_refund_recorded",
+    "restore_unresolved",
+];
+/// This outcome must not start at 0: the alert `RefundFailed` of release 0.2.0 pages as soon as the series exists.
+const REFUND_FAILED: &str = "refund_failed";
+
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
 struct BuildLabels {
     version: &'static str,
@@ -37,6 +56,11 @@ pub enum BookingStatus {
     failed,
     /// The hold expired: nobody paid in time.
     expired,
+}
+
+impl BookingStatus {
+    const ALL: [Self; 5] =
+        [Self::attempt, Self::success, Self::refused, Self::failed, Self::expired];
 }
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, EncodeLabelSet)]
@@ -110,6 +134,7 @@ pub struct Metrics {
     payments_unresolved_age: Gauge,
     restore_pending: Gauge,
     task_panics: Family<TaskLabels, Counter>,
+    ready: Gauge,
     overloaded: Gauge,
     streams: Gauge,
     keys_missing: Gauge,
@@ -124,18 +149,21 @@ pub struct Metrics {
 impl Default for Metrics {
     fn default() -> Self {
         let mut registry = Registry::default();
-        let bookings = Family::default();
+        let bookings = Family::<BookingLabels, Counter>::default();
+        for status in BookingStatus::ALL {
+            bookings.get_or_create(&BookingLabels { status }).inc_by(0);
+        }
         let booking_seconds = Histogram::new(exponential_buckets(0.001, 2.0, 14));
         let lock_seconds = Histogram::new(exponential_buckets(0.001, 2.0, 14));
         let requests = Family::default();
         let request_seconds = Histogram::new(exponential_buckets(0.001, 2.0, 14));
         let available = Family::default();
-        let payments = Family::default();
+        let payments = counters_at_zero(&PAYMENT_OUTCOMES);
         let payment_seconds = Histogram::new(exponential_buckets(0.01, 2.0, 12));
         let provider_up = Family::default();
         let refunds_owed = Gauge::default();
         let task_panics = Family::default();
-        let webhooks = Family::default();
+        let webhooks = counters_at_zero(&WEBHOOK_OUTCOMES);
         registry.register("bookings", "Booking attempts by outcome", bookings.clone());
         registry.register(
             "booking_duration_seconds",
@@ -193,6 +221,9 @@ impl Default for Metrics {
         registry.register("rowlock_restore_pending", what, restore_pending.clone());
         let what = "Panics of background tasks, which begin again after each";
         registry.register("rowlock_task_panics", what, task_panics.clone());
+        let ready = Gauge::default();
+        let what = "1 while this server answers /readyz with 200";
+        registry.register("rowlock_api_ready", what, ready.clone());
         let overloaded = Gauge::default();
         let what =
             "1 while new requests are refused, because those at work wait too long for a processor";
@@ -245,6 +276,7 @@ impl Default for Metrics {
             payments_unresolved_age,
             restore_pending,
             task_panics,
+            ready,
             overloaded,
             streams,
             keys_missing,
@@ -256,6 +288,14 @@ impl Default for Metrics {
             email,
         }
     }
+}
+
+fn counters_at_zero(outcomes: &[&'static str]) -> Family<OutcomeLabels, Counter> {
+    let counters = Family::<OutcomeLabels, Counter>::default();
+    for &outcome in outcomes {
+        counters.get_or_create(&OutcomeLabels { outcome }).inc_by(0);
+    }
+    counters
 }
 
 impl Metrics {
@@ -274,9 +314,7 @@ impl Metrics {
 
     /// Counts holds that were made here and have expired.
     pub(crate) fn count_expired_holds(&self, holds: u64) {
-        if holds > 0 {
-            self.booking_counter(BookingStatus::expired).inc_by(holds);
-        }
+        self.booking_counter(BookingStatus::expired).inc_by(holds);
     }
 
     pub fn record_booking_duration(&self, took: Duration) {
@@ -288,6 +326,7 @@ impl Metrics {
     }
 
     pub fn count_payment(&self, outcome: &'static str) {
+        debug_assert!(PAYMENT_OUTCOMES.contains(&outcome) || outcome == REFUND_FAILED, "{outcome}");
         self.payments.get_or_create(&OutcomeLabels { outcome }).inc();
     }
 
@@ -324,6 +363,10 @@ impl Metrics {
         self.task_panics.get_or_create(&TaskLabels { task }).inc_by(times);
     }
 
+    pub fn set_ready(&self, is_ready: bool) {
+        self.ready.set(i64::from(is_ready));
+    }
+
     pub(crate) fn set_overloaded(&self, is_overloaded: bool) {
         self.overloaded.set(i64::from(is_overloaded));
     }
@@ -347,6 +390,7 @@ impl Metrics {
 
     /// Counts a webhook call by its outcome, or a loss of messages for an endpoint.
     pub fn count_webhook(&self, outcome: &'static str) {
+        debug_assert!(WEBHOOK_OUTCOMES.contains(&outcome), "{outcome}");
         self.webhooks.get_or_create(&OutcomeLabels { outcome }).inc();
     }
 

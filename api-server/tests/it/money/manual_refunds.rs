@@ -41,7 +41,7 @@ async fn p6_manually_refunded_part_is_not_paid_again() {
     assert_eq!(shown(&refund(&server, &booking, "k", json!([0, 1])).await, 0), wanted);
     // In total, no the provider has refunded more than the booking records.
     check!(tell(&server, &psp.events().pop().unwrap()).await => 200);
-    check!(server.metrics().await => lacks "refunded_elsewhere");
+    check!(server.metrics().await => has "payments_total{outcome=\"refunded_elsewhere\"} 0");
 }
 
 #[tokio::test]

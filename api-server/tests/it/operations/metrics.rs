@@ -40,7 +40,35 @@ async fn expired_hold_is_counted_once_by_server_that_created_it() {
     assert!(counted.contains(r#"payments_total{outcome="too_late"} 1"#), "{counted}");
     // The second server has read as far once it shows the event without the expired hold.
     let shown = second.until_metrics(&format!(r#"available_seats{{event_id="{event}"}} 4"#)).await;
-    assert!(!shown.contains(r#"status="expired""#), "{shown}");
+    assert!(shown.contains(r#"bookings_total{status="expired"} 0"#), "{shown}");
+}
+
+#[tokio::test]
+async fn counters_of_failures_start_at_zero() {
+    let server = Server::new();
+    let metrics = server.metrics().await;
+
+    for series in [
+        r#"bookings_total{status="failed"} 0"#,
+        r#"payments_total{outcome="charged_back"} 0"#,
+        r#"rowlock_emails_total{outcome="failed"} 0"#,
+        r#"webhook_deliveries_total{outcome="unanswered"} 0"#,
+    ] {
+        assert!(metrics.lines().any(|line| line == series), "{series} is missing: {metrics}");
+    }
+
+    // The alert rules of 0.2.0 page as soon as this series exists, and they are in use until an upgrade ends.
+    assert!(!metrics.contains("refund_failed"), "{metrics}");
+}
+
+#[tokio::test]
+async fn readiness_is_exported_as_a_metric() {
+    let server = Server::new();
+    server.until_ready().await;
+    check!(server.metrics().await => has "\nrowlock_api_ready 1\n");
+
+    server.app.stop();
+    check!(server.metrics().await => has "\nrowlock_api_ready 0\n");
 }
 
 #[tokio::test]

@@ -585,7 +585,7 @@ async fn paypal_disputes_are_recorded_and_reversed_when_won() {
     // PayPal lists a chargeback among the refunds. That is no refund that somebody made elsewhere.
     fake.refund_by_hand("160.00");
     report_refund(&server, "PAYMENT.CAPTURE.REVERSED").await;
-    assert!(!server.metrics().await.contains("refunded_elsewhere"));
+    assert!(server.metrics().await.contains("{outcome=\"refunded_elsewhere\"} 0"));
     fake.dispute("RESOLVED", "CHARGEBACK", "RESOLVED_SELLER_FAVOUR");
     assert!(tell("RESOLVED").await.unwrap().chargebacks[0].reversed_ms.is_some());
 }
@@ -610,7 +610,7 @@ async fn p6_carried_payment_is_refunded_once_from_the_first_capture() {
             assert_eq!(fake.account(&old.id()).await.refunded, refunded);
         }
         report_refund(&server, "PAYMENT.CAPTURE.REFUNDED").await;
-        assert!(!server.metrics().await.contains("refunded_elsewhere"));
+        assert!(server.metrics().await.contains("{outcome=\"refunded_elsewhere\"} 0"));
     }
 }
 

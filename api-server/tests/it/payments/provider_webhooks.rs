@@ -172,7 +172,7 @@ async fn p6_unexpected_charge_is_refunded() {
     assert_eq!((account.charged, account.refunded), (16_000, 16_000), "{stray}");
     // The refund is reported too, but was decided here.
     check!(tell(&server, &psp.events().pop().unwrap()).await => 200);
-    check!(server.metrics().await => lacks "refunded_elsewhere");
+    check!(server.metrics().await => has "payments_total{outcome=\"refunded_elsewhere\"} 0");
     assert_eq!(server.state(booking).await, BookingState::Held);
     assert_eq!(psp.intents()[0].status, Status::Canceled);
 }
