@@ -435,3 +435,132 @@ tests:
             exp_annotations:
               summary: "A payment at a shop's own provider has kept its seats for 20 minutes"
               runbook: docs/operate/api-servers.md#stuck-payments-and-refunds
+
+  - name: one API server is down and another is not ready, while a third sells
+    interval: 1m
+    input_series:
+      - series: 'up{job="rowlock-api", instance="a"}'
+        values: "1 0x10"
+      - series: 'up{job="rowlock-api", instance="b"}'
+        values: "1x11"
+      - series: 'rowlock_api_ready{job="rowlock-api", instance="b"}'
+        values: "1 0x10"
+      - series: 'up{job="rowlock-api", instance="c"}'
+        values: "1x11"
+      - series: 'rowlock_api_ready{job="rowlock-api", instance="c"}'
+        values: "0 0 0 1x8"
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: ApiServerNotReady
+      - eval_time: 10m
+        alertname: ApiServerNotReady
+        exp_alerts:
+          - exp_labels: { severity: warning, job: rowlock-api, instance: b }
+            exp_annotations:
+              summary: "The API server at b is not ready: its /readyz says why"
+              runbook: docs/operate/monitoring.md#sales-and-payments
+      - eval_time: 10m
+        alertname: ProcessDown
+        exp_alerts:
+          - exp_labels: { severity: critical, job: rowlock-api, instance: a }
+            exp_annotations:
+              summary: "rowlock-api at a does not answer"
+              runbook: docs/operate/monitoring.md#cluster
+      - eval_time: 10m
+        alertname: NoApiServerReady
+
+  - name: the only API server is not ready, then down, then ready, and then no target any more
+    interval: 1m
+    input_series:
+      - series: 'up{job="rowlock-node", instance="n"}'
+        values: "1x20"
+      - series: 'up{job="rowlock-api", instance="a"}'
+        values: "1x3 0x3 1x3 stale"
+      - series: 'rowlock_api_ready{job="rowlock-api", instance="a"}'
+        values: "0x3 stale _x3 1x3 stale"
+    alert_rule_test:
+      - eval_time: 3m
+        alertname: NoApiServerReady
+        exp_alerts: &nobody_can_buy
+          - exp_labels: { severity: critical }
+            exp_annotations:
+              summary: "No API server is ready, so nobody can buy: run rowctl doctor"
+              runbook: docs/operate/monitoring.md#sales-and-payments
+      - eval_time: 7m
+        alertname: NoApiServerReady
+        exp_alerts: *nobody_can_buy
+      - eval_time: 11m
+        alertname: NoApiServerReady
+      - eval_time: 20m
+        alertname: NoApiServerReady
+        exp_alerts: *nobody_can_buy
+
+  # The server of `old` has release 0.2.0. The last two series are one target, which gets its label at minute 4.
+  - name: no API server is missed in a cluster that has none, that has an old one, or that gets its label
+    interval: 1m
+    input_series:
+      - series: 'up{cluster="engine", job="rowlock-node", instance="n"}'
+        values: "1x10"
+      - series: 'up{cluster="old", job="rowlock-api", instance="a"}'
+        values: "1x10"
+      - series: 'up{job="rowlock-api", instance="b"}'
+        values: "1x3 stale"
+      - series: 'up{cluster="shop", job="rowlock-api", instance="b"}'
+        values: "_x4 1x6"
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: NoApiServerReady
+
+  # The tests' clock begins at 0, so the certificates end after two days, 20 days and a year. Node m has missed the renewal
+  # for location y. Two services report for z.
+  - name: certificates of an API server and of backup services expire
+    interval: 1m
+    input_series:
+      - series: 'rowlock_certificate_expiration_timestamp_seconds{job="rowlock-api", instance="a", certificate="own"}'
+        values: "172800x70"
+      - series: 'rowlock_backup_certificate_expiration_timestamp_seconds{instance="n", location="x"}'
+        values: "1728000x70"
+      - series: 'rowlock_backup_certificate_expiration_timestamp_seconds{instance="m", location="y"}'
+        values: "172800x70"
+      - series: 'rowlock_backup_certificate_expiration_timestamp_seconds{instance="n", location="y"}'
+        values: "31536000x70"
+      - series: 'rowlock_backup_certificate_expiration_timestamp_seconds{instance="n", location="z"}'
+        values: "172800x2 31536000x2 172800x2 31536000x61"
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: CertificateEnds
+        exp_alerts:
+          - exp_labels: { severity: critical, job: rowlock-api, instance: a, certificate: own }
+            exp_annotations:
+              summary: "The certificate (own) of a ends within 3 days"
+              runbook: docs/operate/security.md#renewing-and-revoking
+      - eval_time: 10m
+        alertname: BackupCertificateEnds
+        exp_alerts:
+          - exp_labels: { severity: critical, location: z }
+            exp_annotations:
+              summary: "The certificate of the backup service for z ends within 3 days"
+              runbook: docs/operate/security.md#renewing-and-revoking
+      - eval_time: 65m
+        alertname: BackupCertificateEndsSoon
+        exp_alerts:
+          - exp_labels: { severity: warning, location: x }
+            exp_annotations:
+              summary: "The certificate of the backup service for x ends within 30 days"
+              runbook: docs/operate/security.md#renewing-and-revoking
+
+  - name: the first failed refund pages, and a count of 0 does not
+    interval: 1m
+    input_series:
+      - series: 'payments_total{instance="a", outcome="refund_failed"}'
+        values: "_x3 1x3"
+      - series: 'payments_total{instance="b", outcome="refund_failed"}'
+        values: "0x6"
+    alert_rule_test:
+      - eval_time: 5m
+        alertname: RefundFailed
+        exp_alerts:
+          - exp_labels: { severity: critical, instance: a, outcome: refund_failed }
+            exp_annotations:
+              summary: "The payment provider could not carry out refunds that it had accepted"
+              runbook: docs/operate/monitoring.md#sales-and-payments

@@ -1,4 +1,4 @@
-//! Alerts, dashboard and documents for operators name only metrics that are exported.
+//! Alerts, dashboard and documents for operators name only metrics that are exported, and keep clusters apart.
 
 use std::collections::BTreeSet;
 use std::path::PathBuf;
@@ -20,6 +20,10 @@ const WORDS: [&str; 10] = [
     "and",
     "unless",
 ];
+const AGGREGATIONS: &str = "sum min max avg group stddev stdvar count count_values topk bottomk quantile limitk limit_ratio";
+/// These words can drop the label `cluster`, or give one result for all clusters.
+const MIX_CLUSTERS: &str =
+    "without ignoring absent absent_over_time scalar vector label_replace label_join";
 /// Metrics that Prometheus makes itself.
 const ITS_OWN: [&str; 1] = ["up"];
 /// Keys of a payment's metadata at Stripe, which begin like metrics.
@@ -93,6 +97,101 @@ fn expressions(value: &Value, found: &mut Vec<String>) {
         }
         Value::Array(items) => items.iter().for_each(|it| expressions(it, found)),
         Value::Null | Value::Bool(_) | Value::Number(_) | Value::String(_) => {}
+    }
+}
+
+/// Returns each word of an expression with the text that follows it. Label matchers are left out.
+fn words(expression: &str) -> Vec<(String, String)> {
+    let text = without(expression, "{", '}');
+    let is_part = |it: char| it.is_ascii_alphanumeric() || it == '_';
+
+    let mut words = Vec::new();
+    let mut rest = text.as_str();
+    while let Some(start) = rest.find(is_part) {
+        rest = &rest[start..];
+        let (word, after) = rest.split_at(rest.find(|it| !is_part(it)).unwrap_or(rest.len()));
+        words.push((word.to_owned(), after.to_owned()));
+        rest = after;
+    }
+    words
+}
+
+fn is_among(list: &str, word: &str) -> bool {
+    list.split(' ').any(|it| it == word)
+}
+
+/// Returns true if no series of one cluster can change the result for another. Operators without `on` match all labels,
+/// so they keep clusters apart if their operands do.
+fn keeps_clusters_apart(expression: &str) -> bool {
+    let begins_with_cluster =
+        |labels: &str| labels.starts_with(" (cluster)") || labels.starts_with(" (cluster,");
+
+    words(expression).iter().all(|(word, after)| {
+        if is_among(AGGREGATIONS, word) {
+            after.strip_prefix(" by").is_some_and(begins_with_cluster)
+        } else if word == "on" {
+            begins_with_cluster(after)
+        } else {
+            !is_among(MIX_CLUSTERS, word)
+        }
+    })
+}
+
+#[test]
+fn expressions_that_mix_clusters_are_recognised() {
+    assert!(keeps_clusters_apart("max by (cluster, a) (b{on=\"sum\"}) unless on (cluster) c / d"));
+
+    for expression in [
+        "sum(a)",
+        "sum by (shard) (a)",
+        "sum by (cluster_id) (a)",
+        "min by (cluster) (max(a))",
+        "sum without (cluster) (a)",
+        "a unless on (instance) b",
+        "a / ignoring (cluster) b",
+        "absent(a)",
+    ] {
+        assert!(!keeps_clusters_apart(expression), "{expression}");
+    }
+}
+
+#[test]
+fn every_alert_keeps_clusters_apart_and_names_its_cluster() {
+    let rules = read("deploy/prometheus/alerts.yml");
+    assert!(!rules.contains("- record:"), "this test must learn to read recording rules");
+    for line in rules.lines().filter(|line| line.contains("summary: ")) {
+        assert!(line.contains("summary: \"{{ with $labels.cluster }}{{ . }}: {{ end }}"), "{line}");
+    }
+
+    let cases = read("deploy/prometheus/alerts-clusters.test.yml");
+    for (name, expression) in alerts() {
+        assert!(
+            keeps_clusters_apart(&expression),
+            "{name} mixes clusters: put `cluster` first in each `by` and `on`"
+        );
+
+        let combines_series = words(&expression)
+            .iter()
+            .any(|(word, _)| is_among(AGGREGATIONS, word) || is_among("on and or unless", word));
+        assert!(
+            !combines_series || cases.contains(&format!("alertname=\"{name}\"")),
+            "{name} has no case in alerts-clusters.test.yml"
+        );
+    }
+}
+
+#[test]
+fn every_query_of_the_dashboard_reads_only_the_chosen_cluster() {
+    let dashboard: Value = serde_json::from_str(&read("deploy/grafana/rowlock.json")).unwrap();
+    let variables = dashboard["templating"]["list"].as_array().unwrap();
+    assert!(variables.iter().any(|variable| variable["name"] == "cluster"));
+
+    let mut queries = Vec::new();
+    expressions(&dashboard, &mut queries);
+    for query in queries {
+        // `asked` skips functions, so this hides each metric that has the matcher.
+        let unfiltered = asked(&query.replace("{cluster=\"$cluster\"", "(){"));
+        assert!(unfiltered.is_empty(), "{query} reads {unfiltered:?} of all clusters");
     }
 }
 

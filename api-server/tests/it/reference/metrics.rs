@@ -108,6 +108,14 @@ pub(crate) fn all_exported() -> BTreeSet<String> {
     names
 }
 
+/// Prometheus would rename such a label to `exported_cluster`. On targets without the label, it would mislead the alerts.
+#[test]
+fn no_metric_has_the_target_label_cluster() {
+    for metric in by_program().into_iter().flat_map(|(_, metrics)| metrics) {
+        assert!(!metric.labels.iter().any(|label| label == "`cluster`"), "{}", metric.name);
+    }
+}
+
 #[test]
 fn metrics_page_matches_registered_metrics() {
     let parts = by_program().map(|(program, mut metrics)| {

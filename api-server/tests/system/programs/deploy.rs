@@ -10,4 +10,5 @@ fn alerts_fire_when_they_should() {
     promtool(&["check", "rules", "../deploy/prometheus/alerts.yml"]);
     promtool(&["test", "rules", "../deploy/prometheus/alerts.test.yml"]);
     promtool(&["test", "rules", "../deploy/prometheus/alerts-slow.test.yml"]);
+    promtool(&["test", "rules", "../deploy/prometheus/alerts-clusters.test.yml"]);
 }
