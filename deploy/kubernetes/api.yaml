@@ -64,6 +64,7 @@ spec:
         app.kubernetes.io/component: api
         app.kubernetes.io/instance: rowlock
         app.kubernetes.io/name: rowlock
+        cluster: default-rowlock
       annotations:
         prometheus.io/port: "9100"
         prometheus.io/scrape: "true"

@@ -53,15 +53,22 @@ The text of a setting in a container's arguments or environment. Helm reads numb
 {{- end -}}
 {{- end -}}
 
-{{/* The metadata of a pod. Takes the root, a component, and its metrics port or 0. */}}
+{{/*
+The metadata of a pod. Takes the root, a component, and its metrics port or 0. A pod with metrics gets the label
+`cluster`, by which alerts tell clusters apart. Its podLabels can give that label another value.
+*/}}
 {{- define "rowlock.podMetadata" -}}
 {{- $own := index (index . 0).Values (index . 1) -}}
 {{- $annotations := deepCopy $own.podAnnotations -}}
+{{- $labels := merge (include "rowlock.labels" . | fromYaml) $own.podLabels -}}
+{{- $release := (index . 0).Release -}}
 {{- with index . 2 -}}
+  {{- $cluster := regexReplaceAll "[-.]+$" (printf "%s-%s" $release.Namespace $release.Name | trunc 63) "" -}}
+  {{- $labels = merge $labels (dict "cluster" $cluster) -}}
   {{- $annotations = merge $annotations (dict "prometheus.io/scrape" "true" "prometheus.io/port" (toString .)) -}}
 {{- end -}}
 labels:
-  {{- merge (include "rowlock.labels" . | fromYaml) $own.podLabels | toYaml | nindent 2 }}
+  {{- toYaml $labels | nindent 2 }}
 {{- with $annotations }}
 annotations:
   {{- toYaml . | nindent 2 }}
