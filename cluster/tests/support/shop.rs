@@ -25,7 +25,10 @@ impl Shop {
 
     /// Two servers that run already, by their ports on this machine.
     pub(crate) fn at(ports: [u16; 2]) -> Self {
-        let servers = ports.map(|port| format!("http://127.0.0.1:{port}"));
+        Self::at_urls(ports.map(|port| format!("http://127.0.0.1:{port}")))
+    }
+
+    pub(crate) fn at_urls(servers: [String; 2]) -> Self {
         Self { http: http_client(), servers, asked: Cell::new(0) }
     }
 

@@ -5,3 +5,4 @@ mod fleet;
 mod init;
 mod kubernetes;
 mod package;
+mod prometheus;
