@@ -5,11 +5,14 @@
 //!       └───────count──> live (places left) ─────────────────────────────────────┘
 //! ```
 //!
+//! If the files are deleted or damaged, a commit begins a new index, and each feed loads its shard again. Searches keep
+//! the old view until the new index is complete.
+//!
 //! Locks are taken in this order, and held briefly: storage (only the committer), queue, live, view.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
-use std::path::Path;
+use std::path::{Path, PathBuf};
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, PoisonError, RwLock, RwLockReadGuard, RwLockWriteGuard};
 
@@ -21,6 +24,7 @@ use api_domain::status::EventStatus;
 use rowlock_client::types::{Event, EventId, EventState, ShardId, VenueId};
 use rowlock_facts::attributes::AttributesOf;
 use rowlock_facts::attributes::keys::event::{RUN, SOLD_BY_API};
+use tantivy::TantivyError;
 use tokio::sync::Notify;
 
 use crate::availability::{Availability, LiveCounts};
@@ -97,8 +101,13 @@ struct Queue {
     positions: Vec<Option<u64>>,
     /// Shards that were loaded completely, and become searchable with the next commit.
     read: BTreeSet<u32>,
-    /// The dates of the last commit. While it runs, they are neither in `events` nor searchable.
-    last_batch: Vec<(VenueId, EventId, u64)>,
+    /// The dates of the last commit, or of all commits of a rebuild. They are neither in `events` nor searchable.
+    last_batch: BTreeSet<(VenueId, EventId, u64)>,
+    /// Shards whose feeds have not begun to load them since the files were lost. These feeds' progress is ignored,
+    /// since it includes documents that are gone.
+    awaiting_reload: BTreeSet<u32>,
+    /// Shards that a rebuild has not committed yet. Searches keep the old view until this is empty.
+    rebuilding: BTreeSet<u32>,
 }
 
 impl Queue {
@@ -110,7 +119,8 @@ impl Queue {
 #[derive(Debug)]
 pub struct Index {
     fields: Fields,
-    is_persistent: bool,
+    /// `None` for an index in memory.
+    dir: Option<PathBuf>,
     storage: Mutex<Storage>,
     queue: Mutex<Queue>,
     live: RwLock<LiveCounts>,
@@ -145,16 +155,16 @@ impl Index {
     /// Returns an index that only exists in memory.
     pub fn in_memory(identity: Identity) -> anyhow::Result<Self> {
         let (schema, fields) = Fields::new();
-        Self::of(fields, Storage::in_memory(schema, identity)?)
+        Self::of(fields, Storage::in_memory(schema, identity)?, None)
     }
 
     /// Returns an index that is stored in `dir`. An existing index is reused if it belongs to this cluster.
     pub fn in_directory(dir: &Path, identity: Identity) -> anyhow::Result<Self> {
         let (schema, fields) = Fields::new();
-        Self::of(fields, Storage::in_directory(dir, &schema, identity)?)
+        Self::of(fields, Storage::in_directory(dir, &schema, identity)?, Some(dir.to_owned()))
     }
 
-    fn of(fields: Fields, storage: Storage) -> anyhow::Result<Self> {
+    fn of(fields: Fields, storage: Storage, dir: Option<PathBuf>) -> anyhow::Result<Self> {
         let live = RwLock::default();
         let view =
             View::of(&storage.reader, None, &live).context("read the columns of the index")?;
@@ -162,7 +172,7 @@ impl Index {
         let shards = u32::try_from(positions.len()).unwrap_or(u32::MAX);
         Ok(Self {
             fields,
-            is_persistent: storage.is_persistent,
+            dir,
             storage: Mutex::new(storage),
             queue: Mutex::new(Queue { positions, ..Queue::default() }),
             live,
@@ -190,7 +200,7 @@ impl Index {
 
     /// Returns true if the index is kept on disk.
     pub const fn is_persistent(&self) -> bool {
-        self.is_persistent
+        self.dir.is_some()
     }
 
     /// Queues the event as it was at `revision` of its shard for the next commit, unless a newer version is known.
@@ -235,7 +245,7 @@ impl Index {
     pub fn update_counts(&self, event: Event, attributes: &AttributesOf<EventId>, revision: u64) {
         if !self.live_mut().update_counts(event.id, revision, count_places(&event)) {
             self.put(event, attributes, revision);
-        } else if self.is_persistent && self.enqueue(event, attributes, revision) {
+        } else if self.is_persistent() && self.enqueue(event, attributes, revision) {
             self.commit_wanted.notify_one();
         }
     }
@@ -279,6 +289,10 @@ impl Index {
     /// Records that the index has received all changes of the shard up to `revision`.
     pub fn advance_to(&self, shard: ShardId, revision: u64) {
         let mut queue = lock(&self.queue);
+        if queue.awaiting_reload.contains(&shard.0) {
+            return;
+        }
+
         let index = usize::try_from(shard.0).ok();
         if let Some(position) = index.and_then(|index| queue.positions.get_mut(index)) {
             *position = Some(revision);
@@ -298,8 +312,24 @@ impl Index {
         self.lag.record_heartbeat(shard.0);
     }
 
+    /// Returns true if the index has lost the shard's documents, so that its feed has to load them again.
+    pub fn needs_reload(&self, shard: ShardId) -> bool {
+        lock(&self.queue).awaiting_reload.contains(&shard.0)
+    }
+
+    /// Records that all events of the shard are about to be read.
+    pub fn begin_load(&self, shard: ShardId) {
+        lock(&self.queue).awaiting_reload.remove(&shard.0);
+    }
+
     pub fn mark_shard_loaded(&self, shard: ShardId) {
-        lock(&self.queue).read.insert(shard.0);
+        {
+            let mut queue = lock(&self.queue);
+            if queue.awaiting_reload.contains(&shard.0) {
+                return;
+            }
+            queue.read.insert(shard.0);
+        }
         self.commit_if_all_loaded();
         self.commit_needed.notify_one();
     }
@@ -320,7 +350,7 @@ impl Index {
         !self.has_failed() && ready.0.len() >= usize::try_from(ready.1).unwrap_or(usize::MAX)
     }
 
-    /// Returns true if the index can't catch up without a restart. A full disk is no such failure.
+    /// Returns true if the index can't catch up without a restart. A full disk and lost files are no such failures.
     pub fn has_failed(&self) -> bool {
         self.has_failed.load(Ordering::Relaxed)
     }
@@ -408,10 +438,21 @@ impl Index {
     /// serves requests. After an error, the changes stay queued for the next call.
     pub fn commit(&self) -> tantivy::Result<()> {
         let mut storage = lock(&self.storage);
+        if let Some(dir) = &self.dir
+            && storage.is_lost
+        {
+            self.begin_rebuild(&mut storage, dir)?;
+        }
+
         let (events, changed_ms, positions, read) = {
             let mut queue = lock(&self.queue);
             self.lag.begin_commit();
-            queue.last_batch = queue.dates().collect();
+            let dates: BTreeSet<_> = queue.dates().collect();
+            if queue.rebuilding.is_empty() {
+                queue.last_batch = dates;
+            } else {
+                queue.last_batch.extend(dates);
+            }
             let events = std::mem::take(&mut queue.events);
             let (changed_ms, read) =
                 (std::mem::take(&mut queue.changed_ms), std::mem::take(&mut queue.read));
@@ -419,9 +460,8 @@ impl Index {
         };
         self.room.notify_waiters();
 
-        if let Err(error) = self.write(&mut storage, &events, positions) {
-            storage.roll_back();
-            self.has_failed.store(storage.is_lost(), Ordering::Relaxed);
+        if let Err(error) = self.write(&mut storage, &events, positions, &read) {
+            storage.roll_back(&error);
             // After a restart on a full disk, the stored documents are old but complete.
             if storage.positions.iter().all(Option::is_some) {
                 lock(&self.ready).0.extend(&read);
@@ -430,12 +470,46 @@ impl Index {
             return Err(error);
         }
 
-        self.has_failed.store(false, Ordering::Relaxed);
-        self.lag.end_commit(&changed_ms);
+        if self.is_rebuilding() {
+            self.lag.end_commit(&[]);
+            self.keep_lag(&changed_ms);
+        } else {
+            self.lag.end_commit(&changed_ms);
+        }
         lock(&self.ready).0.extend(read);
         // A shard that finished loading during this commit may have been the last one, so the check is repeated.
         self.commit_if_all_loaded();
         Ok(())
+    }
+
+    /// Replaces the lost storage, and asks every feed to load its shard again.
+    fn begin_rebuild(&self, storage: &mut Storage, dir: &Path) -> tantivy::Result<()> {
+        let (schema, _) = Fields::new();
+        let identity = storage.identity.clone();
+        let shards: BTreeSet<u32> = (0..identity.shards).collect();
+        *storage = Storage::in_directory(dir, &schema, identity)
+            .map_err(|error| TantivyError::SystemError(format!("{error:#}")))?;
+        tracing::warn!(dir = %dir.display(), "the search index was deleted or damaged; rebuilding it");
+
+        // A server that was never ready has no complete view to keep, and begins its first load again.
+        let has_complete_view = self.is_ready();
+        if !has_complete_view {
+            lock(&self.ready).0.clear();
+        }
+
+        let mut queue = lock(&self.queue);
+        queue.positions.fill(None);
+        queue.read.clear();
+        if has_complete_view {
+            queue.rebuilding.clone_from(&shards);
+        }
+        queue.awaiting_reload = shards;
+        Ok(())
+    }
+
+    /// Returns true while searches use the view from before the files were lost.
+    pub fn is_rebuilding(&self) -> bool {
+        !lock(&self.queue).rebuilding.is_empty()
     }
 
     fn write(
@@ -443,6 +517,7 @@ impl Index {
         storage: &mut Storage,
         events: &QueuedEvents,
         positions: Vec<Option<u64>>,
+        loaded_shards: &BTreeSet<u32>,
     ) -> tantivy::Result<()> {
         for (id, (event, run, is_sold_by_api, revision)) in events {
             let document = is_listed(event)
@@ -451,8 +526,14 @@ impl Index {
         }
 
         // An index in memory needs no commit for positions alone: searches would see no change.
-        if !events.is_empty() || (self.is_persistent && positions != storage.positions) {
+        let has_changes =
+            !events.is_empty() || (self.is_persistent() && positions != storage.positions);
+        if has_changes {
             storage.commit(positions)?;
+        }
+
+        lock(&self.queue).rebuilding.retain(|shard| !loaded_shards.contains(shard));
+        if has_changes || !loaded_shards.is_empty() {
             self.publish(storage)?;
         }
         Ok(())
@@ -466,11 +547,17 @@ impl Index {
             queue.events.entry(id).or_insert(event);
         }
         queue.read.extend(read);
+        drop(queue);
 
+        self.keep_lag(changed_ms);
+    }
+
+    /// Goes on counting changes as lag that a commit has not made visible.
+    fn keep_lag(&self, changed_ms: &[u64]) {
         // The oldest time gives the lag. The others would pile up for as long as commits fail.
         if let Some(&oldest_ms) = changed_ms.iter().min() {
             self.lag.record_pending(oldest_ms);
-            queue.changed_ms.push(oldest_ms);
+            lock(&self.queue).changed_ms.push(oldest_ms);
         }
     }
 
@@ -494,6 +581,10 @@ impl Index {
 
     /// Makes the stored segments visible to searches, including merged ones.
     fn publish(&self, storage: &Storage) -> tantivy::Result<()> {
+        if self.is_rebuilding() {
+            return Ok(());
+        }
+
         let view = View::of(&storage.reader, Some(&self.view()), &self.live)?;
         *self.view.write().unwrap_or_else(PoisonError::into_inner) = Arc::new(view);
         Ok(())

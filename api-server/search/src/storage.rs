@@ -1,11 +1,13 @@
 //! Storage of the documents: in memory, or in a directory together with the feed positions that they reflect. An index
 //! that can't be used (damaged, of another version, of another cluster) is rebuilt.
 
+use std::io::ErrorKind;
 use std::path::Path;
 
 use anyhow::Context as _;
 use serde::{Deserialize, Serialize};
 use tantivy::directory::MmapDirectory;
+use tantivy::directory::error::OpenReadError;
 use tantivy::index::{IndexSettings, IndexSortByField, Order, SegmentMeta};
 use tantivy::indexer::IndexWriterOptions;
 use tantivy::merge_policy::LogMergePolicy;
@@ -45,12 +47,13 @@ pub(crate) struct Storage {
     /// An index in memory only gets a writer for its first write, since a writer has threads of its own.
     writer: Option<IndexWriter>,
     pub(crate) reader: IndexReader,
-    identity: Identity,
+    pub(crate) identity: Identity,
     /// Feed positions of the last commit.
     pub(crate) positions: Vec<Option<u64>>,
-    pub(crate) is_persistent: bool,
     /// True until the files of a failed commit are deleted.
     has_failed_commit: bool,
+    /// True if the last commit is gone or damaged, so that no later one can succeed.
+    pub(crate) is_lost: bool,
 }
 
 impl std::fmt::Debug for Storage {
@@ -146,8 +149,8 @@ impl Storage {
             reader,
             identity,
             positions,
-            is_persistent,
             has_failed_commit: false,
+            is_lost: false,
         };
         if is_persistent {
             // Creating the writer also locks the directory.
@@ -206,14 +209,10 @@ impl Storage {
     }
 
     /// Returns to the last commit. A writer is unusable after an error, so the next write makes a new one.
-    pub(crate) fn roll_back(&mut self) {
+    pub(crate) fn roll_back(&mut self, error: &TantivyError) {
         self.writer = None;
         self.has_failed_commit = true;
-    }
-
-    /// Returns true if the last commit is gone, as when the directory was deleted.
-    pub(crate) fn is_lost(&self) -> bool {
-        !Index::exists(self.index.directory()).unwrap_or(false)
+        self.is_lost = is_damage(error) || !Index::exists(self.index.directory()).unwrap_or(false);
     }
 
     /// Releases the directory.
@@ -235,6 +234,17 @@ impl Storage {
         }
         // There is no writer if nothing was written yet, or if the directory was released.
         Ok(self.writer.as_mut().map(|writer| writer.merge(&ids)))
+    }
+}
+
+/// Returns true if a file of the index is missing or wrong. Other errors, such as a full disk, may pass.
+fn is_damage(error: &TantivyError) -> bool {
+    match error {
+        TantivyError::OpenReadError(OpenReadError::IoError { io_error, .. }) => {
+            matches!(io_error.kind(), ErrorKind::InvalidData | ErrorKind::UnexpectedEof)
+        }
+        TantivyError::OpenReadError(_) | TantivyError::DataCorruption(_) => true,
+        _ => false,
     }
 }
 

@@ -66,6 +66,7 @@ pub(crate) async fn follow(app: App, shard: ShardId, stop: CancellationToken, fr
 async fn load_shard(app: &App, shard: ShardId) -> Result<u64, rowlock_client::Error> {
     let mut after = None;
     let mut from = u64::MAX;
+    app.index.begin_load(shard);
     loop {
         app.index.wait_for_room().await;
         let page = app.replicas.events_of(shard, after, PAGE_EVENTS).await?;
@@ -114,7 +115,7 @@ async fn replay_recent_changes(app: &App, shard: ShardId, revision: u64) {
     app.idempotency_cache.advance_to(shard, revision);
 }
 
-/// Follows the feed until it has a gap.
+/// Follows the feed until it has a gap, or the index has lost the shard's documents.
 async fn follow_from(app: &App, shard: ShardId, revision: u64) {
     app.change_backlog.schedule_scan(shard);
     app.report_index.with(shard, |it| it.follow_from(revision));
@@ -122,7 +123,7 @@ async fn follow_from(app: &App, shard: ShardId, revision: u64) {
     let mut pending = Pending::new(app.index.is_persistent());
     let mut seen = revision;
     let mut next_refresh = Instant::now() + REFRESH_EVERY;
-    loop {
+    while !app.index.needs_reload(shard) {
         match tokio::time::timeout_at(next_refresh, feed.next_shared()).await {
             Ok(Ok(batch)) => {
                 app.index.record_heartbeat(shard);

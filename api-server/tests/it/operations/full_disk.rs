@@ -4,7 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use api_app::telemetry::visits::Visits;
+use api_search::{Identity, Index};
 use axum::http::{StatusCode, Uri};
+use rowlock_client::types::ShardId;
 use rowlock_testing::until;
 
 use crate::cluster::Cluster;
@@ -18,6 +20,11 @@ async fn store_index(cluster: &Cluster, dir: &Path) -> String {
     server.until_found("q=world", 1).await;
     server.end().await;
     event
+}
+
+async fn count_found(server: &Server, words: &str) -> u64 {
+    let found = http!(server, anyone GET "/events/search?q={words}" => 200);
+    found.at("/pagination/total").as_u64().unwrap()
 }
 
 #[tokio::test]
@@ -48,16 +55,59 @@ async fn server_stays_ready_while_commits_fail_and_its_search_catches_up() {
 }
 
 #[tokio::test]
-async fn server_whose_index_was_deleted_asks_for_a_restart() {
+async fn deleted_index_is_rebuilt_while_the_server_stays_ready() {
     let (cluster, dir) = (Cluster::new(), tempfile::tempdir().unwrap());
     let event = store_index(&cluster, dir.path()).await;
     let server = Server::on_disk(&cluster, dir.path());
+    server.event().await;
+    server.until_found("q=world", 2).await;
 
-    fs::remove_dir_all(dir.path()).unwrap();
+    // A rename is atomic, whereas a deletion could meet the files of a running commit.
+    let bin = tempfile::tempdir().unwrap();
+    fs::rename(dir.path(), bin.path().join("index")).unwrap();
     http!(server, "organiser" PATCH "/events/{event}" {"name": "Dolphins"} => 200);
-    until("the loss is noticed", async || server.app.index.has_failed()).await;
 
-    http!(server, anyone GET root "/readyz" => 503, has "restart it");
+    // The unchanged event is in none of the rebuild's first commits, and must be found all the time.
+    until("the new index is searched", async || {
+        http!(server, anyone GET root "/readyz" => 200);
+        let is_rebuilt = count_found(&server, "dolphins").await == 1;
+        assert_eq!(count_found(&server, "").await, 2);
+        is_rebuilt
+    })
+    .await;
+    server.end().await;
+
+    let restarted = Server::on_disk(&cluster, dir.path());
+    restarted.until_found("q=dolphins", 1).await;
+    assert_eq!(count_found(&restarted, "").await, 2);
+}
+
+#[test]
+fn progress_of_a_feed_from_before_the_loss_is_not_stored() {
+    let (dir, shard) = (tempfile::tempdir().unwrap(), ShardId(0));
+    let path = dir.path().join("search");
+    let open = || Index::in_directory(&path, Identity { cluster: [1; 16], shards: 1 }).unwrap();
+    let index = open();
+    let commit_up_to = |revision| {
+        index.mark_shard_loaded(shard);
+        index.advance_to(shard, revision);
+        index.commit()
+    };
+    commit_up_to(1).unwrap();
+
+    fs::remove_dir_all(&path).unwrap();
+    commit_up_to(2).unwrap_err();
+    commit_up_to(3).unwrap();
+    commit_up_to(4).unwrap();
+    assert!(index.is_ready() && index.is_rebuilding() && index.needs_reload(shard));
+    assert_eq!(index.position(shard), None);
+
+    index.begin_load(shard);
+    commit_up_to(5).unwrap();
+    assert!(index.is_ready() && !index.is_rebuilding());
+
+    index.close();
+    assert_eq!(open().position(shard), Some(5));
 }
 
 #[test]
