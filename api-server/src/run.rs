@@ -161,13 +161,16 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         }
         None => None,
     };
+    rowlock_process::systemd::report_started();
+
     let cluster = rowlock_client::Config {
         endpoints: config.cluster_endpoints,
         call_timeout: CALL_TIME_MAX,
         connect_timeout: CONNECT_TIME_MAX,
     };
-    let client =
-        Client::connect_checked(cluster, tls.clone()).await.context("connect to the cluster")?;
+    let connecting = Box::pin(Client::connect_checked(cluster, tls.clone()));
+    let Some(client) = stop.run_until_cancelled(connecting).await else { return Ok(()) };
+    let client = client.context("connect to the cluster")?;
     let identity = Identity { cluster: client.map().cluster, shards: client.shard_count() };
     let index = match &config.data {
         Some(dir) => Index::in_directory(&dir.join(SEARCH_DIR), identity)?,
@@ -275,7 +278,7 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     Ok(())
 }
 
-/// A server without its index is never ready again, and service managers restart only one that exits.
+/// A server whose commit has panicked is never ready again, and service managers restart only one that exits.
 async fn until_index_is_lost(app: &App) {
     while !app.index.has_failed() {
         tokio::time::sleep(INDEX_CHECK_INTERVAL).await;

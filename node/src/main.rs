@@ -9,7 +9,7 @@ use clap::{CommandFactory as _, Parser as _};
 use rowlock_node::args::Args;
 use rowlock_node::backup::{audit, divide, replay, survivor};
 use rowlock_node::config::Config;
-use rowlock_node::run::DiskFull;
+use rowlock_node::run::{DiskFull, is_lasting_fault};
 use rowlock_node::{join, log};
 use rowlock_process::{hangup, open_files, stderr};
 
@@ -18,6 +18,9 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
 /// Pause before a node starts again after a write to a full disk.
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
+
+/// `EX_IOERR` of sysexits.h. The systemd unit does not restart a node that exits with it.
+const LASTING_FAULT_STATUS: u8 = 74;
 
 fn main() -> ExitCode {
     // Set by scripts/package.
@@ -42,7 +45,7 @@ fn main() -> ExitCode {
         Ok(args) => args,
         Err(error) => {
             tracing::error!(error = format!("{error:#}"), "can't join the cluster");
-            return ExitCode::FAILURE;
+            return exit_code_of_fault(&error);
         }
     };
     let config = match Config::try_from(args) {
@@ -59,9 +62,18 @@ fn main() -> ExitCode {
             if error.is::<DiskFull>() {
                 start_again();
             }
-            ExitCode::FAILURE
+            exit_code_of_fault(&error)
         }
     }
+}
+
+fn exit_code_of_fault(error: &anyhow::Error) -> ExitCode {
+    if !is_lasting_fault(error) {
+        return ExitCode::FAILURE;
+    }
+
+    tracing::error!("a restart can't mend this fault: correct it, and then start the node");
+    ExitCode::from(LASTING_FAULT_STATUS)
 }
 
 /// Replaces this process by a new start, which recovers from the disk as after a crash. Returns only if that fails.

@@ -143,7 +143,8 @@ enum Action {
 pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     match args.action {
         Action::Run(args) => {
-            let location = Box::pin(service::run(&args, context)).await?;
+            let on_started = rowlock_process::systemd::report_started;
+            let location = Box::pin(service::run(&args, context, on_started)).await?;
             output.show(&serde_json::json!({ "stopped": location }), |_| "stopped".to_owned())?;
             Ok(true)
         }

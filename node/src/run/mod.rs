@@ -6,6 +6,7 @@
 //! and closes the store, in this order.
 
 pub mod fuzz;
+mod lasting_fault;
 mod port;
 pub mod simulated;
 mod store;
@@ -37,6 +38,8 @@ use tokio::task::JoinSet;
 use tokio_util::sync::CancellationToken;
 use tonic::service::Routes;
 
+pub use self::lasting_fault::is_lasting_fault;
+use self::lasting_fault::{NeedsRepair, WhileServing};
 use self::port::Port;
 use self::threads::{Pool, Threads, Worker};
 use crate::backup::log_archive::Archives;
@@ -51,6 +54,7 @@ use crate::group::leader_transfer::transfer_all;
 use crate::group::{Collector, Groups, Sweeper};
 use crate::grpc;
 use crate::health::compaction::Compaction;
+use crate::health::integrity::repair::Release;
 use crate::health::integrity::{self, Integrity, Suspension, Witness, kept_stores, repair};
 use crate::health::leader_rebalance::Rebalancer;
 use crate::health::remote::Remote;
@@ -105,6 +109,7 @@ pub fn run(config: Config) -> anyhow::Result<()> {
 
         loop {
             let mut node = Node::start(config.clone())?;
+            rowlock_process::systemd::report_started();
             tokio::select! {
                 () = &mut signalled => return node.stop(),
                 _ = &mut node.ended => {}
@@ -116,14 +121,21 @@ pub fn run(config: Config) -> anyhow::Result<()> {
                 _ if reopens => continue,
                 _ if is_released => {}
                 Err(error) if repair::is_damage(&error) => {
+                    // A node that meets new damage while it serves gets one more start, which may not meet it.
+                    let may_serve_again =
+                        error.is::<WhileServing>() && !repair::has_known_damage(&config);
                     let error = repair::explain(&config, error);
-                    tokio::select! {
+
+                    let release = tokio::select! {
                         () = &mut signalled => return Err(error),
-                        released = repair::await_release(&config) => {
-                            if !released.unwrap_or(false) {
-                                return Err(error);
-                            }
+                        release = repair::await_release(&config) => release,
+                    };
+                    match release.unwrap_or(Release::Needed) {
+                        Release::Released(_) => {}
+                        Release::Needed if !may_serve_again => {
+                            return Err(error.context(NeedsRepair));
                         }
+                        Release::Needed | Release::Pending => return Err(error),
                     }
                 }
                 ended => return ended,
@@ -668,7 +680,7 @@ impl Core {
             if is_no_space(&fault) {
                 return Err(anyhow::Error::new(fault).context(DiskFull));
             }
-            return Err(anyhow::Error::new(fault).context("storage fault"));
+            return Err(anyhow::Error::new(fault).context(WhileServing));
         }
 
         // Some loops end with this token, also if the node stops in order to start again.

@@ -41,6 +41,8 @@ use super::log_archive::follow::Archiver;
 
 const START_PAUSE_MAX: Duration = Duration::from_secs(5);
 const WARN_INTERVAL: Duration = Duration::from_secs(60);
+/// Time after which the service counts as started, although the location has not answered.
+const OPEN_WAIT_MAX: Duration = Duration::from_secs(10);
 /// Time for the last entries after a signal.
 const STOP_WAIT_MAX: Duration = Duration::from_secs(5);
 
@@ -94,13 +96,22 @@ impl Args {
 }
 
 /// Runs until a signal, and returns the name of the location. Fails only at the start, for settings that can't work.
-pub async fn run(args: &Args, context: &Context) -> anyhow::Result<String> {
+/// Calls `on_started`, at least once, when it has accepted the settings.
+pub async fn run(args: &Args, context: &Context, on_started: fn()) -> anyhow::Result<String> {
     args.check()?;
     let reporter = Reporter { on_note: context.reporter.on_note, ..Reporter::SILENT };
     let context = &Context { reporter, ..context.clone() };
     let (endpoints, name) = (context.endpoints()?, rowlock_location::name_of(&args.location)?);
     let mut signals = Signals::catch()?;
-    let (location, recipients) = match signals.cancel(open(args, &endpoints)).await {
+    let opening = async {
+        let mut opening = Box::pin(open(args, &endpoints));
+        if let Ok(opened) = timeout(OPEN_WAIT_MAX, &mut opening).await {
+            return opened;
+        }
+        on_started();
+        opening.await
+    };
+    let (location, recipients) = match signals.cancel(opening).await {
         Some(Ok(opened)) => opened,
         Some(Err(error)) => {
             report_failed_start(&endpoints, &name).await;
@@ -108,6 +119,7 @@ pub async fn run(args: &Args, context: &Context) -> anyhow::Result<String> {
         }
         None => return Ok(name),
     };
+    on_started();
     if recipients.is_empty() {
         reporter.note("warning: without --recipient, backups are not encrypted, and lack the API servers' keys");
     }

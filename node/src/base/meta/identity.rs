@@ -140,9 +140,7 @@ pub fn claim(config: &Config, changed: bool) -> Result<(), Error> {
             compare(path, &stored, &configured)
         }
         Err(error) if error.kind() == ErrorKind::NotFound => {
-            // Data without an identity file could belong to any node. Only `lost+found` is expected on a new ext4 disk.
-            let is_data =
-                |entry: fs::DirEntry| entry.file_name() != "lost+found" && entry.path().is_dir();
+            // Data without an identity file could belong to any node.
             if fs::read_dir(dir).map_err(io_error)?.any(|entry| entry.is_ok_and(is_data)) {
                 return Err(Error::Orphaned { path: dir.clone() });
             }
@@ -153,6 +151,13 @@ pub fn claim(config: &Config, changed: bool) -> Result<(), Error> {
         }
         Err(error) => Err(io_error(error)),
     }
+}
+
+/// Returns true for any folder, except those of a new ext4 disk and those that the install script has moved aside.
+fn is_data(entry: fs::DirEntry) -> bool {
+    let name = entry.file_name();
+    let is_expected = name == "lost+found" || name.to_string_lossy().starts_with("replaced-");
+    !is_expected && entry.path().is_dir()
 }
 
 /// Fails on the first setting that differs. The format is not compared, since it rises with the cluster version.

@@ -15,7 +15,8 @@ pub(crate) fn load_record(data: &Path) -> std::io::Result<Option<ClusterRecord>>
     match read_checked::<ClusterRecord>(data, FILE)? {
         // An emptied file is a valid message.
         Some(record) if record.nodes.is_empty() => {
-            Err(std::io::Error::other(format!("{} is empty", data.join(FILE).display())))
+            let what = format!("{} is empty", data.join(FILE).display());
+            Err(std::io::Error::new(std::io::ErrorKind::InvalidData, what))
         }
         record => Ok(record),
     }

@@ -224,6 +224,11 @@ pub(crate) fn is_damage(error: &anyhow::Error) -> bool {
     })
 }
 
+/// Returns true if a check or an earlier stop has recorded damaged files.
+pub(crate) fn has_known_damage(config: &Config) -> bool {
+    Findings::load(&config.data).files.is_some()
+}
+
 /// Records the damage that stopped the node, since the next start may not meet it. Returns the error for the operator.
 pub(crate) fn explain(config: &Config, error: anyhow::Error) -> anyhow::Error {
     Findings { files: Some(format!("{error:#}")), ..Findings::load(&config.data) }
@@ -235,8 +240,8 @@ pub(crate) fn explain(config: &Config, error: anyhow::Error) -> anyhow::Error {
     ))
 }
 
-/// Returns true if a node that stopped on damage may replace its store. Waits if a repair is under way.
-pub(crate) async fn await_release(config: &Config) -> anyhow::Result<bool> {
+/// Asks if a node that stopped on damage may replace its store. Waits for a while if a repair is under way.
+pub(crate) async fn await_release(config: &Config) -> anyhow::Result<Release> {
     let map = Map::load(config)?;
     let (tls, mut others) = (Access::open(config)?.tls, Vec::new());
     for (node, addr) in map.others(config.node) {
@@ -246,13 +251,13 @@ pub(crate) async fn await_release(config: &Config) -> anyhow::Result<bool> {
     loop {
         match ask(config.node, config.cluster.0, others.clone()).await {
             Release::Pending if Instant::now() < deadline => sleep(PAUSE).await,
-            Release::Pending | Release::Needed => return Ok(false),
+            release @ (Release::Pending | Release::Needed) => return Ok(release),
             Release::Released(record) => {
                 // Without a record, the new store would begin with the ids of the founding replicas.
                 if record.epoch > map.record.epoch {
                     meta::save_record(&config.data, &record).context("save the cluster record")?;
                 }
-                return Ok(true);
+                return Ok(Release::Released(record));
             }
         }
     }

@@ -63,6 +63,13 @@ fn a_new_disk_can_be_claimed() {
 }
 
 #[test]
+fn disk_whose_data_was_moved_aside_can_be_claimed() {
+    let dir = tempfile::tempdir().unwrap();
+    fs::create_dir_all(dir.path().join("replaced-20270102T030405Z-6/store")).unwrap();
+    claim(&config(dir.path()), false).unwrap();
+}
+
+#[test]
 fn data_without_an_identity_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     fs::create_dir(dir.path().join("db")).unwrap();
