@@ -57,6 +57,11 @@ fn check_links(folder: &Path) {
 }
 
 #[test]
+fn upgrade_and_purge_of_the_deb_ask_nothing_and_keep_the_settings() {
+    run(&mut Command::new("../.ci/tests/deb"));
+}
+
+#[test]
 fn programs_with_injected_bugs_are_not_packaged() {
     for program in ["rowctl", "rowlock-node"] {
         let dir = tempfile::tempdir().unwrap();
