@@ -65,6 +65,12 @@ impl Settings<'_> {
                     comment.clear();
                     continue;
                 }
+                // This unit may meet programs that never notify: `install_units` in the script has the details.
+                "Type" => {
+                    comment.clear();
+                    "# `install` links Type=notify from the package, if its programs support it."
+                        .to_owned()
+                }
                 "User" => format!("User={}", plan.file.install.user),
                 "Wants" => format!("{line}{}", each("RequiresMountsFor")),
                 "After" => line.replace("rowlock-node.service", &self.unit_name(Service::Node)),
@@ -84,6 +90,7 @@ impl Settings<'_> {
         let others = [Service::Node, Service::Api, Service::Backup]
             .into_iter()
             .filter(|it| !machine.runs.contains(it));
+        let node = runs().find(|it| *it == Service::Node);
         let values = [
             ("@CLUSTER@", cluster.to_owned()),
             ("@MACHINE@", machine.name.clone()),
@@ -97,6 +104,8 @@ impl Settings<'_> {
             ("@PICTURES@", words(plan.pictures.clone().filter(|it| !is_bucket(it)))),
             ("@BOOTSTRAP@", self.bootstrap_file()),
             ("@NODE@", machine.node.to_string()),
+            ("@NODE_UNIT@", self.unit_name(Service::Node)),
+            ("@NODE_DATA@", words(node.and_then(|it| self.data_dir(it)))),
             ("@OTHER_UNITS@", words(others.map(|it| self.unit_name(it)))),
         ];
         values.iter().fold(INSTALL.to_owned(), |script, (mark, value)| script.replace(mark, value))

@@ -8,6 +8,7 @@ mod conventions;
 mod diagnosis;
 mod imports;
 mod init;
+mod install;
 mod lost_sales;
 mod playground;
 mod reference;

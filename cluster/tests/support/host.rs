@@ -1,6 +1,7 @@
 //! A temporary directory that stands for an operator's computer and for the host of a cluster's machines.
 //!
-//! `ssh`, `sudo` and `systemctl` are mocks that reach nothing outside it, and the test starts the units that were enabled.
+//! `ssh`, `sudo`, `systemctl`, `journalctl` and `sleep` are mocks that reach nothing outside it, and the test starts the
+//! units that were enabled.
 
 use std::fs::{self, Permissions};
 use std::os::unix::fs::PermissionsExt as _;
@@ -12,6 +13,15 @@ use tempfile::TempDir;
 
 use crate::support::beside;
 
+/// A unit is active while it has a file in `home/active`. With one in `home/fails` its start fails, and with one in
+/// `home/ends` it ends at once.
+const SYSTEMCTL: &str = r#"cd; echo "$*" >>systemctl.log; mkdir -p active; for unit; do :; done
+case "$*" in
+is-active*) test -e "active/$unit" ;;
+stop* | disable*--now*) rm -f "active/$unit" ;;
+enable*--now*) [ ! -e "fails/$unit" ] && { [ -e "ends/$unit" ] || touch "active/$unit"; } ;;
+esac"#;
+
 pub(crate) struct Host(TempDir);
 
 impl Host {
@@ -20,12 +30,19 @@ impl Host {
         for (name, body) in [
             ("ssh", r#"for last; do :; done; cd && exec sh -c "$last""#),
             ("sudo", r#"exec "$@""#),
-            ("systemctl", r#"echo "$*" >>"$HOME/systemctl.log""#),
+            ("systemctl", SYSTEMCTL),
+            ("journalctl", r#"for unit; do :; done; echo "log of $unit""#),
+            ("sleep", ":"),
         ] {
-            let path = host.write(&format!("home/bin/{name}"), &format!("#!/bin/sh\n{body}\n"));
-            fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
+            host.mock(name, body);
         }
         host
+    }
+
+    /// Replaces a program by a shell script.
+    pub(crate) fn mock(&self, name: &str, body: &str) {
+        let path = self.write(&format!("home/bin/{name}"), &format!("#!/bin/sh\n{body}\n"));
+        fs::set_permissions(path, Permissions::from_mode(0o755)).unwrap();
     }
 
     pub(crate) fn path(&self, name: &str) -> PathBuf {
