@@ -56,10 +56,12 @@ node:
     size: 100Gi
     # By default the default class. It should bind volumes late (WaitForFirstConsumer), or it chooses the zones.
     className: ""
-  # `required` leaves a pod pending rather than put it beside another, or on a machine without a zone label. It needs
-  # three zones, or one for each replica of a shard if those are fewer.
+  # `required` leaves a pod pending rather than put it beside another, or on a machine without a zone label.
   spread:
     zones: required
+    # The number of zones that `required` needs. With 0, a new cluster needs three, or one for each replica of a shard if
+    # those are fewer, and `helm upgrade` keeps the number in force.
+    minZones: 0
     machines: required
   # With OnDelete, a pod gets new settings or a new image only when you delete it.
   updateStrategy: RollingUpdate

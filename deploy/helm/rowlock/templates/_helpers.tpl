@@ -118,3 +118,18 @@ resources:
 {{- $text := regexReplaceAll "#.*" ((.Values.backup).recipient | default "") "" -}}
 {{- regexFindAll "age1[0-9a-z]+" $text -1 | default list | toJson -}}
 {{- end -}}
+
+{{/*
+The number of zones that the nodes require. Without a value, an upgrade keeps that of the running StatefulSet. The chart of
+0.1.0 required none, and asking for more zones than there are would leave a restarted pod pending.
+*/}}
+{{- define "rowlock.minZones" -}}
+{{- $zones := min 3 (int .Values.cluster.replicasPerShard) -}}
+{{- $running := lookup "apps/v1" "StatefulSet" .Release.Namespace (printf "%s-node" (include "rowlock.name" .)) -}}
+{{- range dig "spec" "template" "spec" "topologySpreadConstraints" list $running -}}
+  {{- if and (eq .topologyKey "topology.kubernetes.io/zone") (eq .whenUnsatisfiable "DoNotSchedule") -}}
+    {{- $zones = .minDomains | default 1 -}}
+  {{- end -}}
+{{- end -}}
+{{- .Values.node.spread.minZones | default $zones | int -}}
+{{- end -}}

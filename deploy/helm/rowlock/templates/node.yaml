@@ -84,9 +84,10 @@ spec:
         - maxSkew: 1
           topologyKey: topology.kubernetes.io/zone
           whenUnsatisfiable: {{ eq $node.spread.zones "required" | ternary "DoNotSchedule" "ScheduleAnyway" }}
-          {{- if eq $node.spread.zones "required" }}
+          {{- $minZones := include "rowlock.minZones" . | int }}
+          {{- if and (eq $node.spread.zones "required") (gt $minZones 1) }}
           # The skew alone counts only zones that have machines. With three, none has a shard's majority.
-          minDomains: {{ min 3 (int $cluster.replicasPerShard) }}
+          minDomains: {{ $minZones }}
           {{- end }}
           labelSelector:
             matchLabels: {app: {{ $name }}}
