@@ -77,7 +77,7 @@ pub struct Settings {
     #[arg(long, value_name = "DIR", requires = "restore")]
     old_data: Option<PathBuf>,
     /// Let a restored playground call its organisers' real webhooks, and the services that ROWLOCK_API_ variables name.
-    /// This holds for one start.
+    /// With --restore, this holds for good. Otherwise it holds for one start.
     #[arg(long)]
     allow_outbound: bool,
     /// Payment provider of the API servers; none is for a shop that brings its own.

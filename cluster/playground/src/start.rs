@@ -172,7 +172,8 @@ fn plan(directory: &Directory, request: &Request) -> anyhow::Result<PlaygroundPl
         nodes: request.nodes,
         shards: request.shards.or(saved).unwrap_or(u32::try_from(request.nodes)?),
         restoring: saved.is_some(),
-        restored: saved.is_some(),
+        // A restore that may call the outside is a recovery, and must go on doing so at later starts.
+        restored: saved.is_some() && !request.allow_outbound,
         replicas: request.replicas,
         zones: request.zones.clone(),
         leaders_together: request.leaders_together,

@@ -60,7 +60,7 @@ pub struct PlaygroundPlan {
     /// True until the restore of a backup is complete.
     #[serde(default)]
     pub restoring: bool,
-    /// True if the playground began with a backup.
+    /// True if the playground began with a backup, as a copy that may not call the outside.
     #[serde(default, skip_serializing_if = "std::ops::Not::not")]
     pub restored: bool,
     /// False for clusters that were begun before TLS was supported, until all their nodes start again.

@@ -131,4 +131,12 @@ async fn restored_playground_calls_nobody_unless_it_is_told_to() {
         shop.call(Method::POST, &test, &olga, json!({})),
         until("a call of the webhook", async || outside.accept().is_ok()),
     );
+    new.stop();
+
+    // A recovery has the flag from its first start, and needs it at no later one.
+    let recovered = old.sibling("recovered");
+    recovered.up("--nodes 1 --restore backup --allow-outbound").exits(0);
+    recovered.stop();
+    let restarted = recovered.up("--nodes 1").exits(0);
+    assert!(!restarted.stderr.contains("sends nothing to the outside"), "{restarted}");
 }
