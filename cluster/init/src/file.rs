@@ -3,11 +3,45 @@
 use std::collections::BTreeMap;
 use std::net::IpAddr;
 use std::num::{NonZeroU16, NonZeroU32};
+use std::path::{Path, PathBuf};
+use std::{fmt, fs};
 
-use anyhow::anyhow;
+use anyhow::{Context as _, anyhow};
+use rowlock_cluster_base::context::saved::check_name;
+use rowlock_cluster_base::error::{Usage, causes};
 use serde::de::Error;
 use serde::{Deserialize, Deserializer, Serialize};
 use toml::Value;
+
+/// A cluster file that was parsed. Of its values, only the name is checked yet.
+pub struct ClusterFile {
+    pub(super) path: PathBuf,
+    pub(super) content: File,
+}
+
+/// Leaves out the content, which has secrets.
+impl fmt::Debug for ClusterFile {
+    fn fmt(&self, formatter: &mut fmt::Formatter<'_>) -> fmt::Result {
+        formatter.debug_struct("ClusterFile").field("path", &self.path).finish_non_exhaustive()
+    }
+}
+
+impl ClusterFile {
+    pub fn read(path: &Path) -> anyhow::Result<Self> {
+        let text = fs::read_to_string(path).with_context(|| {
+            format!("read {} (`rowctl cluster init --example` prints such a file)", path.display())
+        })?;
+
+        let content = File::parse(&text).map_err(|error| fault_in(path, &error))?;
+        check_name(&content.name).context("name").map_err(|error| fault_in(path, &error))?;
+        Ok(Self { path: path.to_owned(), content })
+    }
+}
+
+/// Turns a fault of the cluster file into a usage error.
+pub(super) fn fault_in(path: &Path, error: &anyhow::Error) -> Usage {
+    Usage(format!("{}: {}", path.display(), causes(error)))
+}
 
 #[derive(Deserialize)]
 #[serde(deny_unknown_fields, rename_all = "kebab-case")]
@@ -36,11 +70,55 @@ pub(super) struct Machine {
     pub(super) runs: Option<Vec<Service>>,
     /// The id of its node.
     pub(super) node: Option<usize>,
+    /// The destination for `ssh`, if it is not the address.
+    pub(super) ssh: Option<String>,
     pub(super) listen: Option<IpAddr>,
     pub(super) node_port: Option<NonZeroU16>,
     pub(super) node_metrics_port: Option<NonZeroU16>,
     pub(super) api_port: Option<NonZeroU16>,
     pub(super) api_metrics_port: Option<NonZeroU16>,
+}
+
+impl Machine {
+    pub(super) fn port(&self, port: Port) -> Option<u16> {
+        let given = match port {
+            Port::Node => self.node_port,
+            Port::NodeMetrics => self.node_metrics_port,
+            Port::Api => self.api_port,
+            Port::ApiMetrics => self.api_metrics_port,
+        };
+        given.map(NonZeroU16::get)
+    }
+}
+
+/// The purpose of a machine's port.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
+#[serde(rename_all = "kebab-case")]
+pub(super) enum Port {
+    Node,
+    NodeMetrics,
+    Api,
+    ApiMetrics,
+}
+
+impl Port {
+    pub(super) const ALL: [Self; 4] = [Self::Node, Self::NodeMetrics, Self::Api, Self::ApiMetrics];
+
+    pub(super) const fn service(self) -> Service {
+        match self {
+            Self::Node | Self::NodeMetrics => Service::Node,
+            Self::Api | Self::ApiMetrics => Service::Api,
+        }
+    }
+
+    pub(super) const fn setting(self) -> &'static str {
+        match self {
+            Self::Node => "node-port",
+            Self::NodeMetrics => "node-metrics-port",
+            Self::Api => "api-port",
+            Self::ApiMetrics => "api-metrics-port",
+        }
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord, Serialize, Deserialize)]
@@ -93,7 +171,10 @@ pub(super) struct Api {
 #[derive(Deserialize)]
 #[serde(default, deny_unknown_fields, rename_all = "kebab-case")]
 pub(super) struct Install {
+    /// The user that runs the services.
     pub(super) user: String,
+    /// The user that `ssh` logs in as.
+    pub(super) ssh_user: Option<String>,
     pub(super) config_dir: String,
     pub(super) data_dir: String,
     pub(super) unit_dir: String,
@@ -103,6 +184,7 @@ impl Default for Install {
     fn default() -> Self {
         Self {
             user: "rowlock".to_owned(),
+            ssh_user: None,
             config_dir: "/etc/rowlock".to_owned(),
             data_dir: "/var/lib/rowlock".to_owned(),
             unit_dir: "/etc/systemd/system".to_owned(),
@@ -130,7 +212,7 @@ fn variables<'de, D: Deserializer<'de>, T: From<Variables>>(from: D) -> Result<T
 
 impl File {
     /// The parser's own text is not shown, because it quotes the line, which may contain a secret.
-    pub(super) fn parse(text: &str) -> anyhow::Result<Self> {
+    fn parse(text: &str) -> anyhow::Result<Self> {
         toml::from_str(text).map_err(|error| {
             let before = text.bytes().take(error.span().map_or(0, |span| span.start));
             let line = before.filter(|byte| *byte == b'\n').count() + 1;

@@ -1,26 +1,45 @@
 //! Prepares a cluster for a restore: takes the number of shards, the keys and the pictures from the backups.
+//!
+//! Invariant: the script restores the history that all of these come from.
 
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use rowlock_cluster_admin::diagnosis::facts::quoted;
 use rowlock_cluster_backup::api_files::{Saved, Targets};
+use rowlock_cluster_backup::catalog::{Backup, Catalog};
 use rowlock_cluster_backup::keys::{Identities, public_keys};
 use rowlock_cluster_backup::source;
 use rowlock_cluster_backup::time::At;
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 
-use super::file::{Service, Variables};
-use super::folder;
+use super::file::Service;
 use super::plan::{ClusterPlan, is_bucket, open_bucket};
-use super::settings::{RECIPIENTS, variables};
+use super::settings::RECIPIENTS;
+use super::variables::{self, ACCESS_KEY};
+use super::{contexts, folder};
 
 pub(super) const SCRIPT: &str = "restore";
 const NO_KEYS: &str = "the backup lacks the API servers' keys, so new ones were made. If you have the old ones, put them \
     into the folder `keys` before you install, and run this again without --restore. Otherwise guests' links and webhook \
     secrets end, and so do tickets whose key the cluster has not recorded";
-const ACCESS_KEY: &str = "AWS_ACCESS_KEY_ID";
+
+/// The part of the script that holds the restore to `$history_id`. The caller may name the same history, but no other.
+const KEEP_HISTORY: &str = r#"given='' previous=''
+for word; do
+    case "$word" in --from-cluster=*) given="${word#*=}" ;; esac
+    [ "$previous" != --from-cluster ] || given="$word"
+    previous="$word"
+done
+if [ -z "$given" ]; then
+    set -- "--from-cluster=$history_id" "$@"
+elif [ "$given" != "$history_id" ] && [ "${history_name#"$given"}" = "$history_name" ]; then
+    echo "restore: this folder has the keys and shards of cluster $history_name. For another one, run" \
+        "rowctl cluster init --restore again, with --from-cluster and a new --dir" >&2
+    exit 1
+fi
+"#;
 
 #[derive(Clone, Debug, clap::Args)]
 #[group(skip)]
@@ -44,6 +63,9 @@ pub(super) struct Args {
     /// With --restore: as for `rowctl backup restore`, accept a location from which only a part can be restored.
     #[arg(long, requires = "restore")]
     allow_partial: bool,
+    /// With --restore: do not ask before a doubtful choice of history.
+    #[arg(long, requires = "restore")]
+    yes: bool,
 }
 
 /// Puts the old keys and the script into `dir`, and returns the number of shards that the backup has.
@@ -57,34 +79,38 @@ pub(super) async fn prepare(
     let identity =
         args.identity.clone().or_else(|| Some(std::env::var_os("ROWLOCK_BACKUP_IDENTITY")?.into()));
     let identities = Identities::read(identity.as_deref())?;
-    let identity = identity.map(std::path::absolute).transpose()?;
     let source = source::Args {
         at: args.at,
         allow_partial: args.allow_partial,
-        identity,
+        identity: identity.map(std::path::absolute).transpose()?,
         from_cluster: args.from_cluster.clone(),
+        asks: !args.yes,
         ..source::Args::default()
     };
+
     let place = args.from.as_deref().unwrap_or(Path::new(&plan.file.backup.location));
     let place = rowlock_location::name_of(place)?;
-    let location = match is_bucket(&place) {
-        true => open_bucket(&place, &credentials(plan))?,
-        false => {
-            Location::open(Path::new(&place)).context("open the backups; --from names a copy")?
-        }
+    let location = if is_bucket(&place) {
+        open_bucket(&place, &variables::for_this_computer(&plan.file.backup.env))?
+    } else {
+        Location::open(Path::new(&place)).context("open the backups; --from names a copy")?
     };
+
+    // The script names the history, so the restore itself won't doubt this choice.
     let catalog = source::catalog_of(location, &source, reporter).await?;
-    let choice = source::choose(&catalog, &source)?;
-    let backup = choice.reach.backup;
+    let backup = source::choose(&catalog, &source)?.reach.backup;
+    source.confirm(&catalog, backup, reporter)?;
+
     let shards = backup.manifest.shards.len();
     ensure!(
         plan.file.shards.is_none_or(|wanted| wanted >= shards),
         "the backup has {shards} shards, and shards can't be merged: raise `shards` in the file, or remove it"
     );
-    let recipients = &backup.manifest.recipients;
     if backup.manifest.is_encrypted() {
         identities.require("the backup")?;
     }
+
+    let recipients = &backup.manifest.recipients;
     if recipients.len() > 1 && plan.file.backup.recipients.is_empty() {
         warnings.push(
             "new backups are encrypted for this key alone: list all keys in backup.recipients"
@@ -94,24 +120,12 @@ pub(super) async fn prepare(
     if let Some(identity) = &source.identity {
         folder::write(&dir.join(RECIPIENTS), &public_keys(identity, recipients)?)?;
     }
+
     let saved = Saved::read(&catalog, backup, source.identity.as_deref(), time(&source)).await?;
-    warnings.extend(saved.missing_keys().warning());
-    match saved.keys().await? {
-        Some(secrets) => {
-            for (name, text) in secrets.files() {
-                folder::write(&dir.join("keys").join(name), &text)?;
-            }
-        }
-        None => warnings.extend(plan.running(Service::Api).next().map(|_| NO_KEYS.to_owned())),
-    }
-    // Only a machine can write to its directories, so its `install` puts these pictures there.
-    let in_directory = plan.pictures.as_deref().is_some_and(|it| !is_bucket(it));
-    if let Some(machine) = plan.running(Service::Api).next().filter(|_| in_directory) {
-        let pictures_to = Some(folder::of_machine(dir, machine).join("pictures"));
-        warnings
-            .extend(saved.unpack(&Targets { keys_to: None, pictures_to }, reporter).await.problems);
-    }
-    folder::write_script(&dir.join(SCRIPT), &script(plan, &place, &source)?)?;
+    Box::pin(unpack_api_files(&saved, plan, dir, warnings, reporter)).await?;
+
+    let command = restore_command(plan, &place, &source)?;
+    folder::write_script(&dir.join(SCRIPT), &script(plan, &catalog, backup, &command))?;
     Ok(shards)
 }
 
@@ -119,48 +133,85 @@ const fn time(source: &source::Args) -> Option<jiff::Timestamp> {
     if let Some(At::Time(at)) = source.at { Some(at) } else { None }
 }
 
-/// Machines that have a role need no access key in the file. The operator's own then opens the bucket.
-fn credentials(plan: &ClusterPlan) -> Variables {
-    let given = &plan.file.backup.env;
-    let own = std::env::vars_os().filter(|_| !given.contains_key(ACCESS_KEY));
-    let own = own.filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
-    own.chain(given.clone()).collect()
+async fn unpack_api_files(
+    saved: &Saved,
+    plan: &ClusterPlan,
+    dir: &Path,
+    warnings: &mut Vec<String>,
+    reporter: Reporter,
+) -> anyhow::Result<()> {
+    let first_server = plan.running(Service::Api).next();
+
+    warnings.extend(saved.missing_keys().warning());
+    match saved.keys().await? {
+        Some(secrets) => {
+            for (name, text) in secrets.files() {
+                folder::write(&dir.join("keys").join(name), &text)?;
+            }
+        }
+        None => warnings.extend(first_server.map(|_| NO_KEYS.to_owned())),
+    }
+
+    // Only a machine can write to its directories, so its `install` puts these pictures there.
+    let in_directory = plan.pictures.as_deref().is_some_and(|it| !is_bucket(it));
+    if let Some(machine) = first_server.filter(|_| in_directory) {
+        let pictures_to = Some(folder::of_machine(dir, &machine.name).join("pictures"));
+        let targets = Targets { keys_to: None, pictures_to };
+        warnings.extend(saved.unpack(&targets, reporter).await.problems);
+    }
+    Ok(())
 }
 
-fn script(plan: &ClusterPlan, place: &str, source: &source::Args) -> anyhow::Result<String> {
-    let path = |path: &Path| path.to_string_lossy().into_owned();
-    let context = folder::context(Path::new("$here"), plan);
-    let mut words = vec![format!(
-        "{} backup restore {}",
-        quoted(&path(&std::env::current_exe()?)),
-        quoted(place)
-    )];
+/// Returns the call of `rowctl backup restore`, for a script in which `$here` is the cluster's folder.
+fn restore_command(
+    plan: &ClusterPlan,
+    place: &str,
+    source: &source::Args,
+) -> anyhow::Result<String> {
+    let text_of = |path: &Path| path.to_string_lossy().into_owned();
+    let rowctl = text_of(&std::env::current_exe()?);
+    let mut words = vec![format!("{} backup restore {}", quoted(&rowctl), quoted(place))];
+
+    let context = contexts::entry(Path::new("$here"), plan);
     for (flag, file) in
         [("ca", context.tls_ca), ("cert", context.tls_cert), ("key", context.tls_key)]
     {
         words.extend(file.map(|file| format!("--tls-{flag} \"{}\"", file.display())));
     }
+
     for (flag, value) in [
         ("endpoints", Some(context.endpoints.join(","))),
-        ("identity", source.identity.as_deref().map(path)),
+        ("identity", source.identity.as_deref().map(text_of)),
         ("at", time(source).map(|it| it.to_string())),
-        ("from-cluster", source.from_cluster.clone()),
         ("pictures-to", plan.pictures.clone().filter(|it| is_bucket(it))),
     ] {
         words.extend(value.map(|value| format!("--{flag}={}", quoted(&value))));
     }
     words.extend(source.allow_partial.then(|| "--allow-partial".to_owned()));
+    Ok(words.join(" \\\n    "))
+}
+
+fn script(plan: &ClusterPlan, catalog: &Catalog, backup: &Backup, command: &str) -> String {
     let env = &plan.file.backup.env;
     let unset = "unset AWS_SESSION_TOKEN AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3\n";
-    Ok(format!(
+
+    // The name of a history is also the start of the names of later ones with the same cluster id.
+    let name = &backup.history;
+    let id = catalog.lineage.get(name).map(|it| &it.identity.id).filter(|id| !id.is_empty());
+
+    format!(
         "#!/bin/sh\n\
          # Restores the backups into this cluster, once its machines are installed. Further flags go to\n\
          # `rowctl backup restore`, such as --dry-run.\n\
          set -aeu\n{}{}\
          here=\"$(dirname -- \"$0\")\"\n\
-         exec {} \"$@\"\n",
+         history_name={}\n\
+         history_id={}\n\
+         {KEEP_HISTORY}\
+         exec {command} \"$@\"\n",
         if env.contains_key(ACCESS_KEY) { unset } else { "" },
-        variables(env),
-        words.join(" \\\n    ")
-    ))
+        variables::to_text(env),
+        quoted(name),
+        quoted(id.unwrap_or(name)),
+    )
 }

@@ -25,9 +25,9 @@ impl Args {
 enum Action {
     /// Write a folder for each machine of a new cluster, with its certificates, keys, settings and systemd units.
     ///
-    /// Each folder has a script, `install`. The secret keys of the CA and of the backups are in none of them. Run this
-    /// again after changing the file or renewing certificates: it never replaces a key. --example prints a file to
-    /// begin with, and docs/operate/install.md has all its settings.
+    /// Each folder has a script, `install`. The secret keys of the CA and of the backups are in none of them. If the
+    /// cluster exists, this updates its folder, and never replaces a key. --example prints a file to begin with, and
+    /// docs/operate/install.md has all its settings.
     Init(init::Args),
     /// Spread replicas over the zones, and replicas and leaders evenly over the nodes.
     ///

@@ -1,12 +1,19 @@
 //! `rowctl cluster init` and its scripts, without servers.
 
+mod existing_cluster;
+mod monitoring;
+mod pictures;
+mod record;
+
 use crate::support::host::{Host, manual};
+use crate::support::mock_store;
 
 const INIT: &str = "rowctl cluster init";
 const INSTALL: &str = "shop/machines/a/install";
 
 fn example() -> String {
-    manual("A cluster with systemd", "toml").replace("//…", "//localhost").replace('…', "secret")
+    let file = manual("A cluster with systemd", "toml");
+    file.replace("https://…", mock_store::empty()).replace('…', "secret")
 }
 
 fn initialised(file: &str) -> Host {
@@ -18,6 +25,21 @@ fn initialised(file: &str) -> Host {
 
 fn sums(host: &Host, dirs: &str) -> String {
     host.run(&format!("find {dirs} -type f | sort | xargs sha256sum")).exits(0).stdout
+}
+
+fn json_in(host: &Host, path: &str) -> serde_json::Value {
+    serde_json::from_str(&host.read(path)).unwrap()
+}
+
+/// Returns a setting of a machine's API server.
+fn api_setting(host: &Host, machine: &str, name: &str) -> String {
+    let text = host.read(&format!("shop/machines/{machine}/config/api.toml"));
+    text.parse::<toml::Table>().unwrap()[name].as_str().unwrap().to_owned()
+}
+
+/// Returns the example with all machines on one host.
+fn example_on(address: &str) -> String {
+    (1..=3).fold(example(), |file, number| file.replace(&format!("10.0.0.{number}"), address))
 }
 
 #[test]
@@ -60,7 +82,12 @@ fn wrong_file_is_refused_with_its_fault_and_writes_nothing() {
         ("secret", "a\\nb", "control character"),
         ("secret", "secret ", "ends with a space"),
         ("AWS_ENDPOINT_URL", "AWS_ENDPOINT", "AWS_ENDPOINT can't be set"),
-        ("localhost", "…", "fill it in"),
+        ("127.0.0.1", "…", "fill it in"),
+        ("\"b\",", "'b', ssh = '-oProxyCommand=x',", "not a destination for ssh"),
+        ("\"b\",", "'b', ssh = 'admin@-b',", "not a destination for ssh"),
+        ("\"b\",", "'b', ssh = '$(id)@b',", "not a destination for ssh"),
+        ("\"b\",", "'b', ssh = 'admin@b:2222',", "~/.ssh/config"),
+        ("[api]", "[install]\nssh-user = '-l root'\n[api]", "install.ssh-user"),
         ("[backup]", "[backup]\nat = 03:00:00", "in quotes"),
         ("[api]", "[api]\nstripe-key-file = 'home/empty'", "is empty"),
         (
@@ -110,7 +137,7 @@ fn machines_get_only_their_own_secrets_in_private_files() {
     ];
     assert_eq!(keys.map(holders), ["", "", "", "b", "ab"]);
     host.run(INSTALL).exits(0);
-    let open = "find shop etc/*.* etc/tls/* -perm /077 ! -name '*.crt' ! -name '*.pub'";
+    let open = "find shop etc/*.* etc/tls/* -perm /077 ! -name '*.crt' ! -name '*.pub' ! -path 'shop/prometheus*'";
     assert_eq!(host.run(open).exits(0).stdout, "");
     assert_eq!(host.enabled(), ["rowlock-node.service", "rowlock-api.service"]);
 }
@@ -146,7 +173,7 @@ fn install_over_other_keys_is_refused_and_replace_keeps_them() {
     host.run(INSTALL).exits(0);
     host.write("var/node/node.json", "old data");
     host.write("etc/ticket.key", "rotated\n");
-    host.run("rowctl cluster init --dir new").exits(0).notes("now named shop-old");
+    host.run("rowctl cluster init --dir new --new-cluster").exits(0).notes("now named shop-old");
     let before = sums(&host, "etc var units");
     host.run(INSTALL).exits(1).notes("never overwritten");
     host.run("shop/machines/b/install").exits(1).notes("this host has machine a");
@@ -243,11 +270,7 @@ fn users_text_reaches_the_services_unchanged() {
 
 #[test]
 fn machines_on_one_host_get_their_own_ports_units_and_directories() {
-    let host = initialised(
-        &["1", "2", "3"]
-            .iter()
-            .fold(example(), |file, it| file.replace(&format!("10.0.0.{it}"), "::1")),
-    );
+    let host = initialised(&example_on("::1"));
     host.run("for it in shop/machines/*; do $it/install; done").exits(0);
     let flags = host.start("rowlock-node-b.service", "echo").finish();
     flags.says("var/machine-b/node").says("1=[::1]:6800,2=[::1]:6801,3=[::1]:6802");

@@ -2,6 +2,7 @@
 #![allow(dead_code, reason = "each of the two test binaries uses a part")]
 
 pub(crate) mod host;
+pub(crate) mod mock_store;
 pub(crate) mod playground;
 pub(crate) mod sale;
 pub(crate) mod shop;

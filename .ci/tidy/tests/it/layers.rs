@@ -21,7 +21,6 @@ const LAYERS: &[(&str, &str)] = &[
 const SINGLE_LAYERS: &[&str] = &[
     "cluster/admin",
     "cluster/backup",
-    "cluster/init",
     "jepsen-style-tests/checker",
     "jepsen-style-tests/fuzz",
     "jepsen-style-tests/real",

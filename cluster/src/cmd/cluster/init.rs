@@ -40,7 +40,7 @@ fn text(written: &Written) -> String {
         let [zone, node, api] = [&it.zone, &it.node, &it.api].map(|it| or_dash(it.as_ref()));
         row![it.name, zone, runs.join(", "), node, api]
     });
-    let word = |path: &Path| quoted(&path.to_string_lossy());
+
     let verb = if written.new { "Wrote" } else { "Updated" };
     let mut lines = vec![
         table(&["MACHINE", "ZONE", "RUNS", "NODE", "API"], rows),
@@ -53,12 +53,44 @@ fn text(written: &Written) -> String {
     lines.extend(written.backup_key.as_ref().map(|key| {
         format!("Copy {} to a safe place: without it, no backup can be restored.", word(key))
     }));
-    lines.push("\nWith Rowlock's package on each machine, run:".to_owned());
-    lines.extend(machines.iter().map(|it| match word(&it.folder.join("install")) {
-        script if it.is_local => format!("  sudo {script}"),
-        script => format!("  {script} --ssh {}", it.address),
-    }));
-    lines.extend(written.restore.as_ref().map(|script| format!("  {}", word(script))));
-    lines.extend(written.context.as_ref().map(|_| format!("  rowctl --context {name} doctor")));
+    lines.push(format!("The settings for Prometheus are in {}.", word(&written.prometheus)));
+
+    lines.extend(if written.new { first_installation(written) } else { update(written) });
     lines.join("\n")
+}
+
+fn first_installation(written: &Written) -> Vec<String> {
+    let mut lines = vec!["\nWith Rowlock's package on each machine, run:".to_owned()];
+    for machine in &written.machines {
+        let script = word(&machine.folder.join("install"));
+        lines.push(match &machine.ssh {
+            Some(destination) => format!("  {script} --ssh {destination}"),
+            None => format!("  sudo {script}"),
+        });
+    }
+
+    lines.extend(written.restore.as_ref().map(|script| format!("  {}", word(script))));
+    lines.extend(written.context.as_ref().map(|name| format!("  rowctl --context {name} doctor")));
+    lines
+}
+
+fn update(written: &Written) -> Vec<String> {
+    let apply = match &written.known_as {
+        Some(context) => format!("rowctl --context {} cluster apply", quoted(context)),
+        None => {
+            format!("rowctl cluster apply {} --dir {}", word(&written.file), word(&written.dir))
+        }
+    };
+    vec![
+        "\nTo bring the running cluster up to date, run:".to_owned(),
+        format!("  {apply}"),
+        format!(
+            "If the cluster has never run, use each machine's `install` in {} instead.",
+            word(&written.dir.join("machines"))
+        ),
+    ]
+}
+
+fn word(path: &Path) -> String {
+    quoted(&path.to_string_lossy())
 }

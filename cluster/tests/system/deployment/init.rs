@@ -68,13 +68,15 @@ fn cluster_file(port: u16, variables: &str) -> String {
     for (index, machine) in (0..).zip(file["machines"].as_array_mut().unwrap()) {
         let machine = machine.as_table_mut().unwrap();
         machine["address"] = "127.0.0.1".into();
-        let ports = [("node-port", 2), ("node-metrics-port", 5), ("api-port", 0)];
-        for (name, offset) in ports.into_iter().take(if index < 2 { 3 } else { 2 }) {
+        let ports =
+            [("node-port", 2), ("node-metrics-port", 5), ("api-port", 0), ("api-metrics-port", 10)];
+        for (name, offset) in ports.into_iter().take(if index < 2 { 4 } else { 2 }) {
             machine.insert(name.to_owned(), i64::from(port + offset + index).into());
         }
     }
     let variables: BTreeMap<_, _> = variables.lines().filter_map(|it| it.split_once('=')).collect();
-    file["backup"]["env"] = variables.into();
+    file["backup"]["env"] = variables.clone().into();
+    file["api"]["env"] = variables.into();
     file["api"]["public-url"] = format!("http://127.0.0.1:{port}").into();
     file["api"].as_table_mut().unwrap().insert("webhook-anywhere".to_owned(), true.into());
     file.to_string()
@@ -154,15 +156,13 @@ fn replace_third_node(mut site: Site, file: &str) {
     site.services.retain(|(unit, _)| unit != UNIT);
     site.host.write_cluster_file(&file.replace("name = \"c\"", "name = 'c'\nnode = 4"));
     eventually(|| site.host.run("rowctl node replace 3"), Output::is_success);
-    site.host
-        .run("rm -r var/machine-c; rowctl cluster init --dir restored; restored/machines/c/install")
-        .exits(0);
+    site.host.run("rm -r var/machine-c; rowctl cluster init; restored/machines/c/install").exits(0);
     site.host.start(UNIT, "").ready(|_| site.host.run("rowctl status").is_success());
 }
 
 #[tokio::test]
 async fn cluster_from_the_manual_comes_back_from_its_bucket_and_key() {
-    let (store, port) = (tempfile::tempdir().unwrap(), ports::reserve(10));
+    let (store, port) = (tempfile::tempdir().unwrap(), ports::reserve(12));
     let mut garage = Command::new("../.ci/s3-server");
     let mut garage = Process::start(garage.arg(store.path()).arg((port + 8).to_string()));
     let variables = garage.ready(|it| it.stdout.ends_with("\n\n")).stdout;
@@ -213,6 +213,10 @@ async fn cluster_from_the_manual_comes_back_from_its_bucket_and_key() {
     host.write("backup.key", &old.host.read("shop/backup.key"));
     drop(old);
     host.write_cluster_file(&file);
+    host.run("rowctl cluster init").exits(1).notes("has backups of cluster");
+    host.run("rowctl cluster init --dir second --new-cluster; rowctl context delete shop")
+        .exits(0)
+        .notes("a location of its own");
     host.run("rowctl cluster init --restore").exits(1).notes("--identity");
     host.run("rowctl backup keygen other; rowctl cluster init --restore --identity other")
         .exits(1)
@@ -234,6 +238,9 @@ async fn cluster_from_the_manual_comes_back_from_its_bucket_and_key() {
     eventually(|| new.host.run("rowctl doctor"), Output::is_success);
     new.host.run("grep -r AGE-SECRET-KEY restored etc").exits(1);
     new.host.run("grep -qFf restored/backup.key.pub backup.key").exits(0);
-    new.host.run("restored/restore --take-over --from-cluster none").exits(1);
+    new.host
+        .run("restored/restore --take-over --from-cluster none")
+        .exits(1)
+        .notes("keys and shards");
     replace_third_node(new, &file);
 }

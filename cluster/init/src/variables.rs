@@ -1,0 +1,81 @@
+//! The environment variables of `[backup.env]` and `[api.env]`, and the files that hold them on a machine.
+
+use anyhow::ensure;
+
+use super::file::Variables;
+
+pub(super) const ACCESS_KEY: &str = "AWS_ACCESS_KEY_ID";
+/// A misspelt variable would be ignored, and Rowlock's others would override the file's settings.
+const ALLOWED: &str = "AWS_ENDPOINT_URL AWS_REGION AWS_ACCESS_KEY_ID AWS_SECRET_ACCESS_KEY AWS_SESSION_TOKEN \
+    AWS_ENDPOINT_URL_S3 AWS_DEFAULT_REGION AWS_DISABLE_BULK_DELETE AWS_EC2_METADATA_DISABLED AWS_ROLE_ARN \
+    AWS_WEB_IDENTITY_TOKEN_FILE ROWLOCK_STORE_RETRY_SECONDS ROWLOCK_LOG";
+const AMAZON: &str = "amazonaws.com";
+
+/// `table` names the variables in errors.
+pub(super) fn check(env: &Variables, table: &str) -> anyhow::Result<()> {
+    for (name, value) in env {
+        let is_name = name.starts_with(|it: char| it.is_ascii_alphabetic())
+            && name.chars().all(|it| it.is_ascii_alphanumeric() || it == '_');
+        ensure!(is_name, "{name:?} in {table} is not the name of a variable");
+
+        let is_own = ["AWS_", "ROWLOCK_"].iter().any(|it| name.to_uppercase().starts_with(it));
+        ensure!(
+            !is_own || ALLOWED.split(' ').any(|it| it == name),
+            "{name} can't be set in {table}: choose among {ALLOWED}"
+        );
+
+        ensure!(!value.contains(char::is_control), "{name} in {table} has a control character");
+        ensure!(value.trim() == value, "{name} in {table} begins or ends with a space");
+        ensure!(!value.contains('…'), "{name} in {table} is still the example's: fill it in");
+    }
+    Ok(())
+}
+
+/// Formats variables so that systemd and a shell both read exactly their values.
+pub(super) fn to_text<K: AsRef<str>, V: AsRef<str>>(
+    all: impl IntoIterator<Item = (K, V)>,
+) -> String {
+    let line = |(name, value): (K, V)| {
+        let escape = |text: String, it: char| text.replace(it, &format!("\\{it}"));
+        let value = ['\\', '"', '$', '`'].into_iter().fold(value.as_ref().to_owned(), escape);
+        format!("{}=\"{value}\"\n", name.as_ref())
+    };
+    all.into_iter().map(line).collect()
+}
+
+/// Reads a file that [`to_text`] has formatted.
+pub(super) fn from_text(text: &str) -> Variables {
+    let variable = |line: &str| {
+        let (name, escaped) = line.strip_suffix('"')?.split_once("=\"")?;
+
+        let mut value = String::new();
+        let mut characters = escaped.chars();
+        while let Some(character) = characters.next() {
+            value.push(if character == '\\' { characters.next()? } else { character });
+        }
+        Some((name.to_owned(), value))
+    };
+    text.lines().filter_map(variable).collect()
+}
+
+/// Returns the object store in which these variables look for a bucket, without any credentials in its URL.
+pub(super) fn store(env: &Variables) -> String {
+    let names = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"];
+    let url = names.into_iter().filter_map(|name| env.get(name)).find(|url| !url.is_empty());
+    let Some(url) = url else { return AMAZON.to_owned() };
+
+    let without_scheme = url.split_once("://").map_or(url.as_str(), |(_, rest)| rest);
+    let without_user = without_scheme.rsplit_once('@').map_or(without_scheme, |(_, rest)| rest);
+    let store = without_user.trim_end_matches('/').to_ascii_lowercase();
+
+    // A bucket's name means the same at all of Amazon's endpoints.
+    if store.ends_with(&format!(".{AMAZON}")) { AMAZON.to_owned() } else { store }
+}
+
+/// Returns the variables that open a bucket from this computer. Machines that have a role need no access key in the
+/// file, and the operator's own key then takes its place.
+pub(super) fn for_this_computer(given: &Variables) -> Variables {
+    let own = std::env::vars_os().filter(|_| !given.contains_key(ACCESS_KEY));
+    let own = own.filter_map(|(name, value)| name.into_string().ok().zip(value.into_string().ok()));
+    own.chain(given.clone()).collect()
+}

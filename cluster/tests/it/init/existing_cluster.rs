@@ -1,0 +1,66 @@
+//! `init` finds the folder of a known cluster, and begins no second one by accident.
+
+use rowlock_cluster_init::cluster_file_of;
+
+use super::{INIT, example, initialised, sums};
+use crate::support::host::Host;
+use crate::support::mock_store;
+
+#[test]
+fn repeated_init_updates_the_folder_of_the_context() {
+    let host = Host::new();
+    host.write_cluster_file(&example());
+    host.run(&format!("{INIT} --dir restored")).exits(0);
+
+    host.run(INIT).exits(0).says("Updated restored").says("rowctl --context shop cluster apply");
+    host.run(&format!("rowctl context rename shop live; cd home; {INIT} ../cluster.toml"))
+        .exits(0)
+        .says("/restored for cluster")
+        .says("rowctl --context live cluster apply");
+    assert!(!host.path("shop").exists() && !host.path("home/shop").exists());
+}
+
+#[test]
+fn second_cluster_of_a_known_name_must_be_asked_for() {
+    let host = initialised(&example());
+    let before = sums(&host, "shop home");
+
+    host.run(&format!("{INIT} --dir shopp")).exits(1).notes("exists already, in shop");
+    host.run(&format!("{INIT} --new-cluster")).exits(1).notes("another --dir");
+    host.write("staging/cluster.toml", &example());
+    host.run(&format!("cd staging; {INIT}")).exits(1).notes("--new-cluster");
+    host.run(&format!("{INIT} --dir trial --no-context")).exits(0);
+    assert_eq!(sums(&host, "shop home"), before);
+    assert!(!host.path("shopp").exists() && !host.path("staging/shop").exists());
+
+    // Each file then leads to its own cluster, whichever has the context of their name.
+    host.run(&format!("cd staging; {INIT} --new-cluster")).exits(0).notes("now named shop-old");
+    host.run(INIT).exits(0).says("Updated shop").says("--context shop-old cluster apply");
+
+    // Of two clusters from one file, the context decides.
+    host.run(&format!("{INIT} --new-cluster --dir third")).exits(0).notes("now named shop-old-2");
+    host.run(INIT).exits(0).says("Updated third");
+}
+
+#[test]
+fn moved_folder_is_not_made_anew_and_finds_its_file() {
+    let host = initialised(&example());
+    let real_path = |name: &str| host.path(name).canonicalize().unwrap();
+    host.run("mkdir moved alone; mv shop cluster.toml moved").exits(0);
+    let found = cluster_file_of(&host.path("moved/shop")).unwrap();
+    assert_eq!(found, Some(real_path("moved/cluster.toml")));
+
+    host.run(&format!("{INIT} moved/cluster.toml")).exits(1).notes("folder was not found");
+    host.run(&format!("cd moved; {INIT}")).exits(0).says("Updated shop");
+    assert!(host.read("home/contexts.toml").contains("moved/shop/certs/ca.crt"));
+
+    host.run("mv moved/shop alone").exits(0);
+    assert_eq!(cluster_file_of(&host.path("alone/shop")).unwrap(), found);
+}
+
+#[test]
+fn new_cluster_is_written_although_its_store_does_not_answer() {
+    let host = Host::new();
+    host.write_cluster_file(&example().replace(mock_store::empty(), &mock_store::broken()));
+    host.run(INIT).exits(0).says("Wrote shop").notes("could not check whether s3://backups/shop");
+}

@@ -1,0 +1,133 @@
+//! The folder remembers the machines, also one of release 0.2.0, and rendering it changes nothing.
+
+use std::net::IpAddr;
+
+use rowlock_cluster_base::reporter::Reporter;
+use rowlock_cluster_init::{ClusterFile, Resolver, Setup};
+
+use super::{INIT, api_setting, example, example_on, initialised, json_in, sums};
+use crate::support::host::Host;
+
+fn open(host: &Host, resolver: Resolver) -> Setup {
+    let file = ClusterFile::read(&host.path("cluster.toml")).unwrap();
+    Setup::open(file, &host.path("shop"), resolver, Reporter::SILENT).unwrap()
+}
+
+fn offline(_: &str) -> Vec<IpAddr> {
+    Vec::new()
+}
+
+fn with_machine(file: &str, machine: &str) -> String {
+    file.replacen("\n]\n", &format!("\n  {{ {machine} }},\n]\n"), 1)
+}
+
+#[test]
+fn rendering_changes_nothing_and_writing_records_the_id_of_a_new_node() {
+    let host = initialised(&example());
+    let before = sums(&host, "shop");
+    let file = with_machine(&example(), "name = 'd', address = '10.0.0.4', zone = 'eu-1a'");
+    host.write_cluster_file(&file);
+
+    let mut setup = open(&host, offline);
+    assert_eq!(setup.new_nodes(), ["d"]);
+    assert!(setup.write().unwrap_err().to_string().contains("machine d has a new node"));
+    setup.set_node_id("d", 7).unwrap();
+    let rendered = setup.render().unwrap();
+    assert_eq!(rendered.machines["d"].unissued.len(), 1);
+    assert_eq!(sums(&host, "shop"), before);
+
+    let written = setup.write().unwrap();
+    assert_eq!(written.machines["a"].config, rendered.machines["a"].config);
+    assert_eq!(written.machines["d"].config["tls/node.crt"], host.read("shop/certs/node-7.crt"));
+    host.run(INIT).exits(0);
+    assert!(host.read("shop/machines/d/config/node.conf").contains("--node 7\n"));
+}
+
+#[test]
+fn machines_keep_their_ports_and_directories_when_others_leave_or_join_their_host() {
+    let host = initialised(&example_on("10.0.0.1"));
+    let before = json_in(&host, "shop/inventory.json")["machines"][1].take();
+    let alone =
+        example_on("10.0.0.1").replace("  { name = \"a\"", "# ").replace("  { name = \"c\"", "# ");
+    host.write_cluster_file(&alone);
+    host.run(INIT).exits(0);
+    let after = json_in(&host, "shop/inventory.json")["machines"][0].take();
+    for field in ["config_dir", "data_dir", "node", "api"] {
+        assert_eq!(after[field], before[field], "{field}");
+    }
+
+    let host = initialised(&example());
+    let joined = with_machine(&example(), "name = 'd', address = '10.0.0.1', runs = ['api']");
+    host.write_cluster_file(&joined);
+    host.run(INIT).exits(0);
+    assert!(api_setting(&host, "a", "data").ends_with("/var/api"));
+    assert!(api_setting(&host, "d", "data").ends_with("/var/machine-d/api"));
+
+    host.write_cluster_file(&example_on("10.0.0.1"));
+    host.run(INIT).exits(2).notes("can't share a host");
+}
+
+#[test]
+fn node_that_joined_later_keeps_its_data_directory() {
+    let host = initialised(&example());
+    let replaced = ["a", "b", "c"].into_iter().zip(4..).fold(example(), |file, (name, id)| {
+        file.replace(&format!("\"{name}\","), &format!("'{name}', node = {id},"))
+    });
+    host.write_cluster_file(&replaced);
+    host.run(INIT).exits(0);
+
+    host.write("cluster.toml", &host.read("cluster.toml").replace("/var'", "/other'"));
+    host.run(INIT).exits(1).notes("node 4 has its data in");
+}
+
+#[test]
+fn folder_of_release_0_2_0_keeps_its_pictures_and_node_ids() {
+    let host = initialised(&example());
+    host.write_cluster_file(&example().replace("\"c\",", "'c', node = 4,"));
+    host.run(INIT).exits(0);
+
+    // That release recorded less, and wrote these lines into a machine's script.
+    let mut record = json_in(&host, "shop/cluster.json");
+    let old_fields = ["name", "cluster", "shards", "replicas", "founders"];
+    record.as_object_mut().unwrap().retain(|field, _| old_fields.contains(&field.as_str()));
+    host.write("shop/cluster.json", &record.to_string());
+    let bootstrap = host.path("var/node/bootstrap.conf");
+    let script = format!("node='4'\nbootstrap='{}'\n", bootstrap.display());
+    host.write("shop/machines/c/install", &script);
+    host.run("rm -r shop/inventory.json shop/prometheus").exits(0);
+
+    host.write_cluster_file(&example().replace("http://", "http://other."));
+    host.run(INIT).exits(1).notes("--pictures-moved");
+
+    host.write_cluster_file(&example().replace("\"s3://backups/shop\"", "'s3://new/shop'"));
+    host.run(&format!("cd home; {INIT} ../cluster.toml")).exits(0).says("Updated");
+    assert_eq!(api_setting(&host, "a", "pictures"), "s3://backups/shop-pictures");
+    assert!(host.read("shop/machines/c/config/node.conf").contains("--node 4\n"));
+}
+
+#[test]
+fn only_a_name_without_ipv4_listens_on_ipv6_and_stays_so_offline() {
+    fn resolver(name: &str) -> Vec<IpAddr> {
+        let addresses: &[&str] = match name {
+            "host1.invalid" => &["fd00::1"],
+            "host2.invalid" => &["fd00::2", "10.0.0.2"],
+            _ => &[],
+        };
+        addresses.iter().map(|it| it.parse().unwrap()).collect()
+    }
+
+    let host = initialised(&example());
+    let named = (1..=3).fold(example(), |file, number| {
+        file.replace(&format!("10.0.0.{number}"), &format!("host{number}.invalid"))
+    });
+    host.write_cluster_file(&named);
+
+    let resolvers: [Resolver; 2] = [resolver, offline];
+    for resolver in resolvers {
+        let machines = open(&host, resolver).write().unwrap().machines;
+        for (machine, ip) in [("a", "[::]"), ("b", "0.0.0.0"), ("c", "0.0.0.0")] {
+            let flags = &machines[machine].config["node.conf"];
+            assert!(flags.contains(&format!("--listen {ip}:6800")), "{flags}");
+        }
+    }
+}
