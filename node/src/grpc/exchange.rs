@@ -15,7 +15,7 @@ use bytes::Bytes;
 use futures_util::stream;
 use prost::{DecodeError, Message as _};
 use rowlock_proto::{batch, v1};
-use rowlock_tls::Caller;
+use rowlock_tls::{Caller, Scope};
 use tokio::sync::mpsc;
 use tokio::time::Instant;
 use tonic::body::Body;
@@ -25,7 +25,7 @@ use tonic::{Request, Response, Status, Streaming};
 
 use super::answer_bytes::answer_bytes;
 use super::call_size::{self, Undecoded};
-use super::inventory::{BoxStream, Decoded, Intake, Service};
+use super::inventory::{BoxStream, Decoded, Intake, Service, scope_of};
 use super::raft_thread::count_in_part;
 use super::{RaftThread, reply};
 use crate::base::meta::CurrentMap;
@@ -96,6 +96,7 @@ async fn read_calls(
 
     let to_raft =
         request.extensions().get::<RaftThread>().map(|raft| raft.take_calls(service.clone()));
+    let scope = scope_of(&request);
     let mut batches = request.into_inner();
     let mut shutdown = pin!(service.shutdown.clone().cancelled_owned());
     loop {
@@ -117,7 +118,7 @@ async fn read_calls(
         let Some(to_raft) = &to_raft else {
             let mut intake = Intake::new(&service);
             let take = |call| intake.take(call);
-            match decode_calls(messages, &connection, audit, &mut inspect, take) {
+            match decode_calls(messages, &connection, scope, audit, &mut inspect, take) {
                 Ok(()) => continue,
                 Err(_) => return,
             }
@@ -128,7 +129,8 @@ async fn read_calls(
             let mut calls = Vec::with_capacity(count);
             let part = messages.by_ref().take(count);
             let keep = |call| calls.push(call);
-            let is_valid = decode_calls(part, &connection, audit, &mut inspect, keep).is_ok();
+            let is_valid =
+                decode_calls(part, &connection, scope, audit, &mut inspect, keep).is_ok();
 
             // The calls before an invalid one are passed on too.
             if to_raft.send(calls).await.is_err() || !is_valid {
@@ -142,6 +144,7 @@ async fn read_calls(
 fn decode_calls(
     messages: impl Iterator<Item = Bytes>,
     connection: &Connection,
+    scope: Scope,
     audit: Option<&CommandAudit>,
     mut inspect: impl FnMut(&v1::Call),
     mut take: impl FnMut(Decoded),
@@ -165,7 +168,7 @@ fn decode_calls(
             counts.record_call(&call);
         }
 
-        take(Decoded::new(call, bytes, now, answer_to));
+        take(Decoded::new(call, scope, bytes, now, answer_to));
     }
     Ok(())
 }

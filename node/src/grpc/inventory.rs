@@ -8,6 +8,7 @@ use std::time::Duration;
 use futures_util::{Stream, StreamExt as _, stream};
 use prost::Message as _;
 use rowlock_proto::{NodeId, ShardId, Slot, v1};
+use rowlock_tls::{Caller, Scope};
 use rowlock_types::{Command, Refusal, malformed};
 use tokio::sync::oneshot;
 use tokio::time::Instant;
@@ -22,7 +23,7 @@ use crate::base::meta::{CurrentMap, Map, Replica, Shard};
 use crate::group::{
     Answer, AnswerTo, Body, Call, Consistency, Feed, FeedThread, Group, Groups, Query, Retry, Trace,
 };
-use crate::net::access::CommandAudit;
+use crate::net::access::{CommandAudit, scopes};
 
 /// Default timeout of a call, and the longest that one may ask for.
 const TIMEOUT_DEFAULT: Duration = Duration::from_secs(5);
@@ -105,6 +106,7 @@ impl Service {
     ) -> Result<Response<v1::Answer>, Status> {
         let audit = CommandAudit::of(&request);
         let raft = request.extensions().get::<RaftThread>().cloned();
+        let scope = scope_of(&request);
         let call = request.into_inner();
         if let Some(audit) = &audit {
             audit.for_calls().record_call(&call);
@@ -112,7 +114,7 @@ impl Service {
 
         let (sender, answer) = oneshot::channel();
         let bytes = call.encoded_len();
-        let call = Decoded::new(call, bytes, Instant::now(), AnswerTo::One(sender));
+        let call = Decoded::new(call, scope, bytes, Instant::now(), AnswerTo::One(sender));
         match raft {
             Some(raft) => raft.take_call(self.clone(), call),
             None => Intake::new(self).take(call),
@@ -158,6 +160,11 @@ impl Service {
     }
 }
 
+/// Returns the scope of the caller's certificate. Only a request from this process has no caller.
+pub(super) fn scope_of<T>(request: &Request<T>) -> Scope {
+    request.extensions().get::<Caller>().map_or(Scope::Unrestricted, Scope::of)
+}
+
 /// A call whose message was decoded and checked. That needs no group, so any thread may do it.
 pub(super) enum Decoded {
     Command(Slot, Call<Command>),
@@ -176,9 +183,19 @@ pub(super) struct Invalid {
 }
 
 impl Decoded {
-    /// Decodes a call that arrived at `since`, in so many `bytes`.
-    pub(super) fn new(call: v1::Call, bytes: usize, since: Instant, answer_to: AnswerTo) -> Self {
+    /// Decodes a call that arrived at `since`, in so many `bytes`, from a caller with this `scope`.
+    pub(super) fn new(
+        call: v1::Call,
+        scope: Scope,
+        bytes: usize,
+        since: Instant,
+        answer_to: AnswerTo,
+    ) -> Self {
         let id = call.id;
+        if let Err(refusal) = scopes::check_body(scope, &call) {
+            return Self::refused(id, answer_to, refusal);
+        }
+
         let timeout = match call.timeout_ms {
             0 => TIMEOUT_DEFAULT,
             ms => Duration::from_millis(ms.into()).min(TIMEOUT_MAX),

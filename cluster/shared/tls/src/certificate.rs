@@ -10,6 +10,8 @@ use x509_cert::der::Decode as _;
 use x509_cert::ext::pkix::SubjectAltName;
 use x509_cert::ext::pkix::name::GeneralName;
 
+use crate::scope::Scope;
+
 const SCHEME: &str = "rowlock://";
 const NAME_BYTES_MAX: usize = 64;
 
@@ -123,6 +125,7 @@ impl fmt::Display for Identity {
 #[derive(Clone, Debug)]
 pub struct Certificate {
     pub identity: Result<Identity, Error>,
+    pub scope: Scope,
     pub subject: String,
     pub issuer: String,
     pub serial: Vec<u8>,
@@ -142,10 +145,12 @@ impl Certificate {
         let names = read.get::<SubjectAltName>().map_err(|_| Error::Unreadable)?;
         let names = names.map_or_else(Vec::new, |(_critical, SubjectAltName(names))| names);
         let (mut hosts, mut identities) = (Vec::new(), Vec::new());
+        let mut scope = Scope::Unrestricted;
         for name in &names {
             match name {
                 GeneralName::UniformResourceIdentifier(uri) => {
                     identities.extend(Identity::from_uri(uri.as_str()));
+                    scope = scope.narrowed_by(uri.as_str());
                 }
                 GeneralName::DnsName(name) => hosts.push(name.as_str().to_owned()),
                 GeneralName::IpAddress(bytes) => hosts.extend(address(bytes.as_bytes())),
@@ -160,6 +165,7 @@ impl Certificate {
         let expires = read.validity.not_after;
         Ok(Self {
             identity,
+            scope,
             subject: read.subject.to_string(),
             issuer: read.issuer.to_string(),
             serial: read.serial_number.as_bytes().to_vec(),

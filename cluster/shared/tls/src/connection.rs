@@ -14,6 +14,7 @@ use tokio_rustls::TlsStream;
 
 use crate::certificate::Identity;
 use crate::explain::explain;
+use crate::scope::Scope;
 
 /// ALPN name of the frames between nodes.
 pub(crate) const FRAMES: &[u8] = b"rowlock-raft/1";
@@ -22,6 +23,7 @@ pub(crate) const FRAMES: &[u8] = b"rowlock-raft/1";
 #[derive(Debug)]
 pub(crate) struct Peer {
     identity: Identity,
+    scope: Scope,
     chain: Vec<CertificateDer<'static>>,
     /// True once the certificate is not accepted any more.
     rejected: AtomicBool,
@@ -30,9 +32,13 @@ pub(crate) struct Peer {
 }
 
 impl Peer {
-    pub(crate) fn new(identity: Identity, chain: Vec<CertificateDer<'static>>) -> Self {
+    pub(crate) fn new(
+        identity: Identity,
+        scope: Scope,
+        chain: Vec<CertificateDer<'static>>,
+    ) -> Self {
         let reader = Mutex::new(Waker::noop().clone());
-        Self { identity, chain, rejected: AtomicBool::new(false), reader }
+        Self { identity, scope, chain, rejected: AtomicBool::new(false), reader }
     }
 
     pub(crate) fn identity(&self) -> &Identity {
@@ -67,6 +73,13 @@ impl Caller {
 
     pub fn address(&self) -> Option<SocketAddr> {
         self.address
+    }
+}
+
+impl Scope {
+    /// Returns the scope of a caller's certificate. Without TLS, nothing restricts a caller.
+    pub fn of(caller: &Caller) -> Self {
+        caller.peer.as_ref().map_or(Self::Unrestricted, |peer| peer.scope)
     }
 }
 

@@ -1,9 +1,9 @@
 //! TLS between the processes of a cluster. Both sides present a certificate with their identity.
 //!
-//! Owns: how a certificate names a cluster and a role ([`certificate`]), the three files of a process and their reload
-//! ([`Tls`]), the file by which a node gets them ([`token`]), the verification of the other side (`verifier`), and the
-//! connections that gRPC runs on ([`Connection`], [`channel`]). Must not: know what a role may call (that is the
-//! node's), or make certificates (that is rowctl's).
+//! Owns: how a certificate names a cluster, a role ([`certificate`]) and a [`Scope`], the three files of a process and
+//! their reload ([`Tls`]), the file by which a node gets them ([`token`]), the verification of the other side
+//! (`verifier`), and the connections that gRPC runs on ([`Connection`], [`channel`]). Must not: know what a role may
+//! call (that is the node's), or make certificates (that is rowctl's).
 //!
 //! Invariants:
 //! - A certificate is refused if the CA has not signed it, if it is out of date or revoked, or if it belongs to
@@ -19,6 +19,7 @@ mod diagnose;
 mod explain;
 mod material;
 mod revoked_name;
+mod scope;
 mod tls;
 pub mod token;
 mod verifier;
@@ -29,4 +30,5 @@ pub use connection::{Caller, Connection};
 pub use diagnose::diagnose;
 pub use material::{Error, Files};
 pub use revoked_name::RevokedName;
+pub use scope::Scope;
 pub use tls::{Expiry, Refused, Tls};

@@ -223,10 +223,10 @@ impl Shared {
         session: &CommonState,
         seen: &OnceLock<Certificate>,
     ) -> Arc<Peer> {
-        let identity = seen.get().and_then(|certificate| certificate.identity.clone().ok());
-        let identity = identity.expect("the verifier requires an identity");
+        let certificate = seen.get().expect("the verifier requires a certificate");
+        let identity = certificate.identity.clone().expect("the verifier requires an identity");
         let chain = session.peer_certificates().map(<[_]>::to_vec).unwrap_or_default();
-        let peer = Arc::new(Peer::new(identity, chain));
+        let peer = Arc::new(Peer::new(identity, certificate.scope, chain));
         {
             let mut peers = self.peers.lock().unwrap_or_else(PoisonError::into_inner);
             peers.retain(|peer| peer.strong_count() > 0);

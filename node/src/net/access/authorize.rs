@@ -1,4 +1,4 @@
-//! Middleware that authorises each request by its caller's role, and writes changes to the audit log.
+//! Middleware that authorises each request by its caller's role and scope, and writes changes to the audit log.
 
 use std::convert::Infallible;
 use std::pin::Pin;
@@ -7,7 +7,7 @@ use std::task::{Context, Poll};
 
 use futures_util::{StreamExt as _, stream};
 use http_body_util::{BodyStream, StreamBody};
-use rowlock_tls::{Caller, Refused, Role};
+use rowlock_tls::{Caller, Refused, Role, Scope};
 use tokio::time::Instant;
 use tonic::Status;
 use tonic::body::Body;
@@ -16,6 +16,7 @@ use tower::{Layer, Service};
 
 use super::calls::{Call, RAFT_FRAMES, find};
 use super::incoming::LoggedRefusals;
+use super::scopes::{self, Permit};
 use super::{AUDIT, removed};
 use crate::base::meta::CurrentMap;
 
@@ -39,11 +40,11 @@ impl AuthorizeLayer {
 
     /// Returns true if the caller may send Raft's frames, on a connection that has no gRPC.
     pub(crate) fn admits_frames(&self, caller: &Caller) -> bool {
-        self.admit(caller, &RAFT_FRAMES).is_ok()
+        matches!(self.admit(caller, &RAFT_FRAMES), Ok(Permit::Granted))
     }
 
     /// Fails, and logs why, unless the caller may make this call.
-    fn admit(&self, caller: &Caller, call: &Call) -> Result<(), Status> {
+    fn admit(&self, caller: &Caller, call: &Call) -> Result<Permit, Status> {
         tracing::debug!(who = %caller, call = call.name, "call received");
         self.check_membership(caller, call.name)?;
         let role = caller.identity().map(rowlock_tls::Identity::role);
@@ -56,7 +57,11 @@ impl AuthorizeLayer {
             );
             return Err(Status::permission_denied(why));
         }
-        Ok(())
+
+        match scopes::permit(Scope::of(caller), call.name) {
+            Permit::Denied => Err(outside_scope(caller, call.name)),
+            permit @ (Permit::Granted | Permit::EmptyRequestOnly) => Ok(permit),
+        }
     }
 
     /// Refuses a call if the caller's node or this one was removed from the cluster.
@@ -114,21 +119,26 @@ where
         let (Some(caller), Some(call)) = (caller, find(request.uri().path())) else {
             return refuse(Status::unimplemented("unknown gRPC method"));
         };
-        if let Err(status) = self.layer.admit(&caller, call) {
-            return refuse(status);
-        }
-        let role = caller.identity().map(rowlock_tls::Identity::role);
-        let Some(describe) = call.describe else {
-            return Box::pin(self.inner.call(request));
+        let permit = match self.layer.admit(&caller, call) {
+            Ok(permit) => permit,
+            Err(status) => return refuse(status),
         };
+        let role = caller.identity().map(rowlock_tls::Identity::role);
+        if call.describe.is_none() && permit == Permit::Granted {
+            return Box::pin(self.inner.call(request));
+        }
         // Only the original is known to be ready, so the request uses it, and the clone takes its place.
         let fresh = self.inner.clone();
         let ready = std::mem::replace(&mut self.inner, fresh);
         Box::pin(async move {
-            let (request, asked) = match peek_message(request, describe).await {
+            let Peeked { request, asked, is_empty } = match peek_message(request, call).await {
                 Ok(peeked) => peeked,
                 Err(refused) => return Ok(refused.into_http()),
             };
+            if permit == Permit::EmptyRequestOnly && !is_empty {
+                return Ok(outside_scope(&caller, call.name).into_http());
+            }
+
             let mut service = ready;
             let answer = service.call(request).await?;
             let status = Status::from_header_map(answer.headers());
@@ -148,15 +158,27 @@ fn refuse(status: Status) -> ResponseFuture {
     Box::pin(async move { Ok(status.into_http()) })
 }
 
+/// Logs a call that the caller's scope does not allow, and returns its refusal.
+fn outside_scope(caller: &Caller, call: &str) -> Status {
+    tracing::warn!(who = %caller, address = %address(caller), call, "call refused");
+    Status::permission_denied(scopes::denial(Scope::of(caller), &format!("call {call}")))
+}
+
 fn address(caller: &Caller) -> String {
     caller.address().map_or_else(|| "gone".to_owned(), |address| address.to_string())
 }
 
-/// Reads the first message of a request. Returns the complete request, and that message as text.
-async fn peek_message(
+/// A complete request, and what its first message says.
+struct Peeked {
     request: Request<Body>,
-    describe: fn(&[u8]) -> String,
-) -> Result<(Request<Body>, String), Status> {
+    /// The message as text.
+    asked: String,
+    /// True if the message sets no field.
+    is_empty: bool,
+}
+
+/// Reads the first message of a request.
+async fn peek_message(request: Request<Body>, call: &Call) -> Result<Peeked, Status> {
     let (head, body) = request.into_parts();
     let (mut rest, mut frames, mut bytes) = (BodyStream::new(body), Vec::new(), Vec::new());
     let asked = loop {
@@ -167,7 +189,8 @@ async fn peek_message(
                 break format!("{length} bytes");
             }
             if let Some(message) = message.get(..length) {
-                break describe(message).chars().take(LOGGED_CHARS_MAX).collect();
+                let text = call.describe.map(|describe| describe(message)).unwrap_or_default();
+                break text.chars().take(LOGGED_CHARS_MAX).collect();
             }
         }
         match rest.next().await {
@@ -179,6 +202,8 @@ async fn peek_message(
             None => break String::new(),
         }
     };
+
+    let is_empty = bytes.starts_with(&[0; PREFIX_BYTES]);
     let body = StreamBody::new(stream::iter(frames).chain(rest));
-    Ok((Request::from_parts(head, Body::new(body)), asked))
+    Ok(Peeked { request: Request::from_parts(head, Body::new(body)), asked, is_empty })
 }

@@ -1,16 +1,18 @@
 //! Access control: authenticates connections, and authorises calls by role.
 //!
-//! Owns: the handshake of each new connection ([`incoming`]), the table of calls by role ([`calls`]), and the audit
-//! log of operators (`authorize`, `command_audit`). Must not: know what a call does.
+//! Owns: the handshake of each new connection ([`incoming`]), the table of calls by role ([`calls`]), the narrower
+//! rights of a backup service ([`scopes`]), and the audit log of operators (`authorize`, `command_audit`). Must not: know
+//! what a call does.
 //!
 //! ```text
 //!  TCP ──> incoming.rs ──> authorize.rs ──> the services of grpc/
-//!          certificate?    may the role call this? (calls.rs)
+//!          certificate?    may the role call this? (calls.rs, scopes.rs)
 //! ```
 //!
 //! Invariants:
 //! - With TLS, a caller without a certificate of this cluster gets no response, and is logged.
 //! - A call that is not in the table is refused.
+//! - A scope only takes rights away, and allows nothing that it does not list.
 //! - The certificate of a removed node is good for no call ([`removed`]).
 //! - Changes by operators and by other nodes are logged whatever the log level: who, what, when, and the outcome.
 
@@ -19,6 +21,7 @@ pub mod calls;
 mod command_audit;
 pub mod incoming;
 pub mod removed;
+pub mod scopes;
 
 use std::sync::Arc;
 

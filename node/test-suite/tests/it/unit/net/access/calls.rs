@@ -6,7 +6,7 @@ use rowlock_node::net::access::calls::{CALLS, find};
 use rowlock_tls::Role::{Api, ReadOnly};
 
 /// Returns the calls of every service in the .proto files.
-fn defined() -> BTreeSet<String> {
+pub(super) fn defined() -> BTreeSet<String> {
     let mut found = BTreeSet::new();
     for file in std::fs::read_dir("../../proto/proto/rowlock/v1").unwrap() {
         let text = std::fs::read_to_string(file.unwrap().path()).unwrap();

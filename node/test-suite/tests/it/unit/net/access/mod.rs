@@ -3,3 +3,4 @@
 mod calls;
 mod incoming;
 mod removed;
+mod scopes;
