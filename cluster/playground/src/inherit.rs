@@ -7,9 +7,10 @@ use std::os::unix::fs::{DirBuilderExt as _, MetadataExt as _};
 use std::path::Path;
 
 use anyhow::{Context as _, ensure};
-use rowlock_cluster_backup::api_files::{self, Targets};
+use rowlock_cluster_backup::api_files::{self, Targets, rehearsal};
 use rowlock_cluster_backup::{Manifest, source};
 use rowlock_cluster_base::context::{Directory, state};
+use rowlock_cluster_base::error::causes;
 use rowlock_cluster_base::reporter::Reporter;
 
 /// Returns the playground that `cluster` ran in, if it belongs to the same user and lies beside `new` or the backup.
@@ -66,23 +67,34 @@ fn copy_folder(from: &Path, to: &Path) -> std::io::Result<()> {
     Ok(())
 }
 
-/// Fills the directory of a playground that begins with the plain `backup`, which was built from `location`.
+/// Fills the directory of a playground that begins with the plain `backup`, which was built from `location`. An
+/// isolated one gets only those of the backup's secrets that it needs.
 pub(super) async fn all(
     new: &Directory,
     named: Option<&Path>,
     backup: &Path,
     location: &Path,
     source: &source::Args,
+    is_isolated: bool,
     reporter: Reporter,
 ) -> anyhow::Result<()> {
     let manifest = Manifest::read(backup)?;
     let targets = Targets {
-        keys_to: named.is_none().then(|| new.secrets()),
+        keys_to: (named.is_none() && !is_isolated).then(|| new.secrets()),
         pictures_to: Some(new.pictures()),
     };
     reporter.note(
         &api_files::restore(location, &manifest, source, &targets, reporter).await.to_string(),
     );
+
+    if named.is_none() && is_isolated {
+        let secrets = new.secrets();
+        let unpacked = Box::pin(rehearsal::unpack_needed(location, &manifest, source, &secrets));
+        if let Err(error) = unpacked.await {
+            reporter.note(&format!("warning: the keys were not restored: {}", causes(&error)));
+        }
+    }
+
     if let Some(old) = named.map(Directory::new).or_else(|| find(new, backup, &manifest.cluster)) {
         copy(&old, new)?;
         reporter.note(&format!(

@@ -1,9 +1,17 @@
 //! Keeps a restored playground from acting as the cluster that it copies, whose webhooks and buyers are real.
 //!
 //! An API server calls only webhooks, and services that its settings name. Here it writes webhooks to files, and
-//! inherits only the settings that are known to name no service. So a new setting is left out by default.
+//! inherits only the settings that are known to name no service. So a new setting is left out by default. It also
+//! signs with keys of its own, as [`rehearsal`] explains.
 
+use rowlock_client::{Client, Config};
+use rowlock_cluster_backup::api_files::rehearsal;
 use rowlock_cluster_base::context::Directory;
+use rowlock_cluster_base::context::state::{self, PlaygroundPlan};
+use rowlock_cluster_base::error::causes;
+use rowlock_tls::Tls;
+
+use crate::secrets;
 
 const PREFIX: &str = "ROWLOCK_API_";
 const HARMLESS: [&str; 9] = [
@@ -32,10 +40,24 @@ fn is_withheld(name: &str, has_store: bool) -> bool {
     })
 }
 
+/// Tells the copy's cluster that its API servers lack the original webhook key on purpose. They sell even if this fails.
+pub(super) async fn forget_webhook_key(directory: &Directory, plan: &PlaygroundPlan) {
+    let forget = async {
+        let config = Config { endpoints: plan.endpoints(), ..Config::default() };
+        let tls = state::operator(directory)?.map(Tls::open).transpose()?;
+        let client = Client::connect_with(config, tls).await?;
+        rehearsal::forget_webhook_key(&client, &secrets::dirs(directory)).await
+    };
+    if let Err(error) = Box::pin(forget).await {
+        tracing::warn!(error = causes(&error), "`rowctl doctor` may miss the original webhook key");
+    }
+}
+
 pub(super) fn note(directory: &Directory, withheld: &[String]) -> String {
     let mut note = format!(
         "This playground is a restored copy, and sends nothing to the outside unless you start it with \
-         --allow-outbound. Webhooks are written to {}, and emails to {}.",
+         --allow-outbound. Webhooks are written to {}, and emails to {}. Its tokens, links and tickets are not \
+         valid in the original shop.",
         directory.webhooks().display(),
         directory.mail().display()
     );

@@ -5,7 +5,22 @@ use std::os::unix::fs::{DirBuilderExt as _, OpenOptionsExt as _};
 use std::path::Path;
 
 use anyhow::Context as _;
+use rowlock_cluster_backup::api_files::rehearsal::{self, KeyDirs};
 use rowlock_cluster_base::context::Directory;
+
+pub(super) fn dirs(directory: &Directory) -> KeyDirs {
+    KeyDirs { used: directory.secrets(), original: directory.root().join("original-secrets") }
+}
+
+/// Prepares the keys for a start. An isolated copy signs with other keys than the cluster that it copies.
+pub(super) async fn prepare(directory: &Directory, is_isolated: bool) -> anyhow::Result<()> {
+    if is_isolated {
+        rehearsal::isolate(&dirs(directory))?;
+    } else {
+        Box::pin(rehearsal::release(&dirs(directory))).await?;
+    }
+    ensure(directory)
+}
 
 /// Makes the keys that are not there yet.
 pub fn ensure(directory: &Directory) -> anyhow::Result<()> {

@@ -104,12 +104,13 @@ pub async fn start(
             backup,
             location,
             &request.source,
+            !request.allow_outbound,
             reporter,
         ))
         .await?;
     }
-    secrets::ensure(directory)?;
     let mut plan = plan(directory, request)?;
+    secrets::prepare(directory, request.isolation(&plan).is_some()).await?;
     let mut running = Running::default();
     if plan.tls {
         certs::ensure(directory, &plan)?;
@@ -216,6 +217,7 @@ async fn start_all(
     }
     if let Some(withheld) = request.isolation(plan).filter(|_| request.apis > 0) {
         reporter.note(&isolation::note(directory, &withheld));
+        Box::pin(isolation::forget_webhook_key(directory, plan)).await;
     }
     for number in 0..request.apis {
         let port = u64::from(request.http_port) + number;

@@ -6,7 +6,8 @@
 //! ```
 //!
 //! Owns: the format of a set (`set`), finding the files (`collect`), additions ([`Follower`]), getting the files back
-//! and checking them ([`Saved`]), and retention ([`Pruning`]). The code handles these failures:
+//! and checking them ([`Saved`]), the keys of a restored copy ([`rehearsal`]), and retention ([`Pruning`]). The code
+//! handles these failures:
 //! - Keys or pictures are out of reach: the backup is made, and its manifest says what it lacks.
 //! - This machine has another directory under the name of the picture store: the latest upload is not in it.
 //! - The backup is not encrypted: it gets no secret.
@@ -21,6 +22,7 @@
 pub mod collect;
 pub mod follow;
 mod pruning;
+pub mod rehearsal;
 mod saved;
 pub mod set;
 

@@ -7,6 +7,7 @@ mod differences;
 mod keys;
 mod lineage;
 mod log_archive;
+mod rehearsal_keys;
 mod restore;
 mod seal;
 mod service;

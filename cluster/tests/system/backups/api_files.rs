@@ -76,8 +76,11 @@ fn replace(old: &Playground, name: &str) -> Playground {
 async fn encrypted_location_alone_restores_tickets_links_posters_and_the_webhook_key() {
     let old = Playground::start("--nodes 1");
     let (order, early) = (sell(&old).await, upload(&old, 10).await);
-    let webhook_key = |it: &Playground| fs::read(it.data.join("secrets/webhook.key")).unwrap();
-    let key = webhook_key(&old);
+    let keys = |it: &Playground| {
+        ["token", "ticket", "webhook"]
+            .map(|kind| fs::read_to_string(it.data.join(format!("secrets/{kind}.key"))).unwrap())
+    };
+    let original = keys(&old);
     old.json("backup keygen key");
     old.json("backup create all --add --recipient key.pub");
     let late = upload(&old, 200).await;
@@ -90,9 +93,23 @@ async fn encrypted_location_alone_restores_tickets_links_posters_and_the_webhook
     for poster in [early, late] {
         assert_eq!(get(&new, &poster).await.status(), 200);
     }
-    assert_eq!(webhook_key(&new), key);
     let report = new.json("doctor");
     assert_eq!(report["api_servers"].as_array().unwrap().len(), 1, "{report}");
+
+    // The copy signs with keys of its own, and has only the one secret that guests' links need.
+    let sign = || [0, 1, 2].map(|kind| keys(&new)[kind].starts_with(&original[kind]));
+    assert_eq!(sign(), [false; 3]);
+    let is_on_disk = |key: &String| {
+        let mut search = Command::new("grep");
+        rowlock_testing::run(search.args(["-rqF", key.trim()]).arg(&new.data)).is_success()
+    };
+    assert_eq!(original.each_ref().map(is_on_disk), [true, false, false]);
+
+    new.stop();
+    new.up("--nodes 1 --allow-outbound").exits(0);
+    assert_eq!(sign(), [true; 3]);
+    assert_eq!(scan(&new, &order.codes[1]).await, 200);
+    new.await_diagnosis(None);
 }
 
 #[tokio::test]

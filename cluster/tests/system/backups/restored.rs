@@ -125,6 +125,13 @@ async fn restored_playground_calls_nobody_unless_it_is_told_to() {
         started.notes("ROWLOCK_API_OTLP_URL");
         assert_eq!(std::fs::read_dir(new.data.join("webhooks")).unwrap().count(), files);
     }
+
+    // The copy has accepted the original's token above, but the original refuses the copy's.
+    old.up("--nodes 1").exits(0);
+    let of_copy = new.token("organiser", "olga");
+    assert_eq!(shop.call(Method::POST, &test, &of_copy, json!({})).await.0, 401);
+    old.stop();
+
     new.up("--nodes 1 --allow-outbound").exits(0);
     let shop = Shop::at([new.http; 2]);
     tokio::join!(
