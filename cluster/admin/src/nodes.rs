@@ -1,5 +1,8 @@
 //! Adds, drains, removes and replaces nodes.
 
+pub mod advice;
+pub mod departure;
+
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};
 
@@ -12,7 +15,7 @@ use rowlock_tls::token::{Pem, Token};
 use serde::Serialize;
 
 use super::diagnosis::facts::quoted;
-use crate::certs::{Authority, write_secret};
+use crate::certs::{Authority, folder, write_secret};
 use crate::diagnosis::stalled_archives;
 use crate::members::{View, wait, warn_of_zones};
 use crate::{maintenance, majority};
@@ -47,6 +50,9 @@ pub struct Expected {
     pub token: String,
     /// Command that starts the node with the token.
     pub start: String,
+    /// Command that does both instead, if `rowctl cluster init` has set the cluster up.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub apply: Option<String>,
     /// The other nodes have zones, so this one needs one too.
     #[serde(skip)]
     pub has_zones: bool,
@@ -160,8 +166,15 @@ fn expect(context: &Context, reply: &v1::ChangeReply, addr: &str) -> anyhow::Res
         start: format!(
             "rowlock-node --data /var/lib/rowlock/node --join-token node-{node}.token{open}"
         ),
+        apply: apply_command(context),
         has_zones,
     })
+}
+
+/// Returns the command that installs changes on the machines, if the context has a folder.
+pub fn apply_command(context: &Context) -> Option<String> {
+    let folder = context.folder().ok().flatten()?;
+    Some(advice::apply_command(context, &folder))
 }
 
 /// Returns the address that a node with this address listens on. A name is no address to listen on.
@@ -184,37 +197,7 @@ pub fn token(view: &View, node: u64, pem: Option<Pem>) -> anyhow::Result<Token> 
 }
 
 fn certs_dir(context: &Context, given: Option<&Path>) -> PathBuf {
-    match (given, context.endpoints.is_empty()) {
-        (Some(dir), _) => dir.to_owned(),
-        (None, true) => context.directory().certs(),
-        (None, false) => context.certs(),
-    }
-}
-
-/// Revokes the certificate of a node that has left, or says how to. The node has left either way.
-pub fn revoke(context: &Context, certs: Option<&Path>, node: u64) -> anyhow::Result<()> {
-    let Some(tls) = context.tls()? else { return Ok(()) };
-    let revoked = Authority::open(&certs_dir(context, certs)).and_then(|authority| {
-        anyhow::ensure!(
-            authority.cluster() == tls.identity().cluster(),
-            "it is another cluster's CA"
-        );
-        authority.revoke(&authority.identity(Role::Node, &node.to_string())?)
-    });
-    context.reporter.note(&match revoked {
-        Ok(ca) => format!(
-            "The certificate of node {node} is revoked: copy {} to every node and API server",
-            ca.display()
-        ),
-        Err(error) => {
-            tracing::debug!(error = format!("{error:#}"), "revoke the node's certificate");
-            format!(
-                "If node {node} had a certificate, revoke it where the cluster's CA is, and copy ca.crt to every node \
-                 and API server: rowctl cert revoke node {node}"
-            )
-        }
-    });
-    Ok(())
+    given.map_or_else(|| folder::of_context(context), Path::to_owned)
 }
 
 /// Returns the certificate of a node, with its key and the CA's certificate. Makes the certificate if it does not

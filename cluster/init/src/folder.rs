@@ -116,10 +116,11 @@ fn check_unrevoked(known: &[Listed], identity: &Identity, machine: &str) -> anyh
     } else {
         String::new()
     };
+    let scope = if role == Role::Operator { " --scope backup" } else { "" };
     ensure!(
         has(State::Current) || !has(State::Revoked),
         "machine {machine} has the revoked certificate of {role} {name}.{replace} To use the name again, run \
-         `rowctl cert issue {role} {name}` in the cluster's folder"
+         `rowctl cert issue {role} {name}{scope}` in the cluster's folder"
     );
     Ok(())
 }
@@ -219,8 +220,13 @@ pub(super) fn write_machines(
                 }
             };
             let identity = authority.identity(role, &name)?;
-            check_unrevoked(&known, &identity, &machine.name)?;
-            let issued = authority.issue(&identity, &[], DAYS)?;
+            // A machine with a new node succeeds the one whose certificates were revoked, and gets new keys.
+            let is_successor = machine.runs.contains(&Service::Node)
+                && certs::machine::is_new_node(&known, &machine.node.to_string());
+            if !is_successor {
+                check_unrevoked(&known, &identity, &machine.name)?;
+            }
+            let issued = authority.provide(&identity)?;
             add(&format!("tls/{role}.crt"), read(&issued.cert)?);
             add(&format!("tls/{role}.key"), read(&issued.key)?);
         }

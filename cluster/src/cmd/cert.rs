@@ -1,12 +1,14 @@
 //! `rowctl cert`: certificates for a cluster whose owner has no CA.
 
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
 use rowlock_cluster_admin::certs::folder::{self, Shown};
 use rowlock_cluster_admin::certs::{CA_DAYS, DAYS};
+use rowlock_cluster_admin::nodes::advice;
 use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::usage;
 use rowlock_cluster_base::table::{row, table};
-use rowlock_tls::Role;
+use rowlock_tls::{Role, Scope};
 
 use crate::cmd::output::Output;
 
@@ -17,7 +19,8 @@ const RENEWED: &str = "Replace the files that the process uses with the new ones
 
 #[derive(Clone, Debug, clap::Args)]
 pub struct Args {
-    /// Folder of the CA and its certificates [default: certs, or a playground's with --data].
+    /// Folder of the CA and its certificates [default: that of --context or --data; else certs, if it exists; else that
+    /// of the current context].
     #[arg(long = "certs", visible_alias = "dir", global = true)]
     dir: Option<PathBuf>,
     #[command(subcommand)]
@@ -44,6 +47,9 @@ enum Action {
         role: Role,
         /// The holder's name in logs. For a node, use its id, so that the certificate is refused once the node is removed.
         name: String,
+        /// Restrict an operator's certificate. With `backup`, it can make backups and archive the log, and change nothing.
+        #[arg(long, value_parser = parse_scope)]
+        scope: Option<Scope>,
         /// Subject alternative names, for tools that verify host names. Rowlock itself checks only the role.
         #[arg(long = "host")]
         hosts: Vec<String>,
@@ -51,10 +57,11 @@ enum Action {
         #[arg(long, default_value_t = DAYS, value_parser = clap::value_parser!(u32).range(1..=DAYS_MAX))]
         days: u32,
     },
-    /// Replace a certificate with a new one. The old one stays valid until it expires, or its name is revoked.
+    /// Replace a certificate with a new one. The old one stays valid until it expires, or is revoked.
     ///
-    /// Replace the files that the process uses with the new ones, keeping the old file names: a node that joined with a
-    /// token has node.crt and node.key in its data directory. Processes read their files again by themselves.
+    /// In a cluster from `rowctl cluster init`, `rowctl cluster apply` then installs it. Otherwise replace the files that
+    /// the process uses, keeping the old file names: a node that joined with a token has node.crt and node.key in its
+    /// data directory. Processes read their files again by themselves.
     Renew {
         /// node, api, operator or read-only.
         #[arg(required_unless_present = "all", requires = "name")]
@@ -62,8 +69,11 @@ enum Action {
         /// The name that the certificate was issued for.
         name: Option<String>,
         /// Renew every certificate in the folder.
-        #[arg(long, conflicts_with_all = ["role", "hosts"])]
+        #[arg(long, conflicts_with_all = ["role", "hosts", "scope"])]
         all: bool,
+        /// Restrict an operator's certificate to `backup` [default: the scope of the old one].
+        #[arg(long, value_parser = parse_scope)]
+        scope: Option<Scope>,
         /// New addresses and names, in place of the old ones.
         #[arg(long = "host")]
         hosts: Vec<String>,
@@ -71,27 +81,46 @@ enum Action {
         #[arg(long, default_value_t = DAYS, value_parser = clap::value_parser!(u32).range(1..=DAYS_MAX))]
         days: u32,
     },
-    /// Revoke all certificates that were ever issued for a name, for example after a theft.
+    /// Revoke all certificates that were ever issued for a name or a machine, for example after a theft.
     ///
-    /// Then copy ca.crt, which has the list of revoked certificates, to every node and API server. They read it by
-    /// themselves, and end the connections of whoever is on the list. A certificate that is issued for the name
-    /// afterwards is valid.
+    /// Then run `rowctl cluster apply`, or copy ca.crt to every node and API server. They read its list of revoked
+    /// certificates by themselves, and end the connections of whoever is on it. A certificate that is issued for the
+    /// name afterwards is valid.
     Revoke {
         /// node, api, operator or read-only.
-        role: Role,
+        #[arg(required_unless_present = "machine", requires = "name")]
+        role: Option<Role>,
         /// The name that the certificate was issued for.
-        name: String,
+        name: Option<String>,
+        /// Revoke the certificates of a machine in the cluster file: those of its node, API server and backup service.
+        #[arg(long, value_name = "NAME", conflicts_with_all = ["role", "replaced"])]
+        machine: Option<String>,
+        /// Revoke only the certificates that a renewal has replaced. Install the new one first.
+        #[arg(long)]
+        replaced: bool,
     },
     /// Show the certificates of the folder. Exit code 1: one has expired.
     List,
 }
 
 pub fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool> {
-    let dir = match (args.dir, &context.data) {
-        (Some(dir), _) => dir,
-        (None, Some(_)) => context.directory().certs(),
-        (None, None) => context.certs(),
+    let (dir, context) = match (args.dir, &args.action) {
+        (Some(dir), _) => (dir, context.clone()),
+        // A new CA is for another cluster than the current one.
+        (None, Action::CreateCa { .. }) => (folder::named_by(context), context.clone()),
+        (None, _) => folder::find(context)?,
     };
+
+    let apply = folder::of_cluster(&dir).map(|folder| advice::apply_command(&context, &folder));
+    let after_renewal = match &apply {
+        Some(apply) => format!("To install new certificates on the machines, run: {apply}"),
+        None => RENEWED.to_owned(),
+    };
+    let after_revocation = |ca: &Path| match &apply {
+        Some(apply) => format!("The machines learn of this with: {apply}"),
+        None => format!("Copy {} to every node and API server", ca.display()),
+    };
+
     match args.action {
         Action::CreateCa { cluster, days } => {
             output.show(&folder::create_ca(&dir, cluster, days)?, |made| {
@@ -99,23 +128,36 @@ pub fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool
                 format!("{}: {what}. Nodes need --cluster {}", made.ca.display(), made.cluster)
             })?;
         }
-        Action::Issue { role, name, hosts, days } => {
-            output.show(&folder::issue(&dir, role, &name, &hosts, days)?, describe)?;
+        Action::Issue { role, name, scope, hosts, days } => {
+            output.show(&folder::issue(&dir, role, &name, scope, &hosts, days)?, describe)?;
         }
-        Action::Renew { role: Some(role), name: Some(name), all: _, hosts, days } => {
-            output.show(&folder::renew(&dir, role, &name, &hosts, days)?, describe)?;
-            output.note(RENEWED);
+        Action::Renew { role: Some(role), name: Some(name), all: _, scope, hosts, days } => {
+            output.show(&folder::renew(&dir, role, &name, scope, &hosts, days)?, describe)?;
+            output.note(&after_renewal);
         }
         Action::Renew { days, .. } => {
             folder::renew_all(&dir, days, |shown| output.show(shown, describe))?;
-            output.note(RENEWED);
+            output.note(&after_renewal);
         }
-        Action::Revoke { role, name } => {
-            output.show(&folder::revoke(&dir, role, &name)?, |it| {
-                let ca = it.ca.display();
-                format!("{}: revoked, with all its earlier certificates. Copy {ca} to every node and API server", it.revoked)
+        Action::Revoke { machine: Some(machine), .. } => {
+            output.show(&folder::revoke_machine(&dir, &machine)?, |it| {
+                let (names, next) = (it.identities.join(", "), after_revocation(&it.ca));
+                format!("{names}: revoked, with all their earlier certificates. {next}")
             })?;
         }
+        Action::Revoke { role: Some(role), name: Some(name), replaced: true, .. } => {
+            output.show(&folder::revoke_replaced(&dir, role, &name)?, |it| {
+                let next = after_revocation(&it.ca);
+                format!("{}: only its newest certificate is valid. {next}", it.revoked)
+            })?;
+        }
+        Action::Revoke { role: Some(role), name: Some(name), replaced: false, .. } => {
+            output.show(&folder::revoke(&dir, role, &name)?, |it| {
+                let next = after_revocation(&it.ca);
+                format!("{}: revoked, with all its earlier certificates. {next}", it.revoked)
+            })?;
+        }
+        Action::Revoke { .. } => usage!("give a role and a name, or --machine"),
         Action::List => {
             let shown = folder::list(&dir)?;
             if shown.is_empty() {
@@ -127,7 +169,7 @@ pub fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool
             output.show(&shown, |shown| {
                 let rows = shown.iter().map(|it| {
                     row![
-                        it.role.unwrap_or(""),
+                        it.role.unwrap_or("").to_owned() + &restriction(it),
                         it.name,
                         it.state,
                         it.expires,
@@ -145,5 +187,14 @@ pub fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool
 fn describe(shown: &Shown) -> String {
     let what = if shown.new == Some(true) { "created" } else { "already exists" };
     let key = shown.key.as_ref().map_or_else(String::new, |key| format!(" and {}", key.display()));
-    format!("{}{key}: {what}, valid until {}", shown.certificate.display(), shown.expires)
+    let (file, restriction) = (shown.certificate.display(), restriction(shown));
+    format!("{file}{key}: {what}{restriction}, valid until {}", shown.expires)
+}
+
+fn restriction(shown: &Shown) -> String {
+    shown.scope.map_or_else(String::new, |scope| format!(" (scope {scope})"))
+}
+
+fn parse_scope(text: &str) -> Result<Scope, &'static str> {
+    if text == "backup" { Ok(Scope::Backup) } else { Err("the only scope is backup") }
 }

@@ -3,6 +3,7 @@
 use std::path::PathBuf;
 
 use rowlock_cluster_admin::diagnosis::printable;
+use rowlock_cluster_admin::nodes::departure::{self, Fate};
 use rowlock_cluster_admin::nodes::{self, Expected, Node};
 use rowlock_cluster_admin::repair::{self, Outcome};
 use rowlock_cluster_admin::{accept_loss, maintenance};
@@ -68,7 +69,7 @@ enum Action {
     /// Take a node that was drained out of the cluster. Then stop it, and delete its data.
     ///
     /// A node that never ran needs no drain. The nodes refuse its certificate from now on, and it is revoked if the
-    /// cluster's CA is on this machine.
+    /// cluster's CA is on this machine. The other certificates of its machine stay valid.
     Remove {
         /// The node's id, as `rowctl node list` shows it.
         node: u64,
@@ -84,6 +85,9 @@ enum Action {
     /// The new node has an id of its own, also on the same machine, and gets a copy of everything that the lost one
     /// had. If the old disk comes back, don't start a node on it: the others refuse it. Its certificate is revoked if the
     /// cluster's CA is on this machine.
+    ///
+    /// In a cluster from `rowctl cluster init`, the machine's other certificates are revoked too, unless the machine or
+    /// its API server still answers.
     Replace {
         /// The node's id, as `rowctl node list` shows it.
         node: u64,
@@ -92,6 +96,12 @@ enum Action {
         /// Folder of the CA [default: certs, or a playground's with --data].
         #[arg(long, value_name = "DIR")]
         certs: Option<PathBuf>,
+        /// Revoke all certificates of the node's machine, even if something answers at its address.
+        #[arg(long)]
+        machine_lost: bool,
+        /// Leave the machine's other certificates valid, even if it does not answer.
+        #[arg(long, conflicts_with = "machine_lost")]
+        keep_machine: bool,
     },
     /// Rebuild a damaged node from the other replicas, and wait until that is done.
     ///
@@ -142,9 +152,15 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
             }
         }
         Action::Add { addr } => output.show(&nodes::add(context, &addr).await?, how_to_start)?,
-        Action::Replace { node, addr, certs } => {
+        Action::Replace { node, addr, certs, machine_lost, keep_machine } => {
             output.show(&nodes::replace(context, node, addr).await?, how_to_start)?;
-            nodes::revoke(context, certs.as_deref(), node)?;
+
+            let fate = match (machine_lost, keep_machine) {
+                (true, _) => Fate::Lost,
+                (false, true) => Fate::Kept,
+                (false, false) => Fate::Unknown,
+            };
+            Box::pin(departure::revoke(context, certs.as_deref(), node, fate)).await?;
         }
         Action::JoinToken { node, certs, to } => {
             let made = nodes::write_join_token(context, node, certs.as_deref(), to).await?;
@@ -178,11 +194,15 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
             let warning = format!("once removed, node {node} can't return with its id or its data");
             context.reporter.confirm(&warning, &format!("Remove node {node}?"), yes)?;
             nodes::remove(context, node).await?;
-            say(
-                node,
-                format!("node {node} is not part of the cluster: stop it, and delete its data"),
-            )?;
-            nodes::revoke(context, certs.as_deref(), node)?;
+
+            let next = match nodes::apply_command(context) {
+                Some(apply) => {
+                    format!("take it out of the cluster file, run `{apply}`, and delete its data")
+                }
+                None => "stop it, and delete its data".to_owned(),
+            };
+            say(node, format!("node {node} is not part of the cluster: {next}"))?;
+            Box::pin(departure::revoke(context, certs.as_deref(), node, Fate::Kept)).await?;
         }
         Action::Repair(args) => {
             let start = async || start::restart_own_node(context, args.node).await;
@@ -251,7 +271,15 @@ fn text_of_repaired(&Repaired { node, outcome }: &Repaired) -> String {
 }
 
 fn how_to_start(expected: &Expected) -> String {
-    let Expected { node, addr, token, start, .. } = expected;
+    let Expected { node, addr, token, start, apply, .. } = expected;
+    if let Some(apply) = apply {
+        let zone = if expected.has_zones { " and a `zone`" } else { "" };
+        return format!(
+            "Node {node} is expected at {addr}. In the cluster file, give its machine `node = {node}`{zone}. Then \
+             install and start it:\n\n  {apply}"
+        );
+    }
+
     let zone = if expected.has_zones {
         "\n\nAdd --zone NAME, since the other nodes have zones."
     } else {

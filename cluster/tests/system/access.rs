@@ -5,10 +5,11 @@ use std::path::{Path, PathBuf};
 use std::process::Command;
 use std::time::Duration;
 
-use rowlock_client::types::ShardId;
+use rowlock_client::types::{ErrorCode, ShardId};
 use rowlock_client::{CLUSTER, Client, Config, ConnectError, key};
 use rowlock_cluster_admin::certs::{Authority, Issued};
 use rowlock_proto::v1;
+use rowlock_proto::v1::backup_client::BackupClient;
 use rowlock_proto::v1::change_request::Change;
 use rowlock_proto::v1::cluster_client::ClusterClient;
 use rowlock_proto::v1::members_client::MembersClient;
@@ -104,6 +105,51 @@ async fn unauthenticated_callers_are_refused_and_roles_are_enforced() {
     let mut node = ClusterClient::new(place.channel(&read_only).await);
     assert!(node.status(v1::StatusRequest {}).await.is_ok());
     assert!(node.stop(v1::StopRequest {}).await.is_err());
+}
+
+#[tokio::test]
+async fn backup_certificate_makes_backups_and_changes_nothing() {
+    let place = start();
+    let cluster = &place.cluster;
+    cluster.json("cert issue operator saver --scope backup");
+    let saver = Rowctl::at(&cluster.dir, &place.grpc)
+        .with_certificate("playground/certs", "operator-saver");
+
+    // Some of these calls may fail without failing their command, so the node's log is the judge.
+    saver.spawn("backup run saved").ready(|it| it.stderr.contains("made a backup"));
+    for line in [
+        "create saved --add",
+        "archive saved --once",
+        "merge saved",
+        "prune saved --keep-last 1",
+        "archive saved --forget",
+        "create survivor --from-survivor",
+    ] {
+        saver.json(&format!("backup {line}"));
+    }
+    place.logged(&["audit", "operator/saver", "Backup/SaveSurvivor", "done"]);
+    assert!(!cluster.log(1).contains("call refused"), "{}", cluster.log(1));
+
+    for line in ["node drain 1", "node remove 1", "node compact 1"] {
+        saver.run(line).exits(1).notes("scope backup");
+    }
+
+    let authority = Authority::open(&place.certs).unwrap();
+    let identity = authority.identity(Role::Operator, "saver").unwrap();
+    let issued = authority.current(&identity).unwrap().unwrap();
+
+    // The backups of a restored cluster ask where it came from, with the call that begins a restore.
+    let claim = v1::ClaimRestoreRequest { backup: Some(v1::BackupOrigin::default()) };
+    let mut node = BackupClient::new(place.channel(&issued).await);
+    assert_eq!(node.claim_restore(claim).await.unwrap_err().code(), Code::PermissionDenied);
+    let asked = node.claim_restore(v1::ClaimRestoreRequest::default()).await;
+    assert_eq!(asked.unwrap().into_inner().backup, None);
+
+    let config = Config { endpoints: vec![place.grpc.clone()], ..Config::default() };
+    let client = Client::connect_with(config, Some(place.tls(&issued))).await.unwrap();
+    let held = client.hold(key::event_id(), &[0], CLUSTER, key::request_key()).await;
+    assert_eq!(held.unwrap_err().code(), Some(ErrorCode::NotAllowed));
+    assert_eq!(client.events().await.unwrap_err().code(), Some(ErrorCode::NotAllowed));
 }
 
 #[tokio::test]

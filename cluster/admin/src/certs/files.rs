@@ -7,9 +7,12 @@ use std::path::{Path, PathBuf};
 use anyhow::Context as _;
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
+use rcgen::KeyPair;
 use rowlock_tls::Certificate;
-use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
+use rustls::pki_types::{CertificateDer, CertificateRevocationListDer, PrivateKeyDer};
+use x509_cert::crl::CertificateList;
+use x509_cert::der::Decode as _;
 
 const PEM_LINE: usize = 64;
 
@@ -71,6 +74,28 @@ pub(super) fn read(path: &Path) -> anyhow::Result<Certificate> {
     let der = CertificateDer::from_pem_file(path)
         .map_err(|error| anyhow::anyhow!("read {}: {error}", path.display()))?;
     Certificate::read(&der).with_context(|| format!("read {}", path.display()))
+}
+
+/// Returns the public half of the key in a file. `None` if the file is missing, or has another kind of key than ours.
+pub(super) fn public_half(key: &Path) -> Option<Vec<u8>> {
+    let key = PrivateKeyDer::from_pem_file(key).ok()?;
+    Some(KeyPair::try_from(&key).ok()?.public_key_raw().to_vec())
+}
+
+/// Returns true if the first certificate of a file is for this public key.
+pub(super) fn certifies(cert: &Path, public_key: &[u8]) -> bool {
+    let Ok(der) = CertificateDer::from_pem_file(cert) else { return false };
+    let Ok(certificate) = x509_cert::Certificate::from_der(&der) else { return false };
+    certificate.tbs_certificate.subject_public_key_info.subject_public_key.raw_bytes() == public_key
+}
+
+/// Returns the serial numbers in the revocation lists of a CA's file. A damaged list has none.
+pub(super) fn revoked_serials(ca_text: &str) -> Vec<Vec<u8>> {
+    let sections = CertificateRevocationListDer::pem_slice_iter(ca_text.as_bytes()).flatten();
+    let lists = sections.filter_map(|der| CertificateList::from_der(&der).ok());
+    let revoked =
+        lists.flat_map(|list| list.tbs_cert_list.revoked_certificates.unwrap_or_default());
+    revoked.map(|it| it.serial_number.as_bytes().to_vec()).collect()
 }
 
 /// Returns every certificate in a folder, by name. A missing folder has none.

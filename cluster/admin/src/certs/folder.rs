@@ -2,20 +2,27 @@
 
 use std::path::{Path, PathBuf};
 
-use rowlock_cluster_base::error::Usage;
-use rowlock_tls::{Certificate, Role};
+use rowlock_cluster_base::context::inventory::Folder;
+use rowlock_cluster_base::context::{Context, Flags, Sources};
+use rowlock_cluster_base::error::{Usage, usage};
+use rowlock_tls::{Certificate, Role, Scope};
 use serde::Serialize;
 
-use crate::certs::{self, Authority, Issued, State};
+use crate::certs::machine::Machine;
+use crate::certs::{self, Authority, Issued, State, ca_cert};
 
 /// Remaining validity from which `list` says that a certificate expires soon, and the alert fires.
-const SOON_S: i64 = 30 * 24 * 60 * 60;
+pub const SOON_S: i64 = 30 * 24 * 60 * 60;
+/// The folder of a command that names none, and has no context.
+const DEFAULT_DIR: &str = "certs";
 
 #[derive(Debug, Serialize)]
 pub struct Shown {
     pub role: Option<&'static str>,
     pub name: String,
     pub cluster: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub scope: Option<&'static str>,
     pub state: &'static str,
     #[serde(skip)]
     pub has_expired: bool,
@@ -40,12 +47,13 @@ impl Shown {
             1..SOON_S => "ends soon",
             SOON_S.. => "good",
         };
-        let Certificate { identity, subject, expires, hosts, .. } = certificate;
+        let Certificate { identity, scope, subject, expires, hosts, .. } = certificate;
         let identity = identity.ok();
         Self {
             role: identity.as_ref().map(|it| it.role().as_str()),
             name: identity.as_ref().map_or(subject, |it| it.name().to_owned()),
             cluster: identity.map(|it| it.cluster().to_owned()),
+            scope: scope.name(),
             state,
             has_expired,
             expires,
@@ -77,6 +85,78 @@ pub struct Revoked {
     pub ca: PathBuf,
 }
 
+#[derive(Debug, Serialize)]
+pub struct RevokedMachine {
+    pub machine: String,
+    /// The names in its certificates.
+    pub identities: Vec<String>,
+    pub ca: PathBuf,
+}
+
+/// Returns the folder of the CA that a command's flags mean.
+pub fn named_by(context: &Context) -> PathBuf {
+    match context.data {
+        Some(_) => context.directory().certs(),
+        None => context.certs(),
+    }
+}
+
+/// Finds the CA of a command without `--certs`, and returns it with the context that leads to it.
+///
+/// Flags come first, and then a folder `certs` in the working directory. So a script that has made its own CA never
+/// works on another because somebody has selected a context.
+pub fn find(context: &Context) -> anyhow::Result<(PathBuf, Context)> {
+    if context.named.is_some() || context.data.is_some() || Path::new(DEFAULT_DIR).exists() {
+        return Ok((named_by(context), context.clone()));
+    }
+
+    let tls = context.tls.clone();
+    let flags = Flags {
+        endpoints: context.endpoints.clone(),
+        tls_ca: tls.as_ref().map(|it| it.ca.clone()),
+        tls_cert: tls.as_ref().map(|it| it.cert.clone()),
+        tls_key: tls.map(|it| it.key),
+        ..Flags::default()
+    };
+    let implied = flags.choose(Sources::CurrentContext, context.reporter)?;
+
+    let dir = of_context(&implied);
+    if !ca_cert(&dir).exists() {
+        return Ok((DEFAULT_DIR.into(), context.clone()));
+    }
+    context.reporter.note(&format!("using the CA in {}", dir.display()));
+    Ok((dir, implied))
+}
+
+/// Returns the folder of the CA of the cluster that a context reaches.
+pub fn of_context(context: &Context) -> PathBuf {
+    if context.endpoints.is_empty() {
+        return context.directory().certs();
+    }
+    match context.folder() {
+        Ok(Some(folder)) if context.named.is_none() && !Path::new(DEFAULT_DIR).exists() => {
+            folder.dir.join("certs")
+        }
+        Ok(_) | Err(_) => context.certs(),
+    }
+}
+
+/// Returns the cluster's folder, if `rowctl cluster init` has made the CA in `dir`.
+pub fn of_cluster(dir: &Path) -> Option<Folder> {
+    let dir = std::path::absolute(dir).ok()?;
+    // A damaged inventory must not stop a revocation, and the machines' own folders name them too.
+    Folder::of_ca(&ca_cert(&dir))
+        .unwrap_or_else(|_| Some(Folder { dir: dir.parent()?.to_owned(), inventory: None }))
+}
+
+/// Refuses a scope for a role that could use none of it.
+fn check_scope(role: Role, scope: Option<Scope>) -> Result<(), Usage> {
+    if scope.is_some() && role != Role::Operator {
+        usage!("--scope is only for the role operator");
+    }
+    Ok(())
+}
+
 /// Creates the CA of `cluster`, or of a new cluster, unless the folder has it.
 pub fn create_ca(dir: &Path, cluster: Option<String>, days: u32) -> anyhow::Result<Made> {
     let cluster = match cluster {
@@ -98,25 +178,31 @@ pub fn issue(
     dir: &Path,
     role: Role,
     name: &str,
+    scope: Option<Scope>,
     hosts: &[String],
     days: u32,
 ) -> anyhow::Result<Shown> {
+    check_scope(role, scope)?;
     let authority = Authority::open(dir)?;
-    let issued = authority.issue(&authority.identity(role, name)?, hosts, days)?;
+    let issued =
+        authority.issue_with_scope(&authority.identity(role, name)?, scope, hosts, days)?;
     Ok(issued.into())
 }
 
-/// Without `hosts`, the new certificate has those of the old one.
+/// Without `scope` or `hosts`, the new certificate has those of the old one.
 pub fn renew(
     dir: &Path,
     role: Role,
     name: &str,
+    scope: Option<Scope>,
     hosts: &[String],
     days: u32,
 ) -> anyhow::Result<Shown> {
+    check_scope(role, scope)?;
     let authority = Authority::open(dir)?;
     let hosts = (!hosts.is_empty()).then_some(hosts);
-    let issued = authority.renew(&authority.identity(role, name)?, hosts, days)?;
+    let issued =
+        authority.renew_with_scope(&authority.identity(role, name)?, scope, hosts, days)?;
     Ok(issued.into())
 }
 
@@ -139,6 +225,42 @@ pub fn revoke(dir: &Path, role: Role, name: &str) -> anyhow::Result<Revoked> {
     let identity = authority.identity(role, name)?;
     let ca = authority.revoke(&identity)?;
     Ok(Revoked { revoked: identity.to_string(), ca })
+}
+
+/// Revokes the certificates of a name that were replaced. The operator vouches that the current one is installed.
+pub fn revoke_replaced(dir: &Path, role: Role, name: &str) -> anyhow::Result<Revoked> {
+    let authority = Authority::open(dir)?;
+    let identity = authority.identity(role, name)?;
+    let current = authority.require_current(&identity)?;
+
+    authority.revoke_replaced(&identity, &current.certificate.serial)?;
+    Ok(Revoked { revoked: identity.to_string(), ca: ca_cert(dir) })
+}
+
+pub fn revoke_machine(dir: &Path, name: &str) -> anyhow::Result<RevokedMachine> {
+    let authority = Authority::open(dir)?;
+    let Some(folder) = of_cluster(dir) else {
+        usage!(
+            "{} was not made by `rowctl cluster init`, so it knows no machines: revoke each certificate by its role and \
+             name",
+            dir.display()
+        );
+    };
+
+    let machines = Machine::all_in(&folder);
+    let machine = match machines.iter().find(|it| it.name == name) {
+        Some(machine) => machine.clone(),
+        // The machine's folder may be deleted, while certificates still have its name.
+        None => Machine { name: name.to_owned(), node: None },
+    };
+    let revoked = authority.revoke_machine(&machine)?;
+    if revoked.is_empty() {
+        let names: Vec<_> = machines.iter().map(|it| it.name.as_str()).collect();
+        usage!("no machine named {name:?} has certificates: choose one of {}", names.join(", "));
+    }
+
+    let identities = revoked.iter().map(ToString::to_string).collect();
+    Ok(RevokedMachine { machine: machine.name, identities, ca: ca_cert(dir) })
 }
 
 pub fn list(dir: &Path) -> anyhow::Result<Vec<Shown>> {

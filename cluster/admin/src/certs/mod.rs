@@ -14,21 +14,23 @@
 //! - While a file is replaced, readers see either the old one or the new one.
 //! - Each step can be repeated after a crash.
 //! - Revoking a name ends all its certificates: those in the folder by their serial numbers, and all others by the
-//!   start of their validity ([`RevokedName`]). A certificate that is issued later begins later.
+//!   start of their validity ([`rowlock_tls::RevokedName`]). A certificate that is issued later begins later.
+//! - Each certificate has a new key, and no renewal removes a restriction.
 
 mod files;
 pub mod folder;
+pub mod machine;
+mod revocation;
 
 use std::collections::BTreeSet;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, bail, ensure};
 use rcgen::{
-    BasicConstraints, CertificateParams, CertificateRevocationListParams, DistinguishedName,
-    DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose,
-    RevokedCertParams, SanType, SerialNumber,
+    BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
+    Issuer, KeyPair, KeyUsagePurpose, SanType,
 };
-use rowlock_tls::{Certificate, Identity, RevokedName, Role};
+use rowlock_tls::{Certificate, Identity, Role, Scope};
 use rustls::pki_types::PrivateKeyDer;
 use rustls::pki_types::pem::PemObject as _;
 use time::OffsetDateTime;
@@ -44,8 +46,6 @@ const BACKDATED_S: i64 = 60 * 60;
 /// Prefix of the CA's name, before the id of its cluster and a number of its own. The list of revoked certificates is
 /// found by this name, so two CAs must not share it, for example while one replaces the other.
 const SUBJECT: &str = "Rowlock CA ";
-/// In `ca.crt`, the list of revoked certificates begins with this line.
-const REVOKED: &str = "-----BEGIN X509 CRL-----";
 pub const ISSUED_DIR: &str = "issued";
 const REVOKED_DIR: &str = "revoked";
 
@@ -139,7 +139,11 @@ impl Authority {
     pub fn open(dir: &Path) -> anyhow::Result<Self> {
         let path = ca_cert(dir);
         let certificate = files::read(&path).with_context(|| {
-            format!("no CA found in {}: create one with `rowctl cert create-ca`", dir.display())
+            format!(
+                "no CA found in {}: name its folder with --certs or its cluster with --context, or create one with \
+                 `rowctl cert create-ca`",
+                dir.display()
+            )
         })?;
         let common_name = certificate.subject.strip_prefix("CN=").unwrap_or_default();
         let named = common_name.strip_prefix(SUBJECT).and_then(|it| it.split(' ').next());
@@ -173,6 +177,52 @@ impl Authority {
         (self.dir.join(file("crt")), self.dir.join(file("key")))
     }
 
+    /// Returns the newest certificate of a name, unless it is revoked or its file was moved away.
+    pub fn current(&self, identity: &Identity) -> anyhow::Result<Option<Issued>> {
+        let (cert, key) = self.paths(identity);
+        if !cert.exists() {
+            return Ok(None);
+        }
+
+        self.finish_renewal(identity)?;
+        let certificate = files::read(&cert)?;
+        Ok(Some(Issued { certificate, identity: identity.clone(), cert, key, is_new: false }))
+    }
+
+    fn require_current(&self, identity: &Identity) -> anyhow::Result<Issued> {
+        self.current(identity)?.with_context(|| {
+            format!("{identity} has no certificate: create one with `rowctl cert issue`")
+        })
+    }
+
+    /// Puts the right certificate beside a key, if a renewal was interrupted after it had written the key.
+    fn finish_renewal(&self, identity: &Identity) -> anyhow::Result<()> {
+        let (cert, key) = self.paths(identity);
+        let Some(public_key) = files::public_half(&key) else { return Ok(()) };
+        if files::certifies(&cert, &public_key) {
+            return Ok(());
+        }
+
+        for Listed { path, state, .. } in self.certificates_of(identity)? {
+            if state == State::Replaced && files::certifies(&path, &public_key) {
+                return files::write(&cert, &std::fs::read_to_string(&path)?);
+            }
+        }
+        Ok(())
+    }
+
+    /// Returns all certificates that the folder has of a name, whatever their state.
+    pub fn certificates_of(&self, identity: &Identity) -> anyhow::Result<Vec<Listed>> {
+        let mut own = list(&self.dir)?;
+        own.retain(|it| it.certificate.identity.as_ref() == Ok(identity));
+        Ok(own)
+    }
+
+    /// Returns true if a name has a current or a replaced certificate.
+    pub fn has_unrevoked(&self, identity: &Identity) -> anyhow::Result<bool> {
+        Ok(self.certificates_of(identity)?.iter().any(|it| it.state != State::Revoked))
+    }
+
     /// Issues a certificate, unless the same one exists and stays valid for a while.
     pub fn issue(
         &self,
@@ -180,36 +230,74 @@ impl Authority {
         hosts: &[String],
         days: u32,
     ) -> anyhow::Result<Issued> {
-        let (cert, key) = self.paths(identity);
-        if !cert.exists() {
-            return self.make(identity, hosts, days);
+        self.issue_with_scope(identity, None, hosts, days)
+    }
+
+    /// Like [`Self::issue`]. Without a scope, a new certificate is unrestricted, and an existing one may have any.
+    pub fn issue_with_scope(
+        &self,
+        identity: &Identity,
+        scope: Option<Scope>,
+        hosts: &[String],
+        days: u32,
+    ) -> anyhow::Result<Issued> {
+        let Some(current) = self.current(identity)? else {
+            return self.make(identity, scope.unwrap_or_default(), hosts, days);
+        };
+
+        let Issued { certificate, cert, key, .. } = &current;
+        if let Some(name) = scope.filter(|it| *it != certificate.scope).and_then(Scope::name) {
+            bail!(
+                "{} already exists without that scope: replace it with `rowctl cert renew --scope {name}`",
+                cert.display()
+            );
         }
-        let certificate = files::read(&cert)?;
         let is_same = certificate.hosts == hosts && key.exists();
         if !is_same || i64::try_from(certificate.expires_unix_s)? <= now_s() {
             bail!("{} already exists: replace it with `rowctl cert renew`", cert.display());
         }
-        Ok(Issued { certificate, identity: identity.clone(), cert, key, is_new: false })
+        Ok(current)
     }
 
-    /// Makes a new key and certificate for somebody who has one. The old certificate stays valid until it expires,
-    /// or its name is revoked.
+    /// Makes a new key and certificate for somebody who has one, with the same scope. The old certificate stays valid
+    /// until it expires or is revoked.
     pub fn renew(
         &self,
         identity: &Identity,
         hosts: Option<&[String]>,
         days: u32,
     ) -> anyhow::Result<Issued> {
-        let (cert, _) = self.paths(identity);
-        let there = files::read(&cert).with_context(|| {
-            format!("{identity} has no certificate: create one with `rowctl cert issue`")
-        })?;
-        // Earlier versions kept no copy.
-        self.keep(identity, &std::fs::read_to_string(&cert)?, &there)?;
-        self.make(identity, hosts.unwrap_or(&there.hosts), days)
+        self.renew_with_scope(identity, None, hosts, days)
     }
 
-    fn make(&self, identity: &Identity, hosts: &[String], days: u32) -> anyhow::Result<Issued> {
+    /// Like [`Self::renew`], but with another scope if one is given.
+    pub fn renew_with_scope(
+        &self,
+        identity: &Identity,
+        scope: Option<Scope>,
+        hosts: Option<&[String]>,
+        days: u32,
+    ) -> anyhow::Result<Issued> {
+        let Issued { certificate: old, cert, .. } = self.require_current(identity)?;
+        let scope = scope.unwrap_or(old.scope);
+        ensure!(
+            scope != Scope::Unknown,
+            "{} has a scope that this release does not know: renew it with a newer rowctl",
+            cert.display()
+        );
+
+        // Earlier versions kept no copy.
+        self.keep(identity, &std::fs::read_to_string(&cert)?, &old)?;
+        self.make(identity, scope, hosts.unwrap_or(&old.hosts), days)
+    }
+
+    fn make(
+        &self,
+        identity: &Identity,
+        scope: Scope,
+        hosts: &[String],
+        days: u32,
+    ) -> anyhow::Result<Issued> {
         // RFC 5280 counts the last second as part of a certificate's validity.
         let wanted_s = now_s() + i64::from(days) * DAY_S - 1;
         let until_s = wanted_s.min(self.expires_unix_s);
@@ -219,6 +307,9 @@ impl Authority {
         let mut params = params(&identity.to_string(), from_s, until_s)?;
         params.subject_alt_names = CertificateParams::new(hosts)?.subject_alt_names;
         params.subject_alt_names.push(SanType::URI(identity.uri().try_into()?));
+        if let Some(uri) = scope.uri() {
+            params.subject_alt_names.push(SanType::URI(uri.try_into()?));
+        }
         params.key_usages = vec![KeyUsagePurpose::DigitalSignature];
         params.extended_key_usages = vec![ExtendedKeyUsagePurpose::ClientAuth];
         if identity.role() == Role::Node {
@@ -229,6 +320,8 @@ impl Authority {
         let (cert, key) = self.paths(identity);
         let (certificate, pem) =
             (Certificate::read(made.der())?, files::pem("CERTIFICATE", made.der()));
+
+        // The copy comes first, so that `finish_renewal` finds the certificate of any key in the folder.
         self.keep(identity, &pem, &certificate)?;
         files::write_key(&key, &pair.serialize_der())?;
         files::write(&cert, &pem)?;
@@ -245,89 +338,6 @@ impl Authority {
         let dir = self.dir.join(ISSUED_DIR);
         files::make_dir(&dir)?;
         files::write(&dir.join(file_of_copy(identity, certificate)), pem)
-    }
-
-    /// Revokes every certificate that was ever issued for `identity`. Its processes are refused once nodes and API
-    /// servers have the new `ca.crt`.
-    pub fn revoke(&self, identity: &Identity) -> anyhow::Result<PathBuf> {
-        let mut own = list(&self.dir)?;
-        own.retain(|it| it.certificate.identity.as_ref() == Ok(identity));
-        ensure!(!own.is_empty(), "{identity} has no certificate in {}", self.dir.display());
-        let (issued, revoked) = (self.dir.join(ISSUED_DIR), self.dir.join(REVOKED_DIR));
-        files::make_dir(&revoked)?;
-        for Listed { certificate, path, .. } in &own {
-            let file = file_of_copy(identity, certificate);
-            std::fs::rename(path, revoked.join(&file)).context("move the revoked certificate")?;
-            files::remove(&issued.join(file))?;
-        }
-        files::remove(&self.paths(identity).1)?;
-        let mut names = self.revoked_names()?;
-        self.add_name(&mut names, identity, u64::try_from(now_s() - BACKDATED_S)?);
-        self.add_listed_names(&mut names)?;
-        self.write_revoked(&revoked, &names)?;
-        Ok(ca_cert(&self.dir))
-    }
-
-    fn ca_text(&self) -> anyhow::Result<String> {
-        std::fs::read_to_string(ca_cert(&self.dir)).context("read the CA's certificate")
-    }
-
-    pub fn revoked_names(&self) -> anyhow::Result<Vec<RevokedName>> {
-        RevokedName::all_in(&self.ca_text()?).context("read the CA's certificate")
-    }
-
-    fn add_name(&self, names: &mut Vec<RevokedName>, identity: &Identity, begun_by_unix_s: u64) {
-        match names.iter_mut().find(|name| name.identity == *identity) {
-            Some(name) => name.begun_by_unix_s = name.begun_by_unix_s.max(begun_by_unix_s),
-            None => {
-                let (identity, issuer) = (identity.clone(), self.subject.clone());
-                names.push(RevokedName { identity, begun_by_unix_s, issuer });
-            }
-        }
-    }
-
-    /// Revokes the predecessors of each revoked certificate, which earlier versions left valid.
-    fn add_listed_names(&self, names: &mut Vec<RevokedName>) -> anyhow::Result<()> {
-        let (revoked, valid): (Vec<_>, Vec<_>) =
-            list(&self.dir)?.into_iter().partition(|it| it.state == State::Revoked);
-        for Listed { certificate, .. } in revoked {
-            let Ok(identity) = &certificate.identity else { continue };
-            // An earlier version may have issued a successor within the same second.
-            let successors =
-                valid.iter().filter(|it| it.certificate.identity == certificate.identity);
-            let before = successors.map(|it| it.certificate.begins_unix_s.saturating_sub(1));
-            self.add_name(names, identity, before.fold(certificate.begins_unix_s, u64::min));
-        }
-        Ok(())
-    }
-
-    fn write_revoked(&self, revoked: &Path, names: &[RevokedName]) -> anyhow::Result<()> {
-        let now = moment(now_s())?;
-        let revoked =
-            files::certificates(revoked)?.into_iter().map(|(_, certificate)| RevokedCertParams {
-                serial_number: SerialNumber::from_slice(&certificate.serial),
-                revocation_time: now,
-                reason_code: None,
-                invalidity_date: None,
-            });
-        let list = CertificateRevocationListParams {
-            this_update: now,
-            // No regular update is due: processes read the list from a file, which says by itself whether it is the
-            // newest.
-            next_update: moment(self.expires_unix_s.max(now_s() + DAY_S))?,
-            crl_number: SerialNumber::from(u64::try_from(now_s())?),
-            issuing_distribution_point: None,
-            revoked_certs: revoked.collect(),
-            key_identifier_method: KeyIdMethod::Sha256,
-        };
-        let list = list.signed_by(&self.issuer)?;
-        let before = self.ca_text()?;
-        let authorities = before.split(REVOKED).next().unwrap_or_default().lines();
-        let authorities = authorities.filter(|line| !RevokedName::is_line(line)).map(str::to_owned);
-        // The names come before the list: earlier versions keep that part when they replace the list.
-        let lines: Vec<_> = authorities.chain(names.iter().map(RevokedName::to_string)).collect();
-        let text = format!("{}\n{}", lines.join("\n"), files::pem("X509 CRL", list.der()));
-        files::write(&ca_cert(&self.dir), &text)
     }
 }
 

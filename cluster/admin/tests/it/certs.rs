@@ -8,9 +8,9 @@ use rowlock_cluster_admin::certs::{
 };
 use rowlock_tls::{Files, Identity, RevokedName, Role, Tls};
 
-const CLUSTER: &str = "000102030405060708090a0b0c0d0e0f";
+pub(crate) const CLUSTER: &str = "000102030405060708090a0b0c0d0e0f";
 
-fn open(dir: &Path, issued: &Issued) -> Result<Tls, rowlock_tls::Error> {
+pub(crate) fn open(dir: &Path, issued: &Issued) -> Result<Tls, rowlock_tls::Error> {
     let (cert, key) = (issued.cert.clone(), issued.key.clone());
     Tls::open(Files { ca: ca_cert(dir), cert, key })
 }
@@ -53,7 +53,7 @@ fn issued_certificate_is_valid_until_revoked() {
 }
 
 /// Copies a certificate and its key, as a thief does.
-fn steal(issued: Issued, to: &Path) -> Issued {
+pub(crate) fn steal(issued: Issued, to: &Path) -> Issued {
     let file = |ending| to.join(hex::encode(&issued.certificate.serial)).with_extension(ending);
     let (cert, key) = (file("crt"), file("key"));
     std::fs::copy(&issued.cert, &cert).unwrap();
@@ -61,11 +61,11 @@ fn steal(issued: Issued, to: &Path) -> Issued {
     Issued { cert, key, ..issued }
 }
 
-fn is_revoked(dir: &Path, issued: &Issued) -> bool {
+pub(crate) fn is_revoked(dir: &Path, issued: &Issued) -> bool {
     open(dir, issued).is_err_and(|error| error.to_string().contains("was revoked"))
 }
 
-fn states(dir: &Path, identity: &Identity) -> Vec<State> {
+pub(crate) fn states(dir: &Path, identity: &Identity) -> Vec<State> {
     let own = list(dir).unwrap().into_iter();
     own.filter(|it| it.certificate.identity.as_ref() == Ok(identity)).map(|it| it.state).collect()
 }

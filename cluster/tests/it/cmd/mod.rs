@@ -1,5 +1,6 @@
 //! Tests of `src/cmd`.
 
+mod cert;
 mod clock;
 #[path = "../../../admin/tests/it/fixture.rs"]
 mod fixture;

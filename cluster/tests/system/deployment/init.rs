@@ -153,7 +153,11 @@ fn replace_third_node(mut site: Site, file: &str) {
     const UNIT: &str = "rowlock-node-c.service";
     site.services.retain(|(unit, _)| unit != UNIT);
     site.host.write_cluster_file(&file.replace("name = \"c\"", "name = 'c'\nnode = 4"));
-    eventually(|| site.host.run("rowctl node replace 3"), Output::is_success);
+    // The machine still answers, so its backup service keeps its certificate.
+    eventually(|| site.host.run("rowctl node replace 3"), Output::is_success)
+        .says("rowctl cluster apply --context shop")
+        .notes("Revoked: node/3.")
+        .notes("rowctl cert revoke --machine c --context shop");
     site.host
         .run("rm -r var/machine-c; rowctl cluster init --dir restored; restored/machines/c/install")
         .exits(0);

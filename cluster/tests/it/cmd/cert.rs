@@ -1,0 +1,76 @@
+//! Tests of `src/cmd/cert.rs`. No cluster runs.
+
+use crate::support::host::{Host, manual};
+
+const APPLY: &str = "rowctl cluster apply --context shop";
+
+fn cluster_file() -> String {
+    let example = manual("A cluster with systemd", "toml");
+    example.replace("10.0.0.", "127.0.0.").replace("//…", "//localhost").replace('…', "secret")
+}
+
+/// Returns a host whose current context has a folder.
+fn initialised() -> Host {
+    let host = Host::new();
+    host.write_cluster_file(&cluster_file());
+    host.run("rowctl cluster init").exits(0);
+    host
+}
+
+/// Returns the state and the scope of each certificate with this name.
+fn listed(host: &Host, name: &str) -> Vec<String> {
+    let all = host.run("rowctl cert list --output json").json();
+    let own = all.as_array().unwrap().iter().filter(|it| it["name"] == name);
+    own.map(|it| {
+        format!("{} {}", it["state"].as_str().unwrap(), it["scope"].as_str().unwrap_or("-"))
+    })
+    .collect()
+}
+
+#[test]
+fn current_context_names_the_ca_unless_the_working_directory_has_one() {
+    let host = initialised();
+    host.run("cd home; rowctl cert renew node 2").exits(0).notes(APPLY);
+    host.run("rowctl cert revoke node 2").exits(0).says(APPLY);
+    host.run("rowctl cert renew node 1 --certs shop/certs").exits(0).notes("cluster apply --dir");
+
+    host.run("rowctl cert create-ca; rowctl cert issue api own").exits(0);
+    assert!(host.path("certs/api-own.crt").exists());
+    host.run("rowctl cert renew api own").exits(0).notes("Replace the files");
+    host.run("rowctl cert revoke api own").exits(0).says("Copy certs/ca.crt");
+    host.run("rowctl cert revoke --machine c").exits(2).notes("knows no machines");
+}
+
+#[test]
+fn successor_of_a_revoked_machine_gets_new_keys() {
+    let host = initialised();
+    let key = || host.read("shop/machines/c/config/tls/operator.key");
+    let lost_key = key();
+    assert_eq!(listed(&host, "backup-c"), ["good backup"]);
+
+    host.run("rowctl cert revoke --machine d").exits(2).notes("a, b, c");
+    host.run("rowctl cert revoke --machine c")
+        .exits(0)
+        .says("node/3, operator/backup-c")
+        .says(APPLY);
+    host.run("rowctl cluster init").exits(1).notes("revoked");
+
+    host.write_cluster_file(&cluster_file().replace("name = \"c\"", "name = 'c', node = 4"));
+    host.run("rowctl cluster init").exits(0);
+    assert_ne!(key(), lost_key);
+    assert_eq!(listed(&host, "backup-c"), ["good backup", "revoked backup"]);
+}
+
+#[test]
+fn operators_certificate_is_restricted_by_a_renewal_and_a_revocation() {
+    let host = Host::new();
+    host.run("rowctl cert create-ca; rowctl cert issue operator saver").exits(0);
+    host.run("rowctl cert issue api saver --scope backup").exits(2).notes("role operator");
+    host.run("rowctl cert issue operator saver --scope all").exits(2).notes("only scope");
+    host.run("rowctl cert issue operator saver --scope backup").exits(1).notes("renew --scope");
+
+    host.run("rowctl cert renew operator saver --scope backup").exits(0).says("scope backup");
+    assert_eq!(listed(&host, "saver"), ["good backup", "replaced -"]);
+    host.run("rowctl cert revoke operator saver --replaced; rowctl cert renew --all").exits(0);
+    assert_eq!(listed(&host, "saver"), ["good backup", "replaced backup", "revoked -"]);
+}
