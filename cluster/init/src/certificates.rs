@@ -59,10 +59,11 @@ pub(super) fn check_unrevoked(
     } else {
         String::new()
     };
+    let scope = if role == Role::Operator { " --scope backup" } else { "" };
     ensure!(
         has(State::Current) || !has(State::Revoked),
         "machine {} has the revoked certificate of {role} {name}.{replace} To use the name again, run \
-         `rowctl cert issue {role} {name}` in the cluster's folder",
+         `rowctl cert issue {role} {name}{scope}` in the cluster's folder",
         machine.name
     );
     Ok(())
@@ -86,7 +87,7 @@ pub(super) fn issue<'a>(
     let mut identities: Vec<_> = identities.into_iter().collect();
     identities.sort_by_key(|it| it.role() == Role::Node);
     for identity in identities {
-        authority.issue(identity, &[], DAYS)?;
+        authority.provide(identity)?;
     }
     Ok(())
 }
