@@ -3,6 +3,7 @@
 use std::path::{Path, PathBuf};
 
 use anyhow::ensure;
+use rowlock_cluster_admin::certs::machine::is_new_node;
 use rowlock_cluster_admin::certs::{Authority, CA_DAYS, DAYS, Listed, State};
 use rowlock_tls::{Identity, Role};
 
@@ -42,11 +43,8 @@ pub(super) fn check_unrevoked(
     machine: &Machine,
 ) -> anyhow::Result<()> {
     // A machine with a new node succeeds the one whose certificates were revoked, and gets new keys.
-    if machine.runs.contains(&Service::Node) {
-        let node = identity_of(identity.cluster(), machine, Service::Node)?;
-        if known.iter().all(|it| it.certificate.identity.as_ref() != Ok(&node)) {
-            return Ok(());
-        }
+    if machine.runs.contains(&Service::Node) && is_new_node(known, &machine.node.to_string()) {
+        return Ok(());
     }
 
     let has = |state: State| {

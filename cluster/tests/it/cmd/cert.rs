@@ -6,7 +6,10 @@ const APPLY: &str = "rowctl cluster apply --context shop";
 
 fn cluster_file() -> String {
     let example = manual("A cluster with systemd", "toml");
-    example.replace("10.0.0.", "127.0.0.").replace("//…", "//localhost").replace('…', "secret")
+    example
+        .replace("10.0.0.", "127.0.0.")
+        .replace("https://…", crate::support::mock_store::empty())
+        .replace('…', "secret")
 }
 
 /// Returns a host whose current context has a folder.

@@ -160,9 +160,7 @@ fn replace_third_node(mut site: Site, file: &str) {
         .says("rowctl cluster apply --context shop")
         .notes("Revoked: node/3.")
         .notes("rowctl cert revoke --machine c --context shop");
-    site.host
-        .run("rm -r var/machine-c; rowctl cluster init; restored/machines/c/install")
-        .exits(0);
+    site.host.run("rm -r var/machine-c; rowctl cluster init; restored/machines/c/install").exits(0);
     site.host.start(UNIT, "").ready(|_| site.host.run("rowctl status").is_success());
 }
 
