@@ -6810,6 +6810,11 @@ pub struct StatusReply {
     /// The program was compiled without most optimisations. Earlier programs don't send the field.
     #[prost(bool, tag = "18")]
     pub is_development_build: bool,
+    /// The cluster that was restored from this one's backups, and their location. Empty if the node knows of none.
+    #[prost(string, tag = "40")]
+    pub successor: ::prost::alloc::string::String,
+    #[prost(string, tag = "41")]
+    pub successor_location: ::prost::alloc::string::String,
 }
 /// A node is suspended if its store may lack writes that it acknowledged, or has a history that other nodes contradict.
 /// It then leaves the store closed, and answers only administrators.
@@ -13124,6 +13129,81 @@ pub struct ApiServer {
     /// Only in announcements, from release 0.3.0 on.
     #[prost(message, optional, tag = "8")]
     pub fleet: ::core::option::Option<FleetRequest>,
+    /// Absent if the server or the node is of release 0.2.0.
+    #[prost(message, optional, tag = "9")]
+    pub health: ::core::option::Option<ApiServerHealth>,
+}
+/// An API server's own view of whether it can sell.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct ApiServerHealth {
+    /// The result of its `/readyz`.
+    #[prost(enumeration = "api_server_health::Readiness", tag = "1")]
+    pub readiness: i32,
+    /// Payment providers that it does not call now, because their last calls got no answer.
+    #[prost(string, repeated, tag = "2")]
+    pub down_providers: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Time for which all its calls to one payment provider have failed.
+    #[prost(uint64, tag = "3")]
+    pub payments_failing_ms: u64,
+    /// The name in the certificate that it shows to the nodes. Empty without TLS, and then the next two fields are 0.
+    #[prost(string, tag = "4")]
+    pub certificate_name: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "5")]
+    pub certificate_expires_unix_s: u64,
+    #[prost(uint64, tag = "6")]
+    pub ca_expires_unix_s: u64,
+}
+/// Nested message and enum types in `ApiServerHealth`.
+pub mod api_server_health {
+    #[derive(
+        Clone,
+        Copy,
+        Debug,
+        PartialEq,
+        Eq,
+        Hash,
+        PartialOrd,
+        Ord,
+        ::prost::Enumeration
+    )]
+    #[repr(i32)]
+    pub enum Readiness {
+        Unknown = 0,
+        Ready = 1,
+        Stopping = 2,
+        IndexLost = 3,
+        IndexBuilding = 4,
+        /// No shard answers the server.
+        NoShard = 5,
+    }
+    impl Readiness {
+        /// String value of the enum field names used in the ProtoBuf definition.
+        ///
+        /// The values are not transformed in any way and thus are considered stable
+        /// (if the ProtoBuf definition does not change) and safe for programmatic use.
+        pub fn as_str_name(&self) -> &'static str {
+            match self {
+                Self::Unknown => "UNKNOWN",
+                Self::Ready => "READY",
+                Self::Stopping => "STOPPING",
+                Self::IndexLost => "INDEX_LOST",
+                Self::IndexBuilding => "INDEX_BUILDING",
+                Self::NoShard => "NO_SHARD",
+            }
+        }
+        /// Creates an enum from field names used in the ProtoBuf definition.
+        pub fn from_str_name(value: &str) -> ::core::option::Option<Self> {
+            match value {
+                "UNKNOWN" => Some(Self::Unknown),
+                "READY" => Some(Self::Ready),
+                "STOPPING" => Some(Self::Stopping),
+                "INDEX_LOST" => Some(Self::IndexLost),
+                "INDEX_BUILDING" => Some(Self::IndexBuilding),
+                "NO_SHARD" => Some(Self::NoShard),
+                _ => None,
+            }
+        }
+    }
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct ApiServerKey {
