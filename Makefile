@@ -1,6 +1,6 @@
 # Thin: each target is a few commands that also work without make.
 
-.PHONY: up build test tidy lint test-system check tools advisories bench jepsen package fix
+.PHONY: up build test tidy lint test-system check tools advisories bench jepsen package machines fix
 # The targets share one build folder, and each uses all cores.
 .NOTPARALLEL:
 
@@ -103,6 +103,11 @@ package:
 	.ci/tools/install build package $(OPTIMISE_TOOLS)
 	$(OPTIMISE)
 	bash scripts/package
+
+# Runs that .deb under real systemd and sshd, and upgrades from the previous release: scripts/machines/README.md.
+machines: package
+	.ci/tools/install machines
+	$(FLAGS) scripts/machines/check --package target/package/*.deb --keep-going
 
 # Repairs what the checks complain of, where a tool can.
 fix:

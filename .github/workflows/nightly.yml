@@ -29,6 +29,10 @@ jobs:
               target/jepsen/**/*.jsonl
               target/jepsen/**/*.log
               !target/jepsen/**/[0-9]*.log
+          - command: MACHINES_FOLDER=target/machines make machines
+            rights: --privileged --volume /dev:/dev
+            artifact: machines
+            files: target/machines/logs
           - command: make advisories
           - command: make package
             artifact: packages
