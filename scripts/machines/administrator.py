@@ -20,7 +20,7 @@ def package_file(kind: str) -> str:
 
 
 def install_package(machine: Machine, kind: str) -> None:
-    machine.run(f"apt-get install --yes {package_file(kind)}")
+    machine.run(f"dpkg --install {package_file(kind)}")
 
 
 def add_user_with_sudo(machine: Machine, user: str) -> None:

@@ -23,7 +23,7 @@ def prepare() -> Path:
     release = platform.freedesktop_os_release().get("VERSION_CODENAME", "")
     system = host.FOLDER / f"system-{release}-{hashlib.sha256(PACKAGES.encode()).hexdigest()[:12]}"
 
-    with host.cache_lock():
+    with host.lock("system"):
         if not system.is_dir():
             bootstrap(release, system)
     return system
@@ -44,6 +44,9 @@ def bootstrap(release: str, system: Path) -> None:
 
     for file in [*partial.glob("etc/ssh/ssh_host_*"), *partial.glob("var/cache/apt/archives/*.deb")]:
         file.unlink()
+    # Machines reach no mirror, and apt would read its lists for seconds at each installation.
+    shutil.rmtree(partial / "var/lib/apt/lists")
+    (partial / "etc/apt/sources.list").write_text("")
     # Each machine gets an id of its own when it boots.
     (partial / "etc/machine-id").write_text("")
     (partial / "var/lib/dbus/machine-id").unlink(missing_ok=True)

@@ -49,9 +49,9 @@ def describe_exit(command: str, done: subprocess.CompletedProcess[str]) -> str:
 
 
 @contextlib.contextmanager
-def cache_lock() -> Iterator[None]:
-    """Keeps two runs from making the same cached file at once."""
+def lock(name: str) -> Iterator[None]:
+    """Keeps two runs from changing the same files at once."""
     FOLDER.mkdir(parents=True, exist_ok=True)
-    with (FOLDER / "cache.lock").open("w") as lock:
-        fcntl.flock(lock, fcntl.LOCK_EX)
+    with (FOLDER / f"{name}.lock").open("w") as file:
+        fcntl.flock(file, fcntl.LOCK_EX)
         yield

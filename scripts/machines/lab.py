@@ -112,7 +112,7 @@ def running(system: Path, packages: dict[str, Package], is_kept: bool) -> Iterat
     """Yields an empty lab. A kept one outlives the block, unless that ends with an exception."""
     lab = KEPT if is_kept else Lab(LABS / str(os.getpid()))
     with contextlib.ExitStack() as clean_up:
-        with host.cache_lock():
+        with host.lock("labs"):
             remove_abandoned()
             if lab.holder():
                 raise Failure("machines are running already. End them with: scripts/machines/lab down")
@@ -123,6 +123,8 @@ def running(system: Path, packages: dict[str, Package], is_kept: bool) -> Iterat
         yield lab
         if is_kept:
             clean_up.pop_all()
+
+    # This reaps the holder. Until here, the variable has kept its input open.
     holder.poll()
 
 
@@ -136,7 +138,7 @@ def stop_undisturbed(lab: Lab) -> None:
     """Defers signals, so that a second Ctrl-C does not leave half a lab."""
     signal.pthread_sigmask(signal.SIG_BLOCK, SIGNALS)
     try:
-        with host.cache_lock():
+        with host.lock("labs"):
             lab.stop()
     finally:
         signal.pthread_sigmask(signal.SIG_UNBLOCK, SIGNALS)

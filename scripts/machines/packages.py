@@ -97,14 +97,16 @@ def cached(kind: str, source: Path, programs: Path) -> Package:
     digest = digest_of(source, programs)
     place = host.FOLDER / f"package-{kind}-{digest}"
 
-    with host.cache_lock():
+    with host.lock("packages"):
         if not place.is_dir():
             print(f"Packaging {programs}.", flush=True)
-            for outdated in host.FOLDER.glob(f"package-{kind}-*"):
+            # Another run may still need the latest package.
+            for outdated in sorted(host.FOLDER.glob(f"package-{kind}-*"), key=os.path.getmtime)[:-1]:
                 shutil.rmtree(outdated)
 
             suffix = "" if kind == "previous" else f"+git{time.strftime('%Y%m%d%H%M', time.gmtime())}.{digest}"
-            partial = place.with_suffix(".partial")
+            partial = host.FOLDER / "package.partial"
+            shutil.rmtree(partial, ignore_errors=True)
             make(source, programs, folders, release + suffix, partial)
             partial.rename(place)
 

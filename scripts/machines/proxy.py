@@ -2,8 +2,8 @@
 
 import contextlib
 import http.client
-import itertools
 import json
+import random
 import threading
 import time
 import uuid
@@ -52,7 +52,6 @@ class Proxy:
     def __init__(self) -> None:
         self.lock = threading.Lock()
         self.is_ready: dict[str, bool] = {}
-        self.turns = itertools.count()
         # Each entry is a moment at which the last ready server stopped being ready, with its answer.
         self.outages: list[str] = []
 
@@ -100,7 +99,8 @@ class Proxy:
         deadline = time.monotonic() + PATIENCE
         while True:
             if servers := [server] if server else self.ready_servers():
-                answer = exchange(servers[next(self.turns) % len(servers)], method, path, headers, content)
+                # Taken in turns, one of two servers would get all holds, and the other all payments.
+                answer = exchange(random.choice(servers), method, path, headers, content)
             else:
                 answer = Answer(503, b"no API server is ready", "the proxy")
 

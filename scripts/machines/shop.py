@@ -14,6 +14,7 @@ from compat.values import Json, JsonObject
 
 from machines import audit
 from machines.administrator import SSH_USER, install_package
+from machines.certificates import Certificate
 from machines.cluster_file import ClusterFile
 from machines.data_centre import DataCentre
 from machines.machine import SHARED, Machine
@@ -56,6 +57,8 @@ class Shop:
         """`package` is `current` or `previous`. `disks` has the mount points of data disks, by machine."""
         self.centre, self.administrator = centre, centre.administrator
         self.proxy = Proxy()
+        # A renewal leaves these valid, so they must be revoked with their machines too.
+        self.earlier_certificates: dict[str, list[Certificate]] = {}
 
         install_package(self.administrator.computer, package)
         example = self.administrator.run("rowctl cluster init --example")

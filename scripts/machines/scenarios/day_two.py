@@ -153,7 +153,8 @@ def wait_for_archive(shop: Shop) -> None:
 
 
 def renew_certificates(shop: Shop) -> None:
-    old = {it.pem for server in shop.servers() for it in certificates.installed_on(server)}
+    shop.earlier_certificates = {server.name: certificates.installed_on(server) for server in shop.servers()}
+    old = {it.pem for earlier in shop.earlier_certificates.values() for it in earlier}
 
     with without_outage(shop):
         change(shop, f"{APPLY} --renew-certificates")
@@ -239,7 +240,8 @@ def remove_machine(shop: Shop) -> None:
     """The first machine leaves. Its node founded the cluster, and is the first that contexts and settings name."""
     if len(shop.file.machines) <= 3:
         add_machine(shop)
-    server, units, retired = shop.centre.machine("a"), shop.units("a"), accepted_certificates(shop, "a")
+    server, units = shop.centre.machine("a"), shop.units("a")
+    retired = accepted_certificates(shop, "a") + shop.earlier_certificates.get("a", [])
 
     shop.file.machines.remove(shop.file.machine("a"))
     with without_outage(shop):
