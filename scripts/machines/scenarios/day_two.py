@@ -84,7 +84,7 @@ def add_machine(shop: Shop) -> None:
 
 def check_nodes(shop: Shop) -> None:
     """Checks that the cluster has exactly the nodes of the file, and that each has the replicas that it should."""
-    nodes = shop.administrator.json("rowctl node list")["nodes"]
+    nodes = shop.administrator.json("rowctl node list")
     addresses = sorted(node["addr"].rpartition(":")[0] for node in nodes)
     require(addresses == sorted(shop.addresses("node")), f"the cluster has nodes at {addresses}")
 
