@@ -138,7 +138,7 @@ async fn every_request_outlasts_four_minutes_of_faults() {
         || None,
     ];
     for fault in faults {
-        let mut first_attempts = std::collections::BTreeMap::new();
+        let mut first_attempts = BTreeMap::new();
         let bucket = bucket(Retry::LONG, move |request| {
             let name = format!("{} {}", request.method(), request.uri());
             let since = first_attempts.entry(name).or_insert_with(Instant::now);
