@@ -33,7 +33,8 @@ up: build
 
 build:
 	.ci/tools/install build
-	cargo build --locked $(PROGRAMS) -p rowlock-workspace-hack -p rowlock-raft-store -p rowlock-cluster-backup $(TEST_FEATURES)
+	cargo build --locked $(PROGRAMS) -p rowlock-workspace-hack -p rowlock-raft-store -p rowlock-cluster-backup \
+		-p rowlock-cluster-apply $(TEST_FEATURES)
 
 # Needs nothing that `make up` does not need. A library is tested if its language is installed, and always in test-system.
 test:

@@ -5,7 +5,7 @@
 //!
 //! ```text
 //!   cmd                      parses the command line, and prints results
-//!   load                     load generators
+//!   load   apply             load generators; changes to a running cluster and its machines
 //!   playground   init        a cluster of processes on this machine; the files of one on many
 //!   backup                   backups, the log archive, restores
 //!   admin   feeds   import   nodes and replicas; change feeds; venues, events and orders from files

@@ -60,8 +60,9 @@ pub(super) fn check_unrevoked(
     let scope = if role == Role::Operator { " --scope backup" } else { "" };
     ensure!(
         has(State::Current) || !has(State::Revoked),
-        "machine {} has the revoked certificate of {role} {name}.{replace} To use the name again, run \
-         `rowctl cert issue {role} {name}{scope}` in the cluster's folder",
+        "machine {0} has the revoked certificate of {role} {name}.{replace} To use the name again, run \
+         `rowctl cert issue {role} {name}{scope}` in the cluster's folder. For a successor of the machine, run \
+         `rowctl cluster apply --replace {0}`",
         machine.name
     );
     Ok(())

@@ -38,7 +38,8 @@ pub(super) fn check_same_cluster(record: &Record, file: &File, dir: &Path) -> an
             && file.shards.is_none_or(|it| it == *shards)
             && file.replicas.is_none_or(|it| it == *replicas),
         "{} has the cluster {name} with {shards} shards of {replicas} replicas, and these can't change. For a new \
-         cluster, choose another --dir, and add --restore to keep the data, or --new-cluster to begin empty",
+         cluster, choose another --dir, and add --restore to keep the data, or --new-cluster to begin empty. For \
+         more shards, follow \"More shards\" in the manual",
         dir.display()
     );
     Ok(())
@@ -114,7 +115,7 @@ fn check_node(
     let old_endpoint = known.and_then(|it| it.endpoint.as_ref()).or(founder.map(|it| &it.endpoint));
     if old_endpoint.is_some_and(|it| *it != endpoint) {
         warnings.push(format!(
-            "node {id} has moved: a running cluster needs `rowctl node set-address {id} {endpoint}`"
+            "node {id} has moved: without `rowctl cluster apply`, run `rowctl node set-address {id} {endpoint}`"
         ));
     }
     Ok(())

@@ -206,6 +206,7 @@ fn update(
         );
     }
 
+    let _lock = folder::lock(dir)?;
     let mut setup = Setup::open(file, dir, system_resolver, reporter)?;
     setup.pictures_moved = args.pictures_moved;
     let rendered = setup.write()?;

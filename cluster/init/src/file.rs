@@ -130,6 +130,9 @@ pub enum Service {
 }
 
 impl Service {
+    /// In the order of an upgrade.
+    pub const ALL: [Self; 3] = [Self::Node, Self::Api, Self::Backup];
+
     pub const fn name(self) -> &'static str {
         match self {
             Self::Node => "node",

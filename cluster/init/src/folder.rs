@@ -1,16 +1,17 @@
 //! Writes the folder of a cluster: its keys once, and the rendered files at each run.
 
-use std::fs::{self, Permissions};
+use std::fs::{self, File, Permissions, TryLockError};
 use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, ensure};
+use anyhow::{Context as _, bail, ensure};
 use rowlock_cluster_admin::certs::write_secret;
 use rowlock_cluster_backup::keys;
 use rowlock_cluster_base::context::inventory::{self, Folder};
 use rowlock_location::make_private;
 use tempfile::TempDir;
 
+use super::history::History;
 use super::plan::ClusterPlan;
 use super::render::{INSTALL, MachineFiles, Rendered};
 use super::settings::{API_KEYS, RECIPIENTS};
@@ -23,6 +24,19 @@ pub(super) const BOOTSTRAP: &str = "bootstrap";
 
 pub(super) fn of_machine(dir: &Path, machine: &str) -> PathBuf {
     dir.join("machines").join(machine)
+}
+
+/// Keeps other commands from changing a cluster's folder, until the result is dropped or this process ends.
+pub fn lock(dir: &Path) -> anyhow::Result<File> {
+    let folder = File::open(dir).with_context(|| format!("open {}", dir.display()))?;
+    match folder.try_lock() {
+        Ok(()) => Ok(folder),
+        Err(TryLockError::WouldBlock) => bail!(
+            "another rowctl is changing {}. Nothing was changed. Repeat this command when that one has ended",
+            dir.display()
+        ),
+        Err(TryLockError::Error(error)) => Err(error).with_context(|| format!("lock {}", dir.display())),
+    }
 }
 
 /// A new folder that is written beside its place, so that it appears whole or not at all.
@@ -89,8 +103,12 @@ pub(super) fn write_all(dir: &Path, rendered: &Rendered) -> anyhow::Result<()> {
     // The record comes first. In a folder of 0.2.0, the files that are replaced next are the only source of its facts.
     write(&dir.join(Folder::RECORD), &serde_json::to_string_pretty(&rendered.record)?)?;
 
+    let history = History::extend(dir, &rendered.state())?;
     for (name, files) in &rendered.machines {
-        write_machine(&of_machine(dir, name), files)?;
+        let folder = of_machine(dir, name);
+        write_machine(&folder, files)?;
+        // This comes last, so that old files never pass for those of the new state.
+        write(&folder.join(History::FILE), &history.text())?;
     }
 
     write(&dir.join(inventory::FILE_NAME), &serde_json::to_string_pretty(&rendered.inventory)?)?;
@@ -98,6 +116,31 @@ pub(super) fn write_all(dir: &Path, rendered: &Rendered) -> anyhow::Result<()> {
         write_public(&dir.join(PROMETHEUS).join(name), &text)?;
     }
     Ok(())
+}
+
+impl Rendered {
+    /// Returns true if a folder has these files, so that writing them would change nothing.
+    pub fn is_written_in(&self, dir: &Path) -> anyhow::Result<bool> {
+        let has = |path: PathBuf, text: &str| fs::read_to_string(path).is_ok_and(|it| it == text);
+        let history = History::read(dir)?;
+
+        let has_machine = |name: &str, files: &MachineFiles| {
+            let folder = of_machine(dir, name);
+            files.config.iter().all(|(name, text)| has(folder.join("config").join(name), text))
+                && files.units.iter().all(|(name, text)| has(folder.join("systemd").join(name), text))
+                && has(folder.join(INSTALL), &files.install_script)
+                && has(folder.join(History::FILE), &history.text())
+        };
+        let monitoring = prometheus::files(&self.inventory);
+        let record = serde_json::to_string_pretty(&self.record)?;
+        let inventory_text = serde_json::to_string_pretty(&self.inventory)?;
+
+        Ok(history.ends_with(&self.state())
+            && has(dir.join(Folder::RECORD), &record)
+            && has(dir.join(inventory::FILE_NAME), &inventory_text)
+            && self.machines.iter().all(|(name, files)| has_machine(name, files))
+            && monitoring.iter().all(|(name, text)| has(dir.join(PROMETHEUS).join(name), text)))
+    }
 }
 
 fn write_machine(folder: &Path, files: &MachineFiles) -> anyhow::Result<()> {

@@ -50,8 +50,10 @@ main() {
     check_prerequisites
     identify_host
     [ "$host_has" = other ] || check_node_data
+    [ "$host_has" != own ] || check_history
     [ "$host_has" != own ] || check_keys
 
+    [ "$host_has" != own ] || note_repairs
     create_user
     remove_other_units
     install_units
@@ -68,6 +70,7 @@ main() {
     else
         allow_bootstrap
     fi
+    install_mark
     install_files
 
     case "$mode" in
@@ -220,6 +223,42 @@ has_other_node() {
     [ "$last_node" != "$node" ]
 }
 
+# An older copy of the cluster's folder would bring back revoked certificates, and take newer keys away.
+check_history() {
+    mark="$(cat "$config/installed.mark" 2>/dev/null || true)"
+    [ -z "$mark" ] || grep -qsxF "$mark" history ||
+        fail "this host was last changed from a newer state of the cluster's folder. Nothing was changed." \
+            "Use the newest copy of the folder, and update it with \`rowctl cluster init\`." \
+            "Only if that copy is lost, delete $config/installed.mark"
+}
+
+# A running service may have started with a unit or a file that was changed on this host, which the hash in its
+# environment does not show. So `rowctl cluster apply` gets the names of those files, with the ids of the present runs.
+note_repairs() {
+    [ "$mode" != --no-start ] && [ -f "$config/installed.sha256" ] || return 0
+
+    repaired=''
+    for unit in $units; do
+        cmp -s "systemd/$unit" "$unit_dir/$unit" || repaired="$repaired $unit"
+    done
+    while read -r sum file; do
+        if [ -f "config/$file" ] && ! cmp -s "config/$file" "$config/$file" && ! has_sum "$file" "$sum"; then
+            repaired="$repaired $file"
+        fi
+    done <"$config/installed.sha256"
+    [ -n "$repaired" ] || return 0
+
+    runs="$(for unit in $units; do systemctl show --property InvocationID --value "$unit"; done | xargs)"
+    [ -f "$config/installed.repaired" ] || install -m 600 /dev/null "$config/installed.repaired"
+    for name in $repaired; do
+        echo "$name $runs"
+    done >>"$config/installed.repaired"
+}
+
+has_sum() {
+    echo "$2  $config/$1" | sha256sum --check --status 2>/dev/null
+}
+
 # Refuses to drop a key of the API servers, unless the file `retired-keys` has the SHA-256 of its hexadecimal digits.
 check_keys() {
     for file in token.key ticket.key webhook.key; do
@@ -350,10 +389,16 @@ allow_bootstrap() {
 remove_unused_files() {
     [ -f "$config/installed.sha256" ] || return 0
     while read -r sum file; do
-        if [ ! -e "config/$file" ] && echo "$sum  $config/$file" | sha256sum --check --status 2>/dev/null; then
+        if [ ! -e "config/$file" ] && has_sum "$file" "$sum"; then
             rm "$config/$file"
         fi
     done <"$config/installed.sha256"
+}
+
+# The mark comes before the files, so that an older folder is refused even if this installation is interrupted.
+install_mark() {
+    tail -n 1 history 2>/dev/null | install -m 600 /dev/stdin "$config/installed.mark.new"
+    mv "$config/installed.mark.new" "$config/installed.mark"
 }
 
 install_files() {

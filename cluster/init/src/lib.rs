@@ -5,6 +5,7 @@
 //! DIR/keys/                        the API servers' keys
 //! DIR/backup.key, backup.key.pub   the key of the backups
 //! DIR/cluster.json                 the record: facts that a later run must not derive anew
+//! DIR/history                      a mark for each state that the folder has had
 //! DIR/inventory.json               the machines and the backup location, for other commands
 //! DIR/prometheus/                  settings, alert rules and targets for Prometheus
 //! DIR/restore                      for a restore: the script that carries it out
@@ -29,6 +30,7 @@
 //! - A location has several histories: the script restores the one whose keys and shards the folder has.
 //! - A machine is stolen: its folder has only the keys of its own services, never those of the CA or the backups.
 //! - A folder is installed on the wrong host, or over other keys: `install` refuses. `--replace` deletes nothing.
+//! - An older copy of the folder is installed: `install` refuses, since the copy's `history` lacks the machine's mark.
 //! - Nodes lose their data, or wait for a restore: they have no `--bootstrap`, so no empty cluster begins. Only the
 //!   first installation from a folder gives it.
 
@@ -39,6 +41,7 @@ mod contexts;
 mod earlier_backups;
 mod file;
 mod folder;
+mod history;
 mod inventory;
 mod plan;
 mod prometheus;
@@ -48,6 +51,8 @@ mod restore;
 mod server_checks;
 mod settings;
 mod setup;
+mod sites;
+mod startup;
 mod units;
 mod variables;
 
@@ -57,5 +62,10 @@ pub use self::plan::{Resolver, system_resolver};
 pub use self::record::cluster_file_of;
 pub use self::render::{MachineFiles, Rendered};
 pub use self::setup::Setup;
+pub use self::sites::Site;
+pub use self::startup::Startup;
+pub use self::variables::from_text as read_variables;
+pub use self::folder::lock;
+pub use self::history::History;
 
 pub const EXAMPLE: &str = include_str!("example.toml");

@@ -13,6 +13,7 @@ use super::file::Service;
 use super::plan::{ClusterPlan, Machine};
 use super::record::Record;
 use super::settings::{API_KEYS, Attachments, RECIPIENTS, Settings};
+use super::startup::{Startup, variables_file};
 use super::{certificates, inventory};
 
 /// The name of the script in a machine's folder.
@@ -28,6 +29,20 @@ pub struct Rendered {
     pub warnings: Vec<String>,
 }
 
+impl Rendered {
+    /// Returns all that the machines get, for the folder's history.
+    pub(super) fn state(&self) -> String {
+        let mut state = String::new();
+        for (machine, files) in &self.machines {
+            state += &format!("\0{machine}\0{}", files.install_script);
+            for (name, text) in files.config.iter().chain(&files.units) {
+                state += &format!("\0{name}\0{text}");
+            }
+        }
+        state
+    }
+}
+
 /// The contents of a machine's folder.
 #[derive(Default)]
 pub struct MachineFiles {
@@ -36,6 +51,7 @@ pub struct MachineFiles {
     /// The systemd units, by name.
     pub units: BTreeMap<String, String>,
     pub install_script: String,
+    pub startups: BTreeMap<Service, Startup>,
     /// The identities in the certificates of its services.
     pub identities: Vec<Identity>,
     /// The identities that have no certificate yet. Their files in `config` are empty.
@@ -109,12 +125,18 @@ fn machine_files(
     files.config.insert("tls/ca.crt".to_owned(), keys.ca.clone());
 
     for &service in &settings.machine.runs {
-        files.config.extend(service_files(settings, service, record, keys)?);
-        add_certificate(&mut files, settings.machine, service, record, keys)?;
-        files.units.insert(settings.unit_name(service), settings.unit(service));
+        let identity = certificates::identity_of(&record.cluster, settings.machine, service)?;
+        let (mut own, unit) = (service_files(settings, service, record, keys)?, settings.unit(service));
+        files.startups.insert(service, Startup::add_to(&mut own, service, &unit, &identity));
+
+        files.config.extend(own);
+        files.units.insert(settings.unit_name(service), unit);
+        add_certificate(&mut files, settings.machine, service, identity, keys)?;
     }
 
-    let names: Vec<_> = files.config.keys().map(String::as_str).collect();
+    // The files with the hashes are installed last, so that no service starts with a new hash and old settings.
+    let mut names: Vec<_> = files.config.keys().map(String::as_str).collect();
+    names.sort_by_key(|name| Service::ALL.into_iter().any(|it| variables_file(it) == *name));
     files.install_script = settings.install_script(&record.cluster, &names);
     Ok(files)
 }
@@ -148,11 +170,12 @@ fn add_certificate(
     files: &mut MachineFiles,
     machine: &Machine,
     service: Service,
-    record: &Record,
+    identity: Identity,
     keys: &Keys<'_>,
 ) -> anyhow::Result<()> {
-    let identity = certificates::identity_of(&record.cluster, machine, service)?;
-    certificates::check_unrevoked(&keys.certificates, &identity, machine)?;
+    if !machine.new_services.contains(&service) {
+        certificates::check_unrevoked(&keys.certificates, &identity, machine)?;
+    }
 
     let is_issued = certificates::path_of(keys.dir, &identity, "crt").exists();
     // The services' settings name these files.

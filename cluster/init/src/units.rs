@@ -9,13 +9,18 @@ const API: &str = include_str!("../../../deploy/systemd/rowlock-api.service");
 const BACKUP: &str = include_str!("../../../deploy/systemd/rowlock-backup-run.service");
 const INSTALL: &str = include_str!("install.sh");
 
+/// `machine` is given if it shares its host.
+pub(super) fn unit_name(service: Service, machine: Option<&str>) -> String {
+    let name = if service == Service::Backup { "backup-run" } else { service.name() };
+    match machine {
+        Some(machine) => format!("rowlock-{name}-{machine}.service"),
+        None => format!("rowlock-{name}.service"),
+    }
+}
+
 impl Settings<'_> {
     pub(super) fn unit_name(&self, service: Service) -> String {
-        let name = if service == Service::Backup { "backup-run" } else { service.name() };
-        match self.machine.shares_host {
-            true => format!("rowlock-{name}-{}.service", self.machine.name),
-            false => format!("rowlock-{name}.service"),
-        }
+        unit_name(service, self.machine.shares_host.then_some(self.machine.name.as_str()))
     }
 
     fn data_dir(&self, service: Service) -> Option<String> {

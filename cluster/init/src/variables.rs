@@ -1,5 +1,7 @@
 //! The environment variables of `[backup.env]` and `[api.env]`, and the files that hold them on a machine.
 
+use std::collections::BTreeMap;
+
 use anyhow::ensure;
 
 use super::file::Variables;
@@ -43,8 +45,8 @@ pub(super) fn to_text<K: AsRef<str>, V: AsRef<str>>(
     all.into_iter().map(line).collect()
 }
 
-/// Reads a file that [`to_text`] has formatted.
-pub(super) fn from_text(text: &str) -> Variables {
+/// Reads a machine's file of variables.
+pub fn from_text(text: &str) -> BTreeMap<String, String> {
     let variable = |line: &str| {
         let (name, escaped) = line.strip_suffix('"')?.split_once("=\"")?;
 

@@ -1,5 +1,6 @@
-//! `rowctl cluster`: setting up a cluster, and changes that concern all nodes and shards.
+//! `rowctl cluster`: setting up and changing a cluster, and tasks that concern all nodes and shards.
 
+mod apply;
 mod init;
 
 use rowlock_cluster_admin::api_record;
@@ -20,6 +21,10 @@ impl Args {
     pub(super) const fn is_init(&self) -> bool {
         matches!(self.action, Action::Init(_))
     }
+
+    pub(super) const fn is_apply(&self) -> bool {
+        matches!(self.action, Action::Apply(_))
+    }
 }
 
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -30,6 +35,13 @@ enum Action {
     /// cluster exists, this updates its folder, and never replaces a key. --example prints a file to begin with, and
     /// docs/operate/install.md has all its settings.
     Init(init::Args),
+    /// Make a running cluster match its file: its settings, machines, certificates and programs.
+    ///
+    /// It reaches the machines with ssh and sudo, and restarts one service at a time, only while the others can sell
+    /// without it. To add, remove or replace a machine, edit `machines` in the file. It also starts stopped services,
+    /// puts changed files back, and distributes revocations. It never creates a cluster or deletes data. If it fails or
+    /// is interrupted, run it again.
+    Apply(rowlock_cluster_apply::Args),
     /// Spread replicas over the zones, and replicas and leaders evenly over the nodes.
     ///
     /// It shows the fewest moves that do this, and makes them while sales go on. Shards with a replica on a node that
@@ -53,6 +65,7 @@ enum Action {
 pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
     let (dry_run, parallel) = match &args.action {
         Action::Init(args) => return init::run(args, context, output).await,
+        Action::Apply(args) => return Box::pin(apply::run(args, context, output)).await,
         Action::ForgetApiServers => return forget_api_servers(context, output).await,
         Action::Rebalance { dry_run, parallel } => (*dry_run, *parallel),
     };

@@ -83,7 +83,7 @@ pub enum Command {
     Playground(playground::Args),
     /// Make a bearer token for API servers.
     Token(token::Args),
-    /// List the API servers' keys, and retire lost ones.
+    /// List, rotate and retire the keys of API servers and backups.
     Keys(keys::Args),
     /// Make, renew and revoke certificates for TLS between nodes, API servers and operators.
     ///
@@ -116,7 +116,7 @@ pub enum Command {
     /// Show and move the replicas and leaders of shards.
     #[command(visible_alias = "group")]
     Shard(shard::Args),
-    /// Set up a cluster from one file, and rebalance its replicas.
+    /// Set up and change a cluster from one file, and rebalance its replicas.
     Cluster(cluster::Args),
     /// Name clusters, and choose the one that commands work on.
     ///
@@ -228,6 +228,8 @@ async fn dispatch(cli: Cli) -> anyhow::Result<bool> {
         _ => Sources::CurrentContext,
     };
     let (context, is_local) = (flags.choose(sources, REPORTER)?, sources == Sources::Flags);
+    // `apply` chooses its certificate itself, since --dir may name another cluster than the current context does.
+    let is_local = is_local || matches!(&command, Command::Cluster(args) if args.is_apply());
     if !is_local {
         // The context of a lost cluster must not stop commands that need none. The others fail when they connect.
         // `doctor` reports an expired certificate itself.

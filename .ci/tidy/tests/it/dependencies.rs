@@ -52,9 +52,10 @@ const ARROWS: &[(&str, &str)] = &[
     ("cluster-backup", "proto client facts location registry cluster-base cluster-admin"),
     ("cluster-playground", "proto client tls cluster-base cluster-admin cluster-import cluster-backup"),
     ("cluster-init", "proto location tls cluster-base cluster-admin cluster-backup"),
+    ("cluster-apply", "proto location registry tls cluster-base cluster-admin cluster-backup cluster-init"),
     ("cluster-load", "proto client cluster-base cluster-admin cluster-import cluster-playground"),
     ("cluster", "proto client location process tls cluster-base cluster-admin cluster-feeds cluster-import
-         cluster-backup cluster-playground cluster-init cluster-load"),
+         cluster-backup cluster-playground cluster-init cluster-apply cluster-load"),
     ("benchmarks", "proto types core raft-store client facts api-search api-routes"),
     ("jepsen-base", "proto client"),
     ("jepsen-checker", "proto api-testing jepsen-base"),

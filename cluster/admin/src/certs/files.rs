@@ -90,7 +90,7 @@ pub(super) fn certifies(cert: &Path, public_key: &[u8]) -> bool {
 }
 
 /// Returns the serial numbers in the revocation lists of a CA's file. A damaged list has none.
-pub(super) fn revoked_serials(ca_text: &str) -> Vec<Vec<u8>> {
+pub fn revoked_serials(ca_text: &str) -> Vec<Vec<u8>> {
     let sections = CertificateRevocationListDer::pem_slice_iter(ca_text.as_bytes()).flatten();
     let lists = sections.filter_map(|der| CertificateList::from_der(&der).ok());
     let revoked =

@@ -39,7 +39,7 @@ use time::OffsetDateTime;
 pub const CA_DAYS: u32 = 3650;
 pub const DAYS: u32 = 365;
 pub const DAY_S: i64 = 24 * 60 * 60;
-pub use files::write_secret;
+pub use files::{revoked_serials, write_secret};
 
 /// Certificates are backdated, since the clocks of machines differ: a new one must be valid at once on all of them.
 const BACKDATED_S: i64 = 60 * 60;

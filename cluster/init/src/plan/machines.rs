@@ -28,6 +28,8 @@ pub(crate) struct Machine {
     pub(crate) node: usize,
     /// True if its node is new to an existing cluster, which has yet to give it an id.
     pub(crate) needs_node_id: bool,
+    /// Services that succeed others of the same name, and so may get a certificate after a revocation.
+    pub(crate) new_services: BTreeSet<Service>,
     /// `None` to listen on all addresses, since its own is a name.
     listen: Option<IpAddr>,
     /// True if that name has only IPv6 addresses.
@@ -140,6 +142,7 @@ impl Machine {
         Ok(Self {
             name: given.name.clone(),
             shares_host: false,
+            new_services: BTreeSet::new(),
             zone: given.zone.as_deref().map(parse_zone).transpose().map_err(|it| anyhow!(it))?,
             node: node.unwrap_or(earlier_nodes + 1),
             needs_node_id: record.is_some() && runs.contains(&Service::Node) && node.is_none(),

@@ -1,0 +1,187 @@
+//! Everything that a plan is made of. None of it is a secret.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use rowlock_cluster_init::Service;
+use rowlock_tls::Identity;
+
+use crate::cluster::Cluster;
+use crate::package::Package;
+use crate::pending::{Pending, Replacement};
+
+#[derive(Clone, Debug, Default)]
+pub struct Facts {
+    /// Those of the file in its order, and then those that have left it.
+    pub machines: Vec<Machine>,
+    /// `None` if no node answers.
+    pub cluster: Option<Cluster>,
+    pub replicas: usize,
+    /// True if the folder has the files that follow from the cluster file.
+    pub is_folder_current: bool,
+    /// The script of a folder that was made for a restore.
+    pub restore_script: Option<String>,
+    pub certificates: Certificates,
+    pub pending: Pending,
+    pub request: Request,
+}
+
+/// The part of the command line that is still to be done.
+#[derive(Clone, Debug, Default)]
+pub struct Request {
+    pub restarts: BTreeSet<(String, Service)>,
+    pub replacements: BTreeSet<String>,
+    pub renews_certificates: bool,
+    pub package: Option<Package>,
+}
+
+#[derive(Clone, Debug, Default)]
+pub struct Certificates {
+    /// These are to be renewed.
+    pub ending: Vec<Identity>,
+    /// No service of the file has these names.
+    pub unused: Vec<Identity>,
+    /// The earlier certificates of these names are a predecessor's, or allow too much.
+    pub superseded: Vec<Identity>,
+}
+
+#[derive(Clone, Debug)]
+pub struct Machine {
+    pub name: String,
+    /// Equal for machines that share a host.
+    pub host: String,
+    /// Empty if it has left the file.
+    pub runs: BTreeSet<Service>,
+    /// The id of the node that it runs, or that it ran last, as the file and the folder know it.
+    pub node: Option<u64>,
+    pub endpoint: Option<String>,
+    /// True if the file gives it another address than the folder has.
+    pub has_moved: bool,
+    /// The command that installs it by hand.
+    pub install_command: String,
+    /// True until its first installation from the folder of a new cluster.
+    pub awaits_first_install: bool,
+    /// True if one of its certificates is to be renewed.
+    pub renews: bool,
+    /// True if a certificate with its name is to be revoked.
+    pub has_unused_certificate: bool,
+    pub found: Result<Found, Failure>,
+}
+
+/// The reason why there is no session with a machine.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub enum Failure {
+    Unreachable(String),
+    HostKey { destination: String, has_changed: bool },
+    NoRoot(String),
+    /// It has left, and a machine of the file has its host and its directories.
+    Succeeded,
+}
+
+/// The state of a machine, compared with the folder.
+#[derive(Clone, Debug, Default)]
+pub struct Found {
+    pub installation: Installation,
+    /// The file with its mark, if that shows a newer state than the folder has ever had.
+    pub newer_state: Option<String>,
+    pub has_newest_mark: bool,
+    /// The node whose data it has.
+    pub data: Option<u64>,
+    /// The cluster version that a program must support to open that data.
+    pub data_version: u32,
+    pub may_bootstrap: bool,
+    /// The path of `rowctl`.
+    pub program: Option<String>,
+    pub architecture: Option<String>,
+    pub package: Option<String>,
+    pub has_other_ca: bool,
+    pub has_other_certificates: bool,
+    /// True if `install` would change anything.
+    pub needs_install: bool,
+    /// Key files that are wrong by mistake. They are moved aside.
+    pub wrong_keys: Vec<String>,
+    /// A key file with a key that the folder lacks, and that may be in use on purpose.
+    pub unknown_keys: Option<String>,
+    pub units: BTreeMap<Service, Unit>,
+}
+
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub enum Installation {
+    #[default]
+    None,
+    Own,
+    /// It has keys of this cluster, but no file says whose they are.
+    Unrecorded,
+    /// It has that of another machine of this cluster.
+    OtherMachine(String),
+    /// It has a description of what is there.
+    OtherCluster(String),
+}
+
+#[derive(Clone, Copy, Debug, Default)]
+pub struct Unit {
+    /// True if the machine has a unit from `init` for the service.
+    pub is_installed: bool,
+    pub is_running: bool,
+    /// Only an API server can be.
+    pub is_ready: bool,
+    pub outdated: Option<Reason>,
+}
+
+/// The reason for a restart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Reason {
+    Requested,
+    Program,
+    Settings,
+    /// It may have started with a file that was changed on its machine.
+    LocalChange,
+    /// It still calls a node that leaves.
+    Nodes,
+}
+
+impl Facts {
+    /// Returns the replacement of a machine by one of the same name. Without the flag, it goes on only if the old node
+    /// is gone already.
+    pub fn replacement(&self, machine: &str) -> Option<&Replacement> {
+        let replacement = self.pending.replacements.get(machine)?;
+        let has_left = |node: u64| self.cluster.as_ref().is_some_and(|it| !it.nodes.contains_key(&node));
+
+        let goes_on = self.request.replacements.contains(machine) || replacement.node.is_none_or(has_left);
+        goes_on.then_some(replacement)
+    }
+
+    /// Returns the machines of the file that have a session.
+    pub fn reached(&self) -> impl Iterator<Item = (&Machine, &Found)> {
+        self.machines.iter().filter(|it| !it.has_left()).filter_map(Machine::with_found)
+    }
+
+    /// Returns the machines that have a session and their own installation, also those that have left the file.
+    pub fn installed(&self) -> impl Iterator<Item = (&Machine, &Found)> {
+        let all = self.machines.iter().filter_map(Machine::with_found);
+        all.filter(|(_, found)| found.installation == Installation::Own)
+    }
+
+    pub fn machine(&self, name: &str) -> Option<&Machine> {
+        self.machines.iter().find(|it| it.name == name)
+    }
+}
+
+impl Machine {
+    pub fn has_left(&self) -> bool {
+        self.runs.is_empty()
+    }
+
+    pub fn runs_node(&self) -> bool {
+        self.runs.contains(&Service::Node)
+    }
+
+    pub fn with_found(&self) -> Option<(&Self, &Found)> {
+        Some((self, self.found.as_ref().ok()?))
+    }
+}
+
+impl Found {
+    pub fn unit(&self, service: Service) -> Unit {
+        self.units.get(&service).copied().unwrap_or_default()
+    }
+}

@@ -1,0 +1,169 @@
+//! Looks at the folder, the machines and the nodes, and makes a plan of what it finds. Changes none of them.
+//!
+//! The look has two parts, because the files that a machine should have depend on the ids of the nodes. The first finds
+//! those ids. The second renders the files, and compares each `machine` and the `certificates` with them.
+
+mod certificates;
+mod intentions;
+mod machine;
+
+use std::collections::BTreeMap;
+use std::fs;
+use std::time::Duration;
+
+use anyhow::Context as _;
+use futures_util::future::join_all;
+use rowlock_cluster_admin::certs::ca_cert;
+use rowlock_cluster_admin::diagnosis::facts::quoted;
+use rowlock_cluster_base::error::causes;
+use rowlock_cluster_init::{History, Site};
+use rowlock_registry::{Kind, Record, Stored};
+use tokio::time::timeout;
+
+use self::machine::Reference;
+use crate::facts::{Failure, Found, Machine};
+use crate::key_files;
+use crate::plan::{self, Plan};
+use crate::session::report::Report;
+use crate::workspace::Workspace;
+
+/// The record of keys needs a majority, which a repair must not wait for.
+const KEY_RECORD_WAIT_MAX: Duration = Duration::from_secs(5);
+
+type Reports = BTreeMap<String, Result<Report, Failure>>;
+
+/// Updates the workspace's facts. They are there also if the plan is refused, but may lack their second part then.
+pub(crate) async fn plan(workspace: &mut Workspace) -> anyhow::Result<Plan> {
+    let (reports, cluster) = tokio::join!(read_machines(workspace), Box::pin(workspace.ask_cluster()));
+    let reports = reports?;
+    workspace.facts.cluster = cluster?;
+    describe_machines(workspace, &reports)?;
+    intentions::note_replacements(workspace);
+
+    workspace.members = plan::find_members(&workspace.facts)?;
+    for (machine, id) in &workspace.members.ids {
+        workspace.setup.set_node_id(machine, usize::try_from(*id)?)?;
+    }
+    workspace.rendered = Some(workspace.setup.render()?);
+
+    compare_machines(workspace, &reports)?;
+    certificates::note(workspace)?;
+    intentions::note_backups(workspace, &reports)?;
+    intentions::drop_obsolete(workspace);
+    Box::pin(protect_signing_keys(workspace)).await?;
+
+    Ok(plan::plan(&workspace.facts)?)
+}
+
+async fn read_machines(workspace: &Workspace) -> anyhow::Result<Reports> {
+    let asked = workspace.sessions.iter().map(|(name, session)| async move {
+        let report = match session {
+            Ok(session) => session.call("observe").await.map(|it| Ok(Report::parse(&it))),
+            Err(failure) => Ok(Err(failure.clone())),
+        };
+        (name, report)
+    });
+
+    let mut reports = Reports::new();
+    for (name, report) in join_all(asked).await {
+        let report = match report {
+            // A machine that leaves may be switched off at any time.
+            Err(error) if workspace.site(name)?.runs.is_empty() => Err(Failure::Unreachable(causes(&error))),
+            report => report?,
+        };
+        reports.insert(name.clone(), report);
+    }
+    Ok(reports)
+}
+
+fn describe_machines(workspace: &mut Workspace, reports: &Reports) -> anyhow::Result<()> {
+    let ca_file = ca_cert(&workspace.certs());
+    let reference = Reference {
+        cluster: workspace.setup.cluster_id(),
+        history: History::read(&workspace.dir)?,
+        ca: fs::read_to_string(&ca_file).with_context(|| format!("read {}", ca_file.display()))?,
+    };
+
+    let mut machines = Vec::new();
+    for site in &workspace.sites {
+        let found = match reports.get(&site.name).context("a machine was not asked")? {
+            Ok(report) => Ok(machine::describe(site, report, &reference)),
+            Err(failure) => Err(failure.clone()),
+        };
+        machines.push(machine_of(site, found));
+    }
+
+    let script = workspace.dir.join("restore");
+    workspace.facts.restore_script = script.is_file().then(|| quoted(&script.to_string_lossy()));
+    workspace.facts.machines = machines;
+    Ok(())
+}
+
+fn machine_of(site: &Site, found: Result<Found, Failure>) -> Machine {
+    let script = quoted(&site.folder.join("install").to_string_lossy());
+    Machine {
+        name: site.name.clone(),
+        host: site.host().to_owned(),
+        runs: site.runs.clone(),
+        node: site.node,
+        endpoint: site.endpoint.clone(),
+        has_moved: site.has_moved,
+        install_command: match &site.ssh {
+            Some(destination) => format!("{script} --ssh {destination}"),
+            None => format!("sudo {script}"),
+        },
+        awaits_first_install: site.bootstrap_file().exists(),
+        renews: false,
+        has_unused_certificate: false,
+        found,
+    }
+}
+
+fn compare_machines(workspace: &mut Workspace, reports: &Reports) -> anyhow::Result<()> {
+    let Workspace { dir, sites, rendered, facts, differences, .. } = workspace;
+    let rendered = rendered.as_ref().context("no files were rendered")?;
+    facts.is_folder_current = rendered.is_written_in(dir)?;
+
+    differences.clear();
+    for (site, machine) in sites.iter().zip(&mut facts.machines) {
+        let report = reports.get(&site.name).and_then(|it| it.as_ref().ok());
+        let files = rendered.machines.get(&site.name);
+        if let (Some(report), Some(files), Ok(found)) = (report, files, &mut machine.found) {
+            differences.extend(machine::compare(found, site, report, files));
+        }
+    }
+    Ok(())
+}
+
+/// A machine's other key is no mistake if the cluster signs with a key that the folder lacks.
+async fn protect_signing_keys(workspace: &mut Workspace) -> anyhow::Result<()> {
+    if workspace.facts.reached().all(|(_, found)| found.wrong_keys.is_empty()) {
+        return Ok(());
+    }
+    let Ok(Ok(record)) = timeout(KEY_RECORD_WAIT_MAX, Box::pin(read_key_record(workspace))).await else {
+        return Ok(());
+    };
+
+    for kind in Kind::ALL {
+        let Some(signing) = record.expected.get(&kind).map(|it| it.id()) else { continue };
+        let own = key_files::read(&workspace.dir, kind)?;
+        if own.iter().any(|key| key_files::id(key).as_ref() == Some(&signing)) {
+            continue;
+        }
+
+        let file = format!("{kind}.key");
+        for found in workspace.facts.machines.iter_mut().filter_map(|it| it.found.as_mut().ok()) {
+            if found.wrong_keys.contains(&file) {
+                found.unknown_keys = Some(file.clone());
+            }
+        }
+    }
+    Ok(())
+}
+
+/// Reads the cluster's record of the API servers' keys.
+pub(crate) async fn read_key_record(workspace: &Workspace) -> anyhow::Result<Record> {
+    let context = workspace.live_context();
+    let client = Box::pin(context.connect()).await?;
+    Ok(Box::pin(Stored::read(&client)).await?.record)
+}

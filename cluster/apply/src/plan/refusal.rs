@@ -1,0 +1,170 @@
+//! The reasons why there is no plan. Each says what to do next.
+
+use rowlock_cluster_admin::diagnosis::facts::quoted;
+
+use crate::facts::Failure;
+
+#[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
+pub enum Refusal {
+    #[error(
+        "this folder is out of date: machine {machine} was last changed from a newer copy of it, or from one with other \
+         changes. This one could bring back revoked certificates, and take machines and keys away. Use that copy. Only \
+         if it is lost, delete {file} on each machine"
+    )]
+    StaleFolder { machine: String, file: String },
+    #[error("{}", no_access(.0))]
+    NoAccess(Vec<(String, Failure)>),
+    #[error(
+        "the host of machine {machine} has {found}. Correct the machine's `address` or `ssh`, or clear that host first"
+    )]
+    OtherInstallation { machine: String, found: String },
+    #[error(
+        "machine {machine} has the data of node {node}, which is a member of the cluster. If the machine was only \
+         renamed, give it `node = {node}`"
+    )]
+    OtherNodesData { machine: String, node: u64 },
+    #[error(
+        "the cluster has never run, and this command creates none. If it should begin empty, install its machines:\n  {}\n\
+         If it has had data, restore it instead: see `rowctl cluster init --restore`",
+        .commands.join("\n  ")
+    )]
+    NeverInstalled { commands: Vec<String> },
+    #[error(
+        "no node has any data yet. Run each machine's `install`, and then {script}. If that is under way, wait for its end"
+    )]
+    NotRestored { script: String },
+    #[error(
+        "no node has any data, and this command creates no cluster. If the machines' disks are not mounted, mount them. \
+         Otherwise restore the backups into a new folder with `rowctl cluster init --restore`"
+    )]
+    AllDataLost,
+    #[error(
+        "machine {machine} lacks the installation and the data that it had. If it was rebuilt, or is another host, add \
+         `--replace {machine}`"
+    )]
+    NewHost { machine: String },
+    #[error(
+        "{file} on machine {machine} has a key that the folder lacks, and that may have signed tickets or tokens. Add \
+         it to that file in the folder's `keys`. To give it up instead, move the machine's file away"
+    )]
+    UnknownKey { machine: String, file: String },
+    #[error("machine {machine} lacks Rowlock's programs: add `--package FILE.deb`")]
+    NoPackage { machine: String },
+    #[error("the package does not fit machine {machine}: {why}")]
+    WrongPackage { machine: String, why: String },
+    #[error(
+        "the package {version} can't open the data of cluster version {required}, which is finalised. The only way back \
+         is a restore"
+    )]
+    Finalised { version: String, required: u32 },
+    #[error(
+        "the store of node {node} is in doubt, and an earlier release would let it vote. Follow `rowctl doctor` before \
+         you go back"
+    )]
+    StoreInDoubt { node: u64 },
+    #[error(
+        "node {node} of machine {machine} has left the cluster. Take the machine out of the file, or give it a new node \
+         with `--replace {machine}`"
+    )]
+    NotMember { machine: String, node: u64 },
+    #[error("the cluster has no node {node}, and chooses new ids itself: remove `node` from machine {machine}")]
+    UnknownNode { machine: String, node: u64 },
+    #[error(
+        "node {node} of machine {machine} works, so it is not replaced. To move it to another host, give that a new \
+         name in the file, and take {machine} out"
+    )]
+    NodeWorks { machine: String, node: u64 },
+    #[error(
+        "machine {machine} has the address of node {node}. If it was only renamed, give it `node = {node}`. Otherwise \
+         choose another address or `node-port`"
+    )]
+    AddressTaken { machine: String, node: u64 },
+    #[error(
+        "no node of the running cluster would stay. First add the new machines, and then remove the old ones. If all \
+         are lost, restore the backups with `rowctl cluster init --restore`"
+    )]
+    NoNodeStays,
+    #[error("each shard has {replicas} replicas, and only {nodes} nodes would be left: add a machine with a node")]
+    TooFewNodes { replicas: usize, nodes: usize },
+    #[error(
+        "node {node} is at {address}, and its address can change only while the other nodes have a majority of every \
+         shard. Give machine {machine} that address again, or add a new machine and then remove this one"
+    )]
+    AddressFixed { machine: String, node: u64, address: String },
+    #[error(
+        "without the node of machine {machine}, a shard would lose its majority{}",
+        down_nodes(.down)
+    )]
+    NoMajority { machine: String, down: Vec<(u64, Option<String>)> },
+    #[error(
+        "the API server of machine {machine} is the only one that is ready. First get that of machine {other} working, \
+         for example with `--restart {other}`"
+    )]
+    LastApiServer { machine: String, other: String },
+    #[error(
+        "the nodes run, but none answers this computer. `rowctl doctor` may say why. If they hang, add `--restart` with \
+         a machine's name"
+    )]
+    NoAnswer,
+}
+
+impl Refusal {
+    /// Returns true if an election, a start or a busy moment may be its cause.
+    pub const fn may_pass(&self) -> bool {
+        matches!(
+            self,
+            Self::NoMajority { .. }
+                | Self::LastApiServer { .. }
+                | Self::NoAnswer
+                | Self::NodeWorks { .. }
+                | Self::AddressFixed { .. }
+        )
+    }
+}
+
+fn down_nodes(down: &[(u64, Option<String>)]) -> String {
+    if down.is_empty() {
+        return ", because it has fewer than three replicas. See \"A lost majority\" in the manual".to_owned();
+    }
+
+    let line = |(node, machine): &(u64, Option<String>)| match machine {
+        Some(name) => format!(
+            "\n  Node {node} is down. If it hangs, add `--restart {name}`. If its data is lost, run `rowctl node repair \
+             {node}`, or add `--replace {name}`."
+        ),
+        None => format!("\n  Node {node} is down, and no machine of the file has it. Start or remove it."),
+    };
+    down.iter().map(line).collect()
+}
+
+fn no_access(failures: &[(String, Failure)]) -> String {
+    let lines: Vec<_> = failures.iter().map(|(machine, it)| explain(machine, it)).collect();
+    lines.join("\n")
+}
+
+fn explain(machine: &str, failure: &Failure) -> String {
+    match failure {
+        Failure::Unreachable(why) => format!(
+            "machine {machine} can't be reached: {why}\n  If it is gone for good, take it out of the cluster file, and \
+             name any successor there."
+        ),
+        Failure::HostKey { destination, has_changed } => {
+            let host = destination.rsplit_once('@').map_or(destination.as_str(), |(_, host)| host);
+            let (fault, forget) = match has_changed {
+                true => ("has changed", format!("ssh-keygen -R {} && ", quoted(host))),
+                false => ("is unknown", String::new()),
+            };
+            format!(
+                "the host key of machine {machine} {fault}. On its console, print the fingerprint with\n  \
+                 ssh-keygen -lf /etc/ssh/ssh_host_ed25519_key.pub\nand accept the key here only if it has the same:\n  \
+                 {forget}ssh -o StrictHostKeyChecking=ask {} true",
+                quoted(destination)
+            )
+        }
+        Failure::NoRoot(why) => format!(
+            "machine {machine} needs root, or sudo without a password: {why}\n  Allow that in its sudoers, or name \
+             another user in `ssh` or `install.ssh-user`."
+        ),
+        Failure::Succeeded => format!("another machine has the host of machine {machine}"),
+    }
+}
