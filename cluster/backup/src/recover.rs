@@ -1,11 +1,16 @@
 //! Restores a location into a new cluster: checks that the two fit, builds the state, and begins the cluster with it.
+//!
+//! Invariant: a restore into a rehearsal writes nothing to the location, and calls no node of the old cluster.
 
+pub mod isolated;
 pub mod preview;
 
 use std::path::Path;
 
 use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::error::causes;
 
+use crate::api_files::rehearsal::KeyDirs;
 use crate::api_files::{self, Targets};
 use crate::restore::{self, Restored};
 use crate::{Manifest, lineage, source, take_over};
@@ -19,10 +24,14 @@ pub async fn restore(
 ) -> anyhow::Result<Restored> {
     let endpoints = context.endpoints()?;
     targets.check()?;
-    context.reporter.note(
-        "WARNING: keep the old cluster stopped, or both can sell the same seats. To replace one that still sells, \
-         use --take-over.",
-    );
+    let rehearsal = context.rehearsal_dir();
+    if rehearsal.is_none() {
+        context.reporter.note(
+            "WARNING: keep the old cluster stopped, or both can sell the same seats. To replace one that still sells, \
+             use --take-over.",
+        );
+    }
+
     let repeats_into = Box::pin(bound_cluster(&endpoints)).await;
     let source = &source::Args { repeats_into, ..source.clone() };
     let mut chosen = None;
@@ -32,7 +41,9 @@ pub async fn restore(
             take_over::check_none_started(location, manifest.history(), &map).await?;
         }
         restore::check_fit(&map, manifest)?;
-        if let Some(warning) = Box::pin(lineage::still_runs(location, manifest, Some(&map))).await {
+        if rehearsal.is_none()
+            && let Some(warning) = Box::pin(lineage::still_runs(location, manifest, Some(&map))).await
+        {
             context.reporter.confirm(&warning, "Restore anyway?", !source.asks)?;
         }
         chosen = Some((manifest.clone(), map));
@@ -47,7 +58,10 @@ pub async fn restore(
         restore::begin(&endpoints, plain.dir(), &source.scratch(), context.reporter).await?;
     let mut api_files = None;
     if let Some((manifest, map)) = &chosen {
-        lineage::record_restore(location, manifest, &ends, map, context.reporter).await;
+        match rehearsal {
+            Some(dir) => Box::pin(finish_rehearsal(dir, context)).await,
+            None => lineage::record_restore(location, manifest, &ends, map, context.reporter).await,
+        }
         api_files =
             Some(api_files::restore(location, manifest, source, targets, context.reporter).await);
     }
@@ -60,6 +74,19 @@ pub async fn restore(
         );
     }
     Ok(Restored { ends, api_files, ..restored })
+}
+
+/// The copy serves even if this fails.
+async fn finish_rehearsal(dir: &Path, context: &Context) {
+    let keys = KeyDirs::in_folder(dir);
+    let finish = async { isolated::forget_original(&context.connect().await?, &keys).await };
+
+    if let Err(error) = Box::pin(finish).await {
+        context.reporter.note(&format!(
+            "warning: the rehearsal may miss the real cluster's webhook key and providers: {}",
+            causes(&error)
+        ));
+    }
 }
 
 /// Returns the id of the cluster if its nodes are bound to a backup, and so refuse every other. Empty nodes with the id

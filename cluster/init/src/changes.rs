@@ -22,12 +22,17 @@ pub(super) fn first_record(plan: &ClusterPlan) -> anyhow::Result<Record> {
     };
     Ok(Record {
         name: plan.file.name.clone(),
-        cluster: hex::encode(rand::random::<[u8; 16]>()),
+        cluster: new_cluster_id(),
         shards: plan.file.shards.unwrap_or_else(|| plan.running(Service::Node).count()),
         replicas: plan.replicas,
         founders: plan.running(Service::Node).map(founder).collect(),
+        is_rehearsal: plan.is_rehearsal(),
         ..Record::default()
     })
+}
+
+pub(super) fn new_cluster_id() -> String {
+    hex::encode(rand::random::<[u8; 16]>())
 }
 
 /// Refuses a file that describes another cluster than the one in `dir`.

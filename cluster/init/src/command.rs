@@ -7,12 +7,12 @@ use rowlock_cluster_base::error::causes;
 use rowlock_cluster_base::reporter::Reporter;
 use serde::Serialize;
 
-use super::file::{ClusterFile, Service};
+use super::file::{ClusterFile, Isolation, Service};
 use super::folder::{self, BACKUP_KEY, BOOTSTRAP, Draft, PROMETHEUS};
 use super::plan::{Machine, system_resolver};
 use super::record::Record;
 use super::setup::Setup;
-use super::{contexts, earlier_backups, restore};
+use super::{contexts, earlier_backups, rehearsal, restore};
 
 #[derive(Clone, Debug, clap::Args)]
 #[group(skip)]
@@ -40,6 +40,7 @@ impl Args {
     /// Returns the flag that asks for a new folder, if one is given.
     const fn new_folder_flag(&self) -> Option<&'static str> {
         match (self.restore.restore, self.new_cluster) {
+            (true, _) if self.restore.rehearsal => Some("--restore --rehearsal"),
             (true, _) => Some("--restore"),
             (false, true) => Some("--new-cluster"),
             (false, false) => None,
@@ -74,6 +75,8 @@ pub struct Written {
     /// A context that leads to the folder, be it new or not.
     #[serde(skip)]
     pub known_as: Option<String>,
+    /// `None` for a real cluster.
+    pub rehearsal: Option<Isolation>,
     pub warnings: Vec<String>,
 }
 
@@ -126,12 +129,13 @@ pub async fn init(args: &Args, reporter: Reporter) -> anyhow::Result<Written> {
 
     Ok(Written {
         machines: setup.plan.machines.iter().map(|it| WrittenMachine::new(&dir, it)).collect(),
+        rehearsal: setup.plan.file.isolation.clone(),
         name: setup.record.name,
         cluster: setup.record.cluster,
         file: args.file.clone(),
         new: is_new,
         shards: setup.record.shards,
-        backup_key: Some(dir.join(BACKUP_KEY)).filter(|it| it.exists()),
+        backup_key: Some(dir.join(BACKUP_KEY)).filter(|it| it.exists() && !setup.record.is_rehearsal),
         prometheus: dir.join(PROMETHEUS),
         restore: args.restore.restore.then(|| dir.join(restore::SCRIPT)),
         context: context.as_ref().filter(|it| it.is_new).map(|it| it.name.clone()),
@@ -146,6 +150,10 @@ fn choose_folder(args: &Args, file: &ClusterFile) -> anyhow::Result<PathBuf> {
         return Ok(dir.clone());
     }
 
+    if args.restore.rehearsal {
+        return Ok(rehearsal::name_of(&file.content.name).into());
+    }
+
     let known = if args.new_folder_flag().is_some() { None } else { contexts::find_folder(file)? };
     Ok(known.unwrap_or_else(|| PathBuf::from(&file.content.name)))
 }
@@ -157,10 +165,16 @@ async fn create(
     dir: &Path,
     reporter: Reporter,
 ) -> anyhow::Result<(Setup, Vec<String>)> {
-    let mut setup = Setup::new(file, dir, None, system_resolver, reporter)?;
+    let mut setup = match args.restore.rehearsal {
+        true => Setup::new_rehearsal(file, dir, system_resolver, reporter)?,
+        false => Setup::new(file, dir, None, system_resolver, reporter)?,
+    };
     let mut warnings = Vec::new();
 
     Draft::check_place(dir)?;
+    if args.restore.rehearsal && !args.no_context {
+        contexts::check_rehearsal_name(&setup.record.name)?;
+    }
     if !args.restore.restore && !args.is_trial() {
         if !args.new_cluster {
             contexts::check_name_is_free(&setup.record.name)?;
@@ -173,10 +187,7 @@ async fn create(
     draft.path().clone_into(&mut setup.dir);
 
     if args.restore.restore {
-        let prepared =
-            restore::prepare(&args.restore, &setup.plan, draft.path(), &mut warnings, reporter);
-        let backup_shards = Box::pin(prepared).await?;
-        setup.record.shards = setup.plan.file.shards.unwrap_or(backup_shards);
+        Box::pin(restore::prepare(&args.restore, &mut setup, &mut warnings, reporter)).await?;
     } else {
         for machine in setup.plan.running(Service::Node) {
             folder::write(&folder::of_machine(draft.path(), &machine.name).join(BOOTSTRAP), "")?;

@@ -6,6 +6,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
 use rowlock_cluster_admin::diagnosis::facts::quoted;
+use rowlock_cluster_base::context::inventory::Folder;
 use rowlock_cluster_base::context::overriding_variable;
 use rowlock_cluster_base::context::saved::{Contexts, Entry};
 
@@ -13,6 +14,7 @@ use super::certificates::{self, OPERATOR};
 use super::file::{ClusterFile, Machine, Port};
 use super::plan::ClusterPlan;
 use super::record::{Record, full_path};
+use super::rehearsal;
 
 /// Returns the operator's way to the cluster.
 pub(super) fn entry(dir: &Path, plan: &ClusterPlan) -> Entry {
@@ -26,11 +28,87 @@ pub(super) fn entry(dir: &Path, plan: &ClusterPlan) -> Entry {
     }
 }
 
+fn folder_behind(entry: &Entry) -> Option<(&Path, Record)> {
+    let dir = entry.tls_ca.as_ref()?.parent()?.parent()?;
+    Some((dir, Record::read(dir).ok()?))
+}
+
 /// Returns the folder and the record behind a context, if they are those of a cluster called `name`.
 fn cluster_behind<'a>(entry: &'a Entry, name: &str) -> Option<(&'a Path, Record)> {
-    let dir = entry.tls_ca.as_ref()?.parent()?.parent()?;
-    let record = Record::read(dir).ok()?;
-    (record.name == name && !record.is_rehearsal).then_some((dir, record))
+    folder_behind(entry).filter(|(_, record)| record.name == name && !record.is_rehearsal)
+}
+
+/// Returns the folder of the rehearsal that a file describes. Such a file has the real cluster's name, and may have its
+/// path, so the machines decide.
+fn rehearsal_of(file: &ClusterFile, contexts: &BTreeMap<String, Entry>) -> Option<PathBuf> {
+    let name = &file.content.name;
+    let has_its_node = |entry: &Entry| file.content.machines.iter().any(|it| has_node_on(entry, it));
+    if contexts.values().any(|it| cluster_behind(it, name).is_some() && has_its_node(it)) {
+        return None;
+    }
+
+    // The newest rehearsal has the context of this name.
+    let name = rehearsal::name_of(name);
+    contexts.get(&name).into_iter().chain(contexts.values()).find_map(|entry| {
+        let (dir, record) = folder_behind(entry)?;
+        let is_its_file = record.cluster_file(dir).is_some_and(|it| is_same_file(&it, &file.path));
+        let is_its_rehearsal = record.is_rehearsal && record.name == name;
+        (is_its_rehearsal && (is_its_file || has_its_node(entry))).then(|| shortened(dir))
+    })
+}
+
+/// Refuses to move the real cluster in `dir` onto the machines of a rehearsal.
+pub(super) fn check_not_of_rehearsal(
+    file: &ClusterFile,
+    record: &Record,
+    dir: &Path,
+) -> anyhow::Result<()> {
+    let endpoints = record.machines.values().filter_map(|it| it.endpoint.clone()).collect();
+    let own = Entry { endpoints, ..Entry::default() };
+    if file.content.machines.iter().any(|it| has_node_on(&own, it)) {
+        return Ok(());
+    }
+
+    if let Some(copy) = rehearsal_of(file, &Contexts::read()?.contexts) {
+        bail!(
+            "{} describes a rehearsal, and {} is the folder of the real cluster. Nothing was changed. For the \
+             rehearsal, use --dir {}",
+            word(&file.path),
+            word(dir),
+            word(&copy)
+        );
+    }
+    Ok(())
+}
+
+/// Returns the addresses of the machines of the real cluster called `name`, as far as this computer knows them.
+pub(super) fn machines_of(name: &str) -> anyhow::Result<BTreeSet<String>> {
+    let contexts = Contexts::read()?.contexts;
+    let renamed = || contexts.values().find(|it| cluster_behind(it, name).is_some());
+    let Some(entry) = contexts.get(name).or_else(renamed) else { return Ok(BTreeSet::new()) };
+
+    let mut places: BTreeSet<_> =
+        entry.endpoints.iter().map(|it| rehearsal::place_of_node(it)).collect();
+    let folder = entry.tls_ca.as_deref().map(Folder::of_ca).transpose()?.flatten();
+    for machine in folder.into_iter().flat_map(|it| it.inventory).flat_map(|it| it.machines) {
+        let hosts = machine.ssh.iter().chain([&machine.address]);
+        places.extend(hosts.filter_map(|it| rehearsal::place_of_host(it)));
+    }
+    Ok(places)
+}
+
+/// Refuses a new rehearsal that would take the context of something else than an earlier rehearsal.
+pub(super) fn check_rehearsal_name(name: &str) -> anyhow::Result<()> {
+    let contexts = Contexts::read()?.contexts;
+    let Some(entry) = contexts.get(name) else { return Ok(()) };
+
+    let is_deleted = entry.tls_ca.as_ref().is_some_and(|ca| !ca.exists());
+    ensure!(
+        is_deleted || folder_behind(entry).is_some_and(|(_, record)| record.is_rehearsal),
+        "the context {name} belongs to a cluster that is no rehearsal. Nothing was written. Rename that context, or \
+         add --no-context"
+    );
+    Ok(())
 }
 
 /// Returns the folder of the cluster that a file describes. The context with the cluster's name decides, and otherwise
@@ -38,6 +116,10 @@ fn cluster_behind<'a>(entry: &'a Entry, name: &str) -> Option<(&'a Path, Record)
 pub(super) fn find_folder(file: &ClusterFile) -> anyhow::Result<Option<PathBuf>> {
     let name = &file.content.name;
     let contexts = Contexts::read()?.contexts;
+
+    if let Some(dir) = rehearsal_of(file, &contexts) {
+        return Ok(Some(dir));
+    }
 
     let mut found = BTreeSet::new();
     for (context, entry) in &contexts {
@@ -116,7 +198,7 @@ pub(super) fn check_name_is_free(name: &str) -> anyhow::Result<()> {
 /// The context that leads to a folder.
 pub(super) struct Saved {
     pub(super) name: String,
-    /// True if it was created and selected.
+    /// True if it was created. It is selected then, unless it is a rehearsal's.
     pub(super) is_new: bool,
 }
 
@@ -157,8 +239,11 @@ pub(super) fn save(
             all.insert(old_name, old);
         }
 
-        warnings.extend(overriding_variable());
-        saved.select(name)?;
+        // Commands without --context must go on reaching the real cluster.
+        if !plan.is_rehearsal() {
+            warnings.extend(overriding_variable());
+            saved.select(name)?;
+        }
         Ok(Some(Saved { name: name.clone(), is_new: true }))
     })
 }

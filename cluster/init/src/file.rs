@@ -58,6 +58,18 @@ pub(super) struct File {
     pub(super) api: Api,
     #[serde(default)]
     pub(super) install: Install,
+    /// Set once the file has been turned into that of a rehearsal.
+    #[serde(skip)]
+    pub(super) isolation: Option<Isolation>,
+}
+
+/// The differences between a rehearsal and its cluster file.
+#[derive(Clone, Debug, Serialize)]
+pub struct Isolation {
+    /// Names of the settings that don't apply.
+    pub ignored: Vec<String>,
+    /// The directory on each API server's machine with the emails, webhooks, pictures and test payments.
+    pub dir: String,
 }
 
 #[derive(Deserialize)]

@@ -17,6 +17,7 @@ umask 022
 # `rowctl cluster init` fills these in. No value has a character that the shell interprets, and spaces divide lists.
 cluster='@CLUSTER@'
 machine='@MACHINE@'
+is_rehearsal='@IS_REHEARSAL@'
 user='@USER@'
 config='@CONFIG@'
 files='@FILES@'
@@ -48,6 +49,7 @@ main() {
 
     # Everything is checked before the first change.
     check_prerequisites
+    [ "$is_rehearsal" = false ] || check_no_real_cluster
     identify_host
     [ "$host_has" = other ] || check_node_data
     [ "$host_has" != own ] || check_keys
@@ -138,6 +140,39 @@ check_prerequisites() {
         [ -x "$rowctl" ] || fail "install Rowlock's package first"
         systemctl daemon-reload || fail "systemd does not answer; --no-start only copies the files"
     fi
+}
+
+# Keeps a rehearsal off the machines of real clusters, whatever its flags, and whichever name led to this host.
+check_no_real_cluster() {
+    check_not_real "$config"
+    if [ ! -e "$config/installed" ] && [ -n "$(find_unrecorded_installation)" ]; then
+        refuse_rehearsal "$(find_unrecorded_installation)"
+    fi
+
+    # Another installation may have other directories. Its units name them.
+    for unit in "$unit_dir"/rowlock-*.service; do
+        settings="$(sed -n 's|^EnvironmentFile=/|/|p' "$unit" 2>/dev/null | head -n 1)"
+        [ -z "$settings" ] || check_not_real "${settings%/*}"
+    done
+
+    [ "$mode" != --no-start ] || return 0
+    for unit in rowlock-node.service rowlock-api.service rowlock-backup-run.service; do
+        if ! grep -qs 'rowctl cluster init' "$unit_dir/$unit" && systemctl is-active --quiet "$unit"; then
+            refuse_rehearsal "a running $unit of another installation"
+        fi
+    done
+}
+
+# Takes a directory of settings. That of a rehearsal has its cluster's id in the file `rehearsal`.
+check_not_real() {
+    [ -e "$1/installed" ] || return 0
+    other="$(cat "$1/installed")"
+    [ "${other##* }" = "$cluster" ] || grep -qsxF "${other##* }" "$1/rehearsal" || refuse_rehearsal "$other"
+}
+
+refuse_rehearsal() {
+    fail "this host has $1, and this folder is for a rehearsal, which replaces only other rehearsals." \
+        "Nothing was changed. Use another machine, or uninstall Rowlock from this one"
 }
 
 # Sets `host_has` to `own` for an installation that is updated, `other` for one that is moved aside, or `nothing`.
@@ -359,6 +394,7 @@ remove_unused_files() {
 install_files() {
     echo "$identity" >"$config/installed.new"
     mv "$config/installed.new" "$config/installed"
+    [ "$is_rehearsal" = false ] || echo "$cluster" >"$config/rehearsal"
     rm -f bootstrap
 
     (cd config && echo "$files" | xargs sha256sum) | install -m 600 /dev/stdin "$config/installed.sha256"

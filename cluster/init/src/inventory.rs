@@ -10,12 +10,20 @@ use super::record::Record;
 use super::settings::Settings;
 
 pub(super) fn describe(plan: &ClusterPlan, record: &Record) -> Inventory {
-    let backup = &plan.file.backup;
+    // No command may take the real cluster's location for that of a rehearsal.
+    let backup = match record.is_rehearsal {
+        true => Backup::default(),
+        false => Backup {
+            location: plan.file.backup.location.clone(),
+            env: plan.file.backup.env.clone(),
+        },
+    };
+
     Inventory {
         name: record.name.clone(),
         cluster: record.cluster.clone(),
         machines: plan.machines.iter().map(|it| describe_machine(plan, it)).collect(),
-        backup: Backup { location: backup.location.clone(), env: backup.env.clone() },
+        backup,
         pictures: record.pictures.as_ref().map(|it| it.place.clone()),
         is_rehearsal: record.is_rehearsal,
     }

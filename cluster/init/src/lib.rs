@@ -8,6 +8,7 @@
 //! DIR/inventory.json               the machines and the backup location, for other commands
 //! DIR/prometheus/                  settings, alert rules and targets for Prometheus
 //! DIR/restore                      for a restore: the script that carries it out
+//! DIR/original-keys/               for a rehearsal: keys of the real cluster, with which it signs nothing
 //! DIR/machines/NAME/               install, config/ and systemd/; for a restore, perhaps pictures/
 //! ```
 //!
@@ -27,6 +28,7 @@
 //! - It is run in another directory, or on another computer: no second cluster begins if a context has the name, or the
 //!   backup location has backups.
 //! - A location has several histories: the script restores the one whose keys and shards the folder has.
+//! - A restore is only tried out: `rehearsal` keeps the copy away from its original.
 //! - A machine is stolen: its folder has only the keys of its own services, never those of the CA or the backups.
 //! - A folder is installed on the wrong host, or over other keys: `install` refuses. `--replace` deletes nothing.
 //! - Nodes lose their data, or wait for a restore: they have no `--bootstrap`, so no empty cluster begins. Only the
@@ -43,6 +45,7 @@ mod inventory;
 mod plan;
 mod prometheus;
 mod record;
+mod rehearsal;
 mod render;
 mod restore;
 mod server_checks;
@@ -52,7 +55,7 @@ mod units;
 mod variables;
 
 pub use self::command::{Args, Written, WrittenMachine, init};
-pub use self::file::{ClusterFile, Service};
+pub use self::file::{ClusterFile, Isolation, Service};
 pub use self::plan::{Resolver, system_resolver};
 pub use self::record::cluster_file_of;
 pub use self::render::{MachineFiles, Rendered};

@@ -2,28 +2,47 @@
 //!
 //! Invariant: the script restores the history that all of these come from.
 
+use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use rowlock_cluster_admin::diagnosis::facts::quoted;
+use rowlock_cluster_backup::api_files::rehearsal::{self as copied_keys, KeyDirs};
 use rowlock_cluster_backup::api_files::{Saved, Targets};
 use rowlock_cluster_backup::catalog::{Backup, Catalog};
 use rowlock_cluster_backup::keys::{Identities, public_keys};
 use rowlock_cluster_backup::source;
 use rowlock_cluster_backup::time::At;
 use rowlock_cluster_base::reporter::Reporter;
-use rowlock_location::Location;
+use rowlock_location::{Location, make_private};
 
 use super::file::Service;
 use super::plan::{ClusterPlan, is_bucket, open_bucket};
 use super::settings::RECIPIENTS;
+use super::setup::Setup;
 use super::variables::{self, ACCESS_KEY};
-use super::{contexts, folder};
+use super::{contexts, folder, rehearsal};
 
 pub(super) const SCRIPT: &str = "restore";
 const NO_KEYS: &str = "the backup lacks the API servers' keys, so new ones were made. If you have the old ones, put them \
     into the folder `keys` before you install, and run this again without --restore. Otherwise guests' links and webhook \
     secrets end, and so do tickets whose key the cluster has not recorded";
+const NO_KEYS_IN_REHEARSAL: &str = "the backup lacks the API servers' keys. After a real restore, guests' links and \
+    webhook secrets would end, unless you have kept the keys yourself";
+const PICTURES: &str = "pictures";
+
+/// The part of a rehearsal's script that lets only harmless flags through.
+const LIMIT_FLAGS: &str = r#"for word; do
+    case "${word%%=*}" in
+    --dry-run | --yes | -y | --help | -h | --output | --scratch | --from-cluster | --allow-partial) ;;
+    -*)
+        echo "restore: a rehearsal does not take ${word%%=*}. For a real restore, run" \
+            "rowctl cluster init --restore again, without --rehearsal and with a new --dir" >&2
+        exit 2
+        ;;
+    esac
+done
+"#;
 
 /// The part of the script that holds the restore to `$history_id`. The caller may name the same history, but no other.
 const KEEP_HISTORY: &str = r#"given='' previous=''
@@ -48,6 +67,10 @@ pub(super) struct Args {
     /// in the folder.
     #[arg(long)]
     pub(super) restore: bool,
+    /// With --restore: make a copy that can't touch the real cluster, its backups, its providers or its customers. Use
+    /// the real cluster's file with other machines.
+    #[arg(long, requires = "restore")]
+    pub(super) rehearsal: bool,
     /// With --restore: file with the secret key of the backups. New backups are encrypted for it too.
     #[arg(long, value_name = "FILE", requires = "restore")]
     identity: Option<PathBuf>,
@@ -68,14 +91,14 @@ pub(super) struct Args {
     yes: bool,
 }
 
-/// Puts the old keys and the script into `dir`, and returns the number of shards that the backup has.
+/// Puts the old keys and the script into a new folder, and completes its record from the backup.
 pub(super) async fn prepare(
     args: &Args,
-    plan: &ClusterPlan,
-    dir: &Path,
+    setup: &mut Setup,
     warnings: &mut Vec<String>,
     reporter: Reporter,
-) -> anyhow::Result<usize> {
+) -> anyhow::Result<()> {
+    let (plan, dir) = (&setup.plan, setup.dir.as_path());
     let identity =
         args.identity.clone().or_else(|| Some(std::env::var_os("ROWLOCK_BACKUP_IDENTITY")?.into()));
     let identities = Identities::read(identity.as_deref())?;
@@ -101,17 +124,26 @@ pub(super) async fn prepare(
     let backup = source::choose(&catalog, &source)?.reach.backup;
     source.confirm(&catalog, backup, reporter)?;
 
+    if plan.is_rehearsal() {
+        let history = catalog.lineage.get(&backup.history);
+        let nodes = history.into_iter().flat_map(|it| &it.identity.nodes);
+        setup.record.original_machines.extend(nodes.map(|it| rehearsal::place_of_node(it)));
+        rehearsal::check_machines(plan, &setup.record.original_machines)?;
+    }
+
     let shards = backup.manifest.shards.len();
     ensure!(
         plan.file.shards.is_none_or(|wanted| wanted >= shards),
         "the backup has {shards} shards, and shards can't be merged: raise `shards` in the file, or remove it"
     );
+    setup.record.shards = plan.file.shards.unwrap_or(shards);
+
     if backup.manifest.is_encrypted() {
         identities.require("the backup")?;
     }
 
     let recipients = &backup.manifest.recipients;
-    if recipients.len() > 1 && plan.file.backup.recipients.is_empty() {
+    if recipients.len() > 1 && plan.file.backup.recipients.is_empty() && !plan.is_rehearsal() {
         warnings.push(
             "new backups are encrypted for this key alone: list all keys in backup.recipients"
                 .to_owned(),
@@ -122,42 +154,75 @@ pub(super) async fn prepare(
     }
 
     let saved = Saved::read(&catalog, backup, source.identity.as_deref(), time(&source)).await?;
-    Box::pin(unpack_api_files(&saved, plan, dir, warnings, reporter)).await?;
+    warnings.extend(saved.missing_keys().warning());
+
+    let lacks_keys = if plan.is_rehearsal() {
+        let dirs = KeyDirs::in_folder(dir);
+        let written =
+            copied_keys::write_needed(&saved, Path::new(&place), &backup.manifest, &source, &dirs.used);
+        let has_keys = Box::pin(written).await?;
+        copied_keys::isolate(&dirs)?;
+        (!has_keys).then_some(NO_KEYS_IN_REHEARSAL)
+    } else {
+        let has_keys = Box::pin(unpack_keys(&saved, dir)).await?;
+        (!has_keys).then_some(NO_KEYS)
+    };
+    let has_api = plan.running(Service::Api).next().is_some();
+    warnings.extend(lacks_keys.filter(|_| has_api).map(str::to_owned));
+
+    Box::pin(unpack_pictures(&saved, plan, dir, warnings, reporter)).await?;
 
     let command = restore_command(plan, &place, &source)?;
-    folder::write_script(&dir.join(SCRIPT), &script(plan, &catalog, backup, &command))?;
-    Ok(shards)
+    folder::write_script(&dir.join(SCRIPT), &script(plan, &catalog, backup, &command))
 }
 
 const fn time(source: &source::Args) -> Option<jiff::Timestamp> {
     if let Some(At::Time(at)) = source.at { Some(at) } else { None }
 }
 
-async fn unpack_api_files(
+/// Returns false if the backup has no keys.
+async fn unpack_keys(saved: &Saved, dir: &Path) -> anyhow::Result<bool> {
+    let Some(secrets) = saved.keys().await? else { return Ok(false) };
+    for (name, text) in secrets.files() {
+        folder::write(&dir.join("keys").join(name), &text)?;
+    }
+    Ok(true)
+}
+
+/// Only a machine can write to its directories, so its `install` puts such pictures there.
+async fn unpack_pictures(
     saved: &Saved,
     plan: &ClusterPlan,
     dir: &Path,
     warnings: &mut Vec<String>,
     reporter: Reporter,
 ) -> anyhow::Result<()> {
-    let first_server = plan.running(Service::Api).next();
-
-    warnings.extend(saved.missing_keys().warning());
-    match saved.keys().await? {
-        Some(secrets) => {
-            for (name, text) in secrets.files() {
-                folder::write(&dir.join("keys").join(name), &text)?;
-            }
-        }
-        None => warnings.extend(first_server.map(|_| NO_KEYS.to_owned())),
-    }
-
-    // Only a machine can write to its directories, so its `install` puts these pictures there.
     let in_directory = plan.pictures.as_deref().is_some_and(|it| !is_bucket(it));
-    if let Some(machine) = first_server.filter(|_| in_directory) {
-        let pictures_to = Some(folder::of_machine(dir, &machine.name).join("pictures"));
-        let targets = Targets { keys_to: None, pictures_to };
-        warnings.extend(saved.unpack(&targets, reporter).await.problems);
+    let places: Vec<_> = plan
+        .running(Service::Api)
+        .map(|machine| folder::of_machine(dir, &machine.name).join(PICTURES))
+        .collect();
+    let Some((first, others)) = places.split_first().filter(|_| in_directory) else { return Ok(()) };
+
+    let targets = Targets { keys_to: None, pictures_to: Some(first.clone()) };
+    warnings.extend(saved.unpack(&targets, reporter).await.problems);
+
+    // The machines of a rehearsal share no directory.
+    if plan.is_rehearsal() && first.is_dir() {
+        for other in others {
+            link_files(first, other).with_context(|| format!("write {}", other.display()))?;
+        }
+    }
+    Ok(())
+}
+
+fn link_files(from: &Path, to: &Path) -> anyhow::Result<()> {
+    make_private(to)?;
+    for entry in fs::read_dir(from)? {
+        let entry = entry?;
+        let (file, link) = (entry.path(), to.join(entry.file_name()));
+        // Some file systems have no links.
+        fs::hard_link(&file, &link).or_else(|_| fs::copy(&file, &link).map(drop))?;
     }
     Ok(())
 }
@@ -203,12 +268,13 @@ fn script(plan: &ClusterPlan, catalog: &Catalog, backup: &Backup, command: &str)
         "#!/bin/sh\n\
          # Restores the backups into this cluster, once its machines are installed. Further flags go to\n\
          # `rowctl backup restore`, such as --dry-run.\n\
-         set -aeu\n{}{}\
+         set -aeu\n{}{}{}\
          here=\"$(dirname -- \"$0\")\"\n\
          history_name={}\n\
          history_id={}\n\
          {KEEP_HISTORY}\
          exec {command} \"$@\"\n",
+        if plan.is_rehearsal() { LIMIT_FLAGS } else { "" },
         if env.contains_key(ACCESS_KEY) { unset } else { "" },
         variables::to_text(env),
         quoted(name),

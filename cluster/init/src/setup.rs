@@ -11,7 +11,7 @@ use super::plan::{ClusterPlan, Resolver};
 use super::record::{FileLink, Record};
 use super::render::{self, Rendered};
 use super::settings::Attachments;
-use super::{certificates, changes, folder, server_checks};
+use super::{certificates, changes, contexts, folder, rehearsal, server_checks};
 
 /// A checked cluster file, and the folder that is to match it. Only [`Setup::write`] changes anything.
 pub struct Setup {
@@ -35,14 +35,40 @@ impl fmt::Debug for Setup {
 impl Setup {
     /// Checks a file for the existing cluster in `dir`.
     pub fn open(
-        file: ClusterFile,
+        mut file: ClusterFile,
         dir: &Path,
         resolver: Resolver,
         reporter: Reporter,
     ) -> anyhow::Result<Self> {
         let record = Record::read_complete(dir, &file.content)?;
+        if record.is_rehearsal {
+            file.content = rehearsal::isolate(file.content, &record.cluster);
+        } else {
+            contexts::check_not_of_rehearsal(&file, &record, dir)?;
+        }
+
         changes::check_same_cluster(&record, &file.content, dir)?;
-        Self::new(file, dir, Some(record), resolver, reporter)
+        let setup = Self::new(file, dir, Some(record), resolver, reporter)?;
+        rehearsal::check_machines(&setup.plan, &setup.record.original_machines)?;
+        Ok(setup)
+    }
+
+    /// Plans a new rehearsal from the file of a real cluster, whose machines were changed.
+    pub(super) fn new_rehearsal(
+        mut file: ClusterFile,
+        dir: &Path,
+        resolver: Resolver,
+        reporter: Reporter,
+    ) -> anyhow::Result<Self> {
+        let original_machines = contexts::machines_of(&file.content.name)?;
+        let cluster = changes::new_cluster_id();
+        file.content = rehearsal::isolate(file.content, &cluster);
+
+        let mut setup = Self::new(file, dir, None, resolver, reporter)?;
+        rehearsal::check_machines(&setup.plan, &original_machines)?;
+        setup.record.cluster = cluster;
+        setup.record.original_machines = original_machines;
+        Ok(setup)
     }
 
     /// Without a record, plans a new cluster. Its folder needs keys before it can be rendered.

@@ -97,6 +97,7 @@ impl Settings<'_> {
             ("@USER@", plan.file.install.user.clone()),
             ("@CONFIG@", config.clone()),
             ("@FILES@", files.join(" ")),
+            ("@IS_REHEARSAL@", plan.is_rehearsal().to_string()),
             ("@UNIT_DIR@", plan.file.install.unit_dir.clone()),
             ("@UNITS@", words(runs().map(|it| self.unit_name(it)))),
             ("@DATA_DIRS@", words(runs().filter_map(|it| self.data_dir(it)))),

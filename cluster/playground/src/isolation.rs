@@ -2,10 +2,10 @@
 //!
 //! An API server calls only webhooks, and services that its settings name. Here it writes webhooks to files, and
 //! inherits only the settings that are known to name no service. So a new setting is left out by default. It also
-//! signs with keys of its own, as [`rehearsal`] explains.
+//! signs with keys of its own, as [`rowlock_cluster_backup::api_files::rehearsal`] explains.
 
 use rowlock_client::{Client, Config};
-use rowlock_cluster_backup::api_files::rehearsal;
+use rowlock_cluster_backup::recover::isolated;
 use rowlock_cluster_base::context::Directory;
 use rowlock_cluster_base::context::state::{self, PlaygroundPlan};
 use rowlock_cluster_base::error::causes;
@@ -40,16 +40,16 @@ fn is_withheld(name: &str, has_store: bool) -> bool {
     })
 }
 
-/// Tells the copy's cluster that its API servers lack the original webhook key on purpose. They sell even if this fails.
-pub(super) async fn forget_webhook_key(directory: &Directory, plan: &PlaygroundPlan) {
+/// Tells the copy's cluster what its API servers lack on purpose. They sell even if this fails.
+pub(super) async fn forget_original(directory: &Directory, plan: &PlaygroundPlan) {
     let forget = async {
         let config = Config { endpoints: plan.endpoints(), ..Config::default() };
         let tls = state::operator(directory)?.map(Tls::open).transpose()?;
         let client = Client::connect_with(config, tls).await?;
-        rehearsal::forget_webhook_key(&client, &secrets::dirs(directory)).await
+        isolated::forget_original(&client, &secrets::dirs(directory)).await
     };
     if let Err(error) = Box::pin(forget).await {
-        tracing::warn!(error = causes(&error), "`rowctl doctor` may miss the original webhook key");
+        tracing::warn!(error = causes(&error), "`rowctl doctor` may miss the original's webhook key and providers");
     }
 }
 

@@ -218,7 +218,7 @@ async fn start_all(
     }
     if let Some(withheld) = request.isolation(plan).filter(|_| request.apis > 0) {
         reporter.note(&isolation::note(directory, &withheld));
-        Box::pin(isolation::forget_webhook_key(directory, plan)).await;
+        Box::pin(isolation::forget_original(directory, plan)).await;
     }
     for number in 0..request.apis {
         let port = u64::from(request.http_port) + number;

@@ -39,6 +39,22 @@ impl Args {
             || matches!(&self.action, Action::Archive(args) if !args.once && !args.forget)
     }
 
+    /// True if the command can change a location, or the place of the pictures.
+    pub(super) fn writes_outside(&self) -> bool {
+        match &self.action {
+            Action::Run(_)
+            | Action::Create(_)
+            | Action::Archive(_)
+            | Action::Prune(_)
+            | Action::Abandon(_)
+            | Action::Merge(_)
+            | Action::Seal(_) => true,
+            Action::Restore { take_over, targets, .. } => *take_over || !targets.is_empty(),
+            Action::Unpack { targets, .. } => targets.pictures_to.is_some(),
+            Action::Wait(_) | Action::List(_) | Action::Keygen { .. } | Action::Verify { .. } => false,
+        }
+    }
+
     /// Such a backup includes running nodes only if the command names them.
     pub(super) fn reads_stopped_nodes(&self) -> bool {
         matches!(&self.action, Action::Create(args) if !args.survivor.node_data.is_empty())
@@ -359,6 +375,9 @@ fn text_of_taken_over(taken: &TakenOver, context: &Context) -> String {
 }
 
 fn text_of_restored(restored: &Restored, context: &Context) -> String {
-    let steps = restored.next_steps(&advice::flags_of(context, &restored.cluster));
-    format!("{}\n\nThe cluster serves. {steps}", restored.effects())
+    let (effects, flags) = (restored.effects(), advice::flags_of(context, &restored.cluster));
+    match context.rehearsal_dir() {
+        Some(_) => format!("{effects}\n\nThe rehearsal serves. {}", Restored::rehearsal_steps(&flags)),
+        None => format!("{effects}\n\nThe cluster serves. {}", restored.next_steps(&flags)),
+    }
 }

@@ -29,6 +29,14 @@ impl Args {
             }
         }
     }
+
+    /// True if the command hands the cluster's changes to other systems.
+    pub(super) fn writes_outside(&self) -> bool {
+        match &self.command {
+            Verb::Archive(_) | Verb::Export(_) | Verb::Publish(_) | Verb::Republish(_) => true,
+            Verb::Consumers | Verb::Unregister { .. } | Verb::Check { .. } => false,
+        }
+    }
 }
 
 #[derive(Clone, Debug, clap::Subcommand)]

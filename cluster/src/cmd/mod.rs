@@ -35,7 +35,7 @@ use std::process::ExitCode;
 use rowlock_cluster_admin::{self as admin, majority};
 use rowlock_cluster_backup::defaults::Defaults;
 use rowlock_cluster_base::context::{Context, Flags, Sources};
-use rowlock_cluster_base::error::Usage;
+use rowlock_cluster_base::error::{Usage, usage};
 use rowlock_cluster_load as load;
 use rowlock_process::{hangup, open_files, stderr};
 use tracing_subscriber::EnvFilter;
@@ -166,6 +166,12 @@ impl Command {
         matches!(self, Self::Backup(args) if args.is_service())
             || matches!(self, Self::Feed(args) if args.is_service())
     }
+
+    /// True if the command writes to places that a rehearsal may share with its original.
+    fn writes_outside(&self) -> bool {
+        matches!(self, Self::Backup(args) if args.writes_outside())
+            || matches!(self, Self::Feed(args) if args.writes_outside())
+    }
 }
 
 /// Runs a command, and returns its exit code.
@@ -228,6 +234,13 @@ async fn dispatch(cli: Cli) -> anyhow::Result<bool> {
         _ => Sources::CurrentContext,
     };
     let (context, is_local) = (flags.choose(sources, REPORTER)?, sources == Sources::Flags);
+    if command.writes_outside() && context.rehearsal_dir().is_some() {
+        usage!(
+            "this cluster is a rehearsal, and the command could write to the real cluster's backups, pictures or feeds. \
+             Nothing was changed. For the real cluster, name it with --context"
+        );
+    }
+
     if !is_local {
         // The context of a lost cluster must not stop commands that need none. The others fail when they connect.
         // `doctor` reports an expired certificate itself.

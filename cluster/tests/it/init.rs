@@ -4,6 +4,7 @@ mod existing_cluster;
 mod monitoring;
 mod pictures;
 mod record;
+mod rehearsal;
 
 use crate::support::host::{Host, manual};
 use crate::support::mock_store;

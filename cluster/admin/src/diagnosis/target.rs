@@ -92,6 +92,10 @@ impl Target {
         Ok(target)
     }
 
+    pub(super) fn is_rehearsal(&self) -> bool {
+        self.inventory.as_ref().is_some_and(|inventory| inventory.is_rehearsal)
+    }
+
     /// Returns true if the operator's certificate has expired, so that no node can be asked.
     pub(super) fn is_locked_out(&self, now: Timestamp) -> bool {
         self.certificate.as_ref().is_some_and(|(_, expiry)| is_past(expiry.own_unix_s, now))

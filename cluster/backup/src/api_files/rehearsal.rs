@@ -33,6 +33,8 @@ use crate::{Manifest, source};
 
 /// Lies among the original keys, and says where the others are.
 const WITHHELD: &str = "withheld.json";
+/// Each API server that starts meanwhile changes the record of keys.
+const RECORD_ATTEMPTS_MAX: usize = 20;
 
 /// The two folders of a copy's keys. Each has up to one file for each kind, such as `token.key`.
 #[derive(Clone, Debug)]
@@ -41,6 +43,13 @@ pub struct KeyDirs {
     pub used: PathBuf,
     /// The keys of the cluster that it copies. This folder exists only while the copy is isolated.
     pub original: PathBuf,
+}
+
+impl KeyDirs {
+    /// Returns those in the folder that `rowctl cluster init` writes for a rehearsal.
+    pub fn in_folder(dir: &Path) -> Self {
+        Self { used: dir.join("keys"), original: dir.join("original-keys") }
+    }
 }
 
 /// The secrets that were left in a backup, and the way to them.
@@ -65,7 +74,18 @@ pub async fn unpack_needed(
     dir: &Path,
 ) -> anyhow::Result<()> {
     let saved = Box::pin(Saved::of_restore(place, chosen, args)).await?;
-    let Some(secrets) = saved.keys().await? else { return Ok(()) };
+    write_needed(&saved, place, chosen, args, dir).await.map(drop)
+}
+
+/// Like [`unpack_needed`], for a caller that has read the location. Returns false if the backup has no keys.
+pub async fn write_needed(
+    saved: &Saved,
+    place: &Path,
+    chosen: &Manifest,
+    args: &source::Args,
+    dir: &Path,
+) -> anyhow::Result<bool> {
+    let Some(secrets) = saved.keys().await? else { return Ok(false) };
 
     // Cluster version 1 has no record with the public half of the ticket key.
     let is_needed = |kind: &Kind| match kind {
@@ -85,7 +105,8 @@ pub async fn unpack_needed(
     };
     make_private(dir)?;
     write_secret(&dir.join(WITHHELD), &serde_json::to_string(&withheld)?)?;
-    write_missing(dir, &secrets, &needed)
+    write_missing(dir, &secrets, &needed)?;
+    Ok(true)
 }
 
 /// Sets the original keys aside, and makes the copy sign with new ones. A repetition changes nothing.
@@ -136,7 +157,6 @@ pub async fn release(dirs: &KeyDirs) -> anyhow::Result<()> {
 }
 
 /// Takes the original webhook key out of an isolated copy's record, so that its servers don't report it as missing.
-/// Call it before they start.
 pub async fn forget_webhook_key(client: &Client, dirs: &KeyDirs) -> anyhow::Result<()> {
     let files = KeyFiles::from([(Kind::Webhook, vec![file_of(&dirs.used, Kind::Webhook)])]);
     let own = Secrets::read(&files)?.public().remove(&Kind::Webhook).unwrap_or_default();
@@ -147,12 +167,15 @@ pub async fn forget_webhook_key(client: &Client, dirs: &KeyDirs) -> anyhow::Resu
         return Ok(());
     }
 
-    let stored = Stored::read(client).await?;
-    let mut record = stored.record.clone();
-    record.expected.retain(|kind, key| *kind != Kind::Webhook || own.contains(key));
-    let is_written = stored.replace(client, &record).await?;
-    anyhow::ensure!(is_written, "an API server has changed the record of keys meanwhile");
-    Ok(())
+    for _ in 0..RECORD_ATTEMPTS_MAX {
+        let stored = Stored::read(client).await?;
+        let mut record = stored.record.clone();
+        record.expected.retain(|kind, key| *kind != Kind::Webhook || own.contains(key));
+        if stored.replace(client, &record).await? {
+            return Ok(());
+        }
+    }
+    anyhow::bail!("API servers keep changing the record of keys")
 }
 
 /// Adds the secrets that were left in the backup to the original keys.

@@ -106,7 +106,9 @@ pub async fn dry_run(
         .await
         .and_then(Result::err);
     let new = map.as_ref().filter(|_| unfit.is_none());
-    warnings.extend(Box::pin(lineage::still_runs(place, manifest, new)).await);
+    if context.rehearsal_dir().is_none() {
+        warnings.extend(Box::pin(lineage::still_runs(place, manifest, new)).await);
+    }
     let saved = api_files::restore(place, manifest, args, &Targets::default(), reporter).await;
     saved.note(context);
     if saved.has_keys && args.identity.is_some() {

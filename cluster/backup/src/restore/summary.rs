@@ -11,6 +11,7 @@ use crate::time::shown;
 /// The shards of an archive that ran to the end are at most a few intervals apart.
 const USUAL_SPREAD_MAX: SignedDuration = SignedDuration::from_secs(10);
 const MANUAL: &str = "docs/operate/backups.md#after-a-restore";
+const REHEARSAL_MANUAL: &str = "docs/operate/backups.md#rehearsing-a-restore";
 
 impl Restored {
     /// Says what was restored, and what was unusual about it.
@@ -50,10 +51,22 @@ impl Restored {
         ));
         steps.push(format!("Repeat what staff did after that time, as {MANUAL} lists it."));
 
-        let lines: Vec<_> =
-            (1..).zip(steps).map(|(number, step)| format!("{number}. {step}")).collect();
-        format!("Next:\n{}", lines.join("\n"))
+        numbered(steps)
     }
+
+    /// Like [`Self::next_steps`], for a rehearsal.
+    pub fn rehearsal_steps(flags: &str) -> String {
+        numbered(vec![
+            format!("Check the data:\n     rowctl verify{flags}"),
+            format!("Check the services:\n     rowctl doctor{flags}"),
+            format!("Look at a poster, scan a sold ticket and buy one, as {REHEARSAL_MANUAL} describes it."),
+        ])
+    }
+}
+
+fn numbered(steps: Vec<String>) -> String {
+    let lines: Vec<_> = (1..).zip(steps).map(|(number, step)| format!("{number}. {step}")).collect();
+    format!("Next:\n{}", lines.join("\n"))
 }
 
 fn counted(count: usize, noun: &str) -> String {

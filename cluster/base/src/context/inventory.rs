@@ -91,9 +91,26 @@ impl Folder {
 
     /// Returns the folder that has this certificate of a CA in its `certs`, if `init` wrote one there.
     pub fn of_ca(ca: &Path) -> anyhow::Result<Option<Self>> {
+        Self::dir_of_ca(ca).map(Self::read).transpose()
+    }
+
+    pub(super) fn dir_of_ca(ca: &Path) -> Option<&Path> {
         let certs = ca.parent().filter(|dir| dir.ends_with("certs"));
-        let dir = certs.and_then(Path::parent).filter(|dir| dir.join(Self::RECORD).is_file());
-        dir.map(Self::read).transpose()
+        certs.and_then(Path::parent).filter(|dir| dir.join(Self::RECORD).is_file())
+    }
+
+    /// The record and the inventory both say this, so that a damaged file neither ends an isolation nor stops a
+    /// command for a real cluster.
+    pub(super) fn is_rehearsal(dir: &Path) -> bool {
+        #[derive(Deserialize)]
+        struct Mark {
+            is_rehearsal: bool,
+        }
+
+        [Self::RECORD, FILE_NAME].into_iter().any(|name| {
+            let text = std::fs::read_to_string(dir.join(name)).unwrap_or_default();
+            serde_json::from_str::<Mark>(&text).is_ok_and(|it| it.is_rehearsal)
+        })
     }
 
     pub fn read(dir: &Path) -> anyhow::Result<Self> {

@@ -63,6 +63,12 @@ impl Context {
         }
     }
 
+    /// The folder of this cluster, if it is a rehearsal: a restored copy that must not touch its original.
+    pub fn rehearsal_dir(&self) -> Option<&Path> {
+        let files = self.tls.as_ref().filter(|_| !self.endpoints.is_empty())?;
+        Folder::dir_of_ca(&files.ca).filter(|dir| Folder::is_rehearsal(dir))
+    }
+
     /// The token key in the folder that `rowctl cluster init` wrote for a context, or else the playground's.
     pub fn token_key(&self) -> PathBuf {
         match self.named.is_some() && self.data.is_none() {

@@ -32,6 +32,8 @@ pub(crate) struct Machine {
     listen: Option<IpAddr>,
     /// True if that name has only IPv6 addresses.
     pub(crate) is_ipv6_only: bool,
+    /// True if the file names the port for its API server's metrics.
+    pub(crate) has_given_metrics_port: bool,
     /// The ports of the services that it runs.
     pub(super) ports: BTreeMap<Port, u16>,
     /// The part of `ports` that it got by its position among the machines of its host.
@@ -52,7 +54,7 @@ pub(super) fn plan(file: &File, record: Option<&Record>) -> anyhow::Result<Vec<M
     let first_node = machines.iter_mut().find(|it| it.runs.contains(&Service::Node));
     let first_node =
         first_node.context("no machine runs a node: add \"node\" to the `runs` of three")?;
-    if !has_backup {
+    if !has_backup && file.isolation.is_none() {
         first_node.runs.insert(Service::Backup);
     }
 
@@ -145,6 +147,7 @@ impl Machine {
             needs_node_id: record.is_some() && runs.contains(&Service::Node) && node.is_none(),
             listen: given.listen.or(ip),
             is_ipv6_only: unmoved.is_some_and(|it| it.is_ipv6_only),
+            has_given_metrics_port: given.api_metrics_port.is_some(),
             address,
             host,
             ssh,

@@ -104,6 +104,10 @@ impl ClusterPlan {
         Ok(())
     }
 
+    pub(crate) const fn is_rehearsal(&self) -> bool {
+        self.file.isolation.is_some()
+    }
+
     pub(crate) fn running(&self, service: Service) -> impl Iterator<Item = &Machine> {
         self.machines.iter().filter(move |it| it.runs.contains(&service))
     }

@@ -49,7 +49,7 @@ impl ClusterPlan {
                 "with fewer than three zones, losing one can stop sales",
             ),
             (
-                !is_bucket(&backup.location),
+                !is_bucket(&backup.location) && !self.is_rehearsal(),
                 "the backup location is a directory: mount another machine's disk there",
             ),
             (

@@ -6,7 +6,7 @@
 
 mod older;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -39,6 +39,9 @@ pub(crate) struct Record {
     /// True for an isolated copy, which is never taken for the cluster of its name.
     #[serde(default)]
     pub(crate) is_rehearsal: bool,
+    /// For a rehearsal: the addresses of the real cluster, which none of its machines may have.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) original_machines: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]

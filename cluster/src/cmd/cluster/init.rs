@@ -6,7 +6,7 @@ use rowlock_cluster_admin::diagnosis::facts::quoted;
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::signals::until_signal;
 use rowlock_cluster_base::table::{or_dash, row, table};
-use rowlock_cluster_init::{self as init, Written};
+use rowlock_cluster_init::{self as init, Isolation, Written};
 
 use crate::cmd::output::Output;
 
@@ -34,7 +34,7 @@ pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyho
 }
 
 fn text(written: &Written) -> String {
-    let Written { name, cluster, dir, machines, .. } = written;
+    let Written { cluster, dir, machines, .. } = written;
     let rows = machines.iter().map(|it| {
         let runs: Vec<_> = it.runs.iter().map(|service| service.name()).collect();
         let [zone, node, api] = [&it.zone, &it.node, &it.api].map(|it| or_dash(it.as_ref()));
@@ -49,14 +49,37 @@ fn text(written: &Written) -> String {
             word(dir)
         ),
     ];
-    lines.extend(written.context.as_ref().map(|_| format!("The current context is {name}.")));
+    lines.extend(match &written.rehearsal {
+        Some(isolation) => about_rehearsal(written, isolation),
+        None => about_cluster(written),
+    });
+
+    lines.extend(if written.new { first_installation(written) } else { update(written) });
+    lines.join("\n")
+}
+
+fn about_cluster(written: &Written) -> Vec<String> {
+    let mut lines = Vec::new();
+    lines.extend(written.context.as_ref().map(|name| format!("The current context is {name}.")));
     lines.extend(written.backup_key.as_ref().map(|key| {
         format!("Copy {} to a safe place: without it, no backup can be restored.", word(key))
     }));
     lines.push(format!("The settings for Prometheus are in {}.", word(&written.prometheus)));
+    lines
+}
 
-    lines.extend(if written.new { first_installation(written) } else { update(written) });
-    lines.join("\n")
+fn about_rehearsal(written: &Written, Isolation { ignored, dir }: &Isolation) -> Vec<String> {
+    let mut lines = vec![
+        "This is a rehearsal. It makes no backups, and takes only test payments.".to_owned(),
+        format!("Its API servers write emails and webhooks to {dir} on their machines."),
+    ];
+    if !ignored.is_empty() {
+        lines.push(format!("It ignores {}.", ignored.join(", ")));
+    }
+    lines.extend(written.context.as_ref().map(|name| {
+        format!("Its context is {name}, and the current context stays as it is.")
+    }));
+    lines
 }
 
 fn first_installation(written: &Written) -> Vec<String> {

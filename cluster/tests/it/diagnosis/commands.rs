@@ -299,3 +299,16 @@ fn lost_sales_and_outdated_servers_have_valid_commands() {
     };
     check(outdated, &["api-server-outdated"], "ssh -t 10.0.0.2 sudo systemctl stop rowlock-api");
 }
+
+#[test]
+fn rehearsal_says_so_and_advises_neither_refunds_nor_backups() {
+    let mut facts = healthy();
+    with_folder(&mut facts);
+    metrics(&mut facts, 1, "rowlock_lost_sales 2\nrowlock_last_backup_timestamp_seconds 0");
+    assert_eq!(Report::of(&facts).findings.len(), 2);
+
+    facts.target.inventory.as_mut().unwrap().is_rehearsal = true;
+    let report = Report::of(&facts);
+    assert!(report.findings.is_empty() && report.rehearsal, "{report:?}");
+    assert!(report.text().contains("is a rehearsal"));
+}

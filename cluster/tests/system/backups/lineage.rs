@@ -7,6 +7,7 @@ use rowlock_testing::{Process, ports};
 use serde_json::Value;
 
 use crate::backups::backup::sum;
+use crate::support::host::Host;
 use crate::support::playground::{Playground, connect};
 use crate::support::sale::make_events;
 use crate::support::shop::text;
@@ -120,6 +121,23 @@ async fn empty_cluster_with_the_old_id_does_not_displace_the_lost_one() {
     assert_eq!(empty.histories("name").iter().map(events).collect::<Vec<_>>(), [2, 5]);
 }
 
+/// Takes a location with unrelated histories of the clusters `aaaa…` and `bbbb…`, of which the second is newer.
+fn check_init_needs_a_choice(location: &Path) {
+    let host = Host::new();
+    let machines = "machines = [{ name = 'a', address = '127.0.0.1' }]";
+    host.write_cluster_file(&format!("name = 'shop'\n{machines}\n[backup]\nlocation = '{}'", location.display()));
+
+    for flags in ["", "--rehearsal"] {
+        let refused = host.run(&format!("rowctl cluster init --restore --dir new {flags}"));
+        refused.exits(1).notes("unrelated histories").notes("--from-cluster");
+    }
+    assert!(!host.path("new").exists());
+
+    host.run("rowctl cluster init --restore --dir new --from-cluster aaaa").exits(0);
+    assert!(host.read("new/restore").contains(&format!("history_name={}\n", "a".repeat(32))));
+    host.run("new/restore --from-cluster bbbb").exits(1).notes("keys and shards");
+}
+
 #[tokio::test(flavor = "multi_thread")]
 async fn unrelated_cluster_is_a_fault_and_no_command_restores_it_without_a_choice() {
     let dir = tempfile::tempdir().unwrap();
@@ -151,6 +169,7 @@ async fn unrelated_cluster_is_a_fault_and_no_command_restores_it_without_a_choic
     let flag = format!("--from-cluster {}", text(&new.histories("id")[0], ""));
     new.run("backup verify all").notes(&flag);
     assert_eq!(new.restorable_events(&flag), 2);
+    check_init_needs_a_choice(&dir.path().join("all"));
     let restored = new.run(&format!("backup restore all {flag}")).exits(0).says("Restored 1 shard");
     assert!(restored.stdout.lines().count() <= 12, "{restored}");
 }

@@ -82,7 +82,7 @@ fn cluster_file(port: u16, variables: &str) -> String {
     file.to_string()
 }
 
-fn poster() -> Vec<u8> {
+pub(super) fn poster() -> Vec<u8> {
     let mut file = Vec::new();
     let mut writer = png::Encoder::new(&mut file, 16, 16).write_header().unwrap();
     writer.write_image_data(&Vec::from_iter(0..=255)).unwrap();
@@ -90,13 +90,13 @@ fn poster() -> Vec<u8> {
     file
 }
 
-async fn download(url: &str) -> bytes::Bytes {
+pub(super) async fn download(url: &str) -> bytes::Bytes {
     let reply = http_client().get(url).send().await.unwrap();
     reply.error_for_status().unwrap().bytes().await.unwrap()
 }
 
 /// Buys a seat as a guest. Returns the hold, and the ticket's code.
-async fn buy(shop: &Shop, event: &str, seat: &str) -> (Value, String) {
+pub(super) async fn buy(shop: &Shop, event: &str, seat: &str) -> (Value, String) {
     let buyer = json!({"email": "guest@example.org", "name": "Gil"});
     let held = shop
         .post("/bookings", "", json!({"eventId": event, "seatIds": [seat], "buyer": buyer}), 201)
@@ -110,7 +110,7 @@ async fn buy(shop: &Shop, event: &str, seat: &str) -> (Value, String) {
 }
 
 /// Opens the link of a guest's email as a browser does, and returns the page.
-async fn open_link(server: &str, token: &str) -> String {
+pub(super) async fn open_link(server: &str, token: &str) -> String {
     let browser = rowlock_cluster_base::socket::http().redirect(reqwest::redirect::Policy::none());
     let browser = browser.build().unwrap();
     let reply = browser.get(format!("{server}/orders/{token}")).send().await.unwrap();

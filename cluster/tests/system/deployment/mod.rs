@@ -6,3 +6,4 @@ mod init;
 mod kubernetes;
 mod package;
 mod prometheus;
+mod rehearsal;

@@ -248,7 +248,8 @@ impl<'a> Checks<'a> {
     fn restored_keys(&mut self) {
         let restored: BTreeSet<_> =
             self.announcing().flat_map(|(_, it)| &it.restored_keys).collect();
-        if restored.is_empty() {
+        // A rehearsal leaves the secret of the ticket key in the backup.
+        if restored.is_empty() || self.facts.target.is_rehearsal() {
             return;
         }
 

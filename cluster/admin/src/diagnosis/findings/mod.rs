@@ -29,11 +29,16 @@ use super::facts::Facts;
 use super::{printable, span};
 use crate::status::Status;
 
+const REHEARSAL: &str = "This cluster is a rehearsal. It makes no backups, takes only test payments, and writes emails \
+    and webhooks to files.\n";
+
 /// The result of `rowctl doctor`.
 #[derive(Debug, Serialize)]
 pub struct Report {
     /// True if no finding is a fault.
     pub healthy: bool,
+    /// True for an isolated copy of a real cluster.
+    pub rehearsal: bool,
     /// Faults before advice, and causes before their effects.
     pub findings: Vec<Finding>,
     pub api_servers: Vec<ApiServer>,
@@ -177,6 +182,7 @@ impl Checks<'_> {
 impl Report {
     pub fn of(facts: &Facts) -> Self {
         let servers = list(facts);
+        let is_rehearsal = facts.target.is_rehearsal();
         let mut checks = Checks {
             facts,
             commands: Commands::new(facts),
@@ -215,18 +221,22 @@ impl Report {
             checks.unrevoked_certificates();
             checks.processes();
             checks.versions();
-            checks.lost_sales();
-            checks.consumers();
-            // The service makes a backup as soon as it runs.
-            if !is_backup_service_down {
-                checks.backup();
+            // A rehearsal has the lost sales and the consumers of its original, and is meant to lack backups.
+            if !is_rehearsal {
+                checks.lost_sales();
+                checks.consumers();
+                // The service makes a backup as soon as it runs.
+                if !is_backup_service_down {
+                    checks.backup();
+                }
+                checks.too_few_shards();
             }
-            checks.too_few_shards();
         }
         let (backups, mut findings) = (checks.losses(), checks.findings);
         findings.sort_by_key(|finding| finding.severity);
         Self {
             healthy: findings.iter().all(|it| it.severity == Severity::Advice),
+            rehearsal: is_rehearsal,
             findings,
             api_servers: servers,
             backups,
@@ -254,6 +264,7 @@ impl Report {
         }
         text += &api_servers_text(&self.api_servers, self.now, usize::MAX);
         text.extend(self.backups.iter().map(backups::Loss::line));
+        text.extend(self.rehearsal.then_some(REHEARSAL));
         text + &match self.findings.iter().filter(|it| it.severity == Severity::Fault).count() {
             0 => "The cluster is healthy.".to_owned(),
             1 => "1 fault.".to_owned(),
