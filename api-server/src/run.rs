@@ -155,11 +155,16 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
     // The socket is opened before the cluster connection, so that early clients wait in the backlog instead of being
     // refused.
     let listener = TcpListener::bind(config.listen).await.context("listen")?;
-    let monitoring = match config.metrics_listen {
-        Some(address) => {
+    let monitoring = match (config.metrics_listen, config.extra_metrics_listen) {
+        (Some(address), _) => {
             Some(TcpListener::bind(address).await.context("listen on --metrics-listen")?)
         }
-        None => None,
+        // `rowctl cluster init` chooses this port unasked, so another program may have had it all along.
+        (None, Some(address)) => TcpListener::bind(address)
+            .await
+            .inspect_err(|error| tracing::warn!(%address, %error, "can't listen on --extra-metrics-listen"))
+            .ok(),
+        (None, None) => None,
     };
     rowlock_process::systemd::report_started();
 

@@ -19,8 +19,8 @@ static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 /// Pause before a node starts again after a write to a full disk.
 const RESTART_PAUSE: Duration = Duration::from_secs(1);
 
-/// `EX_IOERR` of sysexits.h. The systemd unit does not restart a node that exits with it.
-const LASTING_FAULT_STATUS: u8 = 74;
+/// Names the exit status after a fault that no restart mends. The systemd unit sets it, and does not restart such a node.
+const LASTING_FAULT_STATUS: &str = "ROWLOCK_LASTING_FAULT_STATUS";
 
 fn main() -> ExitCode {
     // Set by scripts/package.
@@ -73,7 +73,8 @@ fn exit_code_of_fault(error: &anyhow::Error) -> ExitCode {
     }
 
     tracing::error!("a restart can't mend this fault: correct it, and then start the node");
-    ExitCode::from(LASTING_FAULT_STATUS)
+    let status = std::env::var(LASTING_FAULT_STATUS).ok().and_then(|it| it.parse::<u8>().ok());
+    status.filter(|it| *it != 0).map_or(ExitCode::FAILURE, ExitCode::from)
 }
 
 /// Replaces this process by a new start, which recovers from the disk as after a crash. Returns only if that fails.

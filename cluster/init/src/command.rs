@@ -218,7 +218,16 @@ fn update(
     }
 
     let mut setup = Setup::open(file, dir, system_resolver, reporter)?;
-    setup.pictures_moved = args.pictures_moved;
+
+    // Release 0.2.0 followed a changed `api.pictures`, so that needs no flag here.
+    let old_place = setup.record.pictures.as_ref().map(|it| it.place.as_str());
+    let places = old_place.zip(setup.plan.file.api.pictures.as_deref());
+    let places = places.filter(|(old, new)| !args.pictures_moved && Path::new(old) != Path::new(new));
+    let reminder = places.map(|(old, new)| {
+        format!("api.pictures has changed: unless you have copied all files of {old} to {new}, the shop loses its posters")
+    });
+    setup.pictures_moved = args.pictures_moved || reminder.is_some();
+
     let rendered = setup.write()?;
-    Ok((setup, rendered.warnings))
+    Ok((setup, reminder.into_iter().chain(rendered.warnings).collect()))
 }

@@ -24,7 +24,8 @@
 //! - The first run breaks off: the folder appears whole or not at all.
 //! - It is run again: no key is replaced, and a missing one is an error. Machines keep their node ids, directories and
 //!   ports, and a revoked certificate is not issued again.
-//! - The backups move: the pictures keep their place. A file that would look for them elsewhere is refused.
+//! - The backups move: the pictures keep their place. A file that would look for them elsewhere is refused, unless it
+//!   names another place for them.
 //! - It is run in another directory, or on another computer: no second cluster begins if a context has the name, or the
 //!   backup location has backups.
 //! - A location has several histories: the script restores the one whose keys and shards the folder has.

@@ -19,8 +19,8 @@ pub(super) const RECIPIENTS: &str = "backup.key.pub";
 /// Flags that follow from the rest of the file, or contradict it.
 const NODE_RESERVED: &str = "data node cluster listen metrics-listen peers join join-token shards replicas bootstrap zone \
     tls-ca tls-cert tls-key help version";
-const API_RESERVED: &str = "data listen metrics-listen tls-ca tls-cert tls-key token-key ticket-key webhook-key \
-    backup-recipient check-config";
+const API_RESERVED: &str = "data listen metrics-listen extra-metrics-listen tls-ca tls-cert tls-key token-key \
+    ticket-key webhook-key backup-recipient check-config";
 
 /// A machine with its places on its host.
 pub(super) struct Settings<'a> {
@@ -84,7 +84,9 @@ impl<'a> Settings<'a> {
             table.entry(name).or_insert(value);
         };
         default("listen", machine.listener(Port::Api).to_string().into());
-        default("metrics-listen", machine.listener(Port::ApiMetrics).to_string().into());
+        if machine.has_given_metrics_port {
+            default("metrics-listen", machine.listener(Port::ApiMetrics).to_string().into());
+        }
         default("cluster-endpoints", plan.endpoints().into());
         default("data", format!("{data}/api").into());
         default("stop-delay", 12.into());
@@ -106,7 +108,14 @@ impl<'a> Settings<'a> {
     }
 
     pub(super) fn api_variables(&self) -> String {
-        format!("{HEADER}{}", variables::to_text(self.plan.api_variables().into_iter().flatten()))
+        let Self { plan, machine, .. } = self;
+
+        // The default port must not take /metrics away from the shop's address. It is a variable, because servers of
+        // 0.2.0 refuse an unknown setting in their file.
+        let metrics = (!machine.has_given_metrics_port)
+            .then(|| ("ROWLOCK_EXTRA_METRICS_LISTEN", machine.listener(Port::ApiMetrics).to_string()));
+        let given = variables::to_text(plan.api_variables().into_iter().flatten());
+        format!("{HEADER}{}{given}", variables::to_text(metrics))
     }
 
     pub(super) fn backup(&self) -> String {

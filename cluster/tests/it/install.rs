@@ -109,6 +109,7 @@ fn service_that_cannot_start_reports_no_start_and_says_if_a_restart_may_help() {
 
     host.write(&format!("{DATA}/node.json"), "damaged");
     run(NODE).exits(74).notes("a restart can't mend");
+    host.start(NODE, "env -u ROWLOCK_LASTING_FAULT_STATUS").finish().exits(1);
     assert!(host.read(&format!("units/{NODE}")).contains("RestartPreventExitStatus=2 74\n"));
 
     systemd.recv(&mut [0; 64]).unwrap_err();

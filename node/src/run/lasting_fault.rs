@@ -1,6 +1,6 @@
 //! Recognises the faults of a node's storage that no restart mends.
 //!
-//! The program has an exit status of its own for them, and systemd restarts it after every other fault. When in doubt,
+//! The systemd unit gives them an exit status of their own, and restarts the node after every other fault. When in doubt,
 //! a fault is not lasting: a needless restart costs little, but a node that stays down costs a replica.
 
 use std::error::Error;

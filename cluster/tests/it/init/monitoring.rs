@@ -1,9 +1,19 @@
 //! The ports for metrics, and the files that tell Prometheus and other commands about the machines.
 
+use rowlock_testing::ports;
 use serde_json::json;
 
 use super::{INIT, api_setting, example, example_on, initialised, json_in};
 use crate::support::host::Host;
+use crate::support::{is_ready, scrape};
+
+#[track_caller]
+fn check_default_port(host: &Host, machine: &str, address: &str) {
+    let config = |name: &str| host.read(&format!("shop/machines/{machine}/config/{name}"));
+    assert!(config("api.env").contains(&format!("ROWLOCK_EXTRA_METRICS_LISTEN=\"{address}\"\n")));
+    // Servers of 0.2.0 refuse unknown settings, and unknown variables with their own prefix.
+    assert!(!config("api.toml").contains("metrics-listen") && !config("api.env").contains("ROWLOCK_API_"));
+}
 
 #[test]
 fn prometheus_gets_the_alerts_and_every_server_with_the_name_of_its_cluster() {
@@ -19,7 +29,7 @@ fn prometheus_gets_the_alerts_and_every_server_with_the_name_of_its_cluster() {
 
     let api_servers = [group("a", "10.0.0.1:8900"), group("b", "10.0.0.2:8900")];
     assert_eq!(json_in(&host, "shop/prometheus/targets/shop-api.json"), json!(api_servers));
-    assert_eq!(api_setting(&host, "b", "metrics-listen"), "10.0.0.2:8900");
+    check_default_port(&host, "b", "10.0.0.2:8900");
 
     let alerts = std::fs::read_to_string("../deploy/prometheus/alerts.yml").unwrap();
     assert_eq!(host.read("shop/prometheus/alerts.yml"), alerts);
@@ -30,8 +40,43 @@ fn prometheus_gets_the_alerts_and_every_server_with_the_name_of_its_cluster() {
 fn default_port_for_api_metrics_yields_to_the_ports_of_the_file() {
     let file = example_on("10.0.0.1").replace("\"c\",", "'c', node-metrics-port = 8900,");
     let host = initialised(&file);
-    assert_eq!(api_setting(&host, "a", "metrics-listen"), "10.0.0.1:8901");
-    assert_eq!(api_setting(&host, "b", "metrics-listen"), "10.0.0.1:8902");
+    check_default_port(&host, "a", "10.0.0.1:8901");
+    check_default_port(&host, "b", "10.0.0.1:8902");
+}
+
+#[test]
+fn given_port_for_api_metrics_is_the_only_one() {
+    let host = initialised(&example().replace("\"a\",", "'a', api-metrics-port = 9200,"));
+    assert_eq!(api_setting(&host, "a", "metrics-listen"), "10.0.0.1:9200");
+    assert!(!host.read("shop/machines/a/config/api.env").contains("METRICS"));
+}
+
+#[tokio::test]
+async fn default_port_leaves_the_metrics_at_the_shops_address_and_may_be_taken() {
+    let (host, port) = (Host::new(), ports::reserve(4));
+    host.write_cluster_file(&format!(
+        "name = 'shop'\n[[machines]]\nname = 'a'\naddress = '127.0.0.1'\nruns = ['node', 'api']\napi-port = {port}\n\
+         node-port = {}\nnode-metrics-port = {}\n[backup]\nlocation = '{}'\n[api]\npayment = 'none'",
+        port + 1,
+        port + 2,
+        host.path("backups").display()
+    ));
+    host.run("rowctl cluster init; shop/machines/a/install").exits(0);
+    let _node = host.start("rowlock-node.service", "");
+
+    // The default port is not among those that this test has reserved.
+    let (shop, extra) = (format!("127.0.0.1:{port}"), format!("127.0.0.1:{}", port + 3));
+    let wrapper = format!("env ROWLOCK_EXTRA_METRICS_LISTEN={extra}");
+    let taken = std::net::TcpListener::bind(&extra).unwrap();
+    let mut server = host.start("rowlock-api.service", &wrapper);
+    server.until(async |_| is_ready(port).await).await;
+    drop((server, taken));
+
+    let mut server = host.start("rowlock-api.service", &wrapper);
+    server.until(async |_| is_ready(port).await).await;
+    for address in [shop, extra] {
+        assert!(scrape(&address).await.contains("rowlock_api_ready"), "{address}");
+    }
 }
 
 #[test]

@@ -39,7 +39,6 @@ fn file_that_would_lose_the_pictures_is_refused_until_they_are_copied() {
     for (file, expected) in [
         (example().replace(store, &other_store), "this file would look for them in"),
         (example().replacen(store, &other_store, 1), "new backups would lack them"),
-        (other_place.clone(), "would look for them in s3://posters/shop"),
     ] {
         host.write_cluster_file(&file);
         host.run(INIT).exits(1).notes(expected).notes("--pictures-moved");
@@ -47,10 +46,13 @@ fn file_that_would_lose_the_pictures_is_refused_until_they_are_copied() {
     assert_eq!(sums(&host, "shop"), before);
 
     host.write_cluster_file(&other_place);
-    host.run(&format!("{INIT} --pictures-moved")).exits(0).notes("copy the pictures once more");
+    host.run(INIT).exits(0).notes("unless you have copied all files").notes("copy the pictures once more");
     host.write_cluster_file(&example());
     host.run(INIT).exits(0);
     assert_eq!(api_setting(&host, "a", "pictures"), "s3://posters/shop");
+
+    host.write_cluster_file(&example().replace(store, &other_store));
+    host.run(&format!("{INIT} --pictures-moved")).exits(0).notes("copy the pictures once more");
 }
 
 #[test]
