@@ -14,7 +14,6 @@ oidc-issuer = ['https://real.example']
 oidc-audience = ['real-shop']
 cluster-endpoints = ['real.example:6800']
 pictures = 's3://real/pictures'
-sandbox-ledger = '/mnt/real/ledger.jsonl'
 seller = 'Town Hall'
 ";
 

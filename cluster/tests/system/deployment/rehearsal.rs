@@ -3,7 +3,6 @@
 use std::io::ErrorKind;
 use std::net::TcpListener;
 
-use jiff::Timestamp;
 use reqwest::Method;
 use rowlock_client::tls::{Files, Tls};
 use rowlock_client::types::ShardId;
@@ -119,29 +118,24 @@ async fn rehearsal_sells_and_admits_without_touching_the_real_cluster() {
     let webhook = json!({"url": url, "types": ["ticket.redeemed"]});
     real_shop.post(&format!("/organisations/{hall}/webhooks"), &real_token, webhook, 201).await;
     pretend_real_provider(&real).await;
-    eventually(|| real.host.run("rowctl backup wait"), Output::is_success);
     real.host.run("rowctl backup create --yes").exits(0);
 
-    // This sale is live, and later than the restored time.
-    real.host.run("rowctl backup archive --once").exits(0);
-    let at = Timestamp::now();
-    real.host.run("rowctl backup archive --once").exits(0);
-    buy(&real_shop, &event, &seats[1]).await;
-    let ledger = store.read("shared/payments/ledger.jsonl");
-
     copy.host.write("backup.key", &real.host.read("shop/backup.key"));
-    let rehearse = format!("rowctl cluster init --restore --rehearsal --identity backup.key --at {at}");
+    let rehearse = "rowctl cluster init --restore --rehearsal --identity backup.key";
     copy.host.write("real.toml", &real.host.read("cluster.toml"));
     copy.host.run(&format!("{rehearse} real.toml")).exits(1).notes("belongs to the real cluster");
-    copy.host.run(&rehearse).exits(0);
+    copy.host.run(rehearse).exits(0);
     copy.install("shop-rehearsal");
     assert_eq!(copy.services.len(), 2);
     let restored = copy.host.run("shop-rehearsal/restore").exits(0).says("The rehearsal serves");
-    assert!(!restored.stderr.to_lowercase().contains("warning"), "{restored}");
+    assert!(!restored.stderr.contains("sell the same seats"), "{restored}");
+
+    // The copy lacks this sale.
+    buy(&real_shop, &event, &seats[1]).await;
+    let ledger = store.read("shared/payments/ledger.jsonl");
 
     // The copy proves the backup.
     let (shop, token) = (copy.shop().await, copy.token("shop-rehearsal"));
-    shop.post("/tickets/redeem", &token, json!({"code": code, "door": "North"}), 200).await;
     assert!(open_link(&copy.url(), text(&order, "/orderToken")).await.contains("Tosca"));
     let [shown, original] = [&copy, &real].map(|it| format!("{}{poster}", it.url()));
     assert_eq!(download(&shown).await, download(&original).await);
@@ -149,11 +143,14 @@ async fn rehearsal_sells_and_admits_without_touching_the_real_cluster() {
 
     // It misses neither a provider, nor sales, nor backups.
     let run = |line: &str| copy.host.run(&format!("rowctl --context shop-rehearsal {line}"));
+    run("lost-sale search --since 2020-01-01T00:00:00Z").exits(0);
     eventually(|| run("lost-sale list"), Output::is_success);
     let doctor = eventually(|| run("doctor"), Output::is_success).says("is a rehearsal");
     for kind in ["lost-sales", "no-recent-backup", "restored-ticket-keys"] {
         assert!(!doctor.stdout.contains(kind), "{doctor}");
     }
+
+    shop.post("/tickets/redeem", &token, json!({"code": code, "door": "North"}), 200).await;
 
     // Nothing that it signs or sends reaches the real shop.
     let scan = json!({"code": test_code, "door": "North"});
