@@ -3,6 +3,8 @@
 use std::process::ExitCode;
 
 use clap::FromArgMatches as _;
+use rowlock_cluster::cmd::help::guesses::{self, Refusal};
+use rowlock_cluster::cmd::output::Output;
 use rowlock_cluster::cmd::{self, Cli, help};
 
 #[global_allocator]
@@ -13,6 +15,15 @@ fn main() -> ExitCode {
     if let Some(dir) = std::env::var_os("ROWLOCK_MAN_PAGES") {
         return ExitCode::from(u8::from(clap_mangen::generate_to(help::command(), dir).is_err()));
     }
-    let cli = Cli::from_arg_matches(&help::command().get_matches());
+
+    let arguments: Vec<_> = std::env::args_os().collect();
+    let cli = match guesses::parse(&arguments) {
+        Ok(matches) => Cli::from_arg_matches(&matches),
+        Err(Refusal::Parser(error)) => Err(error),
+        Err(Refusal::Advice(advice)) => {
+            Output::Table.note(&advice);
+            return ExitCode::from(2);
+        }
+    };
     cmd::main(cli.unwrap_or_else(|error| error.exit()))
 }

@@ -3,6 +3,7 @@
 //! Invariant: a heading of commands ends with "commands", by which `scripts/compat` finds them.
 
 pub mod completion;
+pub mod guesses;
 
 use clap::{Command, CommandFactory as _};
 
