@@ -9,4 +9,5 @@ pub mod reporter;
 pub mod signals;
 pub mod socket;
 pub mod table;
+pub mod units;
 pub mod version;

@@ -2,6 +2,7 @@
 //! complete and unchanged.
 
 use rowlock_client::audit::Until;
+use rowlock_cluster_backup::time::{from_ms, shown};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::table::{or_dash, row, table};
 use rowlock_cluster_feeds::as_of::{self, PastState};
@@ -46,7 +47,7 @@ impl Moment {
 }
 
 pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool> {
-    let (which, shown) = match args.command {
+    let (which, has_trail) = match args.command {
         Verb::Show { which, moment } => match moment.until() {
             Some(until) => {
                 output.show(
@@ -59,7 +60,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
         },
         Verb::Verify(which) => (which, false),
     };
-    let verified = audit::verify(context, &which, shown).await?;
+    let verified = audit::verify(context, &which, has_trail).await?;
     output.show(&verified, text)?;
     Ok(verified.matches)
 }
@@ -82,13 +83,14 @@ fn text(verified: &Verified) -> String {
     }
     let rows = trail
         .iter()
-        .map(|line| row![line.revision, line.time_ms, line.principal, line.command, line.change]);
-    let head = ["REVISION", "TIME_MS", "PRINCIPAL", "COMMAND", "CHANGE"];
+        .map(|line| row![line.revision, shown(from_ms(line.time_ms)), line.principal, line.command, line.change]);
+    let head = ["REVISION", "TIME", "PRINCIPAL", "COMMAND", "CHANGE"];
     format!("{}\n\n{summary}", table(&head, rows))
 }
 
 fn text_of_past(was: &PastState) -> String {
     let PastState { event, revision, time_ms, state, seats, bookings, .. } = was;
+    let time = shown(from_ms(*time_ms));
     let state = state.as_deref().unwrap_or("not created yet");
     let let_in = bookings.iter().flat_map(|booking| &booking.tickets);
     let let_in = let_in.filter(|ticket| ticket.door.is_some()).count();
@@ -96,7 +98,7 @@ fn text_of_past(was: &PastState) -> String {
     let refunded: u64 = refunds().map(|refund| refund.amount).sum();
     let owed: u64 = refunds().filter(|refund| !refund.paid).map(|refund| refund.amount).sum();
     let summary = format!(
-        "event {event} at revision {revision}, time {time_ms}: {state}\n\
+        "event {event} at revision {revision}, time {time}: {state}\n\
          {} bookings made, {let_in} tickets admitted, {refunded} refunded in minor units ({owed} not yet paid)",
         bookings.len()
     );

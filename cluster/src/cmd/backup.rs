@@ -23,6 +23,7 @@ use rowlock_cluster_backup::{advice, keys, mib, service, source};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::signals::until_signal;
 use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_base::units::size;
 use serde::Serialize;
 
 use crate::cmd::output::Output;
@@ -288,7 +289,7 @@ fn keygen(identity_file: &Path, output: Output) -> anyhow::Result<bool> {
 
 fn text_of_created(created: &Created) -> String {
     let rows = created.manifest.shards.iter().map(|shard| {
-        row![shard.shard, shard.revision, shard.clock.strftime("%FT%TZ"), mib(shard.bytes)]
+        row![shard.shard, shard.revision, shard.clock.strftime("%FT%TZ"), size(shard.bytes)]
     });
     let what = if created.manifest.is_committed() {
         "was acknowledged before"

@@ -1,10 +1,13 @@
 //! `rowctl clock`: shows the nodes' clocks, and lets an operator accept a time that the nodes refuse.
 
+use std::time::Duration;
+
 use jiff::Timestamp;
 use rowlock_cluster_admin::clock::{self, Node};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::error::Usage;
 use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_base::units::duration;
 
 use crate::cmd::output::Output;
 
@@ -52,11 +55,11 @@ fn text(nodes: &[Node]) -> String {
             node.id,
             or_dash(node.time.as_ref()),
             or_dash(node.checked),
-            or_dash(node.jump_seconds),
+            or_dash(node.jump_seconds.filter(|it| *it > 0).map(Duration::from_secs).map(duration)),
             node.error.clone().unwrap_or_default()
         ]
     });
-    let nodes_table = table(&["NODE", "TIME", "CHECKED", "JUMP_SECONDS", ""], rows);
+    let nodes_table = table(&["NODE", "TIME", "CHECKED", "JUMP", ""], rows);
     let refused = nodes.iter().any(|node| node.jump_seconds.is_some_and(|seconds| seconds > 0));
     let hint = "\n\nThe clocks jumped ahead, so nothing is sold. If they are wrong, set them right. If they are \
                 right: rowctl clock accept TIME";

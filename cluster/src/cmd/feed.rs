@@ -5,9 +5,11 @@ mod export;
 mod publish;
 
 use std::path::PathBuf;
+use std::time::Duration;
 
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_base::units::duration;
 use rowlock_cluster_feeds::consumers::{self, Consumer};
 
 use crate::cmd::output::Output;
@@ -93,7 +95,7 @@ fn text(all: &[Consumer]) -> String {
     if all.is_empty() {
         return "no named consumers".to_owned();
     }
-    let head = ["SHARD", "CONSUMER", "POSITION", "LAG", "STILL_MS", "HOLDER", "LEASE_LEFT_MS"];
+    let head = ["SHARD", "CONSUMER", "POSITION", "LAG", "STILL FOR", "HOLDER", "LEASE LEFT"];
     table(
         &head,
         all.iter().map(|consumer| {
@@ -102,9 +104,9 @@ fn text(all: &[Consumer]) -> String {
                 consumer.name,
                 consumer.position,
                 consumer.lag,
-                consumer.still_ms,
+                duration(Duration::from_millis(consumer.still_ms)),
                 or_dash(consumer.holder.as_ref()),
-                or_dash(consumer.lease_left_ms)
+                or_dash(consumer.lease_left_ms.map(Duration::from_millis).map(duration))
             ]
         }),
     )

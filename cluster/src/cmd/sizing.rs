@@ -2,6 +2,7 @@
 
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::table::{row, table};
+use rowlock_cluster_base::units::{latency, size};
 use rowlock_cluster_load::sizing::{self, Args, Report};
 
 use crate::cmd::output::Output;
@@ -16,25 +17,25 @@ fn text(report: &Report) -> String {
     let head = [
         "USERS",
         "USERS/S",
-        "MEM_MIB",
-        "PEAK_MIB",
-        "RESTARTED_MIB",
-        "RESTART_MS",
-        "SIGN_IN_P50_MS",
-        "SIGN_IN_P99_MS",
-        "DISK_BYTES/USER",
+        "MEMORY",
+        "PEAK",
+        "AFTER RESTART",
+        "RESTART",
+        "SIGN-IN P50",
+        "SIGN-IN P99",
+        "DISK/USER",
     ];
     let rows = report.sizes.iter().map(|it| {
         row![
             it.users,
             it.registered_per_s,
-            it.memory_mib,
-            it.memory_peak_mib,
-            it.memory_restarted_mib,
-            it.restart_ms,
-            it.sign_in_p50_ms,
-            it.sign_in_p99_ms,
-            it.disk_bytes_per_user
+            size(it.memory_mib << 20),
+            size(it.memory_peak_mib << 20),
+            size(it.memory_restarted_mib << 20),
+            format!("{} ms", it.restart_ms),
+            latency(it.sign_in_p50_ms),
+            latency(it.sign_in_p99_ms),
+            size(it.disk_bytes_per_user)
         ]
     });
     let (table, empty) = (table(&head, rows), report.empty_mib);

@@ -2,6 +2,7 @@
 
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::table::{row, table};
+use rowlock_cluster_base::units::latency;
 use rowlock_cluster_load::workload::measure::{self, Args};
 use rowlock_cluster_load::workload::{Kind, Summary, purchase};
 
@@ -22,8 +23,8 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
 fn purchase_text(summary: &purchase::Summary) -> String {
     let steps = summary.steps.iter().map(|it| (it.step.to_string(), it.cost));
     let rows = steps.chain([("whole purchase".to_owned(), summary.total)]).map(|(name, cost)| {
-        let [all, api, kb] =
-            [cost.cpu_us, cost.api_cpu_us, cost.bytes].map(|it| format!("{:.1}", it / 1e3));
+        let [all, api] = [cost.cpu_us, cost.api_cpu_us].map(|us| latency(us / 1e3));
+        let kb = format!("{:.1} kB", cost.bytes / 1e3);
         row![name, all, api, cost.commands, cost.entries, cost.queries, kb]
     });
     let refunds = summary
@@ -32,7 +33,7 @@ fn purchase_text(summary: &purchase::Summary) -> String {
     format!(
         "{}\nEach figure is for one purchase.\n{} purchases, {} a second; {} failed, {} seats sold twice\n\
          p99 of a hold {} ms, of a payment {} ms; emails {} ms late at the median, {} ms at most{}",
-        table(&["STEP", "CPU MS", "OF THAT API", "COMMANDS", "ENTRIES", "QUERIES", "KB"], rows),
+        table(&["STEP", "CPU", "OF THAT API", "COMMANDS", "ENTRIES", "QUERIES", "SIZE"], rows),
         summary.purchases,
         summary.purchases_per_s,
         summary.failed,

@@ -159,7 +159,7 @@ async fn top_and_log_levels_work_and_a_bundle_has_nothing_that_was_planted() {
         assert!(load["nodes"][0][name].is_number(), "{name} of {load}");
     }
     let table = cluster.run("top --once --interval 1").stdout;
-    assert!(table.matches("SYNC_MS").count() == 1 && !table.contains('\u{1b}'), "{table}");
+    assert!(table.matches(" SYNC ").count() == 1 && !table.contains('\u{1b}'), "{table}");
     assert!(scrape(text(api, "/http")).await.contains("\nprocess_resident_memory_bytes "));
 
     zelda.run("debug bundle zelda.zip").exits(0);

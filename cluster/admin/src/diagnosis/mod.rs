@@ -21,18 +21,10 @@ pub mod monitor;
 pub mod stalled_archives;
 pub mod target;
 
+pub(crate) use rowlock_cluster_base::units::span;
+
 /// Replaces characters that would control a terminal, break a line or reorder it.
 pub fn printable(text: &str) -> String {
     let is_layout = |it| matches!(it, '\u{2028}'..='\u{202e}' | '\u{2066}'..='\u{2069}');
     text.replace(|it: char| it.is_control() || is_layout(it), "\u{fffd}")
-}
-
-/// Formats a time in the largest unit that it has two of.
-pub(crate) fn span(seconds: f64) -> String {
-    let units = [(86_400.0, "days"), (3_600.0, "hours"), (60.0, "minutes")];
-    let (size, unit) =
-        units.into_iter().find(|it| seconds >= 2.0 * it.0).unwrap_or((1.0, "seconds"));
-
-    let count = format!("{:.0}", seconds / size);
-    if count == "1" { "1 second".to_owned() } else { format!("{count} {unit}") }
 }

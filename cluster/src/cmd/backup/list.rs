@@ -6,8 +6,9 @@ use rowlock_cluster_backup::defaults::Defaults;
 use rowlock_cluster_backup::list::{Listed, list};
 use rowlock_cluster_backup::source::ShardEnd;
 use rowlock_cluster_backup::time::shown;
-use rowlock_cluster_backup::{lineage, mib};
+use rowlock_cluster_backup::lineage;
 use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_base::units::size;
 
 use crate::cmd::output::Output;
 
@@ -33,7 +34,7 @@ fn text(listed: &Listed) -> String {
             shown(it.began),
             it.history,
             it.shards,
-            mib(it.bytes),
+            size(it.bytes),
             if it.encrypted { "yes" } else { "no" },
             it.version,
             if files.is_some_and(|it| it.has_keys) { "yes" } else { "no" },

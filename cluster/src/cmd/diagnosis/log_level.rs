@@ -1,9 +1,12 @@
 //! `rowctl log-level`: shows and changes what running nodes log.
 
+use std::time::Duration;
+
 use jiff::SignedDuration;
 use rowlock_cluster_admin::log_level::{self, Change, Node};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_base::units::duration;
 use rowlock_proto::log::{Filter, SECONDS_MAX};
 
 use crate::cmd::output::Output;
@@ -45,10 +48,10 @@ fn text(nodes: &[Node]) -> String {
         row![
             node.id,
             or_dash(node.filter.as_ref()),
-            or_dash(node.seconds_left),
+            or_dash(node.seconds_left.map(Duration::from_secs).map(duration)),
             or_dash(node.configured.as_ref()),
             node.error.clone().unwrap_or_default()
         ]
     });
-    table(&["NODE", "LEVEL", "SECONDS_LEFT", "CONFIGURED", ""], rows)
+    table(&["NODE", "LEVEL", "ENDS IN", "CONFIGURED", ""], rows)
 }

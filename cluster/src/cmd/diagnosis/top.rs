@@ -8,6 +8,7 @@ use rowlock_cluster_admin::diagnosis::load::Load;
 use rowlock_cluster_admin::diagnosis::monitor;
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_base::units::{latency, size};
 
 use crate::cmd::output::Output;
 
@@ -56,10 +57,10 @@ fn text(load: &Load, rows_max: usize) -> String {
         row![
             node.id,
             node.leads,
-            number(node.cpu_percent, 0),
-            or_dash(node.memory_bytes.map(|bytes| bytes >> 20)),
-            or_dash(node.disk_free_bytes.map(|bytes| bytes >> 20)),
-            number(node.sync_ms, 1),
+            or_dash(node.cpu_percent.map(|percent| format!("{percent:.0}%"))),
+            or_dash(node.memory_bytes.map(size)),
+            or_dash(node.disk_free_bytes.map(size)),
+            or_dash(node.sync_ms.map(latency)),
             number(node.commands_per_s, 0),
             match (node.alive, node.alarms.is_empty()) {
                 (false, _) => String::from("unreachable"),
@@ -69,7 +70,7 @@ fn text(load: &Load, rows_max: usize) -> String {
             }
         ]
     });
-    let head = ["NODE", "LEADS", "CPU_%", "MEM_MIB", "FREE_MIB", "SYNC_MS", "CMD/S", "STATE"];
+    let head = ["NODE", "LEADS", "CPU", "MEMORY", "DISK FREE", "SYNC", "CMD/S", "STATE"];
     let nodes = table(&head, nodes);
     let shards = load.shards.iter().take(rows_max).map(|shard| {
         let slowest = shard.lag_node.map(|node| format!(" (node {node})")).unwrap_or_default();
@@ -79,11 +80,11 @@ fn text(load: &Load, rows_max: usize) -> String {
             number(shard.commands_per_s, 0),
             number(shard.overloaded_per_s, 0),
             or_dash(shard.queue),
-            number(shard.queue_wait_ms, 1),
+            or_dash(shard.queue_wait_ms.map(latency)),
             or_dash(shard.lag_entries) + &slowest
         ]
     });
-    let head = ["SHARD", "LEADER", "CMD/S", "OVERLOADED/S", "QUEUE", "WAIT_MS", "LAG"];
+    let head = ["SHARD", "LEADER", "CMD/S", "OVERLOADED/S", "QUEUE", "WAIT", "LAG"];
     let mut shards = table(&head, shards);
     if let Some(more @ 1..) = load.shards.len().checked_sub(rows_max) {
         shards += &format!("\n and {more} more; --rows shows them");

@@ -374,7 +374,7 @@ impl Checks<'_> {
                 shards.values().max().unwrap_or(&0)
             );
             let finding = Finding::new("replica-lagging", SLOW, &what, &why).look(
-                "See if LAG falls, and compare the nodes' SYNC_MS and CPU",
+                "See if LAG falls, and compare the nodes' SYNC and CPU",
                 &self.rowctl("top --once"),
             );
             self.findings.push(finding.nodes([node]).shards(shards.into_keys()));
