@@ -105,7 +105,8 @@ impl List {
         let mut purchases = Vec::new();
         for sale in &self.sales {
             let locator = sale.booking.locator();
-            let event = events.get(&(locator.slot(), locator.event_no())).cloned();
+            let event = events.get(&(locator.slot(), locator.event_no()));
+            let event = event.filter(|it| can_be_of_event(sale, it.created_ms, &it.spec.currency)).cloned();
             let places = match &event {
                 Some(event) => self.held_places(sale, event).await?,
                 None => Vec::new(),
@@ -201,6 +202,11 @@ impl List {
             list.refresh().await?;
         }
     }
+}
+
+/// Returns false if an event has only got the number of the sale's lost event.
+pub fn can_be_of_event(sale: &LostSale, created_ms: u64, currency: &str) -> bool {
+    created_ms <= sale.changed_ms && currency.eq_ignore_ascii_case(&sale.currency)
 }
 
 /// Returns the number of the one sale with this payment, booking id or reference.

@@ -3,7 +3,7 @@
 pub mod advice;
 pub mod departure;
 
-use std::net::SocketAddr;
+use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};
 
 use anyhow::Context as _;
@@ -14,7 +14,7 @@ use rowlock_tls::Role;
 use rowlock_tls::token::{Pem, Token};
 use serde::Serialize;
 
-use super::diagnosis::facts::quoted;
+use super::diagnosis::facts::{ask, quoted};
 use crate::certs::{Authority, folder, write_secret};
 use crate::diagnosis::stalled_archives;
 use crate::members::{View, wait, warn_of_zones};
@@ -104,7 +104,8 @@ pub async fn write_join_token(
 ) -> anyhow::Result<Made> {
     let endpoints = context.endpoints()?;
     let view = View::read(&endpoints).await?;
-    let token = token(&view, node, pem(context, certs, node)?)?;
+    let resolved = resolve(&address(&view, node)?).await;
+    let token = token(&view, node, &resolved, pem(context, certs, node)?)?;
     let file = to.unwrap_or_else(|| format!("node-{node}.token").into());
     write_secret(&file, &token.to_string())?;
     Ok(Made { node, file })
@@ -156,7 +157,7 @@ fn expect(context: &Context, reply: &v1::ChangeReply, addr: &str) -> anyhow::Res
         (None, false) => format!("--endpoints {}", quoted(&context.endpoints.join(","))),
     };
     // The other nodes let anybody in, too.
-    let is_open = context.tls()?.is_none() && !listen(addr).ip().is_loopback();
+    let is_open = context.tls()?.is_none() && !listen(addr, &[]).ip().is_loopback();
     let open = if is_open { " --let-anybody-in" } else { "" };
     let has_zones = reply.record.iter().flat_map(|it| &it.nodes).any(|it| !it.zone.is_empty());
     Ok(Expected {
@@ -177,20 +178,30 @@ pub fn apply_command(context: &Context) -> Option<String> {
     Some(advice::apply_command(context, &folder))
 }
 
-/// Returns the address that a node with this address listens on. A name is no address to listen on.
-pub fn listen(addr: &str) -> SocketAddr {
+/// Returns the IP addresses of `HOST:PORT`, or none if this computer can't find them in time.
+async fn resolve(addr: &str) -> Vec<IpAddr> {
+    let lookup = async { anyhow::Ok(tokio::net::lookup_host(addr).await?) };
+    ask(lookup).await.into_iter().flatten().map(|it| it.ip()).collect()
+}
+
+/// Returns the address that a node with this address listens on. A name is no address to listen on, and was `resolved`.
+pub fn listen(addr: &str, resolved: &[IpAddr]) -> SocketAddr {
+    // A machine without IPv6 can't listen on `::`, so only a name that needs it gets that.
+    let is_ipv6_only = !resolved.is_empty() && resolved.iter().all(IpAddr::is_ipv6);
+    let any = if is_ipv6_only { IpAddr::V6(Ipv6Addr::UNSPECIFIED) } else { IpAddr::V4(Ipv4Addr::UNSPECIFIED) };
+
     let port = addr.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
-    addr.parse().unwrap_or_else(|_| SocketAddr::from(([0, 0, 0, 0], port.unwrap_or(0))))
+    addr.parse().unwrap_or_else(|_| SocketAddr::new(any, port.unwrap_or(0)))
 }
 
 /// All that a node needs to join.
-pub fn token(view: &View, node: u64, pem: Option<Pem>) -> anyhow::Result<Token> {
+pub fn token(view: &View, node: u64, resolved: &[IpAddr], pem: Option<Pem>) -> anyhow::Result<Token> {
     let addr = address(view, node)?;
     let others = view.record.nodes.iter().filter(|other| other.node != node && !other.draining);
     Ok(Token {
         cluster: view.cluster.clone(),
         node,
-        listen: listen(&addr).to_string(),
+        listen: listen(&addr, resolved).to_string(),
         join: others.map(|other| other.addr.clone()).collect(),
         pem,
     })

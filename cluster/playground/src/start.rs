@@ -65,6 +65,20 @@ pub struct Request {
 }
 
 impl Request {
+    /// Returns the arguments that shape the API servers and hold for one start.
+    fn api_arguments(&self) -> Vec<String> {
+        // A URL that may have a password is not stored.
+        let store = self.rate_limit_store.as_ref().filter(|url| !url.contains(['@', '?']));
+        let arguments = [
+            (self.payment != "sandbox").then(|| format!("--payment={}", self.payment)),
+            self.rate_limit.then(|| "--rate-limit".to_owned()),
+            store.map(|url| format!("--rate-limit-store={url}")),
+            self.smtp_port.map(|port| format!("--smtp-port={port}")),
+            self.allow_outbound.then(|| "--allow-outbound".to_owned()),
+        ];
+        arguments.into_iter().flatten().collect()
+    }
+
     /// Returns the variables that API servers must not inherit; `None` if they may call the outside.
     fn isolation(&self, plan: &PlaygroundPlan) -> Option<Vec<String>> {
         (plan.restored && !self.allow_outbound)
@@ -111,7 +125,7 @@ pub async fn start(
     }
     let mut plan = plan(directory, request)?;
     secrets::prepare(directory, request.isolation(&plan).is_some()).await?;
-    let mut running = Running::default();
+    let mut running = Running { api_arguments: request.api_arguments(), ..Running::default() };
     if plan.tls {
         certs::ensure(directory, &plan)?;
         if let Some(files) = state::operator(directory)? {

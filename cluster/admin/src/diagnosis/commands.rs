@@ -4,7 +4,8 @@
 //! |---|---|---|
 //! | an inventory | `ssh` to its machine, with its unit's name | `rowctl cluster apply` |
 //! | a playground | its files in the playground's directory | `rowctl playground` |
-//! | neither | `ssh` to the host in its address, with the package's unit | `systemctl` |
+//! | the Helm chart's addresses | `kubectl`, in its pod | Kubernetes |
+//! | none of these | `ssh` to the host in its address, with the package's unit | `systemctl` |
 //!
 //! Invariant: text from a node, a server or a file enters a command only through [`quoted`].
 
@@ -14,6 +15,7 @@ use std::net::IpAddr;
 use rowlock_cluster_base::context::inventory::{BackupService, Machine};
 
 use super::api_servers::ApiServer;
+use super::chart::Chart;
 use super::facts::{Facts, quoted};
 
 const NODE_UNIT: &str = "rowlock-node";
@@ -35,6 +37,34 @@ pub(super) struct Service<'a> {
     /// The destination for `ssh`. `None` on this computer, and if the host is not known.
     ssh: Option<String>,
     unit: String,
+    /// `None` outside Kubernetes.
+    pod: Option<Pod<'a>>,
+}
+
+struct Pod<'a> {
+    chart: Chart<'a>,
+    workload: String,
+    /// `None` if it is not known which of the workload's pods is meant.
+    name: Option<String>,
+}
+
+impl Pod<'_> {
+    /// Returns a command of `kubectl` for this pod. Given a workload, `kubectl` takes any of its pods.
+    fn kubectl(&self, verb: &str, rest: &str) -> String {
+        let object = self.name.as_ref().unwrap_or(&self.workload);
+        self.chart.kubectl(&format!("{verb} {object} {rest}"))
+    }
+
+    fn on_workload(&self, verb: &str) -> String {
+        self.chart.kubectl(&format!("{verb} {}", self.workload))
+    }
+
+    fn restart(&self) -> String {
+        match &self.name {
+            Some(name) => self.chart.kubectl(&format!("delete {name}")),
+            None => self.on_workload("rollout restart"),
+        }
+    }
 }
 
 #[derive(Clone, Copy)]
@@ -121,12 +151,35 @@ impl<'a> Commands<'a> {
 
     fn listed(self, process: Process, machine: &'a Machine, unit: &str) -> Service<'a> {
         let (ssh, unit) = (machine.ssh.clone(), quoted(unit));
-        Service { commands: self, process, machine: Some(machine), ssh, unit }
+        Service { commands: self, process, machine: Some(machine), ssh, unit, pod: None }
     }
 
     fn unlisted(self, process: Process, host: Option<&str>, unit: &str) -> Service<'a> {
         let ssh = host.filter(|host| !is_this_computer(host)).map(str::to_owned);
-        Service { commands: self, process, machine: None, ssh, unit: unit.to_owned() }
+        let pod = self.pod(process, host);
+        Service { commands: self, process, machine: None, ssh, unit: unit.to_owned(), pod }
+    }
+
+    fn pod(self, process: Process, host: Option<&str>) -> Option<Pod<'a>> {
+        let target = &self.facts.target;
+        let is_elsewhere = target.inventory.is_some() || target.playground.is_some();
+        let chart = Chart::of(self.facts).filter(|_| !is_elsewhere)?;
+        let component = match process {
+            Process::Node(_) => "node",
+            Process::Api(_) => "api",
+            Process::Backup => "backup",
+        };
+
+        let name = host.and_then(|host| chart.pod(component, host));
+        Some(Pod { chart, workload: chart.workload(component), name })
+    }
+
+    /// Returns the command that shows the end of the log of a backup service that no inventory lists.
+    pub(super) fn unlisted_backup_log(self) -> String {
+        match self.pod(Process::Backup, None) {
+            Some(pod) => pod.kubectl("logs", &format!("--tail {LOG_LINES}")),
+            None => format!("journalctl -u rowlock-backup-run -u rowlock-archive -n {LOG_LINES}"),
+        }
     }
 
     pub(super) fn node(self, id: u64) -> Service<'a> {
@@ -201,6 +254,7 @@ impl<'a> Commands<'a> {
         );
         start.extend(plan.user_cache_mib.map(|mib| format!(" --user-cache-mib {mib}")));
         start.extend(plan.leaders_together.then_some(" --leaders-together"));
+        start.extend(running.api_arguments.iter().map(|it| format!(" {}", quoted(it))));
         start.extend((!plan.tls).then_some(" --without-tls"));
         Some(format!("{} && {}", self.rowctl("playground stop"), self.rowctl(&start)))
     }
@@ -226,6 +280,10 @@ impl Service<'_> {
         if self.playground().is_some() {
             return commands.join("; ");
         }
+        if let Some(pod) = &self.pod {
+            let each = commands.iter().map(|command| pod.kubectl("exec", &format!("-- {command}")));
+            return each.collect::<Vec<_>>().join("; ");
+        }
 
         // A machine that is reached as root may not have `sudo`.
         let is_root = self.ssh.as_ref().is_some_and(|destination| destination.starts_with("root@"));
@@ -249,6 +307,11 @@ impl Service<'_> {
 
     /// Returns the command for a service that does not run. With an inventory, it also puts its files back.
     pub(super) fn start(&self) -> String {
+        // Kubernetes starts it again by itself, and deleting a pod that runs after all could cost a majority.
+        if let Some(pod) = &self.pod {
+            return pod.on_workload("rollout status --timeout 5m");
+        }
+
         match (self.playground(), self.process) {
             (Some(_), Process::Node(Some(id))) => {
                 self.commands.rowctl(&format!("playground restart-node --node {id}"))
@@ -281,7 +344,8 @@ impl Service<'_> {
             Process::Api(Some(_)) => self.commands.restart_playground(),
             Process::Api(None) | Process::Backup => None,
         };
-        in_playground.unwrap_or_else(|| self.systemctl("restart"))
+        let in_pod = self.pod.as_ref().map(Pod::restart);
+        in_playground.or(in_pod).unwrap_or_else(|| self.systemctl("restart"))
     }
 
     /// Returns the command that stops a service, and keeps it from starting at the next boot.
@@ -294,6 +358,11 @@ impl Service<'_> {
 
     /// Returns the command that stops an API server.
     pub(super) fn stop(&self) -> String {
+        // The deployment replaces its pods by those of its own release, and sells meanwhile.
+        if let Some(pod) = &self.pod {
+            return pod.restart();
+        }
+
         let processes = self.commands.facts.target.processes.as_ref();
         let process = match (processes, self.process) {
             (Some((_, running)), Process::Api(Some(number))) => running.apis.get(number - 1),
@@ -303,16 +372,26 @@ impl Service<'_> {
     }
 
     fn stop_with(&self, verb: &str) -> String {
-        self.run(&[&format!("systemctl {verb} {}", self.unit)])
+        match &self.pod {
+            Some(pod) => pod.on_workload("scale --replicas 0"),
+            None => self.run(&[&format!("systemctl {verb} {}", self.unit)]),
+        }
     }
 
     /// Returns the command that opens an editor for the unit's settings.
     pub(super) fn edit_unit(&self) -> String {
-        self.run(&[&format!("systemctl edit {}", self.unit)])
+        match &self.pod {
+            Some(pod) => pod.on_workload("edit"),
+            None => self.run(&[&format!("systemctl edit {}", self.unit)]),
+        }
     }
 
     /// Returns the command that shows the end of its log.
     pub(super) fn log(&self) -> String {
+        if let Some(pod) = &self.pod {
+            return pod.kubectl("logs", &format!("--tail {LOG_LINES}"));
+        }
+
         let Some(dir) = self.playground() else {
             return self.run(&[&format!("journalctl -u {} -n {LOG_LINES} --no-pager", self.unit)]);
         };

@@ -12,6 +12,7 @@
 pub mod api_servers;
 pub mod archive_reports;
 pub mod bundle;
+mod chart;
 mod commands;
 pub mod facts;
 pub mod findings;

@@ -17,3 +17,12 @@ fn refund_excludes_other_decisions_and_a_repeat_changes_nothing() {
     assert_eq!(total(&[&open, &open]), "1000 JPY");
     assert!(find(&[open.clone(), open], &BookingId(7).to_string()).is_err());
 }
+
+#[test]
+fn later_event_with_the_number_of_a_lost_one_is_not_taken_for_it() {
+    use rowlock_cluster_admin::lost_sales::can_be_of_event;
+
+    let sale = LostSale::open("pi_1", BookingId(7), 500, "EUR", 2_000);
+    assert!(can_be_of_event(&sale, 1_000, "EUR"));
+    assert!(!can_be_of_event(&sale, 3_000, "EUR") && !can_be_of_event(&sale, 1_000, "USD"));
+}

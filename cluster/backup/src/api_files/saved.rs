@@ -152,6 +152,8 @@ impl fmt::Display for Unpacked {
 pub struct Saved {
     /// All of the location. Pictures never change, so any copy fits.
     sets: Sets,
+    /// Histories of other clusters, which may have other backup keys.
+    unrelated: Vec<String>,
     /// The keys in use at the restored time.
     wanted: Option<PublicKeys>,
     /// Ids of further keys that the cluster expected then.
@@ -177,6 +179,7 @@ impl Saved {
             wanted: wanted.map(|it| it.public.clone()),
             missing: wanted.map(|it| it.missing.clone()).unwrap_or_default(),
             added: Vec::new(),
+            unrelated: catalog.unrelated_to(&backup.history),
             sets,
             identity: identity.map(Path::to_owned),
         })
@@ -347,6 +350,11 @@ impl Saved {
             }
         }
         progress.finish_and_clear();
+
+        // A picture that only another cluster has saved is no loss to this one.
+        let own_sets = self.sets.intact.iter().filter(|it| !self.unrelated.contains(&it.folder.history));
+        let own: BTreeSet<String> = own_sets.flat_map(|it| it.index.picture_names()).collect();
+        failures.retain(|name, _| own.contains(*name));
         match failures.pop_first() {
             Some((name, error)) => {
                 Err(error.context(format!("read {name} and {} more", failures.len())))

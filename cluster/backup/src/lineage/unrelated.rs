@@ -38,6 +38,13 @@ impl Catalog {
         own.is_abandoned || self.lineage.histories.iter().any(|it| self.competes_with(it, own))
     }
 
+    /// Returns the names of the histories that have no past in common with the one called `name`.
+    pub(crate) fn unrelated_to(&self, name: &str) -> Vec<String> {
+        let Some(own) = self.lineage.get(name) else { return Vec::new() };
+        let unrelated = self.lineage.histories.iter().filter(|it| !self.are_related(it, own));
+        unrelated.map(|it| it.name.clone()).collect()
+    }
+
     fn competes_with(&self, other: &History, own: &History) -> bool {
         other.name != own.name
             && self.newest_of(&other.name).is_some()

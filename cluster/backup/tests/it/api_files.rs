@@ -93,6 +93,10 @@ impl Site {
 
     /// Returns what the backup lacks.
     async fn backup(&self, on: u64) -> Vec<Part> {
+        self.backup_of(CLUSTER, on).await
+    }
+
+    async fn backup_of(&self, cluster: &str, on: u64) -> Vec<Part> {
         let (files, progress) =
             (self.location().folder(&name_at(day(on))).unwrap(), ProgressBar::hidden());
         let summary = self
@@ -117,7 +121,7 @@ impl Site {
         };
         let manifest = Manifest {
             api_files: Some(summary),
-            ..Manifest::new(CLUSTER.to_owned(), day(on), vec![shard])
+            ..Manifest::new(cluster.to_owned(), day(on), vec![shard])
         };
         let (text, sums) = manifest.encrypted_for(self.recipients.names()).texts().unwrap();
         files.put(SUMS, sums.into_bytes()).await.unwrap();
@@ -203,6 +207,19 @@ async fn changes_after_a_backup_are_added_once_and_keys_are_those_of_the_restore
     site.prune().await;
     assert_eq!(site.additions().len(), 1, "only the earlier keys stay");
     assert_eq!(site.restored(None).await, "12b");
+}
+
+#[tokio::test]
+async fn pictures_of_an_unrelated_cluster_with_another_key_are_no_problem() {
+    let mut site = Site::new();
+    site.backup(1).await;
+
+    let (_, public) = keys::generate(&site.path("other")).unwrap();
+    site.recipients = Recipients::read(&keys::RecipientArgs { recipient: vec![public] }).unwrap();
+    site.start("b", 2, &[]);
+    site.upload("2");
+    site.backup_of("bb", 3).await;
+    assert_eq!(site.restored(None).await, "1a");
 }
 
 #[tokio::test]

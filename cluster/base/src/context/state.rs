@@ -16,6 +16,9 @@ pub struct Running {
     /// Certificates that nodes require. `None`: they require none.
     #[serde(default, skip_serializing_if = "Option::is_none")]
     pub tls: Option<OperatorFiles>,
+    /// Arguments of `rowctl playground` with which the API servers get the same settings again.
+    #[serde(default, skip_serializing_if = "Vec::is_empty")]
+    pub api_arguments: Vec<String>,
 }
 
 /// An operator's certificate, for programs that call nodes themselves.

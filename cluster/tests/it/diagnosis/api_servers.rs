@@ -207,6 +207,13 @@ fn playground_is_restarted_with_its_own_settings() {
     let start = "rowctl playground --detach --nodes 3 --shards 2 --replicas 3 --grpc-port 7001 --apis 1 \
                  --http-port 8080 --without-tls --data '/my files'";
     assert_eq!(cures, [format!("rowctl playground stop --data '/my files' && {start}")]);
+
+    let with_arguments = |facts: &mut Facts| {
+        as_playground(facts);
+        let (_, running) = facts.target.processes.as_mut().unwrap();
+        running.api_arguments = vec!["--payment=none".to_owned(), "--rate-limit".to_owned()];
+    };
+    assert!(first_steps(with_arguments, StepKind::Cure)[0].contains(" --payment=none --rate-limit "));
 }
 
 #[test]

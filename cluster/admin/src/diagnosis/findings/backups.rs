@@ -127,7 +127,7 @@ impl<'a> Checks<'a> {
     fn backup_log(&self, location: &str) -> String {
         match self.installed_backup_service(location) {
             Some(service) => service.log(),
-            None => "journalctl -u rowlock-backup-run -u rowlock-archive -n 30".to_owned(),
+            None => self.commands.unlisted_backup_log(),
         }
     }
 
