@@ -162,7 +162,9 @@ async fn serve_until(config: Config, stop: CancellationToken) -> anyhow::Result<
         // `rowctl cluster init` chooses this port unasked, so another program may have had it all along.
         (None, Some(address)) => TcpListener::bind(address)
             .await
-            .inspect_err(|error| tracing::warn!(%address, %error, "can't listen on --extra-metrics-listen"))
+            .inspect_err(
+                |error| tracing::warn!(%address, %error, "can't listen on --extra-metrics-listen"),
+            )
             .ok(),
         (None, None) => None,
     };

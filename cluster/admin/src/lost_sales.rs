@@ -106,7 +106,8 @@ impl List {
         for sale in &self.sales {
             let locator = sale.booking.locator();
             let event = events.get(&(locator.slot(), locator.event_no()));
-            let event = event.filter(|it| can_be_of_event(sale, it.created_ms, &it.spec.currency)).cloned();
+            let event =
+                event.filter(|it| can_be_of_event(sale, it.created_ms, &it.spec.currency)).cloned();
             let places = match &event {
                 Some(event) => self.held_places(sale, event).await?,
                 None => Vec::new(),

@@ -188,14 +188,23 @@ async fn resolve(addr: &str) -> Vec<IpAddr> {
 pub fn listen(addr: &str, resolved: &[IpAddr]) -> SocketAddr {
     // A machine without IPv6 can't listen on `::`, so only a name that needs it gets that.
     let is_ipv6_only = !resolved.is_empty() && resolved.iter().all(IpAddr::is_ipv6);
-    let any = if is_ipv6_only { IpAddr::V6(Ipv6Addr::UNSPECIFIED) } else { IpAddr::V4(Ipv4Addr::UNSPECIFIED) };
+    let any = if is_ipv6_only {
+        IpAddr::V6(Ipv6Addr::UNSPECIFIED)
+    } else {
+        IpAddr::V4(Ipv4Addr::UNSPECIFIED)
+    };
 
     let port = addr.rsplit_once(':').and_then(|(_, port)| port.parse().ok());
     addr.parse().unwrap_or_else(|_| SocketAddr::new(any, port.unwrap_or(0)))
 }
 
 /// All that a node needs to join.
-pub fn token(view: &View, node: u64, resolved: &[IpAddr], pem: Option<Pem>) -> anyhow::Result<Token> {
+pub fn token(
+    view: &View,
+    node: u64,
+    resolved: &[IpAddr],
+    pem: Option<Pem>,
+) -> anyhow::Result<Token> {
     let addr = address(view, node)?;
     let others = view.record.nodes.iter().filter(|other| other.node != node && !other.draining);
     Ok(Token {

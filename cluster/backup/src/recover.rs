@@ -42,7 +42,8 @@ pub async fn restore(
         }
         restore::check_fit(&map, manifest)?;
         if rehearsal.is_none()
-            && let Some(warning) = Box::pin(lineage::still_runs(location, manifest, Some(&map))).await
+            && let Some(warning) =
+                Box::pin(lineage::still_runs(location, manifest, Some(&map))).await
         {
             context.reporter.confirm(&warning, "Restore anyway?", !source.asks)?;
         }

@@ -14,7 +14,11 @@ pub fn span(seconds: f64) -> String {
 
 /// Like [`span`], but a time below two seconds is in milliseconds.
 pub fn duration(time: Duration) -> String {
-    if time < Duration::from_secs(2) { format!("{} ms", time.as_millis()) } else { span(time.as_secs_f64()) }
+    if time < Duration::from_secs(2) {
+        format!("{} ms", time.as_millis())
+    } else {
+        span(time.as_secs_f64())
+    }
 }
 
 /// Formats a measured time, in a unit that stays the same so that rows can be compared.

@@ -135,7 +135,8 @@ pub async fn init(args: &Args, reporter: Reporter) -> anyhow::Result<Written> {
         file: args.file.clone(),
         new: is_new,
         shards: setup.record.shards,
-        backup_key: Some(dir.join(BACKUP_KEY)).filter(|it| it.exists() && !setup.record.is_rehearsal),
+        backup_key: Some(dir.join(BACKUP_KEY))
+            .filter(|it| it.exists() && !setup.record.is_rehearsal),
         prometheus: dir.join(PROMETHEUS),
         restore: args.restore.restore.then(|| dir.join(restore::SCRIPT)),
         context: context.as_ref().filter(|it| it.is_new).map(|it| it.name.clone()),
@@ -222,7 +223,8 @@ fn update(
     // Release 0.2.0 followed a changed `api.pictures`, so that needs no flag here.
     let old_place = setup.record.pictures.as_ref().map(|it| it.place.as_str());
     let places = old_place.zip(setup.plan.file.api.pictures.as_deref());
-    let places = places.filter(|(old, new)| !args.pictures_moved && Path::new(old) != Path::new(new));
+    let places =
+        places.filter(|(old, new)| !args.pictures_moved && Path::new(old) != Path::new(new));
     let reminder = places.map(|(old, new)| {
         format!("api.pictures has changed: unless you have copied all files of {old} to {new}, the shop loses its posters")
     });

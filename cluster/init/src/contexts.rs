@@ -42,7 +42,8 @@ fn cluster_behind<'a>(entry: &'a Entry, name: &str) -> Option<(&'a Path, Record)
 /// path, so the machines decide.
 fn rehearsal_of(file: &ClusterFile, contexts: &BTreeMap<String, Entry>) -> Option<PathBuf> {
     let name = &file.content.name;
-    let has_its_node = |entry: &Entry| file.content.machines.iter().any(|it| has_node_on(entry, it));
+    let has_its_node =
+        |entry: &Entry| file.content.machines.iter().any(|it| has_node_on(entry, it));
     if contexts.values().any(|it| cluster_behind(it, name).is_some() && has_its_node(it)) {
         return None;
     }

@@ -65,7 +65,8 @@ pub(super) fn isolate(original: File, cluster: &str) -> File {
     // The test payments of an earlier rehearsal on these machines would count as lost sales.
     let id: String = cluster.chars().take(ID_DIGITS).collect();
     let dir = format!("{}/rehearsal-{id}", install.data_dir.trim_end_matches('/'));
-    let has_api = machines.iter().flat_map(|it| it.runs.iter().flatten()).any(|it| *it == Service::Api);
+    let has_api =
+        machines.iter().flat_map(|it| it.runs.iter().flatten()).any(|it| *it == Service::Api);
     let api = if has_api { isolated_api(settings, env, &dir) } else { Api::default() };
 
     // `backup` stays for the script `restore`. No machine gets its location or its variables.
@@ -121,7 +122,10 @@ fn places_of(machine: &Machine) -> impl Iterator<Item = String> {
 }
 
 /// Refuses a plan with one of the `original` machines.
-pub(super) fn check_machines(plan: &ClusterPlan, original: &BTreeSet<String>) -> anyhow::Result<()> {
+pub(super) fn check_machines(
+    plan: &ClusterPlan,
+    original: &BTreeSet<String>,
+) -> anyhow::Result<()> {
     for machine in &plan.machines {
         if let Some(place) = places_of(machine).find(|it| original.contains(it)) {
             bail!(

@@ -158,8 +158,13 @@ pub(super) async fn prepare(
 
     let lacks_keys = if plan.is_rehearsal() {
         let dirs = KeyDirs::in_folder(dir);
-        let written =
-            copied_keys::write_needed(&saved, Path::new(&place), &backup.manifest, &source, &dirs.used);
+        let written = copied_keys::write_needed(
+            &saved,
+            Path::new(&place),
+            &backup.manifest,
+            &source,
+            &dirs.used,
+        );
         let has_keys = Box::pin(written).await?;
         copied_keys::isolate(&dirs)?;
         (!has_keys).then_some(NO_KEYS_IN_REHEARSAL)
@@ -202,7 +207,9 @@ async fn unpack_pictures(
         .running(Service::Api)
         .map(|machine| folder::of_machine(dir, &machine.name).join(PICTURES))
         .collect();
-    let Some((first, others)) = places.split_first().filter(|_| in_directory) else { return Ok(()) };
+    let Some((first, others)) = places.split_first().filter(|_| in_directory) else {
+        return Ok(());
+    };
 
     let targets = Targets { keys_to: None, pictures_to: Some(first.clone()) };
     warnings.extend(saved.unpack(&targets, reporter).await.problems);

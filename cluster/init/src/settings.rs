@@ -112,8 +112,9 @@ impl<'a> Settings<'a> {
 
         // The default port must not take /metrics away from the shop's address. It is a variable, because servers of
         // 0.2.0 refuse an unknown setting in their file.
-        let metrics = (!machine.has_given_metrics_port)
-            .then(|| ("ROWLOCK_EXTRA_METRICS_LISTEN", machine.listener(Port::ApiMetrics).to_string()));
+        let metrics = (!machine.has_given_metrics_port).then(|| {
+            ("ROWLOCK_EXTRA_METRICS_LISTEN", machine.listener(Port::ApiMetrics).to_string())
+        });
         let given = variables::to_text(plan.api_variables().into_iter().flatten());
         format!("{HEADER}{}{given}", variables::to_text(metrics))
     }

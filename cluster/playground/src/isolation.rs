@@ -49,7 +49,10 @@ pub(super) async fn forget_original(directory: &Directory, plan: &PlaygroundPlan
         isolated::forget_original(&client, &secrets::dirs(directory)).await
     };
     if let Err(error) = Box::pin(forget).await {
-        tracing::warn!(error = causes(&error), "`rowctl doctor` may miss the original's webhook key and providers");
+        tracing::warn!(
+            error = causes(&error),
+            "`rowctl doctor` may miss the original's webhook key and providers"
+        );
     }
 }
 

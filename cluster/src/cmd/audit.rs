@@ -81,9 +81,9 @@ fn text(verified: &Verified) -> String {
     if trail.is_empty() {
         return summary;
     }
-    let rows = trail
-        .iter()
-        .map(|line| row![line.revision, shown(from_ms(line.time_ms)), line.principal, line.command, line.change]);
+    let rows = trail.iter().map(|line| {
+        row![line.revision, shown(from_ms(line.time_ms)), line.principal, line.command, line.change]
+    });
     let head = ["REVISION", "TIME", "PRINCIPAL", "COMMAND", "CHANGE"];
     format!("{}\n\n{summary}", table(&head, rows))
 }

@@ -52,7 +52,9 @@ impl Args {
             | Action::Seal(_) => true,
             Action::Restore { take_over, targets, .. } => *take_over || !targets.is_empty(),
             Action::Unpack { targets, .. } => targets.pictures_to.is_some(),
-            Action::Wait(_) | Action::List(_) | Action::Keygen { .. } | Action::Verify { .. } => false,
+            Action::Wait(_) | Action::List(_) | Action::Keygen { .. } | Action::Verify { .. } => {
+                false
+            }
         }
     }
 
@@ -378,7 +380,9 @@ fn text_of_taken_over(taken: &TakenOver, context: &Context) -> String {
 fn text_of_restored(restored: &Restored, context: &Context) -> String {
     let (effects, flags) = (restored.effects(), advice::flags_of(context, &restored.cluster));
     match context.rehearsal_dir() {
-        Some(_) => format!("{effects}\n\nThe rehearsal serves. {}", Restored::rehearsal_steps(&flags)),
+        Some(_) => {
+            format!("{effects}\n\nThe rehearsal serves. {}", Restored::rehearsal_steps(&flags))
+        }
         None => format!("{effects}\n\nThe cluster serves. {}", restored.next_steps(&flags)),
     }
 }

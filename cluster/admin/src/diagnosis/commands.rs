@@ -59,6 +59,13 @@ impl Pod<'_> {
         self.chart.kubectl(&format!("{verb} {}", self.workload))
     }
 
+    fn await_start(&self) -> String {
+        match self.name {
+            Some(_) => self.kubectl("wait", "--for condition=Ready --timeout 5m"),
+            None => self.on_workload("rollout status --timeout 5m"),
+        }
+    }
+
     fn restart(&self) -> String {
         match &self.name {
             Some(name) => self.chart.kubectl(&format!("delete {name}")),
@@ -309,7 +316,7 @@ impl Service<'_> {
     pub(super) fn start(&self) -> String {
         // Kubernetes starts it again by itself, and deleting a pod that runs after all could cost a majority.
         if let Some(pod) = &self.pod {
-            return pod.on_workload("rollout status --timeout 5m");
+            return pod.await_start();
         }
 
         match (self.playground(), self.process) {

@@ -3,7 +3,7 @@
 use rowlock_client::restores::LostSale;
 use rowlock_client::restores::LostSaleState::{self, Open, Refunded, Refunding, Resolved};
 use rowlock_client::types::BookingId;
-use rowlock_cluster_admin::lost_sales::{find, is_due, total};
+use rowlock_cluster_admin::lost_sales::{can_be_of_event, find, is_due, total};
 
 #[test]
 fn refund_excludes_other_decisions_and_a_repeat_changes_nothing() {
@@ -20,8 +20,6 @@ fn refund_excludes_other_decisions_and_a_repeat_changes_nothing() {
 
 #[test]
 fn later_event_with_the_number_of_a_lost_one_is_not_taken_for_it() {
-    use rowlock_cluster_admin::lost_sales::can_be_of_event;
-
     let sale = LostSale::open("pi_1", BookingId(7), 500, "EUR", 2_000);
     assert!(can_be_of_event(&sale, 1_000, "EUR"));
     assert!(!can_be_of_event(&sale, 3_000, "EUR") && !can_be_of_event(&sale, 1_000, "USD"));

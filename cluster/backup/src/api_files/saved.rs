@@ -352,7 +352,8 @@ impl Saved {
         progress.finish_and_clear();
 
         // A picture that only another cluster has saved is no loss to this one.
-        let own_sets = self.sets.intact.iter().filter(|it| !self.unrelated.contains(&it.folder.history));
+        let own_sets =
+            self.sets.intact.iter().filter(|it| !self.unrelated.contains(&it.folder.history));
         let own: BTreeSet<String> = own_sets.flat_map(|it| it.index.picture_names()).collect();
         failures.retain(|name, _| own.contains(*name));
         match failures.pop_first() {

@@ -59,13 +59,16 @@ impl Restored {
         numbered(vec![
             format!("Check the data:\n     rowctl verify{flags}"),
             format!("Check the services:\n     rowctl doctor{flags}"),
-            format!("Look at a poster, scan a sold ticket and buy one, as {REHEARSAL_MANUAL} describes it."),
+            format!(
+                "Look at a poster, scan a sold ticket and buy one, as {REHEARSAL_MANUAL} describes it."
+            ),
         ])
     }
 }
 
 fn numbered(steps: Vec<String>) -> String {
-    let lines: Vec<_> = (1..).zip(steps).map(|(number, step)| format!("{number}. {step}")).collect();
+    let lines: Vec<_> =
+        (1..).zip(steps).map(|(number, step)| format!("{number}. {step}")).collect();
     format!("Next:\n{}", lines.join("\n"))
 }
 

@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use rowlock_cluster_backup::defaults::Defaults;
+use rowlock_cluster_backup::lineage;
 use rowlock_cluster_backup::list::{Listed, list};
 use rowlock_cluster_backup::source::ShardEnd;
 use rowlock_cluster_backup::time::shown;
-use rowlock_cluster_backup::lineage;
 use rowlock_cluster_base::table::{or_dash, row, table};
 use rowlock_cluster_base::units::size;
 

@@ -76,9 +76,12 @@ fn about_rehearsal(written: &Written, Isolation { ignored, dir }: &Isolation) ->
     if !ignored.is_empty() {
         lines.push(format!("It ignores {}.", ignored.join(", ")));
     }
-    lines.extend(written.context.as_ref().map(|name| {
-        format!("Its context is {name}, and the current context stays as it is.")
-    }));
+    lines.extend(
+        written
+            .context
+            .as_ref()
+            .map(|name| format!("Its context is {name}, and the current context stays as it is.")),
+    );
     lines
 }
 

@@ -31,102 +31,190 @@ const LIST_BACKUPS: (&str, &str) = ("To list the backups", "rowctl backup list")
 /// The guesses are separated by commas. The longest one with which a line begins counts.
 const GUESSES: &[(&str, Answer)] = &[
     ("version", Runs("--version")),
-    ("info, cluster status, cluster info, cluster-info, cluster display, cluster show, endpoint status, \
-      playground status", Runs("status")),
-    ("health, check, cluster health, cluster check, cluster doctor, endpoint health, alarm list, alarms", Runs("doctor")),
-    ("nodes, get nodes, get node, list nodes, node status, node ls, nodes list, member list, members", Runs("node list")),
+    (
+        "info, cluster status, cluster info, cluster-info, cluster display, cluster show, endpoint status, \
+      playground status",
+        Runs("status"),
+    ),
+    (
+        "health, check, cluster health, cluster check, cluster doctor, endpoint health, alarm list, alarms",
+        Runs("doctor"),
+    ),
+    (
+        "nodes, get nodes, get node, list nodes, node status, node ls, nodes list, member list, members",
+        Runs("node list"),
+    ),
     ("shards, get shards, list shards, shard status, shard ls, shards list", Runs("shard list")),
     ("certs, cert status, cert ls, certs list, get certs", Runs("cert list")),
     ("key list, keys status, keys ls, get keys", Runs("keys list")),
     ("backups, backup ls, backups list, get backups", Runs("backup list")),
     ("contexts, context ls, cluster list, get contexts, config get-contexts", Runs("context list")),
     ("config current-context", Runs("context current")),
-    ("use, switch, config, context switch", Advises(&[
-        ("To choose the cluster that commands work on", "rowctl context use NAME"),
-        ("To see a node's settings", "rowctl node config NODE"),
-        ("To change settings, edit the cluster file, and run", "rowctl cluster apply"),
-    ])),
-    ("init, setup, install, deploy, bootstrap, cluster create, cluster deploy, cluster install", Advises(&[
-        ("To print a cluster file to begin with", "rowctl cluster init --example"),
-        ("To set up its machines", "rowctl cluster init cluster.toml"),
-        ("To try Rowlock on this computer", "rowctl playground --sample"),
-    ])),
-    ("apply, diff, plan, reload, cluster diff, cluster plan, cluster reload, cluster update, cluster edit-config", Advises(&[
-        ("To see how the cluster differs from its file", "rowctl cluster apply --dry-run"),
-        ("To make it match", "rowctl cluster apply"),
-    ])),
-    ("start, up, demo, start-single-node, cluster start, node start, playground start, playground up", Advises(&[
-        ("To start a cluster on this computer", "rowctl playground"),
-        ("To start the stopped services of an installed cluster", "rowctl cluster apply"),
-    ])),
-    ("stop, down, cluster stop, node stop, playground down", Advises(&[
-        ("To stop a playground", "rowctl playground stop"),
-        ("Before you stop a node's service, move its leaders away", "rowctl node drain NODE --leaders-only"),
-    ])),
-    ("restart, rollout, cluster restart, node restart", Advises(&[
-        RESTART,
-        ("To start a playground's node again", "rowctl playground restart-node --node NODE"),
-    ])),
-    ("scale, join, cluster scale, cluster scale-out, cluster scale-in, member add, member remove, node delete, \
-      node decommission", Advises(&[
-        EDIT_MACHINES,
-        ("Without a cluster file, add a node with", "rowctl node add ADDRESS"),
-        ("Or move a node's replicas away, before you remove it", "rowctl node drain NODE"),
-    ])),
-    ("drain, cordon, uncordon, node cordon, node uncordon", Advises(&[
-        ("Before maintenance", "rowctl node drain NODE --leaders-only"),
-        ("After it", "rowctl node drain NODE --leaders-only --undo"),
-    ])),
-    ("upgrade, update, cluster upgrade, upgrade start, upgrade apply", Advises(&[
-        ("To install a release on all machines", "rowctl cluster apply --package FILE.deb"),
-        ("To see how far an upgrade is", "rowctl upgrade status"),
-        ("To turn on its features, with no way back", "rowctl upgrade finalize"),
-    ])),
-    ("rebalance, shard rebalance, node rebalance", Advises(&[
-        ("To spread replicas and leaders evenly", "rowctl cluster rebalance"),
-    ])),
-    ("move-leader", Advises(&[("To choose a shard's leader", "rowctl shard transfer-leader SHARD --to NODE")])),
+    (
+        "use, switch, config, context switch",
+        Advises(&[
+            ("To choose the cluster that commands work on", "rowctl context use NAME"),
+            ("To see a node's settings", "rowctl node config NODE"),
+            ("To change settings, edit the cluster file, and run", "rowctl cluster apply"),
+        ]),
+    ),
+    (
+        "init, setup, install, deploy, bootstrap, cluster create, cluster deploy, cluster install",
+        Advises(&[
+            ("To print a cluster file to begin with", "rowctl cluster init --example"),
+            ("To set up its machines", "rowctl cluster init cluster.toml"),
+            ("To try Rowlock on this computer", "rowctl playground --sample"),
+        ]),
+    ),
+    (
+        "apply, diff, plan, reload, cluster diff, cluster plan, cluster reload, cluster update, cluster edit-config",
+        Advises(&[
+            ("To see how the cluster differs from its file", "rowctl cluster apply --dry-run"),
+            ("To make it match", "rowctl cluster apply"),
+        ]),
+    ),
+    (
+        "start, up, demo, start-single-node, cluster start, node start, playground start, playground up",
+        Advises(&[
+            ("To start a cluster on this computer", "rowctl playground"),
+            ("To start the stopped services of an installed cluster", "rowctl cluster apply"),
+        ]),
+    ),
+    (
+        "stop, down, cluster stop, node stop, playground down",
+        Advises(&[
+            ("To stop a playground", "rowctl playground stop"),
+            (
+                "Before you stop a node's service, move its leaders away",
+                "rowctl node drain NODE --leaders-only",
+            ),
+        ]),
+    ),
+    (
+        "restart, rollout, cluster restart, node restart",
+        Advises(&[
+            RESTART,
+            ("To start a playground's node again", "rowctl playground restart-node --node NODE"),
+        ]),
+    ),
+    (
+        "scale, join, cluster scale, cluster scale-out, cluster scale-in, member add, member remove, node delete, \
+      node decommission",
+        Advises(&[
+            EDIT_MACHINES,
+            ("Without a cluster file, add a node with", "rowctl node add ADDRESS"),
+            ("Or move a node's replicas away, before you remove it", "rowctl node drain NODE"),
+        ]),
+    ),
+    (
+        "drain, cordon, uncordon, node cordon, node uncordon",
+        Advises(&[
+            ("Before maintenance", "rowctl node drain NODE --leaders-only"),
+            ("After it", "rowctl node drain NODE --leaders-only --undo"),
+        ]),
+    ),
+    (
+        "upgrade, update, cluster upgrade, upgrade start, upgrade apply",
+        Advises(&[
+            ("To install a release on all machines", "rowctl cluster apply --package FILE.deb"),
+            ("To see how far an upgrade is", "rowctl upgrade status"),
+            ("To turn on its features, with no way back", "rowctl upgrade finalize"),
+        ]),
+    ),
+    (
+        "rebalance, shard rebalance, node rebalance",
+        Advises(&[("To spread replicas and leaders evenly", "rowctl cluster rebalance")]),
+    ),
+    (
+        "move-leader",
+        Advises(&[("To choose a shard's leader", "rowctl shard transfer-leader SHARD --to NODE")]),
+    ),
     ("defrag, compact", Advises(&[("To free a node's disk space", "rowctl node compact NODE")])),
-    ("restore, recover, cluster restore, snapshot restore, backup rehearse", Advises(&[
-        ("To recover a cluster on new machines", "rowctl cluster init cluster.toml --restore --identity backup.key"),
-        ("To try that while it sells", "rowctl cluster init rehearsal.toml --restore --rehearsal --identity backup.key"),
-        ("To restore into empty nodes that run already", "rowctl backup restore LOCATION --identity backup.key"),
-    ])),
-    ("backup status, backup info, backup show, backup check, snapshot status", Advises(&[
-        ("To see how much a restore would lose", "rowctl doctor"),
-        LIST_BACKUPS,
-        ("To check their files", "rowctl backup verify"),
-    ])),
+    (
+        "restore, recover, cluster restore, snapshot restore, backup rehearse",
+        Advises(&[
+            (
+                "To recover a cluster on new machines",
+                "rowctl cluster init cluster.toml --restore --identity backup.key",
+            ),
+            (
+                "To try that while it sells",
+                "rowctl cluster init rehearsal.toml --restore --rehearsal --identity backup.key",
+            ),
+            (
+                "To restore into empty nodes that run already",
+                "rowctl backup restore LOCATION --identity backup.key",
+            ),
+        ]),
+    ),
+    (
+        "backup status, backup info, backup show, backup check, snapshot status",
+        Advises(&[
+            ("To see how much a restore would lose", "rowctl doctor"),
+            LIST_BACKUPS,
+            ("To check their files", "rowctl backup verify"),
+        ]),
+    ),
     ("snapshot, dump, backup now, backup save, backup start", Advises(&[BACK_UP, LIST_BACKUPS])),
-    ("rotate, rotate-keys, key, keys renew, keys rotation, keys roll, keys create, token rotate", Advises(&[
-        ("To replace the token, ticket, webhook or backup key, name it as in", "rowctl keys rotate ticket"),
-        ("To list the keys", "rowctl keys list"),
-    ])),
-    ("renew, cert rotate, certs renew, certs rotate", Advises(&[
-        ("To renew and distribute the certificates", "rowctl cluster apply --renew-certificates"),
-        ("Without a cluster file", "rowctl cert renew --all"),
-    ])),
-    ("logs, log, log tail, node logs, node log, cluster logs", Advises(&[
-        ("A server logs to the journal of its machine", "journalctl -u rowlock-node -u rowlock-api"),
-        ("A playground logs to files", "tail data/playground/*.log"),
-        ("To collect the nodes' recent log lines", "rowctl debug bundle"),
-        ("To make nodes log more", "rowctl log-level debug --for 10m"),
-        ("To see the entries of a shard's Raft log", "rowctl log show SHARD"),
-    ])),
+    (
+        "rotate, rotate-keys, key, keys renew, keys rotation, keys roll, keys create, token rotate",
+        Advises(&[
+            (
+                "To replace the token, ticket, webhook or backup key, name it as in",
+                "rowctl keys rotate ticket",
+            ),
+            ("To list the keys", "rowctl keys list"),
+        ]),
+    ),
+    (
+        "renew, cert rotate, certs renew, certs rotate",
+        Advises(&[
+            (
+                "To renew and distribute the certificates",
+                "rowctl cluster apply --renew-certificates",
+            ),
+            ("Without a cluster file", "rowctl cert renew --all"),
+        ]),
+    ),
+    (
+        "logs, log, log tail, node logs, node log, cluster logs",
+        Advises(&[
+            (
+                "A server logs to the journal of its machine",
+                "journalctl -u rowlock-node -u rowlock-api",
+            ),
+            ("A playground logs to files", "tail data/playground/*.log"),
+            ("To collect the nodes' recent log lines", "rowctl debug bundle"),
+            ("To make nodes log more", "rowctl log-level debug --for 10m"),
+            ("To see the entries of a shard's Raft log", "rowctl log show SHARD"),
+        ]),
+    ),
     ("debug zip, bundle", Advises(&[("To collect data for a bug report", "rowctl debug bundle")])),
-    ("events, event list, event ls, event show, get events, list events", Advises(&[
-        ("The shop's API lists the events, as its desk does", "curl http://127.0.0.1:8080/api/v1/events"),
-        ("To see the busiest ones", "rowctl top --once"),
-        ("To list the bookings of one", "rowctl booking list EVENT"),
-    ])),
-    ("orders, bookings, order list, order show, ticket", Advises(&[
-        ("To list the orders of an event", "rowctl booking list EVENT"),
-        ("To show one, by its reference or a ticket's id", "rowctl booking show REFERENCE"),
-    ])),
-    ("get, list, describe", Advises(&[
-        ("To see nodes, shards and API servers", "rowctl status"),
-        ("To look for faults", "rowctl doctor"),
-    ])),
+    (
+        "events, event list, event ls, event show, get events, list events",
+        Advises(&[
+            (
+                "The shop's desk lists the events, and its API the published ones",
+                "curl http://127.0.0.1:8080/api/v1/events/search",
+            ),
+            ("To see the busiest ones", "rowctl top --once"),
+            ("To list the bookings of one", "rowctl booking list EVENT"),
+        ]),
+    ),
+    (
+        "orders, bookings, order list, order show, ticket",
+        Advises(&[
+            ("To list the orders of an event", "rowctl booking list EVENT"),
+            ("To show one, by its reference or a ticket's id", "rowctl booking show REFERENCE"),
+        ]),
+    ),
+    (
+        "get, list, describe",
+        Advises(&[
+            ("To see nodes, shards and API servers", "rowctl status"),
+            ("To look for faults", "rowctl doctor"),
+        ]),
+    ),
 ];
 
 #[derive(Debug)]
@@ -148,12 +236,15 @@ pub fn parse(arguments: &[OsString]) -> Result<ArgMatches, Refusal> {
     let Some((guess, answer)) = line.guess(&rowctl) else { return Err(Refusal::Parser(error)) };
     match answer {
         Advises(steps) => Err(line.advice(guess, steps)),
-        Runs(command) => match rowctl.try_get_matches_from(line.replaced(arguments, guess, command)) {
-            Err(error) if error.use_stderr() => {
-                Err(line.advice(guess, &[("You may mean", &format!("rowctl {command}"))]))
+        Runs(command) => {
+            match rowctl.try_get_matches_from(line.replaced(arguments, guess, command)) {
+                Err(error) if error.use_stderr() => {
+                    Err(line
+                        .advice(guess, &[("You may mean", format!("rowctl {command}").as_str())]))
+                }
+                parsed => parsed.map_err(Refusal::Parser),
             }
-            parsed => parsed.map_err(Refusal::Parser),
-        },
+        }
     }
 }
 
@@ -224,7 +315,7 @@ impl Line {
     }
 
     fn advice(&self, guess: &str, steps: &[(&str, &str)]) -> Refusal {
-        let mut text = format!("rowctl: there is no command `rowctl {guess}`.\n");
+        let mut text = format!("rowctl: unknown or incomplete command `{guess}`\n");
         for (purpose, command) in steps {
             let flags = if command.starts_with("rowctl ") { self.flags.as_str() } else { "" };
             text += &format!("\n{purpose}:\n  {command}{flags}");

@@ -31,7 +31,8 @@ fn parsed(line: &str) -> Result<ArgMatches, Refusal> {
 fn outcome(line: &str) -> String {
     match parsed(line) {
         Ok(matches) => {
-            let names = std::iter::successors(matches.subcommand(), |(_, below)| below.subcommand());
+            let names =
+                std::iter::successors(matches.subcommand(), |(_, below)| below.subcommand());
             names.map(|(name, _)| name).collect::<Vec<_>>().join(" ")
         }
         Err(Refusal::Parser(error)) => error.to_string(),

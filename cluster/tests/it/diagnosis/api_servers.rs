@@ -213,7 +213,9 @@ fn playground_is_restarted_with_its_own_settings() {
         let (_, running) = facts.target.processes.as_mut().unwrap();
         running.api_arguments = vec!["--payment=none".to_owned(), "--rate-limit".to_owned()];
     };
-    assert!(first_steps(with_arguments, StepKind::Cure)[0].contains(" --payment=none --rate-limit "));
+    assert!(
+        first_steps(with_arguments, StepKind::Cure)[0].contains(" --payment=none --rate-limit ")
+    );
 }
 
 #[test]

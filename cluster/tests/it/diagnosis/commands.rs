@@ -317,16 +317,20 @@ fn rehearsal_says_so_and_advises_neither_refunds_nor_backups() {
 fn node_of_the_helm_chart_is_reached_with_kubectl() {
     fn in_chart(facts: &mut Facts) {
         for entry in &mut facts.map.nodes {
-            entry.addr = format!("rowlock-node-{}.rowlock-node.shop.svc.cluster.local:6800", entry.node);
+            entry.addr =
+                format!("rowlock-node-{}.rowlock-node.shop.svc.cluster.local:6800", entry.node);
         }
     }
     let steps = |why, kind| first_steps(silent_node(in_chart, why), kind);
     let kubectl = |arguments: &str| format!("kubectl --namespace shop {arguments}");
 
     assert_eq!(steps(Silence::TimedOut, StepKind::Cure), [kubectl("delete pod/rowlock-node-3")]);
-    assert_eq!(steps(Silence::Refused, StepKind::Look), [kubectl("logs pod/rowlock-node-3 --tail 30")]);
+    assert_eq!(
+        steps(Silence::Refused, StepKind::Look),
+        [kubectl("logs pod/rowlock-node-3 --tail 30")]
+    );
     assert_eq!(
         steps(Silence::Refused, StepKind::Cure),
-        [kubectl("rollout status --timeout 5m statefulset/rowlock-node")]
+        [kubectl("wait pod/rowlock-node-3 --for condition=Ready --timeout 5m")]
     );
 }

@@ -46,7 +46,10 @@ fn file_that_would_lose_the_pictures_is_refused_until_they_are_copied() {
     assert_eq!(sums(&host, "shop"), before);
 
     host.write_cluster_file(&other_place);
-    host.run(INIT).exits(0).notes("unless you have copied all files").notes("copy the pictures once more");
+    host.run(INIT)
+        .exits(0)
+        .notes("unless you have copied all files")
+        .notes("copy the pictures once more");
     host.write_cluster_file(&example());
     host.run(INIT).exits(0);
     assert_eq!(api_setting(&host, "a", "pictures"), "s3://posters/shop");

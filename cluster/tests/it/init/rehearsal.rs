@@ -29,7 +29,10 @@ fn spare_file() -> String {
 /// Writes `rehearsal.toml`, with the same `[install]` as `cluster.toml`.
 fn write_copy(host: &Host, file: &str) {
     let real = host.read("cluster.toml");
-    host.write("rehearsal.toml", &format!("{file}\n[install]{}", real.split_once("[install]").unwrap().1));
+    host.write(
+        "rehearsal.toml",
+        &format!("{file}\n[install]{}", real.split_once("[install]").unwrap().1),
+    );
 }
 
 /// Returns a computer with the real cluster's folder, and the command that begins a rehearsal there.
@@ -105,9 +108,8 @@ fn rehearsal_replaces_another_rehearsal_but_no_real_cluster() {
     host.run(&format!("{rehearse}; {rehearse} --dir next")).exits(0);
 
     // On one host, this rehearsal's machines have other directories and units than the real one's.
-    let one_host = (2..=3).fold(spare_file(), |file, number| {
-        file.replace(&format!("10.0.9.{number}"), "10.0.9.1")
-    });
+    let one_host = (2..=3)
+        .fold(spare_file(), |file, number| file.replace(&format!("10.0.9.{number}"), "10.0.9.1"));
     write_copy(&host, &one_host);
     host.run(&format!("{rehearse} --dir small; shop/machines/a/install")).exits(0);
 
@@ -131,5 +133,7 @@ fn rehearsal_does_not_take_the_context_of_a_real_cluster() {
     let host = initialised(&example());
     write_copy(&host, &example().replace("address = \"10.0.0.", "address = \"10.0.9."));
     host.run(&format!("rowctl context rename shop {FOLDER}")).exits(0);
-    host.run(&format!("{INIT} rehearsal.toml --restore --rehearsal")).exits(1).notes("is no rehearsal");
+    host.run(&format!("{INIT} rehearsal.toml --restore --rehearsal"))
+        .exits(1)
+        .notes("is no rehearsal");
 }

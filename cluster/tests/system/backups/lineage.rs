@@ -125,7 +125,10 @@ async fn empty_cluster_with_the_old_id_does_not_displace_the_lost_one() {
 fn check_init_needs_a_choice(location: &Path) {
     let host = Host::new();
     let machines = "machines = [{ name = 'a', address = '127.0.0.1' }]";
-    host.write_cluster_file(&format!("name = 'shop'\n{machines}\n[backup]\nlocation = '{}'", location.display()));
+    host.write_cluster_file(&format!(
+        "name = 'shop'\n{machines}\n[backup]\nlocation = '{}'",
+        location.display()
+    ));
 
     for flags in ["", "--rehearsal"] {
         let refused = host.run(&format!("rowctl cluster init --restore --dir new {flags}"));

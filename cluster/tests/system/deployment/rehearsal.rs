@@ -77,7 +77,8 @@ async fn publish(real: &Machine, shop: &Shop, olga: &str) -> (String, String, St
     let hall = shop.post("/organisations", olga, json!({"name": "Hall"}), 201).await;
     let hall = text(&hall, "/id").to_owned();
 
-    let upload = http_client().post(format!("{}/api/v1/pictures?organisationId={hall}", real.url()));
+    let upload =
+        http_client().post(format!("{}/api/v1/pictures?organisationId={hall}", real.url()));
     let upload = upload.bearer_auth(olga).header("content-type", "image/png").body(poster());
     let picture: Value = upload.send().await.unwrap().json().await.unwrap();
     let path = format!("/pictures/{}", text(&picture, "/url").rsplit('/').next().unwrap());
@@ -95,8 +96,13 @@ async fn publish(real: &Machine, shop: &Shop, olga: &str) -> (String, String, St
 /// Leaves the consumer of servers that take real payments, for which a restored cluster would wait.
 async fn pretend_real_provider(real: &Machine) {
     let file = |name: &str| real.host.path(&format!("shop/certs/{name}"));
-    let files = Files { ca: file("ca.crt"), cert: file("operator-admin.crt"), key: file("operator-admin.key") };
-    let client = connect(format!("127.0.0.1:{}", real.port + 1), Some(Tls::open(files).unwrap())).await;
+    let files = Files {
+        ca: file("ca.crt"),
+        cert: file("operator-admin.crt"),
+        key: file("operator-admin.key"),
+    };
+    let client =
+        connect(format!("127.0.0.1:{}", real.port + 1), Some(Tls::open(files).unwrap())).await;
     client.register_consumer(ShardId(0), "api-reconciler.stripe", None).await.unwrap();
 }
 
@@ -154,10 +160,16 @@ async fn rehearsal_sells_and_admits_without_touching_the_real_cluster() {
 
     // Nothing that it signs or sends reaches the real shop.
     let scan = json!({"code": test_code, "door": "North"});
-    assert!(!real_shop.call(Method::POST, "/tickets/redeem", &real_token, scan).await.0.is_success());
-    let (status, _) = real_shop.call(Method::POST, "/organisations", &token, json!({"name": "Other"})).await;
+    assert!(
+        !real_shop.call(Method::POST, "/tickets/redeem", &real_token, scan).await.0.is_success()
+    );
+    let (status, _) =
+        real_shop.call(Method::POST, "/organisations", &token, json!({"name": "Other"})).await;
     assert_eq!(status, 401);
-    eventually(|| copy.host.run("grep -r ticket.redeemed var/rehearsal-*/webhooks"), Output::is_success);
+    eventually(
+        || copy.host.run("grep -r ticket.redeemed var/rehearsal-*/webhooks"),
+        Output::is_success,
+    );
     receiver.set_nonblocking(true).unwrap();
     assert_eq!(receiver.accept().unwrap_err().kind(), ErrorKind::WouldBlock);
     assert_eq!(store.read("shared/payments/ledger.jsonl"), ledger);
@@ -167,7 +179,8 @@ async fn rehearsal_sells_and_admits_without_touching_the_real_cluster() {
     }
 
     // The location knows no successor, so the real cluster raises no alarm.
-    let record: Value = serde_json::from_str(&copy.host.read("shop-rehearsal/cluster.json")).unwrap();
+    let record: Value =
+        serde_json::from_str(&copy.host.read("shop-rehearsal/cluster.json")).unwrap();
     let id = text(&record, "/cluster");
     store.run(&format!("find shared | grep {id}")).exits(1);
     real.host.run("rowctl backup create --yes").exits(0);
