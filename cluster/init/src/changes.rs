@@ -190,9 +190,9 @@ fn check_pictures(
     let backups_have_left = old.backup_store.is_some() && old.backup_store != new.backup_store;
     ensure!(
         !backups_have_left || new.backup_store == new.store,
-        "the pictures are in {from}, and new backups would lack them, because [backup.env] has another endpoint. \
-         Nothing was changed. Copy them to that store, name it in [api.env] and their place in api.pictures, and add \
-         --pictures-moved"
+        "the pictures are in {from}, and new backups would lack them, because [backup.env] has another endpoint or \
+         region. Nothing was changed. Copy them to that store, name it in [api.env] and their place in api.pictures, \
+         and add --pictures-moved"
     );
     Ok(())
 }

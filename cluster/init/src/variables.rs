@@ -1,6 +1,7 @@
 //! The environment variables of `[backup.env]` and `[api.env]`, and the files that hold them on a machine.
 
 use anyhow::ensure;
+use rowlock_location::DEFAULT_REGION;
 
 use super::file::Variables;
 
@@ -60,16 +61,21 @@ pub(super) fn from_text(text: &str) -> Variables {
 
 /// Returns the object store in which these variables look for a bucket, without any credentials in its URL.
 pub(super) fn store(env: &Variables) -> String {
-    let names = ["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"];
-    let url = names.into_iter().filter_map(|name| env.get(name)).find(|url| !url.is_empty());
-    let Some(url) = url else { return AMAZON.to_owned() };
+    let first_of = |names: [&str; 2]| {
+        names.into_iter().filter_map(|name| env.get(name)).find(|value| !value.is_empty())
+    };
+
+    // Amazon refuses a request that is signed for another region than the bucket's.
+    let region = first_of(["AWS_REGION", "AWS_DEFAULT_REGION"]);
+    let amazon = format!("{AMAZON}/{}", region.map_or(DEFAULT_REGION, String::as_str));
+    let Some(url) = first_of(["AWS_ENDPOINT_URL_S3", "AWS_ENDPOINT_URL"]) else { return amazon };
 
     let without_scheme = url.split_once("://").map_or(url.as_str(), |(_, rest)| rest);
     let without_user = without_scheme.rsplit_once('@').map_or(without_scheme, |(_, rest)| rest);
     let store = without_user.trim_end_matches('/').to_ascii_lowercase();
 
-    // A bucket's name means the same at all of Amazon's endpoints.
-    if store.ends_with(&format!(".{AMAZON}")) { AMAZON.to_owned() } else { store }
+    // A bucket's name means the same at all endpoints of one region.
+    if store.ends_with(&format!(".{AMAZON}")) { amazon } else { store }
 }
 
 /// Returns the variables that open a bucket from this computer. Machines that have a role need no access key in the

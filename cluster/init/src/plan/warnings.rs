@@ -90,8 +90,8 @@ impl ClusterPlan {
 
         if pictures.store != pictures.backup_store {
             warnings.push(format!(
-                "[api.env] and [backup.env] have different endpoints: backups lack the pictures unless both reach the \
-                 same {place}"
+                "[api.env] and [backup.env] have different endpoints or regions: backups lack the pictures unless both \
+                 reach the same {place}"
             ));
         }
         warnings

@@ -39,6 +39,8 @@ use self::requests::{Requests, Signer};
 use self::retry::Backoff;
 pub use self::retry::Retry;
 
+/// The region of a bucket whose variables name none.
+pub const DEFAULT_REGION: &str = "us-east-1";
 const SCHEME: &str = "s3://";
 /// Size of the parts of a large file. S3 takes 10,000 of them.
 const PART_BYTES: usize = 16 << 20;
@@ -166,7 +168,7 @@ impl Location {
             header_safe(name, value)
         };
         let region = named("AWS_REGION").or_else(|| named("AWS_DEFAULT_REGION"));
-        let region = region.unwrap_or_else(|| "us-east-1".to_owned());
+        let region = region.unwrap_or_else(|| DEFAULT_REGION.to_owned());
         ensure!(region.chars().all(fits), "AWS_REGION is not a valid region");
         let endpoint = named("AWS_ENDPOINT_URL_S3").or_else(|| named("AWS_ENDPOINT_URL"));
         let endpoint = endpoint.unwrap_or_else(|| format!("https://s3.{region}.amazonaws.com"));

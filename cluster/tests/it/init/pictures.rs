@@ -54,6 +54,28 @@ fn file_that_would_lose_the_pictures_is_refused_until_they_are_copied() {
 }
 
 #[test]
+fn another_region_of_amazon_is_another_store() {
+    // With these flags, `init` sends no request to the store.
+    let init = format!("{INIT} --dir shop --no-context");
+    let (host, file) = (Host::new(), example().replace(mock_store::empty(), ""));
+    host.write_cluster_file(&file);
+    host.run(&init).exits(0);
+
+    let (region, other_region) = ("AWS_REGION = \"eu-1\"", "AWS_REGION = 'eu-2'");
+    for (changed, expected) in [
+        (file.replacen(region, other_region, 1), "new backups would lack them"),
+        (file.replace(region, other_region), "shop-pictures at amazonaws.com/eu-2"),
+        (file.replace(region, ""), "shop-pictures at amazonaws.com/us-east-1"),
+    ] {
+        host.write_cluster_file(&changed);
+        host.run(&init).exits(1).notes(expected);
+    }
+
+    host.write_cluster_file(&file.replace("AWS_REGION", "AWS_DEFAULT_REGION"));
+    host.run(&init).exits(0);
+}
+
+#[test]
 fn directory_of_pictures_stays_on_its_host() {
     let host = Host::new();
     let location = format!("'{}'", host.path("backups").display());
