@@ -200,9 +200,7 @@ fn identity_file(file: &Path) -> anyhow::Result<IdentityFile<age::NoCallbacks>> 
 /// Returns the public keys of the secret ones in `file` that decrypt a backup with these `recipients`, one on each line.
 /// Fails if there is none. The others are left out, since a file may keep a stolen key for the sake of old backups.
 pub fn public_keys(file: &Path, recipients: &[String]) -> anyhow::Result<String> {
-    let mut text = Vec::new();
-    identity_file(file)?.write_recipients_file(&mut text)?;
-    let text = String::from_utf8(text)?;
+    let text = all_public_keys(file)?;
     let keys =
         text.lines().filter(|key| recipients.is_empty() || recipients.contains(&shortened(key)));
     let keys: Vec<&str> = keys.collect();
@@ -216,6 +214,54 @@ pub fn public_keys(file: &Path, recipients: &[String]) -> anyhow::Result<String>
     let is_pq = |key: &str| key.parse::<pq::Recipient>().is_ok();
     let has_pq = keys.iter().copied().any(is_pq);
     Ok(keys.into_iter().filter(|key| is_pq(key) == has_pq).map(|key| format!("{key}\n")).collect())
+}
+
+fn all_public_keys(file: &Path) -> anyhow::Result<String> {
+    let mut text = Vec::new();
+    identity_file(file)?.write_recipients_file(&mut text)?;
+    Ok(String::from_utf8(text)?)
+}
+
+/// The public keys for which a restored cluster encrypts its own backups.
+#[derive(Debug)]
+pub struct Inherited {
+    /// One key on each line.
+    pub text: String,
+    pub warnings: Vec<String>,
+}
+
+impl Inherited {
+    /// Chooses among the secret keys in `file`, which must decrypt a backup with the recipients `of_backup`. The `newest`
+    /// recipients come first, since the backup's own may have been replaced after a theft.
+    pub fn choose(file: &Path, of_backup: &[String], newest: &[String]) -> anyhow::Result<Self> {
+        let decrypting = public_keys(file, of_backup)?;
+        let own: Vec<String> = all_public_keys(file)?.lines().map(shortened).collect();
+        let has_newest = own.iter().any(|key| newest.contains(key));
+        let text = if has_newest { public_keys(file, newest)? } else { decrypting };
+
+        let chosen: Vec<String> = text.lines().map(shortened).collect();
+        let is_left_out = |key: &&str| !chosen.iter().any(|it| it == key);
+        let unused: Vec<&str> = own.iter().map(String::as_str).filter(is_left_out).collect();
+        let later = newest.iter().filter(|key| !of_backup.contains(key));
+        let lacking: Vec<&str> = later.map(String::as_str).filter(is_left_out).collect();
+
+        let (chosen, file) = (chosen.join(", "), file.display());
+        let mut warnings = Vec::new();
+        if !lacking.is_empty() {
+            warnings.push(format!(
+                "the backup keys were changed after this backup, and {file} lacks the newer {}. New backups are \
+                 encrypted for {chosen}, which may have been given up or stolen",
+                lacking.join(", ")
+            ));
+        }
+        if !unused.is_empty() {
+            warnings.push(format!(
+                "new backups are encrypted for {chosen}, and not for {}, which {file} has too",
+                unused.join(", ")
+            ));
+        }
+        Ok(Self { text, warnings })
+    }
 }
 
 /// Writes a new secret key to `file`, and its public key beside it. Returns the name of the latter, and the public key.

@@ -8,9 +8,9 @@ use anyhow::{Context as _, ensure};
 use rowlock_cluster_admin::diagnosis::facts::quoted;
 use rowlock_cluster_backup::api_files::{Saved, Targets};
 use rowlock_cluster_backup::catalog::{Backup, Catalog};
-use rowlock_cluster_backup::keys::{Identities, public_keys};
-use rowlock_cluster_backup::source;
+use rowlock_cluster_backup::keys::{Identities, Inherited};
 use rowlock_cluster_backup::time::At;
+use rowlock_cluster_backup::{log_archive, source};
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 
@@ -118,7 +118,15 @@ pub(super) async fn prepare(
         );
     }
     if let Some(identity) = &source.identity {
-        folder::write(&dir.join(RECIPIENTS), &public_keys(identity, recipients)?)?;
+        let newest = log_archive::recipients::newest(&catalog, backup).await?;
+        let inherited = Inherited::choose(identity, recipients, &newest)?;
+        folder::write(&dir.join(RECIPIENTS), &inherited.text)?;
+
+        if plan.file.backup.recipients.is_empty() && plan.running(Service::Backup).next().is_some()
+        {
+            let advised = |it: &String| format!("{it}: to choose the keys, set backup.recipients");
+            warnings.extend(inherited.warnings.iter().map(advised));
+        }
     }
 
     let saved = Saved::read(&catalog, backup, source.identity.as_deref(), time(&source)).await?;

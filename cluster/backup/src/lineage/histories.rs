@@ -280,7 +280,7 @@ impl Lineage {
 
     /// Returns the histories that descend from `name` and are not abandoned, each with the direct successor that leads
     /// to it.
-    pub(super) fn descendants<'a>(
+    pub(crate) fn descendants<'a>(
         &'a self,
         name: &'a str,
     ) -> impl Iterator<Item = (&'a History, &'a History)> {

@@ -12,7 +12,7 @@ use rowlock_location::Location;
 use serde::{Deserialize, Serialize};
 
 use crate::Manifest;
-use crate::catalog::Catalog;
+use crate::catalog::{Backup, Catalog};
 use crate::source::Choice;
 
 const FILE: &str = "recipients";
@@ -76,6 +76,22 @@ impl ArchiveRecipients {
     pub fn need_earlier_key(&self, backup: &Manifest) -> bool {
         self.used_since(backup).iter().any(|it| !it.is_empty() && !self.current.is_subset(it))
     }
+}
+
+/// Returns the keys that were last in use in the history of `backup`, or in one that was restored from it.
+pub async fn newest(catalog: &Catalog, backup: &Backup) -> anyhow::Result<Vec<String>> {
+    let successors = catalog.lineage.descendants(&backup.history).map(|(it, _)| &it.name);
+    let last_backups = successors.chain([&backup.history]).filter_map(|it| catalog.newest_of(it));
+    let last = last_backups.max_by_key(|it| it.manifest.began).unwrap_or(backup);
+
+    // The archiver has new keys before the first backup for them is complete.
+    if let Some(archive) = catalog.archives.get(&last.history) {
+        let ArchiveRecipients { current, .. } = ArchiveRecipients::read(&archive.files).await?;
+        if !current.is_empty() {
+            return Ok(Vec::from_iter(current));
+        }
+    }
+    Ok(last.manifest.recipients.clone())
 }
 
 /// Returns a warning if the latest state needs an earlier key.

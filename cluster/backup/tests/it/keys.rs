@@ -2,7 +2,9 @@
 
 use std::path::Path;
 
-use rowlock_cluster_backup::keys::{Identities, RecipientArgs, Recipients, generate, public_keys};
+use rowlock_cluster_backup::keys::{
+    Identities, Inherited, RecipientArgs, Recipients, generate, public_keys,
+};
 
 #[test]
 fn only_a_recipient_decrypts() {
@@ -52,4 +54,28 @@ fn file_with_two_keys_decrypts_for_both_and_passes_on_only_the_backups_key() {
         assert_eq!(plain, b"text");
         assert_eq!(public_keys(&both, &recipients.names()).unwrap().trim(), key);
     }
+}
+
+#[test]
+fn restored_cluster_encrypts_for_the_newest_key_that_its_operator_has() {
+    let dir = tempfile::tempdir().unwrap();
+    let [old, new, both] = ["old", "new", "both"].map(|name| dir.path().join(name));
+    let [old_key, new_key] = [&old, &new].map(|file| generate(file).unwrap().1);
+    let secret = [&old, &new].map(|file| std::fs::read_to_string(file).unwrap());
+    std::fs::write(&both, secret.concat()).unwrap();
+    let [of_backup, newest] = [&old_key, &new_key].map(|key| {
+        Recipients::read(&RecipientArgs { recipient: vec![key.clone()] }).unwrap().names()
+    });
+
+    let changed = Inherited::choose(&both, &of_backup, &newest).unwrap();
+    assert_eq!(changed.text.trim(), new_key);
+    assert!(changed.warnings.concat().contains(&format!("not for {}", of_backup[0])));
+
+    let outdated = Inherited::choose(&old, &of_backup, &newest).unwrap();
+    assert_eq!(outdated.text.trim(), old_key);
+    assert!(outdated.warnings.concat().contains(&format!("lacks the newer {}", newest[0])));
+
+    assert!(Inherited::choose(&old, &of_backup, &of_backup).unwrap().warnings.is_empty());
+    let refusal = Inherited::choose(&new, &of_backup, &newest).unwrap_err();
+    assert!(refusal.to_string().starts_with("wrong key"));
 }

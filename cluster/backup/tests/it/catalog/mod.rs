@@ -9,6 +9,7 @@ use bytes::Bytes;
 use jiff::Timestamp;
 use rowlock_cluster_backup::catalog::{Catalog, name_at};
 use rowlock_cluster_backup::keys::{Identities, Recipients};
+use rowlock_cluster_backup::log_archive::recipients::{self, ArchiveRecipients};
 use rowlock_cluster_backup::log_archive::{Archive, Covered, FOLDER, Segment};
 use rowlock_cluster_backup::prune::{Deletions, Policy};
 use rowlock_cluster_backup::time::{At, from_ms, to_ms};
@@ -347,4 +348,26 @@ async fn retention_spares_recent_segments_while_a_take_over_follows() {
     records.put("bb", &switch::Standby::default()).await.unwrap();
     assert_eq!(place.prune(10, None, Some(1)).await, [vec![10], vec![3]]);
     assert_eq!(place.prune(12, None, Some(1)).await, [vec![10], vec![]]);
+}
+
+#[tokio::test]
+async fn newest_recipients_are_those_of_the_archive_or_else_of_the_last_backup() {
+    let place = Place::new();
+    for (day, key) in [(1, "first"), (2, "second")] {
+        let dir = place.backup("aa", day, day * 10);
+        let manifest = Manifest::read(&dir).unwrap().encrypted_for(vec![key.to_owned()]);
+        let (text, sums) = manifest.texts().unwrap();
+        fs::write(dir.join(MANIFEST), text).unwrap();
+        fs::write(dir.join(SUMS), sums).unwrap();
+    }
+    let newest = async || {
+        let catalog = place.catalog().await;
+        recipients::newest(&catalog, &catalog.backups[0]).await.unwrap()
+    };
+    assert_eq!(newest().await, ["second"]);
+
+    place.segment("aa", 21, 22, 3).await;
+    let (archive, names) = (place.archive("aa"), vec!["third".to_owned()]);
+    ArchiveRecipients::record(&archive, names, from_ms(3 * DAY_MS)).await.unwrap();
+    assert_eq!(newest().await, ["third"]);
 }
