@@ -1,7 +1,9 @@
 //! The location, credentials and keys that a command takes from its cluster's folder, unless it is given others.
 //!
 //! Invariants:
-//! - Arguments and variables come first.
+//! - Arguments and the environment's credentials come first.
+//! - A bucket's endpoint and region come together from the folder or from the environment, and are never mixed.
+//! - The folder's credentials go only to the folder's store.
 //! - The folder's keys are used only for the folder's location. A backup to another place is encrypted only on request.
 
 use std::collections::BTreeMap;
@@ -20,14 +22,13 @@ const IDENTITY: &str = "backup.key";
 const RECIPIENTS: &str = "backup.key.pub";
 const SERVICE_SETTINGS: &str = "backup.conf";
 const LOCATION_VARIABLE: &str = "ROWLOCK_BACKUP_LOCATION";
-/// Variables that say where a store is, and not who may use it.
-const STORE_VARIABLES: [&str; 5] = [
-    "AWS_ENDPOINT_URL",
-    "AWS_ENDPOINT_URL_S3",
-    "AWS_REGION",
-    "AWS_DEFAULT_REGION",
-    "AWS_DISABLE_BULK_DELETE",
-];
+const ALL_BUCKETS: &str = "s3://";
+const ENDPOINT_VARIABLES: [&str; 2] = ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"];
+const REGION_VARIABLES: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
+const KEY_VARIABLES: [&str; 3] =
+    ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
+/// The environment may override these singly.
+const OPTION_VARIABLES: [&str; 2] = ["AWS_DISABLE_BULK_DELETE", "ROWLOCK_STORE_RETRY_SECONDS"];
 
 /// Empty for a cluster without a folder.
 #[derive(Clone, Debug, Default)]
@@ -46,15 +47,23 @@ impl Defaults {
             Self::default()
         });
 
-        if let Some(backup) = &defaults.backup
-            && !rowlock_location::environment_has_credentials()
-        {
+        let Some(backup) = &defaults.backup else { return defaults };
+        if !rowlock_location::environment_has_credentials() {
             // A role belongs to the cluster's machines, so this computer does not ask for one.
-            let has_key = backup.env.contains_key("AWS_ACCESS_KEY_ID");
-            let variables = if has_key { backup.env.clone() } else { store_variables(backup) };
-            rowlock_location::set_default_variables(variables);
+            let mut variables = store_variables(backup);
+            variables.extend(KEY_VARIABLES.map(|name| pair(backup, name)));
+            rowlock_location::set_variables(ALL_BUCKETS, variables);
+        } else if !ENDPOINT_VARIABLES.into_iter().any(is_in_environment) {
+            defaults.use_own_store(&backup.location);
         }
         defaults
+    }
+
+    /// Lets this process look for `place` in the folder's store, whichever store the environment names.
+    fn use_own_store(&self, place: &str) {
+        if let Some(backup) = &self.backup {
+            rowlock_location::set_variables(place, store_variables(backup));
+        }
     }
 
     pub fn read(context: &Context) -> anyhow::Result<Self> {
@@ -107,11 +116,7 @@ impl Defaults {
         }
 
         // The operator's own credentials are then meant for the folder's store.
-        if let Some(backup) = &self.backup
-            && rowlock_location::environment_has_credentials()
-        {
-            rowlock_location::set_default_variables(store_variables(backup));
-        }
+        self.use_own_store(&place.to_string_lossy());
         Ok(place)
     }
 
@@ -150,10 +155,20 @@ impl Defaults {
     }
 }
 
+/// Returns the variables that say where the folder's store is, and not who may use it.
 fn store_variables(backup: &Backup) -> BTreeMap<String, String> {
-    let mut variables = backup.env.clone();
-    variables.retain(|name, _| STORE_VARIABLES.contains(&name.as_str()));
-    variables
+    let options = OPTION_VARIABLES.into_iter().filter(|name| !is_in_environment(name));
+    let names = ENDPOINT_VARIABLES.into_iter().chain(REGION_VARIABLES).chain(options);
+    names.map(|name| pair(backup, name)).collect()
+}
+
+/// A variable that the folder lacks is empty, which hides that of the environment.
+fn pair(backup: &Backup, name: &str) -> (String, String) {
+    (name.to_owned(), backup.env.get(name).cloned().unwrap_or_default())
+}
+
+fn is_in_environment(name: &str) -> bool {
+    std::env::var_os(name).is_some_and(|value| !value.is_empty())
 }
 
 /// Returns the directory with the backup service's settings. A machine that was removed may have left an older one.

@@ -11,6 +11,7 @@ use rowlock_testing::ports;
 use rowlock_tls::Files;
 
 use crate::support::host::Host;
+use crate::support::mock_store;
 
 #[test]
 fn commands_take_the_location_and_the_keys_from_the_folder() {
@@ -55,4 +56,32 @@ fn commands_take_the_location_and_the_keys_from_the_folder() {
         old.seal_instructions(None).trim(),
         format!("rowctl backup seal {location} --context shop-old")
     );
+}
+
+#[test]
+fn folders_store_is_not_mixed_with_that_of_the_shell() {
+    let (host, port) = (Host::new(), ports::reserve(1));
+    let [of_folder, of_shell] = ["FolderStore", "ShellStore"].map(mock_store::refusing);
+    host.write_cluster_file(&format!(
+        "name = 'shop'\nmachines = [{{ name = 'a', address = '127.0.0.1', node-port = {port} }}]\n\
+         [backup]\nlocation = 's3://b/shop'\n\
+         [backup.env]\nAWS_ENDPOINT_URL = '{of_folder}'\nAWS_ACCESS_KEY_ID = 'a'\nAWS_SECRET_ACCESS_KEY = 'b'"
+    ));
+    host.run("rowctl cluster init").exits(0);
+
+    let key = "AWS_ACCESS_KEY_ID=c AWS_SECRET_ACCESS_KEY=d";
+    let endpoint = format!("AWS_ENDPOINT_URL_S3={of_shell}");
+    // A command that uses this region fails before it sends a request.
+    let region = "AWS_REGION='no region'";
+    for (variables, location, expected) in [
+        (format!("{endpoint} {region}"), "", "FolderStore"),
+        (endpoint.clone(), "s3://b/other", "FolderStore"),
+        (format!("{key} {endpoint} {region}"), "", "FolderStore"),
+        (format!("{key} {region}"), "s3://b/shop/", "FolderStore"),
+        (format!("{key} {region}"), "s3://b/shop-2", "not a valid region"),
+        // The operator may reach the store by another address than the machines do.
+        (format!("{key} {endpoint}"), "s3://b/shop", "ShellStore"),
+    ] {
+        host.run(&format!("{variables} rowctl backup list {location}")).exits(1).notes(expected);
+    }
 }

@@ -20,6 +20,14 @@ pub(crate) fn broken() -> String {
     serve(String::new())
 }
 
+/// Returns the URL of a store that refuses every request with this error code.
+pub(crate) fn refusing(code: &str) -> String {
+    let body = format!("<Error><Code>{code}</Code></Error>");
+    let head =
+        format!("HTTP/1.1 403 Forbidden\r\nconnection: close\r\ncontent-length: {}", body.len());
+    serve(format!("{head}\r\n\r\n{body}"))
+}
+
 fn serve(response: String) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());

@@ -2,7 +2,7 @@
 //!
 //! Invariants:
 //! - A file appears whole and durable, or not at all.
-//! - Credentials come from the environment, under AWS's names, or from [`set_default_variables`]. Without them nothing
+//! - Credentials come from the environment, under AWS's names, or from [`set_variables`]. Without them nothing
 //!   is tried: left to itself, `object_store` would ask the instance metadata service.
 //! - A bucket that fails is asked again for as long as [`Retry`] says. One that refuses a request is not.
 
@@ -50,7 +50,8 @@ const RETRY_VARIABLE: &str = "ROWLOCK_STORE_RETRY_SECONDS";
 /// Number of times that a small file is read if it is replaced meanwhile.
 const READS_MAX: usize = 5;
 
-static DEFAULT_VARIABLES: Mutex<BTreeMap<String, String>> = Mutex::new(BTreeMap::new());
+/// The variables that take the place of the environment's, by the URL at and below which they apply.
+static VARIABLES: Mutex<BTreeMap<String, BTreeMap<String, String>>> = Mutex::new(BTreeMap::new());
 
 /// A folder of a file system or of a bucket. Clones are cheap.
 #[derive(Clone)]
@@ -104,7 +105,7 @@ impl Location {
     /// Like [`Self::open`], with other limits of waiting.
     pub fn open_with(place: &Path, retry: Retry) -> anyhow::Result<Self> {
         if let Some(url) = url(place) {
-            return Self::bucket_with(url, variable, retry, connector::Connector);
+            return Self::bucket_with(url, |name| variable(url, name), retry, connector::Connector);
         }
         ensure!(place.is_dir(), "there is no directory {}", place.display());
         let store = LocalFileSystem::new_with_prefix(place).map_err(described)?;
@@ -134,7 +135,7 @@ impl Location {
 
     /// Opens `s3://bucket/prefix`.
     pub fn bucket(url: &str) -> anyhow::Result<Self> {
-        Self::bucket_from(url, variable)
+        Self::bucket_from(url, |name| variable(url, name))
     }
 
     /// Like [`Self::bucket`], with the variables of `named` instead of the environment's.
@@ -360,9 +361,11 @@ impl Location {
     }
 }
 
-/// Sets the values of variables that the environment lacks, for all buckets that this process opens from now on.
-pub fn set_default_variables(variables: BTreeMap<String, String>) {
-    *DEFAULT_VARIABLES.lock().unwrap_or_else(PoisonError::into_inner) = variables;
+/// Overrides variables of the environment for each URL at or below `place` that this process opens from now on. An empty
+/// value hides a variable, and the place `s3://` stands for all buckets.
+pub fn set_variables(place: &str, variables: BTreeMap<String, String>) {
+    let mut all = VARIABLES.lock().unwrap_or_else(PoisonError::into_inner);
+    all.insert(place.to_owned(), variables);
 }
 
 /// Returns true if the environment itself has an access key or a role.
@@ -374,11 +377,15 @@ fn environment_variable(name: &str) -> Option<String> {
     env::var(name).ok().filter(|value| !value.is_empty())
 }
 
-fn variable(name: &str) -> Option<String> {
-    environment_variable(name).or_else(|| {
-        let defaults = DEFAULT_VARIABLES.lock().unwrap_or_else(PoisonError::into_inner);
-        defaults.get(name).filter(|value| !value.is_empty()).cloned()
-    })
+fn variable(url: &str, name: &str) -> Option<String> {
+    let all = VARIABLES.lock().unwrap_or_else(PoisonError::into_inner);
+
+    // A place sorts after the places that contain it, so the nearest comes first here.
+    let mut around = all.iter().rev().filter(|(place, _)| Path::new(url).starts_with(place));
+    match around.find_map(|(_, variables)| variables.get(name)) {
+        Some(value) => (!value.is_empty()).then(|| value.clone()),
+        None => environment_variable(name),
+    }
 }
 
 /// Chooses the cryptography of this process. `reqwest` panics if it builds a client before that.
