@@ -14,6 +14,7 @@ use anyhow::Context as _;
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::context::inventory::{Backup, Folder};
 use rowlock_cluster_base::error::usage;
+use rowlock_location::Location;
 
 use crate::keys::RecipientArgs;
 use crate::source;
@@ -36,6 +37,7 @@ pub struct Defaults {
     backup: Option<Backup>,
     recipients: Option<PathBuf>,
     identity: Option<PathBuf>,
+    pictures: Option<String>,
 }
 
 impl Defaults {
@@ -72,6 +74,7 @@ impl Defaults {
 
     pub fn of_folder(Folder { dir, inventory }: Folder) -> anyhow::Result<Self> {
         let service = service_config(&dir);
+        let pictures = inventory.as_ref().and_then(|it| it.pictures.clone());
         let backup = match (inventory, &service) {
             (Some(inventory), _) => Some(inventory.backup),
             (None, Some(config)) => Some(read_settings(&config.join(SERVICE_SETTINGS))?),
@@ -84,6 +87,7 @@ impl Defaults {
             backup: backup.filter(|it| !it.location.is_empty()),
             recipients: recipients.find(|it| it.is_file()),
             identity: Some(dir.join(IDENTITY)).filter(|it| it.is_file()),
+            pictures,
         })
     }
 
@@ -124,6 +128,15 @@ impl Defaults {
     pub fn covers(&self, place: &Path) -> bool {
         let names = self.location_name(None).ok().zip(rowlock_location::name_of(place).ok());
         names.is_some_and(|(own, other)| Path::new(&other).starts_with(own))
+    }
+
+    /// Returns the bucket to which a restore copies the pictures, if the cluster has one that this computer can open.
+    pub fn pictures_bucket(&self) -> Option<PathBuf> {
+        let bucket = rowlock_location::url(Path::new(self.pictures.as_ref()?))?;
+        self.use_own_store(bucket);
+
+        // A restore from a copy on this computer must work without credentials.
+        Location::bucket(bucket).is_ok().then(|| bucket.into())
     }
 
     pub fn recipients_file(&self) -> Option<&Path> {

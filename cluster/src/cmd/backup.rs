@@ -203,6 +203,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
         } => {
             let (location, source) = defaults.source(location.as_deref(), source)?;
             let source = source::Args { asks: !yes, ..source };
+            let targets = with_pictures_bucket(targets, defaults);
             let restored =
                 recover::restore(&location, &source, &targets, abandon_take_over, context);
             let restored = until_signal(restored, "run the same command again").await?;
@@ -211,6 +212,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             Ok(targets.is_empty() || restored.api_files.is_none_or(|it| it.problems.is_empty()))
         }
         Action::Restore { location, source, targets, take_over: true, yes, .. } => {
+            let targets = with_pictures_bucket(targets, defaults);
             targets.check()?;
             let (location, source) = defaults.source(location.as_deref(), source)?;
             let source = source::Args { asks: !yes, ..source };
@@ -248,6 +250,10 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             until_signal(seal::run(&args, defaults, context, output), outcome).await
         }
     }
+}
+
+fn with_pictures_bucket(targets: Targets, defaults: &Defaults) -> Targets {
+    Targets { pictures_to: targets.pictures_to.or_else(|| defaults.pictures_bucket()), ..targets }
 }
 
 #[derive(Serialize)]

@@ -9,7 +9,7 @@ use anyhow::{Context as _, ensure};
 use futures_util::TryStreamExt as _;
 use jiff::Timestamp;
 use rowlock_cluster_admin::diagnosis::printable;
-use rowlock_cluster_base::context::Context;
+use rowlock_cluster_base::context::{Context, inventory};
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::{Location, url};
 use rowlock_registry::{Kind, PublicKeys, Secrets};
@@ -22,13 +22,18 @@ use crate::keys::Identities;
 use crate::time::At;
 use crate::{Manifest, source};
 
+const UNPACK: &str = "if they are lost, run `rowctl backup unpack` with";
+/// Only the folder of a restored cluster has this file.
+const RESTORE_SCRIPT: &str = "restore";
+
 #[derive(Clone, Debug, Default, clap::Args)]
 #[group(id = "targets")]
 pub struct Targets {
     /// Write the API servers' token.key, ticket.key and webhook.key into this directory. No key is overwritten.
     #[arg(long, value_name = "DIR")]
     pub keys_to: Option<PathBuf>,
-    /// Copy the pictures to this directory or s3://bucket/prefix: the new API servers' --pictures.
+    /// Copy the pictures to this directory or s3://bucket/prefix: the new API servers' --pictures. A restore defaults to the
+    /// bucket in the cluster's folder.
     #[arg(long, value_name = "PLACE")]
     pub pictures_to: Option<PathBuf>,
 }
@@ -114,34 +119,49 @@ impl Unpacked {
         not_saved.chain(self.missing_keys.warning()).chain(self.problems.iter().cloned())
     }
 
-    /// Reports the result of a restore into the cluster of `context`. If that has a folder, `rowctl cluster init` has
-    /// given the keys and pictures to its API servers, so only the warnings apply.
+    /// Reports the result of a restore into the cluster of `context`.
     pub fn note(&self, context: &Context) {
-        let has_folder = context.folder().is_ok_and(|it| it.is_some());
-        if has_folder && self.keys_to.is_none() {
-            self.warnings().for_each(|it| context.reporter.note(&format!("warning: {it}")));
-        } else {
-            context.reporter.note(&self.to_string());
+        match context.folder() {
+            Ok(Some(folder)) if self.keys_to.is_none() => {
+                self.notes_for(&folder).iter().for_each(|it| context.reporter.note(it));
+            }
+            Ok(_) | Err(_) => context.reporter.note(&self.to_string()),
         }
     }
+
+    /// Returns the notes for a cluster with a folder. They leave out what `rowctl cluster init --restore` has given to its
+    /// API servers: the keys, and pictures that are kept in a directory.
+    pub fn notes_for(&self, folder: &inventory::Folder) -> Vec<String> {
+        let place = folder.inventory.as_ref().and_then(|it| it.pictures.as_deref());
+        let is_directory = place.is_some_and(|it| url(Path::new(it)).is_none());
+        let are_installed = is_directory && folder.dir.join(RESTORE_SCRIPT).is_file();
+
+        let mut notes = Vec::new();
+        if self.pictures > 0 && self.pictures_to.is_none() && !are_installed {
+            notes.push(left_pictures(self.pictures));
+        }
+        notes.extend(self.warnings().map(|it| format!("warning: {it}")));
+        notes
+    }
+}
+
+fn left_pictures(count: usize) -> String {
+    format!("The backup has {count} picture files: {UNPACK} --pictures-to.")
 }
 
 impl fmt::Display for Unpacked {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        let unpack = "if they are lost, run `rowctl backup unpack` with";
         match (&self.keys_to, self.has_keys) {
             (Some(dir), _) => writeln!(f, "The API servers' keys are in {}.", dir.display())?,
             (None, true) => {
-                writeln!(f, "The backup has the API servers' keys: {unpack} --keys-to.")?
+                writeln!(f, "The backup has the API servers' keys: {UNPACK} --keys-to.")?
             }
             (None, false) => writeln!(f, "The API servers' keys were not found in the backup.")?,
         }
         match (&self.pictures_to, self.pictures) {
             (_, 0) => write!(f, "No pictures were found in the backup.")?,
             (Some(place), _) => write!(f, "The pictures are in {}.", place.display())?,
-            (None, count) => {
-                write!(f, "The backup has {count} picture files: {unpack} --pictures-to.")?
-            }
+            (None, count) => f.write_str(&left_pictures(count))?,
         }
         self.warnings().try_for_each(|it| write!(f, "\nwarning: {it}"))
     }

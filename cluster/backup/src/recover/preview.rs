@@ -12,6 +12,7 @@ use serde::Serialize;
 
 use crate::api_files::{self, Saved, Targets};
 use crate::catalog::{self, Catalog};
+use crate::defaults::Defaults;
 use crate::keys::Identities;
 use crate::log_archive::recipients::{self, ArchiveRecipients};
 use crate::source::{self, Choice, ShardEnd};
@@ -108,7 +109,9 @@ pub async fn dry_run(
     let new = map.as_ref().filter(|_| unfit.is_none());
     warnings.extend(Box::pin(lineage::still_runs(place, manifest, new)).await);
     let saved = api_files::restore(place, manifest, args, &Targets::default(), reporter).await;
-    saved.note(context);
+    // The restore itself will copy the pictures to this bucket.
+    let pictures_to = Defaults::read(context).ok().and_then(|it| it.pictures_bucket());
+    api_files::Unpacked { pictures_to, ..saved.clone() }.note(context);
     if saved.has_keys && args.identity.is_some() {
         let read = async { Saved::of_restore(place, manifest, args).await?.keys().await };
         let unread = Box::pin(read).await.err();

@@ -6,9 +6,10 @@ use std::path::Path;
 use jiff::Timestamp;
 use rowlock_cluster_backup::Manifest;
 use rowlock_cluster_backup::advice::OldCluster;
+use rowlock_cluster_backup::api_files::Unpacked;
 use rowlock_cluster_backup::defaults::Defaults;
 use rowlock_cluster_backup::keys::{RecipientArgs, Recipients, generate};
-use rowlock_cluster_base::context::inventory::Folder;
+use rowlock_cluster_base::context::inventory::{Folder, Inventory};
 
 /// Writes a folder as release 0.2.0 does, and reads it.
 fn folder_without_inventory(dir: &Path, location: &str) -> Defaults {
@@ -74,4 +75,42 @@ fn seal_command_without_a_context_names_the_old_nodes_and_the_public_key() {
     );
     assert_eq!(text.lines().next().unwrap().trim(), expected);
     assert!(old.seal_instructions(None).contains("Add --recipient"));
+}
+
+#[test]
+fn restore_names_the_pictures_that_nothing_has_placed() {
+    let dir = tempfile::tempdir().unwrap();
+    let is_named = |place: Option<&str>, is_copied: bool| {
+        let pictures = place.map(str::to_owned);
+        let inventory = place.map(|_| Inventory { pictures, ..Inventory::default() });
+        let pictures_to = place.filter(|_| is_copied).map(Into::into);
+        let unpacked = Unpacked { pictures: 4, pictures_to, ..Unpacked::default() };
+
+        let notes = unpacked.notes_for(&Folder { dir: dir.path().to_owned(), inventory });
+        notes.concat().contains("4 picture files")
+    };
+    assert!(is_named(Some("/pictures"), false));
+
+    fs::write(dir.path().join("restore"), "").unwrap();
+    assert!(!is_named(Some("/pictures"), false));
+    assert!(!is_named(Some("s3://pictures"), true));
+    assert!(is_named(Some("s3://pictures"), false));
+    assert!(is_named(None, false));
+}
+
+#[test]
+fn pictures_are_restored_to_the_folders_bucket_and_never_to_a_machines_directory() {
+    let dir = tempfile::tempdir().unwrap();
+    let key =
+        ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY"].map(|it| (it.to_owned(), "a".to_owned()));
+    rowlock_location::set_variables("s3://folder-bucket", key.into());
+
+    // Opening a bucket sends no request.
+    for (place, is_default) in [("s3://folder-bucket/pictures", true), ("/pictures", false)] {
+        let inventory =
+            Some(Inventory { pictures: Some(place.to_owned()), ..Inventory::default() });
+        let defaults =
+            Defaults::of_folder(Folder { dir: dir.path().to_owned(), inventory }).unwrap();
+        assert_eq!(defaults.pictures_bucket(), is_default.then(|| place.into()));
+    }
 }
