@@ -147,7 +147,15 @@ fn choose_folder(args: &Args, file: &ClusterFile) -> anyhow::Result<PathBuf> {
     }
 
     let known = if args.new_folder_flag().is_some() { None } else { contexts::find_folder(file)? };
-    Ok(known.unwrap_or_else(|| PathBuf::from(&file.content.name)))
+    if let Some(dir) = known {
+        return Ok(dir);
+    }
+
+    let dir = PathBuf::from(&file.content.name);
+    if args.new_folder_flag().is_none() {
+        contexts::check_is_folder_of(file, &dir)?;
+    }
+    Ok(dir)
 }
 
 /// Writes the folder of a new cluster. Returns its set-up, and the warnings.

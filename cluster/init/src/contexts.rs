@@ -43,13 +43,7 @@ pub(super) fn find_folder(file: &ClusterFile) -> anyhow::Result<Option<PathBuf>>
     for (context, entry) in &contexts {
         let Some((dir, record)) = cluster_behind(entry, name) else { continue };
 
-        // The file of a staging cluster may have the same name as production's, and must not change its folder.
-        let is_its_file = match record.cluster_file(dir) {
-            Some(recorded) if full_path(&file.path).is_some() => {
-                is_same_file(&recorded, &file.path)
-            }
-            Some(_) | None => file.content.machines.iter().any(|it| has_node_on(entry, it)),
-        };
+        let is_its_file = is_file_of(file, dir, &record, entry);
         if is_its_file && context == name {
             return Ok(Some(shortened(dir)));
         }
@@ -65,6 +59,36 @@ pub(super) fn find_folder(file: &ClusterFile) -> anyhow::Result<Option<PathBuf>>
         shown.join(", ")
     );
     Ok(found.pop_first())
+}
+
+/// Returns true if a file describes the cluster in `dir`, whose nodes `entry` has. The file of a staging cluster may have
+/// the same name as production's, and must not change its folder.
+fn is_file_of(file: &ClusterFile, dir: &Path, record: &Record, entry: &Entry) -> bool {
+    match record.cluster_file(dir) {
+        Some(recorded) if full_path(&file.path).is_some() => is_same_file(&recorded, &file.path),
+        Some(_) | None => file.content.machines.iter().any(|it| has_node_on(entry, it)),
+    }
+}
+
+/// Refuses a folder that only its name links to a file, if it was written from another file.
+pub(super) fn check_is_folder_of(file: &ClusterFile, dir: &Path) -> anyhow::Result<()> {
+    if !Record::exists_in(dir) {
+        return Ok(());
+    }
+
+    let record = Record::read(dir)?;
+    let of_founders = record.founders.values().map(|it| it.endpoint.clone());
+    let of_machines = record.machines.values().filter_map(|it| it.endpoint.clone());
+    let nodes = Entry { endpoints: of_founders.chain(of_machines).collect(), ..Entry::default() };
+    if is_file_of(file, dir, &record, &nodes) {
+        return Ok(());
+    }
+
+    let (path, dir) = (word(&file.path), word(dir));
+    bail!(
+        "{dir} has a cluster that was set up from another file than {path}. Nothing was changed. To update it from \
+         this file, use --dir {dir}. For a second, empty cluster, give it another name"
+    )
 }
 
 fn is_same_file(one: &Path, other: &Path) -> bool {

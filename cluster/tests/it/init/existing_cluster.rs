@@ -43,6 +43,23 @@ fn second_cluster_of_a_known_name_must_be_asked_for() {
 }
 
 #[test]
+fn another_file_with_the_same_name_changes_the_folder_only_on_request() {
+    let host = initialised(&example());
+    let before = sums(&host, "shop home");
+    host.write("staging.toml", &host.read("cluster.toml").replace("10.0.0.", "10.0.1."));
+
+    for flags in ["", "--no-context"] {
+        host.run(&format!("{INIT} staging.toml {flags}")).exits(1).notes("use --dir shop");
+    }
+    host.run(&format!("cat staging.toml | {INIT} /dev/stdin")).exits(1).notes("use --dir shop");
+    assert_eq!(sums(&host, "shop home"), before);
+
+    // Without a context, the folder's own file still finds it.
+    host.run(&format!("rowctl context delete shop; {INIT}")).exits(0).says("Updated shop");
+    host.run(&format!("{INIT} staging.toml --dir shop")).exits(0).notes("has moved");
+}
+
+#[test]
 fn moved_folder_is_not_made_anew_and_finds_its_file() {
     let host = initialised(&example());
     let real_path = |name: &str| host.path(name).canonicalize().unwrap();
