@@ -14,7 +14,7 @@ use rowlock_cluster_backup::log_archive::{Archive, Covered, FOLDER, Segment};
 use rowlock_cluster_backup::prune::{Deletions, Policy};
 use rowlock_cluster_backup::time::{At, from_ms, to_ms};
 use rowlock_cluster_backup::{
-    MANIFEST, Manifest, SUMS, Shard, file_of, lineage, source, survivor, switch,
+    MANIFEST, Manifest, SUMS, Shard, file_of, lineage, source, stored_file_of, survivor, switch,
 };
 use rowlock_location::Location;
 use rowlock_proto::v1;
@@ -355,7 +355,8 @@ async fn newest_recipients_are_those_of_the_archive_or_else_of_the_last_backup()
     let place = Place::new();
     for (day, key) in [(1, "first"), (2, "second")] {
         let dir = place.backup("aa", day, day * 10);
-        let manifest = Manifest::read(&dir).unwrap().encrypted_for(vec![key.to_owned()]);
+        let mut manifest = Manifest::read(&dir).unwrap().encrypted_for(vec![key.to_owned()]);
+        manifest.shards[0].file = stored_file_of(0, true);
         let (text, sums) = manifest.texts().unwrap();
         fs::write(dir.join(MANIFEST), text).unwrap();
         fs::write(dir.join(SUMS), sums).unwrap();
