@@ -72,6 +72,10 @@ pub(super) fn next_record(
         record.pictures = Some(pictures);
     }
 
+    if plan.running(Service::Backup).next().is_some() {
+        record.add_backup_location(&plan.file.backup.location)?;
+    }
+
     if let Some(ledger) = plan.sandbox_ledger() {
         if let Some(old_ledger) = old.sandbox_ledger.as_ref().filter(|it| !is_same(it, &ledger)) {
             warnings.push(format!(

@@ -18,6 +18,7 @@ pub(super) fn describe(plan: &ClusterPlan, record: &Record) -> Inventory {
         backup: Backup { location: backup.location.clone(), env: backup.env.clone() },
         pictures: record.pictures.as_ref().map(|it| it.place.clone()),
         is_rehearsal: record.is_rehearsal,
+        backup_locations: record.backup_locations.clone(),
     }
 }
 

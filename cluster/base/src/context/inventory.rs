@@ -3,7 +3,7 @@
 //! `init` and `apply` write this file into the cluster's folder. Other commands read it, so that they know which
 //! servers to expect, and can print commands that work on those machines.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -23,6 +23,9 @@ pub struct Inventory {
     /// True for a copy that is isolated from the cluster whose backup it restores.
     #[serde(default)]
     pub is_rehearsal: bool,
+    /// Each backup location that the cluster file has named, the present one too. None ends with a slash.
+    #[serde(default)]
+    pub backup_locations: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -6,7 +6,7 @@
 
 mod older;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -36,6 +36,9 @@ pub(crate) struct Record {
     /// The file with the test payments.
     #[serde(default)]
     pub(crate) sandbox_ledger: Option<String>,
+    /// Each location that a backup service was set up for.
+    #[serde(default)]
+    pub(crate) backup_locations: BTreeSet<String>,
     /// True for an isolated copy, which is never taken for the cluster of its name.
     #[serde(default)]
     pub(crate) is_rehearsal: bool,
@@ -131,6 +134,12 @@ impl Record {
             older::complete(&mut record, dir, file)?;
         }
         Ok(record)
+    }
+
+    /// Spells the location as the backup service reports it to the nodes.
+    pub(crate) fn add_backup_location(&mut self, location: &str) -> anyhow::Result<()> {
+        self.backup_locations.insert(rowlock_location::name_of(Path::new(location))?);
+        Ok(())
     }
 
     /// Returns the cluster file that `dir` was last written from, if it still exists.

@@ -29,6 +29,12 @@ pub(super) fn complete(record: &mut Record, dir: &Path, file: &File) -> anyhow::
     let first_with = |name: &str| {
         folders.iter().map(|(_, folder)| folder.join("config")).find(|it| it.join(name).exists())
     };
+    if let Some(config) = first_with("backup.conf") {
+        let text = read_if_present(&config.join("backup.conf"))?.unwrap_or_default();
+        if let Some(location) = variables::from_text(&text).get("ROWLOCK_BACKUP_LOCATION") {
+            record.add_backup_location(location)?;
+        }
+    }
     if let Some(api_config) = first_with("api.toml") {
         add_api_settings(record, &api_config, first_with("backup.conf").as_deref())?;
     }

@@ -63,3 +63,24 @@ fn service_of_a_new_cluster_has_time_for_its_first_report() {
     };
     assert_eq!(severity(new), Some(Severity::Advice));
 }
+
+#[test]
+fn second_archive_that_has_stopped_is_a_fault_unless_the_backups_have_moved_from_there() {
+    const OTHER: &str = "s3://other";
+    let finding = |was_in_file: bool| {
+        let mut facts = healthy();
+        let makes_backups =
+            format!("rowlock_backup_task_failing{{location=\"{LOCATION}\",task=\"backup\"}} 0");
+        let lines = [report(LOCATION, 2, Some(2)), makes_backups, report(OTHER, 600, Some(600))];
+        expect(&mut facts, &lines.join("\n"));
+        let inventory = facts.target.inventory.as_mut().unwrap();
+        inventory.backup_locations.extend(was_in_file.then(|| OTHER.to_owned()));
+
+        let mut findings = Report::of(&facts).findings.into_iter();
+        let found = findings.find(|finding| finding.kind.starts_with("archive-")).unwrap();
+        assert!(found.steps.iter().all(|step| step.kind != StepKind::Cure));
+        (found.kind, found.severity)
+    };
+    assert_eq!(finding(false), ("archive-lagging".to_owned(), Severity::Fault));
+    assert_eq!(finding(true), ("archive-unused".to_owned(), Severity::Advice));
+}

@@ -20,6 +20,10 @@ fn pictures_stay_when_the_backups_move_and_api_servers_return() {
     let inventory = json_in(&host, "shop/inventory.json");
     assert_eq!(inventory["pictures"], FIRST_PLACE);
     assert_eq!(inventory["backup"]["location"], "s3://new/shop");
+    assert_eq!(
+        inventory["backup_locations"],
+        serde_json::json!(["s3://backups/shop", "s3://new/shop"])
+    );
 
     let without_api = with_moved_backups().replace(", \"api\"", "");
     host.write_cluster_file(without_api.split_once("[api.env]").unwrap().0);

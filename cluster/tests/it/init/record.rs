@@ -103,6 +103,7 @@ fn folder_of_release_0_2_0_keeps_its_pictures_and_node_ids() {
     host.run(&format!("cd home; {INIT} ../cluster.toml")).exits(0).says("Updated");
     assert_eq!(api_setting(&host, "a", "pictures"), "s3://backups/shop-pictures");
     assert!(host.read("shop/machines/c/config/node.conf").contains("--node 4\n"));
+    assert_eq!(json_in(&host, "shop/inventory.json")["backup_locations"][0], "s3://backups/shop");
 }
 
 #[test]

@@ -117,6 +117,13 @@ impl<'a> Checks<'a> {
         Some(self.facts.target.inventory.as_ref()?.backup.location.trim_end_matches('/'))
     }
 
+    /// Returns true if the cluster file has ever named `location`. Any other archive was set up by hand, and its end is
+    /// a failure.
+    fn was_installed(&self, location: &str) -> bool {
+        let inventory = self.facts.target.inventory.as_ref();
+        inventory.is_some_and(|it| it.backup_locations.contains(location))
+    }
+
     /// Returns the service that the cluster file has for `location`.
     fn installed_backup_service(&self, location: &str) -> Option<Service<'a>> {
         let first = self.commands.backup_services().into_iter().next();
@@ -164,7 +171,7 @@ impl<'a> Checks<'a> {
         });
         for (&location, report) in &reports {
             let has_ended = report.covered.is_some_and(|it| self.since(it) > ARCHIVE_LAG_S_MAX);
-            let found = match working.filter(|_| has_ended) {
+            let found = match working.filter(|_| has_ended && self.was_installed(location)) {
                 Some(successor) => vec![Some(self.unused_archive(location, successor))],
                 None if report.fails(task::START) => vec![Some(self.failed_start(location))],
                 None => vec![
@@ -207,7 +214,10 @@ impl<'a> Checks<'a> {
         let what = format!("the nodes still keep their logs for the archive in {location}");
         let why = format!("Nothing writes to it, and the backups go to {successor}.");
         Finding::new("archive-unused", "operate/backups.md#moving-the-backups", &what, &why)
-            .cure("End it, which deletes no file", &self.forget_archive(location))
+            .step(
+                "If it is not to be resumed, end it. This deletes no file",
+                &self.forget_archive(location),
+            )
             .severity(Severity::Advice)
     }
 
