@@ -19,6 +19,7 @@ pub(super) fn describe(plan: &ClusterPlan, record: &Record) -> Inventory {
         pictures: record.pictures.as_ref().map(|it| it.place.clone()),
         is_rehearsal: record.is_rehearsal,
         backup_locations: record.backup_locations.clone(),
+        predecessor_serials: record.predecessor_serials.clone(),
     }
 }
 

@@ -41,6 +41,7 @@ mod file;
 mod folder;
 mod inventory;
 mod plan;
+mod predecessors;
 mod prometheus;
 mod record;
 mod render;

@@ -11,7 +11,7 @@ use super::plan::{ClusterPlan, Resolver};
 use super::record::{FileLink, Record};
 use super::render::{self, Rendered};
 use super::settings::Attachments;
-use super::{certificates, changes, folder, server_checks};
+use super::{certificates, changes, folder, predecessors, server_checks};
 
 /// A checked cluster file, and the folder that is to match it. Only [`Setup::write`] changes anything.
 pub struct Setup {
@@ -100,6 +100,11 @@ impl Setup {
         let mut record =
             changes::next_record(&self.record, &self.plan, self.pictures_moved, &mut warnings)?;
         record.file = FileLink::new(&self.dir, &self.file);
+        record.predecessor_serials.extend(predecessors::serials(
+            &self.dir,
+            &self.record,
+            &self.plan,
+        )?);
 
         render::render(&self.dir, &self.plan, record, &self.attachments, warnings)
     }
@@ -108,6 +113,7 @@ impl Setup {
     pub fn write(&self) -> anyhow::Result<Rendered> {
         // Rendering makes its refusals before anything has changed.
         let preview = self.render()?;
+        predecessors::replace_keys(&self.dir, &preview)?;
         certificates::issue(&self.dir, preview.machines.values().flat_map(|it| &it.identities))?;
 
         let rendered = self.render()?;

@@ -2,6 +2,7 @@
 
 use std::path::{Path, PathBuf};
 
+use anyhow::ensure;
 use rowlock_cluster_base::context::inventory::Folder;
 use rowlock_cluster_base::context::{Context, Flags, Sources};
 use rowlock_cluster_base::error::{Usage, usage};
@@ -9,7 +10,7 @@ use rowlock_tls::{Certificate, Role, Scope};
 use serde::Serialize;
 
 use crate::certs::machine::Machine;
-use crate::certs::{self, Authority, Issued, State, ca_cert};
+use crate::certs::{self, Authority, Issued, Listed, State, ca_cert};
 
 /// Remaining validity from which `list` says that a certificate expires soon, and the alert fires.
 pub const SOON_S: i64 = 30 * 24 * 60 * 60;
@@ -253,6 +254,8 @@ pub fn revoke_machine(dir: &Path, name: &str) -> anyhow::Result<RevokedMachine> 
         // The machine's folder may be deleted, while certificates still have its name.
         None => Machine { name: name.to_owned(), node: None },
     };
+    check_predecessor_has_ended(&authority, &folder, &machine)?;
+
     let revoked = authority.revoke_machine(&machine)?;
     if revoked.is_empty() {
         let names: Vec<_> = machines.iter().map(|it| it.name.as_str()).collect();
@@ -261,6 +264,39 @@ pub fn revoke_machine(dir: &Path, name: &str) -> anyhow::Result<RevokedMachine> 
 
     let identities = revoked.iter().map(ToString::to_string).collect();
     Ok(RevokedMachine { machine: machine.name, identities, ca: ca_cert(dir) })
+}
+
+/// Refuses to revoke a successor while its predecessor's certificates are valid, since the operator may mean those.
+fn check_predecessor_has_ended(
+    authority: &Authority,
+    folder: &Folder,
+    machine: &Machine,
+) -> anyhow::Result<()> {
+    let Some(inventory) = &folder.inventory else { return Ok(()) };
+    if inventory.machines.iter().all(|it| it.name != machine.name) {
+        return Ok(());
+    }
+
+    let is_predecessors = |it: &Listed| {
+        it.state == State::Replaced
+            && inventory.predecessor_serials.contains(&hex::encode(&it.certificate.serial))
+    };
+    let mut commands = String::new();
+    for identity in machine.identities(authority)? {
+        if authority.certificates_of(&identity)?.iter().any(is_predecessors) {
+            let (role, name) = (identity.role(), identity.name());
+            commands += &format!("\n  rowctl cert revoke {role} {name} --replaced");
+        }
+    }
+
+    ensure!(
+        commands.is_empty(),
+        "machine {} has a successor of the same name, which this would revoke too. Nothing was changed. Repeat it \
+         only if the successor is lost as well. First end the earlier machine's certificates, with the same --context \
+         or --certs:{commands}",
+        machine.name
+    );
+    Ok(())
 }
 
 pub fn list(dir: &Path) -> anyhow::Result<Vec<Shown>> {

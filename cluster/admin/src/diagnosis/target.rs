@@ -48,6 +48,8 @@ pub struct Issued {
     pub expires_unix_s: u64,
     /// False if it was renewed since. It is still valid then.
     pub is_current: bool,
+    /// True if an earlier machine had it, whose name a successor has taken.
+    pub is_of_predecessor: bool,
 }
 
 /// The contents of the folder that `rowctl cluster init` wrote, besides its inventory and certificates.
@@ -122,11 +124,15 @@ impl Target {
         for Listed { certificate, state, .. } in certs::list(dir)? {
             let Ok(identity) = &certificate.identity else { continue };
             if state != State::Revoked && identity.cluster() == cluster {
+                let serial = hex::encode(&certificate.serial);
+                let is_of_predecessor =
+                    self.inventory.iter().any(|it| it.predecessor_serials.contains(&serial));
                 self.issued.push(Issued {
                     role: identity.role().as_str(),
                     name: identity.name().to_owned(),
                     expires_unix_s: certificate.expires_unix_s,
                     is_current: state == State::Current,
+                    is_of_predecessor,
                 });
             }
         }

@@ -26,6 +26,9 @@ pub struct Inventory {
     /// Each backup location that the cluster file has named, the present one too. None ends with a slash.
     #[serde(default)]
     pub backup_locations: BTreeSet<String>,
+    /// The serial numbers, in hex, of the certificates that a machine had before a successor took its name.
+    #[serde(default)]
+    pub predecessor_serials: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -39,6 +39,9 @@ pub(crate) struct Record {
     /// Each location that a backup service was set up for.
     #[serde(default)]
     pub(crate) backup_locations: BTreeSet<String>,
+    /// The serial numbers, in hex, of the certificates that a machine had before a successor took its name.
+    #[serde(default)]
+    pub(crate) predecessor_serials: BTreeSet<String>,
     /// True for an isolated copy, which is never taken for the cluster of its name.
     #[serde(default)]
     pub(crate) is_rehearsal: bool,

@@ -65,6 +65,35 @@ fn successor_of_a_revoked_machine_gets_new_keys() {
 }
 
 #[test]
+fn successor_of_a_machine_that_was_not_revoked_gets_new_keys_once() {
+    let host = initialised();
+    let keys = || {
+        ["a/config/tls/api.key", "b/config/tls/api.key", "c/config/tls/operator.key"]
+            .map(|file| host.read(&format!("shop/machines/{file}")))
+    };
+    let before = keys();
+
+    // Machine b is left without a node, so only its address shows that it is another.
+    let file = cluster_file().replace("name = \"c\"", "name = 'c', node = 4").replace(
+        "\"127.0.0.2\", zone = \"eu-1b\", runs = [\"node\", ",
+        "'127.0.0.5', zone = 'eu-1b', runs = [",
+    );
+    host.write_cluster_file(&file);
+    host.run("rowctl cluster init").exits(0);
+    let after = keys();
+    assert_eq!([0, 1, 2].map(|at| after[at] == before[at]), [true, false, false]);
+
+    host.run("rowctl cluster init").exits(0);
+    assert_eq!(keys(), after);
+
+    let advised = "rowctl cert revoke operator backup-c --replaced";
+    host.run("rowctl cert revoke --machine c").exits(1).notes("has a successor").notes(advised);
+    host.run(advised).exits(0);
+    assert_eq!(listed(&host, "backup-c"), ["good backup", "revoked backup"]);
+    host.run("rowctl cert revoke --machine c").exits(0).says("node/4");
+}
+
+#[test]
 fn operators_certificate_is_restricted_by_a_renewal_and_a_revocation() {
     let host = Host::new();
     host.run("rowctl cert create-ca; rowctl cert issue operator saver").exits(0);

@@ -20,7 +20,13 @@ fn in_days(days: i64) -> u64 {
 
 fn issue(facts: &mut Facts, role: &'static str, name: &str, days: i64) {
     let (name, expires_unix_s) = (name.to_owned(), in_days(days));
-    facts.target.issued.push(Issued { role, name, expires_unix_s, is_current: true });
+    facts.target.issued.push(Issued {
+        role,
+        name,
+        expires_unix_s,
+        is_current: true,
+        is_of_predecessor: false,
+    });
 }
 
 #[test]
@@ -88,6 +94,27 @@ fn valid_certificates_of_a_machine_that_has_left_are_a_fault() {
     let revoke = |holder: &str| format!("rowctl cert revoke {holder} --certs /shop/certs");
     let cures = [revoke("api z"), revoke("node 9"), revoke("operator backup-z"), APPLY.to_owned()];
     assert_eq!(first_steps(left(300), StepKind::Cure), cures);
+}
+
+#[test]
+fn valid_certificate_of_a_predecessor_is_a_fault_and_only_that_is_revoked() {
+    let replaced = |is_of_predecessor: bool| {
+        move |facts: &mut Facts| {
+            selling(facts);
+            issue(facts, "api", "b", 300);
+            let current = facts.target.issued[0].clone();
+            facts.target.issued.push(Issued { is_current: false, is_of_predecessor, ..current });
+        }
+    };
+    check(replaced(false), &[], "healthy");
+    check(
+        replaced(true),
+        &["certificate-not-revoked"],
+        "were replaced have valid certificates: api b",
+    );
+
+    let revoke = "rowctl cert revoke api b --replaced --certs /shop/certs";
+    assert_eq!(first_steps(replaced(true), StepKind::Cure), [revoke, APPLY]);
 }
 
 #[test]

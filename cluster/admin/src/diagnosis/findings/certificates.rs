@@ -12,6 +12,7 @@ use crate::diagnosis::facts::quoted;
 use crate::diagnosis::target::Issued;
 
 const MANUAL: &str = "operate/security.md#tls-and-access-control";
+const REVOKING_MANUAL: &str = "operate/security.md#renewing-and-revoking";
 const DAY_S: f64 = 86_400.0;
 // These are the thresholds of the alerts on the same subject.
 const ADVICE_S: f64 = 30.0 * DAY_S;
@@ -280,25 +281,44 @@ impl Checks<'_> {
         self.commands.has_inventory() && was_in_file && !self.is_listed(purpose)
     }
 
-    pub(super) fn unrevoked_certificates(&mut self) {
+    fn is_of_former_service(&self, issued: &Issued) -> bool {
+        Purpose::of(issued).is_some_and(|purpose| self.has_left(purpose))
+    }
+
+    /// Returns the holders of the unexpired certificates that `is_wanted` selects.
+    fn valid_holders(&self, is_wanted: impl Fn(&Issued) -> bool) -> BTreeSet<String> {
         let issued = self.facts.target.issued.iter();
         let valid = issued.filter(|it| self.since(seconds(it.expires_unix_s)) < 0.0);
-        let left = valid.filter(|it| Purpose::of(it).is_some_and(|purpose| self.has_left(purpose)));
-        let holders: BTreeSet<String> = left.map(holder_of).collect();
+        valid.filter(|it| is_wanted(it)).map(holder_of).collect()
+    }
+
+    pub(super) fn unrevoked_certificates(&mut self) {
+        let left = self.valid_holders(|it| self.is_of_former_service(it));
+        let replaced = self.valid_holders(|it| {
+            it.is_of_predecessor && !it.is_current && !self.is_of_former_service(it)
+        });
+
+        let found = [
+            self.unrevoked("services that the cluster file does not list", &left, ""),
+            self.unrevoked("machines that were replaced", &replaced, " --replaced"),
+        ];
+        self.findings.extend(found.into_iter().flatten());
+    }
+
+    /// `flag` is for `rowctl cert revoke`, and follows a space.
+    fn unrevoked(&self, owners: &str, holders: &BTreeSet<String>, flag: &str) -> Option<Finding> {
         if holders.is_empty() {
-            return;
+            return None;
         }
 
         let names = Vec::from_iter(holders.iter().map(String::as_str)).join(", ");
-        let what = format!(
-            "services that the cluster file does not list have valid certificates: {names}"
-        );
+        let what = format!("{owners} have valid certificates: {names}");
         let why = "Whoever has their machines or disks can still call the cluster with them.";
-        let manual = "operate/security.md#renewing-and-revoking";
-        let mut finding = Finding::new("certificate-not-revoked", manual, &what, why);
-        for holder in &holders {
-            finding = finding.cure("Revoke it", &self.commands.cert(&format!("revoke {holder}")));
+        let mut finding = Finding::new("certificate-not-revoked", REVOKING_MANUAL, &what, why);
+        for holder in holders {
+            let revoke = self.commands.cert(&format!("revoke {holder}{flag}"));
+            finding = finding.cure("Revoke it", &revoke);
         }
-        self.findings.push(finding.cure("Tell all machines", &self.commands.apply()));
+        Some(finding.cure("Tell all machines", &self.commands.apply()))
     }
 }
