@@ -33,4 +33,5 @@ backup:
   enabled: true
   bucket: s3://tickets-backups/shop
   bucketSecretName: rowlock-backups
+  secretName: rowlock-backup-certificate
   settings: {backup-at: "03:00"}

@@ -182,7 +182,8 @@ backup:
   keepDays: 14
   # Further flags, without the dashes: {backup-every: 6h, backup-at: "03:00"}.
   settings: {}
-  # Secret with ca.crt, operator.crt and operator.key. By default rowctl.secretName.
+  # Secret with ca.crt, operator.crt and operator.key, from `rowctl cert issue operator backup --scope backup`. By
+  # default rowctl.secretName, which gives the pod all rights of an operator.
   secretName: ""
   resources:
     requests: {cpu: 100m, memory: 256Mi}

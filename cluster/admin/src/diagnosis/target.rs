@@ -8,7 +8,7 @@ use rowlock_cluster_base::context::inventory::{Folder, Inventory};
 use rowlock_cluster_base::context::state::{self, PlaygroundPlan, Running};
 use rowlock_cluster_base::context::{Context, ENDPOINTS};
 use rowlock_registry::{KeyFiles, Kind, PublicKey, Secrets};
-use rowlock_tls::{Certificate, Expiry, Files, Identity};
+use rowlock_tls::{Certificate, Expiry, Files, Identity, Scope};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
@@ -45,6 +45,7 @@ pub struct Target {
 pub struct Issued {
     pub role: &'static str,
     pub name: String,
+    pub scope: Scope,
     pub expires_unix_s: u64,
     /// False if it was renewed since. It is still valid then.
     pub is_current: bool,
@@ -130,6 +131,7 @@ impl Target {
                 self.issued.push(Issued {
                     role: identity.role().as_str(),
                     name: identity.name().to_owned(),
+                    scope: certificate.scope,
                     expires_unix_s: certificate.expires_unix_s,
                     is_current: state == State::Current,
                     is_of_predecessor,

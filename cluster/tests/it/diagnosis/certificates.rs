@@ -4,7 +4,7 @@ use rowlock_cluster_admin::certs::Authority;
 use rowlock_cluster_admin::diagnosis::facts::{Facts, Silence};
 use rowlock_cluster_admin::diagnosis::findings::StepKind;
 use rowlock_cluster_admin::diagnosis::target::Issued;
-use rowlock_tls::Role;
+use rowlock_tls::{Role, Scope};
 
 use crate::diagnosis::api_servers::{health, selling};
 use crate::diagnosis::commands::{first_steps, with_folder};
@@ -19,10 +19,12 @@ fn in_days(days: i64) -> u64 {
 }
 
 fn issue(facts: &mut Facts, role: &'static str, name: &str, days: i64) {
+    let scope = if name.starts_with("backup") { Scope::Backup } else { Scope::Unrestricted };
     let (name, expires_unix_s) = (name.to_owned(), in_days(days));
     facts.target.issued.push(Issued {
         role,
         name,
+        scope,
         expires_unix_s,
         is_current: true,
         is_of_predecessor: false,
@@ -115,6 +117,26 @@ fn valid_certificate_of_a_predecessor_is_a_fault_and_only_that_is_revoked() {
 
     let revoke = "rowctl cert revoke api b --replaced --certs /shop/certs";
     assert_eq!(first_steps(replaced(true), StepKind::Cure), [revoke, APPLY]);
+}
+
+#[test]
+fn backup_certificate_with_all_rights_is_named_until_it_is_revoked() {
+    let unrestricted = |name: &'static str, is_current: bool| {
+        move |facts: &mut Facts| {
+            facts.target.ca_dir = Some("/ca".to_owned());
+            issue(facts, "operator", name, 300);
+            let issued = &mut facts.target.issued[0];
+            (issued.scope, issued.is_current) = (Scope::Unrestricted, is_current);
+        }
+    };
+    let advice = ["?backup-certificate-unrestricted"];
+    check(
+        unrestricted("backup-c", true),
+        &advice,
+        "renew operator backup-c --scope backup --certs /ca",
+    );
+    check(unrestricted("backup", false), &advice, "revoke operator backup --replaced --certs /ca");
+    check(unrestricted("bob", true), &[], "healthy");
 }
 
 #[test]

@@ -24,13 +24,17 @@ fn cert(kubelet: &Kubelet, arguments: &[&str]) {
 /// Issues a certificate, and adds it to the role's secret with its key and the CA's certificate.
 fn issue(kubelet: &Kubelet, role: &str, name: &str) {
     cert(kubelet, &["issue", role, name]);
+    store(kubelet, &format!("rowlock-{role}"), role, name);
+}
+
+fn store(kubelet: &Kubelet, secret: &str, role: &str, name: &str) {
     let read = |file: &str| fs::read_to_string(kubelet.dir().join("certs").join(file)).unwrap();
-    let (secret, issued) = (format!("rowlock-{role}"), format!("{role}-{name}"));
+    let issued = format!("{role}-{name}");
     let key = if role == "node" { issued.as_str() } else { role };
-    kubelet.put_secret(&secret, "ca.crt", &read("ca.crt"));
+    kubelet.put_secret(secret, "ca.crt", &read("ca.crt"));
     for ending in ["crt", "key"] {
         kubelet.put_secret(
-            &secret,
+            secret,
             &format!("{key}.{ending}"),
             &read(&format!("{issued}.{ending}")),
         );
@@ -47,6 +51,8 @@ fn with_secrets(cluster: &str) -> Kubelet {
     }
     issue(&kubelet, "api", "shop");
     issue(&kubelet, "operator", "kubernetes");
+    cert(&kubelet, &["issue", "operator", "backup", "--scope", "backup"]);
+    store(&kubelet, "rowlock-backup-certificate", "operator", "backup");
     for (number, key) in ["token.key", "ticket.key", "webhook.key"].into_iter().enumerate() {
         kubelet.put_secret("rowlock-api", key, &format!("{:064x}\n", number + 1));
     }
@@ -203,7 +209,8 @@ async fn pods_get_ready_only_with_their_data_after_a_restart_a_cold_start_and_a_
     for (pod, _) in FOUNDERS {
         old.stop(pod).await;
     }
-    let backups = "backup.enabled=true,backup.claimName=backups";
+    let backups =
+        "backup.enabled=true,backup.claimName=backups,backup.secretName=rowlock-backup-certificate";
     old.apply("trial", &format!("cluster.id={CLUSTER},cluster.shards=1,{backups}"));
     old.start(BACKUP, "");
     FOUNDERS.iter().for_each(|(pod, zone)| old.start(pod, zone));

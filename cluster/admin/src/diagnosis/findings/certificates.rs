@@ -6,6 +6,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rowlock_cluster_base::context::inventory::Machine;
+use rowlock_tls::Scope;
 
 use super::{Checks, Finding, Severity, span};
 use crate::diagnosis::facts::quoted;
@@ -320,5 +321,40 @@ impl Checks<'_> {
             finding = finding.cure("Revoke it", &revoke);
         }
         Some(finding.cure("Tell all machines", &self.commands.apply()))
+    }
+
+    pub(super) fn unrestricted_backup_certificates(&mut self) {
+        let is_unrestricted = |it: &Issued| {
+            // The manual has this name for a service that is set up by hand.
+            let is_by_hand = it.role == "operator" && it.name == "backup";
+            (is_by_hand || matches!(Purpose::of(it), Some(Purpose::Backup(_))))
+                && it.scope == Scope::Unrestricted
+                && !it.is_of_predecessor
+                && !self.is_of_former_service(it)
+        };
+        let holders = self.valid_holders(is_unrestricted);
+        let in_use = self.valid_holders(|it| it.is_current && is_unrestricted(it));
+
+        for holder in holders {
+            let what = format!("a certificate of {holder} has all rights of an operator");
+            let why = "Whoever takes the backup service's machine can change the cluster. It needs only the scope `backup`.";
+            let kind = "backup-certificate-unrestricted";
+            let mut finding = Finding::new(kind, REVOKING_MANUAL, &what, why);
+
+            if in_use.contains(&holder) {
+                let renew = self.commands.cert(&format!("renew {holder} --scope backup"));
+                finding = finding.step("Renew it with that scope, and install the new one", &renew);
+            }
+            let revoke = self.commands.cert(&format!("revoke {holder} --replaced"));
+            finding = finding.step(
+                "Once the service has the new one, revoke the others, and distribute ca.crt",
+                &revoke,
+            );
+            if self.commands.has_inventory() {
+                finding =
+                    finding.step("This installs and distributes them", &self.commands.apply());
+            }
+            self.findings.push(finding.severity(Severity::Advice));
+        }
     }
 }

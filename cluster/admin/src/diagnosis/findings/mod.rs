@@ -188,6 +188,7 @@ impl Report {
         };
         checks.unreadable_folder();
         checks.certificates();
+        checks.unrestricted_backup_certificates();
         if facts.later.readings().next().is_none() {
             checks.no_answer();
         } else {
