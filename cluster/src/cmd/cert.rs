@@ -111,7 +111,8 @@ pub fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool
         (None, _) => folder::find(context)?,
     };
 
-    let apply = folder::of_cluster(&dir).map(|folder| advice::apply_command(&context, &folder));
+    let cluster_folder = folder::of_cluster(&dir);
+    let apply = cluster_folder.as_ref().map(|folder| advice::apply_command(&context, folder));
     let after_renewal = match &apply {
         Some(apply) => format!("To install new certificates on the machines, run: {apply}"),
         None => RENEWED.to_owned(),
@@ -144,6 +145,11 @@ pub fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool
                 let (names, next) = (it.identities.join(", "), after_revocation(&it.ca));
                 format!("{names}: revoked, with all their earlier certificates. {next}")
             })?;
+            if let Some(folder) = &cluster_folder {
+                advice::other_secrets(&context, folder, &machine)
+                    .iter()
+                    .for_each(|it| output.note(it));
+            }
         }
         Action::Revoke { role: Some(role), name: Some(name), replaced: true, .. } => {
             output.show(&folder::revoke_replaced(&dir, role, &name)?, |it| {

@@ -18,7 +18,7 @@ use rowlock_tls::{Identity, Role};
 use tokio::net::TcpStream;
 use tokio::time::timeout;
 
-use super::advice::{apply_command, revoke_command};
+use super::advice::{apply_command, other_secrets, revoke_command};
 use super::certs_dir;
 use crate::certs::machine::Machine;
 use crate::certs::{Authority, ca_cert, folder};
@@ -80,6 +80,11 @@ pub async fn revoke(
     };
     if !note.is_empty() {
         context.reporter.note(&note);
+    }
+    if is_lost && let (Some(folder), Some(machine)) = (&folder, &machine) {
+        other_secrets(context, folder, &machine.name)
+            .iter()
+            .for_each(|it| context.reporter.note(it));
     }
 
     if machine.is_none() && fate == Fate::Lost {

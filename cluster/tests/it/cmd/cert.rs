@@ -94,6 +94,19 @@ fn successor_of_a_machine_that_was_not_revoked_gets_new_keys_once() {
 }
 
 #[test]
+fn revoked_machine_is_reported_with_the_other_secrets_that_it_had() {
+    const ROTATE: &str = "rowctl keys rotate ticket --context shop";
+    const BACKUP_KEY: &str = "can delete all backups";
+    let host = initialised();
+
+    let of_api = host.run("rowctl cert revoke --machine a").exits(0).notes(ROTATE);
+    assert!(of_api.stderr.contains("[api.env]") && !of_api.stderr.contains(BACKUP_KEY));
+
+    let of_backups = host.run("rowctl cert revoke --machine c").exits(0).notes(BACKUP_KEY);
+    assert!(!of_backups.stderr.contains(ROTATE));
+}
+
+#[test]
 fn operators_certificate_is_restricted_by_a_renewal_and_a_revocation() {
     let host = Host::new();
     host.run("rowctl cert create-ca; rowctl cert issue operator saver").exits(0);
