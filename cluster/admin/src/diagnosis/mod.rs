@@ -19,6 +19,7 @@ pub mod load;
 pub mod metrics;
 pub mod monitor;
 pub mod stalled_archives;
+pub mod starting;
 pub mod target;
 
 /// Replaces characters that would control a terminal, break a line or reorder it.

@@ -4,6 +4,7 @@ use std::path::PathBuf;
 
 use rowlock_cluster_admin::diagnosis::facts::Facts;
 use rowlock_cluster_admin::diagnosis::findings::Report;
+use rowlock_cluster_admin::diagnosis::starting::settled_facts;
 use rowlock_cluster_backup::log_archive::inspect;
 use rowlock_cluster_base::context::Context;
 
@@ -17,7 +18,8 @@ pub struct Args {
 }
 
 pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
-    let mut facts = Facts::collect(context).await?;
+    let collect = async || Box::pin(Facts::collect(context)).await;
+    let mut facts = Box::pin(settled_facts(collect, context.reporter)).await?;
     if let Some(location) = args.backup_location.as_ref().filter(|_| facts.silent.is_empty()) {
         let found = inspect::restorable(location, &facts.map).await;
         facts.restorable = Some(found.map_err(|error| format!("{error:#}")));

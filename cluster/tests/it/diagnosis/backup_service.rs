@@ -1,7 +1,12 @@
 //! Tests of `admin/src/diagnosis/findings/backup_service.rs`.
 
+use std::time::Duration;
+
 use rowlock_cluster_admin::diagnosis::facts::Facts;
 use rowlock_cluster_admin::diagnosis::findings::{Report, Severity, StepKind};
+use rowlock_cluster_admin::diagnosis::starting::settled_facts;
+use rowlock_cluster_base::reporter::Reporter;
+use tokio::time::Instant;
 
 use crate::diagnosis::commands::{expect_backup_service, first_steps, with_folder};
 use crate::diagnosis::findings::{NOW_S, all, healthy, metrics};
@@ -83,4 +88,30 @@ fn second_archive_that_has_stopped_is_a_fault_unless_the_backups_have_moved_from
     };
     assert_eq!(finding(false), ("archive-lagging".to_owned(), Severity::Fault));
     assert_eq!(finding(true), ("archive-unused".to_owned(), Severity::Advice));
+}
+
+/// Returns the verdict on a cluster whose service first reports after so many seconds, and the seconds that it took.
+async fn verdict(last_backup_s: u32, first_report_s: u64) -> (bool, u64) {
+    let began = Instant::now();
+    let collect = async || {
+        let has_reported = began.elapsed() >= Duration::from_secs(first_report_s);
+        let reported = if has_reported { report(LOCATION, 0, Some(0)) } else { String::new() };
+
+        let mut facts = healthy();
+        expect(&mut facts, "");
+        let text = format!("rowlock_last_backup_timestamp_seconds {last_backup_s}\n{reported}");
+        metrics(&mut facts, 1, &text);
+        anyhow::Ok(facts)
+    };
+
+    let facts = settled_facts(collect, Reporter::SILENT).await.unwrap();
+    (Report::of(&facts).healthy, began.elapsed().as_secs())
+}
+
+#[tokio::test(start_paused = true)]
+async fn doctor_waits_for_the_first_report_only_in_a_cluster_without_a_backup() {
+    assert_eq!(verdict(0, 0).await, (true, 0));
+    assert_eq!(verdict(0, 6).await, (true, 6));
+    assert_eq!(verdict(0, 600).await, (false, 30));
+    assert_eq!(verdict(NOW_S, 6).await, (false, 0));
 }

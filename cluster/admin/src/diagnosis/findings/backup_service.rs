@@ -72,6 +72,8 @@ impl Checks<'_> {
                 .look("If it stops again, its log says why", &service.log());
         }
 
+        finding.may_be_starting = last_backup_s <= 0.0 && report_age_s.or(archive_age_s).is_none();
+
         let mut readings = self.facts.later.readings();
         let is_new = last_backup_s <= 0.0
             && readings.any(|(_, reading)| reading.status.uptime_ms < FIRST_REPORT_MS_MAX);

@@ -63,6 +63,9 @@ pub struct Finding {
     pub steps: Vec<Step>,
     /// Page and section, such as `docs/operate/disasters.md#a-full-disk`.
     pub manual: String,
+    /// True if a service that has just started would cause it too.
+    #[serde(skip)]
+    pub(super) may_be_starting: bool,
 }
 
 #[derive(Debug, Serialize)]
