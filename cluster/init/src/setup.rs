@@ -8,10 +8,11 @@ use rowlock_cluster_base::reporter::Reporter;
 
 use super::file::{ClusterFile, Service, fault_in};
 use super::plan::{ClusterPlan, Resolver};
+use super::predecessors;
 use super::record::{FileLink, Record};
 use super::render::{self, Rendered};
 use super::settings::Attachments;
-use super::{certificates, changes, folder, predecessors, server_checks};
+use super::{certificates, changes, folder, server_checks};
 
 /// A checked cluster file, and the folder that is to match it. Only [`Setup::write`] changes anything.
 pub struct Setup {
