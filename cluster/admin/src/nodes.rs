@@ -2,6 +2,7 @@
 
 pub mod advice;
 pub mod departure;
+pub mod revoked_machines;
 
 use std::net::SocketAddr;
 use std::path::{Path, PathBuf};

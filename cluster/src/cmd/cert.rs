@@ -5,6 +5,7 @@ use std::path::{Path, PathBuf};
 use rowlock_cluster_admin::certs::folder::{self, Shown};
 use rowlock_cluster_admin::certs::{CA_DAYS, DAYS};
 use rowlock_cluster_admin::nodes::advice;
+use rowlock_cluster_admin::nodes::revoked_machines::share_revocations;
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::error::usage;
 use rowlock_cluster_base::table::{row, table};
@@ -146,6 +147,7 @@ pub fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool
                 format!("{names}: revoked, with all their earlier certificates. {next}")
             })?;
             if let Some(folder) = &cluster_folder {
+                share_revocations(folder, context.reporter);
                 advice::other_secrets(&context, folder, &machine)
                     .iter()
                     .for_each(|it| output.note(it));
@@ -162,6 +164,9 @@ pub fn run(args: Args, context: &Context, output: Output) -> anyhow::Result<bool
                 let next = after_revocation(&it.ca);
                 format!("{}: revoked, with all its earlier certificates. {next}", it.revoked)
             })?;
+            if let Some(folder) = &cluster_folder {
+                share_revocations(folder, context.reporter);
+            }
         }
         Action::Revoke { .. } => usage!("give a role and a name, or --machine"),
         Action::List => {

@@ -20,6 +20,7 @@ use tokio::time::timeout;
 
 use super::advice::{apply_command, other_secrets, revoke_command};
 use super::certs_dir;
+use super::revoked_machines::share_revocations;
 use crate::certs::machine::Machine;
 use crate::certs::{Authority, ca_cert, folder};
 
@@ -82,6 +83,7 @@ pub async fn revoke(
         context.reporter.note(&note);
     }
     if is_lost && let (Some(folder), Some(machine)) = (&folder, &machine) {
+        share_revocations(folder, context.reporter);
         other_secrets(context, folder, &machine.name)
             .iter()
             .for_each(|it| context.reporter.note(it));

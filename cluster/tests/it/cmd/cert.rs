@@ -107,6 +107,21 @@ fn revoked_machine_is_reported_with_the_other_secrets_that_it_had() {
 }
 
 #[test]
+fn revocation_reaches_the_other_machines_while_the_revoked_one_is_in_the_file() {
+    let host = initialised();
+    host.run("shop/machines/a/install; rowctl cert issue operator bob --context shop").exits(0);
+    assert!(!host.run("rowctl cert revoke operator bob").exits(0).stderr.contains("install"));
+
+    let revoked =
+        host.run("rowctl cert revoke --machine c").exits(0).notes("revoked service on: c.");
+    let advised: Vec<_> = revoked.stderr.lines().filter(|it| it.ends_with("--no-start")).collect();
+    assert_eq!(advised.len(), 2, "{advised:?}");
+
+    host.run(advised[0]).exits(0);
+    assert_eq!(host.read("etc/machine-a/tls/ca.crt"), host.read("shop/certs/ca.crt"));
+}
+
+#[test]
 fn operators_certificate_is_restricted_by_a_renewal_and_a_revocation() {
     let host = Host::new();
     host.run("rowctl cert create-ca; rowctl cert issue operator saver").exits(0);
