@@ -2,6 +2,7 @@
 
 pub mod advice;
 pub mod departure;
+pub mod revoked_machines;
 
 use std::net::{IpAddr, Ipv4Addr, Ipv6Addr, SocketAddr};
 use std::path::{Path, PathBuf};

@@ -77,6 +77,10 @@ pub(super) fn next_record(
         record.pictures = Some(pictures);
     }
 
+    if plan.running(Service::Backup).next().is_some() {
+        record.add_backup_location(&plan.file.backup.location)?;
+    }
+
     if let Some(ledger) = plan.sandbox_ledger() {
         if let Some(old_ledger) = old.sandbox_ledger.as_ref().filter(|it| !is_same(it, &ledger)) {
             warnings.push(format!(
@@ -195,9 +199,9 @@ fn check_pictures(
     let backups_have_left = old.backup_store.is_some() && old.backup_store != new.backup_store;
     ensure!(
         !backups_have_left || new.backup_store == new.store,
-        "the pictures are in {from}, and new backups would lack them, because [backup.env] has another endpoint. \
-         Nothing was changed. Copy them to that store, name it in [api.env] and their place in api.pictures, and add \
-         --pictures-moved"
+        "the pictures are in {from}, and new backups would lack them, because [backup.env] has another endpoint or \
+         region. Nothing was changed. Copy them to that store, name it in [api.env] and their place in api.pictures, \
+         and add --pictures-moved"
     );
     Ok(())
 }

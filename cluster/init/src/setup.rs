@@ -8,6 +8,7 @@ use rowlock_cluster_base::reporter::Reporter;
 
 use super::file::{ClusterFile, Service, fault_in};
 use super::plan::{ClusterPlan, Resolver};
+use super::predecessors;
 use super::record::{FileLink, Record};
 use super::render::{self, Rendered};
 use super::settings::Attachments;
@@ -126,6 +127,11 @@ impl Setup {
         let mut record =
             changes::next_record(&self.record, &self.plan, self.pictures_moved, &mut warnings)?;
         record.file = FileLink::new(&self.dir, &self.file);
+        record.predecessor_serials.extend(predecessors::serials(
+            &self.dir,
+            &self.record,
+            &self.plan,
+        )?);
 
         render::render(&self.dir, &self.plan, record, &self.attachments, warnings)
     }
@@ -134,6 +140,7 @@ impl Setup {
     pub fn write(&self) -> anyhow::Result<Rendered> {
         // Rendering makes its refusals before anything has changed.
         let preview = self.render()?;
+        predecessors::replace_keys(&self.dir, &preview)?;
         certificates::issue(&self.dir, preview.machines.values().flat_map(|it| &it.identities))?;
 
         let rendered = self.render()?;

@@ -20,6 +20,7 @@ pub mod load;
 pub mod metrics;
 pub mod monitor;
 pub mod stalled_archives;
+pub mod starting;
 pub mod target;
 
 pub(crate) use rowlock_cluster_base::units::span;

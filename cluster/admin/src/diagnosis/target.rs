@@ -8,7 +8,7 @@ use rowlock_cluster_base::context::inventory::{Folder, Inventory};
 use rowlock_cluster_base::context::state::{self, PlaygroundPlan, Running};
 use rowlock_cluster_base::context::{Context, ENDPOINTS};
 use rowlock_registry::{KeyFiles, Kind, PublicKey, Secrets};
-use rowlock_tls::{Certificate, Expiry, Files, Identity};
+use rowlock_tls::{Certificate, Expiry, Files, Identity, Scope};
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject as _;
 
@@ -45,9 +45,12 @@ pub struct Target {
 pub struct Issued {
     pub role: &'static str,
     pub name: String,
+    pub scope: Scope,
     pub expires_unix_s: u64,
     /// False if it was renewed since. It is still valid then.
     pub is_current: bool,
+    /// True if an earlier machine had it, whose name a successor has taken.
+    pub is_of_predecessor: bool,
 }
 
 /// The contents of the folder that `rowctl cluster init` wrote, besides its inventory and certificates.
@@ -126,11 +129,16 @@ impl Target {
         for Listed { certificate, state, .. } in certs::list(dir)? {
             let Ok(identity) = &certificate.identity else { continue };
             if state != State::Revoked && identity.cluster() == cluster {
+                let serial = hex::encode(&certificate.serial);
+                let is_of_predecessor =
+                    self.inventory.iter().any(|it| it.predecessor_serials.contains(&serial));
                 self.issued.push(Issued {
                     role: identity.role().as_str(),
                     name: identity.name().to_owned(),
+                    scope: certificate.scope,
                     expires_unix_s: certificate.expires_unix_s,
                     is_current: state == State::Current,
+                    is_of_predecessor,
                 });
             }
         }

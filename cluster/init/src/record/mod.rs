@@ -36,6 +36,12 @@ pub(crate) struct Record {
     /// The file with the test payments.
     #[serde(default)]
     pub(crate) sandbox_ledger: Option<String>,
+    /// Each location that a backup service was set up for.
+    #[serde(default)]
+    pub(crate) backup_locations: BTreeSet<String>,
+    /// The serial numbers, in hex, of the certificates that a machine had before a successor took its name.
+    #[serde(default)]
+    pub(crate) predecessor_serials: BTreeSet<String>,
     /// True for an isolated copy, which is never taken for the cluster of its name.
     #[serde(default)]
     pub(crate) is_rehearsal: bool,
@@ -134,6 +140,12 @@ impl Record {
             older::complete(&mut record, dir, file)?;
         }
         Ok(record)
+    }
+
+    /// Spells the location as the backup service reports it to the nodes.
+    pub(crate) fn add_backup_location(&mut self, location: &str) -> anyhow::Result<()> {
+        self.backup_locations.insert(rowlock_location::name_of(Path::new(location))?);
+        Ok(())
     }
 
     /// Returns the cluster file that `dir` was last written from, if it still exists.

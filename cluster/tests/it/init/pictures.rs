@@ -20,6 +20,10 @@ fn pictures_stay_when_the_backups_move_and_api_servers_return() {
     let inventory = json_in(&host, "shop/inventory.json");
     assert_eq!(inventory["pictures"], FIRST_PLACE);
     assert_eq!(inventory["backup"]["location"], "s3://new/shop");
+    assert_eq!(
+        inventory["backup_locations"],
+        serde_json::json!(["s3://backups/shop", "s3://new/shop"])
+    );
 
     let without_api = with_moved_backups().replace(", \"api\"", "");
     host.write_cluster_file(without_api.split_once("[api.env]").unwrap().0);
@@ -56,6 +60,28 @@ fn file_that_would_lose_the_pictures_is_refused_until_they_are_copied() {
 
     host.write_cluster_file(&example().replace(store, &other_store));
     host.run(&format!("{INIT} --pictures-moved")).exits(0).notes("copy the pictures once more");
+}
+
+#[test]
+fn another_region_of_amazon_is_another_store() {
+    // With these flags, `init` sends no request to the store.
+    let init = format!("{INIT} --dir shop --no-context");
+    let (host, file) = (Host::new(), example().replace(mock_store::empty(), ""));
+    host.write_cluster_file(&file);
+    host.run(&init).exits(0);
+
+    let (region, other_region) = ("AWS_REGION = \"eu-1\"", "AWS_REGION = 'eu-2'");
+    for (changed, expected) in [
+        (file.replacen(region, other_region, 1), "new backups would lack them"),
+        (file.replace(region, other_region), "shop-pictures at amazonaws.com/eu-2"),
+        (file.replace(region, ""), "shop-pictures at amazonaws.com/us-east-1"),
+    ] {
+        host.write_cluster_file(&changed);
+        host.run(&init).exits(1).notes(expected);
+    }
+
+    host.write_cluster_file(&file.replace("AWS_REGION", "AWS_DEFAULT_REGION"));
+    host.run(&init).exits(0);
 }
 
 #[test]

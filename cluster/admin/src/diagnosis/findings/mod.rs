@@ -68,6 +68,9 @@ pub struct Finding {
     pub steps: Vec<Step>,
     /// Page and section, such as `docs/operate/disasters.md#a-full-disk`.
     pub manual: String,
+    /// True if a service that has just started would cause it too.
+    #[serde(skip)]
+    pub(super) may_be_starting: bool,
 }
 
 #[derive(Debug, Serialize)]
@@ -194,6 +197,7 @@ impl Report {
         };
         checks.unreadable_folder();
         checks.certificates();
+        checks.unrestricted_backup_certificates();
         if facts.later.readings().next().is_none() {
             checks.no_answer();
         } else {
