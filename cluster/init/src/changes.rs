@@ -22,12 +22,17 @@ pub(super) fn first_record(plan: &ClusterPlan) -> anyhow::Result<Record> {
     };
     Ok(Record {
         name: plan.file.name.clone(),
-        cluster: hex::encode(rand::random::<[u8; 16]>()),
+        cluster: new_cluster_id(),
         shards: plan.file.shards.unwrap_or_else(|| plan.running(Service::Node).count()),
         replicas: plan.replicas,
         founders: plan.running(Service::Node).map(founder).collect(),
+        is_rehearsal: plan.is_rehearsal(),
         ..Record::default()
     })
+}
+
+pub(super) fn new_cluster_id() -> String {
+    hex::encode(rand::random::<[u8; 16]>())
 }
 
 /// Refuses a file that describes another cluster than the one in `dir`.
@@ -71,6 +76,10 @@ pub(super) fn next_record(
             check_pictures(old_pictures, &pictures, plan, pictures_moved, warnings)?;
         }
         record.pictures = Some(pictures);
+    }
+
+    if plan.running(Service::Backup).next().is_some() {
+        record.add_backup_location(&plan.file.backup.location)?;
     }
 
     if let Some(ledger) = plan.sandbox_ledger() {
@@ -191,9 +200,9 @@ fn check_pictures(
     let backups_have_left = old.backup_store.is_some() && old.backup_store != new.backup_store;
     ensure!(
         !backups_have_left || new.backup_store == new.store,
-        "the pictures are in {from}, and new backups would lack them, because [backup.env] has another endpoint. \
-         Nothing was changed. Copy them to that store, name it in [api.env] and their place in api.pictures, and add \
-         --pictures-moved"
+        "the pictures are in {from}, and new backups would lack them, because [backup.env] has another endpoint or \
+         region. Nothing was changed. Copy them to that store, name it in [api.env] and their place in api.pictures, \
+         and add --pictures-moved"
     );
     Ok(())
 }

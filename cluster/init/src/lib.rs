@@ -9,6 +9,7 @@
 //! DIR/inventory.json               the machines and the backup location, for other commands
 //! DIR/prometheus/                  settings, alert rules and targets for Prometheus
 //! DIR/restore                      for a restore: the script that carries it out
+//! DIR/original-keys/               for a rehearsal: keys of the real cluster, with which it signs nothing
 //! DIR/machines/NAME/               install, config/ and systemd/; for a restore, perhaps pictures/
 //! ```
 //!
@@ -24,10 +25,12 @@
 //! - The first run breaks off: the folder appears whole or not at all.
 //! - It is run again: no key is replaced, and a missing one is an error. Machines keep their node ids, directories and
 //!   ports, and a revoked certificate is not issued again.
-//! - The backups move: the pictures keep their place. A file that would look for them elsewhere is refused.
+//! - The backups move: the pictures keep their place. A file that would look for them elsewhere is refused, unless it
+//!   names another place for them.
 //! - It is run in another directory, or on another computer: no second cluster begins if a context has the name, or the
 //!   backup location has backups.
 //! - A location has several histories: the script restores the one whose keys and shards the folder has.
+//! - A restore is only tried out: `rehearsal` keeps the copy away from its original.
 //! - A machine is stolen: its folder has only the keys of its own services, never those of the CA or the backups.
 //! - A folder is installed on the wrong host, or over other keys: `install` refuses. `--replace` deletes nothing.
 //! - An older copy of the folder is installed: `install` refuses, since the copy's `history` lacks the machine's mark.
@@ -44,8 +47,10 @@ mod folder;
 mod history;
 mod inventory;
 mod plan;
+mod predecessors;
 mod prometheus;
 mod record;
+mod rehearsal;
 mod render;
 mod restore;
 mod server_checks;
@@ -57,7 +62,7 @@ mod units;
 mod variables;
 
 pub use self::command::{Args, Written, WrittenMachine, init};
-pub use self::file::{ClusterFile, Service};
+pub use self::file::{ClusterFile, Isolation, Service};
 pub use self::plan::{Resolver, system_resolver};
 pub use self::record::cluster_file_of;
 pub use self::render::{MachineFiles, Rendered};

@@ -23,6 +23,7 @@ use rowlock_cluster_backup::{advice, keys, mib, service, source};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::signals::until_signal;
 use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_base::units::size;
 use serde::Serialize;
 
 use crate::cmd::output::Output;
@@ -37,6 +38,24 @@ impl Args {
     pub(super) fn is_service(&self) -> bool {
         matches!(&self.action, Action::Run(_))
             || matches!(&self.action, Action::Archive(args) if !args.once && !args.forget)
+    }
+
+    /// True if the command can change a location, or the place of the pictures.
+    pub(super) fn writes_outside(&self) -> bool {
+        match &self.action {
+            Action::Run(_)
+            | Action::Create(_)
+            | Action::Archive(_)
+            | Action::Prune(_)
+            | Action::Abandon(_)
+            | Action::Merge(_)
+            | Action::Seal(_) => true,
+            Action::Restore { take_over, targets, .. } => *take_over || !targets.is_empty(),
+            Action::Unpack { targets, .. } => targets.pictures_to.is_some(),
+            Action::Wait(_) | Action::List(_) | Action::Keygen { .. } | Action::Verify { .. } => {
+                false
+            }
+        }
     }
 
     /// Such a backup includes running nodes only if the command names them.
@@ -203,6 +222,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
         } => {
             let (location, source) = defaults.source(location.as_deref(), source)?;
             let source = source::Args { asks: !yes, ..source };
+            let targets = with_pictures_bucket(targets, defaults);
             let restored =
                 recover::restore(&location, &source, &targets, abandon_take_over, context);
             let restored = until_signal(restored, "run the same command again").await?;
@@ -211,6 +231,7 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             Ok(targets.is_empty() || restored.api_files.is_none_or(|it| it.problems.is_empty()))
         }
         Action::Restore { location, source, targets, take_over: true, yes, .. } => {
+            let targets = with_pictures_bucket(targets, defaults);
             targets.check()?;
             let (location, source) = defaults.source(location.as_deref(), source)?;
             let source = source::Args { asks: !yes, ..source };
@@ -250,6 +271,10 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
     }
 }
 
+fn with_pictures_bucket(targets: Targets, defaults: &Defaults) -> Targets {
+    Targets { pictures_to: targets.pictures_to.or_else(|| defaults.pictures_bucket()), ..targets }
+}
+
 #[derive(Serialize)]
 struct Key<'a> {
     identity_file: &'a Path,
@@ -272,7 +297,7 @@ fn keygen(identity_file: &Path, output: Output) -> anyhow::Result<bool> {
 
 fn text_of_created(created: &Created) -> String {
     let rows = created.manifest.shards.iter().map(|shard| {
-        row![shard.shard, shard.revision, shard.clock.strftime("%FT%TZ"), mib(shard.bytes)]
+        row![shard.shard, shard.revision, shard.clock.strftime("%FT%TZ"), size(shard.bytes)]
     });
     let what = if created.manifest.is_committed() {
         "was acknowledged before"
@@ -359,6 +384,11 @@ fn text_of_taken_over(taken: &TakenOver, context: &Context) -> String {
 }
 
 fn text_of_restored(restored: &Restored, context: &Context) -> String {
-    let steps = restored.next_steps(&advice::flags_of(context, &restored.cluster));
-    format!("{}\n\nThe cluster serves. {steps}", restored.effects())
+    let (effects, flags) = (restored.effects(), advice::flags_of(context, &restored.cluster));
+    match context.rehearsal_dir() {
+        Some(_) => {
+            format!("{effects}\n\nThe rehearsal serves. {}", Restored::rehearsal_steps(&flags))
+        }
+        None => format!("{effects}\n\nThe cluster serves. {}", restored.next_steps(&flags)),
+    }
 }

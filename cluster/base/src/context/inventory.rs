@@ -3,7 +3,7 @@
 //! `init` and `apply` write this file into the cluster's folder. Other commands read it, so that they know which
 //! servers to expect, and can print commands that work on those machines.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::io::ErrorKind;
 use std::path::{Path, PathBuf};
 
@@ -23,6 +23,12 @@ pub struct Inventory {
     /// True for a copy that is isolated from the cluster whose backup it restores.
     #[serde(default)]
     pub is_rehearsal: bool,
+    /// Each backup location that the cluster file has named, the present one too. None ends with a slash.
+    #[serde(default)]
+    pub backup_locations: BTreeSet<String>,
+    /// The serial numbers, in hex, of the certificates that a machine had before a successor took its name.
+    #[serde(default)]
+    pub predecessor_serials: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]
@@ -91,9 +97,26 @@ impl Folder {
 
     /// Returns the folder that has this certificate of a CA in its `certs`, if `init` wrote one there.
     pub fn of_ca(ca: &Path) -> anyhow::Result<Option<Self>> {
+        Self::dir_of_ca(ca).map(Self::read).transpose()
+    }
+
+    pub(super) fn dir_of_ca(ca: &Path) -> Option<&Path> {
         let certs = ca.parent().filter(|dir| dir.ends_with("certs"));
-        let dir = certs.and_then(Path::parent).filter(|dir| dir.join(Self::RECORD).is_file());
-        dir.map(Self::read).transpose()
+        certs.and_then(Path::parent).filter(|dir| dir.join(Self::RECORD).is_file())
+    }
+
+    /// The record and the inventory both say this, so that a damaged file neither ends an isolation nor stops a
+    /// command for a real cluster.
+    pub(super) fn is_rehearsal(dir: &Path) -> bool {
+        #[derive(Deserialize)]
+        struct Mark {
+            is_rehearsal: bool,
+        }
+
+        [Self::RECORD, FILE_NAME].into_iter().any(|name| {
+            let text = std::fs::read_to_string(dir.join(name)).unwrap_or_default();
+            serde_json::from_str::<Mark>(&text).is_ok_and(|it| it.is_rehearsal)
+        })
     }
 
     pub fn read(dir: &Path) -> anyhow::Result<Self> {

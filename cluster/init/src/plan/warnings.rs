@@ -49,7 +49,7 @@ impl ClusterPlan {
                 "with fewer than three zones, losing one can stop sales",
             ),
             (
-                !is_bucket(&backup.location),
+                !is_bucket(&backup.location) && !self.is_rehearsal(),
                 "the backup location is a directory: mount another machine's disk there",
             ),
             (
@@ -90,8 +90,8 @@ impl ClusterPlan {
 
         if pictures.store != pictures.backup_store {
             warnings.push(format!(
-                "[api.env] and [backup.env] have different endpoints: backups lack the pictures unless both reach the \
-                 same {place}"
+                "[api.env] and [backup.env] have different endpoints or regions: backups lack the pictures unless both \
+                 reach the same {place}"
             ));
         }
         warnings

@@ -6,7 +6,7 @@
 
 mod older;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::fs;
 use std::path::{Path, PathBuf};
 
@@ -36,9 +36,18 @@ pub(crate) struct Record {
     /// The file with the test payments.
     #[serde(default)]
     pub(crate) sandbox_ledger: Option<String>,
+    /// Each location that a backup service was set up for.
+    #[serde(default)]
+    pub(crate) backup_locations: BTreeSet<String>,
+    /// The serial numbers, in hex, of the certificates that a machine had before a successor took its name.
+    #[serde(default)]
+    pub(crate) predecessor_serials: BTreeSet<String>,
     /// True for an isolated copy, which is never taken for the cluster of its name.
     #[serde(default)]
     pub(crate) is_rehearsal: bool,
+    /// For a rehearsal: the addresses of the real cluster, which none of its machines may have.
+    #[serde(default, skip_serializing_if = "BTreeSet::is_empty")]
+    pub(crate) original_machines: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Serialize, Deserialize)]
@@ -131,6 +140,12 @@ impl Record {
             older::complete(&mut record, dir, file)?;
         }
         Ok(record)
+    }
+
+    /// Spells the location as the backup service reports it to the nodes.
+    pub(crate) fn add_backup_location(&mut self, location: &str) -> anyhow::Result<()> {
+        self.backup_locations.insert(rowlock_location::name_of(Path::new(location))?);
+        Ok(())
     }
 
     /// Returns the cluster file that `dir` was last written from, if it still exists.

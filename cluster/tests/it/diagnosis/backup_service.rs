@@ -1,7 +1,12 @@
 //! Tests of `admin/src/diagnosis/findings/backup_service.rs`.
 
+use std::time::Duration;
+
 use rowlock_cluster_admin::diagnosis::facts::Facts;
 use rowlock_cluster_admin::diagnosis::findings::{Report, Severity, StepKind};
+use rowlock_cluster_admin::diagnosis::starting::settled_facts;
+use rowlock_cluster_base::reporter::Reporter;
+use tokio::time::Instant;
 
 use crate::diagnosis::commands::{expect_backup_service, first_steps, with_folder};
 use crate::diagnosis::findings::{NOW_S, all, healthy, metrics};
@@ -62,4 +67,51 @@ fn service_of_a_new_cluster_has_time_for_its_first_report() {
         all(facts, |node| node.status.uptime_ms = 3_000);
     };
     assert_eq!(severity(new), Some(Severity::Advice));
+}
+
+#[test]
+fn second_archive_that_has_stopped_is_a_fault_unless_the_backups_have_moved_from_there() {
+    const OTHER: &str = "s3://other";
+    let finding = |was_in_file: bool| {
+        let mut facts = healthy();
+        let makes_backups =
+            format!("rowlock_backup_task_failing{{location=\"{LOCATION}\",task=\"backup\"}} 0");
+        let lines = [report(LOCATION, 2, Some(2)), makes_backups, report(OTHER, 600, Some(600))];
+        expect(&mut facts, &lines.join("\n"));
+        let inventory = facts.target.inventory.as_mut().unwrap();
+        inventory.backup_locations.extend(was_in_file.then(|| OTHER.to_owned()));
+
+        let mut findings = Report::of(&facts).findings.into_iter();
+        let found = findings.find(|finding| finding.kind.starts_with("archive-")).unwrap();
+        assert!(found.steps.iter().all(|step| step.kind != StepKind::Cure));
+        (found.kind, found.severity)
+    };
+    assert_eq!(finding(false), ("archive-lagging".to_owned(), Severity::Fault));
+    assert_eq!(finding(true), ("archive-unused".to_owned(), Severity::Advice));
+}
+
+/// Returns the verdict on a cluster whose service first reports after so many seconds, and the seconds that it took.
+async fn verdict(last_backup_s: u32, first_report_s: u64) -> (bool, u64) {
+    let began = Instant::now();
+    let collect = async || {
+        let has_reported = began.elapsed() >= Duration::from_secs(first_report_s);
+        let reported = if has_reported { report(LOCATION, 0, Some(0)) } else { String::new() };
+
+        let mut facts = healthy();
+        expect(&mut facts, "");
+        let text = format!("rowlock_last_backup_timestamp_seconds {last_backup_s}\n{reported}");
+        metrics(&mut facts, 1, &text);
+        anyhow::Ok(facts)
+    };
+
+    let facts = settled_facts(collect, Reporter::SILENT).await.unwrap();
+    (Report::of(&facts).healthy, began.elapsed().as_secs())
+}
+
+#[tokio::test(start_paused = true)]
+async fn doctor_waits_for_the_first_report_only_in_a_cluster_without_a_backup() {
+    assert_eq!(verdict(0, 0).await, (true, 0));
+    assert_eq!(verdict(0, 6).await, (true, 6));
+    assert_eq!(verdict(0, 600).await, (false, 30));
+    assert_eq!(verdict(NOW_S, 6).await, (false, 0));
 }

@@ -299,3 +299,38 @@ fn lost_sales_and_outdated_servers_have_valid_commands() {
     };
     check(outdated, &["api-server-outdated"], "ssh -t 10.0.0.2 sudo systemctl stop rowlock-api");
 }
+
+#[test]
+fn rehearsal_says_so_and_advises_neither_refunds_nor_backups() {
+    let mut facts = healthy();
+    with_folder(&mut facts);
+    metrics(&mut facts, 1, "rowlock_lost_sales 2\nrowlock_last_backup_timestamp_seconds 0");
+    assert_eq!(Report::of(&facts).findings.len(), 2);
+
+    facts.target.inventory.as_mut().unwrap().is_rehearsal = true;
+    let report = Report::of(&facts);
+    assert!(report.findings.is_empty() && report.rehearsal, "{report:?}");
+    assert!(report.text().contains("is a rehearsal"));
+}
+
+#[test]
+fn node_of_the_helm_chart_is_reached_with_kubectl() {
+    fn in_chart(facts: &mut Facts) {
+        for entry in &mut facts.map.nodes {
+            entry.addr =
+                format!("rowlock-node-{}.rowlock-node.shop.svc.cluster.local:6800", entry.node);
+        }
+    }
+    let steps = |why, kind| first_steps(silent_node(in_chart, why), kind);
+    let kubectl = |arguments: &str| format!("kubectl --namespace shop {arguments}");
+
+    assert_eq!(steps(Silence::TimedOut, StepKind::Cure), [kubectl("delete pod/rowlock-node-3")]);
+    assert_eq!(
+        steps(Silence::Refused, StepKind::Look),
+        [kubectl("logs pod/rowlock-node-3 --tail 30")]
+    );
+    assert_eq!(
+        steps(Silence::Refused, StepKind::Cure),
+        [kubectl("wait pod/rowlock-node-3 --for condition=Ready --timeout 5m")]
+    );
+}
