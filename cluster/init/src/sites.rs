@@ -90,8 +90,14 @@ impl Setup {
         }
     }
 
+    /// Writes the folder, and takes its new record as the base of later changes.
+    pub fn commit(&mut self) -> anyhow::Result<()> {
+        self.record = self.write()?.record;
+        Ok(())
+    }
+
     /// Drops the machines and nodes that the file lacks from the record, and deletes the folders of those machines.
-    /// [`Self::write`] stores the record.
+    /// [`Self::commit`] stores the record.
     pub fn forget_former_machines(&mut self) -> anyhow::Result<()> {
         for site in self.sites() {
             if site.runs.is_empty() {
@@ -144,7 +150,8 @@ impl Setup {
 
     fn listed_site(&self, machine: &Machine) -> Site {
         let mut site = self.bare_site(&machine.name, machine.shares_host);
-        let old_address = self.record.machines.get(&machine.name).and_then(|it| it.address.as_ref());
+        let old_address =
+            self.record.machines.get(&machine.name).and_then(|it| it.address.as_ref());
 
         site.address = Some(machine.bare_address().to_owned());
         site.ssh.clone_from(&machine.ssh);
@@ -171,7 +178,8 @@ impl Setup {
         };
 
         site.address = address.map(str::to_owned);
-        site.ssh = known.ssh.clone().or_else(|| address.filter(|it| !is_loopback(it)).map(default_ssh));
+        site.ssh =
+            known.ssh.clone().or_else(|| address.filter(|it| !is_loopback(it)).map(default_ssh));
         site
     }
 }

@@ -223,6 +223,51 @@ fn replacement_on_a_data_disk_is_finished_after_an_interruption_at_each_move() {
 }
 
 #[test]
+fn older_or_diverged_copy_of_the_folder_is_refused() {
+    let (host, _) = initialised();
+    let file = host.read("cluster.toml");
+    host.run(&format!("{INSTALL}; cp -a shop copy")).exits(0);
+
+    host.write("cluster.toml", &file.replace("[api]", "[api]\nseller = 'Hall'"));
+    host.run(&format!("rowctl cluster init; {INSTALL}")).exits(0);
+    host.run("copy/machines/a/install").exits(1).notes("newer state");
+
+    host.write("cluster.toml", &file.replace("[api]", "[api]\nseller = 'Opera'"));
+    host.run("rowctl cluster init --dir copy --no-context").exits(0);
+    host.run("copy/machines/a/install").exits(1).notes("newer state");
+    assert!(host.read("etc/machine-a/api.toml").contains("Hall"));
+
+    // The right folder may be ahead of its machines by any number of states.
+    host.run(&format!(
+        "rowctl cluster init; rowctl cert renew --all; rowctl cluster init; {INSTALL}"
+    ))
+    .exits(0);
+}
+
+#[test]
+fn hash_of_a_services_settings_ignores_certificates_other_services_and_the_list_of_nodes() {
+    let (host, port) = initialised();
+    let hashes = || {
+        let list = "cd shop/machines/a/config; grep -h SETTINGS_HASH node.conf api.env backup.conf";
+        host.run(list).exits(0).stdout.lines().map(str::to_owned).collect::<Vec<_>>()
+    };
+    let (file, before) = (host.read("cluster.toml"), hashes());
+
+    let third = format!(
+        "[[machines]]\nname = 'c'\naddress = '127.0.0.1'\nnode = 3\nnode-port = {}\n",
+        port + 6
+    );
+    host.write("cluster.toml", &file.replace("[backup]", &format!("{third}[backup]")));
+    host.run("rowctl cert renew --all; rowctl cluster init").exits(0);
+    assert_eq!(hashes(), before);
+
+    host.write("cluster.toml", &file.replace("[api]", "[api]\nseller = 'Hall'"));
+    host.run("rowctl cluster init").exits(0);
+    let changed: Vec<bool> = hashes().iter().zip(&before).map(|(new, old)| new != old).collect();
+    assert_eq!(changed, [false, true, false]);
+}
+
+#[test]
 fn only_a_retired_key_is_dropped() {
     let (host, _) = initialised();
     host.run(INSTALL).exits(0);

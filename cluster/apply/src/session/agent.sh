@@ -55,7 +55,7 @@ do_lock() {
 
 do_clear() {
     [ -z "$stage" ] || rm -rf "$stage"
-    stage="$(mktemp -d "${TMPDIR:-/var/tmp}/rowlock-apply.XXXXXXXX")" || exit
+    stage="$(mktemp -d -p "${TMPDIR:-/var/tmp}")" || exit
 }
 
 # Stores so many bytes under a name. After a failure, the rest of them must not be taken for requests.

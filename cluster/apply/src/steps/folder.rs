@@ -12,12 +12,14 @@ use rowlock_tls::{Identity, Role};
 use crate::kill_points;
 use crate::workspace::{Workspace, is_same_file};
 
-pub(super) fn write(workspace: &Workspace) -> anyhow::Result<()> {
+pub(super) fn write(workspace: &mut Workspace) -> anyhow::Result<()> {
     // This comes first, because nothing would show later that it was left out.
     if let Err(error) = update_contexts(workspace) {
-        workspace.reporter().note(&format!("warning: the context keeps its old addresses: {}", causes(&error)));
+        workspace
+            .reporter()
+            .note(&format!("warning: the context keeps its old addresses: {}", causes(&error)));
     }
-    workspace.setup.write()?;
+    workspace.setup.commit()?;
 
     // The file is still there if a machine was installed from a copy of its folder.
     if workspace.facts.cluster.as_ref().is_some_and(|it| it.has_begun) {
@@ -35,7 +37,8 @@ fn update_contexts(workspace: &Workspace) -> anyhow::Result<()> {
 
     let ca = ca_cert(&workspace.certs());
     let is_outdated = |entry: &Entry| {
-        entry.endpoints != endpoints && entry.tls_ca.as_ref().is_some_and(|it| is_same_file(it, &ca))
+        entry.endpoints != endpoints
+            && entry.tls_ca.as_ref().is_some_and(|it| is_same_file(it, &ca))
     };
     if !Contexts::read()?.contexts.values().any(is_outdated) {
         return Ok(());
@@ -82,7 +85,11 @@ fn succeed(authority: &Authority, identity: &Identity) -> anyhow::Result<()> {
 }
 
 /// Every machine has its current certificates by now, or a plan would have begun with their installation.
-pub(super) fn revoke(workspace: &Workspace, unused: &[Identity], superseded: &[Identity]) -> anyhow::Result<()> {
+pub(super) fn revoke(
+    workspace: &Workspace,
+    unused: &[Identity],
+    superseded: &[Identity],
+) -> anyhow::Result<()> {
     let authority = Authority::open(&workspace.certs())?;
     authority.revoke_all(unused)?;
 
@@ -96,7 +103,7 @@ pub(super) fn revoke(workspace: &Workspace, unused: &[Identity], superseded: &[I
 
 pub(super) fn forget(workspace: &mut Workspace) -> anyhow::Result<()> {
     workspace.setup.forget_former_machines()?;
-    workspace.setup.write()?;
+    workspace.setup.commit()?;
 
     let Workspace { sites, sessions, facts, context, .. } = workspace;
     for site in sites.iter_mut().filter(|it| !it.runs.contains(&Service::Node)) {

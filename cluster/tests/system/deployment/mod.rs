@@ -1,5 +1,6 @@
 //! The package, and the files of `deploy/`.
 
+mod apply;
 mod compose;
 mod fleet;
 mod init;

@@ -1,0 +1,10 @@
+//! Tests of the parts that need no machine. `cluster/tests/system/deployment/apply.rs` runs the whole command.
+#![cfg(test)]
+
+mod cluster;
+mod difference;
+mod fixture;
+mod members;
+mod package;
+mod refusals;
+mod restarts;

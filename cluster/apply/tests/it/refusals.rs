@@ -1,0 +1,116 @@
+//! Folders, hosts and packages with which nothing is done.
+
+use rowlock_cluster_apply::facts::{Failure, Installation};
+use rowlock_cluster_apply::plan::{Refusal, Step, urgent_step};
+
+use crate::fixture::{NODE, Shop};
+
+#[test]
+fn unreachable_machine_is_refused_but_the_others_get_revocations_unless_the_folder_is_old() {
+    let mut shop = Shop::new();
+    shop.destroy("c");
+    assert!(shop.refusal().to_string().starts_with("machine c can't be reached: no route"));
+    assert_eq!(urgent_step(&shop.0), None);
+
+    shop.found("a").has_other_ca = true;
+    assert_eq!(
+        urgent_step(&shop.0),
+        Some(Step::SendRevocations { machines: vec!["a".to_owned()] })
+    );
+
+    shop.found("b").newer_state = Some("installed.mark".to_owned());
+    assert!(matches!(shop.refusal(), Refusal::StaleFolder { .. }));
+    assert_eq!(urgent_step(&shop.0), None);
+}
+
+#[test]
+fn changed_host_key_is_refused_with_the_commands_that_check_and_accept_it() {
+    let mut shop = Shop::new();
+    shop.machine("a").found =
+        Err(Failure::HostKey { destination: "admin@10.0.0.1".to_owned(), has_changed: true });
+
+    let text = shop.refusal().to_string();
+    assert!(
+        text.ends_with(
+            "ssh-keygen -R 10.0.0.1 && ssh -o StrictHostKeyChecking=ask admin@10.0.0.1 true"
+        ),
+        "{text}"
+    );
+}
+
+#[test]
+fn host_of_another_cluster_or_of_another_machine_gets_nothing() {
+    for installation in [
+        Installation::OtherCluster("other keys".to_owned()),
+        Installation::OtherMachine("b".to_owned()),
+    ] {
+        let mut shop = Shop::new();
+        (shop.found("a").installation, shop.found("a").has_other_ca) = (installation, true);
+
+        assert!(matches!(shop.refusal(), Refusal::OtherInstallation { .. }));
+        assert_eq!(urgent_step(&shop.0), None);
+    }
+}
+
+#[test]
+fn cluster_without_data_is_never_begun() {
+    let mut shop = Shop::new();
+    shop.cluster().has_begun = false;
+    assert_eq!(shop.refusal(), Refusal::AllDataLost);
+
+    for name in ["a", "b", "c"] {
+        shop.rebuild(name);
+    }
+    shop.0.cluster = None;
+    assert_eq!(shop.refusal(), Refusal::AllDataLost);
+
+    shop.machine("a").awaits_first_install = true;
+    assert!(shop.refusal().to_string().contains("\n  install a\n  install b\n  install c\n"));
+
+    shop.0.restore_script = Some("shop/restore".to_owned());
+    assert!(matches!(shop.refusal(), Refusal::NotRestored { .. }));
+}
+
+#[test]
+fn only_nodes_with_data_are_started_while_none_answers() {
+    let mut shop = Shop::new();
+    shop.stop("a", NODE);
+    shop.rebuild("b");
+    shop.stop("c", NODE);
+    (shop.found("c").data, shop.found("c").may_bootstrap) = (None, true);
+    shop.0.cluster = None;
+    shop.expect("start a node, await a node");
+}
+
+#[test]
+fn key_that_somebody_has_added_on_a_machine_is_not_taken_away() {
+    let mut shop = Shop::new();
+    shop.found("b").unknown_keys = Some("ticket.key".to_owned());
+    assert!(matches!(shop.refusal(), Refusal::UnknownKey { .. }));
+}
+
+#[test]
+fn machine_without_programs_needs_a_package_that_fits() {
+    let mut shop = Shop::new();
+    shop.add("d", &[NODE]);
+    (shop.found("d").program, shop.found("d").package) = (None, None);
+    assert_eq!(shop.refusal(), Refusal::NoPackage { machine: "d".to_owned() });
+
+    shop.request_package("0.2.0");
+    shop.expect(
+        "add-node d, write-folder, install-package d, start d node, await d node, await-replicas",
+    );
+
+    shop.found("d").architecture = Some("arm64".to_owned());
+    assert!(shop.refusal().to_string().contains("it is for amd64, and the machine has arm64"));
+}
+
+#[test]
+fn package_from_before_a_finalised_version_is_refused() {
+    let mut shop = Shop::new();
+    shop.request_package("0.2.0");
+    shop.expect("");
+
+    shop.found("b").data_version = 4;
+    assert_eq!(shop.refusal(), Refusal::Finalised { version: "0.2.0".to_owned(), required: 4 });
+}

@@ -1,0 +1,315 @@
+//! `rowctl cluster apply` and `rowctl keys` with real services on this host, under mocks of systemd and `ssh`.
+
+use std::fs;
+
+use rowlock_testing::{Output, eventually, ports};
+
+use crate::support::host::Host;
+use crate::support::shop::{Shop, buy_two, event};
+
+const APPLY: &str = "rowctl cluster apply";
+/// A destination with a file in `home/down` fails with that file's text.
+const SSH: &str = r#"cd; echo "$*" >>ssh.log; while [ "$1" != -- ]; do shift; done
+if [ -e "down/$2" ]; then cat "down/$2" >&2; exit 255; fi
+TMPDIR="$HOME" exec sh -c "$3""#;
+const KILLED: i32 = 137;
+
+/// The example's cluster: a and b have a node and an API server, and c has a node and the backup service.
+struct Site {
+    host: Host,
+    port: u16,
+}
+
+impl Drop for Site {
+    fn drop(&mut self) {
+        self.host.run("systemctl end-all");
+    }
+}
+
+impl Site {
+    fn initialised(port: u16) -> Self {
+        let site = Self { host: Host::new(), port };
+        site.host.mock("systemctl", include_str!("../../support/systemctl.sh"));
+        site.host.mock("ssh", SSH);
+
+        site.edit("c", "", "");
+        site.host.run("rowctl cluster init").exits(0);
+        site
+    }
+
+    fn install(&self) {
+        self.host.run("for machine in a b c; do shop/machines/$machine/install; done").exits(0);
+        self.await_health();
+    }
+
+    fn await_health(&self) {
+        eventually(|| self.host.run("rowctl doctor"), Output::is_success);
+    }
+
+    /// Writes the cluster file with another name for the third machine, and with further settings.
+    fn edit(&self, third: &str, node: &str, api: &str) {
+        let port = self.port;
+        let machine = |name: &str, number: u16, service: &str| {
+            let first = port + 2 + 3 * number;
+            let ports = match service {
+                "api" => {
+                    format!("api-port = {}\napi-metrics-port = {}\n", port + number, first + 2)
+                }
+                _ => String::new(),
+            };
+            // Machine b is reached without ssh.
+            let ssh = if name == "b" { String::new() } else { format!("ssh = 'mock-{name}'\n") };
+            format!(
+                "[[machines]]\nname = '{name}'\naddress = '127.0.0.1'\nruns = ['node', '{service}']\nnode-port = {first}\n\
+                 node-metrics-port = {}\n{ports}{ssh}",
+                first + 1
+            )
+        };
+
+        let third = machine(third, if third == "c" { 2 } else { 3 }, "backup");
+        self.host.write_cluster_file(&format!(
+            "name = 'shop'\nshards = 2\n{}{}{third}[backup]\nlocation = '{}'\n[node]\n{node}\n\
+             [api]\npayment = 'sandbox'\nstop-delay = 0\n{api}\n",
+            machine("a", 0, "api"),
+            machine("b", 1, "api"),
+            self.host.path("backups").display(),
+        ));
+    }
+
+    /// Ends machine c without a warning, and makes it unreachable.
+    fn destroy_c(&self) {
+        self.host
+            .run("for it in node backup-run; do systemctl signal KILL rowlock-$it-c.service; done")
+            .exits(0);
+        self.host
+            .write("home/down/mock-c", "ssh: connect to host mock-c port 22: No route to host\n");
+
+        // Meanwhile the other nodes notice too.
+        self.host.run("rowctl doctor").exits(1);
+    }
+
+    /// Returns the services that were started since the last look.
+    fn take_starts(&self) -> Vec<String> {
+        let starts = self.host.read("home/starts");
+        self.host.write("home/starts", "");
+        starts.lines().map(|it| it.replace("rowlock-", "").replace(".service", "")).collect()
+    }
+
+    fn sums(&self) -> String {
+        self.host.run("find shop etc units -type f | sort | xargs sha256sum").exits(0).stdout
+    }
+
+    /// Runs a command that must be refused with this reason, and must change nothing.
+    #[track_caller]
+    fn refuses(&self, command: &str, reason: &str) -> Output {
+        let before = self.sums();
+        let output = self.host.run(command).exits(1).notes(reason);
+        assert_eq!(self.sums(), before, "{output}");
+        output
+    }
+
+    fn token(&self) -> String {
+        let token = self.host.run("rowctl token --context shop --role organiser --subject olga");
+        token.exits(0).stdout.trim().to_owned()
+    }
+
+    fn shop(&self) -> Shop {
+        Shop::at([self.port, self.port + 1])
+    }
+
+    #[track_caller]
+    fn check_settled(&self) {
+        self.host.run(APPLY).exits(0).says("nothing to do");
+        assert!(!self.host.path("shop/pending.json").exists());
+        assert_eq!(fs::read_to_string(self.host.path("home/outages")).ok(), None);
+    }
+}
+
+/// Replaces a lost machine and changes settings in one edit. The command is killed at each point that is not `passed`.
+/// Returns all points.
+async fn change_with_kills(port: u16, passed: &str) -> String {
+    let site = Site::initialised(port);
+    site.install();
+    let (shop, token) = (site.shop(), site.token());
+    let earlier_event = event(&shop, &token).await;
+
+    site.destroy_c();
+    site.edit("e", "event-cache-mib = 64", "seller = 'Town Hall'");
+    site.take_starts();
+    site.host.write("points", passed);
+    let command = format!("ROWLOCK_KILL_POINTS=points {APPLY} --yes");
+    let last =
+        std::iter::repeat_with(|| site.host.run(&command)).find(|it| it.code != Some(KILLED));
+    last.unwrap().exits(0);
+
+    // No kill has caused a second restart, or a second node.
+    assert_eq!(
+        site.take_starts(),
+        ["node-e", "backup-run-e", "node-a", "node-b", "api-a", "api-b"]
+    );
+    let nodes = site.host.run("rowctl node list --output json").exits(0).json();
+    let nodes = nodes.as_array().unwrap();
+    assert_eq!(nodes.iter().map(|it| it["id"].as_u64().unwrap()).collect::<Vec<_>>(), [1, 2, 4]);
+    assert!(nodes.iter().all(|it| it["up"] == true && it["leaders_drained"] == false), "{nodes:?}");
+
+    let revoked = site.host.run("ls shop/certs/revoked | sed 's/-[0-9a-f]*.crt$//'").stdout;
+    assert_eq!(revoked, "node-3\noperator-backup-c\n");
+    for machine in ["a", "b", "e"] {
+        assert_eq!(
+            site.host.read(&format!("etc/machine-{machine}/tls/ca.crt")),
+            site.host.read("shop/certs/ca.crt")
+        );
+    }
+
+    site.check_settled();
+    site.await_health();
+    assert_eq!(shop.seats(&earlier_event).await.len(), 4);
+    buy_two(&shop, &token).await;
+    site.host.read("points")
+}
+
+#[tokio::test]
+async fn killed_at_each_step_it_ends_correctly_when_repeated() {
+    let port = ports::reserve(14);
+    let points = Box::pin(change_with_kills(port, "")).await;
+    for point in [
+        "e: replace node 3",
+        "a: the leaders are drained",
+        "b: the API server is stopped",
+        "revoke",
+    ] {
+        assert!(points.contains(point), "{point} is not among\n{points}");
+    }
+
+    // Above, each run was killed one point later than the last. Here, one run gets as far as each point.
+    if std::env::var_os("LONG").is_some_and(|it| !it.is_empty()) {
+        for point in points.lines() {
+            let others: String =
+                points.lines().filter(|it| *it != point).flat_map(|it| [it, "\n"]).collect();
+            Box::pin(change_with_kills(port, &others)).await;
+        }
+    }
+}
+
+fn check_refusals(site: &Site) {
+    let host = &site.host;
+    host.run("cp -a shop older").exits(0);
+    site.edit("c", "", "seller = 'Town Hall'");
+
+    let before = site.sums();
+    let shown = host.run(&format!("{APPLY} --dry-run")).exits(0);
+    shown.says("a, b: api.toml: seller: (none) → Town Hall").says("b: restart the API server");
+    assert_eq!(site.sums(), before);
+
+    let refusal = host.write("home/down/mock-a", "Host key verification failed.\n");
+    site.refuses(APPLY, "ssh -o StrictHostKeyChecking=ask mock-a true");
+    fs::remove_file(refusal).unwrap();
+    assert!(host.read("home/ssh.log").lines().all(|it| it.contains("StrictHostKeyChecking=yes")));
+
+    site.refuses(&format!("flock shop {APPLY}"), "another rowctl is changing");
+    site.refuses("flock shop rowctl cluster init", "another rowctl is changing");
+    host.run(&format!(
+        "exec 8<etc/machine-c; flock 8; {APPLY} 2>notes 8<&- &
+        until grep -qs 'waiting for another' notes; do kill -0 $!; /bin/sleep 0.1; done
+        if grep Town etc/*/api.toml; then exit 9; fi
+        exec 8<&-; wait $! || {{ cat notes; exit 1; }}"
+    ))
+    .exits(0);
+    assert_eq!(site.take_starts(), ["api-a", "api-b"]);
+
+    site.refuses(&format!("{APPLY} cluster.toml --dir older"), "out of date");
+}
+
+fn check_wrong_setting_and_repairs(site: &Site) {
+    let host = &site.host;
+    site.edit(
+        "c",
+        "",
+        "smtp-url = 'smtps://shop@localhost'\nsmtp-password-file = '/nonexistent/password'",
+    );
+    host.run(APPLY).exits(1).notes("log of rowlock-api-a.service");
+    assert_eq!(site.take_starts(), ["api-a"]);
+
+    // Only its files show that b has started with a wrong key, since its settings are as they were.
+    site.edit("c", "", "seller = 'Town Hall'");
+    host.write("etc/machine-b/ticket.key", &"a".repeat(64));
+    host.run(APPLY).exits(0).notes("a file was changed on the machine");
+    assert_eq!(site.take_starts(), ["api-a", "api-b"]);
+    assert_eq!(host.run("cat etc/machine-b/ticket.key.replaced-*").stdout, "a".repeat(64));
+
+    let certificate = host.read("etc/machine-a/tls/node.crt");
+    host.run(&format!("{APPLY} --renew-certificates")).exits(0);
+    assert_ne!(host.read("etc/machine-a/tls/node.crt"), certificate);
+    assert_eq!(site.take_starts(), [""; 0]);
+}
+
+fn check_node_down(site: &Site) {
+    let host = &site.host;
+    host.run("systemctl signal STOP rowlock-node-c.service").exits(0);
+    site.refuses(&format!("{APPLY} --restart a"), "Node 3 is down");
+
+    site.destroy_c();
+    site.refuses(&format!("{APPLY} --restart a"), "machine c can't be reached");
+
+    let old_key = host.read("etc/machine-c/tls/operator.key");
+    host.run("rm -r home/down/mock-c etc/machine-c var/machine-c units/*-c.service").exits(0);
+    site.refuses(APPLY, "--replace c");
+    site.refuses(&format!("{APPLY} --replace c"), "add --yes");
+    assert_eq!(site.take_starts(), [""; 0]);
+
+    host.run(&format!("{APPLY} --replace c --restart a --yes")).exits(0);
+    assert_eq!(site.take_starts(), ["node-c", "backup-run-c", "node-a", "api-a"]);
+    assert_ne!(host.read("etc/machine-c/tls/operator.key"), old_key);
+    host.run("ls shop/certs/revoked").says("node-3-").says("operator-backup-c-");
+}
+
+#[test]
+fn unsafe_changes_are_refused_and_a_lost_node_is_replaced() {
+    let site = Site::initialised(ports::reserve(14));
+    site.refuses(APPLY, "shop/machines/a/install --ssh mock-a");
+
+    site.install();
+    site.check_settled();
+    site.take_starts();
+
+    check_refusals(&site);
+    check_wrong_setting_and_repairs(&site);
+    check_node_down(&site);
+    site.check_settled();
+}
+
+#[tokio::test]
+async fn rotated_keys_sign_only_once_they_are_saved_and_old_ones_last_until_they_are_retired() {
+    let site = Site::initialised(ports::reserve(14));
+    site.install();
+    let (host, shop, old_token) = (&site.host, site.shop(), site.token());
+    let (old_key, old_backup_key) =
+        (host.read("shop/keys/token.key"), host.read("shop/backup.key"));
+
+    site.edit("c", "", "seller = 'Town Hall'");
+    site.refuses("rowctl keys rotate", "does not match its file");
+    site.edit("c", "", "");
+
+    host.run("ROWLOCK_KILL_POINTS=points rowctl keys rotate token ticket backup").exits(KILLED);
+    site.take_starts();
+    let rotated =
+        host.run("rowctl keys rotate token --output json").exits(0).notes("door phones").json();
+    assert_eq!(site.take_starts(), ["api-a", "api-b", "backup-run-c", "api-a", "api-b"]);
+
+    let keys = host.read("etc/machine-b/token.key");
+    assert!(keys.lines().count() == 2 && keys.ends_with(&old_key));
+    assert!(host.read("shop/backup.key").ends_with(&old_backup_key));
+    host.run("rowctl backup unpack --keys-to saved").exits(0);
+    assert!(host.read("saved/token.key").contains(keys.lines().next().unwrap()));
+    buy_two(&shop, &old_token).await;
+
+    let (new_id, old_id) = (&rotated["keys"][0]["id"], &rotated["keys"][0]["accepted"][0]);
+    site.refuses(&format!("rowctl keys retire {new_id} --yes"), "signs");
+    site.refuses(&format!("rowctl keys retire {old_id}"), "add --yes");
+    host.run(&format!("rowctl keys retire {old_id} --yes")).exits(0);
+
+    assert_eq!(host.read("etc/machine-b/token.key"), keys.replace(&old_key, ""));
+    assert_eq!(host.run("cat shop/keys/retired/*").stdout, old_key);
+    shop.post("/organisations", &old_token, serde_json::json!({"name": "Hall"}), 401).await;
+    site.check_settled();
+}
