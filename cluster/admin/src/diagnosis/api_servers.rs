@@ -27,7 +27,7 @@ use serde::Serialize;
 
 use super::facts::{Facts, ask};
 use super::target::Target;
-use super::{printable, span};
+use super::{printable, reach, span};
 use crate::majority::named;
 use crate::upgrade::earlier_api_servers;
 
@@ -44,6 +44,8 @@ pub enum State {
     Running,
     NotReady,
     PaymentsFailing,
+    /// It reaches some nodes, but not the leaders of all shards.
+    CutOff,
     /// Its announcements have ended without a stop.
     Silent,
     Stopped,
@@ -60,6 +62,7 @@ impl State {
             Self::Running => "running",
             Self::NotReady => "not ready",
             Self::PaymentsFailing => "payments failing",
+            Self::CutOff => "cut off",
             Self::Silent => "silent",
             Self::Stopped => "stopped",
             Self::Missing => "missing",
@@ -84,6 +87,8 @@ pub struct ApiServer {
     pub state: State,
     /// The reason why a running server can't sell.
     pub reason: Option<String>,
+    /// Nodes with replicas that it can't reach, although it reaches others.
+    pub unreached_nodes: BTreeSet<u64>,
     certificate_expires: Option<Timestamp>,
     /// Its position among the servers of the cluster file or the playground, from 1.
     #[serde(skip)]
@@ -256,6 +261,20 @@ impl ApiServer {
         }
     }
 
+    /// Adds the nodes that it can't reach. They stop its sales only where they lead.
+    fn check_reach(&mut self, facts: &Facts) {
+        let Some(newest) = self.announcement.as_ref().filter(|_| self.running) else { return };
+        self.unreached_nodes = reach::unreached_nodes(facts, newest);
+
+        let led = self.unreached_nodes.iter().flat_map(|&node| reach::shards_led_by(facts, node));
+        let shards: BTreeSet<u32> = led.collect();
+        let has_no_shard = self.health().is_some_and(|it| it.readiness() == Readiness::NoShard);
+        if !shards.is_empty() && (self.state.is_selling() || has_no_shard) {
+            self.state = State::CutOff;
+            self.reason = Some(format!("it can't reach the leader of {}", named("shard", shards)));
+        }
+    }
+
     pub(super) fn health(&self) -> Option<&v1::ApiServerHealth> {
         self.announcement.as_ref()?.health.as_ref()
     }
@@ -317,6 +336,9 @@ pub(super) fn list(facts: &Facts) -> Vec<ApiServer> {
     servers.extend(absent(&unmatched, nameless, facts));
     servers.sort_by_key(|server| server.number);
     servers.extend(others);
+    for server in &mut servers {
+        server.check_reach(facts);
+    }
     servers
 }
 

@@ -16,6 +16,7 @@ use tokio::time::{Instant, timeout, timeout_at};
 use super::api_servers::{self, Probe};
 use super::metrics::Metrics;
 use super::printable;
+use super::reach::{self, Ages};
 use super::target::Target;
 use crate::integrity;
 use crate::members::View;
@@ -27,6 +28,8 @@ const ANSWER_WAIT: Duration = Duration::from_millis(1_900);
 const MAP_GRACE: Duration = Duration::from_millis(300);
 /// Pause between the two rounds. A condition that lasts through both is more than an election or a busy moment.
 const ROUND_PAUSE: Duration = Duration::from_secs(1);
+/// Time in which a server announces itself to a node that has just come within its reach.
+const ANNOUNCEMENT_WAIT: Duration = Duration::from_secs(3);
 /// Stores up to this size are checked for damage between the rounds. Reading a larger one at full speed would slow sales
 /// down, so its alarm comes from the node's background check.
 const CHECKED_STORE_BYTES_MAX: u64 = 256 << 20;
@@ -224,6 +227,8 @@ pub struct Facts {
     pub later: Round,
     /// The last announcement of each API server, also of those that have stopped.
     pub api_servers: Vec<v1::ApiServer>,
+    /// The ages of the announcements at each node that has sent its own.
+    pub announcement_ages: BTreeMap<u64, Ages>,
     /// True if no node has sent its announcements, so that nothing is known of API servers.
     pub lacks_announcements: bool,
     /// Answers of API servers by their URL.
@@ -250,7 +255,15 @@ impl Facts {
         };
         let earlier = Round::ask(&map).await;
         tokio::join!(tokio::time::sleep(ROUND_PAUSE), check_small_stores(&map, &earlier));
-        Ok(Box::pin(Self::after(earlier, target, map)).await)
+        let facts = Box::pin(Self::after(earlier, target, map)).await;
+        if api_servers::list(&facts).iter().all(|server| server.unreached_nodes.is_empty()) {
+            return Ok(facts);
+        }
+
+        // A node that was frozen, or a server that has just started, may only need the next announcement.
+        let Self { later, target, map, .. } = facts;
+        tokio::time::sleep(ANNOUNCEMENT_WAIT).await;
+        Ok(Box::pin(Self::after(later, target, map)).await)
     }
 
     fn without_answers(target: Target, silent: Vec<(String, Silence)>) -> Self {
@@ -265,6 +278,11 @@ impl Facts {
         let (later, looks, lists) = tokio::join!(Round::ask(&map), looks, lists);
         let view = View::of(&map, looks.into_iter().flatten().collect());
 
+        let mut announcement_ages = BTreeMap::new();
+        for (entry, list) in map.nodes.iter().zip(&lists) {
+            announcement_ages
+                .extend(list.as_ref().ok().map(|list| (entry.node, reach::ages(list))));
+        }
         let lacks_announcements = lists.iter().all(Result::is_err);
         let announced = presence::newest(lists.into_iter().flatten());
         let probes = Box::pin(api_servers::probe(&target, &announced)).await;
@@ -276,6 +294,7 @@ impl Facts {
             map,
             view,
             api_servers: announced,
+            announcement_ages,
             lacks_announcements,
             probes,
             earlier,

@@ -18,6 +18,7 @@ pub mod findings;
 pub mod load;
 pub mod metrics;
 pub mod monitor;
+pub mod reach;
 pub mod stalled_archives;
 pub mod target;
 

@@ -1,5 +1,7 @@
 //! Tests of `admin/src/diagnosis/api_servers.rs`, and of the findings and verdicts about API servers.
 
+use std::time::Duration;
+
 use rowlock_cluster_admin::diagnosis::api_servers::Probe;
 use rowlock_cluster_admin::diagnosis::facts::{Facts, Round, Silence};
 use rowlock_cluster_admin::diagnosis::findings::{StepKind, Summary};
@@ -102,6 +104,69 @@ fn server_that_is_not_ready_is_named_with_its_reason() {
         all(facts, isolate);
     };
     check(without_leaders, &["no-leader 1 2 3"], "no shard answers it");
+}
+
+/// Lets all nodes hear from both servers, except that `node` has this age for the announcement of machine `b`.
+fn hear_late(facts: &mut Facts, node: u64, age_ms: Option<u64>) {
+    for id in 1..=3 {
+        let fresh = facts.api_servers.iter().map(|server| (server.name.clone(), 0));
+        facts.announcement_ages.entry(id).or_insert_with(|| fresh.collect());
+    }
+
+    let name = facts.api_servers[1].name.clone();
+    let ages = facts.announcement_ages.get_mut(&node).unwrap();
+    ages.remove(&name);
+    ages.extend(age_ms.map(|age_ms| (name, age_ms)));
+}
+
+#[test]
+fn server_that_misses_a_leader_is_a_fault_until_another_node_leads() {
+    check(shop(|facts| hear_late(facts, 2, Some(4_000))), &[], "healthy");
+
+    let cut_off = shop(|facts| hear_late(facts, 2, Some(11_000)));
+    check(cut_off, &["api-server-cut-off 2"], "machine b can't reach node 2 (h:2)");
+    check(cut_off, &["api-server-cut-off 2"], "cut off: it can't reach the leader of shard 1");
+    let cures = first_steps(cut_off, StepKind::Cure);
+    assert_eq!(cures, ["rowctl node drain 2 --leaders-only --context shop"]);
+
+    let from_follower = shop(|facts| hear_late(facts, 3, Some(11_000)));
+    check(from_follower, &["?api-server-cut-off 3"], "as long as it leads no shard");
+}
+
+#[test]
+fn leaders_are_not_drained_unless_all_servers_reach_a_successor() {
+    let without_successor = shop(|facts| {
+        hear_late(facts, 1, Some(11_000));
+        hear_late(facts, 2, Some(11_000));
+        facts.view.leaders_drained.insert(3);
+    });
+    assert!(first_steps(without_successor, StepKind::Cure).is_empty());
+}
+
+#[test]
+fn node_without_any_announcement_of_a_server_counts_once_servers_must_know_it() {
+    let unheard = |uptime_s: u64, record_age_s: u64| {
+        shop(move |facts| {
+            hear_late(facts, 2, None);
+            all(facts, |node| {
+                node.status.uptime_ms = uptime_s * 1_000;
+                node.record_age = Duration::from_secs(record_age_s);
+            });
+        })
+    };
+    check(unheard(600, 600), &["api-server-cut-off 2"], "shard 1 can't be sold there");
+    check(unheard(600, 0), &["api-server-cut-off 2"], "shard 1 can't be sold there");
+    check(unheard(5, 600), &[], "healthy");
+    check(unheard(600, 5), &[], "healthy");
+}
+
+#[test]
+fn server_that_has_just_crashed_is_not_taken_for_cut_off() {
+    let crashed = shop(|facts| {
+        facts.api_servers[1].age_ms = 9_000;
+        hear_late(facts, 2, Some(11_000));
+    });
+    check(crashed, &[], "healthy");
 }
 
 #[test]

@@ -52,6 +52,10 @@ fn expected_service_that_does_not_report_is_a_fault() {
 
     let cures = first_steps(|facts| expect(facts, ""), StepKind::Cure);
     assert_eq!(cures, ["rowctl cluster apply --restart c --context shop"]);
+
+    let mut facts = healthy();
+    expect(&mut facts, "");
+    assert!(Report::of(&facts).text().contains("the backup service of machine c is down"));
 }
 
 #[test]

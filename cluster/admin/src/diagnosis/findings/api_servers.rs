@@ -11,6 +11,7 @@ use super::{Checks, Finding, Severity, span};
 use crate::diagnosis::api_servers::{ApiServer, State, are_listed};
 use crate::diagnosis::commands::Service;
 use crate::diagnosis::facts::quoted;
+use crate::diagnosis::reach;
 use crate::majority::named;
 
 const MANUAL: &str = "operate/monitoring.md#an-api-server-does-not-sell";
@@ -38,7 +39,7 @@ impl<'a> Checks<'a> {
     }
 
     fn is_any_selling(&self) -> bool {
-        self.servers.iter().any(|server| server.state.is_selling())
+        self.servers.iter().any(|server| server.state.is_selling() || server.state == State::CutOff)
     }
 
     fn effect(&self) -> &'static str {
@@ -49,9 +50,10 @@ impl<'a> Checks<'a> {
     }
 
     pub(super) fn api_servers(&mut self) {
+        self.unreached_nodes();
         for server in self.servers {
             let finding = match server.state {
-                State::Ready | State::Running | State::Unknown => None,
+                State::Ready | State::Running | State::CutOff | State::Unknown => None,
                 State::Stopped | State::Missing => Some(self.down(server)),
                 State::Silent => Some(self.silent(server)),
                 // A server waits for the shards, and is ready again once they are.
@@ -152,6 +154,64 @@ impl<'a> Checks<'a> {
             ),
             None => finding.step("After correcting its key or settings, restart it", &service.restart()),
         }
+    }
+
+    /// Makes one finding for each node, because one firewall may block all servers.
+    fn unreached_nodes(&mut self) {
+        let mut by_node = BTreeMap::<u64, Vec<&ApiServer>>::new();
+        for server in self.servers {
+            for &node in &server.unreached_nodes {
+                by_node.entry(node).or_default().push(server);
+            }
+        }
+
+        for (&node, servers) in &by_node {
+            let Some(first) = servers.first() else { continue };
+            if !self.explained_nodes.contains(&node) {
+                let finding = self.cut_off(node, first, servers.len() - 1);
+                self.findings.push(finding);
+            }
+        }
+    }
+
+    /// Returns the finding about a node that `server` and so many `others` can't reach.
+    fn cut_off(&self, node: u64, server: &ApiServer, others: usize) -> Finding {
+        let more = if others == 0 { String::new() } else { format!(" and {others} more") };
+        let what = format!("{}{more} can't reach {}", server.title(), self.node(node));
+
+        let shards = reach::shards_led_by(self.facts, node);
+        let (severity, effect) = match shards.is_empty() {
+            true => (Severity::Advice, "Sales go on as long as it leads no shard".to_owned()),
+            false => (
+                Severity::Fault,
+                format!("The events of {} can't be sold there", named("shard", &shards)),
+            ),
+        };
+        let why = format!(
+            "This node misses announcements that others get, so a firewall or a route probably blocks the way. {effect}."
+        );
+
+        let mut finding = Finding::new("api-server-cut-off", MANUAL, &what, &why).look(
+            "Repair the network between the two. The server's log shows the calls that fail",
+            &self.commands.api_server(server).log(),
+        );
+        if !shards.is_empty() && shards.iter().all(|&shard| self.has_reachable_successor(shard)) {
+            finding = finding.cure(
+                "Until then, let other nodes lead",
+                &self.rowctl(&format!("node drain {node} --leaders-only")),
+            );
+        }
+        finding.severity(severity).nodes([node]).shards(shards)
+    }
+
+    /// Returns true if a node that all servers reach could lead the shard.
+    fn has_reachable_successor(&self, shard: u32) -> bool {
+        let view = &self.facts.view;
+        view.voters(shard).iter().any(|node| {
+            view.up.contains(node)
+                && !view.leaders_drained.contains(node)
+                && self.servers.iter().all(|server| !server.unreached_nodes.contains(node))
+        })
     }
 
     fn too_few_api_servers(&mut self) {

@@ -3,6 +3,8 @@
 use std::path::Path;
 
 use super::{Checks, Finding, Severity, span};
+use crate::diagnosis::commands::Service;
+use crate::majority::named;
 
 /// A running service reports every five seconds.
 const REPORT_AGE_S_MAX: f64 = 30.0;
@@ -64,8 +66,9 @@ impl Checks<'_> {
              names. A restore would lose all sales since."
         );
         let manual = "operate/backups.md#what-a-restore-would-lose";
-        let mut finding =
-            Finding::new("backup-service-down", manual, "the backup service is down", &why);
+        let machines = named("machine", services.iter().filter_map(Service::machine));
+        let what = format!("the backup service of {machines} is down");
+        let mut finding = Finding::new("backup-service-down", manual, &what, &why);
         for service in &services {
             finding = finding
                 .cure("Start it", &service.restart())
