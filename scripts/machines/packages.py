@@ -23,7 +23,11 @@ from compat.programs import NAMES, Programs
 
 from machines import host
 
-SOURCES = ["Cargo.toml", "CHANGELOG.md", "docs", "deploy/config", "deploy/debian", "deploy/systemd", "scripts/deb"]
+MONITORING = ["deploy/prometheus/prometheus.yml", "deploy/prometheus/alerts.yml", "deploy/grafana/rowlock.json"]
+SOURCES = [
+    *["Cargo.toml", "CHANGELOG.md", "docs", "scripts/deb"],
+    *["deploy/config", "deploy/debian", "deploy/systemd", *MONITORING],
+]
 COMPLETIONS = {"bash": "rowctl.bash", "zsh": "_rowctl", "fish": "rowctl.fish"}
 WEB_FOLDER = b"/api-server/shop/web"
 PATH_BYTES_MAX = 1024
@@ -149,7 +153,7 @@ def path_on_machine(folder: str) -> str:
 
 def make(source: Path, programs: Path, folders: dict[str, str], version: str, output: Path) -> None:
     root = output / "root"
-    for name in ("completion", "man"):
+    for name in ("completion", "man", "monitoring"):
         (root / name).mkdir(parents=True)
 
     for name in NAMES:
@@ -162,6 +166,7 @@ def make(source: Path, programs: Path, folders: dict[str, str], version: str, ou
         (root / "completion" / name).write_text(host.run(programs / "rowctl", "completion", shell))
 
     host.run("cp", "-r", "deploy/config", "deploy/systemd", "docs", "CHANGELOG.md", root, cwd=source)
+    host.run("cp", *MONITORING, root / "monitoring", cwd=source)
     shutil.copy(source / "docs/operate/install.md", root / "INSTALL.md")
     (root / "THIRD-PARTY-LICENSES").write_text("This package is for tests, and must not be distributed.\n")
 
