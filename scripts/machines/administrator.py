@@ -3,11 +3,13 @@
 import json
 import subprocess
 from dataclasses import dataclass
+from pathlib import Path
 
 from compat.errors import Failure
 from compat.values import Json
 
 from machines import host
+from machines.job import Job
 from machines.machine import PACKAGES, Machine
 
 # The names differ, so that a command which forgets the user for ssh fails.
@@ -33,19 +35,26 @@ def add_user_with_sudo(machine: Machine, user: str) -> None:
 class Administrator:
     computer: Machine
 
+    @property
+    def home(self) -> Path:
+        return self.computer.root / "home" / LOCAL_USER
+
     def set_up(self) -> None:
         add_user_with_sudo(self.computer, LOCAL_USER)
         self.run("ssh-keygen -q -t ed25519 -N '' -f .ssh/id_ed25519 && touch .ssh/known_hosts")
 
     def get_access(self, server: Machine) -> None:
-        """Gets an account on a new server, and learns its host key in place of any earlier one of that address."""
+        """Gets an account on a new server."""
         add_user_with_sudo(server, SSH_USER)
         server.run("cat >.ssh/authorized_keys", SSH_USER, stdin=self.run("cat .ssh/id_ed25519.pub"))
+        self.learn_host_key(server)
 
+    def learn_host_key(self, server: Machine) -> None:
+        """Forgets any earlier key of the server's address."""
         host_key = server.run("cat /etc/ssh/ssh_host_ed25519_key.pub")
         self.run(f"ssh-keygen -R {server.address} && cat >>.ssh/known_hosts", stdin=f"{server.address} {host_key}")
 
-    def start(self, command: str) -> subprocess.Popen[str]:
+    def start(self, command: str) -> Job:
         return self.computer.start(command, LOCAL_USER)
 
     def attempt(self, command: str) -> subprocess.CompletedProcess[str]:

@@ -13,8 +13,12 @@ from machines.sales import Order
 FAULTS_SHOWN_MAX = 20
 
 
-def check(orders: list[Order], organiser: Organiser, ledger: str) -> None:
-    faults = compare(orders, organiser.confirmed_bookings(), charges_in(ledger))
+def check(orders: list[Order], organiser: Organiser, ledger: str, earlier_ledger: str) -> None:
+    """`earlier_ledger` has the payments of an earlier run on the same machines, whose orders are not known."""
+    earlier = charges_in(earlier_ledger)
+    charges = {booking: amounts for booking, amounts in charges_in(ledger).items() if booking not in earlier}
+
+    faults = compare(orders, organiser.confirmed_bookings(), charges)
     if faults:
         raise Failure("\n".join([f"the audit found {len(faults)} faults:", *faults[:FAULTS_SHOWN_MAX]]))
 

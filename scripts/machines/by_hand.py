@@ -40,6 +40,9 @@ def parse_options() -> argparse.Namespace:
     add.add_argument("address", type=ipaddress.IPv4Address, help=f"in {NETWORK}")
     add.add_argument("--disk-at", metavar="PATH", help="mount a data disk of 1 GiB there")
 
+    install = actions.add_parser("install", help="install new programs on all machines, and restart no service")
+    packages.add_options(install)
+
     actions.add_parser("boot", help="switch a machine on again").add_argument("name")
     actions.add_parser("destroy", help="lose a machine for good").add_argument("name")
     actions.add_parser("down", help="end all machines, and delete their data")
@@ -110,6 +113,8 @@ def act_inside(options: argparse.Namespace) -> None:
         run(centre, options.name, options.command)
     elif options.action == "add":
         add(centre, options.name, options.address, options.disk_at)
+    elif options.action == "install":
+        centre.install_everywhere()
     elif options.action == "destroy":
         centre.machine(options.name).destroy()
     elif not (machine := centre.machine(options.name)).init_pid():
@@ -127,6 +132,9 @@ def main() -> None:
     elif options.action == "down":
         lab.stop_undisturbed(KEPT)
     elif KEPT.holder():
+        if options.action == "install":
+            host.require_machines()
+            lab.kept_with(packages.current(options))
         os.execvp("nsenter", KEPT.inside("by_hand", "--inside", *sys.argv[1:]))
     else:
         raise Failure(f"no machines are running in {host.FOLDER}. Start them with: {PROGRAM} up")

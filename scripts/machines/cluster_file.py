@@ -15,9 +15,13 @@ class ClusterFile:
     settings: JsonObject
 
     @classmethod
+    def parse(cls, text: str) -> "ClusterFile":
+        return cls(tomllib.loads(text))
+
+    @classmethod
     def from_example(cls, example: str, s3_variables: dict[str, str]) -> "ClusterFile":
         """Fills in the variables that the example has, and no others."""
-        file = cls(tomllib.loads(example))
+        file = cls.parse(example)
         for section in ("backup", "api"):
             variables = file.settings[section].get("env", {})
             variables |= {name: value for name, value in s3_variables.items() if name in variables}

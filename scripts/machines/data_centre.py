@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from compat.errors import Failure
 
 from machines import host
-from machines.administrator import Administrator
+from machines.administrator import Administrator, install_package
 from machines.lab import Lab
 from machines.machine import BRIDGE, Machine
 
@@ -70,6 +70,12 @@ class DataCentre:
         if not variables:
             raise Failure(f"the S3 server did not start: {log.read_text()}")
         (self.lab.folder / "s3.json").write_text(json.dumps(variables))
+
+    def install_everywhere(self) -> None:
+        """Installs the current package on all machines that are switched on. It restarts no service."""
+        for machine in self.machines():
+            if machine.init_pid():
+                install_package(machine, "current")
 
     def add_server(self, name: str, address: str, disk_at: str | None = None) -> Machine:
         """Boots a server without Rowlock, at which the administrator can log in."""

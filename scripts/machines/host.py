@@ -38,7 +38,7 @@ def run(*command: object, cwd: Path | None = None, variables: Mapping[str, str] 
     """Runs a command that must succeed, and returns its output."""
     words = [str(word) for word in command]
     env = {**os.environ, **(variables or {})}
-    done = subprocess.run(words, cwd=cwd, env=env, stdin=subprocess.DEVNULL, capture_output=True, text=True)
+    done = subprocess.run(words, cwd=cwd, env=env, stdin=subprocess.DEVNULL, capture_output=True, errors="replace")
     if done.returncode:
         raise Failure(describe_exit(shlex.join(words), done))
     return done.stdout

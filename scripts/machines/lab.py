@@ -61,6 +61,10 @@ class Lab:
     def logs(self) -> Path:
         return self.folder / "logs"
 
+    @property
+    def command_log(self) -> Path:
+        return self.logs / "commands.log"
+
     def holder(self) -> int | None:
         """Returns the id of a process that has the lab's namespaces, if the lab is running."""
         try:
@@ -77,10 +81,10 @@ class Lab:
 
     def start(self, system: Path, packages: dict[str, Package], is_kept: bool) -> subprocess.Popen[bytes]:
         """Starts the holder. Unless the lab is kept, it ends when this process closes its input or dies."""
-        for name in ("logs", "machines", "shared", *(f"packages/{kind}" for kind in packages)):
+        for name in ("logs", "machines", "shared"):
             (self.folder / name).mkdir(parents=True)
         for kind, package in packages.items():
-            host.run("cp", "--reflink=auto", "--no-preserve=mode", package.file, self.folder / "packages" / kind)
+            self.offer(kind, package)
 
         mounts = {path: folder for package in packages.values() for path, folder in package.mounts.items()}
         settings = Settings(str(own_cgroup() / f"rowlock-lab-{secrets.token_hex(4)}"), str(system), mounts)
@@ -97,6 +101,13 @@ class Lab:
             raise Failure(f"could not make namespaces. A container needs --privileged for this: {answer.decode()}")
         return holder
 
+    def offer(self, kind: str, package: Package) -> None:
+        """Makes the package the only one of its kind that the machines see."""
+        folder = self.folder / "packages" / kind
+        shutil.rmtree(folder, ignore_errors=True)
+        folder.mkdir(parents=True)
+        host.run("cp", "--reflink=auto", "--no-preserve=mode", package.file, folder)
+
     def stop(self) -> None:
         with contextlib.suppress(FileNotFoundError):
             remove_cgroup(self.cgroup)
@@ -105,6 +116,17 @@ class Lab:
 
 
 KEPT = Lab(LABS / "kept")
+
+
+def kept_with(package: Package) -> Lab:
+    """Returns the lab that is still running, and gives it another current package."""
+    if not KEPT.holder():
+        raise Failure(f"no machines are running in {host.FOLDER}")
+    if missing := set(package.mounts.values()) - set(KEPT.settings.mounts.values()):
+        raise Failure(f"these programs read {', '.join(sorted(missing))}, which the running machines have not mounted")
+
+    KEPT.offer("current", package)
+    return KEPT
 
 
 @contextlib.contextmanager

@@ -1,30 +1,29 @@
 """One machine: a container that boots systemd, with a root file system and a network card of its own."""
 
 import contextlib
-import os
 import resource
 import shutil
-import signal
 import subprocess
-import time
 from dataclasses import dataclass
 from pathlib import Path
 
 from compat.errors import Failure
-from compat.timing import TIMEOUT, wait_for
+from compat.timing import wait_for
 
 from machines import host
+from machines.job import Job
 from machines.lab import Lab, in_cgroup, is_populated, remove_cgroup
 
 BRIDGE = "bridge0"
 # Every machine mounts the lab's folders of these names. Only the second can be written.
 PACKAGES, SHARED = "/srv/packages", "/srv/shared"
 DISK_BYTES = 1024**3
+# The names of the files with which a step fills a disk begin with this.
+FILLER = "/var/lib/rowlock/filler"
 # The first three would reach for a mirror, or lock dpkg. Nobody can type at the console.
 MASKED_UNITS = ["apt-daily.timer", "apt-daily-upgrade.timer", "dpkg-db-backup.timer", "console-getty.service"]
 # systemd-nspawn exits with 133 when its machine asks for a reboot.
 REBOOT_LOOP = 'while "$@"; [ $? = 133 ]; do :; done'
-COMMAND_TIMEOUT = 3 * TIMEOUT
 
 
 @dataclass(frozen=True)
@@ -76,7 +75,7 @@ class Machine:
         # A successor gets the same hardware address, so that its neighbours need not wait for their ARP caches.
         hardware_address = "02:00:" + ":".join(f"{int(part):02x}" for part in address.split("."))
         host.run("ip", "-netns", self.name, "link", "set", "eth0", "address", hardware_address, "up")
-        host.run("ip", "-netns", self.name, "link", "set", "lo", "up")
+        self.set_loopback(is_up=True)
         self.add_address()
 
         if disk_at:
@@ -93,10 +92,14 @@ class Machine:
         (self.folder / "disk-path").write_text(path)
 
     def add_address(self) -> None:
-        host.run("ip", "-netns", self.name, "address", "add", f"{self.address}/24", "dev", "eth0")
+        host.run("ip", "-netns", self.name, "address", "replace", f"{self.address}/24", "dev", "eth0")
 
     def remove_address(self) -> None:
         host.run("ip", "-netns", self.name, "address", "flush", "dev", "eth0")
+
+    def set_loopback(self, is_up: bool) -> None:
+        """Without that interface, the machine reaches all addresses but its own."""
+        host.run("ip", "-netns", self.name, "link", "set", "lo", "up" if is_up else "down")
 
     def boot(self) -> None:
         """Returns once sshd runs. Rowlock's services may still be starting."""
@@ -135,7 +138,7 @@ class Machine:
 
     def destroy(self) -> None:
         """Loses the machine for good. It vanishes from the network first, so that no peer sees its ports close."""
-        self.save_journal()
+        self.save_journal(self.lab.logs)
         host.run("ip", "link", "delete", f"to-{self.name}")
         remove_cgroup(self.cgroup)
 
@@ -152,13 +155,12 @@ class Machine:
     def boot_id(self) -> str | None:
         """Returns an id that differs for each boot, or `None` unless sshd runs."""
         with contextlib.suppress(Failure):
-            command = self.shell("systemctl is-active --quiet ssh && cat /proc/sys/kernel/random/boot_id")
-            return host.run(*command)
+            return self.query("systemctl is-active --quiet ssh && cat /proc/sys/kernel/random/boot_id")
         return None
 
-    def save_journal(self) -> None:
-        with contextlib.suppress(Failure), (self.lab.logs / f"{self.name}-journal.log").open("a") as log:
-            log.write(host.run(*self.shell("journalctl --no-pager --output short-precise")))
+    def save_journal(self, folder: Path) -> None:
+        with contextlib.suppress(Failure), (folder / f"{self.name}-journal.log").open("a") as log:
+            log.write(self.query("journalctl --no-pager --output short-precise"))
 
     def shell(self, command: str, user: str = "root") -> list[str]:
         """Returns the command line that runs a shell command here, in the user's home and with a new environment."""
@@ -167,27 +169,16 @@ class Machine:
         login = ["setpriv", f"--reuid={user}", f"--regid={user}", "--init-groups", "--reset-env"]
         return ["nsenter", f"--target={pid}", "--all", *login, "bash", "-c", f"cd; export LANG=C.UTF-8; {command}"]
 
-    def start(self, command: str, user: str = "root") -> subprocess.Popen[str]:
-        """Starts a command without a terminal. `kill` ends it with its children."""
-        pipe = subprocess.PIPE
-        return subprocess.Popen(
-            self.shell(command, user), stdin=pipe, stdout=pipe, stderr=pipe, text=True, start_new_session=True
-        )
+    def query(self, command: str) -> str:
+        """Returns the output of a quick command that changes nothing, and keeps it out of the log."""
+        return host.run(*self.shell(command))
+
+    def start(self, command: str, user: str = "root") -> Job:
+        return Job(self.shell(command, user), command, f"{user}@{self.name}", self.lab.command_log)
 
     def attempt(self, command: str, user: str = "root", stdin: str = "") -> subprocess.CompletedProcess[str]:
-        """Runs a command that may fail, and logs it with its output."""
-        began = time.strftime("%T", time.gmtime())
-        process = self.start(command, user)
-        try:
-            stdout, stderr = process.communicate(stdin, COMMAND_TIMEOUT)
-        except subprocess.TimeoutExpired:
-            kill(process)
-            stdout, stderr = process.communicate()
-            raise Failure(f"`{command}` timed out on {self.name}:\n{stdout}{stderr}") from None
-
-        with (self.lab.logs / "commands.log").open("a") as log:
-            log.write(f"{began} {user}@{self.name}$ {command}\n{stdout}{stderr}[exit {process.returncode}]\n\n")
-        return subprocess.CompletedProcess(command, process.returncode, stdout, stderr)
+        """Runs a command that may fail."""
+        return self.start(command, user).wait(stdin)
 
     def run(self, command: str, user: str = "root", stdin: str = "") -> str:
         """Runs a command that must succeed, and returns its output."""
@@ -195,11 +186,6 @@ class Machine:
         if done.returncode:
             raise Failure(f"on {self.name}, {host.describe_exit(command, done)}")
         return done.stdout
-
-
-def kill(process: subprocess.Popen[str]) -> None:
-    with contextlib.suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGKILL)
 
 
 def generate_ssh_key(file: Path) -> None:

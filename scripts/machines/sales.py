@@ -1,5 +1,7 @@
 """A steady stream of guests, who each buy two seats. It records every order and every purchase that fails."""
 
+import datetime
+import functools
 import ipaddress
 import itertools
 import threading
@@ -35,13 +37,14 @@ class Order:
 
 
 class Sales:
-    def __init__(self, proxy: Proxy, events: list[str]) -> None:
+    def __init__(self, proxy: Proxy, events: list[str], first_guest: int) -> None:
         self.proxy, self.events = proxy, events
         self.orders: list[Order] = []
         self.failures: list[str] = []
         self.retried: list[str] = []
+        self.last_order_at = datetime.datetime.now(datetime.UTC)
 
-        self.numbers = itertools.count()
+        self.numbers = itertools.count(first_guest)
         self.is_over = threading.Event()
         self.buyers = [threading.Thread(target=self.buy_until_over, daemon=True) for _ in range(BUYERS)]
         for buyer in self.buyers:
@@ -51,28 +54,32 @@ class Sales:
         while not self.is_over.is_set():
             number = next(self.numbers)
             try:
-                self.orders.append(self.buy(number))
+                # Guests who buy at the same time compete for the best seats of the same event.
+                self.orders.append(self.buy(number, self.events[number // BUYERS % len(self.events)]))
             except Exception as error:
                 self.failures.append(f"{time.strftime('%T', time.gmtime())} guest {number}: {error!r}")
             self.is_over.wait(PAUSE)
 
-    def buy(self, number: int) -> Order:
-        # Guests who buy at the same time compete for the best seats of the same event.
-        event = self.events[number // BUYERS % len(self.events)]
+    def buy_at(self, server: str, event: str) -> None:
+        """Makes a further purchase, in which no other API server helps."""
+        self.orders.append(self.buy(next(self.numbers), event, server))
+
+    def buy(self, number: int, event: str, server: str | None = None) -> Order:
         email, client = f"guest-{number}@people.example", str(FIRST_CLIENT + number)
+        send = functools.partial(self.proxy.send, client=client, server=server, retried=self.retried)
         began = time.monotonic()
 
         wanted = {"eventId": event, "bestAvailable": {"quantity": SEATS}, "buyer": {"name": "A Guest", "email": email}}
-        answer = self.proxy.send("POST", "/api/v1/bookings", None, wanted, client=client, retried=self.retried)
-        hold = require_success("the hold", answer).json()
+        hold = require_success("the hold", send("POST", "/api/v1/bookings", None, wanted)).json()
 
         path = f"/api/v1/bookings/{hold['bookingId']}/payment"
         payment = {"paymentMethodId": "pm_card_visa", "amount": hold["totalAmount"]}
-        answer = self.proxy.send("POST", path, hold["orderToken"], payment, client=client, retried=self.retried)
+        answer = send("POST", path, hold["orderToken"], payment)
         paid = require_success(f"the payment of {hold['bookingId']}", answer).json()
         if paid["status"] != "CONFIRMED" or len(paid["tickets"]) != SEATS:
             raise Failure(f"the payment gave no {SEATS} tickets: {answer}")
 
+        self.last_order_at = datetime.datetime.now(datetime.UTC)
         return Order(
             booking=hold["bookingId"],
             event=event,

@@ -2,11 +2,14 @@
 
 import email
 import email.policy
+import json
 import re
 import shlex
 import time
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
+from typing import TypeVar
 
 from compat.errors import Failure
 from compat.timing import MINUTE
@@ -23,6 +26,7 @@ from machines.proxy import Proxy
 from machines.sales import Order, Sales
 
 UNITS = {"node": "rowlock-node", "api": "rowlock-api", "backup": "rowlock-backup-run"}
+APPLY = "rowctl cluster apply"
 LEDGER, MAIL = "sandbox/ledger.jsonl", "mail"
 API_SETTINGS = {
     # All servers must see one payment provider, and the test must see their emails.
@@ -34,13 +38,15 @@ API_SETTINGS = {
 POLL_PAUSE, POLL_TIMEOUT = 1, 2 * MINUTE
 
 
-def eventually(check: Callable[[], object]) -> None:
-    """Repeats a check until it passes. If it never does, its last failure says why."""
-    deadline = time.monotonic() + POLL_TIMEOUT
+T = TypeVar("T")
+
+
+def eventually(check: Callable[[], T], seconds: float = POLL_TIMEOUT) -> T:
+    """Repeats a check until it passes, and returns its result. If it never does, its last failure says why."""
+    deadline = time.monotonic() + seconds
     while True:
         try:
-            check()
-            return
+            return check()
         except Failure:
             if time.monotonic() > deadline:
                 raise
@@ -53,31 +59,48 @@ def require(condition: object, fault: str) -> None:
 
 
 class Shop:
-    def __init__(self, centre: DataCentre, package: str, disks: dict[str, str]) -> None:
-        """`package` is `current` or `previous`. `disks` has the mount points of data disks, by machine."""
-        self.centre, self.administrator = centre, centre.administrator
+    # `open` sets these.
+    organiser: Organiser
+    sales: Sales
+    earlier_ledger: str
+
+    def __init__(self, centre: DataCentre, file: ClusterFile) -> None:
+        self.centre, self.administrator, self.file = centre, centre.administrator, file
         self.proxy = Proxy()
         # A renewal leaves these valid, so they must be revoked with their machines too.
         self.earlier_certificates: dict[str, list[Certificate]] = {}
 
-        install_package(self.administrator.computer, package)
-        example = self.administrator.run("rowctl cluster init --example")
-        self.file = ClusterFile.from_example(example, centre.s3_variables)
-        self.file.settings["api"] |= API_SETTINGS
+    @classmethod
+    def install(cls, centre: DataCentre, package: str, disks: dict[str, str]) -> "Shop":
+        """`package` is `current` or `previous`. `disks` has the mount points of data disks, by machine."""
+        install_package(centre.administrator.computer, package)
+        example = centre.administrator.run("rowctl cluster init --example")
+        shop = cls(centre, ClusterFile.from_example(example, centre.s3_variables))
+
+        shop.file.settings["api"] |= API_SETTINGS
         # The previous release lacks this setting.
         if package == "current":
-            self.name_ssh_user()
-        self.save_file()
+            shop.name_ssh_user()
+        shop.save_file()
 
-        for entry in self.file.machines:
-            self.add_server(entry["name"], entry["address"], package, disks.get(entry["name"]))
-        self.administrator.run("rowctl cluster init cluster.toml")
-        for entry in self.file.machines:
-            self.administrator.run(self.install_command(entry["name"]))
+        for entry in shop.file.machines:
+            shop.add_server(entry["name"], entry["address"], package, disks.get(entry["name"]))
+        shop.administrator.run("rowctl cluster init cluster.toml")
+        for entry in shop.file.machines:
+            shop.administrator.run(shop.install_command(entry["name"]))
+        return shop
+
+    def open(self) -> None:
+        """Puts a new organiser's events on sale, and lets the guests in."""
+        for address in self.addresses("api"):
+            self.proxy.watch(address)
         eventually(self.check_doctor)
 
+        # Each earlier guest has left lines in the ledger, so no guest's number is used twice.
+        self.earlier_ledger = self.ledger()
         self.organiser = Organiser(self.proxy, self.new_token())
-        self.sales = Sales(self.proxy, self.organiser.events)
+        self.sales = Sales(self.proxy, self.organiser.events, first_guest=self.earlier_ledger.count("\n"))
+
         self.wait_until_healthy()
         eventually(lambda: require(self.backups()["backups"], "the backup service has made no backup"))
 
@@ -105,6 +128,11 @@ class Shop:
 
     def units(self, name: str) -> list[str]:
         return [UNITS[service] for service in self.file.machine(name)["runs"]]
+
+    def node_ids(self) -> dict[str, int]:
+        """Returns the ids of the nodes by their machines."""
+        inventory = json.loads((self.administrator.home / "shop/inventory.json").read_text())
+        return {machine["name"]: machine["node"]["id"] for machine in inventory["machines"] if machine.get("node")}
 
     def new_token(self) -> str:
         return self.administrator.run("rowctl token --context shop --role organiser --subject olga").strip()
@@ -136,8 +164,19 @@ class Shop:
         eventually(self.check_doctor)
         self.sales.wait_for_orders_at(self.addresses("api"))
 
+    @contextmanager
+    def without_outage(self) -> Iterator[None]:
+        """Guests retry for minutes, so their orders alone would not show that all API servers were down together."""
+        earlier = len(self.proxy.outages)
+        yield
+        outages = self.proxy.outages[earlier:]
+        require(not outages, f"no API server was ready at: {'; '.join(outages)}")
+
     def shared(self, name: str) -> Path:
         return self.centre.lab.folder / "shared" / name
+
+    def ledger(self) -> str:
+        return self.shared(LEDGER).read_text() if self.shared(LEDGER).exists() else ""
 
     def emailed_link(self, order: Order) -> str | None:
         """Returns the token in the order link that the guest was sent."""
@@ -163,7 +202,7 @@ class Shop:
             require(self.organiser.download_poster(server) == self.organiser.poster, f"{server} has another poster")
 
     def check_orders(self) -> None:
-        audit.check(self.sales.orders, self.organiser, self.shared(LEDGER).read_text())
+        audit.check(self.sales.orders, self.organiser, self.ledger(), self.earlier_ledger)
 
     def close(self) -> None:
         """Ends the sales, and checks that nothing was lost. Later calls do nothing."""

@@ -2,8 +2,6 @@
 
 import base64
 import datetime
-from collections.abc import Iterator
-from contextlib import contextmanager
 
 from compat.timing import wait_for
 
@@ -13,10 +11,9 @@ from machines.certificates import Certificate
 from machines.proxy import require_success
 from machines.sales import Order
 from machines.scenario import Scenario
-from machines.shop import Shop, eventually, require
+from machines.shop import APPLY, Shop, eventually, require
 
 COMMANDS_MAX = 2
-APPLY = "rowctl cluster apply"
 API_KEYS = ("token", "ticket", "webhook")
 
 
@@ -32,21 +29,12 @@ def change(shop: Shop, *commands: str) -> None:
     shop.wait_until_healthy()
 
 
-@contextmanager
-def without_outage(shop: Shop) -> Iterator[None]:
-    """Guests retry for minutes, so their orders alone would not show that all API servers were down together."""
-    earlier = len(shop.proxy.outages)
-    yield
-    outages = shop.proxy.outages[earlier:]
-    require(not outages, f"no API server was ready at: {'; '.join(outages)}")
-
-
 def upgrade(shop: Shop) -> None:
     # The previous rowctl has no `apply`.
     install_package(shop.administrator.computer, "current")
 
     shop.name_ssh_user()
-    with without_outage(shop):
+    with shop.without_outage():
         change(shop, f"{APPLY} --package {package_file('current')}", "rowctl upgrade finalize --yes")
 
     stage = shop.administrator.json("rowctl upgrade status")["stage"]
@@ -76,7 +64,7 @@ def add_machine(shop: Shop) -> None:
     server = shop.add_server("d", "10.0.0.4")
 
     shop.file.machines.append({"name": "d", "address": server.address, "zone": "eu-1d", "runs": ["node", "api"]})
-    with without_outage(shop):
+    with shop.without_outage():
         change(shop, APPLY)
 
     check_nodes(shop)
@@ -143,11 +131,12 @@ def check_revoked(shop: Shop, revoked: list[Certificate]) -> None:
 
 def wait_for_archive(shop: Shop) -> None:
     """Waits until a restore from the file's location would have all that was sold up to this moment."""
-    now = datetime.datetime.now(datetime.UTC)
+    # The archive of an idle cluster records the time only rarely, so it may never reach the present.
+    sold = shop.sales.last_order_at
 
     def check_ends() -> None:
         ends = [datetime.datetime.fromisoformat(shard["until"]) for shard in shop.backups()["ends"]]
-        require(ends and min(ends) >= now, f"the backups don't reach {now}: their shards end at {list(map(str, ends))}")
+        require(ends and min(ends) >= sold, f"the backups don't reach {sold}: the shards end at {list(map(str, ends))}")
 
     eventually(check_ends)
 
@@ -156,7 +145,7 @@ def renew_certificates(shop: Shop) -> None:
     shop.earlier_certificates = {server.name: certificates.installed_on(server) for server in shop.servers()}
     old = {it.pem for earlier in shop.earlier_certificates.values() for it in earlier}
 
-    with without_outage(shop):
+    with shop.without_outage():
         change(shop, f"{APPLY} --renew-certificates")
 
     for server in shop.servers():
@@ -177,7 +166,7 @@ def rotate_keys(shop: Shop) -> None:
     old_link = wait_for("the first guest's email", lambda: shop.emailed_link(old_order))
     old_recipients = backup_recipients(shop)
 
-    with without_outage(shop):
+    with shop.without_outage():
         change(shop, "rowctl keys rotate token ticket webhook backup")
 
     new_order, new_keys = shop.sales.orders[-1], signing_keys(shop)
@@ -227,12 +216,13 @@ def move_backups(shop: Shop) -> None:
     old_location, old_backups = shop.file.settings["backup"]["location"], shop.backups()["backups"]
 
     shop.file.settings["backup"]["location"] = "s3://backups/elsewhere"
-    with without_outage(shop):
+    with shop.without_outage():
         change(shop, APPLY)
 
     shop.check_posters()
     wait_for_archive(shop)
-    require(shop.backups()["backups"][-1]["api_files"]["pictures"], "the new backup has no pictures")
+    files = shop.backups()["backups"][-1]["api_files"]
+    require(files and files["pictures"] and files["has_keys"], f"the new backup lacks the pictures or keys: {files}")
     require(len(shop.backups(old_location)["backups"]) >= len(old_backups), "the old location has lost backups")
 
 
@@ -244,7 +234,7 @@ def remove_machine(shop: Shop) -> None:
     retired = accepted_certificates(shop, "a") + shop.earlier_certificates.get("a", [])
 
     shop.file.machines.remove(shop.file.machine("a"))
-    with without_outage(shop):
+    with shop.without_outage():
         change(shop, f"{APPLY} --yes")
 
     check_nodes(shop)

@@ -4,7 +4,7 @@ import copy
 import json
 import time
 
-from machines.machine import SHARED
+from machines.machine import FILLER, SHARED
 from machines.proxy import require_success
 from machines.scenario import Scenario
 from machines.shop import UNITS, Shop, eventually, require
@@ -12,7 +12,7 @@ from machines.shop import UNITS, Shop, eventually, require
 # Both are longer than five starts that fail at once take, which is systemd's usual limit.
 ADDRESS_DELAY = FULL_DISK_SECONDS = 40
 RESTARTS = 7
-FILLER = "/var/lib/rowlock/filler"
+NOT_STARTED_STATUS = 3
 SEARCH = "/api/v1/events/search?q=serenade"
 
 
@@ -65,7 +65,7 @@ def failed_start(shop: Shop) -> None:
 
     done = shop.administrator.attempt(shop.install_command("b"))
     output = done.stdout + done.stderr
-    require(done.returncode, f"install succeeded although the API server can't start:\n{output}")
+    require(done.returncode == NOT_STARTED_STATUS, f"install exited with {done.returncode}:\n{output}")
     require(UNITS["api"] in output, f"install does not name the service that failed:\n{output}")
 
     shop.file.settings = working
