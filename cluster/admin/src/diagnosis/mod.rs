@@ -19,6 +19,7 @@ pub mod findings;
 pub mod load;
 pub mod metrics;
 pub mod monitor;
+pub mod reach;
 pub mod stalled_archives;
 pub mod starting;
 pub mod target;
