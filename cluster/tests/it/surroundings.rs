@@ -121,7 +121,7 @@ fn services_that_fail_at_once_still_say_why() {
 }
 
 #[tokio::test]
-async fn api_server_whose_folder_is_deleted_exits_so_that_it_is_restarted() {
+async fn api_server_whose_folder_is_deleted_rebuilds_its_index_and_is_ready() {
     let cluster = Playground::start("--nodes 1 --shards 1 --apis 0 --without-tls");
     fs::write(cluster.dir.join("token.key"), "1a".repeat(32)).unwrap();
     fs::write(cluster.dir.join("ticket.key"), "2b".repeat(32)).unwrap();
@@ -131,18 +131,14 @@ async fn api_server_whose_folder_is_deleted_exits_so_that_it_is_restarted() {
          --stop-delay 0 --data api",
         cluster.addr(1)
     );
-    let start = async || {
-        let mut api = Process::start(
-            Command::new(beside("rowlock-api")).args(flags.split(' ')).current_dir(&cluster.dir),
-        );
-        tokio::time::timeout(PATIENCE, api.until(async |_| is_ready(port).await)).await.unwrap();
-        api
-    };
+    let mut api = Process::start(
+        Command::new(beside("rowlock-api")).args(flags.split(' ')).current_dir(&cluster.dir),
+    );
+    tokio::time::timeout(PATIENCE, api.until(async |_| is_ready(port).await)).await.unwrap();
 
-    let api = start().await;
     fs::rename(cluster.dir.join("api"), cluster.dir.join("deleted")).unwrap();
     cluster.json(SELL_OUT);
 
-    api.finish_by(Deadline::default()).await.exits(1).notes("the search index is lost");
-    start().await;
+    let index = cluster.dir.join("api/search/meta.json");
+    api.until(async |_| index.exists() && is_ready(port).await).await;
 }

@@ -96,7 +96,7 @@ fn folder_of_release_0_2_0_keeps_its_pictures_and_node_ids() {
     host.write("shop/machines/c/install", &script);
     host.run("rm -r shop/inventory.json shop/prometheus").exits(0);
 
-    host.write_cluster_file(&example().replace("http://", "http://other."));
+    host.write_cluster_file(&example().replace("http://127.0.0.1", "http://localhost"));
     host.run(INIT).exits(1).notes("--pictures-moved");
 
     host.write_cluster_file(&example().replace("\"s3://backups/shop\"", "'s3://new/shop'"));
