@@ -226,6 +226,7 @@ fn update(
         );
     }
 
+    let _lock = folder::lock(dir)?;
     let mut setup = Setup::open(file, dir, system_resolver, reporter)?;
 
     // Release 0.2.0 followed a changed `api.pictures`, so that needs no flag here.
