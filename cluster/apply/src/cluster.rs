@@ -198,7 +198,8 @@ impl Shard {
 
         let leaders = answers.values().filter_map(|answer| Leadership::of(id, answer));
         let Some(leader) = leaders.max_by_key(|it| it.replica.term) else {
-            let replicas = map.shards.iter().filter(|it| it.shard == id).flat_map(|it| &it.replicas);
+            let replicas =
+                map.shards.iter().filter(|it| it.shard == id).flat_map(|it| &it.replicas);
             shard.voters = replicas.map(|it| it.node).collect();
             return shard;
         };
@@ -218,7 +219,8 @@ impl Shard {
     ) {
         let node = member.node;
         let mut replicas = status.into_iter().flat_map(|it| &it.replicas);
-        let own = replicas.find(|it| it.shard == leader.replica.shard && it.replica == member.replica);
+        let own =
+            replicas.find(|it| it.shard == leader.replica.shard && it.replica == member.replica);
 
         let applied = own.map_or(0, |it| it.applied_index);
         let unapplied = leader.replica.applied_index.saturating_sub(applied);
@@ -234,7 +236,8 @@ impl Shard {
         let takes_part = status.is_some_and(|it| it.suspension.is_none() && it.clock_checked)
             && own.is_some_and(|it| matches!(it.role.as_str(), "leader" | "follower"))
             && (node == leader.look.node || leader.look.reached.contains(&node));
-        if takes_part && member.missing <= MISSING_ENTRIES_MAX && unapplied <= UNAPPLIED_ENTRIES_MAX {
+        if takes_part && member.missing <= MISSING_ENTRIES_MAX && unapplied <= UNAPPLIED_ENTRIES_MAX
+        {
             self.caught_up.insert(node);
         }
     }

@@ -68,7 +68,8 @@ pub async fn apply(args: &Args, context: &Context) -> anyhow::Result<Applied> {
 
     if !args.no_store_check {
         let checked = Box::pin(stores::check(&workspace)).await;
-        plan.warnings.extend(checked.map_err(|it| anyhow!("{}\nNothing was changed.", causes(&it)))?);
+        plan.warnings
+            .extend(checked.map_err(|it| anyhow!("{}\nNothing was changed.", causes(&it)))?);
     }
     add_warnings(&workspace, &mut plan)?;
 
@@ -84,13 +85,15 @@ pub async fn apply(args: &Args, context: &Context) -> anyhow::Result<Applied> {
 
     if !args.dry_run {
         let monitoring = read_monitoring(&workspace.dir);
-        applied.steps = shown(&Box::pin(reconcile::carry_out(&mut workspace, plan, args.yes)).await?);
+        applied.steps =
+            shown(&Box::pin(reconcile::carry_out(&mut workspace, plan, args.yes)).await?);
         applied.advice = advice(&workspace, &applied.differences, &monitoring);
     }
 
     applied.summary = summary(&workspace, &applied)?;
     if !args.dry_run && Box::pin(can_finalise(&workspace)).await {
-        let flag = workspace.context.named.as_deref().map(|it| format!(" --context {}", quoted(it)));
+        let flag =
+            workspace.context.named.as_deref().map(|it| format!(" --context {}", quoted(it)));
         applied.summary += &format!(
             " Once you trust this release, run: rowctl upgrade finalize{}",
             flag.unwrap_or_default()
@@ -107,13 +110,19 @@ fn add_warnings(workspace: &Workspace, plan: &mut Plan) -> anyhow::Result<()> {
 
     for site in &workspace.sites {
         let id = workspace.members.ids.get(&site.name).copied();
-        if let Some(given) = site.node.filter(|_| id.is_some() && id != site.node && id == site.recorded_node) {
-            plan.warnings.push(format!("node {given} was replaced: remove `node` from machine {}", site.name));
+        if let Some(given) =
+            site.node.filter(|_| id.is_some() && id != site.node && id == site.recorded_node)
+        {
+            plan.warnings.push(format!(
+                "node {given} was replaced: remove `node` from machine {}",
+                site.name
+            ));
         }
     }
 
     if workspace.facts.pending.rotation.is_some() {
-        plan.warnings.push("a rotation of keys is not finished: repeat `rowctl keys rotate`".to_owned());
+        plan.warnings
+            .push("a rotation of keys is not finished: repeat `rowctl keys rotate`".to_owned());
     }
     Ok(())
 }
@@ -121,29 +130,42 @@ fn add_warnings(workspace: &Workspace, plan: &mut Plan) -> anyhow::Result<()> {
 /// Returns the alert rules and the targets of Prometheus.
 fn read_monitoring(dir: &Path) -> BTreeMap<String, String> {
     let folder = dir.join("prometheus");
-    let targets = fs::read_dir(folder.join("targets")).into_iter().flatten().flatten().map(|it| it.path());
+    let targets =
+        fs::read_dir(folder.join("targets")).into_iter().flatten().flatten().map(|it| it.path());
 
     let paths = targets.chain([folder.join("alerts.yml")]);
-    paths.filter_map(|path| Some((path.display().to_string(), fs::read_to_string(&path).ok()?))).collect()
+    paths
+        .filter_map(|path| Some((path.display().to_string(), fs::read_to_string(&path).ok()?)))
+        .collect()
 }
 
-fn advice(workspace: &Workspace, differences: &[Difference], old_monitoring: &BTreeMap<String, String>) -> Vec<String> {
+fn advice(
+    workspace: &Workspace,
+    differences: &[Difference],
+    old_monitoring: &BTreeMap<String, String>,
+) -> Vec<String> {
     let mut advice = Vec::new();
-    if differences.iter().any(|it| it.file == "node.conf" && it.setting.as_deref() == Some("zone")) {
-        advice.push("To spread the replicas over the new zones, run `rowctl cluster rebalance`.".to_owned());
+    if differences.iter().any(|it| it.file == "node.conf" && it.setting.as_deref() == Some("zone"))
+    {
+        advice.push(
+            "To spread the replicas over the new zones, run `rowctl cluster rebalance`.".to_owned(),
+        );
     }
 
     let urls = |inventory: &Inventory| -> Vec<String> {
         inventory.machines.iter().filter_map(|it| Some(it.api.as_ref()?.url.clone())).collect()
     };
     let new_urls = workspace.rendered.as_ref().map(|it| urls(&it.inventory)).unwrap_or_default();
-    if !new_urls.is_empty() && workspace.old_inventory.as_ref().is_some_and(|it| urls(it) != new_urls) {
+    if !new_urls.is_empty()
+        && workspace.old_inventory.as_ref().is_some_and(|it| urls(it) != new_urls)
+    {
         advice.push(format!("Point your proxy at these API servers: {}", new_urls.join(" ")));
     }
 
     if read_monitoring(&workspace.dir) != *old_monitoring {
         let folder = workspace.dir.join("prometheus");
-        advice.push(format!("Copy {} to your Prometheus again.", quoted(&folder.to_string_lossy())));
+        advice
+            .push(format!("Copy {} to your Prometheus again.", quoted(&folder.to_string_lossy())));
     }
     advice
 }
@@ -175,7 +197,11 @@ async fn can_finalise(workspace: &Workspace) -> bool {
         match Box::pin(Survey::take(&endpoints)).await.map(|it| it.stage) {
             Ok(Stage::Finalized) => return false,
             Ok(Stage::Ready | Stage::Finalizing) => return true,
-            Ok(Stage::Upgrading | Stage::Unknown) | Err(_) if began.elapsed() > UPGRADE_WAIT_MAX => return true,
+            Ok(Stage::Upgrading | Stage::Unknown) | Err(_)
+                if began.elapsed() > UPGRADE_WAIT_MAX =>
+            {
+                return true;
+            }
             Ok(Stage::Upgrading | Stage::Unknown) | Err(_) => sleep(PAUSE).await,
         }
     }

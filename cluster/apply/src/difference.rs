@@ -39,7 +39,9 @@ pub fn between(machine: &str, file: &str, old: Option<&str>, new: Option<&str>) 
         old: None,
         new: None,
     };
-    let (Some(old), Some(new)) = (old.and_then(|it| settings(file, it)), new.and_then(|it| settings(file, it))) else {
+    let (Some(old), Some(new)) =
+        (old.and_then(|it| settings(file, it)), new.and_then(|it| settings(file, it)))
+    else {
         return vec![whole];
     };
 
@@ -75,7 +77,9 @@ fn settings(file: &str, text: &str) -> Option<BTreeMap<String, String>> {
         "node.conf" => Some(node_flags(text)),
         "api.toml" => {
             let table: toml::Table = text.parse().ok()?;
-            let plain = |value: toml::Value| value.as_str().map_or_else(|| value.to_string(), str::to_owned);
+            let plain = |value: toml::Value| {
+                value.as_str().map_or_else(|| value.to_string(), str::to_owned)
+            };
             Some(table.into_iter().map(|(name, value)| (name, plain(value))).collect())
         }
         _ => None,
@@ -91,8 +95,14 @@ fn node_flags(text: &str) -> BTreeMap<String, String> {
 
 fn shown(file: &str, name: &str, value: &str) -> String {
     let is_public = match file {
-        "api.env" | "backup.conf" => name.starts_with("ROWLOCK_") || PUBLIC_VARIABLES.contains(&name),
-        _ => name.ends_with("-file") || name.ends_with("-key") || !SECRET_WORDS.iter().any(|it| name.contains(it)),
+        "api.env" | "backup.conf" => {
+            name.starts_with("ROWLOCK_") || PUBLIC_VARIABLES.contains(&name)
+        }
+        _ => {
+            name.ends_with("-file")
+                || name.ends_with("-key")
+                || !SECRET_WORDS.iter().any(|it| name.contains(it))
+        }
     };
     if is_public { printable(&without_credentials(value)) } else { HIDDEN.to_owned() }
 }

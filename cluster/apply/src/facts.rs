@@ -71,7 +71,10 @@ pub struct Machine {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Failure {
     Unreachable(String),
-    HostKey { destination: String, has_changed: bool },
+    HostKey {
+        destination: String,
+        has_changed: bool,
+    },
     NoRoot(String),
     /// It has left, and a machine of the file has its host and its directories.
     Succeeded,
@@ -144,9 +147,11 @@ impl Facts {
     /// is gone already.
     pub fn replacement(&self, machine: &str) -> Option<&Replacement> {
         let replacement = self.pending.replacements.get(machine)?;
-        let has_left = |node: u64| self.cluster.as_ref().is_some_and(|it| !it.nodes.contains_key(&node));
+        let has_left =
+            |node: u64| self.cluster.as_ref().is_some_and(|it| !it.nodes.contains_key(&node));
 
-        let goes_on = self.request.replacements.contains(machine) || replacement.node.is_none_or(has_left);
+        let goes_on =
+            self.request.replacements.contains(machine) || replacement.node.is_none_or(has_left);
         goes_on.then_some(replacement)
     }
 

@@ -9,7 +9,8 @@ pub(crate) fn pass(point: &str) {
     let passed = std::fs::read_to_string(&path).unwrap_or_default();
 
     if !passed.lines().any(|line| line == point) {
-        std::fs::write(&path, format!("{passed}{point}\n")).expect("the test's file can be written");
+        std::fs::write(&path, format!("{passed}{point}\n"))
+            .expect("the test's file can be written");
         std::process::exit(137);
     }
 }

@@ -72,7 +72,8 @@ impl PackageFile {
         };
         let (version, architecture) = (field("Version"), field("Architecture"));
 
-        let Some(release) = Release::parse(&version).filter(|_| field("Package") == "rowlock") else {
+        let Some(release) = Release::parse(&version).filter(|_| field("Package") == "rowlock")
+        else {
             usage!("{name} is not a package of Rowlock");
         };
         // The units and the settings come from this program.
@@ -94,7 +95,8 @@ fn dpkg_deb(action: &str, path: &Path, stdout: Stdio) -> anyhow::Result<String> 
     let mut command = Command::new("dpkg-deb");
     command.arg(action).arg(std::path::absolute(path)?).stdout(stdout);
 
-    let output = command.output().context("run dpkg-deb, which --package needs on this computer")?;
+    let output =
+        command.output().context("run dpkg-deb, which --package needs on this computer")?;
     if !output.status.success() {
         usage!("{} is damaged, or no Debian package", path.display());
     }

@@ -38,7 +38,9 @@ pub(crate) async fn first_plan(workspace: &mut Workspace, is_dry: bool) -> anyho
     };
     workspace.reporter().note(&step.to_string());
     Box::pin(steps::take(workspace, &step)).await?;
-    bail!("{error}\nThe machines that answer have the list of revoked certificates. Nothing else was changed.")
+    bail!(
+        "{error}\nThe machines that answer have the list of revoked certificates. Nothing else was changed."
+    )
 }
 
 /// Completes a renewal or a revocation that was interrupted, so that no machine gets half of it.
@@ -71,7 +73,11 @@ pub(crate) async fn spread(workspace: &mut Workspace, yes: bool) -> anyhow::Resu
 }
 
 /// Shows the differences, and takes steps until none is left. Returns those that it took.
-pub(crate) async fn carry_out(workspace: &mut Workspace, plan: Plan, yes: bool) -> anyhow::Result<Vec<Step>> {
+pub(crate) async fn carry_out(
+    workspace: &mut Workspace,
+    plan: Plan,
+    yes: bool,
+) -> anyhow::Result<Vec<Step>> {
     let reporter = workspace.reporter();
     for line in difference::lines(&workspace.differences) {
         reporter.note(&line);
@@ -81,14 +87,18 @@ pub(crate) async fn carry_out(workspace: &mut Workspace, plan: Plan, yes: bool) 
     }
 
     let mut agreed = BTreeSet::new();
-    confirm(reporter, &plan, &mut agreed, yes).map_err(|it| anyhow!("{it}. Nothing was changed"))?;
+    confirm(reporter, &plan, &mut agreed, yes)
+        .map_err(|it| anyhow!("{it}. Nothing was changed"))?;
 
     let mut taken = Vec::new();
     let Err(error) = Box::pin(take_all(workspace, plan, agreed, yes, &mut taken)).await else {
         return Ok(taken);
     };
     Box::pin(steps::undo_drains(workspace)).await;
-    bail!("{}\nThe change is not complete. Correct the cause, and repeat this command.", causes(&error))
+    bail!(
+        "{}\nThe change is not complete. Correct the cause, and repeat this command.",
+        causes(&error)
+    )
 }
 
 async fn take_all(
@@ -118,7 +128,8 @@ async fn take_all(
 
 /// Fails if a step is needed again because it has not worked. No service is stopped or started a second time.
 async fn check_progress(workspace: &Workspace, step: &Step, taken: &[Step]) -> anyhow::Result<()> {
-    let earlier = |kind: &str| taken.iter().any(|it| it.kind() == kind && it.subject() == step.subject());
+    let earlier =
+        |kind: &str| taken.iter().any(|it| it.kind() == kind && it.subject() == step.subject());
 
     if let Step::Start { machine, service } = step
         && (earlier("start") || earlier("restart"))
@@ -135,7 +146,12 @@ async fn check_progress(workspace: &Workspace, step: &Step, taken: &[Step]) -> a
 }
 
 /// Asks the questions of a plan that were not answered yet.
-fn confirm(reporter: Reporter, plan: &Plan, agreed: &mut BTreeSet<Question>, yes: bool) -> anyhow::Result<()> {
+fn confirm(
+    reporter: Reporter,
+    plan: &Plan,
+    agreed: &mut BTreeSet<Question>,
+    yes: bool,
+) -> anyhow::Result<()> {
     let new: Vec<Question> = plan.questions.difference(agreed).cloned().collect();
     if new.is_empty() || yes {
         return Ok(());

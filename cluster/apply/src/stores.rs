@@ -21,7 +21,9 @@ type Variables = BTreeMap<String, String>;
 /// Fails if a store refuses. Returns warnings about those that give no answer.
 pub(crate) async fn check(workspace: &Workspace) -> anyhow::Result<Vec<String>> {
     let rendered = workspace.rendered()?;
-    if !workspace.differences.iter().any(concerns_store) && workspace.facts.pending.old_locations.is_empty() {
+    if !workspace.differences.iter().any(concerns_store)
+        && workspace.facts.pending.old_locations.is_empty()
+    {
         return Ok(Vec::new());
     }
 
@@ -48,7 +50,9 @@ pub(crate) async fn check(workspace: &Workspace) -> anyhow::Result<Vec<String>> 
                 causes(&error)
             ),
             Ok(Err(_)) | Err(_) => {
-                warnings.push(format!("{url} does not answer this computer, so it is untried for {user}"));
+                warnings.push(format!(
+                    "{url} does not answer this computer, so it is untried for {user}"
+                ));
             }
         }
     }
@@ -56,7 +60,9 @@ pub(crate) async fn check(workspace: &Workspace) -> anyhow::Result<Vec<String>> 
 }
 
 fn concerns_store(difference: &Difference) -> bool {
-    let is_of_store = |name: &str| name.starts_with("AWS_") || ["pictures", "ROWLOCK_BACKUP_LOCATION"].contains(&name);
+    let is_of_store = |name: &str| {
+        name.starts_with("AWS_") || ["pictures", "ROWLOCK_BACKUP_LOCATION"].contains(&name)
+    };
     difference.setting.as_deref().is_some_and(is_of_store)
 }
 

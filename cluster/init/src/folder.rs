@@ -35,7 +35,9 @@ pub fn lock(dir: &Path) -> anyhow::Result<File> {
             "another rowctl is changing {}. Nothing was changed. Repeat this command when that one has ended",
             dir.display()
         ),
-        Err(TryLockError::Error(error)) => Err(error).with_context(|| format!("lock {}", dir.display())),
+        Err(TryLockError::Error(error)) => {
+            Err(error).with_context(|| format!("lock {}", dir.display()))
+        }
     }
 }
 
@@ -127,7 +129,10 @@ impl Rendered {
         let has_machine = |name: &str, files: &MachineFiles| {
             let folder = of_machine(dir, name);
             files.config.iter().all(|(name, text)| has(folder.join("config").join(name), text))
-                && files.units.iter().all(|(name, text)| has(folder.join("systemd").join(name), text))
+                && files
+                    .units
+                    .iter()
+                    .all(|(name, text)| has(folder.join("systemd").join(name), text))
                 && has(folder.join(INSTALL), &files.install_script)
                 && has(folder.join(History::FILE), &history.text())
         };

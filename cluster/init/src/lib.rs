@@ -63,6 +63,8 @@ mod variables;
 
 pub use self::command::{Args, Written, WrittenMachine, init};
 pub use self::file::{ClusterFile, Isolation, Service};
+pub use self::folder::lock;
+pub use self::history::History;
 pub use self::plan::{Resolver, system_resolver};
 pub use self::record::cluster_file_of;
 pub use self::render::{MachineFiles, Rendered};
@@ -70,7 +72,5 @@ pub use self::setup::Setup;
 pub use self::sites::Site;
 pub use self::startup::Startup;
 pub use self::variables::from_text as read_variables;
-pub use self::folder::lock;
-pub use self::history::History;
 
 pub const EXAMPLE: &str = include_str!("example.toml");

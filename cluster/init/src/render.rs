@@ -126,7 +126,8 @@ fn machine_files(
 
     for &service in &settings.machine.runs {
         let identity = certificates::identity_of(&record.cluster, settings.machine, service)?;
-        let (mut own, unit) = (service_files(settings, service, record, keys)?, settings.unit(service));
+        let (mut own, unit) =
+            (service_files(settings, service, record, keys)?, settings.unit(service));
         files.startups.insert(service, Startup::add_to(&mut own, service, &unit, &identity));
 
         files.config.extend(own);

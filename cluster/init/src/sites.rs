@@ -144,7 +144,8 @@ impl Setup {
 
     fn listed_site(&self, machine: &Machine) -> Site {
         let mut site = self.bare_site(&machine.name, machine.shares_host);
-        let old_address = self.record.machines.get(&machine.name).and_then(|it| it.address.as_ref());
+        let old_address =
+            self.record.machines.get(&machine.name).and_then(|it| it.address.as_ref());
 
         site.address = Some(machine.bare_address().to_owned());
         site.ssh.clone_from(&machine.ssh);
@@ -171,7 +172,8 @@ impl Setup {
         };
 
         site.address = address.map(str::to_owned);
-        site.ssh = known.ssh.clone().or_else(|| address.filter(|it| !is_loopback(it)).map(default_ssh));
+        site.ssh =
+            known.ssh.clone().or_else(|| address.filter(|it| !is_loopback(it)).map(default_ssh));
         site
     }
 }

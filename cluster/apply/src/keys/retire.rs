@@ -62,7 +62,8 @@ pub async fn retire(context: &Context, ids: &[String], yes: bool) -> anyhow::Res
     Box::pin(await_servers(&workspace, &own)).await?;
 
     let keys = Box::pin(recorded::list(context)).await?;
-    let left: Vec<String> = keys.keys.iter().map(|it| it.id.clone()).filter(|it| ids.contains(it)).collect();
+    let left: Vec<String> =
+        keys.keys.iter().map(|it| it.id.clone()).filter(|it| ids.contains(it)).collect();
     match left.is_empty() {
         true => Ok(keys),
         false => Box::pin(recorded::retire(context, &left, yes)).await,
@@ -75,18 +76,30 @@ fn find(dir: &Path, ids: &[String]) -> Vec<OwnKey> {
         let keys = key_files::read(dir, kind).unwrap_or_default();
         for id in ids.iter().filter(|id| id.chars().all(|it| it.is_ascii_hexdigit())) {
             let position = keys.iter().position(|key| key_files::id(key).as_ref() == Some(id));
-            let aside = fs::read_to_string(aside_file(dir, kind, id)).ok().map(|it| it.trim().to_owned());
+            let aside =
+                fs::read_to_string(aside_file(dir, kind, id)).ok().map(|it| it.trim().to_owned());
 
             let is_set_aside = aside.is_some();
             if let Some(secret) = position.map(|it| keys[it].clone()).or(aside) {
-                found.push(OwnKey { kind, id: id.clone(), secret, is_signing: position == Some(0), is_set_aside });
+                found.push(OwnKey {
+                    kind,
+                    id: id.clone(),
+                    secret,
+                    is_signing: position == Some(0),
+                    is_set_aside,
+                });
             }
         }
     }
     found
 }
 
-fn check(workspace: &Workspace, own: &[OwnKey], ids: &[String], recorded: &Keys) -> anyhow::Result<()> {
+fn check(
+    workspace: &Workspace,
+    own: &[OwnKey],
+    ids: &[String],
+    recorded: &Keys,
+) -> anyhow::Result<()> {
     ensure!(
         workspace.facts.pending.rotation.is_none(),
         "a rotation is not finished, so servers may still sign with an earlier key: first repeat `rowctl keys rotate`"
@@ -95,7 +108,9 @@ fn check(workspace: &Workspace, own: &[OwnKey], ids: &[String], recorded: &Keys)
         bail!("key {id} signs: first run `rowctl keys rotate {kind}`");
     }
 
-    let is_known = |id: &String| own.iter().any(|it| it.id == *id) || recorded.keys.iter().any(|it| it.id == *id);
+    let is_known = |id: &String| {
+        own.iter().any(|it| it.id == *id) || recorded.keys.iter().any(|it| it.id == *id)
+    };
     match ids.iter().find(|id| !is_known(id)) {
         Some(id) => bail!("the cluster has no key {id:?}: `rowctl keys list` shows the ids"),
         None => Ok(()),
@@ -105,7 +120,9 @@ fn check(workspace: &Workspace, own: &[OwnKey], ids: &[String], recorded: &Keys)
 fn consequence(key: &OwnKey) -> String {
     let loss = match key.kind {
         Kind::Token => "guests' order links and access tokens that it has signed stop working",
-        Kind::Ticket => "doors refuse the codes that it has signed, so their holders must download them again",
+        Kind::Ticket => {
+            "doors refuse the codes that it has signed, so their holders must download them again"
+        }
         Kind::Webhook => "receivers refuse all webhooks until their organisers get a new secret",
     };
     format!("Without the {} key {}, {loss}.", key.kind, key.id)
@@ -135,7 +152,9 @@ async fn await_servers(workspace: &Workspace, own: &[OwnKey]) -> anyhow::Result<
     loop {
         let why = match read_key_record(workspace).await {
             Ok(record) => {
-                let Some(key) = own.iter().find(|it| record.is_configured(it.kind, &it.id)) else { return Ok(()) };
+                let Some(key) = own.iter().find(|it| record.is_configured(it.kind, &it.id)) else {
+                    return Ok(());
+                };
                 format!("an API server still has the key {}", key.id)
             }
             Err(error) => causes(&error),

@@ -99,7 +99,11 @@ pub async fn rotate(context: &Context, kinds: &[KeyKind], yes: bool) -> anyhow::
 }
 
 /// Adds a new key for each of these kinds that an unfinished rotation lacks.
-fn complete(earlier: Option<Rotation>, kinds: &[KeyKind], workspace: &Workspace) -> anyhow::Result<Rotation> {
+fn complete(
+    earlier: Option<Rotation>,
+    kinds: &[KeyKind],
+    workspace: &Workspace,
+) -> anyhow::Result<Rotation> {
     let default = [KeyKind::Token, KeyKind::Ticket, KeyKind::Webhook];
     let kinds = if kinds.is_empty() && earlier.is_none() { &default[..] } else { kinds };
     let runs = |service: Service| workspace.sites.iter().any(|it| it.runs.contains(&service));
@@ -107,7 +111,9 @@ fn complete(earlier: Option<Rotation>, kinds: &[KeyKind], workspace: &Workspace)
     let mut rotation = earlier.unwrap_or_default();
     for kind in kinds.iter().map(|it| it.of_api()) {
         match kind {
-            Some(_) if !runs(Service::Api) => usage!("the cluster file has no API server, so no such key is in use"),
+            Some(_) if !runs(Service::Api) => {
+                usage!("the cluster file has no API server, so no such key is in use")
+            }
             Some(kind) => {
                 rotation.api_keys.entry(kind).or_insert_with(key_files::generate);
             }
@@ -116,7 +122,9 @@ fn complete(earlier: Option<Rotation>, kinds: &[KeyKind], workspace: &Workspace)
                 "the cluster file names the keys of the backups: change `backup.recipients`, and run `rowctl cluster \
                  apply`"
             ),
-            None if rotation.backup_key.is_none() => rotation.backup_key = Some(new_backup_key(&workspace.dir)?),
+            None if rotation.backup_key.is_none() => {
+                rotation.backup_key = Some(new_backup_key(&workspace.dir)?)
+            }
             None => {}
         }
     }
@@ -191,7 +199,8 @@ async fn await_safety(workspace: &Workspace, rotation: &Rotation, yes: bool) -> 
     Box::pin(steps::await_backup(workspace)).await?;
 
     if ids.contains_key(&Kind::Ticket) {
-        let question = "Sign with it now? If doors are open, answer no, and repeat this command later.";
+        let question =
+            "Sign with it now? If doors are open, answer no, and repeat this command later.";
         reporter.confirm(DOORS, question, yes)?;
     }
     Ok(())
@@ -210,14 +219,17 @@ async fn lacking_servers(workspace: &Workspace, ids: &BTreeMap<Kind, String>) ->
 
     let has_keys = |server: &v1::ApiServer| {
         let setup = record.setups.iter().find(|it| it.id == server.setup);
-        setup.is_some_and(|it| ids.iter().all(|(kind, id)| it.keys_of(*kind).iter().any(|key| key.id() == *id)))
+        setup.is_some_and(|it| {
+            ids.iter().all(|(kind, id)| it.keys_of(*kind).iter().any(|key| key.id() == *id))
+        })
     };
     if let Some(server) = servers.iter().find(|it| !has_keys(it)) {
         return Some(format!("the API server {} lacks a new key", printable(&server.name)));
     }
 
     let expected = workspace.sites.iter().filter(|it| it.runs.contains(&Service::Api)).count();
-    (servers.len() < expected).then(|| format!("the nodes hear from {} of {expected} API servers", servers.len()))
+    (servers.len() < expected)
+        .then(|| format!("the nodes hear from {} of {expected} API servers", servers.len()))
 }
 
 fn promote(dir: &Path, rotation: &Rotation) -> anyhow::Result<()> {
@@ -241,7 +253,9 @@ fn describe(dir: &Path, rotation: &Rotation) -> anyhow::Result<Rotated> {
         rotated.advice.push(format!("The {DOORS}."));
     }
     if !rotation.api_keys.is_empty() {
-        rotated.advice.push("The earlier keys stay accepted until `rowctl keys retire ID`.".to_owned());
+        rotated
+            .advice
+            .push("The earlier keys stay accepted until `rowctl keys retire ID`.".to_owned());
     }
 
     if let Some((_, public)) = &rotation.backup_key {

@@ -54,22 +54,26 @@ pub(super) fn note(workspace: &mut Workspace) -> anyhow::Result<()> {
     let Workspace { rendered, facts, members, .. } = workspace;
     let rendered = rendered.as_ref().context("no files were rendered")?;
     let renews_all = facts.request.renews_certificates;
-    let mut found = Certificates { unused: of_former_nodes(&valid, facts, members), ..Certificates::default() };
+    let mut found =
+        Certificates { unused: of_former_nodes(&valid, facts, members), ..Certificates::default() };
 
     let mut flags = Vec::new();
     for machine in &facts.machines {
-        let wanted = rendered.machines.get(&machine.name).map_or(&[][..], |it| it.identities.as_slice());
+        let wanted =
+            rendered.machines.get(&machine.name).map_or(&[][..], |it| it.identities.as_slice());
         let ending = wanted.iter().filter(|it| valid.is_to_renew(it, renews_all));
         let ending: Vec<Identity> = ending.cloned().collect();
 
-        let mut unused = machine::Machine { name: machine.name.clone(), node: None }.identities(&valid.authority)?;
+        let mut unused = machine::Machine { name: machine.name.clone(), node: None }
+            .identities(&valid.authority)?;
         unused.retain(|it| !wanted.contains(it) && !valid.of(it).is_empty());
 
         let replacement = facts.replacement(&machine.name);
         let is_superseded = |it: &&Identity| {
             // Until it has new keys, a successor has the current certificate of its predecessor.
             let own = replacement.map(|it| usize::from(it.has_new_keys));
-            valid.allows_too_much(it) || (it.role() != Role::Node && own.is_some_and(|own| valid.of(it).len() > own))
+            valid.allows_too_much(it)
+                || (it.role() != Role::Node && own.is_some_and(|own| valid.of(it).len() > own))
         };
         found.superseded.extend(wanted.iter().filter(is_superseded).cloned());
 
@@ -100,8 +104,10 @@ fn of_former_nodes(valid: &Valid, facts: &Facts, members: &Members) -> Vec<Ident
 
     let mut former = Vec::new();
     for identity in valid.listed.iter().filter_map(|it| it.certificate.identity.as_ref().ok()) {
-        let is_own_node = identity.role() == Role::Node && identity.cluster() == valid.authority.cluster();
-        if is_own_node && identity.name().parse().is_ok_and(is_former) && !former.contains(identity) {
+        let is_own_node =
+            identity.role() == Role::Node && identity.cluster() == valid.authority.cluster();
+        if is_own_node && identity.name().parse().is_ok_and(is_former) && !former.contains(identity)
+        {
             former.push(identity.clone());
         }
     }

@@ -19,18 +19,23 @@ pub(super) fn note_replacements(workspace: &mut Workspace) {
     let Workspace { facts, setup, old_inventory, .. } = workspace;
 
     let mut new = Vec::new();
-    for machine in facts.machines.iter().filter(|it| facts.request.replacements.contains(&it.name)) {
+    for machine in facts.machines.iter().filter(|it| facts.request.replacements.contains(&it.name))
+    {
         let node = machine.node.filter(|_| machine.runs_node());
         let is_new = match facts.pending.replacements.get(&machine.name) {
             None => true,
             Some(earlier) => earlier.node != node && has_lost_data(facts, machine),
         };
-        new.extend(is_new.then(|| (machine.name.clone(), Replacement { node, has_new_keys: false })));
+        new.extend(
+            is_new.then(|| (machine.name.clone(), Replacement { node, has_new_keys: false })),
+        );
     }
     facts.pending.replacements.extend(new);
 
     for machine in facts.machines.iter().filter(|it| !it.has_left()) {
-        let old = old_inventory.as_ref().map(|all| all.machines.iter().find(|it| it.name == machine.name));
+        let old = old_inventory
+            .as_ref()
+            .map(|all| all.machines.iter().find(|it| it.name == machine.name));
         let gains_api = old.is_some_and(|old| old.is_none_or(|it| it.api.is_none()));
         let gains_backup = old.is_some_and(|old| old.is_none_or(|it| it.backup.is_none()));
 
@@ -44,29 +49,37 @@ pub(super) fn note_replacements(workspace: &mut Workspace) {
 
 /// Returns true if the successor of an unfinished replacement was lost too.
 fn has_lost_data(facts: &Facts, machine: &Machine) -> bool {
-    let (Some(cluster), Some(node), Ok(found)) = (&facts.cluster, machine.node, &machine.found) else {
+    let (Some(cluster), Some(node), Ok(found)) = (&facts.cluster, machine.node, &machine.found)
+    else {
         return false;
     };
-    cluster.has_replicas(node) && (found.data != Some(node) || cluster.state_of(node) == NodeState::Wiped)
+    cluster.has_replicas(node)
+        && (found.data != Some(node) || cluster.state_of(node) == NodeState::Wiped)
 }
 
 /// Notes that the backups get another place or key, while the machines still show the old ones.
 pub(super) fn note_backups(workspace: &mut Workspace, reports: &Reports) -> anyhow::Result<()> {
-    let Workspace { rendered: Some(rendered), facts, old_inventory, differences, .. } = workspace else {
+    let Workspace { rendered: Some(rendered), facts, old_inventory, differences, .. } = workspace
+    else {
         return Ok(());
     };
-    let Some(files) = rendered.machines.values().find(|it| it.startups.contains_key(&Service::Backup)) else {
+    let Some(files) =
+        rendered.machines.values().find(|it| it.startups.contains_key(&Service::Backup))
+    else {
         return Ok(());
     };
     let wanted = name_of(Path::new(&rendered.inventory.backup.location))?;
 
     // The machine with the old service may be lost. Once the folder is written, the pending work has this location.
     let recorded = old_inventory.as_ref().filter(|_| !facts.is_folder_current);
-    let mut locations: Vec<String> = recorded.map(|it| it.backup.location.clone()).into_iter().collect();
+    let mut locations: Vec<String> =
+        recorded.map(|it| it.backup.location.clone()).into_iter().collect();
     let mut has_new_key = false;
 
     let all = facts.machines.iter().filter_map(Machine::with_found);
-    for (machine, _) in all.filter(|(_, it)| !matches!(it.installation, Installation::OtherCluster(_))) {
+    for (machine, _) in
+        all.filter(|(_, it)| !matches!(it.installation, Installation::OtherCluster(_)))
+    {
         let Some(Ok(report)) = reports.get(&machine.name) else { continue };
         let state = report.unit(Service::Backup);
         if !state.is_ours() {
@@ -74,15 +87,18 @@ pub(super) fn note_backups(workspace: &mut Workspace, reports: &Reports) -> anyh
         }
 
         locations.extend(state.value(LOCATION).map(str::to_owned));
-        locations.extend(report.file("backup.conf").and_then(|it| read_variables(it).remove(LOCATION)));
+        locations
+            .extend(report.file("backup.conf").and_then(|it| read_variables(it).remove(LOCATION)));
         let wanted_key = files.config.get(RECIPIENTS).map(String::as_str);
         has_new_key |= report.file(RECIPIENTS).is_some_and(|it| Some(it) != wanted_key);
     }
 
     let has_new_store = differences.iter().any(|it| {
-        it.file == "backup.conf" && it.setting.as_ref().is_some_and(|name| name.starts_with("AWS_ENDPOINT_URL"))
+        it.file == "backup.conf"
+            && it.setting.as_ref().is_some_and(|name| name.starts_with("AWS_ENDPOINT_URL"))
     });
-    let names = locations.iter().filter(|it| !it.is_empty()).filter_map(|it| name_of(Path::new(it)).ok());
+    let names =
+        locations.iter().filter(|it| !it.is_empty()).filter_map(|it| name_of(Path::new(it)).ok());
     let old: Vec<String> = names.filter(|it| *it != wanted).collect();
 
     let pending = &mut facts.pending;
@@ -96,7 +112,9 @@ pub(super) fn note_backups(workspace: &mut Workspace, reports: &Reports) -> anyh
 pub(super) fn drop_obsolete(workspace: &mut Workspace) {
     let Facts { machines, cluster, pending, .. } = &mut workspace.facts;
 
-    pending.starting.retain(|(name, service)| machines.iter().any(|it| it.name == *name && it.runs.contains(service)));
+    pending.starting.retain(|(name, service)| {
+        machines.iter().any(|it| it.name == *name && it.runs.contains(service))
+    });
     if let Some(cluster) = cluster {
         pending.drained.retain(|node| cluster.nodes.contains_key(node));
     }

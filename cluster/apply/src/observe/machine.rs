@@ -55,11 +55,15 @@ pub(super) fn describe(site: &Site, report: &Report, reference: &Reference<'_>) 
 fn installation(site: &Site, report: &Report, reference: &Reference<'_>) -> Installation {
     let other_data = report.data.as_ref().filter(|it| it.cluster != reference.cluster);
     if let Some(data) = other_data.filter(|_| site.runs.contains(&Service::Node)) {
-        return Installation::OtherCluster(format!("the data of cluster {}", printable(&data.cluster)));
+        return Installation::OtherCluster(format!(
+            "the data of cluster {}",
+            printable(&data.cluster)
+        ));
     }
 
     let Some(installed) = report.file("installed").map(str::trim) else {
-        let has_own_ca = report.file(CA).map(first_certificate) == Some(first_certificate(&reference.ca));
+        let has_own_ca =
+            report.file(CA).map(first_certificate) == Some(first_certificate(&reference.ca));
         return match (report.has_keys(), has_own_ca) {
             (false, _) => Installation::None,
             (true, true) => Installation::Unrecorded,
@@ -80,7 +84,12 @@ fn first_certificate(pem: &str) -> &str {
 }
 
 /// Returns the file that shows a newer state than the folder has ever had.
-fn newer_state(site: &Site, report: &Report, mark: Option<&str>, reference: &Reference<'_>) -> Option<String> {
+fn newer_state(
+    site: &Site,
+    report: &Report,
+    mark: Option<&str>,
+    reference: &Reference<'_>,
+) -> Option<String> {
     if let Some(mark) = mark {
         return (!reference.history.contains(mark)).then(|| format!("{}/{MARK}", site.config_dir));
     }
@@ -92,10 +101,16 @@ fn newer_state(site: &Site, report: &Report, mark: Option<&str>, reference: &Ref
 }
 
 /// Completes `found`, and returns the differences that are worth showing.
-pub(super) fn compare(found: &mut Found, site: &Site, report: &Report, files: &MachineFiles) -> Vec<Difference> {
+pub(super) fn compare(
+    found: &mut Found,
+    site: &Site,
+    report: &Report,
+    files: &MachineFiles,
+) -> Vec<Difference> {
     let differs = |name: &str| report.file(name) != files.config.get(name).map(String::as_str);
     let names: Vec<&str> = files.config.keys().map(String::as_str).collect();
-    let leftovers: Vec<&str> = report.installed_sums().into_keys().filter(|it| !names.contains(it)).collect();
+    let leftovers: Vec<&str> =
+        report.installed_sums().into_keys().filter(|it| !names.contains(it)).collect();
 
     let has_wrong_unit = |service: Service| {
         let state = report.unit(service);
@@ -104,7 +119,8 @@ pub(super) fn compare(found: &mut Found, site: &Site, report: &Report, files: &M
             None => state.is_ours(),
         }
     };
-    found.has_other_certificates = names.iter().any(|it| it.starts_with("tls/") && *it != CA && differs(it));
+    found.has_other_certificates =
+        names.iter().any(|it| it.starts_with("tls/") && *it != CA && differs(it));
     found.needs_install = found.installation != Installation::Own
         || !leftovers.is_empty()
         || names.iter().any(|it| differs(it))
@@ -120,21 +136,35 @@ pub(super) fn compare(found: &mut Found, site: &Site, report: &Report, files: &M
     }
     let mut differences = Vec::new();
     // A certificate stands for its key.
-    for name in names.iter().chain(&leftovers).filter(|it| !(it.starts_with("tls/") && it.ends_with(".key"))) {
+    for name in names
+        .iter()
+        .chain(&leftovers)
+        .filter(|it| !(it.starts_with("tls/") && it.ends_with(".key")))
+    {
         let wanted = files.config.get(*name).map(String::as_str);
         differences.extend(difference::between(&site.name, name, report.file(name), wanted));
     }
     for (service, name) in &site.units {
         let (state, wanted) = (report.unit(*service), files.units.get(name).map(String::as_str));
         if wanted.is_some() || state.is_ours() {
-            differences.extend(difference::between(&site.name, name, state.text.as_deref(), wanted));
+            differences.extend(difference::between(
+                &site.name,
+                name,
+                state.text.as_deref(),
+                wanted,
+            ));
         }
     }
     differences
 }
 
 /// Compares what a running process has started with. Returns `None` for a service that the machine is not to run.
-fn restart_reason(service: Service, site: &Site, report: &Report, files: &MachineFiles) -> Option<Reason> {
+fn restart_reason(
+    service: Service,
+    site: &Site,
+    report: &Report,
+    files: &MachineFiles,
+) -> Option<Reason> {
     let (state, startup) = (report.unit(service), files.startups.get(&service)?);
     if state.value("Program").is_some_and(|it| it.ends_with(REPLACED)) {
         return Some(Reason::Program);
@@ -163,8 +193,10 @@ fn restart_reason(service: Service, site: &Site, report: &Report, files: &Machin
 
 /// The backup service asks the nodes of its settings for the map again and again. An API server asks those of its map.
 fn calls_former_node(state: &UnitState, files: &MachineFiles) -> bool {
-    let variables = files.config.get("backup.conf").map(|it| read_variables(it)).unwrap_or_default();
-    let wanted: Vec<&str> = variables.get(ENDPOINTS).into_iter().flat_map(|it| it.split(',')).collect();
+    let variables =
+        files.config.get("backup.conf").map(|it| read_variables(it)).unwrap_or_default();
+    let wanted: Vec<&str> =
+        variables.get(ENDPOINTS).into_iter().flat_map(|it| it.split(',')).collect();
     state.value(ENDPOINTS).is_some_and(|own| own.split(',').any(|it| !wanted.contains(&it)))
 }
 
@@ -173,7 +205,9 @@ fn sort_out_keys(found: &mut Found, site: &Site, report: &Report, files: &Machin
     let retired = key_files::retired_hashes(&site.folder);
 
     for name in Kind::ALL.map(|kind| format!("{kind}.key")) {
-        let (Some(theirs), Some(ours)) = (report.file(&name), files.config.get(&name)) else { continue };
+        let (Some(theirs), Some(ours)) = (report.file(&name), files.config.get(&name)) else {
+            continue;
+        };
         let ours = key_files::parse(ours);
         let (known, mut foreign): (Vec<String>, Vec<String>) =
             key_files::parse(theirs).into_iter().partition(|key| ours.contains(key));

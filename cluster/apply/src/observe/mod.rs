@@ -34,7 +34,8 @@ type Reports = BTreeMap<String, Result<Report, Failure>>;
 
 /// Updates the workspace's facts. They are there also if the plan is refused, but may lack their second part then.
 pub(crate) async fn plan(workspace: &mut Workspace) -> anyhow::Result<Plan> {
-    let (reports, cluster) = tokio::join!(read_machines(workspace), Box::pin(workspace.ask_cluster()));
+    let (reports, cluster) =
+        tokio::join!(read_machines(workspace), Box::pin(workspace.ask_cluster()));
     let reports = reports?;
     workspace.facts.cluster = cluster?;
     describe_machines(workspace, &reports)?;
@@ -68,7 +69,9 @@ async fn read_machines(workspace: &Workspace) -> anyhow::Result<Reports> {
     for (name, report) in join_all(asked).await {
         let report = match report {
             // A machine that leaves may be switched off at any time.
-            Err(error) if workspace.site(name)?.runs.is_empty() => Err(Failure::Unreachable(causes(&error))),
+            Err(error) if workspace.site(name)?.runs.is_empty() => {
+                Err(Failure::Unreachable(causes(&error)))
+            }
             report => report?,
         };
         reports.insert(name.clone(), report);
@@ -140,7 +143,8 @@ async fn protect_signing_keys(workspace: &mut Workspace) -> anyhow::Result<()> {
     if workspace.facts.reached().all(|(_, found)| found.wrong_keys.is_empty()) {
         return Ok(());
     }
-    let Ok(Ok(record)) = timeout(KEY_RECORD_WAIT_MAX, Box::pin(read_key_record(workspace))).await else {
+    let Ok(Ok(record)) = timeout(KEY_RECORD_WAIT_MAX, Box::pin(read_key_record(workspace))).await
+    else {
         return Ok(());
     };
 

@@ -79,14 +79,18 @@ pub(super) fn check_data(facts: &Facts, members: &Members) -> Result<(), Refusal
 
         let is_needed = |node: &u64| {
             let may_stay = !machine.runs_node() && members.leaving.contains_key(node);
-            Some(*node) != own && cluster.nodes.contains_key(node) && !members.replaces(*node) && !may_stay
+            Some(*node) != own
+                && cluster.nodes.contains_key(node)
+                && !members.replaces(*node)
+                && !may_stay
         };
         let has_our_node = machine.runs_node() || found.unit(Service::Node).is_installed;
         if let Some(node) = found.data.filter(|_| has_our_node).filter(is_needed) {
             return Err(Refusal::OtherNodesData { machine: name(), node });
         }
 
-        if own.is_some_and(|node| cluster.has_replicas(node)) && found.data != own && !is_installed {
+        if own.is_some_and(|node| cluster.has_replicas(node)) && found.data != own && !is_installed
+        {
             return Err(Refusal::NewHost { machine: name() });
         }
     }
@@ -133,6 +137,7 @@ fn misfit(package: &Package, found: &Found) -> Option<String> {
 
 /// Returns true if a node runs a later release than the package has.
 pub(super) fn is_rollback(facts: &Facts) -> bool {
-    let mut releases = facts.cluster.iter().flat_map(|it| it.nodes.values()).filter_map(|it| it.release);
+    let mut releases =
+        facts.cluster.iter().flat_map(|it| it.nodes.values()).filter_map(|it| it.release);
     facts.request.package.as_ref().is_some_and(|package| releases.any(|it| it > package.release))
 }

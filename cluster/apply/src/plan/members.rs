@@ -48,7 +48,9 @@ impl Members {
 
     /// Returns true if no machine has a node of the cluster, or has had it.
     pub fn is_unknown(&self, node: u64) -> bool {
-        !self.ids.values().any(|it| *it == node) && !self.leaving.contains_key(&node) && !self.replaces(node)
+        !self.ids.values().any(|it| *it == node)
+            && !self.leaving.contains_key(&node)
+            && !self.replaces(node)
     }
 }
 
@@ -70,7 +72,9 @@ pub(super) fn assign(facts: &Facts) -> Result<Members, Refusal> {
     }
 
     for machine in facts.machines.iter().filter(|it| !it.runs_node()) {
-        if let Some(id) = machine.node.filter(|id| cluster.nodes.contains_key(id) && members.is_unknown(*id)) {
+        if let Some(id) =
+            machine.node.filter(|id| cluster.nodes.contains_key(id) && members.is_unknown(*id))
+        {
             members.leaving.insert(id, machine.name.clone());
         }
     }
@@ -94,7 +98,11 @@ fn without_cluster(facts: &Facts) -> Members {
 }
 
 /// Returns a machine's node, or `None` if it needs a new one.
-fn find_member(facts: &Facts, cluster: &Cluster, machine: &Machine) -> Result<Option<u64>, Refusal> {
+fn find_member(
+    facts: &Facts,
+    cluster: &Cluster,
+    machine: &Machine,
+) -> Result<Option<u64>, Refusal> {
     let replacement = facts.replacement(&machine.name);
     if let Some(id) = machine.node.filter(|id| cluster.nodes.contains_key(id)) {
         let is_replaced = replacement.is_some_and(|it| it.node == Some(id));
@@ -168,7 +176,8 @@ fn predecessor(
 }
 
 fn check_enough_nodes(members: &Members, facts: &Facts, cluster: &Cluster) -> Result<(), Refusal> {
-    let unknown = cluster.nodes.iter().filter(|(id, it)| members.is_unknown(**id) && !it.is_draining);
+    let unknown =
+        cluster.nodes.iter().filter(|(id, it)| members.is_unknown(**id) && !it.is_draining);
     let nodes = members.ids.len() + unknown.count();
 
     if !members.leaving.is_empty() && nodes < facts.replicas {

@@ -2,11 +2,11 @@
 
 use rowlock_cluster_init::Service;
 
+use super::Plan;
 use super::members::Members;
 use super::refusal::Refusal;
 use super::services::Planner;
 use super::step::{Guard, Question, Step};
-use super::Plan;
 use crate::cluster::Cluster;
 use crate::facts::{Facts, Installation};
 
@@ -43,7 +43,8 @@ pub(super) fn plan(facts: &Facts, members: &Members) -> Result<Plan, Refusal> {
 }
 
 pub(super) fn revocations(facts: &Facts) -> Option<Step> {
-    let outdated = facts.installed().filter(|(machine, found)| !machine.has_left() && found.has_other_ca);
+    let outdated =
+        facts.installed().filter(|(machine, found)| !machine.has_left() && found.has_other_ca);
     let machines: Vec<_> = outdated.map(|(machine, _)| machine.name.clone()).collect();
     (!machines.is_empty()).then_some(Step::SendRevocations { machines })
 }
@@ -74,7 +75,8 @@ impl Planner<'_> {
             });
 
             if !self.is_current(target, Service::Node) && !cluster.is_majority(&others.collect()) {
-                let address = cluster.nodes.get(&node).map(|it| it.address.clone()).unwrap_or_default();
+                let address =
+                    cluster.nodes.get(&node).map(|it| it.address.clone()).unwrap_or_default();
                 return Err(Refusal::AddressFixed { machine: target.name(), node, address });
             }
         }
@@ -156,7 +158,8 @@ impl Planner<'_> {
     fn await_replicas(&mut self, cluster: &Cluster) {
         let members = self.members;
         let is_awaited = |(machine, id): &(&String, &u64)| {
-            members.joins(machine) || (cluster.is_unfilled(**id) && self.working_nodes.contains(*id))
+            members.joins(machine)
+                || (cluster.is_unfilled(**id) && self.working_nodes.contains(*id))
         };
 
         let nodes: Vec<u64> = members.ids.iter().filter(is_awaited).map(|(_, id)| *id).collect();
@@ -169,9 +172,13 @@ impl Planner<'_> {
         let (facts, members) = (self.facts, self.members);
 
         let mut nodes = Vec::new();
-        for (&id, name) in members.leaving.iter().filter(|(id, _)| cluster.is_working(**id) == working) {
+        for (&id, name) in
+            members.leaving.iter().filter(|(id, _)| cluster.is_working(**id) == working)
+        {
             self.plan.questions.insert(match facts.machine(name) {
-                Some(machine) if !machine.has_left() => Question::RemoveService(name.clone(), Service::Node),
+                Some(machine) if !machine.has_left() => {
+                    Question::RemoveService(name.clone(), Service::Node)
+                }
                 Some(_) | None => Question::RemoveMachine(name.clone()),
             });
             nodes.push(id);
@@ -188,7 +195,8 @@ impl Planner<'_> {
         let facts = self.facts;
         for machine in facts.machines.iter().filter(|it| it.has_left()) {
             let name = || machine.name.clone();
-            let found = machine.found.as_ref().ok().filter(|it| it.installation == Installation::Own);
+            let found =
+                machine.found.as_ref().ok().filter(|it| it.installation == Installation::Own);
             if found.is_some() || machine.has_unused_certificate {
                 self.plan.questions.insert(Question::RemoveMachine(name()));
             }
@@ -223,7 +231,8 @@ impl Planner<'_> {
             self.push(Step::SendRevocations { machines });
         }
 
-        let has_former = facts.machines.iter().any(|it| it.has_left() || (!it.runs_node() && it.node.is_some()));
+        let has_former =
+            facts.machines.iter().any(|it| it.has_left() || (!it.runs_node() && it.node.is_some()));
         if has_former || !facts.pending.replacements.is_empty() {
             self.push(Step::Forget);
         }

@@ -67,7 +67,9 @@ pub enum Refusal {
          with `--replace {machine}`"
     )]
     NotMember { machine: String, node: u64 },
-    #[error("the cluster has no node {node}, and chooses new ids itself: remove `node` from machine {machine}")]
+    #[error(
+        "the cluster has no node {node}, and chooses new ids itself: remove `node` from machine {machine}"
+    )]
     UnknownNode { machine: String, node: u64 },
     #[error(
         "node {node} of machine {machine} works, so it is not replaced. To move it to another host, give that a new \
@@ -84,7 +86,9 @@ pub enum Refusal {
          are lost, restore the backups with `rowctl cluster init --restore`"
     )]
     NoNodeStays,
-    #[error("each shard has {replicas} replicas, and only {nodes} nodes would be left: add a machine with a node")]
+    #[error(
+        "each shard has {replicas} replicas, and only {nodes} nodes would be left: add a machine with a node"
+    )]
     TooFewNodes { replicas: usize, nodes: usize },
     #[error(
         "node {node} is at {address}, and its address can change only while the other nodes have a majority of every \
@@ -124,7 +128,8 @@ impl Refusal {
 
 fn down_nodes(down: &[(u64, Option<String>)]) -> String {
     if down.is_empty() {
-        return ", because it has fewer than three replicas. See \"A lost majority\" in the manual".to_owned();
+        return ", because it has fewer than three replicas. See \"A lost majority\" in the manual"
+            .to_owned();
     }
 
     let line = |(node, machine): &(u64, Option<String>)| match machine {
@@ -132,7 +137,9 @@ fn down_nodes(down: &[(u64, Option<String>)]) -> String {
             "\n  Node {node} is down. If it hangs, add `--restart {name}`. If its data is lost, run `rowctl node repair \
              {node}`, or add `--replace {name}`."
         ),
-        None => format!("\n  Node {node} is down, and no machine of the file has it. Start or remove it."),
+        None => format!(
+            "\n  Node {node} is down, and no machine of the file has it. Start or remove it."
+        ),
     };
     down.iter().map(line).collect()
 }

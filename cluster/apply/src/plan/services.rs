@@ -65,14 +65,22 @@ impl<'a> Planner<'a> {
             facts,
             members,
             plan: Plan::default(),
-            working_nodes: nodes.filter(|(_, it)| it.state == NodeState::Up).map(|(id, _)| *id).collect(),
+            working_nodes: nodes
+                .filter(|(_, it)| it.state == NodeState::Up)
+                .map(|(id, _)| *id)
+                .collect(),
             ready_servers: ready.map(|(it, _)| it.name.as_str()).collect(),
             are_nodes_removed: false,
             hosts_with_package: BTreeSet::new(),
             installed: BTreeSet::new(),
             started: BTreeSet::new(),
             stopped: BTreeSet::new(),
-            unawaited: facts.pending.starting.iter().map(|(name, it)| (name.as_str(), *it)).collect(),
+            unawaited: facts
+                .pending
+                .starting
+                .iter()
+                .map(|(name, it)| (name.as_str(), *it))
+                .collect(),
             drained: facts.pending.drained.clone(),
             readdressed: BTreeSet::new(),
         };
@@ -86,14 +94,17 @@ impl<'a> Planner<'a> {
 
     pub(super) fn targets(&self) -> std::vec::IntoIter<Target<'a>> {
         let facts = self.facts;
-        let all: Vec<_> = facts.reached().map(|(machine, found)| Target { machine, found }).collect();
+        let all: Vec<_> =
+            facts.reached().map(|(machine, found)| Target { machine, found }).collect();
         all.into_iter()
     }
 
     /// Leaves out the machines whose installation would stop a node that is still a member.
     fn free_targets(&self) -> Vec<Target<'a>> {
-        let is_member = |node: u64| self.facts.cluster.as_ref().is_none_or(|it| it.nodes.contains_key(&node));
-        let is_held = |it: &Target<'_>| it.drops(Service::Node) && it.found.data.is_some_and(is_member);
+        let is_member =
+            |node: u64| self.facts.cluster.as_ref().is_none_or(|it| it.nodes.contains_key(&node));
+        let is_held =
+            |it: &Target<'_>| it.drops(Service::Node) && it.found.data.is_some_and(is_member);
         self.targets().filter(|it| self.are_nodes_removed || !is_held(it)).collect()
     }
 
@@ -103,7 +114,8 @@ impl<'a> Planner<'a> {
 
     pub(super) fn is_running(&self, target: Target<'a>, service: Service) -> bool {
         let key = target.key(service);
-        self.started.contains(&key) || (target.found.unit(service).is_running && !self.stopped.contains(&key))
+        self.started.contains(&key)
+            || (target.found.unit(service).is_running && !self.stopped.contains(&key))
     }
 
     /// Returns true if a service runs, and needs no restart.
@@ -112,7 +124,8 @@ impl<'a> Planner<'a> {
     }
 
     fn restart_reason(&self, target: Target<'a>, service: Service) -> Option<Reason> {
-        let is_old_process = self.is_running(target, service) && !self.started.contains(&target.key(service));
+        let is_old_process =
+            self.is_running(target, service) && !self.started.contains(&target.key(service));
         if !is_old_process || !target.machine.runs.contains(&service) {
             None
         } else if self.is_requested(target, service) {
@@ -230,7 +243,8 @@ impl<'a> Planner<'a> {
     pub(super) fn start_all(&mut self) -> Result<(), Refusal> {
         // A new node needs a running one to join, and an API server ends only after another has started.
         let mut targets = self.free_targets();
-        targets.sort_by_key(|it| (it.drops(Service::Api), it.found.installation != Installation::Own));
+        targets
+            .sort_by_key(|it| (it.drops(Service::Api), it.found.installation != Installation::Own));
 
         for &target in &targets {
             if target.drops(Service::Api) {
@@ -281,7 +295,8 @@ impl<'a> Planner<'a> {
         }
 
         for target in self.free_targets() {
-            let is_successor = self.facts.replacement(&target.machine.name).is_some_and(|it| !it.has_new_keys);
+            let is_successor =
+                self.facts.replacement(&target.machine.name).is_some_and(|it| !it.has_new_keys);
             if target.found.needs_install || target.machine.renews || is_successor {
                 self.install(target)?;
             }
@@ -291,7 +306,9 @@ impl<'a> Planner<'a> {
 
     fn works(&self, target: Target<'a>, service: Service) -> bool {
         match service {
-            Service::Node => self.node_of(target).is_some_and(|it| self.working_nodes.contains(&it)),
+            Service::Node => {
+                self.node_of(target).is_some_and(|it| self.working_nodes.contains(&it))
+            }
             Service::Api => self.ready_servers.contains(target.machine.name.as_str()),
             Service::Backup => true,
         }
@@ -349,7 +366,8 @@ impl<'a> Planner<'a> {
             None => is_requested,
             Some(cluster) if cluster.state_of(node) != NodeState::Silent => false,
             Some(cluster) => {
-                let is_needed = !cluster.is_majority(&self.working_nodes) && !cluster.is_working(node);
+                let is_needed =
+                    !cluster.is_majority(&self.working_nodes) && !cluster.is_working(node);
                 is_needed && (is_requested || self.facts.replicas < REPLICAS_WITH_A_SPARE)
             }
         }
@@ -383,12 +401,14 @@ impl<'a> Planner<'a> {
         let machine_of = |id: u64| {
             self.members.ids.iter().find(|(_, it)| **it == id).map(|(name, _)| name.clone())
         };
-        let down = cluster.nodes.keys().filter(|id| **id != node && !self.working_nodes.contains(*id));
+        let down =
+            cluster.nodes.keys().filter(|id| **id != node && !self.working_nodes.contains(*id));
         Refusal::NoMajority { machine, down: down.map(|id| (*id, machine_of(*id))).collect() }
     }
 
     pub(super) fn guard_api(&self, machine: &str) -> Result<Guard, Refusal> {
-        let is_other = |it: &Target<'_>| it.machine.name != machine && it.machine.runs.contains(&Service::Api);
+        let is_other =
+            |it: &Target<'_>| it.machine.name != machine && it.machine.runs.contains(&Service::Api);
         let has_ready_other = self.ready_servers.iter().any(|it| *it != machine);
 
         match self.targets().find(is_other) {

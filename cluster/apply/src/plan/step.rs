@@ -11,31 +11,80 @@ use crate::facts::Reason;
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Step {
     /// Copies `ca.crt`, and nothing else.
-    SendRevocations { machines: Vec<String> },
-    Renew { identities: Vec<Identity> },
-    ReplaceNode { old: u64, machine: String, endpoint: String },
-    AddNode { machine: String, endpoint: String },
+    SendRevocations {
+        machines: Vec<String>,
+    },
+    Renew {
+        identities: Vec<Identity>,
+    },
+    ReplaceNode {
+        old: u64,
+        machine: String,
+        endpoint: String,
+    },
+    AddNode {
+        machine: String,
+        endpoint: String,
+    },
     /// Gives a successor other keys than its predecessor had.
-    Rekey { machine: String },
+    Rekey {
+        machine: String,
+    },
     /// Also gives all machines the folder's newest mark.
     WriteFolder,
-    InstallPackage { machine: String, version: String },
-    Install { machine: String },
+    InstallPackage {
+        machine: String,
+        version: String,
+    },
+    Install {
+        machine: String,
+    },
     /// Includes the installation of the machine's files, as does a restart.
-    Start { machine: String, service: Service },
-    Restart { machine: String, service: Service, reason: Reason, guard: Guard },
-    Stop { machine: String, service: Service, guard: Guard },
-    SetAddress { node: u64, endpoint: String },
+    Start {
+        machine: String,
+        service: Service,
+    },
+    Restart {
+        machine: String,
+        service: Service,
+        reason: Reason,
+        guard: Guard,
+    },
+    Stop {
+        machine: String,
+        service: Service,
+        guard: Guard,
+    },
+    SetAddress {
+        node: u64,
+        endpoint: String,
+    },
     /// Waits until a service that was started works.
-    Await { machine: String, service: Service },
-    UndoDrain { node: u64 },
-    AwaitReplicas { nodes: Vec<u64> },
+    Await {
+        machine: String,
+        service: Service,
+    },
+    UndoDrain {
+        node: u64,
+    },
+    AwaitReplicas {
+        nodes: Vec<u64>,
+    },
     /// Moves their replicas away first.
-    RemoveNodes { nodes: Vec<u64> },
-    Uninstall { machine: String },
+    RemoveNodes {
+        nodes: Vec<u64>,
+    },
+    Uninstall {
+        machine: String,
+    },
     AwaitBackup,
-    ForgetArchive { location: String },
-    Revoke { unused: Vec<Identity>, superseded: Vec<Identity> },
+    ForgetArchive {
+        location: String,
+    },
+    Revoke {
+        unused: Vec<Identity>,
+        superseded: Vec<Identity>,
+    },
     /// Drops the former machines and the finished replacements from the folder.
     Forget,
 }
@@ -144,7 +193,9 @@ impl fmt::Display for Step {
             Self::SendRevocations { machines } => {
                 write!(f, "{}: install the list of revoked certificates", machines.join(", "))
             }
-            Self::Renew { identities } => write!(f, "renew the certificates of {}", names(identities)),
+            Self::Renew { identities } => {
+                write!(f, "renew the certificates of {}", names(identities))
+            }
             Self::ReplaceNode { old, endpoint, .. } => {
                 write!(f, "replace node {old} by a new one at {endpoint}")
             }
@@ -154,9 +205,13 @@ impl fmt::Display for Step {
             Self::InstallPackage { version, .. } => write!(f, "install the package {version}"),
             Self::Install { .. } => f.write_str("install its files"),
             Self::Start { service, .. } => write!(f, "start {}", title(*service)),
-            Self::Restart { service, reason, .. } => write!(f, "restart {} ({reason})", title(*service)),
+            Self::Restart { service, reason, .. } => {
+                write!(f, "restart {} ({reason})", title(*service))
+            }
             Self::Stop { service, .. } => write!(f, "stop {}", title(*service)),
-            Self::SetAddress { node, endpoint } => write!(f, "record that node {node} is at {endpoint}"),
+            Self::SetAddress { node, endpoint } => {
+                write!(f, "record that node {node} is at {endpoint}")
+            }
             Self::Await { service, .. } => write!(f, "wait until {} works", title(*service)),
             Self::UndoDrain { node } => write!(f, "let node {node} lead shards again"),
             Self::AwaitReplicas { nodes } => {
@@ -167,7 +222,8 @@ impl fmt::Display for Step {
             Self::AwaitBackup => f.write_str("wait for a complete backup"),
             Self::ForgetArchive { location } => write!(f, "end the log archive in {location}"),
             Self::Revoke { unused, superseded } => {
-                let all = (!unused.is_empty()).then(|| format!("all certificates of {}", names(unused)));
+                let all =
+                    (!unused.is_empty()).then(|| format!("all certificates of {}", names(unused)));
                 let earlier = (!superseded.is_empty())
                     .then(|| format!("the earlier certificates of {}", names(superseded)));
                 let parts: Vec<_> = all.into_iter().chain(earlier).collect();
@@ -197,15 +253,19 @@ impl fmt::Display for Question {
                 write!(f, "Machine {machine} leaves the cluster for good. Its data is not deleted.")
             }
             Self::RemoveService(machine, service) => {
-                write!(f, "Machine {machine} loses {} for good. Its data is not deleted.", title(*service))
+                write!(
+                    f,
+                    "Machine {machine} loses {} for good. Its data is not deleted.",
+                    title(*service)
+                )
             }
             Self::Replace(machine) => write!(
                 f,
                 "Machine {machine} begins anew with other keys. Any data of its node is moved aside, and can't return."
             ),
-            Self::InterruptSales => f.write_str(
-                "With fewer than three replicas, sales stop while a node restarts."
-            ),
+            Self::InterruptSales => {
+                f.write_str("With fewer than three replicas, sales stop while a node restarts.")
+            }
         }
     }
 }

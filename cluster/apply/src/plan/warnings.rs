@@ -29,7 +29,9 @@ pub(super) fn all(facts: &Facts, members: &Members, steps: &[Step]) -> Vec<Strin
     for (machine, found) in facts.reached() {
         for file in &found.wrong_keys {
             let name = &machine.name;
-            warnings.push(format!("machine {name} has a wrong {file}, which is kept as {file}.replaced-TIME"));
+            warnings.push(format!(
+                "machine {name} has a wrong {file}, which is kept as {file}.replaced-TIME"
+            ));
         }
     }
 
@@ -55,18 +57,25 @@ fn of_nodes(cluster: &Cluster, members: &Members, steps: &[Step]) -> Vec<String>
     for (machine, id) in &members.ids {
         let Some(node) = cluster.nodes.get(id) else { continue };
         if node.is_draining {
-            warnings.push(format!("node {id} is drained. To use it again, run `rowctl node drain {id} --undo`"));
+            warnings.push(format!(
+                "node {id} is drained. To use it again, run `rowctl node drain {id} --undo`"
+            ));
         }
 
-        let is_handled = steps.iter().any(|it| it.subject() == (Some(machine.as_str()), Some(Service::Node)));
+        let is_handled =
+            steps.iter().any(|it| it.subject() == (Some(machine.as_str()), Some(Service::Node)));
         match node.state {
             _ if is_handled => {}
             NodeState::Up => {}
             NodeState::Silent => {
-                warnings.push(format!("node {id} runs, but does not answer. If it hangs, add `--restart {machine}`"));
+                warnings.push(format!(
+                    "node {id} runs, but does not answer. If it hangs, add `--restart {machine}`"
+                ));
             }
             NodeState::Wiped | NodeState::Suspended => {
-                warnings.push(format!("node {id} takes no part because of its data: see `rowctl doctor`"));
+                warnings.push(format!(
+                    "node {id} takes no part because of its data: see `rowctl doctor`"
+                ));
             }
         }
     }

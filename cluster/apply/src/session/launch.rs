@@ -57,11 +57,15 @@ pub(super) fn opening(site: &Site) -> String {
         ("@API_UNIT@", &site.units[&Service::Api]),
         ("@BACKUP_UNIT@", &site.units[&Service::Backup]),
     ];
-    let fill = |script: String, (mark, value): (&str, &String)| script.replace(mark, &quoted(value));
+    let fill =
+        |script: String, (mark, value): (&str, &String)| script.replace(mark, &quoted(value));
     let agent = values.into_iter().fold(AGENT.to_owned(), fill);
 
     let is_allowed = format!(r#"[ "$(id -u)" = 0 ] || [ "$(id -un)" = {} ]"#, quoted(&site.user));
-    format!("{is_allowed} || exec sudo -n sh -c '{RUN_SCRIPT}'; {RUN_SCRIPT}\n{}\n{agent}", agent.len())
+    format!(
+        "{is_allowed} || exec sudo -n sh -c '{RUN_SCRIPT}'; {RUN_SCRIPT}\n{}\n{agent}",
+        agent.len()
+    )
 }
 
 /// Explains a command that has ended before the agent's greeting.

@@ -112,7 +112,10 @@ impl Session {
         let lost = || format!("the connection to machine {machine} was lost");
 
         let (reply, answer) = oneshot::channel();
-        self.requests.send(Request { line: line.to_owned(), body, reply }).ok().with_context(lost)?;
+        self.requests
+            .send(Request { line: line.to_owned(), body, reply })
+            .ok()
+            .with_context(lost)?;
 
         let answer = timeout(wait, answer).await.ok();
         let answer = answer.with_context(|| format!("machine {machine} does not answer"))?;

@@ -15,7 +15,9 @@ use crate::workspace::{Workspace, is_same_file};
 pub(super) fn write(workspace: &Workspace) -> anyhow::Result<()> {
     // This comes first, because nothing would show later that it was left out.
     if let Err(error) = update_contexts(workspace) {
-        workspace.reporter().note(&format!("warning: the context keeps its old addresses: {}", causes(&error)));
+        workspace
+            .reporter()
+            .note(&format!("warning: the context keeps its old addresses: {}", causes(&error)));
     }
     workspace.setup.write()?;
 
@@ -35,7 +37,8 @@ fn update_contexts(workspace: &Workspace) -> anyhow::Result<()> {
 
     let ca = ca_cert(&workspace.certs());
     let is_outdated = |entry: &Entry| {
-        entry.endpoints != endpoints && entry.tls_ca.as_ref().is_some_and(|it| is_same_file(it, &ca))
+        entry.endpoints != endpoints
+            && entry.tls_ca.as_ref().is_some_and(|it| is_same_file(it, &ca))
     };
     if !Contexts::read()?.contexts.values().any(is_outdated) {
         return Ok(());
@@ -82,7 +85,11 @@ fn succeed(authority: &Authority, identity: &Identity) -> anyhow::Result<()> {
 }
 
 /// Every machine has its current certificates by now, or a plan would have begun with their installation.
-pub(super) fn revoke(workspace: &Workspace, unused: &[Identity], superseded: &[Identity]) -> anyhow::Result<()> {
+pub(super) fn revoke(
+    workspace: &Workspace,
+    unused: &[Identity],
+    superseded: &[Identity],
+) -> anyhow::Result<()> {
     let authority = Authority::open(&workspace.certs())?;
     authority.revoke_all(unused)?;
 

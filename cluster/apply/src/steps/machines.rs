@@ -31,7 +31,10 @@ pub(super) async fn mark_all(workspace: &Workspace) -> anyhow::Result<()> {
 }
 
 /// Tries all machines, even if one fails.
-pub(super) async fn send_revocations(workspace: &Workspace, machines: &[String]) -> anyhow::Result<()> {
+pub(super) async fn send_revocations(
+    workspace: &Workspace,
+    machines: &[String],
+) -> anyhow::Result<()> {
     let path = ca_cert(&workspace.certs());
     let ca = &fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))?;
 
@@ -109,7 +112,9 @@ pub(super) async fn uninstall(workspace: &Workspace, machine: &str) -> anyhow::R
 
     for path in output.lines().filter(|line| line.starts_with('/')) {
         let path = printable(path);
-        workspace.reporter().note(&format!("  warning: {path} was changed there, and stays. It may have secrets"));
+        workspace
+            .reporter()
+            .note(&format!("  warning: {path} was changed there, and stays. It may have secrets"));
     }
     Ok(())
 }

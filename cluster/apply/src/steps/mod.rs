@@ -21,7 +21,9 @@ pub(crate) async fn take(workspace: &mut Workspace, step: &Step) -> anyhow::Resu
     match step {
         Step::SendRevocations { machines } => machines::send_revocations(workspace, machines).await,
         Step::Renew { identities } => folder::renew(workspace, identities),
-        Step::ReplaceNode { old, endpoint, .. } => Box::pin(nodes::replace(workspace, *old, endpoint)).await,
+        Step::ReplaceNode { old, endpoint, .. } => {
+            Box::pin(nodes::replace(workspace, *old, endpoint)).await
+        }
         Step::AddNode { endpoint, .. } => Box::pin(nodes::add(workspace, endpoint)).await,
         Step::Rekey { machine } => folder::rekey(workspace, machine),
         Step::WriteFolder => {
@@ -30,15 +32,21 @@ pub(crate) async fn take(workspace: &mut Workspace, step: &Step) -> anyhow::Resu
         }
         Step::InstallPackage { machine, .. } => machines::install_package(workspace, machine).await,
         Step::Install { machine } => machines::install(workspace, machine).await,
-        Step::Start { machine, service } => Box::pin(services::start(workspace, machine, *service)).await,
+        Step::Start { machine, service } => {
+            Box::pin(services::start(workspace, machine, *service)).await
+        }
         Step::Restart { machine, service, guard, .. } => {
             Box::pin(services::restart(workspace, machine, *service, *guard)).await
         }
         Step::Stop { machine, service, guard } => {
             Box::pin(services::stop(workspace, machine, *service, *guard)).await
         }
-        Step::SetAddress { node, endpoint } => Box::pin(nodes::set_address(workspace, *node, endpoint)).await,
-        Step::Await { machine, service } => Box::pin(services::await_start(workspace, machine, *service)).await,
+        Step::SetAddress { node, endpoint } => {
+            Box::pin(nodes::set_address(workspace, *node, endpoint)).await
+        }
+        Step::Await { machine, service } => {
+            Box::pin(services::await_start(workspace, machine, *service)).await
+        }
         Step::UndoDrain { node } => Box::pin(nodes::undo_drain(workspace, *node)).await,
         Step::AwaitReplicas { nodes } => Box::pin(nodes::await_replicas(workspace, nodes)).await,
         Step::RemoveNodes { nodes } => Box::pin(nodes::remove(workspace, nodes)).await,

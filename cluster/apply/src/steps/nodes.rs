@@ -39,11 +39,19 @@ pub(super) async fn add(workspace: &Workspace, endpoint: &str) -> anyhow::Result
     change(workspace, Change::Add(v1::AddNode { addr: endpoint.to_owned() })).await
 }
 
-pub(super) async fn replace(workspace: &Workspace, node: u64, endpoint: &str) -> anyhow::Result<()> {
+pub(super) async fn replace(
+    workspace: &Workspace,
+    node: u64,
+    endpoint: &str,
+) -> anyhow::Result<()> {
     change(workspace, Change::Replace(v1::ReplaceNode { node, addr: endpoint.to_owned() })).await
 }
 
-pub(super) async fn set_address(workspace: &Workspace, node: u64, endpoint: &str) -> anyhow::Result<()> {
+pub(super) async fn set_address(
+    workspace: &Workspace,
+    node: u64,
+    endpoint: &str,
+) -> anyhow::Result<()> {
     change(workspace, Change::SetAddress(v1::SetAddress { node, addr: endpoint.to_owned() })).await
 }
 
@@ -55,7 +63,8 @@ pub(super) async fn remove(workspace: &Workspace, nodes: &[u64]) -> anyhow::Resu
     kill_points::pass("the nodes are draining");
 
     let has_left = |_: &Cluster, shard: &Shard| {
-        shard.leader.is_some() && nodes.iter().all(|it| !shard.voters.contains(it) && !shard.learners.contains(it))
+        shard.leader.is_some()
+            && nodes.iter().all(|it| !shard.voters.contains(it) && !shard.learners.contains(it))
     };
     await_shards(workspace, has_left).await?;
 
@@ -83,7 +92,10 @@ fn down_places(cluster: &Cluster, shard: &Shard) -> Vec<u64> {
     shard.wanted.iter().copied().filter(|it| cluster.state_of(*it) != NodeState::Up).collect()
 }
 
-async fn await_shards(workspace: &Workspace, is_done: impl Fn(&Cluster, &Shard) -> bool) -> anyhow::Result<()> {
+async fn await_shards(
+    workspace: &Workspace,
+    is_done: impl Fn(&Cluster, &Shard) -> bool,
+) -> anyhow::Result<()> {
     let mut wait = Wait::new(workspace.reporter(), "moving replicas");
     loop {
         let Some(cluster) = Box::pin(workspace.ask_cluster()).await? else {
@@ -95,7 +107,11 @@ async fn await_shards(workspace: &Workspace, is_done: impl Fn(&Cluster, &Shard) 
             return Ok(());
         }
 
-        let progress = format!("the replicas of {} of {} shards have yet to move", left.len(), cluster.shards.len());
+        let progress = format!(
+            "the replicas of {} of {} shards have yet to move",
+            left.len(),
+            cluster.shards.len()
+        );
         let down: Vec<u64> = left.iter().flat_map(|it| down_places(&cluster, it)).collect();
         let (why, patience) = match down.is_empty() {
             true => (progress, LONG),
@@ -106,15 +122,20 @@ async fn await_shards(workspace: &Workspace, is_done: impl Fn(&Cluster, &Shard) 
 }
 
 /// Returns the reason why a node that was started does not count yet. Fails if waiting can't help.
-pub(super) fn obstacle_of(cluster: Option<&Cluster>, id: u64, machine: &str) -> anyhow::Result<Option<Obstacle>> {
+pub(super) fn obstacle_of(
+    cluster: Option<&Cluster>,
+    id: u64,
+    machine: &str,
+) -> anyhow::Result<Option<Obstacle>> {
     let Some((cluster, node)) = cluster.and_then(|it| Some((it, it.nodes.get(&id)?))) else {
         return Ok(Some(Obstacle::new(format!("node {id} does not answer"), LONG)));
     };
 
     Ok(match node.state {
-        NodeState::Silent if node.is_reached => {
-            Some(Obstacle::new(format!("node {id} answers the other nodes, but not this computer"), BRIEF))
-        }
+        NodeState::Silent if node.is_reached => Some(Obstacle::new(
+            format!("node {id} answers the other nodes, but not this computer"),
+            BRIEF,
+        )),
         NodeState::Silent => Some(Obstacle::new(format!("node {id} does not answer"), LONG)),
         NodeState::Wiped if !node.was_repaired => bail!(
             "node {id} has lost its data. Mount its disk, or run `rowctl node repair {id}`, or add `--replace {machine}`"
@@ -134,7 +155,10 @@ fn lag_of(cluster: &Cluster, id: u64, is_reached: bool) -> Option<Obstacle> {
     }
 
     if !is_reached || behind.iter().all(|it| it.leader.is_none()) {
-        return Some(Obstacle::new(format!("node {id} hears from no leader of {} shards", behind.len()), BRIEF));
+        return Some(Obstacle::new(
+            format!("node {id} hears from no leader of {} shards", behind.len()),
+            BRIEF,
+        ));
     }
     let left: u64 = behind.iter().filter_map(|it| it.lag.get(&id)).sum();
     Some(Obstacle { why: format!("node {id} is {left} log entries behind"), left, patience: LONG })
@@ -144,7 +168,8 @@ fn lag_of(cluster: &Cluster, id: u64, is_reached: bool) -> Option<Obstacle> {
 pub(super) async fn drain_leaders(workspace: &mut Workspace, id: u64) -> anyhow::Result<()> {
     let cluster = Box::pin(workspace.ask_cluster()).await?;
     let node = cluster.as_ref().and_then(|it| it.nodes.get(&id));
-    let Some(node) = node.filter(|it| it.state == NodeState::Up && workspace.facts.replicas > 1) else {
+    let Some(node) = node.filter(|it| it.state == NodeState::Up && workspace.facts.replicas > 1)
+    else {
         return Ok(());
     };
 
@@ -171,7 +196,10 @@ pub(super) async fn drain_leaders(workspace: &mut Workspace, id: u64) -> anyhow:
 
 pub(super) async fn undo_drain(workspace: &mut Workspace, id: u64) -> anyhow::Result<()> {
     let cluster = Box::pin(workspace.ask_cluster()).await?;
-    let node = cluster.as_ref().and_then(|it| it.nodes.get(&id)).filter(|it| it.state != NodeState::Silent);
+    let node = cluster
+        .as_ref()
+        .and_then(|it| it.nodes.get(&id))
+        .filter(|it| it.state != NodeState::Silent);
     let node = node.with_context(|| format!("node {id} does not answer"))?;
 
     if node.has_drained_leaders {
@@ -192,7 +220,12 @@ pub(crate) async fn undo_drains(workspace: &mut Workspace) {
 async fn set_drain(address: &str, undo: bool) -> anyhow::Result<()> {
     let call = async {
         let mut node = admin::node(address).await?;
-        node.drain_leaders(v1::DrainLeadersRequest { undo }).await.map(drop).map_err(admin::status_error)
+        node.drain_leaders(v1::DrainLeadersRequest { undo })
+            .await
+            .map(drop)
+            .map_err(admin::status_error)
     };
-    timeout(HANDOVER_WAIT_MAX, Box::pin(call)).await.with_context(|| format!("{address} does not answer"))?
+    timeout(HANDOVER_WAIT_MAX, Box::pin(call))
+        .await
+        .with_context(|| format!("{address} does not answer"))?
 }

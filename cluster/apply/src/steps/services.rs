@@ -17,7 +17,11 @@ use crate::workspace::Workspace;
 /// The backup service tells nobody that it works. A store that refuses it ends it within this time.
 const BACKUP_WATCH: Duration = Duration::from_secs(2);
 
-pub(super) async fn start(workspace: &mut Workspace, machine: &str, service: Service) -> anyhow::Result<()> {
+pub(super) async fn start(
+    workspace: &mut Workspace,
+    machine: &str,
+    service: Service,
+) -> anyhow::Result<()> {
     machines::install(workspace, machine).await?;
     kill_points::pass(&format!("{machine}: the files for {} are installed", title(service)));
 
@@ -48,18 +52,32 @@ pub(super) async fn restart(
     start_unit(workspace, machine, service).await
 }
 
-pub(super) async fn stop(workspace: &Workspace, machine: &str, service: Service, guard: Guard) -> anyhow::Result<()> {
+pub(super) async fn stop(
+    workspace: &Workspace,
+    machine: &str,
+    service: Service,
+    guard: Guard,
+) -> anyhow::Result<()> {
     Box::pin(await_guard(workspace, machine, guard)).await?;
     end_unit(workspace, machine, service, "disable").await
 }
 
-async fn end_unit(workspace: &Workspace, machine: &str, service: Service, request: &str) -> anyhow::Result<()> {
+async fn end_unit(
+    workspace: &Workspace,
+    machine: &str,
+    service: Service,
+    request: &str,
+) -> anyhow::Result<()> {
     let _stopping = workspace.reporter().spinner("stopping");
     let request = format!("{request} {}", workspace.unit_name(machine, service)?);
     workspace.session(machine)?.call(&request).await.map(drop)
 }
 
-async fn start_unit(workspace: &mut Workspace, machine: &str, service: Service) -> anyhow::Result<()> {
+async fn start_unit(
+    workspace: &mut Workspace,
+    machine: &str,
+    service: Service,
+) -> anyhow::Result<()> {
     let key = (machine.to_owned(), service);
     workspace.facts.request.restarts.remove(&key);
     workspace.facts.pending.starting.insert(key);
@@ -73,16 +91,27 @@ async fn start_unit(workspace: &mut Workspace, machine: &str, service: Service) 
 }
 
 /// Returns the error for a service that has not started, or has ended again.
-pub(crate) async fn failure_of(workspace: &Workspace, machine: &str, service: Service) -> anyhow::Error {
+pub(crate) async fn failure_of(
+    workspace: &Workspace,
+    machine: &str,
+    service: Service,
+) -> anyhow::Error {
     let log = async {
         let request = format!("log {}", workspace.unit_name(machine, service)?);
         workspace.session(machine)?.call(&request).await
     };
     let log = log.await.map_or_else(|_| "  (it can't be read)".to_owned(), |it| last_lines(&it));
-    anyhow!("{} of machine {machine} does not keep running. The last lines of its log are:\n{log}", title(service))
+    anyhow!(
+        "{} of machine {machine} does not keep running. The last lines of its log are:\n{log}",
+        title(service)
+    )
 }
 
-pub(super) async fn await_start(workspace: &mut Workspace, machine: &str, service: Service) -> anyhow::Result<()> {
+pub(super) async fn await_start(
+    workspace: &mut Workspace,
+    machine: &str,
+    service: Service,
+) -> anyhow::Result<()> {
     let outcome = Box::pin(watch(workspace, machine, service)).await;
 
     // After a failure too, or the next run would wait again before it repairs anything.
@@ -107,8 +136,9 @@ async fn watch(workspace: &Workspace, machine: &str, service: Service) -> anyhow
                 let cluster = Box::pin(workspace.ask_cluster()).await?;
                 nodes::obstacle_of(cluster.as_ref(), node_of(workspace, machine)?, machine)?
             }
-            Service::Api => (!state.is_ready())
-                .then(|| Obstacle::new(format!("the API server of machine {machine} is not ready"), LONG)),
+            Service::Api => (!state.is_ready()).then(|| {
+                Obstacle::new(format!("the API server of machine {machine} is not ready"), LONG)
+            }),
             Service::Backup => (began.elapsed() < BACKUP_WATCH)
                 .then(|| Obstacle::new("the backup service is starting".to_owned(), BRIEF)),
         };
@@ -127,7 +157,9 @@ async fn await_guard(workspace: &Workspace, machine: &str, guard: Guard) -> anyh
     loop {
         let why = match guard {
             Guard::None => None,
-            Guard::Majority => lack_of_majority(workspace, Some(node_of(workspace, machine)?)).await?,
+            Guard::Majority => {
+                lack_of_majority(workspace, Some(node_of(workspace, machine)?)).await?
+            }
             Guard::Selling => lack_of_majority(workspace, None).await?,
             Guard::OtherServer => {
                 let is_last = is_last_ready_server(workspace, machine).await?;
@@ -135,11 +167,18 @@ async fn await_guard(workspace: &Workspace, machine: &str, guard: Guard) -> anyh
             }
         };
         let Some(why) = why else { return Ok(()) };
-        wait.pause(Obstacle::new(format!("machine {machine} can't be spared, because {why}"), BRIEF)).await?;
+        wait.pause(Obstacle::new(
+            format!("machine {machine} can't be spared, because {why}"),
+            BRIEF,
+        ))
+        .await?;
     }
 }
 
-async fn lack_of_majority(workspace: &Workspace, without: Option<u64>) -> anyhow::Result<Option<String>> {
+async fn lack_of_majority(
+    workspace: &Workspace,
+    without: Option<u64>,
+) -> anyhow::Result<Option<String>> {
     Ok(match Box::pin(workspace.ask_cluster()).await? {
         Some(cluster) => cluster.lack_of_majority(without),
         None => Some("no node answers".to_owned()),
@@ -147,8 +186,10 @@ async fn lack_of_majority(workspace: &Workspace, without: Option<u64>) -> anyhow
 }
 
 async fn is_last_ready_server(workspace: &Workspace, machine: &str) -> anyhow::Result<bool> {
-    let has_server = |it: &&Machine| it.found.as_ref().is_ok_and(|found| found.unit(Service::Api).is_installed);
-    for other in workspace.facts.machines.iter().filter(has_server).filter(|it| it.name != machine) {
+    let has_server =
+        |it: &&Machine| it.found.as_ref().is_ok_and(|found| found.unit(Service::Api).is_installed);
+    for other in workspace.facts.machines.iter().filter(has_server).filter(|it| it.name != machine)
+    {
         if workspace.unit_state(&other.name, Service::Api).await.is_ok_and(|it| it.is_ready()) {
             return Ok(false);
         }

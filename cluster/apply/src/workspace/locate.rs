@@ -26,7 +26,10 @@ pub(super) fn folder(args: &Args, context: &Context) -> anyhow::Result<PathBuf> 
         );
     };
     if !dir.join(Folder::RECORD).is_file() {
-        usage!("{} is not a cluster's folder. For a new cluster, run `rowctl cluster init`", dir.display());
+        usage!(
+            "{} is not a cluster's folder. For a new cluster, run `rowctl cluster init`",
+            dir.display()
+        );
     }
     Ok(dir)
 }
@@ -41,7 +44,10 @@ pub(super) fn file(args: &Args, dir: &Path) -> anyhow::Result<PathBuf> {
     let mut candidates = cluster_file_of(dir)?.into_iter().chain([beside, USUAL_FILE.into()]);
     match candidates.find(|it| it.is_file()) {
         Some(file) => Ok(file),
-        None => usage!("the cluster file of {} was not found: run `rowctl cluster apply FILE`", dir.display()),
+        None => usage!(
+            "the cluster file of {} was not found: run `rowctl cluster apply FILE`",
+            dir.display()
+        ),
     }
 }
 

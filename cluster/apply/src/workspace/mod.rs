@@ -62,7 +62,8 @@ impl Workspace {
         let folder_lock = (!args.dry_run).then(|| lock(&dir)).transpose()?;
 
         let file = locate::file(args, &dir)?;
-        let mut setup = Setup::open(ClusterFile::read(&file)?, &dir, system_resolver, given.reporter)?;
+        let mut setup =
+            Setup::open(ClusterFile::read(&file)?, &dir, system_resolver, given.reporter)?;
         setup.pictures_moved = args.pictures_moved;
         let sites = setup.sites();
 
@@ -110,7 +111,8 @@ impl Workspace {
 
             let mut status = session.attempt(&format!("lock {LOCK_SECONDS_UNNOTED}")).await?.status;
             if status == LOCK_IS_HELD {
-                self.reporter().note(&format!("waiting for another `rowctl cluster apply` on machine {name}"));
+                self.reporter()
+                    .note(&format!("waiting for another `rowctl cluster apply` on machine {name}"));
                 status = session.attempt(&format!("lock {LOCK_SECONDS_MAX}")).await?.status;
             }
             match status {
@@ -134,7 +136,10 @@ impl Workspace {
     }
 
     pub(crate) fn site(&self, machine: &str) -> anyhow::Result<&Site> {
-        self.sites.iter().find(|it| it.name == machine).with_context(|| format!("there is no machine {machine}"))
+        self.sites
+            .iter()
+            .find(|it| it.name == machine)
+            .with_context(|| format!("there is no machine {machine}"))
     }
 
     pub(crate) fn session(&self, machine: &str) -> anyhow::Result<&Session> {
@@ -155,24 +160,35 @@ impl Workspace {
     }
 
     /// Asks a machine for the present state of one service.
-    pub(crate) async fn unit_state(&self, machine: &str, service: Service) -> anyhow::Result<UnitState> {
+    pub(crate) async fn unit_state(
+        &self,
+        machine: &str,
+        service: Service,
+    ) -> anyhow::Result<UnitState> {
         let request = format!("state {} {}", service.name(), self.unit_name(machine, service)?);
         Ok(Report::parse(&self.session(machine)?.call(&request).await?).unit(service))
     }
 
     /// Asks all nodes. Returns `None` if none answers.
     pub(crate) async fn ask_cluster(&self) -> anyhow::Result<Option<Cluster>> {
-        let Ok(map) = Box::pin(questions::map(&self.context.endpoints)).await else { return Ok(None) };
+        let Ok(map) = Box::pin(questions::map(&self.context.endpoints)).await else {
+            return Ok(None);
+        };
         let (found, own) = (hex::encode(&map.cluster), self.setup.cluster_id());
-        ensure!(found == own, "the nodes belong to cluster {found}, and this folder to cluster {own}");
+        ensure!(
+            found == own,
+            "the nodes belong to cluster {found}, and this folder to cluster {own}"
+        );
 
         // A node that has just joined or moved may be missing from the map.
         let listed = self.sites.iter().filter(|it| it.runs.contains(&Service::Node));
-        let mut addresses: BTreeSet<&str> = listed.filter_map(|it| it.endpoint.as_deref()).collect();
+        let mut addresses: BTreeSet<&str> =
+            listed.filter_map(|it| it.endpoint.as_deref()).collect();
         addresses.extend(map.nodes.iter().map(|it| it.addr.as_str()));
 
         let asked = addresses.into_iter().map(|address| async move {
-            let (status, look) = tokio::join!(ask(admin::status(address)), ask(admin::look(address)));
+            let (status, look) =
+                tokio::join!(ask(admin::status(address)), ask(admin::look(address)));
             status.ok().zip(look.ok())
         });
         let answers = join_all(asked).await.into_iter().flatten().collect();
@@ -182,7 +198,8 @@ impl Workspace {
     /// Returns a context with the nodes that were up at the last look, so that no call waits for a lost one.
     pub(crate) fn live_context(&self) -> Context {
         let nodes = self.facts.cluster.iter().flat_map(|it| it.nodes.values());
-        let live: Vec<_> = nodes.filter(|it| it.state == NodeState::Up).map(|it| it.address.clone()).collect();
+        let live: Vec<_> =
+            nodes.filter(|it| it.state == NodeState::Up).map(|it| it.address.clone()).collect();
 
         let endpoints = if live.is_empty() { self.context.endpoints.clone() } else { live };
         Context { endpoints, named: None, ..self.context.clone() }
@@ -212,7 +229,9 @@ fn request(args: &Args, sites: &[Site], package: Option<&PackageFile>) -> anyhow
 
 async fn connect(sites: &[Site], reporter: Reporter) -> BTreeMap<String, Result<Session, Failure>> {
     let _connecting = reporter.spinner("connecting to the machines");
-    let opened = sites.iter().map(|site| async move { (site.name.clone(), open_session(site, sites).await) });
+    let opened = sites
+        .iter()
+        .map(|site| async move { (site.name.clone(), open_session(site, sites).await) });
     join_all(opened).await.into_iter().collect()
 }
 
@@ -221,7 +240,9 @@ async fn open_session(site: &Site, all: &[Site]) -> Result<Session, Failure> {
         return Err(Failure::Unreachable("its address is not known".to_owned()));
     }
 
-    let is_successor = |it: &Site| !it.runs.is_empty() && it.host() == site.host() && it.config_dir == site.config_dir;
+    let is_successor = |it: &Site| {
+        !it.runs.is_empty() && it.host() == site.host() && it.config_dir == site.config_dir
+    };
     if site.runs.is_empty() && all.iter().any(is_successor) {
         return Err(Failure::Succeeded);
     }

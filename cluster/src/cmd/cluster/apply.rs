@@ -7,7 +7,8 @@ use rowlock_cluster_base::signals::until_signal;
 use crate::cmd::output::Output;
 
 pub(super) async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Result<bool> {
-    let applied = until_signal(Box::pin(apply(args, context)), "repeat this command to finish").await?;
+    let applied =
+        until_signal(Box::pin(apply(args, context)), "repeat this command to finish").await?;
     output.show(&applied, text)?;
     Ok(true)
 }
