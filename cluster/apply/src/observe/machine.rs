@@ -90,13 +90,15 @@ fn newer_state(
     mark: Option<&str>,
     reference: &Reference<'_>,
 ) -> Option<String> {
-    if let Some(mark) = mark {
-        return (!reference.history.contains(mark)).then(|| format!("{}/{MARK}", site.config_dir));
+    if mark.is_some_and(|it| !reference.history.contains(it)) {
+        return Some(format!("{}/{MARK}", site.config_dir));
     }
 
-    // A machine of release 0.2.0 has no mark, but its revocations show an older folder too.
+    // Revocations also reach machines without a new mark: from release 0.2.0, or by hand.
+    let theirs =
+        report.file(CA).filter(|it| first_certificate(it) == first_certificate(&reference.ca))?;
     let own = revoked_serials(&reference.ca);
-    let has_more = revoked_serials(report.file(CA)?).iter().any(|it| !own.contains(it));
+    let has_more = revoked_serials(theirs).iter().any(|it| !own.contains(it));
     has_more.then(|| format!("{}/{CA}", site.config_dir))
 }
 

@@ -9,7 +9,7 @@ pub enum Refusal {
     #[error(
         "this folder is out of date: machine {machine} was last changed from a newer copy of it, or from one with other \
          changes. This one could bring back revoked certificates, and take machines and keys away. Use that copy. Only \
-         if it is lost, delete {file} on each machine"
+         if it is lost, delete {file} on each machine, and revoke again what it had revoked"
     )]
     StaleFolder { machine: String, file: String },
     #[error("{}", no_access(.0))]

@@ -35,8 +35,8 @@ pub(crate) async fn take(workspace: &mut Workspace, step: &Step) -> anyhow::Resu
         Step::Start { machine, service } => {
             Box::pin(services::start(workspace, machine, *service)).await
         }
-        Step::Restart { machine, service, guard, .. } => {
-            Box::pin(services::restart(workspace, machine, *service, *guard)).await
+        Step::Restart { machine, service, reason, guard } => {
+            Box::pin(services::restart(workspace, machine, *service, *reason, *guard)).await
         }
         Step::Stop { machine, service, guard } => {
             Box::pin(services::stop(workspace, machine, *service, *guard)).await

@@ -7,7 +7,7 @@ use rowlock_cluster_init::Service;
 use tokio::time::Instant;
 
 use super::{machines, nodes};
-use crate::facts::Machine;
+use crate::facts::{Machine, Reason};
 use crate::kill_points;
 use crate::plan::{Guard, title};
 use crate::session::last_lines;
@@ -32,11 +32,19 @@ pub(super) async fn restart(
     workspace: &mut Workspace,
     machine: &str,
     service: Service,
+    reason: Reason,
     guard: Guard,
 ) -> anyhow::Result<()> {
     // A refusal here leaves the machine as it was.
     Box::pin(await_guard(workspace, machine, guard)).await?;
-    machines::install(workspace, machine).await?;
+
+    // Besides copying files, `install` fits the units to a new program, and mends owners and modes.
+    let found = workspace.facts.machine(machine).and_then(|it| it.found.as_ref().ok());
+    if matches!(reason, Reason::Program | Reason::Requested)
+        || found.is_none_or(|it| it.needs_install)
+    {
+        machines::install(workspace, machine).await?;
+    }
     kill_points::pass(&format!("{machine}: the files for {} are installed", title(service)));
 
     if service == Service::Node && guard != Guard::None {
