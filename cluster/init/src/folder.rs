@@ -136,7 +136,6 @@ impl Rendered {
                 && has(folder.join(INSTALL), &files.install_script)
                 && has(folder.join(History::FILE), &history.text())
         };
-        let monitoring = prometheus::files(&self.inventory);
         let record = serde_json::to_string_pretty(&self.record)?;
         let inventory_text = serde_json::to_string_pretty(&self.inventory)?;
 
@@ -144,7 +143,14 @@ impl Rendered {
             && has(dir.join(Folder::RECORD), &record)
             && has(dir.join(inventory::FILE_NAME), &inventory_text)
             && self.machines.iter().all(|(name, files)| has_machine(name, files))
-            && monitoring.iter().all(|(name, text)| has(dir.join(PROMETHEUS).join(name), text)))
+            && self.has_monitoring_in(dir))
+    }
+
+    /// Returns true if a folder has these files for Prometheus.
+    pub fn has_monitoring_in(&self, dir: &Path) -> bool {
+        prometheus::files(&self.inventory).iter().all(|(name, text)| {
+            fs::read_to_string(dir.join(PROMETHEUS).join(name)).is_ok_and(|it| it == *text)
+        })
     }
 }
 

@@ -218,8 +218,13 @@ is_same_cluster() {
     if [ -n "$installed" ]; then
         [ "${installed##* }" = "$cluster" ]
     else
-        cmp -s config/tls/ca.crt "$config/tls/ca.crt"
+        [ "$(first_certificate config/tls/ca.crt)" = "$(first_certificate "$config/tls/ca.crt")" ]
     fi
+}
+
+# The rest of a ca.crt changes with each revocation.
+first_certificate() {
+    sed '/END CERTIFICATE/q' "$1" 2>/dev/null || true
 }
 
 # Prints a field of the file in which a node records whose data it has. Prints nothing if that is missing or damaged.

@@ -9,6 +9,7 @@
 //! DIR/inventory.json               the machines and the backup location, for other commands
 //! DIR/prometheus/                  settings, alert rules and targets for Prometheus
 //! DIR/restore                      for a restore: the script that carries it out
+//! DIR/restore.done                 an empty file, once that has succeeded
 //! DIR/original-keys/               for a rehearsal: keys of the real cluster, with which it signs nothing
 //! DIR/machines/NAME/               install, config/ and systemd/; for a restore, perhaps pictures/
 //! ```
@@ -68,6 +69,7 @@ pub use self::history::History;
 pub use self::plan::{Resolver, system_resolver};
 pub use self::record::cluster_file_of;
 pub use self::render::{MachineFiles, Rendered};
+pub use self::restore::{note_restored, pending_restore};
 pub use self::setup::Setup;
 pub use self::sites::Site;
 pub use self::startup::Startup;

@@ -24,6 +24,8 @@ use super::variables::{self, ACCESS_KEY};
 use super::{contexts, folder, rehearsal};
 
 pub(super) const SCRIPT: &str = "restore";
+/// This file shows that the cluster has had data. The script would then lead to the state before all later sales.
+const DONE: &str = "restore.done";
 const NO_KEYS: &str = "the backup lacks the API servers' keys, so new ones were made. If you have the old ones, put them \
     into the folder `keys` before you install, and run this again without --restore. Otherwise guests' links and webhook \
     secrets end, and so do tickets whose key the cluster has not recorded";
@@ -89,6 +91,19 @@ pub(super) struct Args {
     /// With --restore: do not ask before a doubtful choice of history.
     #[arg(long, requires = "restore")]
     yes: bool,
+}
+
+/// Returns the script of a folder whose cluster still waits for its restore.
+pub fn pending_restore(dir: &Path) -> Option<PathBuf> {
+    Some(dir.join(SCRIPT)).filter(|it| it.is_file() && !dir.join(DONE).exists())
+}
+
+/// Records that a folder's cluster has data. The script of release 0.2.0 does not do that itself.
+pub fn note_restored(dir: &Path) -> anyhow::Result<()> {
+    match pending_restore(dir) {
+        Some(_) => folder::write(&dir.join(DONE), ""),
+        None => Ok(()),
+    }
 }
 
 /// Puts the old keys and the script into a new folder, and completes its record from the backup.
@@ -288,7 +303,9 @@ fn script(plan: &ClusterPlan, catalog: &Catalog, backup: &Backup, command: &str)
          history_name={}\n\
          history_id={}\n\
          {KEEP_HISTORY}\
-         exec {command} \"$@\"\n",
+         {command} \"$@\"\n\
+         for word; do case \"$word\" in --dry-run | --help | -h) exit ;; esac; done\n\
+         touch \"$here/{DONE}\"\n",
         if plan.is_rehearsal() { LIMIT_FLAGS } else { "" },
         if env.contains_key(ACCESS_KEY) { unset } else { "" },
         variables::to_text(env),

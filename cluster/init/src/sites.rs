@@ -24,6 +24,8 @@ pub struct Site {
     pub ssh: Option<String>,
     /// True if the file gives it another address than the record has.
     pub has_moved: bool,
+    /// True if it runs an API server, and the record has the pictures in a directory of its host alone.
+    pub keeps_pictures: bool,
     /// Empty if it has left the file.
     pub runs: BTreeSet<Service>,
     /// The id of the node that it runs, or that it ran last. `None` for a new node.
@@ -135,6 +137,7 @@ impl Setup {
             address: None,
             ssh: None,
             has_moved: false,
+            keeps_pictures: false,
             runs: BTreeSet::new(),
             node: recorded_node,
             recorded_node,
@@ -157,6 +160,10 @@ impl Setup {
         site.ssh.clone_from(&machine.ssh);
         site.has_moved = old_address.is_some_and(|it| *it != machine.address);
         site.runs.clone_from(&machine.runs);
+
+        let pictures_host = self.record.pictures.as_ref().and_then(|it| it.host.as_ref());
+        site.keeps_pictures = machine.runs.contains(&Service::Api)
+            && pictures_host.is_some_and(|host| machine.host == *host);
         if machine.runs.contains(&Service::Node) {
             site.node = (!machine.needs_node_id).then_some(machine.node as u64);
             site.endpoint = Some(machine.endpoint());

@@ -283,3 +283,14 @@ fn only_a_retired_key_is_dropped() {
     host.run(&format!("{INSTALL} --ssh mock")).exits(0);
     assert_eq!(host.read(file), current);
 }
+
+#[test]
+fn host_without_its_record_is_known_by_its_ca_after_a_revocation() {
+    let host = installed_with_data(false);
+    host.run("rm etc/machine-a/installed").exits(0);
+    let ca = "shop/machines/a/config/tls/ca.crt";
+    host.write(ca, &format!("{}-----BEGIN X509 CRL-----\n-----END X509 CRL-----\n", host.read(ca)));
+
+    host.run(&format!("{INSTALL} --replace-node")).exits(0);
+    assert_eq!(host.read(&format!("{DATA}/store/sales")), "sold");
+}

@@ -134,6 +134,7 @@ async fn rehearsal_sells_and_admits_without_touching_the_real_cluster() {
     copy.install("shop-rehearsal");
     assert_eq!(copy.services.len(), 2);
     let restored = copy.host.run("shop-rehearsal/restore").exits(0).says("The rehearsal serves");
+    assert!(copy.host.path("shop-rehearsal/restore.done").exists());
     assert!(!restored.stderr.contains("sell the same seats"), "{restored}");
 
     // The copy lacks this sale.
