@@ -1,15 +1,11 @@
 //! The command `rowctl cluster apply`, and its result.
 
-use std::collections::BTreeMap;
-use std::fs;
-use std::path::Path;
+use std::mem;
 use std::time::Duration;
 
-use anyhow::anyhow;
 use rowlock_cluster_admin::diagnosis::facts::quoted;
 use rowlock_cluster_admin::upgrade::{Stage, Survey};
 use rowlock_cluster_base::context::Context;
-use rowlock_cluster_base::context::inventory::Inventory;
 use rowlock_cluster_base::error::causes;
 use serde::Serialize;
 use tokio::time::{Instant, sleep};
@@ -68,8 +64,13 @@ pub async fn apply(args: &Args, context: &Context) -> anyhow::Result<Applied> {
 
     if !args.no_store_check {
         let checked = Box::pin(stores::check(&workspace)).await;
-        plan.warnings
-            .extend(checked.map_err(|it| anyhow!("{}\nNothing was changed.", causes(&it)))?);
+        match checked {
+            Ok(warnings) => plan.warnings.extend(warnings),
+            Err(error) => {
+                let refusal = reconcile::refuse(&mut workspace, causes(&error), args.dry_run);
+                return Err(Box::pin(refusal).await);
+            }
+        }
     }
     add_warnings(&workspace, &mut plan)?;
 
@@ -84,19 +85,16 @@ pub async fn apply(args: &Args, context: &Context) -> anyhow::Result<Applied> {
     };
 
     if !args.dry_run {
-        let monitoring = read_monitoring(&workspace.dir);
         applied.steps =
             shown(&Box::pin(reconcile::carry_out(&mut workspace, plan, args.yes)).await?);
-        applied.advice = advice(&workspace, &applied.differences, &monitoring);
+        applied.advice = take_advice(&mut workspace, &applied.differences)?;
     }
 
     applied.summary = summary(&workspace, &applied)?;
     if !args.dry_run && Box::pin(can_finalise(&workspace)).await {
-        let flag =
-            workspace.context.named.as_deref().map(|it| format!(" --context {}", quoted(it)));
         applied.summary += &format!(
             " Once you trust this release, run: rowctl upgrade finalize{}",
-            flag.unwrap_or_default()
+            context_flag(&workspace)
         );
     }
     Ok(applied)
@@ -127,23 +125,17 @@ fn add_warnings(workspace: &Workspace, plan: &mut Plan) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Returns the alert rules and the targets of Prometheus.
-fn read_monitoring(dir: &Path) -> BTreeMap<String, String> {
-    let folder = dir.join("prometheus");
-    let targets =
-        fs::read_dir(folder.join("targets")).into_iter().flatten().flatten().map(|it| it.path());
-
-    let paths = targets.chain([folder.join("alerts.yml")]);
-    paths
-        .filter_map(|path| Some((path.display().to_string(), fs::read_to_string(&path).ok()?)))
-        .collect()
+/// Returns ` --context NAME` if the operator has named one.
+fn context_flag(workspace: &Workspace) -> String {
+    let named = workspace.context.named.as_deref();
+    named.map(|it| format!(" --context {}", quoted(it))).unwrap_or_default()
 }
 
-fn advice(
-    workspace: &Workspace,
+/// Returns the tasks that are left to the operator, also those of interrupted runs, and drops them from the folder.
+fn take_advice(
+    workspace: &mut Workspace,
     differences: &[Difference],
-    old_monitoring: &BTreeMap<String, String>,
-) -> Vec<String> {
+) -> anyhow::Result<Vec<String>> {
     let mut advice = Vec::new();
     if differences.iter().any(|it| it.file == "node.conf" && it.setting.as_deref() == Some("zone"))
     {
@@ -152,22 +144,29 @@ fn advice(
         );
     }
 
-    let urls = |inventory: &Inventory| -> Vec<String> {
-        inventory.machines.iter().filter_map(|it| Some(it.api.as_ref()?.url.clone())).collect()
-    };
-    let new_urls = workspace.rendered.as_ref().map(|it| urls(&it.inventory)).unwrap_or_default();
-    if !new_urls.is_empty()
-        && workspace.old_inventory.as_ref().is_some_and(|it| urls(it) != new_urls)
-    {
-        advice.push(format!("Point your proxy at these API servers: {}", new_urls.join(" ")));
+    let facts = &mut workspace.facts;
+    if facts.pending.proxied_urls.take().is_some() && !facts.api_urls.is_empty() {
+        advice.push(format!("Point your proxy at these API servers: {}", facts.api_urls.join(" ")));
     }
-
-    if read_monitoring(&workspace.dir) != *old_monitoring {
+    if mem::take(&mut facts.pending.has_new_monitoring) {
         let folder = workspace.dir.join("prometheus");
         advice
             .push(format!("Copy {} to your Prometheus again.", quoted(&folder.to_string_lossy())));
     }
-    advice
+
+    let lost_pictures = mem::take(&mut workspace.facts.pending.lost_pictures);
+    for machine in workspace.facts.machines.iter().filter(|it| lost_pictures.contains(&it.name)) {
+        let folder = workspace.site(&machine.name)?.folder.join("pictures");
+        advice.push(format!(
+            "To bring back the posters, run: rowctl backup unpack --pictures-to {}{} && {}",
+            quoted(&folder.to_string_lossy()),
+            context_flag(workspace),
+            machine.install_command
+        ));
+    }
+
+    workspace.save_pending()?;
+    Ok(advice)
 }
 
 fn summary(workspace: &Workspace, applied: &Applied) -> anyhow::Result<String> {

@@ -15,10 +15,16 @@ pub struct Facts {
     pub machines: Vec<Machine>,
     /// `None` if no node answers.
     pub cluster: Option<Cluster>,
+    /// True if a node has answered at any time during this run.
+    pub has_answered: bool,
+    /// True if a machine has a wrong key, and the cluster has not said which keys sign.
+    pub lacks_key_record: bool,
+    /// The API servers of the file.
+    pub api_urls: Vec<String>,
     pub replicas: usize,
     /// True if the folder has the files that follow from the cluster file.
     pub is_folder_current: bool,
-    /// The script of a folder that was made for a restore.
+    /// The script of a folder that was made for a restore, until that has succeeded.
     pub restore_script: Option<String>,
     pub certificates: Certificates,
     pub pending: Pending,
@@ -56,6 +62,8 @@ pub struct Machine {
     pub endpoint: Option<String>,
     /// True if the file gives it another address than the folder has.
     pub has_moved: bool,
+    /// True if the folder had it before this run.
+    pub was_listed: bool,
     /// The command that installs it by hand.
     pub install_command: String,
     /// True until its first installation from the folder of a new cluster.
@@ -76,6 +84,8 @@ pub enum Failure {
         has_changed: bool,
     },
     NoRoot(String),
+    /// It can be reached, but not locked or examined.
+    Unusable(String),
     /// It has left, and a machine of the file has its host and its directories.
     Succeeded,
 }
@@ -87,6 +97,10 @@ pub struct Found {
     /// The file with its mark, if that shows a newer state than the folder has ever had.
     pub newer_state: Option<String>,
     pub has_newest_mark: bool,
+    /// The path of its `ca.crt`, if somebody has put a CA into that which the folder lacks.
+    pub unknown_ca: Option<String>,
+    /// True if the folder has revoked a certificate that it last gave to this machine.
+    pub is_revoked: bool,
     /// The node whose data it has.
     pub data: Option<u64>,
     /// The cluster version that a program must support to open that data.
@@ -127,6 +141,8 @@ pub struct Unit {
     pub is_running: bool,
     /// Only an API server can be.
     pub is_ready: bool,
+    /// True for a running API server that has not answered the probe, and so may be ready or not.
+    pub is_silent: bool,
     pub outdated: Option<Reason>,
 }
 
@@ -186,6 +202,11 @@ impl Machine {
 }
 
 impl Found {
+    /// Returns true if the machine shows that the folder is out of date.
+    pub const fn is_ahead(&self) -> bool {
+        self.newer_state.is_some() || self.unknown_ca.is_some()
+    }
+
     pub fn unit(&self, service: Service) -> Unit {
         self.units.get(&service).copied().unwrap_or_default()
     }

@@ -32,6 +32,14 @@ pub struct Pending {
     /// Archives that the nodes still keep their logs for.
     pub old_locations: BTreeSet<String>,
     pub rotation: Option<Rotation>,
+    /// Machines whose backup service has failed to start. The next run does its other work first.
+    pub failed_backups: BTreeSet<String>,
+    /// The API servers that the proxy knows, if the file has others. This and the next two fields end when the operator
+    /// has been told.
+    pub proxied_urls: Option<Vec<String>>,
+    pub has_new_monitoring: bool,
+    /// Machines whose host had the only copy of the pictures, and has lost its installation.
+    pub lost_pictures: BTreeSet<String>,
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq, Serialize, Deserialize)]

@@ -7,6 +7,7 @@ use anyhow::{Context as _, anyhow, bail, ensure};
 use rowlock_cluster_admin::certs::{self, Authority, State};
 use rowlock_cluster_base::error::causes;
 use rowlock_cluster_base::reporter::Reporter;
+use rowlock_cluster_init::{Service, note_restored};
 use tokio::time::{Instant, sleep};
 
 use crate::plan::{self, Plan, Question, Refusal, Step};
@@ -16,6 +17,8 @@ use crate::{difference, kill_points, observe, steps};
 /// Time for which a refusal that may pass is examined again: before the first step, and between two.
 const FIRST_PATIENCE: Duration = Duration::from_secs(5);
 const LATER_PATIENCE: Duration = Duration::from_secs(30);
+/// A busy node misses single questions, so one counts as hung only if it misses all for this long.
+const SILENCE_MIN: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(500);
 /// A step that is needed more often does not have its effect.
 const REPEATS_MAX: usize = 4;
@@ -27,20 +30,31 @@ pub(crate) async fn first_plan(workspace: &mut Workspace, is_dry: bool) -> anyho
     }
 
     let looking = workspace.reporter().spinner("examining the cluster");
-    let error = match next_plan(workspace, FIRST_PATIENCE).await {
-        Ok(plan) => return Ok(plan),
-        Err(error) => causes(&error),
-    };
+    let outcome = next_plan(workspace, FIRST_PATIENCE).await;
     drop(looking);
 
+    match outcome {
+        Ok(plan) => Ok(plan),
+        Err(error) => Err(Box::pin(refuse(workspace, causes(&error), is_dry)).await),
+    }
+}
+
+/// Returns the error that ends a run before its first step. Unless it `is_dry`, revocations are sent first.
+pub(crate) async fn refuse(workspace: &mut Workspace, why: String, is_dry: bool) -> anyhow::Error {
     let Some(step) = plan::urgent_step(&workspace.facts).filter(|_| !is_dry) else {
-        bail!("{error}\nNothing was changed.");
+        return anyhow!("{why}\nNothing was changed.");
     };
+
     workspace.reporter().note(&step.to_string());
-    Box::pin(steps::take(workspace, &step)).await?;
-    bail!(
-        "{error}\nThe machines that answer have the list of revoked certificates. Nothing else was changed."
-    )
+    match Box::pin(steps::take(workspace, &step)).await {
+        Ok(()) => anyhow!(
+            "{why}\nThe machines that answer have the list of revoked certificates. Nothing else was changed."
+        ),
+        Err(error) => anyhow!(
+            "{why}\nA machine may lack the list of revoked certificates: {}",
+            causes(&error)
+        ),
+    }
 }
 
 /// Completes a renewal or a revocation that was interrupted, so that no machine gets half of it.
@@ -56,10 +70,20 @@ fn finish_certificates(workspace: &Workspace) -> anyhow::Result<()> {
 
 async fn next_plan(workspace: &mut Workspace, patience: Duration) -> anyhow::Result<Plan> {
     let began = Instant::now();
+    let mut silent_since: Option<Instant> = None;
     loop {
+        let looked = Instant::now();
         let outcome = Box::pin(observe::plan(workspace)).await;
-        let refusal = outcome.as_ref().err().and_then(|it| it.downcast_ref::<Refusal>());
-        if !refusal.is_some_and(Refusal::may_pass) || began.elapsed() > patience {
+
+        let is_final = if outcome.as_ref().is_ok_and(Plan::relies_on_silence) {
+            let since = *silent_since.get_or_insert(looked);
+            looked.duration_since(since) > SILENCE_MIN
+        } else {
+            silent_since = None;
+            let refusal = outcome.as_ref().err().and_then(|it| it.downcast_ref::<Refusal>());
+            !refusal.is_some_and(Refusal::may_pass) || began.elapsed() > patience
+        };
+        if is_final {
             return outcome;
         }
         sleep(PAUSE).await;
@@ -109,21 +133,35 @@ async fn take_all(
     taken: &mut Vec<Step>,
 ) -> anyhow::Result<()> {
     let reporter = workspace.reporter();
+    if workspace.facts.cluster.as_ref().is_some_and(|it| it.has_begun) {
+        note_restored(&workspace.dir)?;
+    }
+
     while let Some(step) = plan.steps.first().cloned() {
         confirm(reporter, &plan, &mut agreed, yes)?;
-        check_progress(workspace, &step, taken).await?;
-        workspace.save_pending()?;
-
-        kill_points::pass(&step.to_string());
-        if !step.is_minor() {
-            reporter.note(&format!("* {step}"));
+        if let Err(error) = Box::pin(take_one(workspace, &step, taken)).await {
+            if let (Some(machine), Some(Service::Backup)) = step.subject() {
+                workspace.facts.pending.failed_backups.insert(machine.to_owned());
+                workspace.save_pending()?;
+            }
+            return Err(error);
         }
-        Box::pin(steps::take(workspace, &step)).await?;
         taken.push(step);
 
         plan = next_plan(workspace, LATER_PATIENCE).await?;
     }
     workspace.save_pending()
+}
+
+async fn take_one(workspace: &mut Workspace, step: &Step, taken: &[Step]) -> anyhow::Result<()> {
+    check_progress(workspace, step, taken).await?;
+    workspace.save_pending()?;
+
+    kill_points::pass(&step.to_string());
+    if !step.is_minor() {
+        workspace.reporter().note(&format!("* {step}"));
+    }
+    Box::pin(steps::take(workspace, step)).await
 }
 
 /// Fails if a step is needed again because it has not worked. No service is stopped or started a second time.

@@ -10,10 +10,7 @@ use rowlock_tls::{Identity, Role, Scope};
 
 use crate::facts::{Certificates, Facts};
 use crate::plan::Members;
-use crate::workspace::Workspace;
-
-/// The operator whose certificate `init` has made.
-const OPERATOR: &str = "admin";
+use crate::workspace::{OPERATOR, Workspace};
 
 /// The certificates of the folder that are not revoked.
 struct Valid {

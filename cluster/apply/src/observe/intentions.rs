@@ -2,7 +2,7 @@
 
 use std::path::Path;
 
-use rowlock_cluster_base::context::inventory::Folder;
+use rowlock_cluster_base::context::inventory::{Folder, Inventory};
 use rowlock_cluster_init::{Service, read_variables};
 use rowlock_location::name_of;
 
@@ -107,12 +107,48 @@ pub(super) fn note_backups(workspace: &mut Workspace, reports: &Reports) -> anyh
     Ok(())
 }
 
+/// Notes the tasks that will be left to the operator, while the folder and the machines still show them.
+pub(super) fn note_advice(workspace: &mut Workspace) {
+    let Workspace { rendered: Some(rendered), dir, facts, sites, setup, old_inventory, .. } =
+        workspace
+    else {
+        return;
+    };
+    facts.pending.has_new_monitoring |= !rendered.has_monitoring_in(dir);
+
+    let urls = |inventory: &Inventory| -> Vec<String> {
+        inventory.machines.iter().filter_map(|it| Some(it.api.as_ref()?.url.clone())).collect()
+    };
+    let new = urls(&rendered.inventory);
+    let old = facts.pending.proxied_urls.take().or_else(|| old_inventory.as_ref().map(urls));
+    facts.pending.proxied_urls = old.filter(|it| *it != new);
+    facts.api_urls = new;
+
+    for site in sites.iter().filter(|it| it.keeps_pictures && !setup.pictures_moved) {
+        let is_rebuilt = facts.reached().filter(|(machine, _)| machine.host == site.host()).all(
+            |(machine, found)| {
+                found.installation == Installation::None && !machine.awaits_first_install
+            },
+        );
+        if is_rebuilt {
+            facts.pending.lost_pictures.insert(site.name.clone());
+        }
+    }
+}
+
 /// Drops the entries of services and nodes that are gone.
 pub(super) fn drop_obsolete(workspace: &mut Workspace) {
     let Facts { machines, cluster, pending, .. } = &mut workspace.facts;
 
     pending.starting.retain(|(name, service)| {
         machines.iter().any(|it| it.name == *name && it.runs.contains(service))
+    });
+    let starting = &pending.starting;
+    pending.failed_backups.retain(|name| {
+        let own = machines.iter().find(|it| it.name == *name && it.runs.contains(&Service::Backup));
+        let is_starting = starting.contains(&(name.clone(), Service::Backup));
+        own.and_then(Machine::with_found)
+            .is_some_and(|(_, found)| is_starting || !found.unit(Service::Backup).is_running)
     });
     if let Some(cluster) = cluster {
         pending.drained.retain(|node| cluster.nodes.contains_key(node));

@@ -5,6 +5,7 @@ use rowlock_cluster_admin::diagnosis::printable;
 use rowlock_cluster_init::{History, MachineFiles, Service, Site, Startup, read_variables};
 use rowlock_registry::Kind;
 
+use super::trust;
 use crate::difference::{self, Difference};
 use crate::facts::{Found, Installation, Reason, Unit};
 use crate::key_files;
@@ -12,7 +13,6 @@ use crate::session::report::{Report, UnitState};
 
 const CA: &str = "tls/ca.crt";
 const MARK: &str = "installed.mark";
-const CERTIFICATE_END: &str = "-----END CERTIFICATE-----";
 const ENDPOINTS: &str = "ROWLOCK_ENDPOINTS";
 /// The kernel adds this to the path of a program whose file was replaced.
 const REPLACED: &str = " (deleted)";
@@ -33,13 +33,21 @@ pub(super) fn describe(site: &Site, report: &Report, reference: &Reference<'_>) 
 
     let unit = |service: Service| {
         let state = report.unit(service);
-        let (is_running, is_ready) = (state.is_running(), state.is_ready());
-        (service, Unit { is_installed: state.is_ours(), is_running, is_ready, outdated: None })
+        let unit = Unit {
+            is_installed: state.is_ours(),
+            is_running: state.is_running(),
+            is_ready: state.is_ready(),
+            is_silent: service == Service::Api && state.is_silent(),
+            outdated: None,
+        };
+        (service, unit)
     };
     Found {
         installation,
         newer_state: newer_state(site, report, mark, reference).filter(|_| is_of_this_cluster),
         has_newest_mark: mark == reference.history.newest(),
+        unknown_ca: unknown_ca(site, report, reference).filter(|_| is_of_this_cluster),
+        is_revoked: trust::is_revoked(&site.folder, &reference.ca),
         data: data.map(|it| it.node),
         data_version: data.map_or(0, |it| it.format),
         may_bootstrap: report.may_bootstrap,
@@ -80,7 +88,7 @@ fn installation(site: &Site, report: &Report, reference: &Reference<'_>) -> Inst
 }
 
 fn first_certificate(pem: &str) -> &str {
-    pem.split_once(CERTIFICATE_END).map_or(pem, |(first, _)| first)
+    pem.split_once(trust::END).map_or(pem, |(first, _)| first)
 }
 
 /// Returns the file that shows a newer state than the folder has ever had.
@@ -100,6 +108,16 @@ fn newer_state(
     let own = revoked_serials(&reference.ca);
     let has_more = revoked_serials(theirs).iter().any(|it| !own.contains(it));
     has_more.then(|| format!("{}/{CA}", site.config_dir))
+}
+
+/// Returns the machine's `ca.crt`, if it was given another CA by hand. The folder may drop one that it has installed.
+fn unknown_ca(site: &Site, report: &Report, reference: &Reference<'_>) -> Option<String> {
+    let theirs = report.file(CA).filter(|it| !site.runs.is_empty() && *it != reference.ca)?;
+    let is_installed =
+        report.installed_sums().get(CA).is_some_and(|it| *it == key_files::sha256(theirs));
+
+    (!is_installed && trust::has_unknown_ca(theirs, &reference.ca))
+        .then(|| format!("{}/{CA}", site.config_dir))
 }
 
 /// Completes `found`, and returns the differences that are worth showing.

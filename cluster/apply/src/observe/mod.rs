@@ -6,6 +6,7 @@
 mod certificates;
 mod intentions;
 mod machine;
+mod trust;
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -16,7 +17,7 @@ use futures_util::future::join_all;
 use rowlock_cluster_admin::certs::ca_cert;
 use rowlock_cluster_admin::diagnosis::facts::quoted;
 use rowlock_cluster_base::error::causes;
-use rowlock_cluster_init::{History, Site};
+use rowlock_cluster_init::{History, Site, pending_restore};
 use rowlock_registry::{Kind, Record, Stored};
 use tokio::time::timeout;
 
@@ -30,15 +31,18 @@ use crate::workspace::Workspace;
 /// The record of keys needs a majority, which a repair must not wait for.
 const KEY_RECORD_WAIT_MAX: Duration = Duration::from_secs(5);
 
+/// A machine with a dying disk may never answer.
+const REPORT_WAIT_MAX: Duration = Duration::from_secs(60);
+
 type Reports = BTreeMap<String, Result<Report, Failure>>;
 
 /// Updates the workspace's facts. They are there also if the plan is refused, but may lack their second part then.
 pub(crate) async fn plan(workspace: &mut Workspace) -> anyhow::Result<Plan> {
     let (reports, cluster) =
         tokio::join!(read_machines(workspace), Box::pin(workspace.ask_cluster()));
-    let reports = reports?;
-    workspace.facts.cluster = cluster?;
     describe_machines(workspace, &reports)?;
+    workspace.facts.cluster = cluster?;
+    workspace.facts.has_answered |= workspace.facts.cluster.is_some();
     intentions::note_replacements(workspace);
 
     workspace.members = plan::find_members(&workspace.facts)?;
@@ -50,33 +54,26 @@ pub(crate) async fn plan(workspace: &mut Workspace) -> anyhow::Result<Plan> {
     compare_machines(workspace, &reports)?;
     certificates::note(workspace)?;
     intentions::note_backups(workspace, &reports)?;
+    intentions::note_advice(workspace);
     intentions::drop_obsolete(workspace);
     Box::pin(protect_signing_keys(workspace)).await?;
 
     Ok(plan::plan(&workspace.facts)?)
 }
 
-async fn read_machines(workspace: &Workspace) -> anyhow::Result<Reports> {
+/// The failure of one machine is only its own, so that the others still get revocations.
+async fn read_machines(workspace: &Workspace) -> Reports {
     let asked = workspace.sessions.iter().map(|(name, session)| async move {
         let report = match session {
-            Ok(session) => session.call("observe").await.map(|it| Ok(Report::parse(&it))),
-            Err(failure) => Ok(Err(failure.clone())),
+            Ok(session) => match session.call_within("observe", REPORT_WAIT_MAX).await {
+                Ok(output) => Ok(Report::parse(&output)),
+                Err(error) => Err(Failure::Unusable(causes(&error))),
+            },
+            Err(failure) => Err(failure.clone()),
         };
-        (name, report)
+        (name.clone(), report)
     });
-
-    let mut reports = Reports::new();
-    for (name, report) in join_all(asked).await {
-        let report = match report {
-            // A machine that leaves may be switched off at any time.
-            Err(error) if workspace.site(name)?.runs.is_empty() => {
-                Err(Failure::Unreachable(causes(&error)))
-            }
-            report => report?,
-        };
-        reports.insert(name.clone(), report);
-    }
-    Ok(reports)
+    join_all(asked).await.into_iter().collect()
 }
 
 fn describe_machines(workspace: &mut Workspace, reports: &Reports) -> anyhow::Result<()> {
@@ -93,16 +90,17 @@ fn describe_machines(workspace: &mut Workspace, reports: &Reports) -> anyhow::Re
             Ok(report) => Ok(machine::describe(site, report, &reference)),
             Err(failure) => Err(failure.clone()),
         };
-        machines.push(machine_of(site, found));
+        let mut listed = workspace.old_inventory.iter().flat_map(|it| &it.machines);
+        machines.push(machine_of(site, listed.any(|it| it.name == site.name), found));
     }
 
-    let script = workspace.dir.join("restore");
-    workspace.facts.restore_script = script.is_file().then(|| quoted(&script.to_string_lossy()));
+    let script = pending_restore(&workspace.dir);
+    workspace.facts.restore_script = script.map(|it| quoted(&it.to_string_lossy()));
     workspace.facts.machines = machines;
     Ok(())
 }
 
-fn machine_of(site: &Site, found: Result<Found, Failure>) -> Machine {
+fn machine_of(site: &Site, was_listed: bool, found: Result<Found, Failure>) -> Machine {
     let script = quoted(&site.folder.join("install").to_string_lossy());
     Machine {
         name: site.name.clone(),
@@ -111,6 +109,7 @@ fn machine_of(site: &Site, found: Result<Found, Failure>) -> Machine {
         node: site.node,
         endpoint: site.endpoint.clone(),
         has_moved: site.has_moved,
+        was_listed,
         install_command: match &site.ssh {
             Some(destination) => format!("{script} --ssh {destination}"),
             None => format!("sudo {script}"),
@@ -140,11 +139,13 @@ fn compare_machines(workspace: &mut Workspace, reports: &Reports) -> anyhow::Res
 
 /// A machine's other key is no mistake if the cluster signs with a key that the folder lacks.
 async fn protect_signing_keys(workspace: &mut Workspace) -> anyhow::Result<()> {
+    workspace.facts.lacks_key_record = false;
     if workspace.facts.reached().all(|(_, found)| found.wrong_keys.is_empty()) {
         return Ok(());
     }
     let Ok(Ok(record)) = timeout(KEY_RECORD_WAIT_MAX, Box::pin(read_key_record(workspace))).await
     else {
+        workspace.facts.lacks_key_record = true;
         return Ok(());
     };
 

@@ -13,6 +13,9 @@ pub(super) fn check_folder(facts: &Facts) -> Result<(), Refusal> {
         if let Some(file) = &found.newer_state {
             return Err(Refusal::StaleFolder { machine: machine.name.clone(), file: file.clone() });
         }
+        if let Some(file) = &found.unknown_ca {
+            return Err(Refusal::UnknownCa { machine: machine.name.clone(), file: file.clone() });
+        }
     }
     Ok(())
 }
@@ -95,6 +98,24 @@ pub(super) fn check_data(facts: &Facts, members: &Members) -> Result<(), Refusal
         }
     }
     Ok(())
+}
+
+/// Without the cluster's record of keys, a key file that differs on all API servers must be taken for the one that signs.
+pub(super) fn check_keys(facts: &Facts) -> Result<(), Refusal> {
+    let servers: Vec<_> =
+        facts.reached().filter(|(_, it)| it.unit(Service::Api).is_installed).collect();
+    let Some((machine, first)) = servers.first().filter(|_| facts.lacks_key_record) else {
+        return Ok(());
+    };
+
+    let is_everywhere =
+        |file: &&String| servers.iter().all(|(_, it)| it.wrong_keys.contains(*file));
+    match first.wrong_keys.iter().find(is_everywhere) {
+        Some(file) => {
+            Err(Refusal::UnknownKey { machine: machine.name.clone(), file: file.clone() })
+        }
+        None => Ok(()),
+    }
 }
 
 pub(super) fn check_programs(facts: &Facts) -> Result<(), Refusal> {

@@ -37,14 +37,24 @@ pub(super) fn plan(facts: &Facts, members: &Members) -> Result<Plan, Refusal> {
     planner.restart_all()?;
 
     planner.remove_machines()?;
-    planner.finish_backups();
-    planner.revoke();
+    if planner.postpones_backups {
+        planner.revoke();
+        planner.postpones_backups = false;
+        planner.start_all()?;
+        planner.finish_backups();
+    } else {
+        planner.finish_backups();
+        planner.revoke();
+    }
     Ok(planner.plan)
 }
 
 pub(super) fn revocations(facts: &Facts) -> Option<Step> {
-    let outdated =
-        facts.installed().filter(|(machine, found)| !machine.has_left() && found.has_other_ca);
+    let outdated = facts.reached().filter(|(_, found)| {
+        matches!(found.installation, Installation::Own | Installation::Unrecorded)
+            && found.has_other_ca
+            && !found.is_ahead()
+    });
     let machines: Vec<_> = outdated.map(|(machine, _)| machine.name.clone()).collect();
     (!machines.is_empty()).then_some(Step::SendRevocations { machines })
 }

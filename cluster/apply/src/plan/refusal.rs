@@ -12,6 +12,12 @@ pub enum Refusal {
          if it is lost, delete {file} on each machine, and revoke again what it had revoked"
     )]
     StaleFolder { machine: String, file: String },
+    #[error(
+        "{file} on machine {machine} has a CA that this folder lacks. If the CA was replaced, put the new one with its \
+         certificates into the folder's `certs`, or this command would bring back the old one. If the machine's file is \
+         wrong, delete it"
+    )]
+    UnknownCa { machine: String, file: String },
     #[error("{}", no_access(.0))]
     NoAccess(Vec<(String, Failure)>),
     #[error(
@@ -110,6 +116,21 @@ pub enum Refusal {
          a machine's name"
     )]
     NoAnswer,
+    #[error(
+        "no node answers this computer, but the API server of machine {machine} is ready, so the cluster works. A restart \
+         could stop its sales. Run this command where the nodes' ports can be reached"
+    )]
+    OutOfReach { machine: String },
+    #[error(
+        "the API server of machine {machine} may be serving, although it does not answer at the address in its api.toml, \
+         and no other is ready. Get another one working, or add `--restart {machine}`"
+    )]
+    SilentApiServer { machine: String },
+    #[error(
+        "the API server of machine {machine} has the new settings and is not ready, so no other gets them. Read its log, \
+         and correct the file. If it hangs, add `--restart {machine}`"
+    )]
+    UnprovenSettings { machine: String },
 }
 
 impl Refusal {
@@ -120,6 +141,9 @@ impl Refusal {
             Self::NoMajority { .. }
                 | Self::LastApiServer { .. }
                 | Self::NoAnswer
+                | Self::OutOfReach { .. }
+                | Self::SilentApiServer { .. }
+                | Self::UnprovenSettings { .. }
                 | Self::NodeWorks { .. }
                 | Self::AddressFixed { .. }
         )
@@ -172,6 +196,7 @@ fn explain(machine: &str, failure: &Failure) -> String {
             "machine {machine} needs root, or sudo without a password: {why}\n  Allow that in its sudoers, or name \
              another user in `ssh` or `install.ssh-user`."
         ),
+        Failure::Unusable(why) => why.clone(),
         Failure::Succeeded => format!("another machine has the host of machine {machine}"),
     }
 }

@@ -45,6 +45,8 @@ pub(super) struct Planner<'a> {
     pub(super) working_nodes: BTreeSet<u64>,
     pub(super) ready_servers: BTreeSet<&'a str>,
     pub(super) are_nodes_removed: bool,
+    /// True while a backup service that has failed to start must wait for all other work.
+    pub(super) postpones_backups: bool,
     hosts_with_package: BTreeSet<&'a str>,
     installed: BTreeSet<&'a str>,
     started: BTreeSet<(&'a str, Service)>,
@@ -61,6 +63,10 @@ impl<'a> Planner<'a> {
         let all = facts.machines.iter().filter_map(Machine::with_found);
         let ready = all.filter(|(_, found)| found.unit(Service::Api).is_ready);
 
+        // A service that moves must work in its new place before the old one ends.
+        let mut hosts = facts.machines.iter().filter_map(Machine::with_found);
+        let has_backups = hosts.any(|(_, found)| found.unit(Service::Backup).is_running);
+
         let mut planner = Self {
             facts,
             members,
@@ -71,6 +77,7 @@ impl<'a> Planner<'a> {
                 .collect(),
             ready_servers: ready.map(|(it, _)| it.name.as_str()).collect(),
             are_nodes_removed: false,
+            postpones_backups: !has_backups && !facts.pending.failed_backups.is_empty(),
             hosts_with_package: BTreeSet::new(),
             installed: BTreeSet::new(),
             started: BTreeSet::new(),
@@ -195,7 +202,9 @@ impl<'a> Planner<'a> {
         let has_data = target.found.data.is_some() && target.found.data == self.node_of(target);
         let may_start = has_begun || has_data || !target.machine.runs_node();
 
-        if may_start && !self.is_running(target, service) {
+        let is_postponed = service == Service::Backup && self.postpones_backups;
+
+        if may_start && !is_postponed && !self.is_running(target, service) {
             self.prepare(target)?;
             self.push(Step::Start { machine: target.name(), service });
             self.note_start(target, service);
@@ -210,11 +219,27 @@ impl<'a> Planner<'a> {
             Service::Api => self.guard_api(&target.machine.name)?,
             Service::Backup => Guard::None,
         };
+        if service == Service::Api && reason == Reason::Settings && self.works(target, service) {
+            self.check_new_settings()?;
+        }
 
         self.prepare(target)?;
         self.push(Step::Restart { machine: target.name(), service, reason, guard });
         self.note_start(target, service);
         Ok(())
+    }
+
+    /// Refuses to spread settings with which an API server has not become ready.
+    fn check_new_settings(&self) -> Result<(), Refusal> {
+        let is_stuck = |it: &Target<'a>| {
+            it.machine.runs.contains(&Service::Api)
+                && self.is_current(*it, Service::Api)
+                && !self.works(*it, Service::Api)
+        };
+        match self.targets().find(is_stuck) {
+            Some(stuck) => Err(Refusal::UnprovenSettings { machine: stuck.name() }),
+            None => Ok(()),
+        }
     }
 
     fn note_start(&mut self, target: Target<'a>, service: Service) {
@@ -234,7 +259,7 @@ impl<'a> Planner<'a> {
         for &target in &targets {
             self.start(target, Service::Node)?;
         }
-        self.revive_running(&targets)?;
+        self.restart_hung_nodes(&targets)?;
         self.settle(&[Service::Node]);
         Ok(())
     }
@@ -246,6 +271,9 @@ impl<'a> Planner<'a> {
         targets
             .sort_by_key(|it| (it.drops(Service::Api), it.found.installation != Installation::Own));
 
+        // A service that can't start must not keep them from the other machines.
+        self.install_certificates(&targets)?;
+
         for &target in &targets {
             if target.drops(Service::Api) {
                 self.settle(&[Service::Api]);
@@ -254,13 +282,13 @@ impl<'a> Planner<'a> {
                 self.start(target, service)?;
             }
         }
-        self.revive_running(&targets)?;
+        self.restart_hung_nodes(&targets)?;
         self.settle(&Service::ALL);
         Ok(())
     }
 
-    /// Helps running services that may take no part until they get new certificates, or a restart.
-    fn revive_running(&mut self, targets: &[Target<'a>]) -> Result<(), Refusal> {
+    /// Helps running services that may take no part until they get new certificates.
+    fn install_certificates(&mut self, targets: &[Target<'a>]) -> Result<(), Refusal> {
         for &target in targets {
             let is_own = target.found.installation == Installation::Own;
             let loses_service = Service::ALL.into_iter().any(|it| target.drops(it));
@@ -270,6 +298,12 @@ impl<'a> Planner<'a> {
             if has_new_keys && is_own && !loses_service && self.members.joiners.is_empty() {
                 self.install(target)?;
             }
+        }
+        Ok(())
+    }
+
+    fn restart_hung_nodes(&mut self, targets: &[Target<'a>]) -> Result<(), Refusal> {
+        for &target in targets {
             if self.needs_no_guard(target) {
                 self.restart(target, Service::Node)?;
             }
@@ -287,7 +321,7 @@ impl<'a> Planner<'a> {
         for service in services {
             // Those that don't work come first, since the others may need them.
             let mut targets = self.free_targets();
-            targets.sort_by_key(|it| self.works(*it, service));
+            targets.sort_by_key(|it| (self.works(*it, service), !self.is_requested(*it, service)));
             for target in targets {
                 self.restart(target, service)?;
                 self.settle(&[service]);
@@ -363,7 +397,8 @@ impl<'a> Planner<'a> {
         let is_requested = self.is_requested(target, Service::Node);
 
         match &self.facts.cluster {
-            None => is_requested,
+            // A cluster that has just answered is busy, or cut off from this computer.
+            None => is_requested && !self.facts.has_answered,
             Some(cluster) if cluster.state_of(node) != NodeState::Silent => false,
             Some(cluster) => {
                 let is_needed =
@@ -375,7 +410,12 @@ impl<'a> Planner<'a> {
 
     fn guard_node(&mut self, target: Target<'a>) -> Result<Guard, Refusal> {
         let facts = self.facts;
-        let (Some(cluster), Some(node)) = (&facts.cluster, self.node_of(target)) else {
+        let Some(node) = self.node_of(target) else { return Ok(Guard::None) };
+        let Some(cluster) = &facts.cluster else {
+            if let Some(&machine) = self.ready_servers.first() {
+                return Err(Refusal::OutOfReach { machine: machine.to_owned() });
+            }
+            self.plan.questions.insert(Question::RestartUnchecked);
             return Ok(Guard::None);
         };
         if self.needs_no_guard(target) {
@@ -411,12 +451,17 @@ impl<'a> Planner<'a> {
             |it: &Target<'_>| it.machine.name != machine && it.machine.runs.contains(&Service::Api);
         let has_ready_other = self.ready_servers.iter().any(|it| *it != machine);
 
+        let found = self.facts.machine(machine).and_then(|it| it.found.as_ref().ok());
+        let may_serve = found.is_some_and(|it| it.unit(Service::Api).is_silent)
+            && !self.facts.request.restarts.contains(&(machine.to_owned(), Service::Api));
+
         match self.targets().find(is_other) {
             _ if has_ready_other => Ok(Guard::OtherServer),
             None => Ok(Guard::None),
             Some(other) if self.ready_servers.contains(machine) => {
                 Err(Refusal::LastApiServer { machine: machine.to_owned(), other: other.name() })
             }
+            Some(_) if may_serve => Err(Refusal::SilentApiServer { machine: machine.to_owned() }),
             Some(_) => Ok(Guard::OtherServer),
         }
     }

@@ -108,6 +108,9 @@ pub enum Question {
     RemoveService(String, Service),
     Replace(String),
     InterruptSales,
+    RestartUnchecked,
+    /// It has the new addresses of the API servers.
+    MoveShop(Vec<String>),
 }
 
 pub(crate) const fn title(service: Service) -> &'static str {
@@ -262,6 +265,14 @@ impl fmt::Display for Question {
             Self::Replace(machine) => write!(
                 f,
                 "Machine {machine} begins anew with other keys. Any data of its node is moved aside, and can't return."
+            ),
+            Self::RestartUnchecked => f.write_str(
+                "No node answers this computer, so nothing shows that the cluster can spare one. If it works, sales may stop.",
+            ),
+            Self::MoveShop(urls) => write!(
+                f,
+                "No API server keeps its address. The shop is down unless your proxy also knows these: {}",
+                urls.join(" ")
             ),
             Self::InterruptSales => {
                 f.write_str("With fewer than three replicas, sales stop while a node restarts.")

@@ -5,7 +5,7 @@ use rowlock_cluster_init::Service;
 use super::members::Members;
 use super::step::{Guard, Step};
 use crate::cluster::{Cluster, NodeState};
-use crate::facts::{Facts, Failure};
+use crate::facts::{Facts, Failure, Installation};
 
 pub(super) fn all(facts: &Facts, members: &Members, steps: &[Step]) -> Vec<String> {
     let mut warnings = Vec::new();
@@ -16,7 +16,9 @@ pub(super) fn all(facts: &Facts, members: &Members, steps: &[Step]) -> Vec<Strin
     for machine in facts.machines.iter().filter(|it| it.has_left()) {
         let why = match &machine.found {
             Ok(_) | Err(Failure::Succeeded) => continue,
-            Err(Failure::Unreachable(why) | Failure::NoRoot(why)) => why.as_str(),
+            Err(Failure::Unreachable(why) | Failure::NoRoot(why) | Failure::Unusable(why)) => {
+                why.as_str()
+            }
             Err(Failure::HostKey { .. }) => "its host key is not the known one",
         };
         warnings.push(format!(
@@ -40,6 +42,58 @@ pub(super) fn all(facts: &Facts, members: &Members, steps: &[Step]) -> Vec<Strin
     };
     if steps.iter().any(stops_only_server) {
         warnings.push("the shop is down while its only API server restarts".to_owned());
+    }
+
+    warnings.extend(of_api_servers(facts, steps));
+    warnings.extend(of_lost_hosts(facts));
+    warnings
+}
+
+fn of_api_servers(facts: &Facts, steps: &[Step]) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for (machine, found) in facts.reached().filter(|(it, _)| it.runs.contains(&Service::Api)) {
+        let (name, unit) = (machine.name.as_str(), found.unit(Service::Api));
+        let is_handled = steps.iter().any(|it| it.subject() == (Some(name), Some(Service::Api)));
+        if unit.is_running && !unit.is_ready && !is_handled {
+            warnings.push(format!(
+                "the API server of machine {name} runs, but is not ready: see `rowctl doctor`"
+            ));
+        }
+    }
+
+    if facts.pending.proxied_urls.is_some() && !facts.api_urls.is_empty() {
+        warnings
+            .push(format!("your proxy will need these API servers: {}", facts.api_urls.join(" ")));
+    }
+    warnings
+}
+
+/// Names the keys and the pictures that a machine's earlier host has taken with it.
+fn of_lost_hosts(facts: &Facts) -> Vec<String> {
+    let mut warnings = Vec::new();
+    for machine in &facts.machines {
+        let name = &machine.name;
+        let is_empty = machine.found.as_ref().is_ok_and(|it| it.installation == Installation::None);
+        let was_installed = machine.was_listed && !machine.awaits_first_install;
+
+        if facts.replacement(name).is_some() || matches!(machine.found, Err(Failure::Succeeded)) {
+            warnings.push(format!(
+                "if others may get the old disks of machine {name}, run `rowctl keys rotate`, and change the credentials \
+                 that it had"
+            ));
+        } else if is_empty && was_installed && !machine.has_left() && !machine.runs_node() {
+            warnings.push(format!(
+                "machine {name} has no installation, and gets the private keys that the folder has for it. If it was \
+                 rebuilt, run this command with `--replace {name}`, which revokes them"
+            ));
+        }
+    }
+
+    for name in &facts.pending.lost_pictures {
+        warnings.push(format!(
+            "the pictures were only on the host of machine {name}. If that was rebuilt, the shop has no posters until you \
+             unpack them from the backups"
+        ));
     }
     warnings
 }

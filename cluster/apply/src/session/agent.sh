@@ -113,17 +113,18 @@ do_state() {
 
     echo "unit $1 Program=$(readlink "/proc/$pid/exe" || true)"
     sed -z -n -E "s/^ROWLOCK_(SETTINGS_HASH|ENDPOINTS|BACKUP_LOCATION)=/unit $1 &/p" "/proc/$pid/environ" | tr '\0' '\n'
-    [ "$1" != api ] || ! is_api_ready || echo "unit api Ready=yes"
+    [ "$1" != api ] || echo "unit api Status=$(api_status || true)"
 }
 
+# Prints the HTTP status of /readyz, or nothing without an answer.
 # The administrator's computer may not reach the server's port, and the machine may lack curl.
-is_api_ready() {
+api_status() {
     listen="$(sed -n 's/^listen = "\[\{0,1\}\([^]"]*\)\]\{0,1\}:\([0-9]*\)"$/\1\/\2/p' "$config/api.toml" 2>/dev/null)"
     # shellcheck disable=SC2016 # bash expands these.
     timeout 3 bash -c '
         exec 3<>"/dev/tcp/$1" &&
             printf "GET /readyz HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n" >&3 &&
-            read -r _ status _ <&3 && [ "$status" = 200 ]' probe "$listen" 2>/dev/null
+            read -r _ status _ <&3 && echo "$status"' probe "$listen" 2>/dev/null
 }
 
 do_mark() {
@@ -135,6 +136,11 @@ do_mark() {
 do_trust() {
     install -D -o "$user" -g "$(id -g "$user")" -m 600 "$stage/ca.crt" "$config/tls/ca.crt.new"
     mv "$config/tls/ca.crt.new" "$config/tls/ca.crt"
+
+    # The sum tells this file from one that was copied by hand.
+    [ -f "$config/installed.sha256" ] || return 0
+    sum="$(sha256sum <"$stage/ca.crt")"
+    sed -i "s|^[0-9a-f]*  tls/ca.crt\$|${sum%% *}  tls/ca.crt|" "$config/installed.sha256"
 }
 
 # Installs the received package, which must have this SHA-256. No service is restarted.

@@ -96,10 +96,15 @@ impl Session {
     pub(crate) async fn send(&self, files: Vec<(String, Arc<Vec<u8>>)>) -> anyhow::Result<()> {
         self.call("clear").await?;
         for (name, body) in files {
-            let line = format!("receive {} {name}", body.len());
-            self.exchange(&line, body, LONG_CALL_TIME_MAX).await?;
+            self.add(&name, body).await?;
         }
         Ok(())
+    }
+
+    /// Copies one more file to the machine.
+    pub(crate) async fn add(&self, name: &str, body: Arc<Vec<u8>>) -> anyhow::Result<()> {
+        let line = format!("receive {} {name}", body.len());
+        self.exchange(&line, body, LONG_CALL_TIME_MAX).await.map(drop)
     }
 
     async fn exchange(

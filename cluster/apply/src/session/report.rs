@@ -64,7 +64,12 @@ impl UnitState {
     }
 
     pub(crate) fn is_ready(&self) -> bool {
-        self.is_running() && self.value("Ready").is_some()
+        self.is_running() && self.value("Status") == Some("200")
+    }
+
+    /// Returns true if an API server runs, and has not answered the probe at all.
+    pub(crate) fn is_silent(&self) -> bool {
+        self.is_running() && self.value("Status").is_none_or(str::is_empty)
     }
 
     pub(crate) fn is_ours(&self) -> bool {

@@ -21,32 +21,36 @@ fn file(name: String, text: &str) -> (String, Arc<Vec<u8>>) {
 
 /// Gives the folder's newest mark also to machines that nothing else changes, so that any of them knows an older folder.
 pub(super) async fn mark_all(workspace: &Workspace) -> anyhow::Result<()> {
-    let history = History::read(&workspace.dir)?;
-    let request = &format!("mark {}", history.newest().context("the folder has no history")?);
-
-    let marked = workspace.facts.installed().map(|(machine, _)| async move {
-        workspace.session(&machine.name)?.call(request).await.map(drop)
-    });
+    let behind = workspace.facts.installed().filter(|(_, found)| !found.is_ahead());
+    let marked = behind.map(|(machine, _)| mark(workspace, &machine.name));
     join_all(marked).await.into_iter().collect()
 }
 
-/// Tries all machines, even if one fails.
+async fn mark(workspace: &Workspace, machine: &str) -> anyhow::Result<()> {
+    let history = History::read(&workspace.dir)?;
+    let request = format!("mark {}", history.newest().context("the folder has no history")?);
+    workspace.session(machine)?.call(&request).await.map(drop)
+}
+
+/// No machine waits for another, since one may fail or hang.
 pub(super) async fn send_revocations(
     workspace: &Workspace,
     machines: &[String],
 ) -> anyhow::Result<()> {
     let path = ca_cert(&workspace.certs());
     let ca = &fs::read_to_string(&path).with_context(|| format!("read {}", path.display()))?;
-
     History::extend(&workspace.dir, ca)?;
-    let marked = mark_all(workspace).await;
 
     let sent = machines.iter().map(|machine| async move {
+        mark(workspace, machine).await?;
         let session = workspace.session(machine)?;
         session.send(vec![file("ca.crt".to_owned(), ca)]).await?;
         session.call("trust").await.map(drop)
     });
-    join_all(sent).await.into_iter().chain([marked]).collect()
+    let outcomes = join_all(sent).await;
+
+    let marked = mark_all(workspace).await;
+    outcomes.into_iter().chain([marked]).collect()
 }
 
 pub(super) async fn install_package(workspace: &Workspace, machine: &str) -> anyhow::Result<()> {
@@ -84,11 +88,36 @@ pub(super) async fn install(workspace: &Workspace, machine: &str) -> anyhow::Res
 
     let session = workspace.session(machine)?;
     session.send(all).await?;
+    if found.installation != Installation::Own {
+        send_pictures(workspace, machine).await?;
+    }
     let output = session.call(&format!("install {flag} {}", found.wrong_keys.join(" "))).await?;
 
     let warnings = output.lines().filter(|line| line.starts_with("warning: "));
     for warning in warnings.filter(|_| found.installation != Installation::Own) {
         workspace.reporter().note(&format!("  {}", printable(warning)));
+    }
+    Ok(())
+}
+
+/// Adds the pictures that a restore has unpacked for a machine, one at a time.
+async fn send_pictures(workspace: &Workspace, machine: &str) -> anyhow::Result<()> {
+    let dir = workspace.site(machine)?.folder.join("pictures");
+    if !dir.is_dir() {
+        return Ok(());
+    }
+
+    let _copying = workspace.reporter().spinner("copying the pictures");
+    for entry in fs::read_dir(&dir).with_context(|| format!("read {}", dir.display()))? {
+        let entry = entry?;
+        let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
+
+        // A request has only plain words, and so has the name of a picture.
+        let is_plain = name.chars().all(|it| it.is_ascii_alphanumeric() || "._-".contains(it));
+        if is_plain && path.is_file() {
+            let bytes = fs::read(&path).with_context(|| format!("read {}", path.display()))?;
+            workspace.session(machine)?.add(&format!("pictures/{name}"), Arc::new(bytes)).await?;
+        }
     }
     Ok(())
 }

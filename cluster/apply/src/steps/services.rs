@@ -202,5 +202,10 @@ async fn is_last_ready_server(workspace: &Workspace, machine: &str) -> anyhow::R
             return Ok(false);
         }
     }
-    Ok(workspace.unit_state(machine, Service::Api).await?.is_ready())
+
+    // The probe misses a server that is busy, or whose api.toml has changed.
+    let own = workspace.unit_state(machine, Service::Api).await?;
+    let is_requested =
+        workspace.facts.request.restarts.contains(&(machine.to_owned(), Service::Api));
+    Ok(own.is_ready() || (own.is_silent() && !is_requested))
 }

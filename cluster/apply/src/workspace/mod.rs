@@ -6,17 +6,19 @@ mod locate;
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::fs::File;
-use std::path::PathBuf;
+use std::path::{Path, PathBuf};
 
-use anyhow::{Context as _, bail, ensure};
+use anyhow::{Context as _, ensure};
 use futures_util::future::join_all;
 use rowlock_cluster_admin as admin;
+use rowlock_cluster_admin::certs::Authority;
 use rowlock_cluster_admin::diagnosis::facts::{self as questions, ask};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::context::inventory::{Folder, Inventory};
-use rowlock_cluster_base::error::usage;
+use rowlock_cluster_base::error::{causes, usage};
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_cluster_init::{ClusterFile, Rendered, Service, Setup, Site, lock, system_resolver};
+use rowlock_tls::Role;
 
 pub(crate) use self::locate::is_same_file;
 use crate::args::Args;
@@ -29,6 +31,8 @@ use crate::plan::Members;
 use crate::session::Session;
 use crate::session::report::{Report, UnitState};
 
+/// The operator whose certificate `init` has made.
+pub(crate) const OPERATOR: &str = "admin";
 /// An agent whose run has just ended is gone within this time.
 const LOCK_SECONDS_UNNOTED: u32 = 1;
 /// Longer than an agent outlives a lost connection.
@@ -76,11 +80,14 @@ impl Workspace {
         };
 
         let context = locate::context(given, &dir, &sites);
+        if !args.dry_run && context.tls().is_err() {
+            renew_expired_operator(&dir.join("certs"))?;
+        }
         if let Some(tls) = context.tls()? {
             admin::act_as(tls);
         }
 
-        let workspace = Self {
+        let mut workspace = Self {
             old_inventory: Folder::read(&dir).ok().and_then(|it| it.inventory),
             sessions: connect(&sites, given.reporter).await,
             members: Members::default(),
@@ -96,35 +103,25 @@ impl Workspace {
             facts,
         };
         if !args.dry_run {
-            workspace.lock_machines().await?;
+            workspace.lock_machines().await;
         }
         Ok(workspace)
     }
 
     /// Takes the locks in the order of the names, so that two operators never wait for each other.
-    async fn lock_machines(&self) -> anyhow::Result<()> {
-        for (name, session) in &self.sessions {
-            let Ok(session) = session else { continue };
-            if self.site(name)?.runs.is_empty() {
-                continue;
-            }
+    /// A machine that can't be locked loses its session, so the plan is refused, but the others still get revocations.
+    async fn lock_machines(&mut self) {
+        let (reporter, mut seconds) = (self.reporter(), LOCK_SECONDS_MAX);
+        for (name, entry) in &mut self.sessions {
+            let is_listed = self.sites.iter().any(|it| it.name == *name && !it.runs.is_empty());
+            let Some(session) = entry.as_ref().ok().filter(|_| is_listed) else { continue };
 
-            let mut status = session.attempt(&format!("lock {LOCK_SECONDS_UNNOTED}")).await?.status;
-            if status == LOCK_IS_HELD {
-                self.reporter()
-                    .note(&format!("waiting for another `rowctl cluster apply` on machine {name}"));
-                status = session.attempt(&format!("lock {LOCK_SECONDS_MAX}")).await?.status;
-            }
-            match status {
-                0 => {}
-                LOCK_IS_HELD => bail!(
-                    "another `rowctl cluster apply` is changing machine {name}. Nothing was changed. Repeat this command \
-                     when that one has ended"
-                ),
-                _ => bail!("machine {name} can't be locked: it needs `flock` from util-linux"),
+            let outcome = lock_machine(name, session, seconds, reporter).await;
+            if let Err(error) = outcome {
+                *entry = Err(Failure::Unusable(causes(&error)));
+                seconds = LOCK_SECONDS_UNNOTED;
             }
         }
-        Ok(())
     }
 
     pub(crate) const fn reporter(&self) -> Reporter {
@@ -204,6 +201,37 @@ impl Workspace {
         let endpoints = if live.is_empty() { self.context.endpoints.clone() } else { live };
         Context { endpoints, named: None, ..self.context.clone() }
     }
+}
+
+/// All certificates of `init` end on one day, and the plan that renews them needs this one.
+fn renew_expired_operator(certs: &Path) -> anyhow::Result<()> {
+    let authority = Authority::open(certs)?;
+    let operator = authority.identity(Role::Operator, OPERATOR)?;
+    if authority.current(&operator)?.is_some() {
+        authority.refresh(&operator, 0)?;
+    }
+    Ok(())
+}
+
+/// Waits at most so many seconds for another run on a machine.
+async fn lock_machine(
+    name: &str,
+    session: &Session,
+    seconds: u32,
+    reporter: Reporter,
+) -> anyhow::Result<()> {
+    let mut status = session.attempt(&format!("lock {LOCK_SECONDS_UNNOTED}")).await?.status;
+    if status == LOCK_IS_HELD {
+        reporter.note(&format!("waiting for another `rowctl cluster apply` on machine {name}"));
+        status = session.attempt(&format!("lock {seconds}")).await?.status;
+    }
+
+    ensure!(
+        status != LOCK_IS_HELD,
+        "another `rowctl cluster apply` is changing machine {name}. Repeat this command when that one has ended"
+    );
+    ensure!(status == 0, "machine {name} can't be locked: it needs `flock` from util-linux");
+    Ok(())
 }
 
 fn request(args: &Args, sites: &[Site], package: Option<&PackageFile>) -> anyhow::Result<Request> {

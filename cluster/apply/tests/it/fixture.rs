@@ -44,6 +44,7 @@ impl Shop {
                     is_installed: true,
                     is_running: true,
                     is_ready: service == Api,
+                    is_silent: false,
                     outdated: None,
                 };
                 found.units.insert(service, unit);
@@ -80,6 +81,7 @@ impl Shop {
             node: None,
             endpoint: runs.contains(&NODE).then(|| format!("{name}:6800")),
             has_moved: false,
+            was_listed: false,
             install_command: format!("install {name}"),
             awaits_first_install: false,
             renews: false,

@@ -234,3 +234,18 @@ fn id_that_the_cluster_lacks_is_refused() {
     shop.cluster().last_node = 9;
     assert_eq!(shop.refusal(), Refusal::NotMember { machine: "d".to_owned(), node: 9 });
 }
+
+#[test]
+fn rebuilt_machine_without_a_node_is_warned_of_its_old_keys_and_its_pictures() {
+    let mut shop = Shop::new();
+    shop.add("d", &[Api]);
+    assert!(shop.plan().warnings.is_empty());
+
+    shop.machine("d").was_listed = true;
+    assert!(shop.plan().warnings[0].contains("--replace d"));
+
+    shop.request_replacement("d");
+    shop.0.pending.lost_pictures.insert("d".to_owned());
+    let warnings = shop.plan().warnings;
+    assert!(warnings[0].contains("keys rotate") && warnings[1].contains("posters"), "{warnings:?}");
+}

@@ -114,3 +114,42 @@ fn package_from_before_a_finalised_version_is_refused() {
     shop.found("b").data_version = 4;
     assert_eq!(shop.refusal(), Refusal::Finalised { version: "0.2.0".to_owned(), required: 4 });
 }
+
+#[test]
+fn folder_with_a_superseded_ca_sends_nothing() {
+    let mut shop = Shop::new();
+    shop.found("b").has_other_ca = true;
+    shop.found("a").unknown_ca = Some("tls/ca.crt".to_owned());
+
+    assert!(matches!(shop.refusal(), Refusal::UnknownCa { .. }));
+    assert_eq!(urgent_step(&shop.0), None);
+}
+
+#[test]
+fn revoked_machine_cannot_keep_its_revocation_from_the_others() {
+    let mut shop = Shop::new();
+    for name in ["a", "b", "c"] {
+        shop.found(name).has_other_ca = true;
+    }
+    shop.found("b").installation = Installation::Unrecorded;
+    let sent = Some(Step::SendRevocations { machines: vec!["a".to_owned(), "b".to_owned()] });
+
+    let found = shop.found("c");
+    (found.is_revoked, found.newer_state) = (true, Some("installed.mark".to_owned()));
+    assert_eq!(urgent_step(&shop.0), sent);
+
+    shop.machine("c").found = Err(Failure::Unusable("machine c does not answer".to_owned()));
+    assert_eq!(shop.refusal().to_string(), "machine c does not answer");
+    assert_eq!(urgent_step(&shop.0), sent);
+}
+
+#[test]
+fn key_of_all_servers_stays_while_the_cluster_cannot_say_which_one_signs() {
+    let mut shop = Shop::new();
+    shop.0.lacks_key_record = true;
+    shop.found("a").wrong_keys.push("ticket.key".to_owned());
+    assert!(shop.plan().warnings[0].contains("wrong ticket.key"));
+
+    shop.found("b").wrong_keys.push("ticket.key".to_owned());
+    assert!(matches!(shop.refusal(), Refusal::UnknownKey { .. }));
+}

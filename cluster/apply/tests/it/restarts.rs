@@ -128,8 +128,93 @@ fn nodes_that_run_but_do_not_answer_are_restarted_only_on_request() {
     shop.unit("a", NODE).outdated = Some(Reason::Settings);
     assert_eq!(shop.refusal(), Refusal::NoAnswer);
 
+    // A ready API server shows that only this computer is cut off.
     shop.request_restart("b");
+    assert_eq!(shop.refusal(), Refusal::OutOfReach { machine: "a".to_owned() });
+
+    for name in ["a", "b"] {
+        shop.unit(name, Api).is_ready = false;
+    }
     shop.expect("restart b node, await b node");
+    assert!(shop.plan().relies_on_silence());
+    assert_eq!(Vec::from_iter(shop.plan().questions), [Question::RestartUnchecked]);
+
+    shop.0.has_answered = true;
+    assert_eq!(shop.refusal(), Refusal::NoAnswer);
+}
+
+#[test]
+fn stopped_cluster_is_started_without_a_question() {
+    let mut shop = Shop::new();
+    for name in ["a", "b", "c"] {
+        shop.stop(name, NODE);
+    }
+    shop.0.cluster = None;
+    shop.request_restart("a");
+
+    let plan = shop.plan();
+    assert!(plan.questions.is_empty() && !plan.relies_on_silence(), "{plan:?}");
+}
+
+#[test]
+fn backup_service_that_cannot_start_holds_up_no_other_work() {
+    let mut shop = Shop::new();
+    shop.stop("c", Backup);
+    shop.found("a").has_other_certificates = true;
+    shop.expect("install a, start c backup, await c backup");
+
+    shop.0.pending.failed_backups.insert("c".to_owned());
+    shop.unit("b", NODE).outdated = Some(Reason::Settings);
+    shop.0.certificates.unused.push(identity(Role::Api, "d"));
+    shop.expect("install a, restart b node, await b node, revoke, send-revocations, start c backup, await c backup");
+}
+
+#[test]
+fn backup_service_stays_while_its_successor_cannot_start() {
+    let mut shop = Shop::new();
+    shop.machine("c").runs.remove(&Backup);
+    shop.machine("a").runs.insert(Backup);
+    shop.found("c").needs_install = true;
+    shop.0.pending.failed_backups.insert("a".to_owned());
+    shop.expect("start a backup, await a backup, install c");
+}
+
+#[test]
+fn settings_with_which_a_server_is_not_ready_go_no_further() {
+    let mut shop = Shop::of(&["a", "b", "c"].map(|name| (name, &[NODE, Api][..])), 3);
+    shop.unit("a", Api).is_ready = false;
+    assert!(shop.plan().warnings[0].contains("machine a runs, but is not ready"));
+
+    shop.unit("b", Api).outdated = Some(Reason::Settings);
+    assert_eq!(shop.refusal(), Refusal::UnprovenSettings { machine: "a".to_owned() });
+}
+
+#[test]
+fn api_server_that_misses_the_probe_is_stopped_only_for_another_or_on_request() {
+    let mut shop = Shop::new();
+    for name in ["a", "b"] {
+        let unit = shop.unit(name, Api);
+        (unit.is_ready, unit.is_silent, unit.outdated) = (false, true, Some(Reason::LocalChange));
+    }
+    assert_eq!(shop.refusal(), Refusal::SilentApiServer { machine: "a".to_owned() });
+
+    shop.0.request.restarts.insert(("b".to_owned(), Api));
+    shop.expect("restart b api, await b api, restart a api, await a api");
+}
+
+#[test]
+fn last_api_server_that_the_proxy_knows_ends_only_with_consent() {
+    let mut shop = Shop::new();
+    shop.change(Api);
+    let urls = |hosts: [&str; 2]| hosts.map(|it| format!("http://{it}")).to_vec();
+    shop.0.pending.proxied_urls = Some(urls(["a:80", "b:80"]));
+
+    shop.0.api_urls = urls(["a:80", "b:81"]);
+    let plan = shop.plan();
+    assert!(plan.questions.is_empty() && plan.warnings[0].contains("http://b:81"), "{plan:?}");
+
+    shop.0.api_urls = urls(["a:81", "b:81"]);
+    assert_eq!(Vec::from_iter(shop.plan().questions), [Question::MoveShop(urls(["a:81", "b:81"]))]);
 }
 
 #[test]

@@ -218,6 +218,13 @@ fn check_refusals(site: &Site) {
     assert_eq!(site.take_starts(), ["api-a", "api-b"]);
 
     site.refuses(&format!("{APPLY} cluster.toml --dir older"), "out of date");
+
+    // This is the first step of replacing the CA by hand.
+    let ca = host.read("etc/machine-a/tls/ca.crt");
+    host.run(&format!("rowctl cert create-ca --certs other --cluster {}", "a".repeat(32))).exits(0);
+    host.write("etc/machine-a/tls/ca.crt", &format!("{ca}{}", host.read("other/ca.crt")));
+    site.refuses(APPLY, "has a CA that this folder lacks");
+    host.write("etc/machine-a/tls/ca.crt", &ca);
 }
 
 fn check_wrong_setting_and_repairs(site: &Site) {
@@ -246,7 +253,11 @@ fn check_wrong_setting_and_repairs(site: &Site) {
 fn check_node_down(site: &Site) {
     let host = &site.host;
     host.run("systemctl signal STOP rowlock-node-c.service").exits(0);
-    site.refuses(&format!("{APPLY} --restart a"), "Node 3 is down");
+    // On a busy computer the other nodes may miss a question too. That changes only the reason for the refusal.
+    eventually(
+        || site.refuses(&format!("{APPLY} --restart a"), "Nothing was changed"),
+        |it: &Output| it.stderr.contains("Node 3 is down"),
+    );
 
     site.destroy_c();
     site.refuses(&format!("{APPLY} --restart a"), "machine c can't be reached");
