@@ -161,7 +161,8 @@ impl FolderFiles {
         Self {
             backup_key: existing("backup.key"),
             backup_recipient: existing("backup.key.pub"),
-            restore_script: existing("restore"),
+            // A script that has run would restore the predecessor's history, without this cluster's sales.
+            restore_script: existing("restore").filter(|_| !dir.join("restore.done").exists()),
             machines: machines.map(|it| it.file_name().to_string_lossy().into_owned()).collect(),
             key_ids: keys.public().values().flatten().map(PublicKey::id).collect(),
         }

@@ -515,7 +515,9 @@ fn first_backup_is_awaited_and_new_keys_and_unrelated_histories_are_faults() {
 fn earlier_location_is_no_fault_once_the_new_one_has_a_backup() {
     let about_archives = |has_backup: bool| {
         let mut facts = healthy();
-        facts.target.inventory.get_or_insert_default().backup.location = "/b".to_owned();
+        let inventory = facts.target.inventory.get_or_insert_default();
+        inventory.backup.location = "/b".to_owned();
+        inventory.backup_locations = ["/a", "/b"].map(str::to_owned).into();
         let old = service_report("/a", 600, true, "");
         metrics(&mut facts, 1, &(old + &service_report("/b", 2, has_backup, "")));
 
