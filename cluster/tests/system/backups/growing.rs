@@ -1,4 +1,4 @@
-//! Three shards become twelve on six nodes, by the commands of `docs/operate/sizing.md`, while people buy over HTTP.
+//! Three shards become twelve on six nodes, by the commands of `docs/operate/by-hand.md`, while people buy over HTTP.
 //!
 //! `ROWLOCK_GROW_BOOKINGS` sets the number of paid bookings from before the backup. With `--nocapture`, the test prints
 //! the pause.
@@ -18,7 +18,7 @@ use crate::support::playground::Playground;
 use crate::support::shop::{Shop, signed_in, text, venue};
 use crate::support::{beside, http_client, start_node, tls_flags};
 
-const MANUAL: &str = include_str!("../../../../docs/operate/sizing.md");
+const MANUAL: &str = include_str!("../../../../docs/operate/by-hand.md");
 const POLL: Duration = Duration::from_millis(50);
 /// Seats of each event.
 const SEATS: usize = 100;

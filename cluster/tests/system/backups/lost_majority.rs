@@ -1,4 +1,4 @@
-//! Two of three machines are deleted, and the cluster is recovered with the commands of docs/operate/disasters.md.
+//! Two of three machines are deleted, and the cluster is recovered with the commands of docs/operate/by-hand.md.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::path::{Path, PathBuf};
@@ -18,7 +18,7 @@ use crate::support::{Rowctl, beside, start_node};
 
 /// Returns the shell blocks of the manual's section, with its paths below `dir` and its new machines on loopback.
 fn manual(dir: &Path, port: u16) -> Vec<String> {
-    let text = include_str!("../../../../docs/operate/disasters.md");
+    let text = include_str!("../../../../docs/operate/by-hand.md");
     let section = text.split("\n## ").find(|it| it.starts_with("A lost majority")).unwrap();
     let mut section = section.replace("/backup/", &format!("{}/backup/", dir.display()));
     section = section.replace("/var/lib/rowlock/node", dir.join("old/node-1").to_str().unwrap());
