@@ -83,6 +83,7 @@ pub enum Failure {
         destination: String,
         has_changed: bool,
     },
+    LoginRefused(String),
     NoRoot(String),
     /// It can be reached, but not locked or examined.
     Unusable(String),
@@ -159,6 +160,12 @@ pub enum Reason {
 }
 
 impl Facts {
+    /// Returns true if no node has answered although one runs. A busy moment may be the only cause.
+    pub fn are_running_nodes_silent(&self) -> bool {
+        self.cluster.is_none()
+            && self.reached().any(|(_, found)| found.unit(Service::Node).is_running)
+    }
+
     /// Returns the replacement of a machine by one of the same name. Without the flag, it goes on only if the old node
     /// is gone already.
     pub fn replacement(&self, machine: &str) -> Option<&Replacement> {

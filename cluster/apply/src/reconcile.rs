@@ -75,7 +75,9 @@ async fn next_plan(workspace: &mut Workspace, patience: Duration) -> anyhow::Res
         let looked = Instant::now();
         let outcome = Box::pin(observe::plan(workspace)).await;
 
-        let is_final = if outcome.as_ref().is_ok_and(Plan::relies_on_silence) {
+        let is_doubtful =
+            |plan: &Plan| plan.relies_on_silence() || workspace.facts.are_running_nodes_silent();
+        let is_final = if outcome.as_ref().is_ok_and(is_doubtful) {
             let since = *silent_since.get_or_insert(looked);
             looked.duration_since(since) > SILENCE_MIN
         } else {

@@ -41,6 +41,7 @@ pub async fn restore(
             take_over::check_none_started(location, manifest.history(), &map).await?;
         }
         restore::check_fit(&map, manifest)?;
+        Box::pin(lineage::later_sales::confirm(location, manifest, source, &map, context)).await?;
         if rehearsal.is_none()
             && let Some(warning) =
                 Box::pin(lineage::still_runs(location, manifest, Some(&map))).await

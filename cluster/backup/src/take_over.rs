@@ -81,6 +81,7 @@ pub async fn run(
             catalog.check_related(history, &catalog.named(args.from_cluster.as_deref()), None)?;
         }
         args.confirm(&catalog, base, reporter)?;
+        Box::pin(lineage::later_sales::confirm(place, &base.manifest, args, &map, context)).await?;
     }
     let take_over =
         TakeOver { map, cluster, catalog: &catalog, base, switch, args, keys, reporter };

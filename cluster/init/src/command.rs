@@ -70,6 +70,8 @@ pub struct Written {
     pub prometheus: PathBuf,
     /// The script that is still to be run.
     pub restore: Option<PathBuf>,
+    /// True if that script needs `--take-over`, because the old cluster still runs.
+    pub take_over: bool,
     /// The context that was created.
     pub context: Option<String>,
     /// A context that leads to the folder, be it new or not.
@@ -139,6 +141,7 @@ pub async fn init(args: &Args, reporter: Reporter) -> anyhow::Result<Written> {
             .filter(|it| it.exists() && !setup.record.is_rehearsal),
         prometheus: dir.join(PROMETHEUS),
         restore: args.restore.restore.then(|| dir.join(restore::SCRIPT)),
+        take_over: setup.takes_over,
         context: context.as_ref().filter(|it| it.is_new).map(|it| it.name.clone()),
         known_as: context.map(|it| it.name),
         dir,

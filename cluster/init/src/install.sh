@@ -74,6 +74,7 @@ main() {
     fi
     install_mark
     install_files
+    review_aside_files
 
     case "$mode" in
     --no-start) echo "Installed $identity. Start it with: systemctl enable --now $units" ;;
@@ -431,6 +432,8 @@ remove_unused_files() {
     while read -r sum file; do
         if [ ! -e "config/$file" ] && has_sum "$file" "$sum"; then
             rm "$config/$file"
+        elif [ ! -e "config/$file" ] && [ -e "$config/$file" ]; then
+            echo "warning: $config/$file was changed, and stays although it is unused. It may have secrets" >&2
         fi
     done <"$config/installed.sha256"
 }
@@ -457,6 +460,34 @@ install_files() {
     if [ -n "$pictures" ] && [ -d pictures ]; then
         find pictures -type f -exec install -o "$user" -g "$group" -m 600 -t "$pictures" {} +
     fi
+}
+
+# A file that was moved aside is deleted if the cluster's folder has all that is in it. Any other may be the only copy of
+# a key, so it is only named.
+review_aside_files() {
+    for path in "$config"/*.replaced-* "$config"/tls/*.replaced-*; do
+        [ -f "$path" ] || continue
+        file="${path#"$config"/}"
+        file="${file%.replaced-*}"
+
+        if cmp -s "config/$file" "$path" || has_only_known_keys "$file" "$path"; then
+            rm "$path"
+        else
+            echo "warning: $path was moved aside, and may have secrets. Delete it once you don't need it" >&2
+        fi
+    done
+}
+
+# Takes the name of a key file, and the path of a copy. The cluster's folder keeps retired keys too.
+has_only_known_keys() {
+    case "$1" in token.key | ticket.key | webhook.key) ;; *) return 1 ;; esac
+
+    known="$(cat retired-keys 2>/dev/null || true)"
+    [ ! -f "config/$1" ] || known="$known $(hash_keys "config/$1")"
+    hashes="$(hash_keys "$2")" || return
+    for hash in $hashes; do
+        case "$known" in *"$hash"*) ;; *) return 1 ;; esac
+    done
 }
 
 # Without one of these services, a node starts before the clock is set.

@@ -12,7 +12,7 @@ use rowlock_cluster_backup::api_files::{Saved, Targets};
 use rowlock_cluster_backup::catalog::{Backup, Catalog};
 use rowlock_cluster_backup::keys::{Identities, Inherited};
 use rowlock_cluster_backup::time::At;
-use rowlock_cluster_backup::{log_archive, source};
+use rowlock_cluster_backup::{lineage, log_archive, source};
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::{Location, make_private};
 
@@ -200,8 +200,32 @@ pub(super) async fn prepare(
 
     Box::pin(unpack_pictures(&saved, plan, dir, warnings, reporter)).await?;
 
+    if !plan.is_rehearsal()
+        && let Some(warning) =
+            Box::pin(lineage::still_runs_in(&catalog, &backup.manifest, None)).await
+    {
+        warnings.push(warning);
+        setup.takes_over = can_take_over(plan, &catalog, backup, &source);
+    }
+
     let command = restore_command(plan, &place, &source)?;
     folder::write_script(&dir.join(SCRIPT), &script(plan, &catalog, backup, &command))
+}
+
+/// A take-over ends at the old cluster's last entry, and needs that cluster to run beside the new one.
+fn can_take_over(
+    plan: &ClusterPlan,
+    catalog: &Catalog,
+    backup: &Backup,
+    source: &source::Args,
+) -> bool {
+    let endpoints = plan.endpoints();
+    let mut old_nodes =
+        catalog.lineage.get(&backup.history).into_iter().flat_map(|it| &it.identity.nodes);
+
+    let wants_all =
+        time(source).is_none() && !source.allow_partial && backup.manifest.is_committed();
+    wants_all && !old_nodes.any(|it| endpoints.contains(it))
 }
 
 const fn time(source: &source::Args) -> Option<jiff::Timestamp> {

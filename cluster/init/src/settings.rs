@@ -12,8 +12,7 @@ use super::plan::{ClusterPlan, Machine, is_bucket};
 use super::record::Record;
 use super::variables;
 
-pub(super) const HEADER: &str =
-    "# Written by `rowctl cluster init`. Make changes in the cluster file, and run it again.\n";
+pub(super) const HEADER: &str = "# Written by `rowctl cluster init`. Make changes in the cluster file, and run `rowctl cluster apply`.\n";
 pub(super) const API_KEYS: [&str; 3] = ["token", "ticket", "webhook"];
 pub(super) const RECIPIENTS: &str = "backup.key.pub";
 /// Flags that follow from the rest of the file, or contradict it.
@@ -223,12 +222,13 @@ pub(super) fn node_flags(plan: &ClusterPlan) -> anyhow::Result<Vec<String>> {
     let flag = |(name, value): (&String, &Value)| {
         check_unreserved(name, NODE_RESERVED)?;
         match value {
-            Value::Integer(number) => Ok(format!("--{name}={number}")),
+            Value::Integer(number) => Ok(Some(format!("--{name}={number}"))),
+            Value::Boolean(is_set) => Ok(is_set.then(|| format!("--{name}"))),
             Value::String(word) if word.chars().all(|it| it.is_ascii_alphanumeric()) => {
-                Ok(format!("--{name}={word}"))
+                Ok(Some(format!("--{name}={word}")))
             }
-            _ => bail!("{name} must be a whole number or one word"),
+            _ => bail!("{name} must be a whole number, one word, true or false"),
         }
     };
-    plan.file.node.iter().map(flag).collect()
+    plan.file.node.iter().map(flag).filter_map(Result::transpose).collect()
 }

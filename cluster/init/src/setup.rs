@@ -24,6 +24,8 @@ pub struct Setup {
     attachments: Attachments,
     /// True if the operator has copied the pictures to the place that the file gives them.
     pub pictures_moved: bool,
+    /// True if a new folder is for the successor of a cluster that still runs.
+    pub(super) takes_over: bool,
 }
 
 /// Leaves out the plan, which has secrets.
@@ -100,6 +102,7 @@ impl Setup {
             record,
             attachments,
             pictures_moved: false,
+            takes_over: false,
         })
     }
 

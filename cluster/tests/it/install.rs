@@ -294,3 +294,40 @@ fn host_without_its_record_is_known_by_its_ca_after_a_revocation() {
     host.run(&format!("{INSTALL} --replace-node")).exits(0);
     assert_eq!(host.read(&format!("{DATA}/store/sales")), "sold");
 }
+
+#[test]
+fn file_that_was_moved_aside_is_deleted_if_the_folder_has_its_keys_and_else_named() {
+    let (host, _) = initialised();
+    host.run(INSTALL).exits(0);
+    let (retired, other) = ("a".repeat(64), "b".repeat(64));
+    let list = format!("printf {retired} | sha256sum | cut -c-64 >shop/machines/a/retired-keys");
+    host.run(&list).exits(0);
+
+    let current = host.read("etc/machine-a/ticket.key");
+    host.write("etc/machine-a/ticket.key.replaced-1", &format!("{retired}\n{current}"));
+    host.write("etc/machine-a/ticket.key.replaced-2", &format!("{retired}\n{other}"));
+    host.write("etc/machine-a/api.env.replaced-1", &host.read("etc/machine-a/api.env"));
+
+    host.run(INSTALL).exits(0).notes("ticket.key.replaced-2 was moved aside");
+    assert_eq!(host.run("ls etc/machine-a | grep replaced").stdout, "ticket.key.replaced-2\n");
+}
+
+#[test]
+fn removed_machine_loses_copies_of_its_keys_and_names_other_secrets() {
+    let (host, _) = initialised();
+    host.run(INSTALL).exits(0);
+    host.write("etc/machine-a/token.key.replaced-1", &host.read("etc/machine-a/token.key"));
+    host.write("etc/machine-a/api.env.replaced-1", "AWS_SECRET_ACCESS_KEY=earlier");
+
+    let path = |name: &str| host.path(name).display().to_string();
+    let agent = include_str!("../../apply/src/session/agent.sh")
+        .replace("@CONFIG@", &path("etc/machine-a"))
+        .replace("@UNIT_DIR@", &path("units"))
+        .replace("@NODE_UNIT@", NODE)
+        .replace("@API_UNIT@", API)
+        .replace("@BACKUP_UNIT@", BACKUP);
+    host.write("agent", &agent);
+
+    host.run("echo uninstall | sh agent").exits(0).says("/api.env.replaced-1");
+    assert_eq!(host.run("find etc/machine-a -type f").stdout, "etc/machine-a/api.env.replaced-1\n");
+}

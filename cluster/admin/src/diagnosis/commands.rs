@@ -119,6 +119,14 @@ impl<'a> Commands<'a> {
         self.rowctl("cluster apply --package FILE.deb")
     }
 
+    /// Returns the command that writes the folder of a successor, which has a new id and a new CA.
+    pub(super) fn init_successor(self) -> String {
+        format!(
+            "rowctl cluster init cluster.toml --restore --dir successor{}",
+            self.identity_flag()
+        )
+    }
+
     pub(super) const fn has_inventory(self) -> bool {
         self.facts.target.inventory.is_some()
     }

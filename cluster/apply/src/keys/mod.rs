@@ -18,7 +18,7 @@ use anyhow::bail;
 use rowlock_cluster_base::context::Context;
 
 pub use self::retire::retire;
-pub use self::rotate::{KeyKind, NewKey, Rotated, rotate};
+pub use self::rotate::{KeyKind, NewKey, Rotated, rotate, save_backup_key};
 use crate::args::Args;
 use crate::reconcile;
 use crate::workspace::Workspace;

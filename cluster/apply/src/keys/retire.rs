@@ -4,6 +4,7 @@ use std::fs;
 use std::path::{Path, PathBuf};
 
 use anyhow::{bail, ensure};
+use rowlock_cluster_admin::diagnosis::printable;
 use rowlock_cluster_admin::keys::{self as recorded, Keys};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::error::causes;
@@ -60,6 +61,7 @@ pub async fn retire(context: &Context, ids: &[String], yes: bool) -> anyhow::Res
     kill_points::pass("the keys are set aside");
     Box::pin(reconcile::spread(&mut workspace, yes)).await?;
     Box::pin(await_servers(&workspace, &own)).await?;
+    Box::pin(name_aside_keys(&workspace)).await?;
 
     let keys = Box::pin(recorded::list(context)).await?;
     let left: Vec<String> =
@@ -144,6 +146,23 @@ fn set_aside(workspace: &Workspace, key: &OwnKey) -> anyhow::Result<()> {
     let mut keys = key_files::read(dir, key.kind)?;
     keys.retain(|it| *it != key.secret);
     key_files::write(dir, key.kind, &keys)
+}
+
+/// Names the key files that `install` has moved aside and kept. A machine without an API server may have some too.
+async fn name_aside_keys(workspace: &Workspace) -> anyhow::Result<()> {
+    let is_key_file =
+        |path: &&str| Kind::ALL.iter().any(|kind| path.contains(&format!("/{kind}.key.")));
+
+    for (machine, _) in workspace.facts.reached() {
+        let name = &machine.name;
+        let paths = workspace.session(name)?.call("aside").await?;
+        for path in paths.lines().filter(is_key_file).map(printable) {
+            workspace.reporter().note(&format!(
+                "warning: {path} on machine {name} may still have a retired key. Delete it once you don't need it"
+            ));
+        }
+    }
+    Ok(())
 }
 
 /// Waits until the cluster's record has no server with these keys. One that the file lacks may keep them.

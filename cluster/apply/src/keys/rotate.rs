@@ -167,11 +167,22 @@ fn add_keys(workspace: &Workspace, rotation: &Rotation) -> anyhow::Result<()> {
     write_durably(&dir.join(RECIPIENTS), public)
 }
 
-fn save_backup_key(dir: &Path) -> String {
+/// Returns the advice for a folder that has just got a new key for its backups.
+pub fn save_backup_key(dir: &Path) -> String {
+    let path = dir.join(BACKUP_KEY);
+    let key_count =
+        fs::read_to_string(&path).unwrap_or_default().matches("AGE-SECRET-KEY-").count();
+    let caution = match key_count {
+        0 | 1 => {
+            ": this file lacks the key of the earlier backups, so it must not replace that copy"
+        }
+        _ => "",
+    };
+
     format!(
         "{} has a new key, without which no new backup can be restored. Copy the file to a safe place again, and keep \
-         your earlier copy",
-        quoted(&dir.join(BACKUP_KEY).to_string_lossy())
+         your earlier copy{caution}",
+        quoted(&path.to_string_lossy())
     )
 }
 

@@ -21,7 +21,9 @@ pub enum Refusal {
     #[error("{}", no_access(.0))]
     NoAccess(Vec<(String, Failure)>),
     #[error(
-        "the host of machine {machine} has {found}. Correct the machine's `address` or `ssh`, or clear that host first"
+        "the host of machine {machine} has {found}. This may be the wrong folder: a restored cluster has a new one, \
+         which this command finds by its context if you leave out --dir. Otherwise correct the machine's `address` or \
+         `ssh`. Clear that host only if nothing on it is in use"
     )]
     OtherInstallation { machine: String, found: String },
     #[error(
@@ -36,7 +38,9 @@ pub enum Refusal {
     )]
     NeverInstalled { commands: Vec<String> },
     #[error(
-        "no node has any data yet. Run each machine's `install`, and then {script}. If that is under way, wait for its end"
+        "no node has any data. If this cluster has never served, run each machine's `install`, and then {script}, or \
+         wait for its end. If it has served, that script lacks the later sales: mount the machines' disks, or else \
+         restore the backups into a new folder with `rowctl cluster init --restore`"
     )]
     NotRestored { script: String },
     #[error(
@@ -192,6 +196,10 @@ fn explain(machine: &str, failure: &Failure) -> String {
                 quoted(destination)
             )
         }
+        Failure::LoginRefused(why) => format!(
+            "machine {machine} refuses the login: {why}\n  Name the right user in `install.ssh-user` or the machine's \
+             `ssh`, and check that ssh has that user's key."
+        ),
         Failure::NoRoot(why) => format!(
             "machine {machine} needs root, or sudo without a password: {why}\n  Allow that in its sudoers, or name \
              another user in `ssh` or `install.ssh-user`."

@@ -16,9 +16,12 @@ pub(super) fn all(facts: &Facts, members: &Members, steps: &[Step]) -> Vec<Strin
     for machine in facts.machines.iter().filter(|it| it.has_left()) {
         let why = match &machine.found {
             Ok(_) | Err(Failure::Succeeded) => continue,
-            Err(Failure::Unreachable(why) | Failure::NoRoot(why) | Failure::Unusable(why)) => {
-                why.as_str()
-            }
+            Err(
+                Failure::Unreachable(why)
+                | Failure::LoginRefused(why)
+                | Failure::NoRoot(why)
+                | Failure::Unusable(why),
+            ) => why.as_str(),
             Err(Failure::HostKey { .. }) => "its host key is not the known one",
         };
         warnings.push(format!(

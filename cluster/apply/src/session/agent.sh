@@ -219,7 +219,15 @@ do_log() {
     journalctl --quiet --no-pager --lines 15 --unit "$1"
 }
 
-# Ends all services, and deletes their units, settings and keys. The data stays, and so does a file that was changed.
+# Prints the paths of the settings and keys that were moved aside.
+do_aside() {
+    for path in "$config"/*.replaced-* "$config"/tls/*.replaced-*; do
+        [ ! -f "$path" ] || echo "$path"
+    done
+}
+
+# Ends all services, and deletes their units, settings and keys. The data stays. So does a file of which the cluster's
+# folder may have no copy, and its path is printed.
 do_uninstall() {
     for unit in "$backup_unit" "$api_unit" "$node_unit"; do
         if [ -f "$unit_dir/$unit" ] || systemctl is-active --quiet "$unit"; then
@@ -233,6 +241,11 @@ do_uninstall() {
 
     cd "$config"
     touch installed.sha256
+    do_aside | while read -r path; do
+        sum="$(sha256sum <"$path")"
+        if grep -q "^${sum%% *} " installed.sha256; then rm -f "$path"; else echo "$path"; fi
+    done
+
     while read -r sum file; do
         if [ "${file%%/*}" = tls ] || echo "$sum  $file" | sha256sum --check --status 2>/dev/null; then
             rm -f "$file"
@@ -240,6 +253,12 @@ do_uninstall() {
             echo "$config/$file"
         fi
     done <installed.sha256
+
+    # A service that was removed earlier may have left these.
+    for file in token.key ticket.key webhook.key api.toml api.env backup.conf; do
+        [ ! -f "$file" ] || grep -q "  $file\$" installed.sha256 || echo "$config/$file"
+    done
+
     # This goes last. Until then, a repetition finds the installation.
     rm -f installed.sha256 installed.repaired installed.mark installed
 }

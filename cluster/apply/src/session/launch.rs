@@ -76,6 +76,8 @@ pub(super) fn failure(site: &Site, status: Option<i32>, errors: &str) -> Failure
             destination: destination.clone(),
             has_changed: errors.contains("IDENTIFICATION HAS CHANGED"),
         },
+        // ssh lists the methods that it has tried in these brackets.
+        Some(_) if errors.contains("Permission denied (") => Failure::LoginRefused(reason(errors)),
         Some(_) => Failure::Unreachable(reason(errors)),
         None => Failure::NoRoot(reason(errors)),
     }

@@ -94,7 +94,8 @@ pub(super) async fn install(workspace: &Workspace, machine: &str) -> anyhow::Res
     let output = session.call(&format!("install {flag} {}", found.wrong_keys.join(" "))).await?;
 
     let warnings = output.lines().filter(|line| line.starts_with("warning: "));
-    for warning in warnings.filter(|_| found.installation != Installation::Own) {
+    let is_new = found.installation != Installation::Own;
+    for warning in warnings.filter(|it| is_new || it.contains("may have secrets")) {
         workspace.reporter().note(&format!("  {}", printable(warning)));
     }
     Ok(())
@@ -139,11 +140,18 @@ fn takes_over(workspace: &Workspace, machine: &str, found: &Found) -> bool {
 pub(super) async fn uninstall(workspace: &Workspace, machine: &str) -> anyhow::Result<()> {
     let output = workspace.session(machine)?.call("uninstall").await?;
 
-    for path in output.lines().filter(|line| line.starts_with('/')) {
-        let path = printable(path);
-        workspace
-            .reporter()
-            .note(&format!("  warning: {path} was changed there, and stays. It may have secrets"));
+    let paths: Vec<_> =
+        output.lines().filter(|line| line.starts_with('/')).map(printable).collect();
+    for path in &paths {
+        workspace.reporter().note(&format!(
+            "  warning: {path} was changed there or moved aside, and stays. It may have secrets"
+        ));
+    }
+    if !paths.is_empty() {
+        workspace.reporter().note(
+            "  Delete those files before you give the machine away. Otherwise run `rowctl keys rotate`, retire the \
+             earlier keys, and replace the credentials.",
+        );
     }
     Ok(())
 }

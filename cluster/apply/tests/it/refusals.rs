@@ -48,6 +48,7 @@ fn host_of_another_cluster_or_of_another_machine_gets_nothing() {
         (shop.found("a").installation, shop.found("a").has_other_ca) = (installation, true);
 
         assert!(matches!(shop.refusal(), Refusal::OtherInstallation { .. }));
+        assert!(shop.refusal().to_string().contains("may be the wrong folder"));
         assert_eq!(urgent_step(&shop.0), None);
     }
 }
@@ -69,6 +70,7 @@ fn cluster_without_data_is_never_begun() {
 
     shop.0.restore_script = Some("shop/restore".to_owned());
     assert!(matches!(shop.refusal(), Refusal::NotRestored { .. }));
+    assert!(shop.refusal().to_string().contains("If it has served, that script lacks"));
 }
 
 #[test]
@@ -152,4 +154,41 @@ fn key_of_all_servers_stays_while_the_cluster_cannot_say_which_one_signs() {
 
     shop.found("b").wrong_keys.push("ticket.key".to_owned());
     assert!(matches!(shop.refusal(), Refusal::UnknownKey { .. }));
+}
+
+#[test]
+fn refused_login_asks_for_the_user_and_not_for_a_removal() {
+    let mut shop = Shop::new();
+    shop.machine("a").found =
+        Err(Failure::LoginRefused("Permission denied (publickey)".to_owned()));
+
+    let text = shop.refusal().to_string();
+    assert!(text.contains("install.ssh-user") && !text.contains("take it out"), "{text}");
+}
+
+#[test]
+fn new_backup_key_must_not_replace_a_copy_with_keys_that_it_lacks() {
+    let dir = tempfile::tempdir().unwrap();
+    for (key_count, is_alone) in [(1, true), (2, false)] {
+        std::fs::write(dir.path().join("backup.key"), "AGE-SECRET-KEY-1\n".repeat(key_count))
+            .unwrap();
+        let advice = rowlock_cluster_apply::keys::save_backup_key(dir.path());
+        assert_eq!(advice.contains("lacks the key of the earlier backups"), is_alone, "{advice}");
+    }
+}
+
+#[test]
+fn silence_is_doubted_only_while_a_node_runs() {
+    let mut shop = Shop::new();
+    assert!(!shop.0.are_running_nodes_silent());
+
+    shop.0.cluster = None;
+    assert!(shop.0.are_running_nodes_silent());
+
+    let mut shop = Shop::new();
+    for name in ["a", "b", "c"] {
+        shop.stop(name, NODE);
+    }
+    shop.0.cluster = None;
+    assert!(!shop.0.are_running_nodes_silent());
 }

@@ -5,7 +5,7 @@
 //! archive's folder: the cluster id, with a suffix if an earlier history has taken that.
 //!
 //! Owns: recognising a history (`identity`, `histories`), the records (`records`), the choice among histories (`choice`,
-//! `unrelated`), and the parts of a running cluster (`member`) and of a restore (`succession`).
+//! `unrelated`), and the parts of a running cluster (`member`) and of a restore (`succession`, `later_sales`).
 //!
 //! | what can go wrong | guard |
 //! |---|---|
@@ -20,6 +20,7 @@
 //! | The old cluster is switched on again, and has the newest backup | A restore needs `--from-cluster` |
 //! | The restore went back too far | A predecessor with entries that were left behind is a branch, and is kept |
 //! | The restore is repeated after the new cluster's first backup | That cluster's own history is no source |
+//! | The restore is repeated after the new cluster has lost all disks | It is refused, since that cluster's own sales would be dropped |
 //! | The restore can't write, or a rehearsal's copy is backed up | The nodes name the predecessor. Without a record it is kept |
 //! | A record is damaged | It is reported, and no history expires |
 //! | A release wrote the backups | Log positions and the records of take-overs tell the histories apart. Each is kept |
@@ -29,6 +30,7 @@
 mod choice;
 mod histories;
 mod identity;
+pub mod later_sales;
 pub mod member;
 pub mod records;
 pub mod succession;
@@ -39,7 +41,7 @@ pub use self::histories::{History, Lineage};
 pub use self::identity::{Identity, Origin, Stores};
 pub use self::member::{Member, Purpose, history_of, observe, origin_of, report};
 use self::records::{Abandoned, Restore};
-pub use self::succession::{abandon, discard, record_restore, still_runs};
+pub use self::succession::{abandon, discard, record_restore, still_runs, still_runs_in};
 
 /// Returns the cluster id in the name of a history.
 pub fn cluster_of(name: &str) -> &str {

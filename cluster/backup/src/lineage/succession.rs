@@ -35,7 +35,17 @@ fn location_of(place: &Path) -> anyhow::Result<Location> {
     Location::open(parent.map_or(place, |(parent, _)| Path::new(parent)))
 }
 
-fn history_of<'a>(catalog: &'a Catalog, chosen: &Manifest) -> Option<&'a History> {
+/// Reads the location around `place`, or else `place` alone: the parent of a backup's folder need not be readable.
+pub(super) async fn catalog_around(place: &Path) -> anyhow::Result<Catalog> {
+    if let Ok(location) = location_of(place)
+        && let Ok(catalog) = Box::pin(Catalog::without_segments(&location)).await
+    {
+        return Ok(catalog);
+    }
+    Box::pin(Catalog::without_segments(&Location::open(place)?)).await
+}
+
+pub(super) fn history_of<'a>(catalog: &'a Catalog, chosen: &Manifest) -> Option<&'a History> {
     match catalog.backups.iter().find(|it| it.manifest == *chosen) {
         Some(backup) => catalog.lineage.get(&backup.history),
         // It was pruned meanwhile, or is from another place.
@@ -53,14 +63,17 @@ pub async fn still_runs(
     chosen: &Manifest,
     new: Option<&v1::ClusterMap>,
 ) -> Option<String> {
-    let read = async |location: anyhow::Result<Location>| {
-        Box::pin(Catalog::without_segments(&location.ok()?)).await.ok()
-    };
-    let catalog = match read(location_of(place)).await {
-        Some(catalog) => catalog,
-        None => read(Location::open(place)).await?,
-    };
-    let (lineage, own) = (&catalog.lineage, history_of(&catalog, chosen)?);
+    let catalog = Box::pin(catalog_around(place)).await.ok()?;
+    Box::pin(still_runs_in(&catalog, chosen, new)).await
+}
+
+/// Like [`still_runs`], for a location that was read already.
+pub async fn still_runs_in(
+    catalog: &Catalog,
+    chosen: &Manifest,
+    new: Option<&v1::ClusterMap>,
+) -> Option<String> {
+    let (lineage, own) = (&catalog.lineage, history_of(catalog, chosen)?);
     let is_new =
         |it: &History| new.is_some_and(|map| hex::encode(&map.cluster) == cluster_of(&it.name));
     let related =
@@ -73,7 +86,7 @@ pub async fn still_runs(
         }
         let evidence = match answers(history, new).await {
             Some(evidence) => evidence,
-            None => grows(&catalog, history).await?,
+            None => grows(catalog, history).await?,
         };
         Some(format!("cluster {} is still running: {evidence}", history.name))
     };

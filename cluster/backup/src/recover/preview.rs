@@ -101,7 +101,10 @@ pub async fn dry_run(
         if !abandon_take_over {
             take_over::check_none_started(place, manifest.history(), map).await?;
         }
-        restore::check_new(map, manifest).await
+        restore::check_new(map, manifest).await?;
+        let later_sales = lineage::later_sales::check(place, manifest, args, map, context);
+        warnings.extend(Box::pin(later_sales).await?);
+        anyhow::Ok(())
     };
     let unfit = OptionFuture::from(target_checked.then(|| Box::pin(check_target)))
         .await

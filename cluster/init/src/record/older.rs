@@ -70,6 +70,10 @@ fn machine_folders(dir: &Path, file: &File) -> anyhow::Result<Vec<(String, PathB
 fn add_machine(record: &mut Record, name: &str, folder: &Path) -> anyhow::Result<()> {
     let Some(script) = read_if_present(&folder.join("install"))? else { return Ok(()) };
 
+    if record.user.is_none() {
+        record.user = script_value(&script, "user").map(str::to_owned);
+    }
+
     let bootstrap_file = script_value(&script, "bootstrap");
     let Some(data_dir) = bootstrap_file.and_then(|it| it.strip_suffix("/node/bootstrap.conf"))
     else {

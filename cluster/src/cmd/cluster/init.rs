@@ -95,8 +95,16 @@ fn first_installation(written: &Written) -> Vec<String> {
         });
     }
 
-    lines.extend(written.restore.as_ref().map(|script| format!("  {}", word(script))));
+    let flag = if written.take_over { " --take-over" } else { "" };
+    lines.extend(written.restore.as_ref().map(|script| format!("  {}{flag}", word(script))));
     lines.extend(written.context.as_ref().map(|name| format!("  rowctl --context {name} doctor")));
+    if written.take_over {
+        lines.push(
+            "The old cluster still runs, so seal it when the take-over says that it is ready. Leave out --take-over \
+             only if you have stopped the old cluster for good."
+                .to_owned(),
+        );
+    }
     lines
 }
 

@@ -162,7 +162,12 @@ pub(crate) fn check_commands(facts: &Facts) {
         for words in split(&step.run) {
             let names_cluster = words.iter().any(|word| word == "--context" || word == "--certs");
             let is_local = ["ssh", "mkdir", "tar"].contains(&words[0].as_str());
-            assert!(is_local || (words[0] == "rowctl" && names_cluster), "{}", step.run);
+            let is_for_new_cluster = step.run.starts_with("rowctl cluster init ");
+            assert!(
+                is_local || is_for_new_cluster || (words[0] == "rowctl" && names_cluster),
+                "{}",
+                step.run
+            );
         }
     }
 }

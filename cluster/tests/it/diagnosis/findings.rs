@@ -12,7 +12,7 @@ use rowlock_proto::v1;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_tls::Expiry;
 
-use crate::diagnosis::commands::check_commands;
+use crate::diagnosis::commands::{check_commands, with_folder};
 
 pub(crate) const NOW_S: u32 = 1_800_000_000;
 pub(crate) const DAY_S: u32 = 86_400;
@@ -201,7 +201,13 @@ fn lost_majority_hides_its_symptoms() {
         both(facts, 3, isolate);
         metrics(facts, 3, "rowlock_last_backup_timestamp_seconds 0");
     };
-    check(lose, &["majority-lost 1 2"], "rowctl backup create --from-survivor");
+    check(lose, &["majority-lost 1 2"], "rowctl backup create --from-survivor rescue");
+
+    let in_folder = |facts: &mut Facts| {
+        with_folder(facts);
+        lose(facts);
+    };
+    check(in_folder, &["majority-lost 1 2"], "rowctl backup create --from-survivor --context shop");
 }
 
 #[test]
@@ -270,6 +276,11 @@ fn shards_without_data_mean_a_restore_or_a_new_cluster() {
     check(|facts| all(facts, half), &["restore-unfinished"], "rowctl backup restore");
     let new = |node: &mut Reading| node.status.replicas.iter_mut().for_each(wipe);
     check(|facts| all(facts, new), &["not-begun"], "--bootstrap");
+    let with_script = |facts: &mut Facts| {
+        all(facts, new);
+        facts.target.folder.restore_script = Some("/shop/restore".to_owned());
+    };
+    check(with_script, &["not-begun"], "--restore --dir successor");
 }
 
 #[test]
@@ -415,6 +426,11 @@ fn certificate_is_advice_for_a_month_and_a_fault_for_three_days() {
     check(expires("own", 29), &["?certificate-expiring 2"], "rowctl cert renew node 2");
     check(expires("own", 2), &["certificate-expiring 2"], "expires in 2 days");
     check(expires("ca", 2), &["certificate-expiring"], "rowctl cert create-ca");
+    let in_folder = |facts: &mut Facts| {
+        with_folder(facts);
+        expires("ca", 2)(facts);
+    };
+    check(in_folder, &["certificate-expiring"], "rowctl cluster init cluster.toml --restore");
     let own = |facts: &mut Facts| {
         let expiry = Expiry { own_unix_s: (NOW_S - 5 * DAY_S).into(), ca_unix_s: u64::MAX };
         facts.target.certificate = Some(("operator ann".to_owned(), expiry));

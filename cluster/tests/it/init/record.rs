@@ -132,3 +132,26 @@ fn only_a_name_without_ipv4_listens_on_ipv6_and_stays_so_offline() {
         }
     }
 }
+
+#[test]
+fn user_of_the_services_does_not_change() {
+    let host = initialised(&example());
+    let before = sums(&host, "shop");
+
+    host.run("sed -i \"s/^user = .*/user = 'tickets'/\" cluster.toml").exits(0);
+    host.run(INIT).exits(1).notes("keep `install.user`");
+    assert_eq!(sums(&host, "shop"), before);
+}
+
+#[test]
+fn node_flag_without_a_value_is_set_by_true() {
+    let flags = "[node]\nleaders-together = true\nno-automatic-repair = false\n[api]";
+    let host = initialised(&example().replace("[api]", flags));
+
+    let settings = host.read("shop/machines/a/config/node.conf");
+    assert!(
+        settings.contains("  --leaders-together\n") && !settings.contains("repair"),
+        "{settings}"
+    );
+    assert!(settings.contains("run `rowctl cluster apply`"), "{settings}");
+}

@@ -186,6 +186,14 @@ async fn restore_beside_a_running_cluster_warns_and_raises_its_alarm() {
     let mut archiver = old.spawn("backup archive all");
     archiver.ready(|it| it.stderr.contains("archiving to"));
 
+    let (host, location) = (Host::new(), dir.path().join("all"));
+    let machines = "machines = [{ name = 'a', address = '127.0.0.1' }]";
+    host.write_cluster_file(&format!(
+        "name = 'shop'\n{machines}\n[backup]\nlocation = '{}'",
+        location.display()
+    ));
+    host.run("rowctl cluster init --restore --dir new").exits(0).says("new/restore --take-over");
+
     new.run("backup restore all").exits(0).notes("is still running");
     let steps = old.await_diagnosis(Some("superseded"))["steps"].to_string();
     assert!(steps.contains("/all bbbb"), "the successor is not named: {steps}");
@@ -262,6 +270,17 @@ async fn restore_that_is_repeated_after_a_backup_completes_the_first() {
 
     let wiped = Cluster::start(dir.path(), "b", "");
     wiped.run("backup restore all").exits(1).notes("the id of the old one");
+
+    // A folder's script names the predecessor, whose history lacks all later sales.
+    let pinned = "backup restore all --from-cluster aaaa --yes";
+    wiped.run(pinned).exits(1).notes("would drop those sales");
+    wiped
+        .run("backup restore all --from-cluster aaaa --dry-run")
+        .exits(1)
+        .says("would drop those sales");
+    let other = Cluster::start(dir.path(), "c", "");
+    other.run("backup restore all --from-cluster aaaa --dry-run").exits(0).says("lacks its sales");
+
     new.json("backup prune all --keep-last 1");
     new.run("backup restore all").exits(1).notes("is restored already");
 }

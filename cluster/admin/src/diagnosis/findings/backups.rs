@@ -88,7 +88,11 @@ impl<'a> Checks<'a> {
 
         let archive =
             latest.map(|(location, _)| format!(" --lost-shards-from {}", quoted(location)));
-        self.rowctl(&format!("backup create --from-survivor rescue{}", archive.unwrap_or_default()))
+        // The cluster's own location has the API servers' keys and the pictures too.
+        let inventory = self.facts.target.inventory.as_ref();
+        let has_location = inventory.is_some_and(|it| !it.backup.location.is_empty());
+        let dir = if has_location { "" } else { " rescue" };
+        self.rowctl(&format!("backup create --from-survivor{dir}{}", archive.unwrap_or_default()))
     }
 
     fn loss(&self, location: &str, state: &ArchiveReport<'_>) -> Loss {

@@ -134,6 +134,11 @@ impl Checks<'_> {
         let first_s = of_nodes.map(|(_, series)| series.value).chain(others).reduce(f64::min)?;
         let finding = self.expiring("the CA's certificate", first_s)?;
 
+        if self.commands.has_inventory() {
+            let action = "A new CA needs a new cluster. Move to one, as docs/operate/more-shards.md describes";
+            return Some(finding.step(action, &self.commands.init_successor()));
+        }
+
         let answered = Some(self.facts.view.cluster.as_str()).filter(|id| !id.is_empty());
         let id = answered.or(target.cluster.as_deref()).unwrap_or("ID");
         let create = format!("rowctl cert create-ca --certs new-certs --cluster {id}");

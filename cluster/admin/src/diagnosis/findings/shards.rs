@@ -232,12 +232,25 @@ impl Checks<'_> {
                        If `rowctl backup restore --take-over` was started, take neither step: keep it running until \
                        `rowctl backup seal` at the old cluster.";
             let what = format!("the cluster has not initialised {shards}");
-            Finding::new("not-begun", "operate/cluster.md#starting-a-cluster", &what, why)
-                .step(
-                    "For an empty cluster, start all nodes with --bootstrap, and watch",
-                    &self.rowctl("status"),
-                )
-                .step("To start from a backup, or to finish an interrupted restore", &restore)
+            let mut finding =
+                Finding::new("not-begun", "operate/cluster.md#starting-a-cluster", &what, why)
+                    .step(
+                        "For an empty cluster, start all nodes with --bootstrap, and watch",
+                        &self.rowctl("status"),
+                    );
+
+            // A folder of 0.2.0 has no inventory, and does not show whether its script has run.
+            let has_script = self.facts.target.folder.restore_script.is_some();
+            if has_script || !self.commands.has_inventory() {
+                let action =
+                    "To start a new cluster from a backup, or to finish an interrupted restore";
+                finding = finding.step(action, &restore);
+            }
+            if has_script || self.commands.has_inventory() {
+                let action = "If this cluster has served before, only mount its disks, or else restore it into a new folder";
+                finding = finding.step(action, &self.commands.init_successor());
+            }
+            finding
         };
         self.findings.push(finding.shards(unbegun.iter().copied()));
         self.explained_shards.extend(unbegun);
