@@ -120,6 +120,37 @@ pub struct Found {
     /// A key file with a key that the folder lacks, and that may be in use on purpose.
     pub unknown_keys: Option<String>,
     pub units: BTreeMap<Service, Unit>,
+    /// The values that it was installed with, where the file has others.
+    pub installed_with: BTreeMap<FixedSetting, String>,
+}
+
+/// A setting of `[install]` that can't change on an installed machine.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
+pub enum FixedSetting {
+    User,
+    ConfigDir,
+    UnitDir,
+}
+
+impl FixedSetting {
+    pub const ALL: [Self; 3] = [Self::User, Self::ConfigDir, Self::UnitDir];
+
+    pub const fn key(self) -> &'static str {
+        match self {
+            Self::User => "user",
+            Self::ConfigDir => "config-dir",
+            Self::UnitDir => "unit-dir",
+        }
+    }
+
+    /// Says why a change is refused.
+    pub(crate) const fn harm(self) -> &'static str {
+        match self {
+            Self::User => "Its services could not read their data and keys",
+            Self::ConfigDir => "Its keys would stay behind in the earlier directory",
+            Self::UnitDir => "Its earlier units would stay, and could hide the new ones",
+        }
+    }
 }
 
 #[derive(Clone, Debug, Default, PartialEq, Eq)]

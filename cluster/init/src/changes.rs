@@ -91,13 +91,7 @@ pub(super) fn next_record(
         record.sandbox_ledger = Some(ledger);
     }
 
-    let user = &plan.file.install.user;
-    let owner = record.user.get_or_insert_with(|| user.clone());
-    ensure!(
-        *owner == *user,
-        "the machines' data and keys belong to the user {owner}, and services of {user} could not read them: keep \
-         `install.user`. Another user needs a new cluster in another --dir"
-    );
+    record.user = Some(plan.file.install.user.clone());
     Ok(record)
 }
 

@@ -129,6 +129,7 @@ impl Setup {
 
         let mut record =
             changes::next_record(&self.record, &self.plan, self.pictures_moved, &mut warnings)?;
+        warnings.extend(self.changed_user());
         record.file = FileLink::new(&self.dir, &self.file);
         record.predecessor_serials.extend(predecessors::serials(
             &self.dir,
@@ -137,6 +138,22 @@ impl Setup {
         )?);
 
         render::render(&self.dir, &self.plan, record, &self.attachments, warnings)
+    }
+
+    /// Only warns, because the folder can't know which user the machines have. `apply` asks them.
+    fn changed_user(&self) -> Option<String> {
+        let new = &self.plan.file.install.user;
+        let old = self.record.user.as_ref().filter(|it| *it != new)?;
+
+        // A founder's `install` deletes this file. A restored folder never has it, so its machines may be installed.
+        let is_installed =
+            |name: &str| !folder::of_machine(&self.dir, name).join(folder::BOOTSTRAP).exists();
+        self.record.founders.values().any(|it| is_installed(&it.machine)).then(|| {
+            format!(
+                "`install.user` has changed from {old} to {new}. The data and keys of an installed machine \
+                 belong to the user that it was installed with, so `rowctl cluster apply` refuses any other"
+            )
+        })
     }
 
     /// Issues the missing certificates, and writes the folder. Returns the files that it has then.

@@ -61,6 +61,7 @@ show() {
     if [ -e "enabled/$unit" ]; then enabled=enabled; else enabled=disabled; fi
     case "$*" in
     *--value*) echo "$pid" ;;
+    *FragmentPath*) echo "FragmentPath=$HOME/../units/$unit" ;;
     *) printf '%s\n' "ActiveState=$state" "UnitFileState=$enabled" "InvocationID=$pid" "MainPID=$pid" ;;
     esac
 }

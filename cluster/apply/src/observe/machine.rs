@@ -56,6 +56,11 @@ pub(super) fn describe(site: &Site, report: &Report, reference: &Reference<'_>) 
         package: report.package.clone(),
         has_other_ca: report.file(CA) != Some(reference.ca.as_str()),
         units: Service::ALL.map(unit).into(),
+        installed_with: report
+            .installed_with
+            .iter()
+            .map(|(setting, value)| (*setting, printable(value)))
+            .collect(),
         ..Found::default()
     }
 }

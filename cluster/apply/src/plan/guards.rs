@@ -44,6 +44,20 @@ pub(super) fn check_hosts(facts: &Facts) -> Result<(), Refusal> {
     Ok(())
 }
 
+/// Refuses a file with another user or other directories than a machine was installed with.
+pub(super) fn check_fixed_settings(facts: &Facts) -> Result<(), Refusal> {
+    for (machine, found) in facts.reached() {
+        if let Some((setting, installed)) = found.installed_with.first_key_value() {
+            return Err(Refusal::ChangedSetting {
+                machine: machine.name.clone(),
+                setting: *setting,
+                installed: installed.clone(),
+            });
+        }
+    }
+    Ok(())
+}
+
 /// Refuses a cluster in which no node has data, since starting its nodes could only begin an empty one.
 pub(super) fn check_begun(facts: &Facts) -> Result<(), Refusal> {
     let cluster = facts.cluster.as_ref();

@@ -8,7 +8,7 @@ use super::refusal::Refusal;
 use super::services::Planner;
 use super::step::{Guard, Question, Step};
 use crate::cluster::Cluster;
-use crate::facts::{Facts, Installation};
+use crate::facts::{Facts, FixedSetting, Installation};
 
 pub(super) fn plan(facts: &Facts, members: &Members) -> Result<Plan, Refusal> {
     let mut planner = Planner::new(facts, members);
@@ -54,6 +54,8 @@ pub(super) fn revocations(facts: &Facts) -> Option<Step> {
         matches!(found.installation, Installation::Own | Installation::Unrecorded)
             && found.has_other_ca
             && !found.is_ahead()
+            // The services could not read a `ca.crt` that belongs to another user.
+            && !found.installed_with.contains_key(&FixedSetting::User)
     });
     let machines: Vec<_> = outdated.map(|(machine, _)| machine.name.clone()).collect();
     (!machines.is_empty()).then_some(Step::SendRevocations { machines })

@@ -2,7 +2,7 @@
 
 use rowlock_cluster_admin::diagnosis::facts::quoted;
 
-use crate::facts::Failure;
+use crate::facts::{Failure, FixedSetting};
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub enum Refusal {
@@ -26,6 +26,8 @@ pub enum Refusal {
          `ssh`. Clear that host only if nothing on it is in use"
     )]
     OtherInstallation { machine: String, found: String },
+    #[error("{}", changed_setting(.machine, .setting.key(), .setting.harm(), .installed))]
+    ChangedSetting { machine: String, setting: FixedSetting, installed: String },
     #[error(
         "machine {machine} has the data of node {node}, which is a member of the cluster. If the machine was only \
          renamed, give it `node = {node}`"
@@ -152,6 +154,13 @@ impl Refusal {
                 | Self::AddressFixed { .. }
         )
     }
+}
+
+fn changed_setting(machine: &str, key: &str, harm: &str, installed: &str) -> String {
+    format!(
+        "machine {machine} was installed with {installed}, and the file has another `install.{key}`. {harm}. Put the \
+         earlier value back. Another one needs a new cluster: see `rowctl cluster init --restore`"
+    )
 }
 
 fn down_nodes(down: &[(u64, Option<String>)]) -> String {

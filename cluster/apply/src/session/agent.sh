@@ -99,6 +99,31 @@ send() {
 observe_unit() {
     send "unit-file $1" "$unit_dir/$2"
     do_state "$1" "$2"
+    observe_settings "$1" "$2"
+}
+
+# Prints the settings of [install] with which a unit was installed, if they differ from the file's. A unit that was
+# only edited by hand is to be put back, so the machine's files must agree with it.
+observe_settings() {
+    path="$(systemctl show --property FragmentPath "$2" | sed -n 's/^FragmentPath=//p')"
+    grep -qs 'rowctl cluster init' "$path" || path="$unit_dir/$2"
+    grep -qs 'rowctl cluster init' "$path" || return 0
+    is_same_path "$path" "$unit_dir/$2" || echo "installed-with unit-dir ${path%/*}"
+
+    dir="$(sed -n -E 's#^EnvironmentFile=-?(/.*)/(node\.conf|api\.env|backup\.conf)$#\1#p' "$path" | head -n 1)"
+    if [ -n "$dir" ] && [ -d "$dir/tls" ] && ! is_same_path "$dir" "$config"; then
+        echo "installed-with config-dir $dir"
+    fi
+
+    unit_user="$(sed -n 's/^User=//p' "$path" | tail -n 1)"
+    owner="$(stat --format %U "$config/tls/ca.crt" 2>/dev/null || true)"
+    if [ -n "$unit_user" ] && [ "$unit_user" != "$user" ] && [ "$owner" != "$user" ]; then
+        echo "installed-with user $unit_user"
+    fi
+}
+
+is_same_path() {
+    [ "$(realpath -m "$1")" = "$(realpath -m "$2")" ]
 }
 
 # Describes a service's unit and its process.

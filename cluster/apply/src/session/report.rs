@@ -8,6 +8,8 @@ use base64::engine::general_purpose::STANDARD;
 use rowlock_cluster_init::Service;
 use serde::Deserialize;
 
+use crate::facts::FixedSetting;
+
 /// Every unit that `init` writes names that command.
 const UNIT_MARK: &str = "rowctl cluster init";
 
@@ -25,6 +27,8 @@ pub(crate) struct Report {
     /// True if its node may begin an empty cluster.
     pub(crate) may_bootstrap: bool,
     pub(crate) units: BTreeMap<Service, UnitState>,
+    /// The values that differ from the file's.
+    pub(crate) installed_with: BTreeMap<FixedSetting, String>,
 }
 
 /// Leaves out the files, which have secrets.
@@ -106,6 +110,10 @@ impl Report {
             }
             "data" => self.data = serde_json::from_str(&decoded(rest)?).ok(),
             "bootstrap" => self.may_bootstrap = true,
+            "installed-with" => {
+                let setting = FixedSetting::ALL.into_iter().find(|it| it.key() == name)?;
+                self.installed_with.insert(setting, value.to_owned());
+            }
             "unit-file" => self.units.entry(service?).or_default().text = decoded(value),
             "unit" => {
                 let (name, value) = value.split_once('=')?;

@@ -1,6 +1,6 @@
 //! Folders, hosts and packages with which nothing is done.
 
-use rowlock_cluster_apply::facts::{Failure, Installation};
+use rowlock_cluster_apply::facts::{Failure, FixedSetting, Installation};
 use rowlock_cluster_apply::plan::{Refusal, Step, urgent_step};
 
 use crate::fixture::{NODE, Shop};
@@ -191,4 +191,18 @@ fn silence_is_doubted_only_while_a_node_runs() {
     }
     shop.0.cluster = None;
     assert!(!shop.0.are_running_nodes_silent());
+}
+
+#[test]
+fn installed_machine_keeps_its_user_and_its_directories() {
+    for setting in FixedSetting::ALL {
+        let mut shop = Shop::new();
+        shop.found("b").installed_with.insert(setting, "earlier".to_owned());
+        shop.found("b").has_other_ca = true;
+
+        let text = shop.refusal().to_string();
+        assert!(text.starts_with("machine b was installed with earlier"), "{text}");
+        assert!(text.contains(&format!("`install.{}`", setting.key())), "{text}");
+        assert_eq!(urgent_step(&shop.0).is_none(), setting == FixedSetting::User);
+    }
 }

@@ -30,7 +30,7 @@ pub(crate) struct Record {
     /// By name. A machine stays here after it has left the file, since its services may still run.
     #[serde(default)]
     pub(crate) machines: BTreeMap<String, KnownMachine>,
-    /// The user that owns the machines' data and keys.
+    /// The user that the folder's units name.
     #[serde(default)]
     pub(crate) user: Option<String>,
     /// The pictures stay recorded while no machine runs an API server.

@@ -134,13 +134,22 @@ fn only_a_name_without_ipv4_listens_on_ipv6_and_stays_so_offline() {
 }
 
 #[test]
-fn user_of_the_services_does_not_change() {
+fn changed_user_is_accepted_with_a_warning_once_a_machine_is_installed() {
     let host = initialised(&example());
-    let before = sums(&host, "shop");
+    let set_user = |user: &str| {
+        host.run(&format!("sed -i \"s/^user = .*/user = '{user}'/\" cluster.toml")).exits(0);
+    };
 
-    host.run("sed -i \"s/^user = .*/user = 'tickets'/\" cluster.toml").exits(0);
-    host.run(INIT).exits(1).notes("keep `install.user`");
-    assert_eq!(sums(&host, "shop"), before);
+    set_user("tickets");
+    let output = host.run(INIT).exits(0);
+    assert!(!format!("{output}").contains("`install.user`"), "{output}");
+    host.run("grep -rqx User=tickets shop").exits(0);
+
+    // A machine's `install` deletes this file.
+    host.run("find shop -name bootstrap -delete").exits(0);
+    set_user("seats");
+    let output = host.run(INIT).exits(0);
+    assert!(format!("{output}").contains("has changed from tickets to seats"), "{output}");
 }
 
 #[test]

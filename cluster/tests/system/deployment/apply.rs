@@ -203,6 +203,8 @@ fn check_refusals(site: &Site) {
 
     let refusal = host.write("home/down/mock-a", "Host key verification failed.\n");
     site.refuses(APPLY, "ssh -o StrictHostKeyChecking=ask mock-a true");
+    host.write("home/down/mock-a", "admin@mock-a: Permission denied (publickey).\n");
+    site.refuses(APPLY, "machine a refuses the login");
     fs::remove_file(refusal).unwrap();
     assert!(host.read("home/ssh.log").lines().all(|it| it.contains("StrictHostKeyChecking=yes")));
 
@@ -218,6 +220,13 @@ fn check_refusals(site: &Site) {
     assert_eq!(site.take_starts(), ["api-a", "api-b"]);
 
     site.refuses(&format!("{APPLY} cluster.toml --dir older"), "out of date");
+
+    let file = host.read("cluster.toml");
+    for (key, dir) in [("config-dir", "etc"), ("unit-dir", "units")] {
+        host.write("cluster.toml", &file.replace(&format!("/{dir}'"), "/elsewhere'"));
+        site.refuses(APPLY, &format!("another `install.{key}`"));
+    }
+    host.write("cluster.toml", &file);
 
     // This is the first step of replacing the CA by hand.
     let ca = host.read("etc/machine-a/tls/ca.crt");
@@ -317,7 +326,12 @@ async fn rotated_keys_sign_only_once_they_are_saved_and_old_ones_last_until_they
     let (new_id, old_id) = (&rotated["keys"][0]["id"], &rotated["keys"][0]["accepted"][0]);
     site.refuses(&format!("rowctl keys retire {new_id} --yes"), "signs");
     site.refuses(&format!("rowctl keys retire {old_id}"), "add --yes");
-    host.run(&format!("rowctl keys retire {old_id} --yes")).exits(0);
+
+    // The folder lacks this key, so the file stays.
+    let aside = host.write("etc/machine-b/token.key.replaced-1", &format!("{}\n", "7".repeat(64)));
+    let retired = host.run(&format!("rowctl keys retire {old_id} --yes")).exits(0);
+    retired.notes("token.key.replaced-1 on machine b may still have a retired key");
+    fs::remove_file(aside).unwrap();
 
     assert_eq!(host.read("etc/machine-b/token.key"), keys.replace(&old_key, ""));
     assert_eq!(host.run("cat shop/keys/retired/*").stdout, old_key);
