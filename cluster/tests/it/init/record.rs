@@ -2,8 +2,13 @@
 
 use std::net::IpAddr;
 
+use rowlock_cluster_backup::lineage::later_sales;
+use rowlock_cluster_backup::{Manifest, source};
+use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_cluster_init::{ClusterFile, Resolver, Setup};
+use rowlock_proto::v1;
+use rowlock_tls::Files;
 
 use super::{INIT, api_setting, example, example_on, initialised, json_in, sums};
 use crate::support::host::Host;
@@ -163,4 +168,31 @@ fn node_flag_without_a_value_is_set_by_true() {
         "{settings}"
     );
     assert!(settings.contains("run `rowctl cluster apply`"), "{settings}");
+}
+
+#[tokio::test]
+async fn folder_that_was_restored_once_refuses_a_second_restore() {
+    let host = initialised(&example());
+    host.write("shop/restore.done", "");
+
+    let file = |name: &str| host.path(&format!("shop/certs/{name}"));
+    let context = Context {
+        reporter: Reporter::SILENT,
+        data: None,
+        // The map has no nodes, so nobody is called.
+        endpoints: vec!["unused.invalid:6800".to_owned()],
+        tls: Some(Files {
+            ca: file("ca.crt"),
+            cert: file("operator-admin.crt"),
+            key: file("operator-admin.key"),
+        }),
+        named: None,
+    };
+    let backup = Manifest::new("a".repeat(32), jiff::Timestamp::UNIX_EPOCH, Vec::new());
+    let (place, args, map) =
+        (host.path("backups"), source::Args::default(), v1::ClusterMap::default());
+
+    let refusal =
+        Box::pin(later_sales::check(&place, &backup, &args, &map, &context)).await.unwrap_err();
+    assert!(refusal.to_string().contains("a second restore would drop the sales"), "{refusal}");
 }
