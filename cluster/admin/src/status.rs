@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use std::time::Duration;
 
 use rowlock_cluster_base::context::Context;
-use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_base::table::{or_dash, row, table, yes_or_no};
 use rowlock_proto::v1;
 use serde::Serialize;
 
@@ -285,7 +285,7 @@ pub fn text(status: &Status) -> String {
             "ALIVE",
             "LEADS",
             "UPTIME",
-            "CLOCK_CHECKED",
+            "CLOCK CHECKED",
             "VERSION",
             "COMMIT",
             "ZONE",
@@ -295,10 +295,10 @@ pub fn text(status: &Status) -> String {
             row![
                 node.id,
                 node.addr,
-                node.alive,
+                yes_or_no(node.alive),
                 node.leads,
                 or_dash(node.uptime_ms.map(|ms| span(Duration::from_millis(ms).as_secs_f64()))),
-                or_dash(node.clock_checked),
+                or_dash(node.clock_checked.map(yes_or_no)),
                 or_dash(node.version.as_ref()),
                 or_dash(node.commit.as_ref()),
                 or_dash(node.zone.as_ref()),
@@ -307,7 +307,7 @@ pub fn text(status: &Status) -> String {
         }),
     );
     let shards = table(
-        &["SHARD", "LEADER", "REVISION", "REPLICAS (node:role:lag)", "CLUSTER_VERSION"],
+        &["SHARD", "LEADER", "REVISION", "REPLICAS (node:role:lag)", "CLUSTER VERSION"],
         status.shards.iter().map(|shard| {
             let replicas = shard.replicas.iter().map(|replica| {
                 format!("{}:{}:{}", replica.node, replica.role, or_dash(replica.lag))

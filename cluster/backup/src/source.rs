@@ -61,6 +61,9 @@ pub struct Args {
     /// True if a terminal is asked before a doubtful choice of history.
     #[arg(skip)]
     pub asks: bool,
+    /// True if the operator gives up the sales that the new cluster has made since an earlier restore.
+    #[arg(skip)]
+    pub drops_later_sales: bool,
     /// Id of the new cluster, if a restore into it has begun before. It may have backups of its own by now.
     #[arg(skip)]
     pub repeats_into: Option<String>,

@@ -22,6 +22,11 @@ macro_rules! row {
 
 pub use row;
 
+/// Formats a fact that is true or false.
+pub const fn yes_or_no(value: bool) -> &'static str {
+    if value { "yes" } else { "no" }
+}
+
 /// Formats a value that may be unknown.
 pub fn or_dash(value: Option<impl ToString>) -> String {
     value.map_or_else(|| "-".to_owned(), |it| it.to_string())

@@ -11,7 +11,7 @@ use rowlock_cluster_base::context::overriding_variable;
 use rowlock_cluster_base::context::saved::{Contexts, Entry};
 
 use super::certificates::{self, OPERATOR};
-use super::file::{ClusterFile, Machine, Port};
+use super::file::{ClusterFile, Machine, Port, Service};
 use super::plan::ClusterPlan;
 use super::record::{Record, full_path};
 use super::rehearsal;
@@ -153,7 +153,7 @@ fn is_file_of(file: &ClusterFile, dir: &Path, record: &Record, entry: &Entry) ->
     }
 }
 
-/// Refuses a folder that only its name links to a file, if it was written from another file.
+/// Refuses a folder that only its name links to a file, if it was written from another file with other nodes.
 pub(super) fn check_is_folder_of(file: &ClusterFile, dir: &Path) -> anyhow::Result<()> {
     if !Record::exists_in(dir) {
         return Ok(());
@@ -163,7 +163,7 @@ pub(super) fn check_is_folder_of(file: &ClusterFile, dir: &Path) -> anyhow::Resu
     let of_founders = record.founders.values().map(|it| it.endpoint.clone());
     let of_machines = record.machines.values().filter_map(|it| it.endpoint.clone());
     let nodes = Entry { endpoints: of_founders.chain(of_machines).collect(), ..Entry::default() };
-    if is_file_of(file, dir, &record, &nodes) {
+    if is_file_of(file, dir, &record, &nodes) || has_same_nodes(file, &record) {
         return Ok(());
     }
 
@@ -172,6 +172,25 @@ pub(super) fn check_is_folder_of(file: &ClusterFile, dir: &Path) -> anyhow::Resu
         "{dir} has a cluster that was set up from another file than {path}. Nothing was changed. To update it from \
          this file, use --dir {dir}. For a second, empty cluster, give it another name"
     )
+}
+
+/// Returns true if a file has exactly the nodes of a record. One common host is not enough, since staging may share it.
+fn has_same_nodes(file: &ClusterFile, record: &Record) -> bool {
+    let mut endpoints: Vec<_> =
+        record.machines.values().filter_map(|it| it.endpoint.clone()).collect();
+    if endpoints.is_empty() {
+        endpoints.extend(record.founders.values().map(|it| it.endpoint.clone()));
+    }
+
+    let runs_node =
+        |it: &&Machine| it.runs.as_ref().is_none_or(|runs| runs.contains(&Service::Node));
+    let machines: Vec<_> = file.content.machines.iter().filter(runs_node).collect();
+    let is_in_file = |endpoint: &String| {
+        let node = Entry { endpoints: vec![endpoint.clone()], ..Entry::default() };
+        machines.iter().any(|it| has_node_on(&node, it))
+    };
+
+    machines.len() == endpoints.len() && endpoints.iter().all(is_in_file)
 }
 
 fn is_same_file(one: &Path, other: &Path) -> bool {

@@ -310,6 +310,7 @@ fn restore_command(
     Ok(words.join(" \\\n    "))
 }
 
+/// The script must export `here`: `rowctl backup restore` recognises a script by it, and refuses to drop later sales.
 fn script(plan: &ClusterPlan, catalog: &Catalog, backup: &Backup, command: &str) -> String {
     let env = &plan.file.backup.env;
     let unset = "unset AWS_SESSION_TOKEN AWS_REGION AWS_DEFAULT_REGION AWS_ENDPOINT_URL AWS_ENDPOINT_URL_S3\n";

@@ -139,6 +139,9 @@ enum Action {
         /// Restore although a take-over into this cluster has started. Only if the old cluster is permanently lost.
         #[arg(long, conflicts_with = "take_over")]
         abandon_take_over: bool,
+        /// Restore into empty nodes of a cluster that has served before, and give up the sales that it has made.
+        #[arg(long)]
+        drop_later_sales: bool,
         /// Only show where each shard would end, and what would be left behind. Needs no cluster, but checks one that
         /// is named. Exits with 1 if the restore would be refused.
         #[arg(long, conflicts_with = "take_over")]
@@ -204,8 +207,16 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             output.show(&verified, text_of_verified)?;
             Ok(verified.ok)
         }
-        Action::Restore { location, source, abandon_take_over, dry_run: true, .. } => {
+        Action::Restore {
+            location,
+            source,
+            abandon_take_over,
+            drop_later_sales,
+            dry_run: true,
+            ..
+        } => {
             let (location, source) = defaults.source(location.as_deref(), source)?;
+            let source = source::Args { drops_later_sales: drop_later_sales, ..source };
             let preview = preview::dry_run(&location, &source, abandon_take_over, context);
             let preview = until_signal(preview, "nothing was changed").await?;
             output.show(&preview, text_of_preview)?;
@@ -217,11 +228,12 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             targets,
             take_over: false,
             abandon_take_over,
+            drop_later_sales,
             yes,
             ..
         } => {
             let (location, source) = defaults.source(location.as_deref(), source)?;
-            let source = source::Args { asks: !yes, ..source };
+            let source = source::Args { asks: !yes, drops_later_sales: drop_later_sales, ..source };
             let targets = with_pictures_bucket(targets, defaults);
             let restored =
                 recover::restore(&location, &source, &targets, abandon_take_over, context);
@@ -230,11 +242,19 @@ pub async fn run(args: Args, context: &Context, output: Output) -> anyhow::Resul
             output.show(&restored, |restored| text_of_restored(restored, context))?;
             Ok(targets.is_empty() || restored.api_files.is_none_or(|it| it.problems.is_empty()))
         }
-        Action::Restore { location, source, targets, take_over: true, yes, .. } => {
+        Action::Restore {
+            location,
+            source,
+            targets,
+            take_over: true,
+            drop_later_sales,
+            yes,
+            ..
+        } => {
             let targets = with_pictures_bucket(targets, defaults);
             targets.check()?;
             let (location, source) = defaults.source(location.as_deref(), source)?;
-            let source = source::Args { asks: !yes, ..source };
+            let source = source::Args { asks: !yes, drops_later_sales: drop_later_sales, ..source };
             let taken = take_over::run(context, &location, &source);
             let taken = until_signal(taken, "run the same command again").await?;
             output.show(&taken, |taken| text_of_taken_over(taken, context))?;

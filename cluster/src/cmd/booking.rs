@@ -87,7 +87,7 @@ fn details(booking: &Booking) -> String {
             let (holder, admitted) = (or_dash(it.holder.as_ref()), or_dash(it.admitted.map(shown)));
             row![printable(&it.label), amount(it.price_minor, summary), holder, admitted, it.void]
         });
-        parts.push(table(&["PLACE", "PRICE", "PASSED_TO", "ADMITTED", "VOID"], rows));
+        parts.push(table(&["PLACE", "PRICE", "PASSED TO", "ADMITTED", "VOID"], rows));
     }
     if !booking.refunds.is_empty() {
         let rows = booking.refunds.iter().map(|it| {

@@ -99,7 +99,7 @@ fn list(output: Output, Listed { shards, advice }: Listed) -> anyhow::Result<boo
 
 fn details(replicas: &[Replica]) -> String {
     let row = |it: &Replica| row![it.replica, it.node, it.role, it.missing];
-    table(&["REPLICA", "NODE", "ROLE", "MISSING_ENTRIES"], replicas.iter().map(row))
+    table(&["REPLICA", "NODE", "ROLE", "MISSING ENTRIES"], replicas.iter().map(row))
 }
 
 fn rebuilt(Rebuilt { shard, rebuilt }: &Rebuilt) -> String {
@@ -110,6 +110,6 @@ fn rebuilt(Rebuilt { shard, rebuilt }: &Rebuilt) -> String {
     format!(
         "{}\n\nShard {shard} runs on all its replicas again. Run `rowctl verify`, and make a backup: a restore from an \
          earlier one may halt at the same entry.",
-        table(&["NODE", "FROM_NODE", "APPLIED_INDEX"], rebuilt.iter().map(row))
+        table(&["NODE", "FROM NODE", "APPLIED INDEX"], rebuilt.iter().map(row))
     )
 }

@@ -4,7 +4,7 @@ use std::io::IsTerminal as _;
 
 use rowlock_cluster_admin::upgrade::{self, Finalized, Survey};
 use rowlock_cluster_base::context::Context;
-use rowlock_cluster_base::table::{or_dash, row, table};
+use rowlock_cluster_base::table::{or_dash, row, table, yes_or_no};
 
 use crate::cmd::output::Output;
 
@@ -54,7 +54,7 @@ fn text(survey: &Survey) -> String {
             row![
                 node.id,
                 node.addr,
-                node.alive,
+                yes_or_no(node.alive),
                 or_dash(node.version.as_ref()),
                 or_dash(node.commit.as_ref()),
                 or_dash(node.cluster_version_max)
@@ -62,7 +62,7 @@ fn text(survey: &Survey) -> String {
         }),
     );
     let shards = table(
-        &["SHARD", "CLUSTER_VERSION"],
+        &["SHARD", "CLUSTER VERSION"],
         survey.shards.iter().map(|shard| row![shard.id, or_dash(shard.cluster_version)]),
     );
     let obstacles: String = survey.obstacles.iter().map(|it| format!("\n{it}")).collect();

@@ -243,6 +243,19 @@ def remove_machine(shop: Shop) -> None:
         is_running = server.attempt(f"systemctl is-active {unit} || systemctl is-enabled {unit}").returncode == 0
         require(not is_running, f"{unit} on the removed machine is still active or enabled")
     require(server.run("find /var/lib/rowlock -name node.json"), "the removed machine's data was deleted")
+    check_no_secrets(shop, "a")
+
+
+def secrets_on(shop: Shop, name: str) -> list[str]:
+    """Returns a machine's files with keys or credentials, including those that `install` has moved aside."""
+    patterns = ("*.key", "*.key.replaced-*", "api.env*", "backup.conf*")
+    names = " -o ".join(f"-name '{pattern}'" for pattern in patterns)
+    return shop.centre.machine(name).run(f"find /etc/rowlock -type f '(' {names} ')'").split()
+
+
+def check_no_secrets(shop: Shop, name: str) -> None:
+    left = secrets_on(shop, name)
+    require(not left, f"the removed machine {name} still has {left}")
 
 
 def restore(shop: Shop) -> None:
@@ -268,6 +281,32 @@ def restore(shop: Shop) -> None:
     admit(shop, shop.sales.orders[0].ticket_codes[1])
 
 
+def remove_after_restore(shop: Shop) -> None:
+    """A restore onto the same machines moves the keys aside, and signs with the same ones. A removal deletes both."""
+    server = shop.add_server("s", "10.0.0.7")
+    shop.file.machines.append({"name": "s", "address": server.address, "runs": ["api"]})
+    shop.save_file()
+    shop.administrator.run(APPLY)
+    shop.administrator.run("rowctl backup wait")
+
+    for old in shop.servers():
+        old.run(f"systemctl stop {' '.join(shop.units(old.name))}")
+    shop.administrator.run("rowctl cluster init cluster.toml --restore --identity shop/backup.key --dir again")
+    for name in ("r", "s"):
+        shop.administrator.run(f"{shop.install_command(name, 'again')} --replace")
+    shop.administrator.run("again/restore")
+    eventually(shop.check_services)
+    require(any(".key.replaced-" in path for path in secrets_on(shop, "s")), "no key was moved aside")
+
+    shop.file.machines.remove(shop.file.machine("s"))
+    shop.save_file()
+    shop.administrator.run(f"{APPLY} --yes")
+
+    check_no_secrets(shop, "s")
+    eventually(shop.check_doctor)
+    shop.check_orders()
+
+
 SCENARIO = Scenario(
     "day-two",
     [
@@ -280,6 +319,7 @@ SCENARIO = Scenario(
         move_backups,
         remove_machine,
         restore,
+        remove_after_restore,
     ],
     upgrade=upgrade,
 )

@@ -1,23 +1,27 @@
 //! Keeps a restore from dropping the sales that were made since an earlier one.
 //!
-//! The script of a restored cluster's folder names the predecessor's history for ever, and so does a line in a shell's
-//! history. Run again after a loss of all disks, either would begin the cluster without its own sales.
+//! The script of a restored cluster's folder names the predecessor's history for ever. Run again after a loss of
+//! all disks, it would begin the cluster without its own sales, so it is refused. An operator who names a time, a history
+//! or a backup has chosen to go back, and gets a warning.
 
 use std::path::Path;
 
-use anyhow::{bail, ensure};
+use anyhow::ensure;
 use rowlock_cluster_base::context::Context;
 use rowlock_proto::v1;
 
-use super::succession::{catalog_around, history_of};
+use super::succession::{catalog_around, history_of, parent_of_backup};
 use super::{History, cluster_of, origin_of};
 use crate::catalog::Catalog;
-use crate::{Manifest, source};
+use crate::{MANIFEST, Manifest, destination, source};
 
 /// A folder has this file once its cluster has had data.
 const RESTORE_DONE: &str = "restore.done";
 const NEW_CLUSTER: &str = "Nothing was changed. If the nodes' disks are not mounted, mount them. Otherwise restore into a \
-    cluster with a new id: `rowctl cluster init --restore` with another --dir makes one";
+    cluster with a new id: `rowctl cluster init --restore` with another --dir makes one. To give up those \
+    sales, add --drop-later-sales";
+/// The scripts of all releases export this variable, whose value is their folder.
+const SCRIPT_FOLDER_VARIABLE: &str = "here";
 
 /// Shows the warning of [`check`] even with `--yes`, which an earlier run may have needed for another question.
 pub async fn confirm(
@@ -30,14 +34,15 @@ pub async fn confirm(
     let Some(warning) = Box::pin(check(place, chosen, args, map, context)).await? else {
         return Ok(());
     };
-    if args.asks {
+    if args.asks && !args.drops_later_sales {
         return context.reporter.confirm(&warning, "Restore anyway?", false);
     }
     context.reporter.note(&format!("warning: {warning}"));
     Ok(())
 }
 
-/// Refuses empty nodes whose cluster has served before. Returns a warning if there are other signs of later sales.
+/// Refuses empty nodes whose cluster has served before, unless the operator has chosen to go back. Returns a warning in
+/// that case, and if there are other signs of later sales.
 pub async fn check(
     place: &Path,
     chosen: &Manifest,
@@ -50,19 +55,40 @@ pub async fn check(
         return Ok(None);
     }
 
+    let goes_back = args.drops_later_sales || (!is_run_by_script() && names_state(place, args));
+
     // The cluster's own backups may be in another location than the one that it was restored from.
     let folder = context.folder().ok().flatten();
-    ensure!(
-        folder.is_none_or(|it| !it.dir.join(RESTORE_DONE).exists()),
-        "this cluster was restored before, and a second restore would drop the sales that it has made since. \
-         {NEW_CLUSTER}"
-    );
+    if folder.is_some_and(|it| it.dir.join(RESTORE_DONE).exists()) {
+        let loss = "this cluster was restored before, and a second restore would drop the sales that it has made since";
+        return warn_or_refuse(loss.to_owned(), goes_back);
+    }
 
     match Box::pin(catalog_around(place)).await {
-        Ok(catalog) => judge(&catalog, chosen, args, &hex::encode(&map.cluster)),
+        Ok(catalog) => judge(&catalog, chosen, args, &hex::encode(&map.cluster), goes_back),
         Err(_) if source::is_single(place, args) => Ok(None),
         Err(error) => Err(error),
     }
+}
+
+/// A script passes `--at` and `--from-cluster` as they were chosen for the first restore, so they show no new decision.
+fn is_run_by_script() -> bool {
+    std::env::var_os(SCRIPT_FOLDER_VARIABLE)
+        .is_some_and(|dir| Path::new(&dir).join("restore").is_file())
+}
+
+/// Returns true if the request names a time, a history or a single backup.
+fn names_state(place: &Path, args: &source::Args) -> bool {
+    let is_local_backup = place.join(MANIFEST).exists() && !destination::holds_many(place);
+    let is_in_location =
+        rowlock_location::name_of(place).is_ok_and(|name| parent_of_backup(&name).is_some());
+
+    args.at.is_some() || args.from_cluster.is_some() || is_local_backup || is_in_location
+}
+
+fn warn_or_refuse(loss: String, goes_back: bool) -> anyhow::Result<Option<String>> {
+    ensure!(goes_back, "{loss}. {NEW_CLUSTER}");
+    Ok(Some(loss))
 }
 
 fn judge(
@@ -70,6 +96,7 @@ fn judge(
     chosen: &Manifest,
     args: &source::Args,
     target: &str,
+    goes_back: bool,
 ) -> anyhow::Result<Option<String>> {
     let has_backup = |it: &History| catalog.newest_of(&it.name).is_some();
     let may_have_sold = |it: &&History| !it.is_abandoned && !catalog.is_empty(it);
@@ -77,13 +104,12 @@ fn judge(
     let all = catalog.lineage.histories.iter().filter(may_have_sold);
     let own: Vec<&History> = all.filter(|it| cluster_of(&it.name) == target).collect();
     if let Some(history) = own.iter().find(|it| has_backup(it)) {
-        bail!(
+        let loss = format!(
             "this cluster has served before, and {} has its history {}. A restore of cluster {} would drop those \
-             sales. {NEW_CLUSTER}",
-            catalog.location,
-            history.name,
-            chosen.cluster
+             sales",
+            catalog.location, history.name, chosen.cluster
         );
+        return warn_or_refuse(loss, goes_back);
     }
     if own.iter().any(|it| it.restore.is_some()) {
         return Ok(Some(

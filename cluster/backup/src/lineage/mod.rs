@@ -20,7 +20,7 @@
 //! | The old cluster is switched on again, and has the newest backup | A restore needs `--from-cluster` |
 //! | The restore went back too far | A predecessor with entries that were left behind is a branch, and is kept |
 //! | The restore is repeated after the new cluster's first backup | That cluster's own history is no source |
-//! | The restore is repeated after the new cluster has lost all disks | It is refused, since that cluster's own sales would be dropped |
+//! | The restore is repeated after the new cluster has lost all disks | A folder's script is refused, since that cluster's own sales would be dropped. An operator's own choice gets a warning |
 //! | The restore can't write, or a rehearsal's copy is backed up | The nodes name the predecessor. Without a record it is kept |
 //! | A record is damaged | It is reported, and no history expires |
 //! | A release wrote the backups | Log positions and the records of take-overs tell the histories apart. Each is kept |

@@ -31,8 +31,13 @@ const RECORD_WAIT_MAX: Duration = Duration::from_secs(30);
 /// Opens `place`, or the location around it if it is one backup's folder.
 fn location_of(place: &Path) -> anyhow::Result<Location> {
     let name = rowlock_location::name_of(place)?;
-    let parent = name.rsplit_once('/').filter(|(_, last)| catalog::time_of(last).is_some());
-    Location::open(parent.map_or(place, |(parent, _)| Path::new(parent)))
+    Location::open(parent_of_backup(&name).map_or(place, Path::new))
+}
+
+/// Returns the location around `name`, if that is one backup's folder.
+pub(super) fn parent_of_backup(name: &str) -> Option<&str> {
+    let (parent, last) = name.rsplit_once('/')?;
+    catalog::time_of(last).map(|_| parent)
 }
 
 /// Reads the location around `place`, or else `place` alone: the parent of a backup's folder need not be readable.

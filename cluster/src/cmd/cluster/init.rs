@@ -61,9 +61,17 @@ fn text(written: &Written) -> String {
 fn about_cluster(written: &Written) -> Vec<String> {
     let mut lines = Vec::new();
     lines.extend(written.context.as_ref().map(|name| format!("The current context is {name}.")));
-    lines.extend(written.backup_key.as_ref().map(|key| {
-        format!("Copy {} to a safe place: without it, no backup can be restored.", word(key))
-    }));
+    if written.new || written.backup_key.is_some() {
+        lines.push(
+            "Copy the folder and the cluster file to a safe place: no backup has them.".to_owned(),
+        );
+    }
+    lines.extend(
+        written
+            .backup_key
+            .as_ref()
+            .map(|key| format!("Without {}, no backup can be restored.", word(key))),
+    );
     lines.push(format!("The settings for Prometheus are in {}.", word(&written.prometheus)));
     lines
 }

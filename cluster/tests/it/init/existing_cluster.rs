@@ -60,6 +60,25 @@ fn another_file_with_the_same_name_changes_the_folder_only_on_request() {
 }
 
 #[test]
+fn copy_of_the_file_updates_the_folder_only_with_the_same_nodes() {
+    let host = initialised(&example());
+    let file = host.read("cluster.toml");
+
+    host.write("staging.toml", &file.replace("10.0.0.3", "10.0.1.3"));
+    host.run(&format!("{INIT} staging.toml")).exits(1).notes("use --dir shop");
+
+    host.write("copy.toml", &file);
+    host.run(&format!("{INIT} copy.toml")).exits(0).says("Updated shop");
+}
+
+#[test]
+fn new_cluster_asks_for_a_copy_of_its_folder_and_file() {
+    let host = Host::new();
+    host.write_cluster_file(&example());
+    host.run(INIT).exits(0).says("Copy the folder and the cluster file to a safe place");
+}
+
+#[test]
 fn moved_folder_is_not_made_anew_and_finds_its_file() {
     let host = initialised(&example());
     let real_path = |name: &str| host.path(name).canonicalize().unwrap();

@@ -272,17 +272,46 @@ async fn restore_that_is_repeated_after_a_backup_completes_the_first() {
     wiped.run("backup restore all").exits(1).notes("the id of the old one");
 
     // A folder's script names the predecessor, whose history lacks all later sales.
-    let pinned = "backup restore all --from-cluster aaaa --yes";
-    wiped.run(pinned).exits(1).notes("would drop those sales");
+    let host = Host::new();
+    let script = format!(
+        "set -aeu\nhere=\"$(dirname -- \"$0\")\"\n\
+         exec rowctl backup restore '{}' --endpoints={} --from-cluster=aaaa \"$@\"\n",
+        dir.path().join("all").display(),
+        wiped.addr
+    );
+    host.write("old/restore", &script);
+    host.run("sh old/restore --yes")
+        .exits(1)
+        .notes("would drop those sales")
+        .notes("--drop-later-sales");
+    host.run("sh old/restore --dry-run").exits(1).says("would drop those sales");
+    host.run("sh old/restore --dry-run --drop-later-sales").exits(0).says("would drop those sales");
+
+    // An operator who types the same choice has decided to go back.
     wiped
         .run("backup restore all --from-cluster aaaa --dry-run")
-        .exits(1)
+        .exits(0)
         .says("would drop those sales");
     let other = Cluster::start(dir.path(), "c", "");
     other.run("backup restore all --from-cluster aaaa --dry-run").exits(0).says("lacks its sales");
 
     new.json("backup prune all --keep-last 1");
     new.run("backup restore all").exits(1).notes("is restored already");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn operator_may_restore_the_predecessor_again_with_a_warning() {
+    let dir = tempfile::tempdir().unwrap();
+    let (old, new) = (Cluster::bootstrap(dir.path(), "a"), Cluster::start(dir.path(), "b", ""));
+    old.add_events(1).await;
+    old.back_up();
+    drop(old);
+    new.json("backup restore all");
+    new.back_up();
+    drop(new);
+
+    let wiped = Cluster::start(dir.path(), "b", "");
+    wiped.run("backup restore all --from-cluster aaaa").exits(0).notes("would drop those sales");
 }
 
 #[tokio::test(flavor = "multi_thread")]
