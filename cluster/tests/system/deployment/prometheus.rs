@@ -255,6 +255,9 @@ async fn generated_settings_give_every_alert_and_panel_its_metrics() {
     let api_urls =
         [0, 1].map(|index| format!("http://{address}:{}", first_port + API_PORT + index));
     let _services = install(&host, &api_urls).await;
+
+    // The task `keys` counts as failing until the first keys are saved, which would keep an alert pending for minutes.
+    host.run("rowctl backup wait").exits(0);
     let mut prometheus = Prometheus::start(&host, first_port + PROMETHEUS_PORT);
 
     // Events and routes have series only once they are used.
