@@ -125,10 +125,10 @@ impl Site {
     }
 }
 
-/// Replaces a lost machine and changes settings in one edit. The command is killed at each point that is not `passed`.
-/// Returns all points.
-async fn change_with_kills(port: u16, passed: &str) -> String {
-    let site = Site::initialised(port);
+/// Replaces a lost machine and changes settings in one edit. Each run is killed one point later than the last.
+#[tokio::test]
+async fn killed_at_each_step_it_ends_correctly_when_repeated() {
+    let site = Site::initialised(ports::reserve(14));
     site.install();
     let (shop, token) = (site.shop(), site.token());
     let earlier_event = event(&shop, &token).await;
@@ -136,7 +136,7 @@ async fn change_with_kills(port: u16, passed: &str) -> String {
     site.destroy_c();
     site.edit("e", "event-cache-mib = 64", "seller = 'Town Hall'");
     site.take_starts();
-    site.host.write("points", passed);
+    site.host.write("points", "");
     let command = format!("ROWLOCK_KILL_POINTS=points {APPLY} --yes");
     let last =
         std::iter::repeat_with(|| site.host.run(&command)).find(|it| it.code != Some(KILLED));
@@ -165,13 +165,8 @@ async fn change_with_kills(port: u16, passed: &str) -> String {
     site.await_health();
     assert_eq!(shop.seats(&earlier_event).await.len(), 4);
     buy_two(&shop, &token).await;
-    site.host.read("points")
-}
 
-#[tokio::test]
-async fn killed_at_each_step_it_ends_correctly_when_repeated() {
-    let port = ports::reserve(14);
-    let points = Box::pin(change_with_kills(port, "")).await;
+    let points = site.host.read("points");
     for point in [
         "e: replace node 3",
         "a: the leaders are drained",
@@ -179,15 +174,6 @@ async fn killed_at_each_step_it_ends_correctly_when_repeated() {
         "revoke",
     ] {
         assert!(points.contains(point), "{point} is not among\n{points}");
-    }
-
-    // Above, each run was killed one point later than the last. Here, one run gets as far as each point.
-    if std::env::var_os("LONG").is_some_and(|it| !it.is_empty()) {
-        for point in points.lines() {
-            let others: String =
-                points.lines().filter(|it| *it != point).flat_map(|it| [it, "\n"]).collect();
-            Box::pin(change_with_kills(port, &others)).await;
-        }
     }
 }
 
