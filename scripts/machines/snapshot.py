@@ -9,7 +9,7 @@ from machines.machine import Machine
 from machines.shop import Shop, require
 
 ON_SERVERS = ["etc/rowlock/**/*", "etc/systemd/system/rowlock-*"]
-# These are the cluster's folder and the contexts.
+# These patterns match the cluster's folder and the contexts.
 AT_HOME = ["shop/**/*", ".config/**/*"]
 
 

@@ -23,7 +23,7 @@ pub(crate) type Known = BTreeMap<u64, Option<v1::StatusReply>>;
 pub struct Status {
     pub nodes: Vec<Node>,
     pub shards: Vec<Shard>,
-    /// Why the nodes and shards are not clean. Only these decide the exit code, on which rolling restarts rely.
+    /// Problems of the nodes and shards. Only these decide the exit code, on which rolling restarts rely.
     pub problems: Vec<String>,
     /// The API servers, and the faults that a quick look finds.
     #[serde(flatten)]

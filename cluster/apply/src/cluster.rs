@@ -18,7 +18,7 @@ pub struct Cluster {
     pub nodes: BTreeMap<u64, Node>,
     /// The greatest id that a node ever had.
     pub last_node: u64,
-    /// The first one also stores the cluster's record.
+    /// The first shard also stores the cluster's record.
     pub shards: Vec<Shard>,
     /// False if no node that answers has any data.
     pub has_begun: bool,
@@ -44,9 +44,9 @@ pub enum NodeState {
     Up,
     #[default]
     Silent,
-    /// It answers, but the others refuse it, because it has lost its data.
+    /// The node answers, but its peers refuse it, because it has lost its data.
     Wiped,
-    /// It answers, but takes no part, because its store is in doubt.
+    /// The node answers, but takes no part, because its store is in doubt.
     Suspended,
 }
 

@@ -24,9 +24,9 @@ const PAUSE: Duration = Duration::from_millis(500);
 #[derive(Debug, Serialize)]
 pub struct Applied {
     pub dry_run: bool,
-    /// As they were before the first step.
+    /// The differences before the first step.
     pub differences: Vec<Difference>,
-    /// Those that were taken, or that would be.
+    /// The steps that were taken, or that a dry run has planned.
     pub steps: Vec<ShownStep>,
     /// The consequences that need consent.
     pub questions: Vec<String>,
@@ -101,7 +101,7 @@ pub async fn apply(args: &Args, context: &Context) -> anyhow::Result<Applied> {
 }
 
 fn add_warnings(workspace: &Workspace, plan: &mut Plan) -> anyhow::Result<()> {
-    // Those about the file are repeated only when it has changed.
+    // Warnings about the cluster file are repeated only when it has changed.
     if !workspace.facts.is_folder_current {
         plan.warnings.extend(workspace.rendered()?.warnings.iter().cloned());
     }

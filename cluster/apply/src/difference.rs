@@ -9,7 +9,7 @@ use rowlock_cluster_init::{Startup, read_variables};
 use serde::Serialize;
 
 const HIDDEN: &str = "(hidden)";
-/// Besides Rowlock's own.
+/// Environment variables whose values may be shown, besides Rowlock's own.
 const PUBLIC_VARIABLES: [&str; 4] =
     ["AWS_REGION", "AWS_DEFAULT_REGION", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"];
 const SECRET_WORDS: [&str; 4] = ["secret", "password", "token", "header"];

@@ -11,7 +11,7 @@ use crate::pending::{Pending, Replacement};
 
 #[derive(Clone, Debug, Default)]
 pub struct Facts {
-    /// Those of the file in its order, and then those that have left it.
+    /// The machines of the cluster file in its order, followed by those that were removed from it.
     pub machines: Vec<Machine>,
     /// `None` if no node answers.
     pub cluster: Option<Cluster>,
@@ -42,7 +42,7 @@ pub struct Request {
 
 #[derive(Clone, Debug, Default)]
 pub struct Certificates {
-    /// These are to be renewed.
+    /// The identities whose certificates need renewal.
     pub ending: Vec<Identity>,
     /// No service of the file has these names.
     pub unused: Vec<Identity>,
@@ -85,9 +85,9 @@ pub enum Failure {
     },
     LoginRefused(String),
     NoRoot(String),
-    /// It can be reached, but not locked or examined.
+    /// The machine can be reached, but not locked or examined.
     Unusable(String),
-    /// It has left, and a machine of the file has its host and its directories.
+    /// The machine was removed from the cluster file, and another one uses its host and directories.
     Succeeded,
 }
 
@@ -158,11 +158,11 @@ pub enum Installation {
     #[default]
     None,
     Own,
-    /// It has keys of this cluster, but no file says whose they are.
+    /// The host has keys of this cluster, but no file says whose they are.
     Unrecorded,
-    /// It has that of another machine of this cluster.
+    /// The host has the installation of another machine of this cluster.
     OtherMachine(String),
-    /// It has a description of what is there.
+    /// The host has another cluster's installation, which the text describes.
     OtherCluster(String),
 }
 
@@ -171,7 +171,7 @@ pub struct Unit {
     /// True if the machine has a unit from `init` for the service.
     pub is_installed: bool,
     pub is_running: bool,
-    /// Only an API server can be.
+    /// True for an API server that is ready. Always false for other services.
     pub is_ready: bool,
     /// True for a running API server that has not answered the probe, and so may be ready or not.
     pub is_silent: bool,
@@ -184,9 +184,9 @@ pub enum Reason {
     Requested,
     Program,
     Settings,
-    /// It may have started with a file that was changed on its machine.
+    /// The service may have started with a file that was changed on its machine.
     LocalChange,
-    /// It still calls a node that leaves.
+    /// The service still calls a node that is leaving the cluster.
     Nodes,
 }
 

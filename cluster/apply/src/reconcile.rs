@@ -14,13 +14,13 @@ use crate::plan::{self, Plan, Question, Refusal, Step};
 use crate::workspace::Workspace;
 use crate::{difference, kill_points, observe, steps};
 
-/// Time for which a refusal that may pass is examined again: before the first step, and between two.
+/// Time for which a temporary refusal is checked again: before the first step, and between two.
 const FIRST_PATIENCE: Duration = Duration::from_secs(5);
 const LATER_PATIENCE: Duration = Duration::from_secs(30);
-/// A busy node misses single questions, so one counts as hung only if it misses all for this long.
+/// A busy node may miss some requests, so a node counts as hung only if it answers none for this long.
 const SILENCE_MIN: Duration = Duration::from_secs(5);
 const PAUSE: Duration = Duration::from_millis(500);
-/// A step that is needed more often does not have its effect.
+/// A step that is planned more often than this is not working.
 const REPEATS_MAX: usize = 4;
 
 /// Returns the plan that a run begins with. Unless it `is_dry`, a refusal still lets revocations through.

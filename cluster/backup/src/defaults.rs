@@ -28,7 +28,7 @@ const ENDPOINT_VARIABLES: [&str; 2] = ["AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3"
 const REGION_VARIABLES: [&str; 2] = ["AWS_REGION", "AWS_DEFAULT_REGION"];
 const KEY_VARIABLES: [&str; 3] =
     ["AWS_ACCESS_KEY_ID", "AWS_SECRET_ACCESS_KEY", "AWS_SESSION_TOKEN"];
-/// The environment may override these singly.
+/// The environment may override each of these variables separately.
 const OPTION_VARIABLES: [&str; 2] = ["AWS_DISABLE_BULK_DELETE", "ROWLOCK_STORE_RETRY_SECONDS"];
 
 /// Empty for a cluster without a folder.

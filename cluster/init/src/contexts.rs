@@ -16,7 +16,7 @@ use super::plan::ClusterPlan;
 use super::record::{Record, full_path};
 use super::rehearsal;
 
-/// Returns the operator's way to the cluster.
+/// Returns the context with which the operator reaches the cluster.
 pub(super) fn entry(dir: &Path, plan: &ClusterPlan) -> Entry {
     let file = |name: &str| Some(certificates::folder(dir).join(name));
     Entry {

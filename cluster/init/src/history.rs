@@ -1,6 +1,6 @@
 //! The file `history`, by which machines recognise a copy of the folder that is older than they are.
 //!
-//! It has one line, a *mark*, for each state that the folder has had. A machine keeps the mark of the state that last
+//! The file has one line, a *mark*, for each state of the folder. A machine keeps the mark of the state that last
 //! changed it, and refuses a folder whose history lacks that mark.
 //!
 //! Invariants:

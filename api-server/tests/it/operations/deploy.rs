@@ -21,7 +21,7 @@ const WORDS: [&str; 10] = [
     "unless",
 ];
 const AGGREGATIONS: &str = "sum min max avg group stddev stdvar count count_values topk bottomk quantile limitk limit_ratio";
-/// These words can drop the label `cluster`, or give one result for all clusters.
+/// PromQL keywords that can drop the label `cluster`, or give one result for all clusters.
 const MIX_CLUSTERS: &str =
     "without ignoring absent absent_over_time scalar vector label_replace label_join";
 /// Metrics that Prometheus makes itself.

@@ -88,7 +88,7 @@ impl Authority {
         }
     }
 
-    /// Returns true if a certificate ends within so many seconds, or allows more than its service needs.
+    /// Returns true if a certificate expires within the given seconds, or allows more than its service needs.
     pub fn needs_refresh(&self, current: &Issued, within_s: i64) -> bool {
         let expires_s = i64::try_from(current.certificate.expires_unix_s).unwrap_or(i64::MAX);
         // No certificate outlasts its CA, so another one would end at the same time.

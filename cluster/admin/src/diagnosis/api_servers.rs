@@ -39,17 +39,17 @@ const PROBE_DETAIL_CHARS_MAX: usize = 200;
 #[serde(rename_all = "kebab-case")]
 pub enum State {
     Ready,
-    /// It runs, and its readiness is not known.
+    /// The server runs, but its readiness is unknown.
     #[default]
     Running,
     NotReady,
     PaymentsFailing,
-    /// It reaches some nodes, but not the leaders of all shards.
+    /// The server reaches some nodes, but not the leaders of all shards.
     CutOff,
-    /// Its announcements have ended without a stop.
+    /// The server's announcements have ended without an orderly shutdown.
     Silent,
     Stopped,
-    /// It is expected, and no node has heard of it lately.
+    /// The server is expected, but no node has heard of it lately.
     Missing,
     /// Too few servers run, and they can't be told apart.
     Unknown,
@@ -106,7 +106,7 @@ pub struct ApiServer {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum Probe {
     Ready,
-    /// It has the server's reason.
+    /// Contains the reason that the server gave.
     NotReady(String),
 }
 
@@ -181,7 +181,7 @@ impl Expected {
         ApiServer { name, state, running: state == State::NotReady, ..ApiServer::default() }
     }
 
-    /// Adds to a row what the operator's side knows.
+    /// Adds the facts from the cluster file or the playground to a row.
     fn complete(&self, mut server: ApiServer, facts: &Facts) -> ApiServer {
         server.number = Some(self.number);
         server.machine.clone_from(&self.machine);
@@ -299,7 +299,7 @@ pub(super) fn unannounced(facts: &Facts) -> BTreeSet<String> {
     if earlier.len() > announced.count() { earlier } else { BTreeSet::new() }
 }
 
-/// Returns true if the operator's side says which servers the cluster should have.
+/// Returns true if a cluster file or a playground says which servers the cluster should have.
 pub(super) const fn are_listed(target: &Target) -> bool {
     target.inventory.is_some() || target.processes.is_some()
 }

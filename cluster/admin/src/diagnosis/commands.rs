@@ -76,9 +76,9 @@ impl Pod<'_> {
 
 #[derive(Clone, Copy)]
 enum Process {
-    /// It has the node's id, if that is known.
+    /// Contains the node's id, if that is known.
     Node(Option<u64>),
-    /// It has the server's number, if it is an expected one.
+    /// Contains the server's number, if the cluster file or the playground lists it.
     Api(Option<usize>),
     Backup,
 }

@@ -15,7 +15,7 @@ use rustls::pki_types::pem::PemObject as _;
 use super::facts::quoted;
 use crate::certs::{self, Authority, Listed, State};
 
-/// The operator's way to this cluster, which the commands in findings repeat. All paths are quoted for a shell.
+/// The flags and paths that select this cluster, which the commands in findings repeat. All paths are quoted for a shell.
 #[derive(Clone, Debug, Default)]
 pub struct Target {
     /// Directory of a playground.

@@ -26,7 +26,7 @@ use crate::certs::{Authority, ca_cert, folder};
 
 const ANSWER_WAIT: Duration = Duration::from_secs(3);
 
-/// What has become of a node's machine.
+/// The state of a machine whose node has left the cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Fate {
     Lost,

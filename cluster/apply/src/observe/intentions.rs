@@ -1,4 +1,4 @@
-//! Adds to the pending work what later steps will no longer be able to see. It is saved before the next step.
+//! Records pending work that later steps could not derive from the facts. The record is saved before the next step.
 
 use std::path::Path;
 

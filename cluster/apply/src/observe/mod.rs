@@ -1,6 +1,6 @@
 //! Looks at the folder, the machines and the nodes, and makes a plan of what it finds. Changes none of them.
 //!
-//! The look has two parts, because the files that a machine should have depend on the ids of the nodes. The first finds
+//! Observation has two parts, because a machine's files depend on the ids of the nodes. The first finds
 //! those ids. The second renders the files, and compares each `machine` and the `certificates` with them.
 
 mod certificates;

@@ -15,7 +15,7 @@ const NODE_MAX: u64 = 999;
 pub struct Members {
     /// The node of each machine that runs one. That of a joiner is the id that the cluster is expected to give it.
     pub ids: BTreeMap<String, u64>,
-    /// In the order in which they join.
+    /// The machines with new nodes, in the order in which they join.
     pub joiners: Vec<Joiner>,
     /// The nodes that leave without a successor, with their machines.
     pub leaving: BTreeMap<u64, String>,

@@ -127,7 +127,7 @@ impl Planner<'_> {
                 return Err(self.no_majority(cluster, old_machine, old));
             }
 
-            // A node that has lost its data may still run, and hold the address.
+            // A node that has lost its data may still run, and occupy the address.
             if let Some(target) = self.targets().find(|it| it.machine.name == machine)
                 && self.is_running(target, Service::Node)
             {
@@ -142,7 +142,7 @@ impl Planner<'_> {
             self.push(Step::ReplaceNode { old, machine, endpoint });
         }
 
-        // The placements still name them where their successors will be.
+        // The placements still list the replaced nodes instead of their successors.
         self.working_nodes.extend(replaced);
         Ok(())
     }

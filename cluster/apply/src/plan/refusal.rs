@@ -140,7 +140,7 @@ pub enum Refusal {
 }
 
 impl Refusal {
-    /// Returns true if an election, a start or a busy moment may be its cause.
+    /// Returns true if the refusal may be temporary, because an election, a start or high load can cause it.
     pub const fn may_pass(&self) -> bool {
         matches!(
             self,

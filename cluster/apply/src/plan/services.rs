@@ -319,7 +319,7 @@ impl<'a> Planner<'a> {
         }
 
         for service in services {
-            // Those that don't work come first, since the others may need them.
+            // Failing services come first, since the others may need them.
             let mut targets = self.free_targets();
             targets.sort_by_key(|it| (self.works(*it, service), !self.is_requested(*it, service)));
             for target in targets {

@@ -70,7 +70,7 @@ pub enum Step {
     AwaitReplicas {
         nodes: Vec<u64>,
     },
-    /// Moves their replicas away first.
+    /// Removes nodes after moving their replicas away.
     RemoveNodes {
         nodes: Vec<u64>,
     },
@@ -109,7 +109,7 @@ pub enum Question {
     Replace(String),
     InterruptSales,
     RestartUnchecked,
-    /// It has the new addresses of the API servers.
+    /// Contains the new addresses of the API servers.
     MoveShop(Vec<String>),
 }
 

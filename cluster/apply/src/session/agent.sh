@@ -39,14 +39,14 @@ answer() {
     name="$1" output=''
     shift
     case "$name" in
-    # These keep a file open, set a variable or read the connection.
+    # These requests need the main shell: they keep a file open, set a variable or read the connection.
     lock | clear | receive) "do_$name" "$@" ;;
     *) output="$(set -e && "do_$name" "$@" </dev/null 2>&1)" ;;
     esac
     printf '%s %s\n%s' "$?" "${#output}" "$output"
 }
 
-# Waits so many seconds for the machine's lock. A machine without an installation has nothing to guard yet.
+# Waits the given number of seconds for the machine's lock. A machine without an installation has nothing to guard yet.
 do_lock() {
     [ -d "$config" ] || return 0
     exec 9<"$config"
@@ -58,7 +58,7 @@ do_clear() {
     stage="$(mktemp -d -p "${TMPDIR:-/var/tmp}")" || exit
 }
 
-# Stores so many bytes under a name. After a failure, the rest of them must not be taken for requests.
+# Stores the given number of bytes under a name. After a failure, the rest of them must not be taken for requests.
 do_receive() {
     case "$2" in */*) [ -d "$stage/${2%/*}" ] || mkdir -p "$stage/${2%/*}" || exit ;; esac
     timeout "$transfer_seconds_max" head -c "$1" >"$stage/$2" || exit

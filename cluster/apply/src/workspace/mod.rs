@@ -46,9 +46,9 @@ pub(crate) struct Workspace {
     pub(crate) file: PathBuf,
     pub(crate) setup: Setup,
     pub(crate) sites: Vec<Site>,
-    /// As it was before this run. `None` in a folder of release 0.2.0.
+    /// The inventory before this run. `None` in a folder of release 0.2.0.
     pub(crate) old_inventory: Option<Inventory>,
-    /// It has the addresses of all nodes that the file, the folder or the operator's context names.
+    /// Contains the addresses of all nodes that the file, the folder or the operator's context names.
     pub(crate) context: Context,
     pub(crate) package: Option<PackageFile>,
     pub(crate) sessions: BTreeMap<String, Result<Session, Failure>>,
@@ -213,7 +213,7 @@ fn renew_expired_operator(certs: &Path) -> anyhow::Result<()> {
     Ok(())
 }
 
-/// Waits at most so many seconds for another run on a machine.
+/// Waits at most the given number of seconds for another run on a machine.
 async fn lock_machine(
     name: &str,
     session: &Session,

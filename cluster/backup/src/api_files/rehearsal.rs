@@ -31,7 +31,7 @@ use super::Saved;
 use crate::time::At;
 use crate::{Manifest, source};
 
-/// Lies among the original keys, and says where the others are.
+/// Name of the file beside the original keys that says which backup has the remaining ones.
 const WITHHELD: &str = "withheld.json";
 /// Each API server that starts meanwhile changes the record of keys.
 const RECORD_ATTEMPTS_MAX: usize = 20;
@@ -46,7 +46,7 @@ pub struct KeyDirs {
 }
 
 impl KeyDirs {
-    /// Returns those in the folder that `rowctl cluster init` writes for a rehearsal.
+    /// Returns the key folders that `rowctl cluster init` writes for a rehearsal.
     pub fn in_folder(dir: &Path) -> Self {
         Self { used: dir.join("keys"), original: dir.join("original-keys") }
     }

@@ -9,7 +9,7 @@ use crate::api_files::rehearsal::{self, KeyDirs};
 
 const SANDBOX: &str = "sandbox";
 
-/// It can be repeated, also while API servers run. Never call it for a real cluster: its payments would not be compared
+/// Safe to repeat, also while API servers run. Never call this for a real cluster: its payments would not be compared
 /// with its providers'.
 pub async fn forget_original(client: &Client, keys: &KeyDirs) -> anyhow::Result<()> {
     forget_providers(client).await.context("remove the consumers of the original's providers")?;

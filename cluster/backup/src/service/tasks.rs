@@ -103,7 +103,7 @@ impl<'a> Tasks<'a> {
         let now = Timestamp::now();
         let began = found.backups.iter().map(|(_, began)| *began);
         let is_due = self.args.schedule.next(began, found.unfinished, now) + jitter <= now;
-        // A mere difference counts once, or two services with different keys would take turns without end.
+        // Changed recipients cause only one backup. Otherwise two services with different keys would alternate.
         let has_new_recipients =
             found.needs_earlier_key || (found.has_new_recipients && !self.has_backed_up.get());
 

@@ -1,6 +1,6 @@
 //! Waits until the backup service protects the cluster in a location, after a change of the location or of any keys.
 //!
-//! It reads only the service's reports at the nodes, so it also works for a directory on another machine. Start it after
+//! The wait reads only the reports at the nodes, so it also works for a directory on another machine. Start it after
 //! the restarts that carry the change: reports from before its start don't count.
 
 use std::time::Duration;

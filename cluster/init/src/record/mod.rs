@@ -90,7 +90,7 @@ pub(crate) struct Pictures {
     pub(crate) host: Option<String>,
 }
 
-/// The way from a cluster's folder to its cluster file.
+/// The path of the cluster file, as the cluster's folder records it.
 #[derive(Clone, Debug, Serialize, Deserialize)]
 pub(crate) struct FileLink {
     /// Stays true if the file and the folder are moved together.

@@ -17,7 +17,7 @@ use crate::support::shop::{Shop, buy_two, text};
 const MAY_BE_ABSENT: [&str; 5] = [
     // The example has no rate limit store.
     "rowlock_rate_limit_store_",
-    // It has no message broker either.
+    // The example has no message broker.
     "rowlock_dead_letters_total",
     "rowlock_missed_changes_total",
     // The alert `RefundFailed` notices that this series appears.

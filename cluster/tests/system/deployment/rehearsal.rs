@@ -141,14 +141,14 @@ async fn rehearsal_sells_and_admits_without_touching_the_real_cluster() {
     buy(&real_shop, &event, &seats[1]).await;
     let ledger = store.read("shared/payments/ledger.jsonl");
 
-    // The copy proves the backup.
+    // The copy shows that the backup can be restored.
     let (shop, token) = (copy.shop().await, copy.token("shop-rehearsal"));
     assert!(open_link(&copy.url(), text(&order, "/orderToken")).await.contains("Tosca"));
     let [shown, original] = [&copy, &real].map(|it| format!("{}{poster}", it.url()));
     assert_eq!(download(&shown).await, download(&original).await);
     let (_, test_code) = buy(&shop, &event, &seats[2]).await;
 
-    // It misses neither a provider, nor sales, nor backups.
+    // The copy reports no missing provider, lost sales or missing backups.
     let run = |line: &str| copy.host.run(&format!("rowctl --context shop-rehearsal {line}"));
     run("lost-sale search --since 2020-01-01T00:00:00Z").exits(0);
     eventually(|| run("lost-sale list"), Output::is_success);

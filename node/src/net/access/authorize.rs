@@ -168,7 +168,7 @@ fn address(caller: &Caller) -> String {
     caller.address().map_or_else(|| "gone".to_owned(), |address| address.to_string())
 }
 
-/// A complete request, and what its first message says.
+/// A complete request, with a description of its first message.
 struct Peeked {
     request: Request<Body>,
     /// The message as text.

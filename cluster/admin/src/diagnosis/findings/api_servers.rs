@@ -129,7 +129,7 @@ impl<'a> Checks<'a> {
                 .look("Read its log", &service.log());
         }
 
-        // Both pass by themselves, and a restart would only prolong them.
+        // Both conditions end by themselves, and a restart would only prolong them.
         let severity = if self.is_any_selling() { Severity::Advice } else { Severity::Fault };
         finding
             .look("Wait for it, and read its log", &service.log())

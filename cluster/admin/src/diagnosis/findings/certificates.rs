@@ -38,7 +38,7 @@ struct InUse {
 #[derive(Clone, Copy)]
 enum Purpose<'a> {
     Node(u64),
-    /// These have the name of the machine.
+    /// This variant and the next contain the machine's name.
     Api(&'a str),
     Backup(&'a str),
 }

@@ -84,9 +84,9 @@ pub struct Step {
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize)]
 #[serde(rename_all = "lowercase")]
 pub enum StepKind {
-    /// It changes nothing.
+    /// The step changes nothing.
     Look,
-    /// It loses no data, and needs nothing but the cures before it. Together they end the usual causes of the finding.
+    /// The step loses no data, and needs only the cures before it. Together they fix the finding's usual causes.
     Cure,
     /// A person must decide on it first, fill in a value, or do something besides.
     Decision,

@@ -1,4 +1,4 @@
-//! Checks of what will hurt later: versions, consumers and limits.
+//! Checks for problems that don't affect sales yet: versions, consumers and limits.
 
 use std::collections::{BTreeMap, BTreeSet};
 
