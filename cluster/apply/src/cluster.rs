@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_cluster_admin::diagnosis::printable;
 use rowlock_cluster_admin::majority::{has_begun, named};
 use rowlock_proto::v1;
 
@@ -22,6 +23,10 @@ pub struct Cluster {
     pub shards: Vec<Shard>,
     /// False if no node that answers has any data.
     pub has_begun: bool,
+    /// True if a node has the alarm `sealed`.
+    pub is_sealed: bool,
+    /// The history that a node's alarm `superseded` is about.
+    pub successor: Option<String>,
 }
 
 #[derive(Clone, Debug, Default)]
@@ -85,7 +90,19 @@ impl Cluster {
         let nodes: BTreeMap<u64, Node> =
             record.nodes.iter().map(|it| (it.node, Node::of(it, &shards, &answers))).collect();
 
+        let with_alarm = |kind: &str| {
+            let mut statuses = answers.values().map(|(status, _)| status);
+            statuses.find(|status| status.alarms.iter().any(|it| it.kind == kind))
+        };
+        // Nodes of 0.2.0 name the successor only in the alarm's text.
+        let successor = with_alarm("superseded").map(|status| match status.successor.as_str() {
+            "" => "SUCCESSOR".to_owned(),
+            name => printable(name),
+        });
+
         Some(Self {
+            is_sealed: with_alarm("sealed").is_some(),
+            successor,
             last_node: nodes.keys().copied().fold(record.last_node, u64::max),
             has_begun: answers.values().flat_map(|(status, _)| &status.replicas).any(has_begun),
             nodes,
@@ -108,6 +125,10 @@ impl Cluster {
             NodeState::Silent => it.is_reached,
             NodeState::Wiped | NodeState::Suspended => false,
         })
+    }
+
+    pub fn has_working_majority(&self) -> bool {
+        self.is_majority(&self.nodes.keys().copied().filter(|id| self.is_working(*id)).collect())
     }
 
     pub fn has_replicas(&self, node: u64) -> bool {

@@ -2,6 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use rowlock_cluster_backup::lineage::Succession;
 use rowlock_cluster_init::Service;
 use rowlock_tls::Identity;
 
@@ -26,6 +27,10 @@ pub struct Facts {
     pub is_folder_current: bool,
     /// The script of a folder that was made for a restore, until that has succeeded.
     pub restore_script: Option<String>,
+    /// The backup location's facts about a successor, or the reason why it can't be read. `None` until they are needed.
+    pub succession: Option<Result<Succession, String>>,
+    /// True if the context with the cluster's name leads to another cluster.
+    pub has_lost_its_context: bool,
     pub certificates: Certificates,
     pub pending: Pending,
     pub request: Request,
@@ -195,6 +200,16 @@ impl Facts {
     pub fn are_running_nodes_silent(&self) -> bool {
         self.cluster.is_none()
             && self.reached().any(|(_, found)| found.unit(Service::Node).is_running)
+    }
+
+    /// Returns true if a plan may bring a service to life, or if an alarm may name a successor that was abandoned since.
+    pub fn needs_succession(&self) -> bool {
+        let has_stopped_service = self
+            .reached()
+            .any(|(machine, found)| machine.runs.iter().any(|it| !found.unit(*it).is_running));
+        let is_in_doubt = |it: &Cluster| it.successor.is_some() || !it.has_working_majority();
+
+        has_stopped_service || self.cluster.as_ref().is_none_or(is_in_doubt)
     }
 
     /// Returns the replacement of a machine by one of the same name. Without the flag, it goes on only if the old node

@@ -17,6 +17,7 @@
 //! |---|---|
 //! | Two operators work at once | A lock on the folder, and one on each machine that ends with its session |
 //! | The folder is an older copy | A machine's mark is not in the folder's history |
+//! | Another cluster was restored in place of this one | The nodes' alarms, and the backup location before a stopped service starts |
 //! | The CA was replaced by hand | A machine trusts a CA that the folder lacks, and has not installed |
 //! | The nodes work, but don't answer this computer | A restart is refused while an API server is ready, and else needs consent |
 //! | Another host answers | `ssh` checks its key, and the host must have this cluster or none |

@@ -46,6 +46,7 @@ pub async fn restore(
             && let Some(warning) =
                 Box::pin(lineage::still_runs(location, manifest, Some(&map))).await
         {
+            take_over::check_none_prepared(context, &warning)?;
             context.reporter.confirm(&warning, "Restore anyway?", !source.asks)?;
         }
         chosen = Some((manifest.clone(), map));

@@ -10,6 +10,7 @@ use std::time::{Duration, Instant};
 use anyhow::{Context as _, bail, ensure};
 use indicatif::ProgressBar;
 use jiff::Timestamp;
+use rowlock_cluster_admin::diagnosis::target::TAKE_OVER_MARK;
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
@@ -145,6 +146,20 @@ pub async fn check_none_started(
          cluster is permanently lost, stop the take-over, and add --abandon-take-over here"
     );
     Ok(())
+}
+
+/// Refuses a plain restore beside the old cluster if the new one's folder was written for a take-over. `still_runs`
+/// describes the old cluster's signs of life.
+pub fn check_none_prepared(context: &Context, still_runs: &str) -> anyhow::Result<()> {
+    let mark = context.folder().ok().flatten().map(|it| it.dir.join(TAKE_OVER_MARK));
+    match mark.filter(|it| it.exists()) {
+        Some(mark) => anyhow::bail!(
+            "{still_runs}. This cluster was set up for a take-over, so it refuses any other restore meanwhile. If \
+             something else than the old cluster has answered, delete {}",
+            mark.display()
+        ),
+        None => Ok(()),
+    }
 }
 
 impl TakeOver<'_> {

@@ -98,6 +98,13 @@ pub(super) fn machines_of(name: &str) -> anyhow::Result<BTreeSet<String>> {
     Ok(places)
 }
 
+/// Returns true if the context with a cluster's name leads to another cluster of that name, as it does after a restore.
+pub(super) fn has_lost_its_name(own: &Record) -> bool {
+    let contexts = Contexts::read().unwrap_or_default().contexts;
+    let named = contexts.get(&own.name).and_then(|entry| cluster_behind(entry, &own.name));
+    named.is_some_and(|(_, record)| record.cluster != own.cluster)
+}
+
 /// Refuses a new rehearsal that would take the context of something else than an earlier rehearsal.
 pub(super) fn check_rehearsal_name(name: &str) -> anyhow::Result<()> {
     let contexts = Contexts::read()?.contexts;

@@ -9,6 +9,7 @@
 //! DIR/inventory.json               the machines and the backup location, for other commands
 //! DIR/prometheus/                  settings, alert rules and targets for Prometheus
 //! DIR/restore                      for a restore: the script that carries it out
+//! DIR/restore.take-over            an empty file, if the old cluster ran when the folder was written
 //! DIR/restore.done                 an empty file, once that has succeeded
 //! DIR/original-keys/               for a rehearsal: keys of the real cluster, with which it signs nothing
 //! DIR/machines/NAME/               install, config/ and systemd/; for a restore, perhaps pictures/
@@ -63,6 +64,7 @@ mod units;
 mod variables;
 
 pub use self::command::{Args, Written, WrittenMachine, init};
+pub use self::earlier_backups::read_succession;
 pub use self::file::{ClusterFile, Isolation, Service};
 pub use self::folder::lock;
 pub use self::history::History;

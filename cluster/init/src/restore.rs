@@ -7,6 +7,7 @@ use std::path::{Path, PathBuf};
 
 use anyhow::{Context as _, ensure};
 use rowlock_cluster_admin::diagnosis::facts::quoted;
+use rowlock_cluster_admin::diagnosis::target::TAKE_OVER_MARK;
 use rowlock_cluster_backup::api_files::rehearsal::{self as copied_keys, KeyDirs};
 use rowlock_cluster_backup::api_files::{Saved, Targets};
 use rowlock_cluster_backup::catalog::{Backup, Catalog};
@@ -206,6 +207,9 @@ pub(super) async fn prepare(
     {
         warnings.push(warning);
         setup.takes_over = can_take_over(plan, &catalog, backup, &source);
+    }
+    if setup.takes_over {
+        folder::write(&dir.join(TAKE_OVER_MARK), "")?;
     }
 
     let command = restore_command(plan, &place, &source)?;

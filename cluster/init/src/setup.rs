@@ -106,6 +106,11 @@ impl Setup {
         })
     }
 
+    /// Returns true if this computer has given the cluster's context to another cluster, which may be its successor.
+    pub fn has_lost_its_context(&self) -> bool {
+        contexts::has_lost_its_name(&self.record)
+    }
+
     /// Returns the machines whose nodes are new to the cluster. Each needs [`Self::set_node_id`] before rendering.
     pub fn new_nodes(&self) -> Vec<String> {
         let new = self.plan.machines.iter().filter(|it| it.needs_node_id);

@@ -283,6 +283,7 @@ def restore(shop: Shop) -> None:
 
 def remove_after_restore(shop: Shop) -> None:
     """A restore onto the same machines moves the keys aside, and signs with the same ones. A removal deletes both."""
+    shop.close()
     server = shop.add_server("s", "10.0.0.7")
     shop.file.machines.append({"name": "s", "address": server.address, "runs": ["api"]})
     shop.save_file()
@@ -292,8 +293,8 @@ def remove_after_restore(shop: Shop) -> None:
     for old in shop.servers():
         old.run(f"systemctl stop {' '.join(shop.units(old.name))}")
     shop.administrator.run("rowctl cluster init cluster.toml --restore --identity shop/backup.key --dir again")
-    for name in ("r", "s"):
-        shop.administrator.run(f"{shop.install_command(name, 'again')} --replace")
+    for old in shop.servers():
+        shop.administrator.run(f"{shop.install_command(old.name, 'again')} --replace")
     shop.administrator.run("again/restore")
     eventually(shop.check_services)
     require(any(".key.replaced-" in path for path in secrets_on(shop, "s")), "no key was moved aside")

@@ -14,8 +14,10 @@ pub mod task {
     pub const MERGE: &str = "merge";
     /// Saving the API servers' keys and pictures between backups.
     pub const FILES: &str = "files";
-    /// Fails until the location has the API servers' present keys.
+    /// Fails if the last attempt to save the API servers' present keys has left some out.
     pub const KEYS: &str = "keys";
+    /// Never fails, and is in a report only until the location has the API servers' present keys.
+    pub const NEW_KEYS: &str = "newkeys";
     /// Fails until each of the archiver's recipients can restore the latest state.
     pub const RECIPIENTS: &str = "recipients";
     /// Fails if the location has an unrelated history with data, or the cluster's own is abandoned.
@@ -31,6 +33,8 @@ pub struct ArchiveReport<'a> {
     pub is_broken: bool,
     /// True for the backup service, and false for a mere archiver.
     pub makes_backups: bool,
+    /// True until the location has the API servers' present keys.
+    pub is_saving_keys: bool,
     pub failing: Vec<&'a str>,
 }
 
@@ -62,6 +66,7 @@ pub fn newest(round: &Round) -> BTreeMap<&str, ArchiveReport<'_>> {
                     restorable,
                     is_broken: own("rowlock_log_archive_broken").any(|it| it.value > 0.0),
                     makes_backups: tasks().any(|it| it.label("task") == task::BACKUP),
+                    is_saving_keys: tasks().any(|it| it.label("task") == task::NEW_KEYS),
                     failing: tasks()
                         .filter(|it| it.value > 0.0)
                         .map(|it| it.label("task"))

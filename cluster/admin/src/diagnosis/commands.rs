@@ -121,10 +121,9 @@ impl<'a> Commands<'a> {
 
     /// Returns the command that writes the folder of a successor, which has a new id and a new CA.
     pub(super) fn init_successor(self) -> String {
-        format!(
-            "rowctl cluster init cluster.toml --restore --dir successor{}",
-            self.identity_flag()
-        )
+        // A guess could name the file of another cluster, and so restore that one's backups.
+        let file = self.facts.target.folder.cluster_file.as_deref().unwrap_or("CLUSTER-FILE");
+        format!("rowctl cluster init {file} --restore --dir successor{}", self.identity_flag())
     }
 
     pub(super) const fn has_inventory(self) -> bool {

@@ -235,6 +235,10 @@ pub struct Facts {
     pub probes: BTreeMap<String, Probe>,
     /// Set by a caller that has read a location, or tried to.
     pub restorable: Option<Result<Restorable, String>>,
+    /// The cluster that was restored in place of this one. Set by a caller that has read the folder's location.
+    pub recorded_successor: Option<String>,
+    /// True if that location has a seal of this cluster.
+    pub has_recorded_seal: bool,
 }
 
 impl Facts {
@@ -300,6 +304,8 @@ impl Facts {
             earlier,
             later,
             restorable: None,
+            recorded_successor: None,
+            has_recorded_seal: false,
         }
     }
 

@@ -15,6 +15,9 @@ use rustls::pki_types::pem::PemObject as _;
 use super::facts::quoted;
 use crate::certs::{self, Authority, Listed, State};
 
+/// The file that marks a folder which was written for a take-over.
+pub const TAKE_OVER_MARK: &str = "restore.take-over";
+
 /// The flags and paths that select this cluster, which the commands in findings repeat. All paths are quoted for a shell.
 #[derive(Clone, Debug, Default)]
 pub struct Target {
@@ -59,6 +62,11 @@ pub struct FolderFiles {
     pub backup_key: Option<String>,
     pub backup_recipient: Option<String>,
     pub restore_script: Option<String>,
+    /// True if the folder was written for a restore, whether or not that has run.
+    pub is_for_restore: bool,
+    pub is_for_take_over: bool,
+    /// The file that the folder was last written from. Set by a caller that can read the folder's record.
+    pub cluster_file: Option<String>,
     /// Names of all machines that have a folder. Some may have left the cluster file.
     pub machines: BTreeSet<String>,
     /// Ids of the API servers' keys.
@@ -163,6 +171,9 @@ impl FolderFiles {
             backup_recipient: existing("backup.key.pub"),
             // A script that has run would restore the predecessor's history, without this cluster's sales.
             restore_script: existing("restore").filter(|_| !dir.join("restore.done").exists()),
+            is_for_restore: dir.join("restore").is_file(),
+            is_for_take_over: dir.join(TAKE_OVER_MARK).exists(),
+            cluster_file: None,
             machines: machines.map(|it| it.file_name().to_string_lossy().into_owned()).collect(),
             key_ids: keys.public().values().flatten().map(PublicKey::id).collect(),
         }

@@ -16,8 +16,9 @@ use anyhow::Context as _;
 use futures_util::future::join_all;
 use rowlock_cluster_admin::certs::ca_cert;
 use rowlock_cluster_admin::diagnosis::facts::quoted;
+use rowlock_cluster_admin::diagnosis::target::TAKE_OVER_MARK;
 use rowlock_cluster_base::error::causes;
-use rowlock_cluster_init::{History, Site, pending_restore};
+use rowlock_cluster_init::{History, Site, pending_restore, read_succession};
 use rowlock_registry::{Kind, Record, Stored};
 use tokio::time::timeout;
 
@@ -57,6 +58,7 @@ pub(crate) async fn plan(workspace: &mut Workspace) -> anyhow::Result<Plan> {
     intentions::note_advice(workspace);
     intentions::drop_obsolete(workspace);
     Box::pin(protect_signing_keys(workspace)).await?;
+    Box::pin(look_for_successor(workspace)).await?;
 
     Ok(plan::plan(&workspace.facts)?)
 }
@@ -95,7 +97,8 @@ fn describe_machines(workspace: &mut Workspace, reports: &Reports) -> anyhow::Re
     }
 
     let script = pending_restore(&workspace.dir);
-    workspace.facts.restore_script = script.map(|it| quoted(&it.to_string_lossy()));
+    let flag = if workspace.dir.join(TAKE_OVER_MARK).exists() { " --take-over" } else { "" };
+    workspace.facts.restore_script = script.map(|it| quoted(&it.to_string_lossy()) + flag);
     workspace.facts.machines = machines;
     Ok(())
 }
@@ -134,6 +137,24 @@ fn compare_machines(workspace: &mut Workspace, reports: &Reports) -> anyhow::Res
             differences.extend(machine::compare(found, site, report, files));
         }
     }
+    Ok(())
+}
+
+/// Reads the backup location at most once in a run. Nodes learn of a successor only from a backup service that runs.
+async fn look_for_successor(workspace: &mut Workspace) -> anyhow::Result<()> {
+    if workspace.facts.succession.is_some() || !workspace.facts.needs_succession() {
+        return Ok(());
+    }
+
+    // A restore is recorded where the backups have gone so far. The file may have newer credentials for that place.
+    let new = &workspace.rendered()?.inventory;
+    let old = workspace.old_inventory.as_ref().unwrap_or(new);
+    let mut read = Box::pin(read_succession(&old.backup, &new.cluster)).await;
+    if read.is_err() && new.backup.location == old.backup.location && new.backup != old.backup {
+        read = Box::pin(read_succession(&new.backup, &new.cluster)).await;
+    }
+
+    workspace.facts.succession = Some(read.map_err(|error| causes(&error)));
     Ok(())
 }
 

@@ -1,7 +1,8 @@
 //! Turns facts into steps, or into the reason why nothing may be done. Pure.
 //!
-//! Owns: the checks of the folder and the hosts (`guards`), the matching of machines and nodes (`members`), and the
-//! order of the steps (`order`), with the starts and restarts among them (`services`).
+//! Owns: the checks of the folder and the hosts (`guards`), the check for a successor (`succession`), the matching of
+//! machines and nodes (`members`), and the order of the steps (`order`), with the starts and restarts among them
+//! (`services`).
 //!
 //! Invariant: only the first step rests on facts alone. The others assume that those before them have worked, and serve
 //! to show the whole change, and to refuse it before it begins.
@@ -12,6 +13,7 @@ mod order;
 mod refusal;
 mod services;
 mod step;
+mod succession;
 mod warnings;
 
 use std::collections::BTreeSet;
@@ -42,11 +44,13 @@ impl Plan {
 
 pub fn plan(facts: &Facts) -> Result<Plan, Refusal> {
     let members = find_members(facts)?;
+    succession::check(facts)?;
     guards::check_data(facts, &members)?;
     guards::check_keys(facts)?;
     guards::check_programs(facts)?;
 
     let mut plan = order::plan(facts, &members)?;
+    succession::add_doubt(facts, &mut plan);
     plan.questions.extend(proxy_question(facts, &plan.steps));
     plan.warnings.extend(warnings::all(facts, &members, &plan.steps));
     Ok(plan)

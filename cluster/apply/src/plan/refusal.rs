@@ -18,6 +18,14 @@ pub enum Refusal {
          wrong, delete it"
     )]
     UnknownCa { machine: String, file: String },
+    #[error("{}", superseded(.successor))]
+    Superseded { successor: String },
+    #[error(
+        "this cluster is sealed for a take-over, so this command starts none of its services. Use the context or the \
+         folder of its successor. To finish the seal or to go back on purpose, start any stopped node with `systemctl`. \
+         Then run `rowctl backup seal` again, or with --undo, as docs/operate/more-shards.md describes"
+    )]
+    Sealed,
     #[error("{}", no_access(.0))]
     NoAccess(Vec<(String, Failure)>),
     #[error(
@@ -154,6 +162,16 @@ impl Refusal {
                 | Self::AddressFixed { .. }
         )
     }
+}
+
+fn superseded(successor: &str) -> String {
+    format!(
+        "cluster {successor} was restored in place of this one, and both would sell the same seats. Keep this cluster \
+         stopped, and use the context or the folder of that one. To go back on purpose, and lose all that it has sold, \
+         stop it for good, run `rowctl backup abandon {}`, and repeat this command. If the nodes' alarm stays, end it \
+         with `rowctl backup archive --once`",
+        quoted(successor)
+    )
 }
 
 fn changed_setting(machine: &str, key: &str, harm: &str, installed: &str) -> String {

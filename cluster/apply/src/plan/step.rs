@@ -109,6 +109,7 @@ pub enum Question {
     Replace(String),
     InterruptSales,
     RestartUnchecked,
+    StartReplaced,
     /// Contains the new addresses of the API servers.
     MoveShop(Vec<String>),
 }
@@ -268,6 +269,10 @@ impl fmt::Display for Question {
             ),
             Self::RestartUnchecked => f.write_str(
                 "No node answers this computer, so nothing shows that the cluster can spare one. If it works, sales may stop.",
+            ),
+            Self::StartReplaced => f.write_str(
+                "The context with this cluster's name leads to another cluster. If that one was restored in its place, both \
+                 will sell the same seats.",
             ),
             Self::MoveShop(urls) => write!(
                 f,

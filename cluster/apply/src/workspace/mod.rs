@@ -74,6 +74,7 @@ impl Workspace {
         let package = args.package.as_deref().map(PackageFile::read).transpose()?;
         let facts = Facts {
             replicas: setup.replicas(),
+            has_lost_its_context: setup.has_lost_its_context(),
             pending: Pending::read(&dir)?,
             request: request(args, &sites, package.as_ref())?,
             ..Facts::default()

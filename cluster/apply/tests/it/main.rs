@@ -8,3 +8,4 @@ mod members;
 mod package;
 mod refusals;
 mod restarts;
+mod succession;

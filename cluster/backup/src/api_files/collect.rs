@@ -42,7 +42,8 @@ impl Source {
         let read = async {
             anyhow::ensure!(
                 manifest.is_committed(),
-                "survivors can't be asked for them; `rowctl backup unpack` gets them from an earlier backup"
+                "survivors can't be asked for them. A restore from the cluster's backup location takes them from an \
+                 earlier backup there. Only one from another place needs `rowctl backup unpack`"
             );
             Ok(Stored::read(&self.context.connect().await?).await?.record)
         };

@@ -55,17 +55,18 @@ impl Follower {
         }
     }
 
-    /// Looks for changes every `interval`, and tells `set_task` whether each of its tasks is failing.
+    /// Looks for changes every `interval`, and tells `set_task` whether each of its tasks is failing. `None` means
+    /// that the task has ended.
     pub async fn follow(
         &self,
         interval: Duration,
-        set_task: impl Fn(&'static str, bool),
+        set_task: impl Fn(&'static str, Option<bool>),
     ) -> Infallible {
         let mut progress = Progress::default();
-        set_task(task::KEYS, true);
+        set_task(task::NEW_KEYS, Some(false));
         loop {
             self.round(&mut progress, &set_task).await;
-            set_task(task::FILES, !progress.warnings.is_empty());
+            set_task(task::FILES, Some(!progress.warnings.is_empty()));
             tokio::time::sleep(if progress.client.is_some() { interval } else { RETRY_PAUSE })
                 .await;
         }
@@ -75,7 +76,7 @@ impl Follower {
         self.round(&mut Progress::default(), &|_, _| ()).await;
     }
 
-    async fn round(&self, progress: &mut Progress, set_task: &impl Fn(&'static str, bool)) {
+    async fn round(&self, progress: &mut Progress, set_task: &impl Fn(&'static str, Option<bool>)) {
         let warnings = Box::pin(self.compare(progress, set_task)).await.unwrap_or_else(|error| {
             (progress.client, progress.compared) = (None, None);
             vec![format!("{error:#}")]
@@ -90,7 +91,7 @@ impl Follower {
     async fn compare(
         &self,
         progress: &mut Progress,
-        set_task: &impl Fn(&'static str, bool),
+        set_task: &impl Fn(&'static str, Option<bool>),
     ) -> anyhow::Result<Vec<String>> {
         let context = &self.source.context;
         let client = match &progress.client {
@@ -118,7 +119,7 @@ impl Follower {
         // The upload may take minutes, in which the new keys must not count as saved.
         let keys = record.current().map(|it| it.keys.clone()).unwrap_or_default();
         if progress.saved_keys.as_ref() != Some(&keys) {
-            set_task(task::KEYS, true);
+            set_task(task::NEW_KEYS, Some(false));
         }
 
         let map = admin::map(&context.endpoints()?).await?;
@@ -129,7 +130,9 @@ impl Follower {
         let has_keys =
             missing.as_ref().is_some_and(|all| all.iter().all(|it| it.what != Part::Keys));
         progress.saved_keys = has_keys.then_some(keys);
-        set_task(task::KEYS, !has_keys);
+        // Without a backup to continue, nothing was attempted.
+        set_task(task::KEYS, Some(missing.is_some() && !has_keys));
+        set_task(task::NEW_KEYS, (!has_keys).then_some(false));
 
         let pause = if missing.is_some() { LIST_INTERVAL } else { RETRY_PAUSE };
         progress.compared = Some((record, Instant::now() + pause));

@@ -110,8 +110,11 @@ pub async fn dry_run(
         .await
         .and_then(Result::err);
     let new = map.as_ref().filter(|_| unfit.is_none());
-    if context.rehearsal_dir().is_none() {
-        warnings.extend(Box::pin(lineage::still_runs(place, manifest, new)).await);
+    if context.rehearsal_dir().is_none()
+        && let Some(warning) = Box::pin(lineage::still_runs(place, manifest, new)).await
+    {
+        refusal = refusal.or_else(|| take_over::check_none_prepared(context, &warning).err());
+        warnings.push(warning);
     }
     let saved = api_files::restore(place, manifest, args, &Targets::default(), reporter).await;
     // The restore itself will copy the pictures to this bucket.

@@ -138,7 +138,7 @@ pub async fn run(args: &Args, context: &Context, on_started: fn()) -> anyhow::Re
         let work = async {
             tokio::select! {
                 ended = Box::pin(archiver.follow(interval)) => ended,
-                never = follower.follow(interval, |name, is_failing| archiver.set_task(name, is_failing)) => match never {},
+                never = follower.follow(interval, |name, is_failing| archiver.set_or_end_task(name, is_failing)) => match never {},
                 never = tasks.run() => match never {},
             }
         };

@@ -57,10 +57,12 @@ impl Watch {
             Stage::BackingUp
         } else if needs_backup {
             Stage::Failing(vec![task::BACKUP.to_owned()])
-        } else if failing.is_empty() {
-            Stage::Protected
-        } else {
+        } else if !failing.is_empty() {
             Stage::Failing(failing)
+        } else if report.is_saving_keys {
+            Stage::BackingUp
+        } else {
+            Stage::Protected
         }
     }
 }

@@ -523,3 +523,27 @@ async fn restored_cluster_that_the_location_does_not_know_yet_is_not_contested()
     assert!(!catalog.is_contested(&world.history(&new).await));
     assert!(catalog.is_contested(&world.history(&stranger).await));
 }
+
+#[tokio::test]
+async fn stopped_cluster_has_a_successor_until_that_is_abandoned() {
+    let mut world = World::new(false);
+    world.selling("a").await;
+    let successor_of = |catalog: Catalog, cluster: &str| {
+        succession::Succession::of(&catalog, cluster).unwrap().successor
+    };
+    assert_eq!(successor_of(world.catalog().await, "a"), None);
+
+    let at = world.tick();
+    let restore = Restore { id: "1".to_owned(), predecessor: "a".to_owned(), at, is_fork: false };
+    records::put(&world.location, "b", &restore).await.unwrap();
+    assert_eq!(successor_of(world.catalog().await, "a").as_deref(), Some("b"));
+    assert_eq!(successor_of(world.catalog().await, "b"), None);
+
+    discard(&world.location, "b").await.unwrap();
+    assert_eq!(successor_of(world.catalog().await, "a"), None);
+
+    // A damaged record may be that of a successor.
+    let folder = world.location.folder(".lineage").unwrap();
+    folder.put("restore-c", b"{".to_vec()).await.unwrap();
+    succession::Succession::of(&world.catalog().await, "a").unwrap_err();
+}

@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
-use rowlock_cluster_admin::diagnosis::facts::Facts;
+use rowlock_cluster_admin::diagnosis::facts::{Facts, quoted};
 use rowlock_cluster_admin::diagnosis::findings::Report;
 use rowlock_cluster_admin::diagnosis::starting::settled_facts;
 use rowlock_cluster_backup::log_archive::inspect;
 use rowlock_cluster_base::context::Context;
+use rowlock_cluster_init::{cluster_file_of, read_succession};
 
 use crate::cmd::output::Output;
 
@@ -24,7 +25,26 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
         let found = inspect::restorable(location, &facts.map).await;
         facts.restorable = Some(found.map_err(|error| format!("{error:#}")));
     }
+
+    if let Ok(Some(folder)) = context.folder() {
+        let file = cluster_file_of(&folder.dir).ok().flatten();
+        facts.target.folder.cluster_file = file.map(|it| quoted(&it.to_string_lossy()));
+    }
+    if Report::of(&facts).may_miss_successor() {
+        Box::pin(look_for_successor(&mut facts)).await;
+    }
+
     let report = Report::of(&facts);
     output.show(&report, Report::text)?;
     Ok(report.healthy)
+}
+
+/// A location that can't be read changes no finding. `rowctl cluster apply` warns of it before it starts anything.
+async fn look_for_successor(facts: &mut Facts) {
+    let Some(inventory) = &facts.target.inventory else { return };
+    let read = read_succession(&inventory.backup, &inventory.cluster).await;
+    if let Ok(succession) = read {
+        facts.recorded_successor = succession.successor;
+        facts.has_recorded_seal = succession.is_sealed;
+    }
 }

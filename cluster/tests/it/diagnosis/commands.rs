@@ -339,3 +339,32 @@ fn node_of_the_helm_chart_is_reached_with_kubectl() {
         [kubectl("wait pod/rowlock-node-3 --for condition=Ready --timeout 5m")]
     );
 }
+
+#[test]
+fn replaced_or_sealed_cluster_is_never_advised_to_start() {
+    type Change = fn(&mut Facts);
+    let changes: [(&str, Change); 4] = [
+        ("superseded", |facts| both(facts, 1, |node| raise(node, "superseded", None))),
+        ("sealed", |facts| both(facts, 1, |node| raise(node, "sealed", None))),
+        ("superseded", |facts| facts.recorded_successor = Some("0b0b".to_owned())),
+        ("sealed", |facts| facts.has_recorded_seal = true),
+    ];
+    for (kind, change) in changes {
+        let mut facts = healthy();
+        with_folder(&mut facts);
+        change(&mut facts);
+        silence(&mut facts, 3, Silence::Refused);
+
+        let text = Report::of(&facts).text();
+        assert!(text.contains(&format!("{kind}: ")) && !text.contains("cluster apply"), "{text}");
+    }
+
+    let mut stopped =
+        Facts { silent: vec![("h:1".to_owned(), Silence::Refused)], ..Facts::default() };
+    with_folder(&mut stopped);
+    assert!(Report::of(&stopped).may_miss_successor());
+
+    stopped.recorded_successor = Some("0b0b".to_owned());
+    let text = Report::of(&stopped).text();
+    assert!(text.contains("shop/' 0b0b") && !text.contains("cluster apply"), "{text}");
+}

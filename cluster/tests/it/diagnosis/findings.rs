@@ -3,6 +3,7 @@
 use std::time::Duration;
 
 use jiff::Timestamp;
+use rowlock_cluster_admin::diagnosis::archive_reports;
 use rowlock_cluster_admin::diagnosis::facts::{Facts, Reading, Restorable, Round, Silence};
 use rowlock_cluster_admin::diagnosis::findings::{Report, Severity};
 use rowlock_cluster_admin::diagnosis::metrics::Metrics;
@@ -281,6 +282,40 @@ fn shards_without_data_mean_a_restore_or_a_new_cluster() {
         facts.target.folder.restore_script = Some("/shop/restore".to_owned());
     };
     check(with_script, &["not-begun"], "--restore --dir successor");
+}
+
+#[test]
+fn empty_nodes_of_a_restored_folder_get_the_advice_of_that_folder() {
+    let mut facts = healthy();
+    with_folder(&mut facts);
+    all(&mut facts, |node| node.status.replicas.iter_mut().for_each(wipe));
+    facts.target.folder.is_for_restore = true;
+    facts.target.folder.cluster_file = Some("/grown.toml".to_owned());
+
+    let first_step = |facts: &Facts| {
+        let report = Report::of(facts);
+        assert!(!report.text().contains("--bootstrap"), "{report:?}");
+        let finding = report.findings.iter().find(|it| it.kind == "not-begun").unwrap();
+        finding.steps[0].run.clone()
+    };
+    assert!(first_step(&facts).starts_with("rowctl cluster init /grown.toml --restore"));
+
+    facts.target.folder.restore_script = Some("/grown/restore".to_owned());
+    assert_eq!(first_step(&facts), "/grown/restore");
+
+    facts.target.folder.is_for_take_over = true;
+    assert_eq!(first_step(&facts), "/grown/restore --take-over");
+}
+
+#[test]
+fn keys_that_are_not_saved_yet_are_no_failure() {
+    let saving = service_report("/a", 2, true, "")
+        + "rowlock_backup_task_failing{location=\"/a\",task=\"newkeys\"} 0\n";
+    let mut facts = healthy();
+    metrics(&mut facts, 1, &saving);
+
+    assert!(archive_reports::newest(&facts.later)["/a"].is_saving_keys);
+    assert!(!Report::of(&facts).text().contains("fails at"));
 }
 
 #[test]

@@ -3,7 +3,7 @@
 use std::net::IpAddr;
 
 use rowlock_cluster_backup::lineage::later_sales;
-use rowlock_cluster_backup::{Manifest, source};
+use rowlock_cluster_backup::{Manifest, source, take_over};
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_cluster_init::{ClusterFile, Resolver, Setup};
@@ -195,4 +195,26 @@ async fn folder_that_was_restored_once_refuses_a_second_restore() {
     let refusal =
         Box::pin(later_sales::check(&place, &backup, &args, &map, &context)).await.unwrap_err();
     assert!(refusal.to_string().contains("a second restore would drop the sales"), "{refusal}");
+}
+
+#[test]
+fn folder_for_a_take_over_refuses_a_plain_restore_beside_the_old_cluster() {
+    let host = initialised(&example());
+    let file = |name: &str| host.path(&format!("shop/certs/{name}"));
+    let context = Context {
+        reporter: Reporter::SILENT,
+        data: None,
+        endpoints: vec!["unused.invalid:6800".to_owned()],
+        tls: Some(Files {
+            ca: file("ca.crt"),
+            cert: file("operator-admin.crt"),
+            key: file("operator-admin.key"),
+        }),
+        named: None,
+    };
+    let check = || take_over::check_none_prepared(&context, "it runs");
+    check().unwrap();
+
+    host.write("shop/restore.take-over", "");
+    assert!(check().unwrap_err().to_string().contains("set up for a take-over"));
 }

@@ -193,6 +193,7 @@ async fn restore_beside_a_running_cluster_warns_and_raises_its_alarm() {
         location.display()
     ));
     host.run("rowctl cluster init --restore --dir new").exits(0).says("new/restore --take-over");
+    assert!(host.path("new/restore.take-over").exists());
 
     new.run("backup restore all").exits(0).notes("is still running");
     let steps = old.await_diagnosis(Some("superseded"))["steps"].to_string();

@@ -14,6 +14,7 @@ mod nodes;
 mod placement;
 mod shards;
 mod stores;
+mod succession;
 mod summary;
 mod upkeep;
 
@@ -236,6 +237,9 @@ impl Report {
                 checks.too_few_shards();
             }
         }
+        checks.recorded_succession();
+        checks.withhold_cures();
+
         let (backups, mut findings) = (checks.losses(), checks.findings);
         findings.sort_by_key(|finding| finding.severity);
         Self {
@@ -246,6 +250,12 @@ impl Report {
             backups,
             now: facts.now,
         }
+    }
+
+    /// Returns true if the backup service can't tell the nodes of a successor, so that only its location would show one.
+    pub fn may_miss_successor(&self) -> bool {
+        let kinds = ["no-answer", "majority-lost", "backup-service-down"];
+        self.findings.iter().any(|it| kinds.contains(&it.kind.as_str()))
     }
 
     pub fn text(&self) -> String {

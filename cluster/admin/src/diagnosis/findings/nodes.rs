@@ -301,7 +301,7 @@ impl Checks<'_> {
         }
     }
 
-    fn sealed(&self, who: &str, details: &str) -> Finding {
+    pub(super) fn sealed(&self, who: &str, details: &str) -> Finding {
         let what = format!("a seal is set on {who}");
         let why =
             format!("{details} The cluster sells nothing, so that a successor can take over.");
@@ -328,12 +328,15 @@ impl Checks<'_> {
             )
     }
 
-    fn superseded(&self, node: u64, details: &str) -> Finding {
+    pub(super) fn superseded(&self, node: u64, details: &str) -> Finding {
         // Nodes of 0.2.0 name the successor only in the alarm's text.
         let status = self.facts.later.get(node).map(|reading| &reading.status);
         let (location, successor) = match status.filter(|status| !status.successor.is_empty()) {
             Some(status) => (quoted(&status.successor_location), quoted(&status.successor)),
-            None => (self.commands.location(), "SUCCESSOR".to_owned()),
+            None => {
+                let recorded = self.facts.recorded_successor.as_deref();
+                (self.commands.location(), quoted(recorded.unwrap_or("SUCCESSOR")))
+            }
         };
 
         let what = "another cluster was restored in place of this one";

@@ -228,32 +228,56 @@ impl Checks<'_> {
             )
             .step("If it is no longer running, run it again with the same backup", &restore)
         } else {
-            let why = "A shard begins once all its nodes are up and were started with --bootstrap, or with a restore. \
-                       If `rowctl backup restore --take-over` was started, take neither step: keep it running until \
-                       `rowctl backup seal` at the old cluster.";
-            let what = format!("the cluster has not initialised {shards}");
-            let mut finding =
-                Finding::new("not-begun", "operate/cluster.md#starting-a-cluster", &what, why)
-                    .step(
-                        "For an empty cluster, start all nodes with --bootstrap, and watch",
-                        &self.rowctl("status"),
-                    );
-
-            // A folder of 0.2.0 has no inventory, and does not show whether its script has run.
-            let has_script = self.facts.target.folder.restore_script.is_some();
-            if has_script || !self.commands.has_inventory() {
-                let action =
-                    "To start a new cluster from a backup, or to finish an interrupted restore";
-                finding = finding.step(action, &restore);
-            }
-            if has_script || self.commands.has_inventory() {
-                let action = "If this cluster has served before, only mount its disks, or else restore it into a new folder";
-                finding = finding.step(action, &self.commands.init_successor());
-            }
-            finding
+            self.not_begun(&shards)
         };
         self.findings.push(finding.shards(unbegun.iter().copied()));
         self.explained_shards.extend(unbegun);
+    }
+
+    fn not_begun(&self, shards: &str) -> Finding {
+        let folder = &self.facts.target.folder;
+        let has_script = folder.restore_script.is_some();
+        let is_for_restore = folder.is_for_restore || has_script;
+
+        let why = match is_for_restore {
+            true => {
+                "This cluster gets its data from a restore. That has not run yet, or the nodes have lost their data."
+            }
+            false => {
+                "A shard begins once all its nodes are up and were started with --bootstrap, or with a restore. If \
+                 `rowctl backup restore --take-over` was started, take no step: keep it running until `rowctl backup \
+                 seal` at the old cluster."
+            }
+        };
+        let what = format!("the cluster has not initialised {shards}");
+        let mut finding =
+            Finding::new("not-begun", "operate/cluster.md#starting-a-cluster", &what, why);
+
+        let restore = "To start a new cluster from a backup, or to finish an interrupted restore";
+        if has_script && folder.is_for_take_over {
+            finding = finding.step(
+                "Start the take-over, unless it runs. Leave out --take-over only if the old cluster is stopped for good",
+                &format!("{} --take-over", self.restore()),
+            );
+        } else if has_script {
+            finding = finding.step(restore, &self.restore());
+        }
+
+        // A folder of 0.2.0 has no inventory, and does not show whether its script has run.
+        let has_folder = is_for_restore || self.commands.has_inventory();
+        if has_folder {
+            let action = "If this cluster has served before, only mount its disks, or else restore it into a new folder";
+            finding = finding.step(action, &self.commands.init_successor());
+        }
+
+        if !is_for_restore {
+            let action = "For an empty cluster, start all nodes with --bootstrap, and watch";
+            finding = finding.step(action, &self.rowctl("status"));
+        }
+        if !has_folder {
+            finding = finding.step(restore, &self.restore());
+        }
+        finding
     }
 
     fn unfinished_take_over(

@@ -99,6 +99,18 @@ impl Archiver {
         }
     }
 
+    /// With `None`, takes the task out of the reports.
+    pub(crate) fn set_or_end_task(&self, task: &'static str, is_failing: Option<bool>) {
+        let mut tasks = self.health.tasks.borrow_mut();
+        let before = match is_failing {
+            Some(is_failing) => tasks.insert(task, is_failing),
+            None => tasks.remove(task),
+        };
+        if before != is_failing {
+            self.health.changed.notify_one();
+        }
+    }
+
     /// Returns true if this process mends a fault itself.
     pub(super) fn makes_backups(&self) -> bool {
         self.health.tasks.borrow().contains_key(task::BACKUP)

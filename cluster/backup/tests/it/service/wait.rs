@@ -29,6 +29,8 @@ fn only_a_new_report_without_open_work_ends_the_wait() {
     assert_eq!(watch.observe(&report(505, &["recipients"])), Stage::BackingUp);
     assert_eq!(watch.observe(&report(505, &["backup", "recipients"])), failing("backup"));
     assert_eq!(watch.observe(&report(505, &["keys"])), failing("keys"));
+    let saving_keys = ArchiveReport { is_saving_keys: true, ..report(505, &[]) };
+    assert_eq!(watch.observe(&saving_keys), Stage::BackingUp);
     assert_eq!(watch.observe(&report(505, &["history"])), Stage::Contested);
     assert_eq!(watch.observe(&report(505, &["prune"])), Stage::Protected);
 }
