@@ -161,7 +161,8 @@ pub(crate) fn check_commands(facts: &Facts) {
         assert!(!step.run.contains("LOCATION"), "{}", step.run);
         for words in split(&step.run) {
             let names_cluster = words.iter().any(|word| word == "--context" || word == "--certs");
-            let is_local = ["ssh", "mkdir", "tar"].contains(&words[0].as_str());
+            // A folder's script names its own cluster.
+            let is_local = ["ssh", "mkdir", "tar", "/shop/restore"].contains(&words[0].as_str());
             let is_for_new_cluster = step.run.starts_with("rowctl cluster init ");
             assert!(
                 is_local || is_for_new_cluster || (words[0] == "rowctl" && names_cluster),

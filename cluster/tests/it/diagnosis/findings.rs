@@ -463,9 +463,10 @@ fn certificate_is_advice_for_a_month_and_a_fault_for_three_days() {
     check(expires("ca", 2), &["certificate-expiring"], "rowctl cert create-ca");
     let in_folder = |facts: &mut Facts| {
         with_folder(facts);
+        facts.target.folder.cluster_file = Some("/shop.toml".to_owned());
         expires("ca", 2)(facts);
     };
-    check(in_folder, &["certificate-expiring"], "rowctl cluster init cluster.toml --restore");
+    check(in_folder, &["certificate-expiring"], "rowctl cluster init /shop.toml --restore");
     let own = |facts: &mut Facts| {
         let expiry = Expiry { own_unix_s: (NOW_S - 5 * DAY_S).into(), ca_unix_s: u64::MAX };
         facts.target.certificate = Some(("operator ann".to_owned(), expiry));
