@@ -91,7 +91,7 @@ fn folder_of_release_0_2_0_keeps_its_pictures_and_node_ids() {
     host.write_cluster_file(&example().replace("\"c\",", "'c', node = 4,"));
     host.run(INIT).exits(0);
 
-    // That release recorded less, and wrote these lines into a machine's script.
+    // Release 0.2.0 keeps only these fields in cluster.json, and a node's id only in its `install` script.
     let mut record = json_in(&host, "shop/cluster.json");
     let old_fields = ["name", "cluster", "shards", "replicas", "founders"];
     record.as_object_mut().unwrap().retain(|field, _| old_fields.contains(&field.as_str()));

@@ -7,19 +7,20 @@ use rowlock_location::Location;
 
 const BACKUP_MS: u64 = 100;
 
-fn names(letters: &str) -> Vec<String> {
-    letters.chars().map(String::from).collect()
+/// Returns one recipient for each character.
+fn key_ids(short_ids: &str) -> Vec<String> {
+    short_ids.chars().map(String::from).collect()
 }
 
 /// Starts an archiver at each time. Returns whether the keys have changed, and whether an earlier one is needed.
 async fn check(of_backup: &str, starts: &[(u64, &str)]) -> (bool, bool) {
     let files = Location::in_memory();
     for &(at_ms, keys) in starts {
-        ArchiveRecipients::record(&files, names(keys), from_ms(at_ms)).await.unwrap();
+        ArchiveRecipients::record(&files, key_ids(keys), from_ms(at_ms)).await.unwrap();
     }
 
     let backup = Manifest::new("aa".to_owned(), from_ms(BACKUP_MS), Vec::new());
-    let backup = backup.encrypted_for(names(of_backup));
+    let backup = backup.encrypted_for(key_ids(of_backup));
     let recorded = ArchiveRecipients::read(&files).await.unwrap();
     (recorded.have_changed_since(&backup), recorded.need_earlier_key(&backup))
 }
