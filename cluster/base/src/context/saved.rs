@@ -105,7 +105,10 @@ impl Contexts {
             .context("there is no file for contexts: name one in ROWLOCK_CONFIG")?;
         // A symbolic link stays one.
         let path = fs::canonicalize(&path).or_else(|_| std::path::absolute(&path))?;
-        ensure!(path.is_file() || !path.exists(), "{} is not a regular file", path.display());
+        // One look decides, since another rowctl may create the file at any moment.
+        let is_other_kind = fs::metadata(&path).is_ok_and(|it| !it.is_file());
+        ensure!(!is_other_kind, "{} is not a regular file", path.display());
+
         let dir = path.parent().context("ROWLOCK_CONFIG names no file")?;
         rowlock_location::make_private(dir)?;
         let what = || format!("write {}", path.display());
