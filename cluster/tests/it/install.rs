@@ -318,6 +318,7 @@ fn removed_machine_loses_copies_of_its_keys_and_names_other_secrets() {
     host.run(INSTALL).exits(0);
     host.write("etc/machine-a/token.key.replaced-1", &host.read("etc/machine-a/token.key"));
     host.write("etc/machine-a/api.env.replaced-1", "AWS_SECRET_ACCESS_KEY=earlier");
+    host.write("etc/machine-a/tls/api.key.replaced-1", "the key in an earlier cluster");
 
     let path = |name: &str| host.path(name).display().to_string();
     let agent = include_str!("../../apply/src/session/agent.sh")

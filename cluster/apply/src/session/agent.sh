@@ -266,6 +266,8 @@ do_uninstall() {
 
     cd "$config"
     touch installed.sha256
+    # A CA can issue such files again, so no copy is needed.
+    rm -f tls/*.replaced-*
     do_aside | while read -r path; do
         sum="$(sha256sum <"$path")"
         if grep -q "^${sum%% *} " installed.sha256; then rm -f "$path"; else echo "$path"; fi
@@ -279,9 +281,10 @@ do_uninstall() {
         fi
     done <installed.sha256
 
-    # A service that was removed earlier may have left these.
+    # A service that was removed earlier may have left these. The package's examples have no secrets.
     for file in token.key ticket.key webhook.key api.toml api.env backup.conf; do
-        [ ! -f "$file" ] || grep -q "  $file\$" installed.sha256 || echo "$config/$file"
+        [ -f "$file" ] || continue
+        grep -q "  $file\$" installed.sha256 || cmp -s "$file" "/usr/share/rowlock/$file" || echo "$config/$file"
     done
 
     # This goes last. Until then, a repetition finds the installation.
