@@ -2,6 +2,7 @@
 //! is what people do: it looks for words on the page, and clicks or taps in the middle of them.
 
 use std::process::Command;
+use std::time::{SystemTime, UNIX_EPOCH};
 
 use base64::Engine as _;
 use base64::engine::general_purpose::STANDARD;
@@ -340,22 +341,29 @@ impl Browser {
         panic!("the keyboard does not reach {words}");
     }
 
-    /// Types wherever the focus is.
+    /// Types wherever the focus is. All keys bear the same time, so the page sees no pause on a busy computer.
     pub(crate) async fn type_keys(&mut self, text: &str) {
+        let typed_at = SystemTime::now();
         for message in text.chars() {
             let (key, code) = match message {
                 '\r' => ("Enter".to_owned(), 13),
                 message => (message.to_string(), 0),
             };
-            self.key(&key, &message.to_string(), code).await;
+            self.key_at(&key, &message.to_string(), code, typed_at).await;
         }
     }
 
     /// Presses a key, which may write `text`.
     pub(crate) async fn key(&mut self, key: &str, text: &str, code: u32) {
+        self.key_at(key, text, code, SystemTime::now()).await;
+    }
+
+    async fn key_at(&mut self, key: &str, text: &str, code: u32, time: SystemTime) {
+        let seconds = time.duration_since(UNIX_EPOCH).unwrap().as_secs_f64();
         for (kind, text) in [("keyDown", text), ("keyUp", "")] {
-            let event =
-                json!({"type": kind, "key": key, "text": text, "windowsVirtualKeyCode": code});
+            let event = json!({
+                "type": kind, "key": key, "text": text, "windowsVirtualKeyCode": code, "timestamp": seconds,
+            });
             self.call("Input.dispatchKeyEvent", event).await;
         }
     }

@@ -47,12 +47,14 @@ fn doctor_names_dead_and_frozen_nodes_and_its_command_helps() {
     assert!(frozen["nodes"] == json!([1]) && text(&frozen, "/why").contains("frozen"), "{frozen}");
 
     let file = cluster.dir.join("bundle.zip");
-    let written = cluster.json("debug bundle bundle.zip");
+    let write_bundle = || {
+        fs::remove_file(&file).ok();
+        cluster.json("debug bundle bundle.zip")
+    };
+    // On a busy computer the other nodes may miss the bundle's deadline too.
+    let written = eventually(write_bundle, |_| unzip(&file).contains_key("nodes/2/log.txt"));
     assert!(text(&written, "/missing/0").contains("node 1"), "{written}");
-    let files = unzip(&file);
-    assert!(
-        files["doctor.txt"].contains("node-unreachable") && files.contains_key("nodes/2/log.txt")
-    );
+    assert!(unzip(&file)["doctor.txt"].contains("node-unreachable"));
     // An existing file is not replaced.
     cluster.run("debug bundle bundle.zip").exits(2);
 
