@@ -27,11 +27,15 @@ impl Drop for Site {
 }
 
 impl Site {
-    fn initialised(port: u16) -> Self {
+    fn empty(port: u16) -> Self {
         let site = Self { host: Host::new(), port };
         site.host.mock("systemctl", include_str!("../../support/systemctl.sh"));
         site.host.mock("ssh", SSH);
+        site
+    }
 
+    fn initialised(port: u16) -> Self {
+        let site = Self::empty(port);
         site.edit("c", "", "");
         site.host.run("rowctl cluster init").exits(0);
         site
@@ -74,6 +78,19 @@ impl Site {
             machine("b", 1, "api"),
             self.host.path("backups").display(),
         ));
+    }
+
+    /// Writes `NAME.toml` for a cluster of one machine with that name. It takes four ports.
+    fn write_single_machine(&self, name: &str, first_port: u16) {
+        let [api, api_metrics, node, node_metrics] = [0, 1, 2, 3].map(|it| first_port + it);
+        self.host.write_cluster_file(&format!(
+            "name = 'shop'\nshards = 1\n\
+             [[machines]]\nname = '{name}'\naddress = '127.0.0.1'\nruns = ['node', 'api', 'backup']\n\
+             node-port = {node}\nnode-metrics-port = {node_metrics}\napi-port = {api}\napi-metrics-port = {api_metrics}\n\
+             [backup]\nlocation = '{}'\n[api]\npayment = 'sandbox'\nstop-delay = 0\n",
+            self.host.path("backups").display(),
+        ));
+        self.host.run(&format!("mv cluster.toml {name}.toml")).exits(0);
     }
 
     /// Ends machine c without a warning, and makes it unreachable.
@@ -323,4 +340,29 @@ async fn rotated_keys_sign_only_once_they_are_saved_and_old_ones_last_until_they
     assert_eq!(host.run("cat shop/keys/retired/*").stdout, old_key);
     shop.post("/organisations", &old_token, serde_json::json!({"name": "Hall"}), 401).await;
     site.check_settled();
+}
+
+#[test]
+fn p1_cluster_and_its_successor_are_never_started_side_by_side() {
+    let site = Site::empty(ports::reserve(8));
+    let host = &site.host;
+    site.write_single_machine("a", site.port);
+    host.run("rowctl cluster init a.toml --dir old; old/machines/a/install").exits(0);
+    site.await_health();
+    host.run("rowctl backup wait").exits(0);
+
+    site.write_single_machine("b", site.port + 4);
+    host.run("rowctl cluster init b.toml --restore --identity old/backup.key --dir new").exits(0);
+    host.run("new/machines/b/install").exits(0);
+    host.run("new/restore").exits(1).notes("set up for a take-over");
+
+    host.run(
+        "for it in api backup-run node; do systemctl disable --now rowlock-$it-a.service; done",
+    )
+    .exits(0);
+    host.run("new/restore").exits(0);
+
+    site.take_starts();
+    host.run(&format!("{APPLY} --dir old --yes")).exits(1).notes("was restored in place of");
+    assert_eq!(site.take_starts(), [""; 0]);
 }
