@@ -94,7 +94,7 @@ pub async fn apply(args: &Args, context: &Context) -> anyhow::Result<Applied> {
     if !args.dry_run && Box::pin(can_finalise(&workspace)).await {
         applied.summary += &format!(
             " Once you trust this release, run: rowctl upgrade finalize{}",
-            context_flag(&workspace)
+            workspace.facts.cluster_flags
         );
     }
     Ok(applied)
@@ -123,12 +123,6 @@ fn add_warnings(workspace: &Workspace, plan: &mut Plan) -> anyhow::Result<()> {
             .push("a rotation of keys is not finished: repeat `rowctl keys rotate`".to_owned());
     }
     Ok(())
-}
-
-/// Returns ` --context NAME` if the operator has named one.
-fn context_flag(workspace: &Workspace) -> String {
-    let named = workspace.context.named.as_deref();
-    named.map(|it| format!(" --context {}", quoted(it))).unwrap_or_default()
 }
 
 /// Returns the tasks that are left to the operator, also those of interrupted runs, and drops them from the folder.
@@ -160,7 +154,7 @@ fn take_advice(
         advice.push(format!(
             "To bring back the posters, run: rowctl backup unpack --pictures-to {}{} && {}",
             quoted(&folder.to_string_lossy()),
-            context_flag(workspace),
+            workspace.facts.cluster_flags,
             machine.install_command
         ));
     }

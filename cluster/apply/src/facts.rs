@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use rowlock_cluster_backup::lineage::Succession;
+use rowlock_cluster_admin::diagnosis::succession::Succession;
 use rowlock_cluster_init::Service;
 use rowlock_tls::Identity;
 
@@ -31,6 +31,8 @@ pub struct Facts {
     pub succession: Option<Result<Succession, String>>,
     /// True if the context with the cluster's name leads to another cluster.
     pub has_lost_its_context: bool,
+    /// The flags that select this cluster in an advised command, each after a space.
+    pub cluster_flags: String,
     pub certificates: Certificates,
     pub pending: Pending,
     pub request: Request,
@@ -202,7 +204,7 @@ impl Facts {
             && self.reached().any(|(_, found)| found.unit(Service::Node).is_running)
     }
 
-    /// Returns true if a plan may bring a service to life, or if an alarm may name a successor that was abandoned since.
+    /// Returns true if a plan may start a service, or if an alarm may name a successor that was abandoned since.
     pub fn needs_succession(&self) -> bool {
         let has_stopped_service = self
             .reached()

@@ -46,7 +46,7 @@ pub async fn restore(
             && let Some(warning) =
                 Box::pin(lineage::still_runs(location, manifest, Some(&map))).await
         {
-            take_over::check_none_prepared(context, &warning)?;
+            let warning = take_over::with_reminder(context, warning);
             context.reporter.confirm(&warning, "Restore anyway?", !source.asks)?;
         }
         chosen = Some((manifest.clone(), map));

@@ -148,17 +148,14 @@ pub async fn check_none_started(
     Ok(())
 }
 
-/// Refuses a plain restore beside the old cluster if the new one's folder was written for a take-over. `still_runs`
-/// describes the old cluster's signs of life.
-pub fn check_none_prepared(context: &Context, still_runs: &str) -> anyhow::Result<()> {
-    let mark = context.folder().ok().flatten().map(|it| it.dir.join(TAKE_OVER_MARK));
-    match mark.filter(|it| it.exists()) {
-        Some(mark) => anyhow::bail!(
-            "{still_runs}. This cluster was set up for a take-over, so it refuses any other restore meanwhile. If \
-             something else than the old cluster has answered, delete {}",
-            mark.display()
+/// Adds to the warning that the old cluster still runs, if the new one's folder was written for a take-over.
+pub fn with_reminder(context: &Context, warning: String) -> String {
+    let folder = context.folder().ok().flatten();
+    match folder.is_some_and(|it| it.dir.join(TAKE_OVER_MARK).exists()) {
+        true => format!(
+            "{warning}. This cluster's folder was written for a take-over, but this command lacks --take-over"
         ),
-        None => Ok(()),
+        false => warning,
     }
 }
 

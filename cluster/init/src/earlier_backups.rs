@@ -6,8 +6,9 @@ use std::time::Duration;
 
 use anyhow::{Context as _, bail, ensure};
 use rowlock_cluster_admin::diagnosis::printable;
+use rowlock_cluster_admin::diagnosis::succession::Succession;
 use rowlock_cluster_backup::catalog::Catalog;
-use rowlock_cluster_backup::lineage::Succession;
+use rowlock_cluster_backup::lineage::succession_of;
 use rowlock_cluster_base::context::inventory;
 use rowlock_cluster_base::error::causes;
 use rowlock_cluster_base::reporter::Reporter;
@@ -62,7 +63,7 @@ async fn newest_cluster(backup: &Backup) -> anyhow::Result<Option<String>> {
     Ok(catalog.backups.last().map(|it| printable(&it.manifest.cluster)))
 }
 
-/// Reads from a location whether the cluster with this id was replaced or sealed.
+/// Reads from a location whether the cluster with this id was replaced, sealed or abandoned.
 pub async fn read_succession(
     backup: &inventory::Backup,
     cluster: &str,
@@ -78,7 +79,7 @@ pub async fn read_succession(
         list_folders(&location).await?;
 
         let catalog = Box::pin(Catalog::of_backups(&location)).await?;
-        Succession::of(&catalog, cluster)
+        succession_of(&catalog, cluster)
     };
     let outcome = tokio::time::timeout(LINEAGE_TIME_MAX, Box::pin(read)).await;
     outcome

@@ -17,6 +17,7 @@ use rowlock_cluster_base::context::inventory::{BackupService, Machine};
 use super::api_servers::ApiServer;
 use super::chart::Chart;
 use super::facts::{Facts, quoted};
+use super::target::SUCCESSOR_DIR;
 
 const NODE_UNIT: &str = "rowlock-node";
 const API_UNIT: &str = "rowlock-api";
@@ -119,11 +120,17 @@ impl<'a> Commands<'a> {
         self.rowctl("cluster apply --package FILE.deb")
     }
 
-    /// Returns the command that writes the folder of a successor, which has a new id and a new CA.
+    /// Returns the command that writes the folder of a successor on this cluster's own machines.
     pub(super) fn init_successor(self) -> String {
         // A guess could name the file of another cluster, and so restore that one's backups.
         let file = self.facts.target.folder.cluster_file.as_deref().unwrap_or("CLUSTER-FILE");
-        format!("rowctl cluster init {file} --restore --dir successor{}", self.identity_flag())
+        self.init_successor_from(file)
+    }
+
+    /// Returns the command that writes the folder of a successor, which has a new id and a new CA.
+    pub(super) fn init_successor_from(self, file: &str) -> String {
+        let dir = self.facts.target.folder.successor_dir.as_deref().unwrap_or(SUCCESSOR_DIR);
+        format!("rowctl cluster init {file} --restore --dir {dir}{}", self.identity_flag())
     }
 
     pub(super) const fn has_inventory(self) -> bool {

@@ -17,6 +17,7 @@ use super::api_servers::{self, Probe};
 use super::metrics::Metrics;
 use super::printable;
 use super::reach::{self, Ages};
+use super::succession::Succession;
 use super::target::Target;
 use crate::integrity;
 use crate::members::View;
@@ -235,10 +236,8 @@ pub struct Facts {
     pub probes: BTreeMap<String, Probe>,
     /// Set by a caller that has read a location, or tried to.
     pub restorable: Option<Result<Restorable, String>>,
-    /// The cluster that was restored in place of this one. Set by a caller that has read the folder's location.
-    pub recorded_successor: Option<String>,
-    /// True if that location has a seal of this cluster.
-    pub has_recorded_seal: bool,
+    /// Set by a caller that has read the folder's location.
+    pub succession: Succession,
 }
 
 impl Facts {
@@ -304,8 +303,7 @@ impl Facts {
             earlier,
             later,
             restorable: None,
-            recorded_successor: None,
-            has_recorded_seal: false,
+            succession: Succession::default(),
         }
     }
 

@@ -2,7 +2,8 @@
 //!
 //! Owns: reading what this computer knows of the cluster ([`target`]), asking all nodes within a deadline ([`facts`]),
 //! reading their metrics ([`metrics`]), and what is made of the answers: the list of [`api_servers`], [`findings`] with
-//! their `commands`, rates ([`load`]) and the [`bundle`]. Must not: change the cluster, or need a majority.
+//! their `commands`, the rule of [`succession`], rates ([`load`]) and the [`bundle`]. Must not: change the cluster, or
+//! need a majority.
 //!
 //! Invariants:
 //! - Findings and rates are pure functions of the facts.
@@ -22,6 +23,7 @@ pub mod monitor;
 pub mod reach;
 pub mod stalled_archives;
 pub mod starting;
+pub mod succession;
 pub mod target;
 
 pub(crate) use rowlock_cluster_base::units::span;

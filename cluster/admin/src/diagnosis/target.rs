@@ -17,6 +17,7 @@ use crate::certs::{self, Authority, Listed, State};
 
 /// The file that marks a folder which was written for a take-over.
 pub const TAKE_OVER_MARK: &str = "restore.take-over";
+pub(super) const SUCCESSOR_DIR: &str = "successor";
 
 /// The flags and paths that select this cluster, which the commands in findings repeat. All paths are quoted for a shell.
 #[derive(Clone, Debug, Default)]
@@ -65,6 +66,10 @@ pub struct FolderFiles {
     /// True if the folder was written for a restore, whether or not that has run.
     pub is_for_restore: bool,
     pub is_for_take_over: bool,
+    /// True if the inventory's backup location is a directory that this computer has.
+    pub has_backup_dir: bool,
+    /// A name for the folder of a successor that is free in the working directory.
+    pub successor_dir: Option<String>,
     /// The file that the folder was last written from. Set by a caller that can read the folder's record.
     pub cluster_file: Option<String>,
     /// Names of all machines that have a folder. Some may have left the cluster file.
@@ -114,7 +119,7 @@ impl Target {
 
     fn read_folder(&mut self, context: &Context) -> anyhow::Result<()> {
         if let Some(Folder { dir, inventory }) = context.folder()? {
-            self.folder = FolderFiles::read(&dir);
+            self.folder = FolderFiles::read(&dir, inventory.as_ref());
             self.inventory = inventory;
         }
         Ok(())
@@ -156,7 +161,7 @@ impl Target {
 
 impl FolderFiles {
     /// A file that is missing or can't be read only makes the advice less exact.
-    fn read(dir: &Path) -> Self {
+    fn read(dir: &Path, inventory: Option<&Inventory>) -> Self {
         let existing = |name: &str| {
             let path = dir.join(name);
             path.is_file().then(|| quoted_path(&path))
@@ -173,11 +178,20 @@ impl FolderFiles {
             restore_script: existing("restore").filter(|_| !dir.join("restore.done").exists()),
             is_for_restore: dir.join("restore").is_file(),
             is_for_take_over: dir.join(TAKE_OVER_MARK).exists(),
+            has_backup_dir: inventory.is_some_and(|it| Path::new(&it.backup.location).is_dir()),
+            successor_dir: free_successor_dir(Path::new(".")),
             cluster_file: None,
             machines: machines.map(|it| it.file_name().to_string_lossy().into_owned()).collect(),
             key_ids: keys.public().values().flatten().map(PublicKey::id).collect(),
         }
     }
+}
+
+/// Returns the first of `successor`, `successor-2` and so on that `parent` lacks.
+pub fn free_successor_dir(parent: &Path) -> Option<String> {
+    let numbered = (2..u16::MAX).map(|number| format!("{SUCCESSOR_DIR}-{number}"));
+    let mut names = std::iter::once(SUCCESSOR_DIR.to_owned()).chain(numbered);
+    names.find(|name| !parent.join(name).exists())
 }
 
 fn quoted_path(path: &Path) -> String {
@@ -202,7 +216,7 @@ fn expired_certificate(files: &Files) -> Option<(Identity, Expiry)> {
 }
 
 /// Returns the flags that name a cluster that is no playground.
-fn flags(context: &Context) -> String {
+pub fn flags(context: &Context) -> String {
     if let Some(name) = &context.named {
         return format!(" --context {}", quoted(name));
     }

@@ -18,14 +18,16 @@ pub enum Refusal {
          wrong, delete it"
     )]
     UnknownCa { machine: String, file: String },
-    #[error("{}", superseded(.successor))]
-    Superseded { successor: String },
+    #[error("{}", superseded(.successor, .flags))]
+    Superseded { successor: String, flags: String },
+    #[error("{}", abandoned(.history, .flags))]
+    Abandoned { history: String, flags: String },
     #[error(
         "this cluster is sealed for a take-over, so this command starts none of its services. Use the context or the \
          folder of its successor. To finish the seal or to go back on purpose, start any stopped node with `systemctl`. \
-         Then run `rowctl backup seal` again, or with --undo, as docs/operate/more-shards.md describes"
+         Then run `rowctl backup seal{flags}` again, or with --undo, as docs/operate/more-shards.md describes"
     )]
-    Sealed,
+    Sealed { flags: String },
     #[error("{}", no_access(.0))]
     NoAccess(Vec<(String, Failure)>),
     #[error(
@@ -164,13 +166,23 @@ impl Refusal {
     }
 }
 
-fn superseded(successor: &str) -> String {
+fn superseded(successor: &str, flags: &str) -> String {
     format!(
         "cluster {successor} was restored in place of this one, and both would sell the same seats. Keep this cluster \
          stopped, and use the context or the folder of that one. To go back on purpose, and lose all that it has sold, \
-         stop it for good, run `rowctl backup abandon {}`, and repeat this command. If the nodes' alarm stays, end it \
-         with `rowctl backup archive --once`",
+         stop it for good, run `rowctl backup abandon {}{flags}`, and repeat this command. If this cluster's backups \
+         have expired, first start only its nodes with `systemctl`, and run `rowctl backup create{flags}`. If the \
+         nodes' alarm stays, end it with `rowctl backup archive --once{flags}`",
         quoted(successor)
+    )
+}
+
+fn abandoned(history: &str, flags: &str) -> String {
+    format!(
+        "this cluster is abandoned in its backup location, so another one may sell the same seats. Keep this cluster \
+         stopped, and use the context or the folder of that one: see `rowctl context list`. To use this cluster again, \
+         stop the other for good, run `rowctl backup abandon --undo {}{flags}`, and repeat this command",
+        quoted(history)
     )
 }
 

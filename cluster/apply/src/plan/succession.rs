@@ -1,4 +1,4 @@
-//! Keeps a cluster that was replaced from selling the same seats as its successor.
+//! Keeps a cluster that was replaced or abandoned from selling the same seats as the one in its place.
 
 use super::Plan;
 use super::refusal::Refusal;
@@ -6,21 +6,23 @@ use super::step::{Question, Step};
 use crate::cluster::Cluster;
 use crate::facts::Facts;
 
-/// Refuses a cluster that its nodes or its backup location know to be sealed or replaced.
+/// Refuses a cluster that its nodes or its backup location know to be sealed, replaced or abandoned.
 pub(super) fn check(facts: &Facts) -> Result<(), Refusal> {
-    let recorded = facts.succession.as_ref().and_then(|it| it.as_ref().ok());
+    let recorded = facts.succession.clone().and_then(Result::ok).unwrap_or_default();
     let cluster = facts.cluster.as_ref();
-    if cluster.is_some_and(|it| it.is_sealed) || recorded.is_some_and(|it| it.is_sealed) {
-        return Err(Refusal::Sealed);
+    let succession = recorded.with_alarms(
+        cluster.is_some_and(|it| it.is_sealed),
+        cluster.and_then(|it| it.successor.clone()),
+    );
+
+    let flags = facts.cluster_flags.clone();
+    if succession.is_sealed {
+        return Err(Refusal::Sealed { flags });
     }
-
-    // Nodes keep their alarm until the backup service ends it, and that service may be among those to start.
-    let reported = cluster.and_then(|it| it.successor.as_ref());
-    let reported = reported.filter(|name| recorded.is_none_or(|it| !it.abandoned.contains(*name)));
-
-    match recorded.and_then(|it| it.successor.as_ref()).or(reported) {
-        Some(successor) => Err(Refusal::Superseded { successor: successor.clone() }),
-        None => Ok(()),
+    match (succession.successor, succession.abandoned_as) {
+        (Some(successor), _) => Err(Refusal::Superseded { successor, flags }),
+        (None, Some(history)) => Err(Refusal::Abandoned { history, flags }),
+        (None, None) => Ok(()),
     }
 }
 

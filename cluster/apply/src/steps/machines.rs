@@ -113,7 +113,7 @@ async fn send_pictures(workspace: &Workspace, machine: &str) -> anyhow::Result<(
         let entry = entry?;
         let (path, name) = (entry.path(), entry.file_name().to_string_lossy().into_owned());
 
-        // A request has only plain words, and so has the name of a picture.
+        // The name goes into a request unquoted. Every picture's name has only these characters.
         let is_plain = name.chars().all(|it| it.is_ascii_alphanumeric() || "._-".contains(it));
         if is_plain && path.is_file() {
             let bytes = fs::read(&path).with_context(|| format!("read {}", path.display()))?;

@@ -3,8 +3,10 @@
 use std::fs;
 use std::path::{Path, PathBuf};
 
+use rowlock_cluster_admin::diagnosis::target;
 use rowlock_cluster_base::context::Context;
 use rowlock_cluster_base::context::inventory::Folder;
+use rowlock_cluster_base::context::saved::Contexts;
 use rowlock_cluster_base::error::usage;
 use rowlock_cluster_init::{Site, cluster_file_of};
 use rowlock_tls::Files;
@@ -66,6 +68,16 @@ pub(super) fn context(given: &Context, dir: &Path, sites: &[Site]) -> Context {
     let tls = given.tls.clone().filter(|_| is_own).unwrap_or(Files { ca, cert, key });
     let named = given.named.clone().filter(|_| is_own);
     Context { data: None, endpoints, tls: Some(tls), named, reporter: given.reporter }
+}
+
+/// Returns the flags that lead another command to the cluster in `dir`. The current context may be another cluster's.
+pub(super) fn flags(context: &Context, dir: &Path) -> String {
+    let ca = dir.join("certs/ca.crt");
+    let mut saved = Contexts::read().unwrap_or_default().contexts.into_iter();
+    let own = saved.find(|(_, it)| it.tls_ca.as_ref().is_some_and(|file| is_same_file(file, &ca)));
+
+    let named = context.named.clone().or_else(|| own.map(|(name, _)| name));
+    target::flags(&Context { named, ..context.clone() })
 }
 
 pub(crate) fn is_same_file(one: &Path, other: &Path) -> bool {

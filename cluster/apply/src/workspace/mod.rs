@@ -72,7 +72,9 @@ impl Workspace {
         let sites = setup.sites();
 
         let package = args.package.as_deref().map(PackageFile::read).transpose()?;
+        let context = locate::context(given, &dir, &sites);
         let facts = Facts {
+            cluster_flags: locate::flags(&context, &dir),
             replicas: setup.replicas(),
             has_lost_its_context: setup.has_lost_its_context(),
             pending: Pending::read(&dir)?,
@@ -80,7 +82,6 @@ impl Workspace {
             ..Facts::default()
         };
 
-        let context = locate::context(given, &dir, &sites);
         if !args.dry_run && context.tls().is_err() {
             renew_expired_operator(&dir.join("certs"))?;
         }

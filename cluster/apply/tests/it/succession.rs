@@ -1,7 +1,7 @@
 //! Tests of `src/plan/succession.rs`.
 
+use rowlock_cluster_admin::diagnosis::succession::Succession;
 use rowlock_cluster_apply::plan::{Question, Refusal};
-use rowlock_cluster_backup::lineage::Succession;
 use rowlock_cluster_init::Service::Api;
 
 use crate::fixture::{NODE, Shop};
@@ -17,6 +17,10 @@ fn stopped() -> Shop {
 
 fn replaced() -> Succession {
     Succession { successor: Some("0b".to_owned()), ..Succession::default() }
+}
+
+fn superseded() -> Refusal {
+    Refusal::Superseded { successor: "0b".to_owned(), flags: String::new() }
 }
 
 fn has_doubt(shop: &Shop) -> bool {
@@ -43,7 +47,27 @@ fn stopped_cluster_starts_only_if_it_is_neither_replaced_nor_sealed() {
     assert!(shop.refusal().to_string().contains("`rowctl backup abandon 0b`"));
 
     shop.0.succession = Some(Ok(Succession { is_sealed: true, ..replaced() }));
-    assert_eq!(shop.refusal(), Refusal::Sealed);
+    assert_eq!(shop.refusal(), Refusal::Sealed { flags: String::new() });
+}
+
+#[test]
+fn abandoned_cluster_is_not_started() {
+    let mut shop = stopped();
+    let abandoned_as = Some("0b".to_owned());
+    shop.0.succession = Some(Ok(Succession { abandoned_as, ..Succession::default() }));
+    assert!(shop.refusal().to_string().contains("`rowctl backup abandon --undo 0b`"));
+}
+
+#[test]
+fn commands_for_going_back_name_the_refused_cluster() {
+    let mut shop = stopped();
+    shop.0.cluster_flags = " --context shop-old".to_owned();
+    shop.0.succession = Some(Ok(replaced()));
+
+    let text = shop.refusal().to_string();
+    for command in ["abandon 0b", "create", "archive --once"] {
+        assert!(text.contains(&format!("`rowctl backup {command} --context shop-old`")), "{text}");
+    }
 }
 
 #[test]
@@ -52,7 +76,7 @@ fn node_that_has_come_back_does_not_bring_back_the_others() {
     shop.stop("b", NODE);
     shop.stop("c", NODE);
     shop.0.succession = Some(Ok(replaced()));
-    assert_eq!(shop.refusal(), Refusal::Superseded { successor: "0b".to_owned() });
+    assert_eq!(shop.refusal(), superseded());
 }
 
 #[test]
@@ -62,7 +86,7 @@ fn alarm_refuses_unless_its_successor_is_abandoned() {
     shop.cluster().successor = Some("0b".to_owned());
     for read in [Err("no answer".to_owned()), Ok(Succession::default())] {
         shop.0.succession = Some(read);
-        assert_eq!(shop.refusal(), Refusal::Superseded { successor: "0b".to_owned() });
+        assert_eq!(shop.refusal(), superseded());
     }
 
     let abandoned = ["0b".to_owned()].into();
@@ -70,7 +94,7 @@ fn alarm_refuses_unless_its_successor_is_abandoned() {
     shop.expect("start a api, await a api");
 
     shop.cluster().is_sealed = true;
-    assert_eq!(shop.refusal(), Refusal::Sealed);
+    assert_eq!(shop.refusal(), Refusal::Sealed { flags: String::new() });
 }
 
 #[test]

@@ -18,7 +18,7 @@
 //! | The successor has no backup yet | The predecessor is chosen and kept |
 //! | The old cluster outlives the restore | The restore warns, the old nodes raise an alarm, and both branches are kept |
 //! | The old cluster is switched on again, and has the newest backup | A restore needs `--from-cluster` |
-//! | `rowctl cluster apply` is run with the old cluster's folder | It reads the [`Succession`], and starts nothing |
+//! | `rowctl cluster apply` is run with the folder of a replaced or abandoned cluster | It calls [`succession_of`], and starts nothing |
 //! | The restore went back too far | A predecessor with entries that were left behind is a branch, and is kept |
 //! | The restore is repeated after the new cluster's first backup | That cluster's own history is no source |
 //! | The restore is repeated after the new cluster has lost all disks | A folder's script is refused, since that cluster's own sales would be dropped. An operator's own choice gets a warning |
@@ -43,7 +43,7 @@ pub use self::identity::{Identity, Origin, Stores};
 pub use self::member::{Member, Purpose, history_of, observe, origin_of, report};
 use self::records::{Abandoned, Restore};
 pub use self::succession::{
-    Succession, abandon, discard, record_restore, still_runs, still_runs_in,
+    abandon, discard, record_restore, still_runs, still_runs_in, succession_of,
 };
 
 /// Returns the cluster id in the name of a history.

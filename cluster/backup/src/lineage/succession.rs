@@ -1,6 +1,5 @@
 //! The end of a history: a restore looks whether it still runs and records its successor, or an operator gives it up.
 
-use std::collections::BTreeSet;
 use std::path::Path;
 use std::time::{Duration, Instant};
 
@@ -9,6 +8,7 @@ use futures_util::future::join_all;
 use jiff::{SignedDuration, Timestamp};
 use rowlock_cluster_admin as admin;
 use rowlock_cluster_admin::diagnosis::printable;
+use rowlock_cluster_admin::diagnosis::succession::Succession;
 use rowlock_cluster_base::reporter::Reporter;
 use rowlock_location::Location;
 use rowlock_proto::v1;
@@ -30,41 +30,33 @@ const CONNECT_WAIT_MAX: Duration = Duration::from_secs(1);
 /// The new cluster serves already, so its operator must not wait for a store that is down.
 const RECORD_WAIT_MAX: Duration = Duration::from_secs(30);
 
-/// The facts in a location that forbid starting a cluster.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Succession {
-    /// The history of another cluster that was restored in its place, and is not abandoned.
-    pub successor: Option<String>,
-    pub is_sealed: bool,
-    /// The names of all abandoned histories. A node's alarm may still name one.
-    pub abandoned: BTreeSet<String>,
-}
+/// Returns the facts in a location that forbid starting `cluster`. Fails if a record that can't be read may be one.
+///
+/// Only the nodes could say which history with that id is theirs, so a successor of any counts.
+pub fn succession_of(catalog: &Catalog, cluster: &str) -> anyhow::Result<Succession> {
+    let histories = &catalog.lineage.histories;
+    let own: Vec<&History> =
+        histories.iter().filter(|it| cluster_of(&it.name) == cluster).collect();
 
-impl Succession {
-    /// Only the nodes could say which history with the id `cluster` is theirs, so a successor of any counts.
-    /// Fails if a record that can't be read may name one.
-    pub fn of(catalog: &Catalog, cluster: &str) -> anyhow::Result<Self> {
-        let histories = &catalog.lineage.histories;
-        let own: Vec<&History> =
-            histories.iter().filter(|it| cluster_of(&it.name) == cluster).collect();
-
-        let mut successors = own.iter().filter_map(|it| member::successor(catalog, &it.name));
-        let successor = successors.find(|name| cluster_of(name) != cluster);
-        let is_sealed = own.last().is_some_and(|it| it.identity.is_sealed);
-        if successor.is_none()
-            && !is_sealed
-            && let Some(problem) = catalog.lineage.problems.first()
-        {
-            bail!("{problem}");
-        }
-
-        let abandoned = histories.iter().filter(|it| it.is_abandoned);
-        Ok(Self {
-            successor: successor.map(|name| printable(&name)),
-            is_sealed,
-            abandoned: abandoned.map(|it| it.name.clone()).collect(),
-        })
+    let mut successors = own.iter().filter_map(|it| member::successor(catalog, &it.name));
+    let successor = successors.find(|name| cluster_of(name) != cluster);
+    let is_sealed = own.last().is_some_and(|it| it.identity.is_sealed);
+    let abandoned_as = own.last().filter(|it| it.is_abandoned).map(|it| printable(&it.name));
+    if successor.is_none()
+        && !is_sealed
+        && abandoned_as.is_none()
+        && let Some(problem) = catalog.lineage.problems.first()
+    {
+        bail!("{problem}");
     }
+
+    let abandoned = histories.iter().filter(|it| it.is_abandoned);
+    Ok(Succession {
+        successor: successor.map(|name| printable(&name)),
+        is_sealed,
+        abandoned_as,
+        abandoned: abandoned.map(|it| it.name.clone()).collect(),
+    })
 }
 
 /// Opens `place`, or the location around it if it is one backup's folder.
@@ -251,7 +243,9 @@ pub async fn abandon(
     };
     ensure!(
         !has_backup(history) || all.iter().any(remains),
-        "{name} has the only backups with data in {location}, so it can't be abandoned: back up the cluster that replaces it first"
+        "{name} has the only backups with data in {location}, so it can't be abandoned: back up the cluster that replaces it \
+         first, with `rowctl backup create` and that cluster's --context. If that one is stopped, start only its nodes \
+         for this, with `systemctl`"
     );
     confirm(&format!(
         "restores will pass over {name}, and `rowctl backup prune` may delete all its backups"

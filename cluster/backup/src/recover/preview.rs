@@ -113,8 +113,7 @@ pub async fn dry_run(
     if context.rehearsal_dir().is_none()
         && let Some(warning) = Box::pin(lineage::still_runs(place, manifest, new)).await
     {
-        refusal = refusal.or_else(|| take_over::check_none_prepared(context, &warning).err());
-        warnings.push(warning);
+        warnings.push(take_over::with_reminder(context, warning));
     }
     let saved = api_files::restore(place, manifest, args, &Targets::default(), reporter).await;
     // The restore itself will copy the pictures to this bucket.

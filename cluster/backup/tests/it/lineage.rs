@@ -529,7 +529,7 @@ async fn stopped_cluster_has_a_successor_until_that_is_abandoned() {
     let mut world = World::new(false);
     world.selling("a").await;
     let successor_of = |catalog: Catalog, cluster: &str| {
-        succession::Succession::of(&catalog, cluster).unwrap().successor
+        succession::succession_of(&catalog, cluster).unwrap().successor
     };
     assert_eq!(successor_of(world.catalog().await, "a"), None);
 
@@ -542,8 +542,13 @@ async fn stopped_cluster_has_a_successor_until_that_is_abandoned() {
     discard(&world.location, "b").await.unwrap();
     assert_eq!(successor_of(world.catalog().await, "a"), None);
 
+    let catalog = world.catalog().await;
+    let abandoned_as =
+        |cluster: &str| succession::succession_of(&catalog, cluster).unwrap().abandoned_as;
+    assert_eq!((abandoned_as("a"), abandoned_as("b")), (None, Some("b".to_owned())));
+
     // A damaged record may be that of a successor.
     let folder = world.location.folder(".lineage").unwrap();
     folder.put("restore-c", b"{".to_vec()).await.unwrap();
-    succession::Succession::of(&world.catalog().await, "a").unwrap_err();
+    succession::succession_of(&world.catalog().await, "a").unwrap_err();
 }

@@ -30,7 +30,7 @@ pub async fn run(args: &Args, context: &Context, output: Output) -> anyhow::Resu
         let file = cluster_file_of(&folder.dir).ok().flatten();
         facts.target.folder.cluster_file = file.map(|it| quoted(&it.to_string_lossy()));
     }
-    if Report::of(&facts).may_miss_successor() {
+    if Report::of(&facts).needs_succession() {
         Box::pin(look_for_successor(&mut facts)).await;
     }
 
@@ -44,7 +44,6 @@ async fn look_for_successor(facts: &mut Facts) {
     let Some(inventory) = &facts.target.inventory else { return };
     let read = read_succession(&inventory.backup, &inventory.cluster).await;
     if let Ok(succession) = read {
-        facts.recorded_successor = succession.successor;
-        facts.has_recorded_seal = succession.is_sealed;
+        facts.succession = succession;
     }
 }

@@ -4,7 +4,7 @@ use clap::Parser as _;
 use rowlock_cluster::cmd::Cli;
 use rowlock_cluster_admin::diagnosis::facts::{Facts, Silence};
 use rowlock_cluster_admin::diagnosis::findings::{Report, StepKind};
-use rowlock_cluster_admin::diagnosis::target::Target;
+use rowlock_cluster_admin::diagnosis::target::{Target, free_successor_dir};
 use rowlock_cluster_base::context::inventory::{
     ApiServer, Backup, BackupService, Inventory, Machine, Node,
 };
@@ -342,13 +342,14 @@ fn node_of_the_helm_chart_is_reached_with_kubectl() {
 }
 
 #[test]
-fn replaced_or_sealed_cluster_is_never_advised_to_start() {
+fn replaced_sealed_or_abandoned_cluster_is_never_advised_to_start() {
     type Change = fn(&mut Facts);
-    let changes: [(&str, Change); 4] = [
+    let changes: [(&str, Change); 5] = [
         ("superseded", |facts| both(facts, 1, |node| raise(node, "superseded", None))),
         ("sealed", |facts| both(facts, 1, |node| raise(node, "sealed", None))),
-        ("superseded", |facts| facts.recorded_successor = Some("0b0b".to_owned())),
-        ("sealed", |facts| facts.has_recorded_seal = true),
+        ("superseded", |facts| facts.succession.successor = Some("0b0b".to_owned())),
+        ("sealed", |facts| facts.succession.is_sealed = true),
+        ("abandoned", |facts| facts.succession.abandoned_as = Some("0a0a".to_owned())),
     ];
     for (kind, change) in changes {
         let mut facts = healthy();
@@ -363,9 +364,39 @@ fn replaced_or_sealed_cluster_is_never_advised_to_start() {
     let mut stopped =
         Facts { silent: vec![("h:1".to_owned(), Silence::Refused)], ..Facts::default() };
     with_folder(&mut stopped);
-    assert!(Report::of(&stopped).may_miss_successor());
+    assert!(Report::of(&stopped).needs_succession());
 
-    stopped.recorded_successor = Some("0b0b".to_owned());
+    stopped.succession.successor = Some("0b0b".to_owned());
     let text = Report::of(&stopped).text();
     assert!(text.contains("shop/' 0b0b") && !text.contains("cluster apply"), "{text}");
+}
+
+#[test]
+fn alarm_of_an_abandoned_successor_withholds_no_cure() {
+    let mut facts = healthy();
+    with_folder(&mut facts);
+    both(&mut facts, 1, |node| {
+        raise(node, "superseded", None);
+        node.status.successor = "0b0b".to_owned();
+    });
+    silence(&mut facts, 3, Silence::Refused);
+    assert!(Report::of(&facts).needs_succession());
+
+    facts.succession.abandoned.insert("0b0b".to_owned());
+    let text = Report::of(&facts).text();
+    assert!(text.contains("cluster apply") && text.contains("archive --once"), "{text}");
+    assert!(!text.contains("Start nothing") && !text.contains("systemctl disable"), "{text}");
+
+    facts.succession.successor = Some("0c0c".to_owned());
+    let text = Report::of(&facts).text();
+    assert!(text.contains("shop/' 0c0c") && !text.contains("cluster apply"), "{text}");
+}
+
+#[test]
+fn folder_of_a_successor_gets_a_free_name() {
+    let dir = tempfile::tempdir().unwrap();
+    for name in ["successor", "successor-2", "successor-3"] {
+        assert_eq!(free_successor_dir(dir.path()).as_deref(), Some(name));
+        std::fs::create_dir(dir.path().join(name)).unwrap();
+    }
 }

@@ -209,6 +209,18 @@ fn lost_majority_hides_its_symptoms() {
         lose(facts);
     };
     check(in_folder, &["majority-lost 1 2"], "rowctl backup create --from-survivor --context shop");
+
+    for (is_here, command) in
+        [(true, "--from-survivor --context shop"), (false, "--from-survivor rescue --context shop")]
+    {
+        let mut facts = healthy();
+        in_folder(&mut facts);
+        facts.target.inventory.as_mut().unwrap().backup.location = "/backups".to_owned();
+        facts.target.folder.has_backup_dir = is_here;
+
+        let text = Report::of(&facts).text();
+        assert!(text.contains(command), "{text}");
+    }
 }
 
 #[test]
@@ -466,7 +478,7 @@ fn certificate_is_advice_for_a_month_and_a_fault_for_three_days() {
         facts.target.folder.cluster_file = Some("/shop.toml".to_owned());
         expires("ca", 2)(facts);
     };
-    check(in_folder, &["certificate-expiring"], "rowctl cluster init /shop.toml --restore");
+    check(in_folder, &["certificate-expiring"], "rowctl cluster init NEW-CLUSTER-FILE --restore");
     let own = |facts: &mut Facts| {
         let expiry = Expiry { own_unix_s: (NOW_S - 5 * DAY_S).into(), ca_unix_s: u64::MAX };
         facts.target.certificate = Some(("operator ann".to_owned(), expiry));

@@ -198,7 +198,7 @@ async fn folder_that_was_restored_once_refuses_a_second_restore() {
 }
 
 #[test]
-fn folder_for_a_take_over_refuses_a_plain_restore_beside_the_old_cluster() {
+fn warning_of_a_plain_restore_says_that_the_folder_is_for_a_take_over() {
     let host = initialised(&example());
     let file = |name: &str| host.path(&format!("shop/certs/{name}"));
     let context = Context {
@@ -212,9 +212,9 @@ fn folder_for_a_take_over_refuses_a_plain_restore_beside_the_old_cluster() {
         }),
         named: None,
     };
-    let check = || take_over::check_none_prepared(&context, "it runs");
-    check().unwrap();
+    let warning = || take_over::with_reminder(&context, "it runs".to_owned());
+    assert_eq!(warning(), "it runs");
 
     host.write("shop/restore.take-over", "");
-    assert!(check().unwrap_err().to_string().contains("set up for a take-over"));
+    assert!(warning().contains("written for a take-over") && warning().contains("--take-over"));
 }

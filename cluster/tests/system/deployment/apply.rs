@@ -80,17 +80,26 @@ impl Site {
         ));
     }
 
-    /// Writes `NAME.toml` for a cluster of one machine with that name. It takes four ports.
-    fn write_single_machine(&self, name: &str, first_port: u16) {
+    /// Writes `NAME.toml` for a cluster of one node, which takes four ports. Its API server is on a second machine,
+    /// `NAME2`, because only machines that share a host get units and directories of their own.
+    fn write_small_cluster(&self, name: &str, first_port: u16) {
         let [api, api_metrics, node, node_metrics] = [0, 1, 2, 3].map(|it| first_port + it);
         self.host.write_cluster_file(&format!(
             "name = 'shop'\nshards = 1\n\
-             [[machines]]\nname = '{name}'\naddress = '127.0.0.1'\nruns = ['node', 'api', 'backup']\n\
-             node-port = {node}\nnode-metrics-port = {node_metrics}\napi-port = {api}\napi-metrics-port = {api_metrics}\n\
+             [[machines]]\nname = '{name}'\naddress = '127.0.0.1'\nruns = ['node', 'backup']\n\
+             node-port = {node}\nnode-metrics-port = {node_metrics}\n\
+             [[machines]]\nname = '{name}2'\naddress = '127.0.0.1'\nruns = ['api']\n\
+             api-port = {api}\napi-metrics-port = {api_metrics}\n\
              [backup]\nlocation = '{}'\n[api]\npayment = 'sandbox'\nstop-delay = 0\n",
             self.host.path("backups").display(),
         ));
         self.host.run(&format!("mv cluster.toml {name}.toml")).exits(0);
+    }
+
+    fn stop_small_cluster(&self, name: &str) {
+        for unit in [format!("api-{name}2"), format!("backup-run-{name}"), format!("node-{name}")] {
+            self.host.run(&format!("systemctl disable --now rowlock-{unit}.service")).exits(0);
+        }
     }
 
     /// Ends machine c without a warning, and makes it unreachable.
@@ -346,23 +355,51 @@ async fn rotated_keys_sign_only_once_they_are_saved_and_old_ones_last_until_they
 fn p1_cluster_and_its_successor_are_never_started_side_by_side() {
     let site = Site::empty(ports::reserve(8));
     let host = &site.host;
-    site.write_single_machine("a", site.port);
-    host.run("rowctl cluster init a.toml --dir old; old/machines/a/install").exits(0);
+    site.write_small_cluster("a", site.port);
+    host.run("rowctl cluster init a.toml --dir old").exits(0);
+    host.run("old/machines/a/install; old/machines/a2/install").exits(0);
     site.await_health();
     host.run("rowctl backup wait").exits(0);
 
-    site.write_single_machine("b", site.port + 4);
+    site.write_small_cluster("b", site.port + 4);
     host.run("rowctl cluster init b.toml --restore --identity old/backup.key --dir new").exits(0);
-    host.run("new/machines/b/install").exits(0);
-    host.run("new/restore").exits(1).notes("set up for a take-over");
+    host.run("new/machines/b/install; new/machines/b2/install").exits(0);
+    eventually(
+        || host.run("rowctl doctor"),
+        |it: &Output| it.stdout.contains("new/restore --take-over"),
+    );
+    host.run(&format!("{APPLY} --dry-run")).exits(1).notes("new/restore --take-over");
+    host.run("new/restore --dry-run").exits(0).says("written for a take-over");
 
-    host.run(
-        "for it in api backup-run node; do systemctl disable --now rowlock-$it-a.service; done",
-    )
-    .exits(0);
+    site.stop_small_cluster("a");
     host.run("new/restore").exits(0);
 
+    let inventory = host.run("cat new/inventory.json").exits(0).json();
+    let successor = inventory["cluster"].as_str().unwrap();
+    let abandon = format!("rowctl backup abandon {successor} --context shop-old");
+
     site.take_starts();
-    host.run(&format!("{APPLY} --dir old --yes")).exits(1).notes("was restored in place of");
+    host.run(&format!("{APPLY} --dir old --yes")).exits(1).notes(&abandon);
+    assert_eq!(site.take_starts(), [""; 0]);
+
+    // The operator goes back as the manual says, and the current context still leads to the successor.
+    site.stop_small_cluster("b");
+    host.run(&abandon).exits(0);
+    host.run(&format!("{APPLY} --yes")).exits(1).notes("abandon --undo");
+    let diagnosis = host.run("rowctl doctor").exits(1).says("abandoned: ");
+    assert!(!diagnosis.stdout.contains(APPLY), "{diagnosis}");
+    assert_eq!(site.take_starts(), [""; 0]);
+
+    host.run(&format!("{APPLY} --context shop-old")).exits(0);
+    let mut started = site.take_starts();
+    started.sort();
+    assert_eq!(started, ["api-a2", "backup-run-a", "node-a"]);
+
+    host.run("rowctl context rename shop shop-abandoned").exits(0);
+    host.run("rowctl context rename shop-old shop").exits(0);
+    host.run("rowctl context use shop").exits(0);
+    site.await_health();
+
+    host.run(&format!("{APPLY} --dir new --yes")).exits(1).notes("--context shop-abandoned");
     assert_eq!(site.take_starts(), [""; 0]);
 }

@@ -86,12 +86,19 @@ impl<'a> Checks<'a> {
         });
         let latest = restorable.max_by(|(_, one), (_, other)| one.total_cmp(other));
 
+        let own = self.installed_location().filter(|location| !location.is_empty());
+        let is_in_reach =
+            |location: &str| location.contains("://") || self.facts.target.folder.has_backup_dir;
         let archive =
-            latest.map(|(location, _)| format!(" --lost-shards-from {}", quoted(location)));
+            latest.map(|(location, _)| match own == Some(location) && !is_in_reach(location) {
+                true => {
+                    format!(" --lost-shards-from COPY-OF-BACKUPS{}", self.commands.identity_flag())
+                }
+                false => format!(" --lost-shards-from {}", quoted(location)),
+            });
+
         // The cluster's own location has the API servers' keys and the pictures too.
-        let inventory = self.facts.target.inventory.as_ref();
-        let has_location = inventory.is_some_and(|it| !it.backup.location.is_empty());
-        let dir = if has_location { "" } else { " rescue" };
+        let dir = if own.is_some_and(is_in_reach) { "" } else { " rescue" };
         self.rowctl(&format!("backup create --from-survivor{dir}{}", archive.unwrap_or_default()))
     }
 

@@ -135,8 +135,10 @@ impl Checks<'_> {
         let finding = self.expiring("the CA's certificate", first_s)?;
 
         if self.commands.has_inventory() {
-            let action = "A new CA needs a new cluster. Move to one, as docs/operate/more-shards.md describes";
-            return Some(finding.step(action, &self.commands.init_successor()));
+            let action = "A new CA needs a new cluster. Describe one on other machines in a new file, and follow docs/operate/more-shards.md";
+            return Some(
+                finding.step(action, &self.commands.init_successor_from("NEW-CLUSTER-FILE")),
+            );
         }
 
         let answered = Some(self.facts.view.cluster.as_str()).filter(|id| !id.is_empty());

@@ -237,8 +237,7 @@ impl Report {
                 checks.too_few_shards();
             }
         }
-        checks.recorded_succession();
-        checks.withhold_cures();
+        checks.succession();
 
         let (backups, mut findings) = (checks.losses(), checks.findings);
         findings.sort_by_key(|finding| finding.severity);
@@ -252,9 +251,16 @@ impl Report {
         }
     }
 
-    /// Returns true if the backup service can't tell the nodes of a successor, so that only its location would show one.
-    pub fn may_miss_successor(&self) -> bool {
-        let kinds = ["no-answer", "majority-lost", "backup-service-down"];
+    /// Returns true if only the backup location can tell whether the cluster may be started. The nodes may have missed a
+    /// successor, or that it or this cluster was abandoned.
+    pub fn needs_succession(&self) -> bool {
+        let kinds = [
+            "no-answer",
+            "majority-lost",
+            "backup-service-down",
+            "superseded",
+            "backup-history-contested",
+        ];
         self.findings.iter().any(|it| kinds.contains(&it.kind.as_str()))
     }
 

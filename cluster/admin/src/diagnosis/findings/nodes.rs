@@ -331,13 +331,12 @@ impl Checks<'_> {
     pub(super) fn superseded(&self, node: u64, details: &str) -> Finding {
         // Nodes of 0.2.0 name the successor only in the alarm's text.
         let status = self.facts.later.get(node).map(|reading| &reading.status);
-        let (location, successor) = match status.filter(|status| !status.successor.is_empty()) {
-            Some(status) => (quoted(&status.successor_location), quoted(&status.successor)),
-            None => {
-                let recorded = self.facts.recorded_successor.as_deref();
-                (self.commands.location(), quoted(recorded.unwrap_or("SUCCESSOR")))
-            }
-        };
+        let recorded = self.facts.succession.successor.as_deref();
+        let (location, successor) =
+            match status.filter(|status| recorded.is_none() && !status.successor.is_empty()) {
+                Some(status) => (quoted(&status.successor_location), quoted(&status.successor)),
+                None => (self.commands.location(), quoted(recorded.unwrap_or("SUCCESSOR"))),
+            };
 
         let what = "another cluster was restored in place of this one";
         let why = format!("{details} Both clusters can sell the same seats.");

@@ -1,33 +1,89 @@
-//! Keeps the findings from advising the start of a cluster that is sealed, or that another one has replaced.
+//! Keeps the findings from advising the start of a cluster that is sealed, replaced or abandoned.
 
-use super::{Checks, Step, StepKind, printable};
+use super::{Checks, Finding, Step, StepKind, printable};
+use crate::diagnosis::commands::Service;
+use crate::diagnosis::facts::quoted;
+use crate::diagnosis::succession::Succession;
+
+const MANUAL: &str = "operate/backups.md#lineage";
 
 impl Checks<'_> {
+    /// Runs after all other checks, since it changes their findings.
+    pub(super) fn succession(&mut self) {
+        let recorded = self.facts.succession.clone();
+        let succession =
+            recorded.with_alarms(self.has_finding("sealed"), self.reported_successor());
+
+        if succession.successor.is_none() {
+            self.explain_outdated_alarm();
+        }
+        if let Some(finding) = self.unreported(&succession) {
+            self.findings.insert(0, finding);
+        }
+        self.withhold_cures(&succession);
+    }
+
     fn has_finding(&self, kind: &str) -> bool {
         self.findings.iter().any(|it| it.kind == kind)
     }
 
-    /// Reports a seal or a successor that only the backup location knows.
-    pub(super) fn recorded_succession(&mut self) {
-        if self.has_finding("sealed") || self.has_finding("superseded") {
-            return;
-        }
-
-        let finding = match &self.facts.recorded_successor {
-            _ if self.facts.has_recorded_seal => {
-                self.sealed("this cluster", "The backup location records the seal.")
-            }
-            Some(successor) => self
-                .superseded(0, &format!("The backup location records the restore of {successor}.")),
-            None => return,
-        };
-        self.findings.insert(0, finding);
+    /// Returns the successor in the nodes' alarm. The name is empty for nodes of 0.2.0.
+    fn reported_successor(&self) -> Option<String> {
+        let finding = self.findings.iter().find(|it| it.kind == "superseded")?;
+        let node = *finding.nodes.first()?;
+        let reading = self.facts.later.get(node).or(self.facts.earlier.get(node))?;
+        Some(printable(&reading.status.successor))
     }
 
-    /// Runs after all other checks. Sealed nodes sell nothing, so they only lose the steps that `apply` would refuse.
-    pub(super) fn withhold_cures(&mut self) {
-        let is_replaced = self.has_finding("superseded");
-        if !is_replaced && !self.has_finding("sealed") {
+    fn explain_outdated_alarm(&mut self) {
+        let what = "the nodes still report a successor that was abandoned";
+        let why = "They keep the alarm until the backup service ends it.";
+        let action = "Get the backup service running. If this cluster has none, end the alarm";
+        let archive = self.rowctl("backup archive --once");
+
+        for finding in self.findings.iter_mut().filter(|it| it.kind == "superseded") {
+            let outdated = Finding::new("superseded", MANUAL, what, why).step(action, &archive);
+            *finding = outdated.nodes(std::mem::take(&mut finding.nodes));
+        }
+    }
+
+    /// Returns a finding for what only the backup location knows.
+    fn unreported(&self, succession: &Succession) -> Option<Finding> {
+        let has_alarm = self.has_finding("sealed")
+            || (succession.successor.is_some() && self.has_finding("superseded"));
+
+        if has_alarm {
+            None
+        } else if succession.is_sealed {
+            Some(self.sealed("this cluster", "The backup location records the seal."))
+        } else if let Some(successor) = &succession.successor {
+            let details = format!("The backup location records the restore of {successor}.");
+            Some(self.superseded(0, &details))
+        } else {
+            succession.abandoned_as.as_deref().map(|history| self.abandoned(history))
+        }
+    }
+
+    fn abandoned(&self, history: &str) -> Finding {
+        let what = "this cluster is abandoned in its backup location";
+        let why = "Another cluster may have taken its place, and both would sell the same seats.";
+        let undo =
+            format!("backup abandon --undo {} {}", self.commands.location(), quoted(history));
+        let mut services = self.api_services();
+        services.extend(self.commands.nodes());
+
+        Finding::new("abandoned", MANUAL, what, why)
+            .steps(
+                "If another cluster sells in its place, use that one's context, and keep these services stopped",
+                services.iter().map(Service::disable),
+            )
+            .step("To use this cluster again, stop the other for good, and run", &self.rowctl(&undo))
+    }
+
+    /// A sealed cluster sells nothing, so its findings keep their cures, except for those that `apply` would refuse.
+    fn withhold_cures(&mut self, succession: &Succession) {
+        let is_replaced = succession.successor.is_some() || succession.abandoned_as.is_some();
+        if !is_replaced && !succession.is_sealed {
             return;
         }
 
@@ -35,7 +91,7 @@ impl Checks<'_> {
             step.run.starts_with("rowctl cluster apply")
                 || (is_replaced && step.kind == StepKind::Cure)
         };
-        let action = "Start nothing while this cluster is sealed or replaced. See which cluster is the current one";
+        let action = "Start nothing while this cluster is sealed, replaced or abandoned. See which cluster is the current one";
         let list = printable(&self.rowctl(&format!("backup list {}", self.commands.location())));
 
         for finding in &mut self.findings {
