@@ -250,7 +250,7 @@ def secrets_on(shop: Shop, name: str) -> list[str]:
     """Returns a machine's files with keys or credentials, including those that `install` has moved aside."""
     patterns = ("*.key", "*.key.replaced-*", "api.env*", "backup.conf*")
     names = " -o ".join(f"-name '{pattern}'" for pattern in patterns)
-    is_not_example = "! -exec cmp -s '{}' /usr/share/rowlock/backup.conf ';'"
+    is_not_example = "! -exec grep -qx AWS_SECRET_ACCESS_KEY= '{}' ';'"
     return shop.centre.machine(name).run(f"find /etc/rowlock -type f '(' {names} ')' {is_not_example} -print").split()
 
 

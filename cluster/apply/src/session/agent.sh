@@ -251,6 +251,12 @@ do_aside() {
     done
 }
 
+# Succeeds if a file has the settings of the package's example. Comments differ between releases.
+is_example() {
+    example="/usr/share/rowlock/$1"
+    [ -f "$example" ] && [ "$(grep -v '^#' "$1")" = "$(grep -v '^#' "$example")" ]
+}
+
 # Ends all services, and deletes their units, settings and keys. The data stays. So does a file of which the cluster's
 # folder may have no copy, and its path is printed.
 do_uninstall() {
@@ -284,7 +290,7 @@ do_uninstall() {
     # A service that was removed earlier may have left these. The package's examples have no secrets.
     for file in token.key ticket.key webhook.key api.toml api.env backup.conf; do
         [ -f "$file" ] || continue
-        grep -q "  $file\$" installed.sha256 || cmp -s "$file" "/usr/share/rowlock/$file" || echo "$config/$file"
+        grep -q "  $file\$" installed.sha256 || is_example "$file" || echo "$config/$file"
     done
 
     # This goes last. Until then, a repetition finds the installation.
