@@ -26,7 +26,8 @@ use tokio::time::{sleep, timeout};
 use tonic::Code;
 
 use super::keys::{RecipientArgs, Recipients};
-use super::lineage;
+use super::lineage::succession::{give_up, successors_of_sealed};
+use super::lineage::{self, History, cluster_of};
 use super::log_archive::follow::Archiver;
 use super::switch::{End, Seal, Standby, Successor, Switch};
 
@@ -75,6 +76,7 @@ pub struct Sealer {
     endpoints: Vec<String>,
     map: v1::ClusterMap,
     location: Location,
+    history: String,
     switch: Switch,
     reporter: Reporter,
 }
@@ -86,8 +88,9 @@ impl Sealer {
         reporter: Reporter,
     ) -> anyhow::Result<Self> {
         let map = admin::map(&endpoints).await?;
-        let switch = Switch::of(&location, &Box::pin(lineage::history_of(&location, &map)).await?)?;
-        Ok(Self { endpoints, map, location, switch, reporter })
+        let history = Box::pin(lineage::history_of(&location, &map)).await?;
+        let switch = Switch::of(&location, &history)?;
+        Ok(Self { endpoints, map, location, history, switch, reporter })
     }
 
     /// Seals the cluster, or continues the seal that it has.
@@ -109,7 +112,7 @@ impl Sealer {
                 bail!("{error:#}. The cluster was not sealed, and is still selling");
             }
             if let Err(error) = self.pause(&id, &mut seal, client, &archiver, args).await {
-                bail!(match self.undo(None).await {
+                bail!(match Box::pin(self.reopen(None, is_new)).await {
                     Ok(_) => format!("{error:#}. The seal is undone, and the cluster sells again"),
                     Err(second) => format!("{error:#}. Undoing the seal failed too: {second:#}"),
                 });
@@ -249,6 +252,12 @@ impl Sealer {
 
     /// Lets the cluster sell again, unless it has a successor other than `discard`. Returns the nodes that were sealed.
     pub async fn undo(&self, discard: Option<&str>) -> anyhow::Result<Vec<u64>> {
+        Box::pin(self.reopen(discard.map(cluster_of), false)).await
+    }
+
+    /// With `was_selling`, this run has stopped the sales itself. Only a take-over then keeps them stopped, so that a
+    /// forgotten copy does not turn a failed seal into an outage.
+    async fn reopen(&self, discard: Option<&str>, was_selling: bool) -> anyhow::Result<Vec<u64>> {
         let found = join_all(self.map.nodes.iter().map(|node| self.ask(node, None))).await;
         let records = self.switch.read().await?;
         let mut seals: BTreeSet<String> = records.seals.keys().cloned().collect();
@@ -260,9 +269,14 @@ impl Sealer {
             seals.insert(id);
         }
         // Checked twice: a refusal should leave the seal valid, and a successor may appear meanwhile.
-        check_discarded(&records.successors, discard).await?;
+        let heeds_lineage = !was_selling && !seals.is_empty();
+        self.check_successors(&records.successors, heeds_lineage, discard).await?;
         let successors = self.switch.undo(&seals).await?;
-        check_discarded(&successors, discard).await?;
+        let restored = self.check_successors(&successors, heeds_lineage, discard).await?;
+
+        for history in &restored {
+            give_up(&self.location, history).await?;
+        }
         for cluster in successors.keys() {
             lineage::discard(&self.location, cluster).await?;
             self.switch.delete::<Successor>(cluster).await?;
@@ -291,20 +305,52 @@ impl Sealer {
         }
         Ok(opened)
     }
+
+    /// Checks the successors from take-overs and from plain restores alike. Returns those in the lineage.
+    async fn check_successors(
+        &self,
+        taken_over: &BTreeMap<String, Successor>,
+        heeds_lineage: bool,
+        discard: Option<&str>,
+    ) -> anyhow::Result<Vec<History>> {
+        let restored = if heeds_lineage {
+            successors_of_sealed(&self.location, &self.history).await?
+        } else {
+            Vec::new()
+        };
+
+        let mut nodes: BTreeMap<String, Vec<String>> =
+            taken_over.iter().map(|(cluster, it)| (cluster.clone(), it.nodes.clone())).collect();
+        for history in &restored {
+            // This cluster may have got a successor's machines back.
+            let is_foreign = |addr: &&String| self.map.nodes.iter().all(|it| it.addr != **addr);
+            let addresses = history.identity.nodes.iter().filter(is_foreign).cloned();
+            nodes.entry(cluster_of(&history.name).to_owned()).or_default().extend(addresses);
+        }
+
+        check_discarded(&nodes, discard).await?;
+        Ok(restored)
+    }
 }
 
-/// Fails unless the operator has given every successor up, and stopped it.
+/// Fails unless the operator has given every successor up, and stopped it. Takes the nodes' addresses by cluster.
 async fn check_discarded(
-    successors: &BTreeMap<String, Successor>,
+    successors: &BTreeMap<String, Vec<String>>,
     discard: Option<&str>,
 ) -> anyhow::Result<()> {
-    for (cluster, successor) in successors {
+    let others = match successors.len() {
+        0 | 1 => "",
+        _ => {
+            ". There are several successors: stop all, and first give up the later ones with `rowctl backup abandon`"
+        }
+    };
+    for (cluster, nodes) in successors {
         ensure!(
             discard == Some(cluster.as_str()),
             "cluster {cluster} has taken over, so this one stays sealed. To go back and LOSE all that it has sold, \
-             stop its nodes, delete their data, and add --discard {cluster}"
+             stop its nodes, delete their data, and add --discard {cluster}{others}"
         );
-        for addr in &successor.nodes {
+        for addr in nodes {
             let connected = timeout(CONNECT_WAIT_MAX, TcpStream::connect(addr)).await;
             ensure!(
                 !matches!(connected, Ok(Ok(_))),

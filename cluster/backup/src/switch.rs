@@ -26,7 +26,7 @@
 //! | `restore` is killed | The next run stages again, and begins the shards that are left. They get the same rows |
 //! | The seal is undone while the successor begins | Each writes its own record, and then reads the other's: at most one goes on |
 //! | Two clusters take over | Likewise |
-//! | The seal is undone after the take-over | Only if the operator names the successor, and none of its nodes listens |
+//! | The seal is undone after the take-over, or after a plain restore | Only if the operator names the successor, and none of its nodes listens |
 
 use std::collections::{BTreeMap, BTreeSet};
 

@@ -54,6 +54,7 @@ main() {
     [ "$host_has" = other ] || check_node_data
     [ "$host_has" != own ] || check_history
     [ "$host_has" != own ] || check_keys
+    [ "$host_has" = other ] || confirm_disabled_services
 
     [ "$host_has" != own ] || note_repairs
     create_user
@@ -325,6 +326,31 @@ hash_keys() {
         # printf is built into the shell, so no key shows in the list of processes.
         printf %s "$key" | sha256sum | cut -d ' ' -f 1
     done
+}
+
+# A replaced cluster is stopped by disabling its services, and its host has no other sign of the successor.
+confirm_disabled_services() {
+    [ "$mode" != --no-start ] && [ -n "$node_data" ] && [ -e "$node_data/node.json" ] || return 0
+    if [ "$replace" = --replace-node ] && has_other_node; then
+        return 0
+    fi
+
+    disabled=''
+    for unit in $units; do
+        if [ "$(systemctl is-enabled "$unit" 2>/dev/null)" = disabled ] && ! systemctl is-active --quiet "$unit"; then
+            disabled="$disabled $unit"
+        fi
+    done
+    [ -n "$disabled" ] || return 0
+
+    echo "warning: this enables services that were disabled:$disabled. If another cluster was restored in place of" \
+        "$cluster, both will sell the same seats. \`rowctl backup list\` shows which is the current one" >&2
+    # `rowctl cluster apply` uses --reload-only, and has looked for a successor itself.
+    [ -z "$mode" ] && [ -t 0 ] || return 0
+
+    printf 'Start them? [y/N] ' >&2
+    read -r answer || answer=''
+    case "$answer" in [yY] | [yY]es) ;; *) fail "cancelled. Nothing was changed" ;; esac
 }
 
 create_user() {

@@ -208,6 +208,10 @@ pub(super) async fn prepare(
         warnings.push(warning);
         setup.takes_over = can_take_over(plan, &catalog, backup, &source);
     }
+    if !plan.is_rehearsal() && Box::pin(lineage::awaits_take_over(&catalog, &backup.history)).await
+    {
+        setup.takes_over = can_take_over(plan, &catalog, backup, &source);
+    }
     if setup.takes_over {
         folder::write(&dir.join(TAKE_OVER_MARK), "")?;
     }

@@ -154,6 +154,22 @@ fn units_wait_for_a_notification_only_if_the_package_sends_one() {
 }
 
 #[test]
+fn disabled_services_are_started_with_a_warning_if_the_node_has_data() {
+    let host = installed_with_data(false);
+    let warning = format!("services that were disabled: {NODE}.");
+    assert!(!host.run(INSTALL).exits(0).stderr.contains("were disabled"));
+
+    let systemctl = host.read("home/bin/systemctl");
+    let is_enabled = format!("[ \"$*\" != 'is-enabled {NODE}' ] || {{ echo disabled; exit 1; }}");
+    host.mock("systemctl", &format!("{is_enabled}\n{systemctl}"));
+    let install = format!("rm home/active/{NODE}; {INSTALL} </dev/null");
+    host.run(&install).exits(0).notes(&warning);
+
+    fs::remove_file(host.path(&format!("{DATA}/node.json"))).unwrap();
+    assert!(!host.run(&install).exits(0).stderr.contains("were disabled"));
+}
+
+#[test]
 fn reload_only_starts_and_stops_nothing() {
     let (host, _) = initialised();
     host.run(&format!("{INSTALL} --ssh mock --reload-only")).exits(0);

@@ -8,6 +8,8 @@ pub struct Succession {
     /// The history of another cluster that was restored in its place, and is not abandoned.
     pub successor: Option<String>,
     pub is_sealed: bool,
+    /// True if the location has no history of the cluster: the cluster is new, or the location was emptied.
+    pub is_unknown: bool,
     /// The cluster's own last history, if that is abandoned. Its predecessor may sell again then.
     pub abandoned_as: Option<String>,
     /// The names of all abandoned histories. A node's alarm may still name one.

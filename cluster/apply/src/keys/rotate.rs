@@ -5,7 +5,7 @@ use std::fs;
 use std::io::ErrorKind;
 use std::path::Path;
 
-use anyhow::Context as _;
+use anyhow::{Context as _, ensure};
 use futures_util::future::join_all;
 use rowlock_cluster_admin as admin;
 use rowlock_cluster_admin::diagnosis::facts::{ask, quoted};
@@ -209,10 +209,16 @@ async fn await_safety(workspace: &Workspace, rotation: &Rotation, yes: bool) -> 
     drop(wait);
     Box::pin(steps::await_backup(workspace)).await?;
 
-    if ids.contains_key(&Kind::Ticket) {
+    if ids.contains_key(&Kind::Ticket) && !yes {
         let question =
             "Sign with it now? If doors are open, answer no, and repeat this command later.";
-        reporter.confirm(DOORS, question, yes)?;
+        reporter.note(&format!("warning: {DOORS}"));
+        let answer = (reporter.ask)(question).context("read the answer")?;
+        ensure!(
+            answer != Some(false),
+            "the rotation is paused: all API servers have the new keys, and still sign with the old ones. To finish \
+             it, repeat this command once the scanners have the new key"
+        );
     }
     Ok(())
 }

@@ -26,9 +26,15 @@ pub(super) fn check(facts: &Facts) -> Result<(), Refusal> {
     }
 }
 
-/// Warns of a plan that starts services although the location can't be read. Asks if a successor is likely.
+/// Warns of a plan that starts services although the location can't be read, or was emptied. Asks if a successor is likely.
 pub(super) fn add_doubt(facts: &Facts, plan: &mut Plan) {
-    let Some(Err(why)) = &facts.succession else { return };
+    let has_data = facts.reached().any(|(_, found)| found.data.is_some());
+    let why = match &facts.succession {
+        Some(Err(why)) => why.as_str(),
+        Some(Ok(read)) if read.is_unknown && has_data => "its backup location has no record of it",
+        _ => return,
+    };
+
     let has_start = plan.steps.iter().any(|it| matches!(it, Step::Start { .. }));
     if !has_start && !plan.relies_on_silence() {
         return;

@@ -111,3 +111,13 @@ fn unreadable_location_warns_and_needs_consent_only_with_a_sign_of_a_successor()
     working.0.succession = Some(Err("no answer".to_owned()));
     assert!(!has_doubt(&working));
 }
+
+#[test]
+fn emptied_location_counts_as_unreadable() {
+    let mut shop = stopped();
+    shop.0.succession = Some(Ok(Succession { is_unknown: true, ..Succession::default() }));
+    assert!(has_doubt(&shop) && shop.plan().questions.is_empty());
+
+    shop.0.has_lost_its_context = true;
+    assert!(shop.plan().questions.contains(&Question::StartReplaced));
+}

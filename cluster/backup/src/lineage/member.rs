@@ -398,14 +398,20 @@ pub async fn report(map: &v1::ClusterMap, location: &str, successor: Option<Stri
 
 /// Returns a history that may sell the same seats, since it was restored from this one or, later, from a relative.
 pub fn successor(catalog: &Catalog, name: &str) -> Option<String> {
-    let (lineage, own) = (&catalog.lineage, catalog.lineage.get(name)?);
+    successors(catalog, name).pop().map(|it| it.name)
+}
+
+/// Returns all histories that stand in the place of `name`, with its descendants last. One may be listed twice.
+pub(crate) fn successors(catalog: &Catalog, name: &str) -> Vec<History> {
+    let lineage = &catalog.lineage;
+    let Some(own) = lineage.get(name) else { return Vec::new() };
     let is_later = |it: &&History| {
         !it.is_abandoned
             && it.restore.as_ref().is_some_and(|restore| restore.at > own.began())
             && lineage.root(it) == lineage.root(own)
     };
-    let descendant = lineage.descendants(name).last().map(|(it, _)| it);
-    descendant.or_else(|| lineage.histories.iter().rfind(is_later)).map(|it| it.name.clone())
+    let descendants = lineage.descendants(name).map(|(it, _)| it);
+    lineage.histories.iter().filter(is_later).chain(descendants).cloned().collect()
 }
 
 fn superseded(successor: &str) -> String {

@@ -19,6 +19,7 @@
 //! | The old cluster outlives the restore | The restore warns, the old nodes raise an alarm, and both branches are kept |
 //! | The old cluster is switched on again, and has the newest backup | A restore needs `--from-cluster` |
 //! | `rowctl cluster apply` is run with the folder of a replaced or abandoned cluster | It calls [`succession_of`], and starts nothing |
+//! | A seal is undone after a plain restore | The undo counts every successor in the lineage, like that of a take-over |
 //! | The restore went back too far | A predecessor with entries that were left behind is a branch, and is kept |
 //! | The restore is repeated after the new cluster's first backup | That cluster's own history is no source |
 //! | The restore is repeated after the new cluster has lost all disks | A folder's script is refused, since that cluster's own sales would be dropped. An operator's own choice gets a warning |
@@ -43,7 +44,7 @@ pub use self::identity::{Identity, Origin, Stores};
 pub use self::member::{Member, Purpose, history_of, observe, origin_of, report};
 use self::records::{Abandoned, Restore};
 pub use self::succession::{
-    abandon, discard, record_restore, still_runs, still_runs_in, succession_of,
+    abandon, awaits_take_over, discard, record_restore, still_runs, still_runs_in, succession_of,
 };
 
 /// Returns the cluster id in the name of a history.

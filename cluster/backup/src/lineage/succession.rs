@@ -19,6 +19,7 @@ use super::{Abandoned, History, Restore, Stores, cluster_of, member, records};
 use crate::catalog::{self, Catalog};
 use crate::log_archive::Archive;
 use crate::source::ShardEnd;
+use crate::switch::Switch;
 use crate::{Manifest, time};
 
 /// An archive whose end is older is not watched. It allows for a clock that is wrong.
@@ -54,9 +55,37 @@ pub fn succession_of(catalog: &Catalog, cluster: &str) -> anyhow::Result<Success
     Ok(Succession {
         successor: successor.map(|name| printable(&name)),
         is_sealed,
+        is_unknown: own.is_empty(),
         abandoned_as,
         abandoned: abandoned.map(|it| it.name.clone()).collect(),
     })
+}
+
+/// Returns the successors that keep the sealed history `name` from selling again. Fails if it is abandoned itself.
+pub(crate) async fn successors_of_sealed(
+    location: &Location,
+    name: &str,
+) -> anyhow::Result<Vec<History>> {
+    let catalog = Box::pin(Catalog::of_backups(location)).await?;
+    let successors = member::successors(&catalog, name);
+
+    let is_abandoned = catalog.lineage.get(name).is_some_and(|it| it.is_abandoned);
+    ensure!(
+        !is_abandoned,
+        "this cluster is abandoned, so it stays sealed: another may sell in its place. To use it again, stop the \
+         other for good, and run `rowctl backup abandon --undo {location} {name}`"
+    );
+    Ok(successors)
+}
+
+/// Returns true if the history `name` has a complete seal, and no cluster has taken its place.
+pub async fn awaits_take_over(catalog: &Catalog, name: &str) -> bool {
+    let Ok(switch) = Switch::of(&catalog.location, name) else { return false };
+    let Ok(records) = switch.read().await else { return false };
+
+    records.complete_seal().is_some()
+        && records.successors.is_empty()
+        && member::successor(catalog, name).is_none()
 }
 
 /// Opens `place`, or the location around it if it is one backup's folder.
@@ -231,6 +260,17 @@ pub async fn abandon(
     };
     let name = &history.name;
     if undo {
+        let root = catalog.lineage.root(history);
+        let is_rival = |it: &&History| {
+            history.is_abandoned && it.name != *name && catalog.lineage.root(it) == root
+        };
+        let signs = join_all(all.iter().filter(is_rival).map(may_sell)).await;
+        if let Some(sign) = signs.into_iter().flatten().next() {
+            confirm(&format!(
+                "{sign}. Stop it before you start {name}, or both sell the same seats"
+            ))?;
+        }
+
         records::delete::<Abandoned>(&location, name).await?;
         return Ok(name.clone());
     }
@@ -247,11 +287,28 @@ pub async fn abandon(
          first, with `rowctl backup create` and that cluster's --context. If that one is stopped, start only its nodes \
          for this, with `systemctl`"
     );
+
+    let running = Box::pin(may_sell(history)).await.map(|sign| {
+        format!(
+            ". Besides, {sign}. Abandoning does not stop it, but lets its predecessor be started, and both would sell \
+             the same seats: stop it first"
+        )
+    });
     confirm(&format!(
-        "restores will pass over {name}, and `rowctl backup prune` may delete all its backups"
+        "restores will pass over {name}, and `rowctl backup prune` may delete all its backups{}",
+        running.unwrap_or_default()
     ))?;
     give_up(&location, history).await?;
     Ok(name.clone())
+}
+
+/// Describes a sign that the cluster of `history` runs without a seal.
+async fn may_sell(history: &History) -> Option<String> {
+    if history.identity.is_sealed {
+        return None;
+    }
+    let evidence = Box::pin(answers(history, None)).await?;
+    Some(format!("cluster {} seems to be running: {evidence}", history.name))
 }
 
 /// Gives up the successor `cluster`, whose take-over is undone.
@@ -263,7 +320,7 @@ pub async fn discard(location: &Location, cluster: &str) -> anyhow::Result<()> {
     give_up(location, history).await
 }
 
-async fn give_up(location: &Location, history: &History) -> anyhow::Result<()> {
+pub(crate) async fn give_up(location: &Location, history: &History) -> anyhow::Result<()> {
     records::put(location, &history.name, &Abandoned { at: Timestamp::now().max(history.began()) })
         .await
 }

@@ -44,7 +44,14 @@ pub(super) async fn run(
     };
     let location = defaults.location(location)?;
 
-    let confirm = |warning: &str| context.reporter.confirm(warning, "Abandon it?", args.yes);
+    let question = if args.undo { "Let it count again?" } else { "Abandon it?" };
+    let confirm = |warning: &str| {
+        // The warning may say that a cluster still sells, which a script's log should show too.
+        if args.yes {
+            context.reporter.note(&format!("warning: {warning}"));
+        }
+        context.reporter.confirm(warning, question, args.yes)
+    };
     let history = lineage::abandon(&location, &history, args.undo, confirm).await?;
     output.show(&Changed { history, abandoned: !args.undo }, |it| match it.abandoned {
         true => format!("{} is abandoned. Its backups expire like any others.", it.history),

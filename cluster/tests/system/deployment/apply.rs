@@ -353,7 +353,7 @@ async fn rotated_keys_sign_only_once_they_are_saved_and_old_ones_last_until_they
 
 #[test]
 fn p1_cluster_and_its_successor_are_never_started_side_by_side() {
-    let site = Site::empty(ports::reserve(8));
+    let site = Site::empty(ports::reserve(12));
     let host = &site.host;
     site.write_small_cluster("a", site.port);
     host.run("rowctl cluster init a.toml --dir old").exits(0);
@@ -402,4 +402,38 @@ fn p1_cluster_and_its_successor_are_never_started_side_by_side() {
 
     host.run(&format!("{APPLY} --dir new --yes")).exits(1).notes("--context shop-abandoned");
     assert_eq!(site.take_starts(), [""; 0]);
+
+    check_seal_outlasts_plain_restore(&site);
+}
+
+/// Seals the cluster `shop`, restores it without a take-over, and goes back.
+fn check_seal_outlasts_plain_restore(site: &Site) {
+    let host = &site.host;
+    host.run("rowctl backup seal --no-standby --yes").exits(0);
+
+    site.write_small_cluster("c", site.port + 8);
+    let init = "rowctl cluster init c.toml --restore --identity old/backup.key --dir third 2>&1";
+    host.run(init).exits(0).says("third/restore --take-over");
+    host.run("third/machines/c/install; third/machines/c2/install").exits(0);
+    eventually(|| host.run("rowctl doctor"), |it: &Output| it.stdout.contains("third/restore"));
+    host.run("third/restore").exits(0);
+    // A backup records the addresses of the nodes.
+    host.run("rowctl backup create").exits(0);
+
+    let inventory = host.run("cat third/inventory.json").exits(0).json();
+    let successor = inventory["cluster"].as_str().unwrap();
+    let diagnosis = host.run("rowctl doctor --context shop-old").exits(1).says(successor);
+    assert!(!diagnosis.stdout.contains("seal --undo"), "{diagnosis}");
+
+    let undo = "rowctl backup seal --undo --context shop-old";
+    let discard = format!("{undo} --discard {successor}");
+    host.run(undo).exits(1).notes(&format!("--discard {successor}"));
+    host.run(&discard).exits(1).notes("still listens");
+
+    let abandon = format!("rowctl backup abandon {successor} --context shop-old");
+    host.run(&format!("{abandon} --yes")).exits(0).notes("seems to be running");
+    host.run(&format!("{abandon} --undo")).exits(0);
+
+    site.stop_small_cluster("c");
+    host.run(&discard).exits(0).says("sells again");
 }

@@ -258,6 +258,7 @@ impl Report {
             "no-answer",
             "majority-lost",
             "backup-service-down",
+            "sealed",
             "superseded",
             "backup-history-contested",
         ];

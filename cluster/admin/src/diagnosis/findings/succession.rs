@@ -21,6 +21,29 @@ impl Checks<'_> {
             self.findings.insert(0, finding);
         }
         self.withhold_cures(&succession);
+        self.withhold_undo(&succession);
+    }
+
+    /// Replaces the advice to undo a seal if `rowctl backup seal --undo` would refuse that.
+    fn withhold_undo(&mut self, succession: &Succession) {
+        let action = match (&succession.successor, &succession.abandoned_as) {
+            (Some(successor), _) => {
+                format!(
+                    "Keep the seal, since cluster {successor} has taken this one's place. See the histories"
+                )
+            }
+            (None, Some(_)) => {
+                "Keep the seal, since this cluster is abandoned. See the histories".to_owned()
+            }
+            (None, None) => return,
+        };
+        let list = printable(&self.rowctl(&format!("backup list {}", self.commands.location())));
+
+        for finding in self.findings.iter_mut().filter(|it| it.kind == "sealed") {
+            finding.steps.retain(|it| it.run != list && !it.run.contains("backup seal --undo"));
+            let look = Step { action: action.clone(), run: list.clone(), kind: StepKind::Look };
+            finding.steps.insert(0, look);
+        }
     }
 
     fn has_finding(&self, kind: &str) -> bool {
