@@ -53,7 +53,8 @@ pub fn after_restore(is_version_1: bool) -> Vec<Difference> {
         ("accounts", "Later accounts and sessions are lost. Old passwords, deleted accounts, removed members and \
           revoked API keys and sessions are valid again.", "Delete, remove and revoke them again."),
         ("emails, SMS and webhooks", "Those that were sent may describe lost changes. None is sent again, and those \
-          about the last moments may be missing.", "Tell the receivers of webhooks and broker messages."),
+          that still waited in the change feed are lost.",
+         "Send those tickets again, and tell the receivers of webhooks and broker messages."),
         ("keys of API servers", "With new keys, guests' links end and webhook signatures change. Tickets are admitted if \
           their key was recorded, even if it was dropped later.",
          "Use the old keys. Check `rowctl keys list`, and drop or retire stolen ones again."),

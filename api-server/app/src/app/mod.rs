@@ -5,6 +5,7 @@ pub mod attributes;
 mod change_backlog;
 pub mod duties;
 pub(crate) mod feed_ages;
+pub(crate) mod feed_gaps;
 pub mod fleet;
 pub(crate) mod job_leases;
 pub(crate) mod job_leftovers;

@@ -24,7 +24,7 @@ use super::ticket_change::TicketChange;
 use super::trigger::{Batch, Cause, Trigger};
 use super::{moves, new_codes, stopping};
 use crate::access::sold_by;
-use crate::app::App;
+use crate::app::{App, feed_gaps};
 use crate::delivery::email_queue::Priority;
 use crate::money::risk_checks;
 
@@ -324,16 +324,8 @@ impl Handle for Notifier {
         Ok(())
     }
 
-    /// Skips changes that were compacted away: their notifications would be outdated.
+    /// Skips changes that the feed lacks: their notifications can't be sent.
     async fn read_anew(&mut self, shard: ShardId, oldest: Option<u64>) -> Result<u64, Error> {
-        tracing::error!(
-            shard = shard.0,
-            by = self.transport.consumer(),
-            "notifications were lost: the feed was compacted"
-        );
-        match oldest {
-            Some(oldest) => Ok(oldest),
-            None => Ok(self.app.inventory.events_of(shard, None, 1).await?.at.revision),
-        }
+        feed_gaps::skip(&self.app, shard, oldest, self.transport.consumer(), "notifications").await
     }
 }

@@ -141,6 +141,7 @@ pub struct Metrics {
     api_servers: Gauge,
     leases_held: Family<ConsumerLabels, Gauge>,
     webhooks: Family<OutcomeLabels, Counter>,
+    skipped_changes: Family<ConsumerLabels, Counter>,
     certificates: Family<CertificateLabels, Gauge>,
     search: SearchMetrics,
     pub(crate) email: EmailMetrics,
@@ -242,6 +243,7 @@ impl Default for Metrics {
         registry.register("rowlock_keys_missing", what, keys_missing.clone());
         let what = "Calls to webhooks by outcome";
         registry.register("webhook_deliveries", what, webhooks.clone());
+        let skipped_changes = register_skipped_changes(&mut registry);
         let certificates = Family::default();
         registry.register(
             "rowlock_certificate_expiration_timestamp_seconds",
@@ -283,11 +285,23 @@ impl Default for Metrics {
             api_servers,
             leases_held,
             webhooks,
+            skipped_changes,
             certificates,
             search,
             email,
         }
     }
+}
+
+fn register_skipped_changes(registry: &mut Registry) -> Family<ConsumerLabels, Counter> {
+    let skipped = Family::<ConsumerLabels, Counter>::default();
+    for consumer in ["letters", "texts", "webhooks"] {
+        skipped.get_or_create(&ConsumerLabels { consumer: consumer.to_owned() }).inc_by(0);
+    }
+
+    let what = "Changes whose emails, SMS or webhooks were not sent, because the feed lacked them";
+    registry.register("rowlock_skipped_changes", what, skipped.clone());
+    skipped
 }
 
 fn counters_at_zero(outcomes: &[&'static str]) -> Family<OutcomeLabels, Counter> {
@@ -392,6 +406,12 @@ impl Metrics {
     pub fn count_webhook(&self, outcome: &'static str) {
         debug_assert!(WEBHOOK_OUTCOMES.contains(&outcome), "{outcome}");
         self.webhooks.get_or_create(&OutcomeLabels { outcome }).inc();
+    }
+
+    pub(crate) fn count_skipped_changes(&self, consumer: &'static str, changes: u64) {
+        self.skipped_changes
+            .get_or_create(&ConsumerLabels { consumer: consumer.to_owned() })
+            .inc_by(changes);
     }
 
     /// Adds the calls that a provider has made since the last scrape.

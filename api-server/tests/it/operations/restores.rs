@@ -4,9 +4,13 @@ use std::sync::Arc;
 
 use api_app::money::payment::after_restore;
 use api_app::money::payment::reconcile::reconcile_booking;
+use api_app::notify::{Notifier, Transport};
 use api_app::orders::moves::repair;
+use api_app::organisations::webhooks::Dispatcher;
 use api_payments::provider::NewRefund;
 use api_payments::saga::ResumeReason;
+use rowlock_client::WatchError;
+use rowlock_client::consume::Handle as _;
 use rowlock_client::organisations::MemberRole;
 use rowlock_client::types::{BookingId, Named, OrganisationId, ShardId};
 use rowlock_client::{CLUSTER, key, subject};
@@ -391,5 +395,40 @@ async fn p4_repeats_are_recognised_after_a_restore() {
             if version == ClusterVersion::V1 { ("currency", "EUR") } else { ("name", "Other") };
         let unaware = new.sibling();
         http!(unaware, "organiser" POST "/events" key "k" {..new_event, field: value} => 422 "idempotency-key-reused");
+    }
+}
+
+/// Lets the consumers of emails and webhooks meet the beginning of a restored feed. Returns the server's metrics.
+async fn skip_to_the_restored_feed(server: &Server) -> String {
+    let shard = ShardId(0);
+    let Err(WatchError::Compacted { oldest }) = server.cluster.watch(shard, 0).next().await else {
+        panic!("a restored cluster has no old changes");
+    };
+
+    let mut notifier = Notifier::new(server.app.clone(), Transport::Email);
+    notifier.read_anew(shard, oldest).await.unwrap();
+    Dispatcher::new(server.app.clone()).read_anew(shard, oldest).await.unwrap();
+    server.metrics().await
+}
+
+#[tokio::test]
+async fn restore_reports_skipped_changes_only_of_a_consumer_that_was_behind() {
+    let old = Server::of_cluster(&Cluster::new(), |_| {});
+    let shard = ShardId(0);
+    let letters = old.cluster.register_consumer(shard, "letters", None).await.unwrap().value;
+    old.event().await;
+    old.cluster.register_consumer(shard, "webhooks", None).await.unwrap();
+    let waiting = old.cluster.revision().await - letters.position;
+    assert!(waiting > 0);
+
+    let once = restore(&old).await;
+    let twice = restore(&once).await;
+    for server in [&once, &twice] {
+        let metrics = skip_to_the_restored_feed(server).await;
+        for (consumer, changes) in [("letters", waiting), ("webhooks", 0)] {
+            let line =
+                format!("rowlock_skipped_changes_total{{consumer=\"{consumer}\"}} {changes}\n");
+            assert!(metrics.contains(&line), "{line} is not in {metrics}");
+        }
     }
 }

@@ -18,7 +18,7 @@ use super::delivery::{
 };
 use super::reader::Reader;
 use super::stop::Stop;
-use crate::app::App;
+use crate::app::{App, feed_gaps};
 use crate::delivery::webhook_sender::Target;
 use crate::delivery::webhook_sender::message::Message;
 
@@ -161,10 +161,6 @@ impl Handle for Dispatcher {
 
     /// Skips changes that the feed no longer has: they can't be sent.
     async fn read_anew(&mut self, shard: ShardId, oldest: Option<u64>) -> Result<u64, Error> {
-        tracing::error!(shard = shard.0, "webhook messages were lost: the feed was compacted");
-        match oldest {
-            Some(oldest) => Ok(oldest),
-            None => Ok(self.app.inventory.events_of(shard, None, 1).await?.at.revision),
-        }
+        feed_gaps::skip(&self.app, shard, oldest, CONSUMER, "webhook messages").await
     }
 }

@@ -222,7 +222,12 @@ async fn send_missed_messages(
             Err(_) => break,
             Ok(Ok(batch)) => batch,
             Ok(Err(WatchError::Compacted { oldest: Some(oldest) })) if oldest > to => {
-                tracing::warn!(organisation = %target.organisation, "a webhook missed messages");
+                tracing::warn!(
+                    organisation = %target.organisation,
+                    shard = shard.0,
+                    failing_since = %time::rfc3339(lag.since_ms),
+                    "a webhook missed messages"
+                );
                 app.metrics.count_webhook("lost");
                 to = oldest;
                 feed = app.inventory.watch(*shard, to);
