@@ -11,9 +11,11 @@ use api_http::Path;
 use api_search::{Availability, RunDate};
 use axum::http::Uri;
 use axum::response::Response;
+use futures_util::future::join_all;
 use maud::{Markup, html};
 use rowlock_client::types::Event;
 
+use crate::browse::no_tickets::Shortage;
 use crate::browse::sale::Sale;
 use crate::session::redirects::redirect;
 use crate::session::visitor::Visitor;
@@ -54,6 +56,8 @@ pub(crate) async fn choice(app: &App, visitor: &Visitor, event: &Event) -> Marku
     let first =
         dates.partition_point(|it| it.date_ms < event.spec.date_ms).saturating_sub(LABELS_MAX / 2);
     let labels = public::labels(app, &dates[first..dates.len().min(first + LABELS_MAX)]).await;
+    let reads = Vec::from_iter(dates.iter().map(|date| state_of(app, date)));
+    let states = join_all(reads).await;
     let names = || labels.iter().map(|it| it.name.as_str()).filter(|it| !it.is_empty());
     let usual = names()
         .min_by_key(|name| (names().filter(|it| it != name).count(), name.len()))
@@ -67,7 +71,7 @@ pub(crate) async fn choice(app: &App, visitor: &Visitor, event: &Event) -> Marku
                 @let label = at.checked_sub(first).and_then(|at| labels.get(at));
                 @let name = label.map_or("", |it| own_name(&it.name, usual));
                 @let is_reserved = visitor.held.iter().any(|it| it.event == date.id && it.left_s() > 0);
-                @let state = if is_reserved { t!("Reserved") } else { state_of(date) };
+                @let state = if is_reserved { t!("Reserved") } else { states[at].as_str() };
                 a.gone[date.available == 0] href={ "/events/" (date.id) } aria-current=[(date.id == event.id).then_some("page")] {
                     b { (weekday) " " (time::short_day(date.date_ms, zone)) } " "
                     span { (time::clock(date.date_ms, zone)) }
@@ -89,12 +93,20 @@ fn own_name<'a>(name: &'a str, usual: &str) -> &'a str {
     own.strip_prefix('(').and_then(|it| it.strip_suffix(')')).unwrap_or(own)
 }
 
-fn state_of(date: &RunDate) -> &'static str {
-    match (date.status, date.availability) {
-        (EventStatus::SoldOut, _) => t!("Sold out"),
+async fn state_of(app: &App, date: &RunDate) -> String {
+    let state = match (date.status, date.availability) {
+        (EventStatus::SoldOut, _) if date.places.free == 0 && date.places.held == 0 => {
+            t!("Sold out")
+        }
+        (EventStatus::SoldOut, _) => {
+            let Ok(event) = Box::pin(app.cached_event(date.id)).await else { return String::new() };
+            let shortage = Shortage::of_counts(app, &event, date.places, app.index.now().ms());
+            return Box::pin(shortage).await.label(&event.spec.time_zone);
+        }
         (EventStatus::Upcoming, _) => t!("Soon"),
         (EventStatus::Paused, _) => t!("Paused"),
         (_, Availability::Low) => t!("Few left"),
         _ => "",
-    }
+    };
+    state.to_owned()
 }

@@ -16,7 +16,7 @@ use maud::{Markup, html};
 use rowlock_client::types::Event;
 
 use crate::browse::sale::{Sale, Shown};
-use crate::browse::{dates, season};
+use crate::browse::{dates, season_offers};
 use crate::layout::links::with_links;
 use crate::layout::organiser;
 use crate::layout::template::{self, Notice, Page};
@@ -62,7 +62,7 @@ pub(crate) async fn show(
         alternative::notice(visitor, &sale.selection, (&sale.seats(), &sale.layout), &sale.prices);
     let dates = dates::choice(app, visitor, event).await;
     let next = dates::next_instead_of(app, &sale).await;
-    let seasons = Box::pin(season::links(seasons::of_event(app, id))).await;
+    let seasons = Box::pin(season_offers::links(seasons::of_event(app, id))).await;
     let content = html! {
         (sale.own.notice())
         @if let Some(gone) = gone { (gone) } @else { (template::optional_notice(notice)) }

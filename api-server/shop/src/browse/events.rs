@@ -3,7 +3,6 @@
 use api_app::app::App;
 use api_app::events::{prices, search};
 use api_app::pictures::Poster;
-use api_app::seasons;
 use api_base::i18n::{many, t};
 use api_base::money::{self, Decimal};
 use api_base::position::with_age;
@@ -20,7 +19,8 @@ use futures_util::future::join_all;
 use maud::{Markup, html};
 use rowlock_client::types::{Event, OrganisationId};
 
-use super::season;
+use crate::browse::no_tickets::{Shortage, Stage};
+use crate::browse::{art, season_offers};
 use crate::layout::organiser;
 use crate::layout::template::Page;
 use crate::session::redirects::redirect;
@@ -31,8 +31,6 @@ const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 const FILTERS: [&str; 5] = ["city", "category", "date_from", "date_to", "price_max"];
 /// Number of cards on a page. It fills the last row, with up to four in a row.
 const CARDS: usize = 24;
-/// Number of colours of cards without a poster.
-const HUES: usize = 8;
 
 /// Lists an organisation's events. A former short name redirects to the present one.
 pub(crate) async fn of_organisation(
@@ -57,16 +55,15 @@ pub(crate) async fn list(app: App, visitor: Visitor, query: Query) -> Result<Res
         search_query.limit = CARDS;
     }
     let found = search::run(&app, search_query.clone()).await?;
-    let cards = join_all(found.hits.iter().map(|hit| result_card(&app, hit))).await;
+    let mut cards = join_all(found.hits.iter().map(|hit| result_card(&app, hit))).await;
     let (choices, home) = (filter_choices(&app, &visitor).await?, visitor.home());
     let is_searched = ["q", "when"].iter().chain(&FILTERS).any(|name| query.get(name).is_some());
-    let seasons = match visitor.storefront {
-        Some(id) => Box::pin(season::links(seasons::of_organisation(&app, id))).await,
-        None => Markup::default(),
-    };
+    if !is_searched && search_query.page == 1 {
+        let events = Vec::from_iter(found.hits.iter().map(|hit| hit.id));
+        Box::pin(season_offers::add_cards(&app, visitor.storefront, &events, &mut cards)).await;
+    }
     let content = html! {
         @if visitor.storefront.is_some() { (organiser::banner(&visitor)) } @else { h1 { (t!("Events")) } }
-        (seasons)
         (search_form(&home, &query, choices))
         p.unseen #found role="status" {}
         div.stack.wide #results data-found=(many!(found.total, "{0} event", "{0} events")) {
@@ -214,7 +211,8 @@ fn period_links(home: &str, query: &Query) -> Markup {
 }
 
 /// Returns the text and CSS class of the status badge. The text is empty if the event is on sale with many tickets left.
-fn sale_badge(
+async fn sale_badge(
+    app: &App,
     availability: Availability,
     event: Option<&Event>,
     now: Now,
@@ -228,8 +226,11 @@ fn sale_badge(
         }
         (Some(EventStatus::Paused), _) => (t!("Sale paused"), ""),
         (Some(EventStatus::Cancelled), _) => (t!("Cancelled"), "danger"),
-        (Some(EventStatus::Ended), Some(event)) if is_in_progress(event, now) => (t!("Now on"), ""),
-        (Some(EventStatus::Ended), _) => (t!("Over"), ""),
+        (Some(EventStatus::Ended), Some(event)) => (Stage::of(event, now.ms()).badge(), ""),
+        (Some(EventStatus::SoldOut), Some(event)) => {
+            let shortage = Shortage::read(app, event, now.ms()).await;
+            return (shortage.label(&event.spec.time_zone), "");
+        }
         _ => match availability {
             Availability::High => ("", ""),
             Availability::Medium => (t!("Selling fast"), "warn"),
@@ -238,19 +239,6 @@ fn sale_badge(
         },
     };
     (label.to_owned(), class)
-}
-
-/// Returns true between the event's start and end.
-fn is_in_progress(event: &Event, now: Now) -> bool {
-    let (begins_ms, now_ms) = (event.spec.date_ms, now.ms());
-    (begins_ms..begins_ms.saturating_add(event.life.lasts_ms)).contains(&now_ms)
-}
-
-/// Renders a date as a calendar icon. Screen readers skip it, since the date is also beside it as
-/// text.
-pub(crate) fn date_icon(ms: u64, zone: &str) -> Markup {
-    let [weekday, day, month] = time::calendar_parts(ms, zone);
-    html! { span.leaf aria-hidden="true" { span { (weekday) } b { (day) } span { (month) } } }
 }
 
 async fn result_card(app: &App, hit: &Hit) -> Markup {
@@ -274,20 +262,13 @@ async fn result_card(app: &App, hit: &Hit) -> Markup {
     let (min, max) =
         range.unwrap_or_else(|| (minor(&card.price_range.min), minor(&card.price_range.max)));
     let [min, max] = [min, max].map(|price| money::display_short(price, &card.currency));
-    let (label, class) = sale_badge(availability, event.as_deref(), app.index.now());
-    let hue = card.name.bytes().map(usize::from).sum::<usize>() % HUES;
+    let (label, class) =
+        Box::pin(sale_badge(app, availability, event.as_deref(), app.index.now())).await;
+    let poster = card.image_url.as_deref().and_then(Poster::of);
+    let first_ms = run.map_or(begins_ms, |run| run.first_ms);
     html! {
         a.show href={ "/events/" (id) } {
-            @if let Some(poster) = card.image_url.as_deref().and_then(Poster::of) {
-                // Cutting an upright poster to the card's shape would remove its title.
-                @if poster.size().is_some_and(|(width, height)| 4 * width < 5 * height) {
-                    span.art.upright { @for _ in 0..2 { img src=(poster.card()) alt="" loading="lazy"; } }
-                } @else {
-                    img.art src=(poster.card()) alt="" loading="lazy" width="720" height="480";
-                }
-            } @else {
-                span.art data-hue=(hue) { (date_icon(run.map_or(begins_ms, |run| run.first_ms), zone)) }
-            }
+            (art::render(poster, &card.name, (first_ms, zone.as_str())))
             h2 { (card.name) }
             span.when {
                 @if let Some(run) = run {

@@ -14,6 +14,7 @@ use maud::{Markup, html};
 use rowlock_client::terms::TicketType;
 use rowlock_client::types::Event;
 
+use crate::browse::no_tickets::none_left;
 use crate::selection::Selection;
 
 /// `event` and `available` have the visitor's own places as available, and `public` has them as others see them.
@@ -49,7 +50,7 @@ pub(crate) fn render(
                     (swatch(layout, category))
                     span.name { (layout.map.categories.get(category).map_or("", |it| &it.name)) } " "
                     strong.number { (price(prices.full(category))) }
-                    @if !is_left { span.left.soft { (t!("Sold out")) } }
+                    @if !is_left { span.left.soft { (none_left(public)) } }
                     (other_prices(category))
                 }
             }
@@ -67,7 +68,7 @@ pub(crate) fn render(
                                 data-most=(SEATS_MAX) data-own=(left.saturating_sub(public_counts.available()));
                         }
                     }
-                    span.left.soft { @if left == 0 { (t!("Sold out")) } @else { (t!("{0} available", number(left))) } }
+                    span.left.soft { @if left == 0 { (none_left(public)) } @else { (t!("{0} available", number(left))) } }
                     (other_prices(category))
                 }
             }

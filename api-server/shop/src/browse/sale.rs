@@ -25,6 +25,7 @@ use futures_util::future::join;
 use maud::{Markup, PreEscaped, html};
 use rowlock_client::types::{Event, Seats};
 
+use crate::browse::no_tickets::{Shortage, Stage};
 use crate::browse::{hall, offers, seat_picker};
 use crate::layout::template;
 use crate::selection::Selection;
@@ -57,6 +58,8 @@ pub(crate) struct Sale {
     pub(crate) own: Reservation,
     pub(crate) selection: Selection,
     status: EventStatus,
+    /// The reason for the status `SoldOut`.
+    shortage: Shortage,
     room: Option<WaitingRoom>,
     lack: Option<Lack>,
     /// False if no ticket is free, and the server takes no payments.
@@ -108,7 +111,8 @@ impl Sale {
         let status = EventStatus::of(event, place_counts::places_left(event, now_ms), now_ms);
         let is_payable = checkout::takes_payments(app)
             || prices.range(&layout).is_some_and(|(lowest, _)| lowest == 0);
-        Ok(Self { is_payable, found, layout, prices, own, selection, status, room, lack })
+        let shortage = shortage_of(app, event, status, now_ms).await;
+        Ok(Self { is_payable, found, layout, prices, own, selection, status, shortage, room, lack })
     }
 
     /// Returns the sale of a season that is open, as that of its next date.
@@ -126,6 +130,7 @@ impl Sale {
             prices: PriceList::plain(event),
             selection: own.preselect(selection),
             status: EventStatus::OnSale,
+            shortage: Shortage::SoldOut,
             room: None,
             lack: None,
             is_payable: checkout::takes_payments(app),
@@ -140,10 +145,12 @@ impl Sale {
         let found = seats::find(reads, None).await?;
         let event = &found.seats.value.event;
         let now_ms = time::now(found.seats.at).ms();
+        let status = EventStatus::of(event, place_counts::places_left(event, now_ms), now_ms);
         Ok(Self {
             layout: reads.app.layout_of(event).await?,
             prices: PriceList::read(reads, event).await?,
-            status: EventStatus::of(event, place_counts::places_left(event, now_ms), now_ms),
+            status,
+            shortage: shortage_of(reads.app, event, status, now_ms).await,
             own: Reservation::NONE,
             selection: Selection::default(),
             room: None,
@@ -155,6 +162,11 @@ impl Sale {
 
     pub(crate) const fn status(&self) -> EventStatus {
         self.status
+    }
+
+    /// Returns the words for the case that no place is on public sale.
+    pub(crate) fn shortage_label(&self) -> String {
+        self.shortage.label(&self.event().spec.time_zone)
     }
 
     pub(crate) fn event(&self) -> &Event {
@@ -205,10 +217,15 @@ impl Sale {
                     p.notice { strong { (t!("The sale opens on {0}.", time::display(event.spec.sale_start_ms, &event.spec.time_zone))) } }
                 }
                 EventStatus::SoldOut => {
-                    @if self.own.is_empty() {
+                    @if let Shortage::ForSubscribersUntil(until_ms) = self.shortage {
+                        p.notice {
+                            span { strong { (self.shortage_label()) } " · "
+                                (t!("Subscribers have the first choice until {0}.", time::display(until_ms, &event.spec.time_zone))) }
+                        }
+                    } @else if self.own.is_empty() {
                         div.notice.warn {
                             div.line.apart {
-                                span { strong { (t!("Sold out")) } " · " (t!("We can offer you tickets that come back.")) }
+                                span { strong { (self.shortage_label()) } " · " (t!("We can offer you tickets that come back.")) }
                                 a.button.main href={ "/events/" (event.id) "/waitlist" } { (t!("Join the waitlist")) }
                             }
                         }
@@ -222,7 +239,9 @@ impl Sale {
                 }
                 EventStatus::Cancelled => { p.notice.danger { strong { (t!("Cancelled")) } } }
                 EventStatus::Draft => { p.notice.warn { (t!("Draft: only organisers see this.")) } }
-                EventStatus::Ended => { p.notice { (t!("This event is over.")) } }
+                EventStatus::Ended => {
+                    p.notice { (Stage::of(event, time::now(self.found.seats.at).ms()).sentence(event)) }
+                }
             }
             @if !self.is_payable && self.is_ahead() {
                 p.notice { (t!("This shop takes no online payments. Ask the organiser for tickets.")) }
@@ -375,6 +394,13 @@ impl Sale {
                 data-when=(when) {}
         }
     }
+}
+
+async fn shortage_of(app: &App, event: &Event, status: EventStatus, now_ms: u64) -> Shortage {
+    if status != EventStatus::SoldOut {
+        return Shortage::SoldOut;
+    }
+    Box::pin(Shortage::read(app, event, now_ms)).await
 }
 
 fn dotted(numbers: &[impl ToString]) -> String {

@@ -1,45 +1,32 @@
 //! A season's page, with one map for all its dates, and the form that holds a season ticket.
 
-use std::time::Duration;
-
 use api_app::access::sold_by;
 use api_app::app::{App, Call};
 use api_app::orders::holds::release;
 use api_app::orders::season_sales::{self, Sold};
+use api_app::pictures::Poster;
 use api_app::seasons::{Season, SeasonStatus};
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::query::Query;
-use api_base::{money, time};
+use api_base::time;
 use api_http::Path;
 use axum::response::Response;
 use maud::{Markup, html};
-use rowlock_client::Error;
 use rowlock_client::types::EventState;
 use rowlock_proto::ErrorCode;
 
 use crate::browse::event::picker_script;
 use crate::browse::hold::to_checkout;
 use crate::browse::sale::{Sale, Shown};
+use crate::browse::season_prices::SeasonPrices;
+use crate::browse::{art, season_offers};
 use crate::layout::template::{self, Notice, Page};
 use crate::layout::{feedback, organiser};
 use crate::selection::Selection;
 use crate::selection::reservation::Reservation;
 use crate::session::redirects::{redirect, redirect_to_sign_in};
 use crate::session::visitor::{SubmittedForm, Visitor};
-
-/// A page does without its seasons rather than wait for another shard.
-const LINKS_TIME_MAX: Duration = Duration::from_millis(250);
-
-/// Links to those of the seasons that are on sale.
-pub(super) async fn links(seasons: impl Future<Output = Result<Vec<Season>, Error>>) -> Markup {
-    let found = tokio::time::timeout(LINKS_TIME_MAX, seasons).await;
-    html! {
-        @for season in found.iter().flatten().flatten().filter(|it| it.status() == SeasonStatus::OnSale) {
-            p.small { (t!("The same seat on {0} dates:", season.remaining().count())) " " a href={ "/seasons/" (season.id) } { (season.name) } }
-        }
-    }
-}
 
 pub(crate) async fn show(
     app: App,
@@ -56,25 +43,16 @@ pub(crate) async fn show(
     if status == SeasonStatus::OnSale {
         sale = Some(Box::pin(Sale::of_season(&app, &visitor, &season, &selection)).await?);
     }
+    let mut prices = None;
+    if status != SeasonStatus::Ended {
+        prices = Box::pin(SeasonPrices::read(&app, &season)).await.ok();
+    }
+    let may_hold = sale.as_ref().is_some_and(Sale::may_hold);
     let (left, all) = (season.remaining().count(), season.dates.len());
     let content = html! {
         @if let Some(sale) = &sale { (sale.own.notice()) }
         (template::optional_notice(notice.as_ref()))
-        header.hero {
-            div.what {
-                h1 { (season.name) }
-                p.when { (t!("Season ticket")) " · " a href="#dates" { (t!("{0} dates", all)) } }
-                p { (spec.venue_name) span.soft { ", " (spec.city) } }
-                div.soft { (organiser::link(&visitor)) }
-            }
-            @if let Some((lowest, highest)) = sale.as_ref().and_then(|it| it.prices.range(&it.layout)) {
-                @let price = money::display_short(lowest, &spec.currency);
-                p.from {
-                    strong { @if highest > lowest { (t!("from {0}", price)) } @else { (price) } }
-                    span.soft.small { (t!("including all fees")) }
-                }
-            }
-        }
+        (render_head(&visitor, &season, prices.as_ref(), may_hold))
         @match status {
             SeasonStatus::OnSale => { @if left < all { p.notice { (t!("You pay only for the {0} dates that remain.", left)) } } }
             SeasonStatus::Upcoming => { p.notice { strong { (t!("The sale opens on {0}.", time::display(season.opens_ms, &spec.time_zone))) } } }
@@ -82,35 +60,85 @@ pub(crate) async fn show(
             SeasonStatus::Draft => { p.notice.warn { (t!("Draft: only organisers see this.")) } }
             SeasonStatus::Ended => { p.notice { (t!("This season ticket is no longer on sale.")) } }
         }
-        @if let Some(sale) = &sale {
-            (sale.obstacles(&visitor))
-            @if sale.may_hold() { (sale.picker(&visitor, Shown::InShop)) (picker_script()) }
-        }
+        @if let Some(sale) = &sale { (sale.obstacles(&visitor)) }
         (render_dates(&season))
+        div.season-terms {
+            @if let Some(prices) = &prices { (prices.table()) }
+            section.card.stack.tight {
+                h2 { (t!("How it works")) }
+                p { (t!("The map shows the seats that are free on all dates. You pay once, and get one card for each seat. If a date is cancelled, its share is refunded.")) }
+            }
+        }
+        @if let Some(sale) = sale.as_ref().filter(|_| may_hold) {
+            h2 #season-seats { (t!("Your seats for all dates")) }
+            (sale.picker(&visitor, Shown::InShop))
+            (picker_script())
+        }
     };
-    Ok(Page::new(&season.name).style("shop/event.css").render(
-        &visitor,
-        Notice::status_of(notice.as_ref()),
-        &content,
-    ))
+    let page = Page::new(&season.name)
+        .style("shop/home.css")
+        .style("shop/event.css")
+        .style("shop/season.css");
+    Ok(page.render(&visitor, Notice::status_of(notice.as_ref()), &content))
 }
 
-fn render_dates(season: &Season) -> Markup {
+/// Renders the name, the period, the price with the saving, and the way to the map.
+fn render_head(
+    visitor: &Visitor,
+    season: &Season,
+    prices: Option<&SeasonPrices>,
+    may_hold: bool,
+) -> Markup {
+    let spec = &season.next().spec;
     html! {
-        section.about #dates {
-            div.stack {
-                h2 { (t!("Dates of this season")) }
-                ul.plain.stack.tight {
-                    @for date in &season.dates {
-                        li.soft[!season.includes(date)] {
-                            (time::display_at_venue(date.spec.date_ms, &date.spec.time_zone)) " · "
-                            a href={ "/events/" (date.id) } { (date.spec.name) }
-                            @if date.state == EventState::Cancelled { " " span.badge { (t!("Cancelled")) } }
+        header.season-head {
+            @if let Some(poster) = Poster::of(&spec.image_url) { img src=(poster.card()) alt=""; }
+            div.words {
+                p.kind { (t!("Season ticket")) }
+                h1 { (season.name) }
+                p.strong { (season_offers::period(season)) }
+                p { (spec.venue_name) ", " (spec.city) }
+                div { (organiser::link(visitor)) }
+            }
+            div.buy {
+                @if let Some(price) = prices.and_then(SeasonPrices::lowest) {
+                    p.line {
+                        strong { (price) } " "
+                        span.small { (t!("including all fees")) } " "
+                        @if let Some(saving) = prices.and_then(SeasonPrices::saving) { span.badge.good { (saving) } }
+                    }
+                }
+                @if may_hold { a.button href="#season-seats" { (t!("Choose seats")) } }
+            }
+        }
+    }
+}
+
+/// Renders the dates with their posters. Those that a new season ticket leaves out come last.
+fn render_dates(season: &Season) -> Markup {
+    let mut dates = Vec::from_iter(&season.dates);
+    dates.sort_by_key(|date| (!season.includes(date), date.spec.date_ms));
+    html! {
+        section.stack.tight #dates {
+            h2 { (t!("Dates of this season")) }
+            ul.plain.plays {
+                @for date in dates {
+                    @let spec = &date.spec;
+                    li {
+                        a.show href={ "/events/" (date.id) } {
+                            (art::render(Poster::of(&spec.image_url), &spec.name, (spec.date_ms, spec.time_zone.as_str())))
+                            h3 { (spec.name) }
+                            span.when { (time::display_at_venue(spec.date_ms, &spec.time_zone)) }
+                            @if date.state == EventState::Cancelled {
+                                span { span.badge.danger { (t!("Cancelled")) } }
+                            } @else if !season.includes(date) {
+                                span { span.badge { (t!("Not included")) } }
+                            }
                         }
+                        @if !spec.description.is_empty() { p.small.soft { (spec.description) } }
                     }
                 }
             }
-            p.card { (t!("The map shows the seats that are free on all dates. You pay once, and get one card for each seat. If a date is cancelled, its share is refunded.")) }
         }
     }
 }

@@ -6,7 +6,6 @@
 use api_app::access::max_age::MaxAge;
 use api_app::app::App;
 use api_app::broadcasters::message::prices_hash;
-use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_domain::status::EventStatus;
 use axum::response::{IntoResponse as _, Response};
@@ -33,7 +32,7 @@ pub(super) async fn show(app: &App, visitor: &Visitor, id: EventId) -> Result<Re
             data-mode="select" data-currency=(spec.currency) data-status=(status.as_str())
             data-seat-map-hash=(spec.map) data-prices-hash=(prices_hash(&spec.prices)) {
             @if can_select {
-                p.notice.warn.sold-out hidden[!is_sold_out] { strong { (t!("Sold out")) } }
+                p.notice.warn.sold-out hidden[!is_sold_out] { strong { (sale.shortage_label()) } }
             } @else {
                 (sale.obstacles(visitor))
             }

@@ -97,8 +97,8 @@ fn entry_content(
         }
         WaitStanding::Left => with_join_form(t!("You left the waitlist")),
         WaitStanding::EventOver => {
-            let body = html! { p { (t!("Tickets for this event are no longer sold.")) } };
-            PageContent { title: t!("The sale is over"), body, after_s: None }
+            let body = html! { p { (t!("The waitlist is closed, because tickets are no longer sold online.")) } };
+            PageContent { title: t!("Online sales ended"), body, after_s: None }
         }
     }
 }

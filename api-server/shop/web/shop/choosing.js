@@ -107,7 +107,7 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
     areaWords: (area) => [hall.areas[area][0], labels[hall.areas[area][1]]],
     sectionLook(section, { line, soft }) {
       const { left, cheapest, highest } = summary(section);
-      if (left === 0) return { fill: line, ink: soft, price: filter === null ? t("Sold out") : "", isOpen: false };
+      if (left === 0) return { fill: line, ink: soft, price: filter === null ? t("Unavailable") : "", isOpen: false };
       return { fill: colourOf(cheapest), ink: inkOn(colourOf(cheapest)), price: labels[cheapest] + (highest > prices[cheapest] ? "+" : ""), isOpen: true };
     },
   });

@@ -106,7 +106,7 @@ export function standing(picker, { hall, isFull, excess, changed }) {
         if (!input) continue;
         const left = available + Number(input.dataset.own);
         input.max = Math.min(left, Number(input.dataset.most));
-        input.closest(".offer").querySelector(".left").textContent = left > 0 ? t("{0} available", number(left)) : t("Sold out");
+        input.closest(".offer").querySelector(".left").textContent = left > 0 ? t("{0} available", number(left)) : t("Unavailable");
         if (Number(input.value) <= left) continue;
         gone.push({ area: Number(input.dataset.area), quantity: Number(input.value) - left });
         input.value = left;
