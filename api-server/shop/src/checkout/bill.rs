@@ -11,15 +11,16 @@ use rowlock_client::terms::Fee;
 use rowlock_client::types::Booking;
 
 use crate::checkout::ticket_types;
-use crate::layout::order_summary::{place_label, place_markup};
+use crate::layout::order_summary::{Covers, place_label, place_markup};
 use crate::selection::sorted_places;
 
-/// Renders a line for each ticket, with the choice of its type, and the total.
+/// Renders a line for each ticket, with the choice of its type, and the total of a whole order.
 pub(crate) fn render(
     booking: &Booking,
     layout: &Layout,
     prices: &PriceList,
     fees: &[Fee],
+    covers: Covers,
 ) -> Markup {
     let amount = |minor: i128| money::display(minor, &booking.currency);
     let places = sorted_places(booking);
@@ -53,7 +54,9 @@ pub(crate) fn render(
                 @for line in &bill.lines { tr { td { (line.name) } td.number { (amount(line.minor)) } } }
             }
             tfoot {
-                tr { td colspan="2" { div.total { (t!("Total")) span.number { (amount(booking.total.into())) } } } }
+                @if covers == Covers::WholeOrder {
+                    tr { td colspan="2" { div.total { (t!("Total")) span.number { (amount(booking.total.into())) } } } }
+                }
                 @for line in &bill.included {
                     tr.small.soft { td { (line.name) } td.number { (amount(line.minor)) } }
                 }

@@ -4,6 +4,7 @@
 
 use api_app::access::find;
 use api_app::app::App;
+use api_app::brand::seller::Seller;
 use api_app::events::refund_rule;
 use api_app::identity::caller::Caller;
 use api_app::money::bill::Bill;
@@ -11,13 +12,14 @@ use api_app::orders::checkout;
 use api_app::seasons::holds::SeasonTicket;
 use api_base::i18n::t;
 use api_base::problem::Problem;
-use api_base::time;
+use api_base::ticket_days::TicketDays;
 use maud::{Markup, html};
 use rowlock_client::combined::{BOOKINGS_MAX, CombinedOrder};
 use rowlock_client::types::{Booking, BookingState, Event, EventId};
 
 use crate::checkout::shown;
-use crate::layout::{order_summary, template};
+use crate::layout::order_summary::{self, Covers};
+use crate::layout::template;
 use crate::selection::reservation::Reservation;
 use crate::session::visitor::{SubmittedForm, Visitor};
 
@@ -138,43 +140,38 @@ impl Cart {
         }
     }
 
-    /// Renders the bill of each date, for the checkout of `lead`.
+    /// Renders each date with its bill, for the checkout of `lead`. Each comes with its start, to sort by.
     pub(crate) async fn render(
         &self,
         app: &App,
         visitor: &Visitor,
-        lead: &Booking,
-    ) -> Result<Markup, Problem> {
-        let mut bills = Vec::new();
+        (lead, lead_event): (&Booking, &Event),
+        seller: Option<&Seller>,
+    ) -> Result<Vec<(u64, Markup)>, Problem> {
+        let mut dates = Vec::new();
         for OtherDate { hold, event, .. } in &self.0 {
             let layout = app.layout_of(event).await?;
-            bills.push(order_summary::render_bill(
-                hold,
-                &layout,
-                &Bill::read(app, event, hold, &layout).await,
-            ));
-        }
-        Ok(html! {
-            @for (OtherDate { hold, event, .. }, bill) in self.0.iter().zip(bills) {
-                div.stack.further-date {
-                    div.stack.tight {
-                        h2 { (event.spec.name) }
-                        p.strong { (time::display_at_venue(event.spec.date_ms, &event.spec.time_zone)) }
-                        p.soft { (event.spec.venue_name) ", " (event.spec.city) }
-                    }
-                    (bill)
-                    p.small.soft { (refund_rule::text(hold, event)) }
-                    @if hold.state == BookingState::Held {
-                        form.line method="post" action={ "/bookings/" (hold.id) "/release" } {
-                            (template::form_token_field(visitor))
-                            (shown::places(hold))
-                            input type="hidden" name="next" value={ "/bookings/" (lead.id) };
-                            a href={ "/bookings/" (hold.id) } { (t!("Change these tickets")) }
-                            button.text type="submit" { (t!("Remove this date")) }
-                        }
+            let bill = Bill::read(app, event, hold, &layout).await;
+
+            // The lead's rule stands beside the payment.
+            let rule = refund_rule::text(hold, event);
+            let has_own_rule = rule != refund_rule::text(lead, lead_event);
+            let content = html! {
+                (order_summary::render_heading_with_poster(event, &TicketDays::default(), seller))
+                (order_summary::render_bill(hold, &layout, &bill, Covers::OneDate))
+                @if has_own_rule { p.small.soft { (rule) } }
+                @if hold.state == BookingState::Held {
+                    form.line.apart.date-actions method="post" action={ "/bookings/" (hold.id) "/release" } {
+                        (template::form_token_field(visitor))
+                        (shown::places(hold))
+                        input type="hidden" name="next" value={ "/bookings/" (lead.id) };
+                        a href={ "/bookings/" (hold.id) } { (t!("Change these tickets")) }
+                        button.text type="submit" { (t!("Remove this date")) }
                     }
                 }
-            }
-        })
+            };
+            dates.push((event.spec.date_ms, content));
+        }
+        Ok(dates)
     }
 }

@@ -9,7 +9,6 @@ use api_app::identity::caller::Caller;
 use api_app::money::payment::order_outline::check_refund_limits;
 use api_app::money::payment::pay::declined_problem;
 use api_app::orders::checkout::{Checkout, PaymentMethods};
-use api_app::pictures::Poster;
 use api_app::seasons::holds::SeasonTicket;
 use api_base::i18n::{t, translate};
 use api_base::problem::Problem;
@@ -24,7 +23,7 @@ use rowlock_client::types::{Booking, BookingState, Event};
 use crate::checkout::cart::Cart;
 use crate::checkout::{bill, buyer, card_form, other_dates, season, shown};
 use crate::layout::feedback::{self, Feedback, Part};
-use crate::layout::order_summary;
+use crate::layout::order_summary::{self, Covers};
 use crate::layout::template::{self, Notice, Page};
 use crate::session::visitor::Visitor;
 use crate::site::notices;
@@ -64,13 +63,7 @@ pub(crate) async fn render(
     let total = cart.total_with(booking);
     let order = match &ticket {
         Some(ticket) => season::order(ticket, &checkout.layout, feedback),
-        None => render_order(
-            visitor,
-            booking,
-            &checkout,
-            feedback,
-            &Box::pin(further_dates(app, visitor, booking, cart)).await?,
-        ),
+        None => Box::pin(render_order(app, visitor, (booking, cart), &checkout, feedback)).await?,
     };
     let first_due = cart
         .holds()
@@ -102,9 +95,6 @@ pub(crate) async fn render(
             }
             (feedback.render(Part::Page))
             (other_dates)
-            @if ticket.is_none() && !cart.0.is_empty() && booking.state == BookingState::Held {
-                p.notice.other-date { (t!("You have reserved {0} dates, and pay for them together. Remove any that you don't want.", cart.0.len() + 1)) }
-            }
             div.steps {
                 (order)
                 form.card.pay #pay method="post" action={ (path) "/pay" } {
@@ -131,8 +121,8 @@ pub(crate) async fn render(
                     @if let Some(ticket) = &ticket {
                         (season::cancel(ticket))
                     } @else if let Some(other) = cart.holds().next() {
+                        // Its button is in the order, where each other date has one too.
                         input type="hidden" name="next" value={ "/bookings/" (other.id) };
-                        button.text type="submit" { (t!("Remove {0}", time::display_at_venue(event.spec.date_ms, &event.spec.time_zone))) }
                     } @else {
                         button.text type="submit" { (t!("Cancel order")) }
                     }
@@ -149,54 +139,51 @@ pub(crate) async fn render(
     })
 }
 
-async fn further_dates(
+/// Renders each date with its bill, the earliest first, and one total.
+async fn render_order(
     app: &App,
     visitor: &Visitor,
-    booking: &Booking,
-    cart: &Cart,
-) -> Result<Markup, Problem> {
-    let bills = cart.render(app, visitor, booking).await?;
-    let has_more_dates =
-        app.index.dates_of_run(booking.event).len() > 1 && booking.state == BookingState::Held;
-    Ok(html! {
-        (bills)
-        @if !cart.0.is_empty() {
-            div.total.further-date {
-                (t!("Total for {0} dates", cart.0.len() + 1)) span.number { (money::display(cart.total_with(booking), &booking.currency)) }
-            }
-        }
-        @if has_more_dates { p { a href={ "/events/" (booking.event) } { (t!("Add another date")) } } }
-    })
-}
-
-/// Renders the event, the bill and the promotion code.
-fn render_order(
-    visitor: &Visitor,
-    booking: &Booking,
+    (booking, cart): (&Booking, &Cart),
     checkout: &Checkout,
     feedback: Feedback<'_>,
-    further_dates: &Markup,
-) -> Markup {
+) -> Result<Markup, Problem> {
     let Checkout { event, seller, layout, prices, fees, days, .. } = checkout;
-    let path = format!("/bookings/{}", booking.id);
-    html! {
-        section.card.order.stack #order data-changes data-types={ (path) "/ticket-types" } aria-label=(t!("Your order")) {
-            div.what {
-                (order_summary::render_heading(event, days, seller.as_ref()))
-                @if let Some(poster) = Poster::of(&event.spec.image_url) { img src=(poster.card()) alt=""; }
-            }
-            (feedback.render(Part::Tickets))
-            (feedback.render(Part::ChangedOrder))
-            (bill::render(booking, layout, prices, fees))
-            @if booking.state == BookingState::Held {
-                div.extras {
-                    (promotion_form(visitor, booking, feedback))
-                    p { a href={ "/events/" (event.id) } { (t!("Change seats")) } }
+    let mut dates = cart.render(app, visitor, (booking, event), seller.as_ref()).await?;
+    let (is_held, has_others) = (booking.state == BookingState::Held, !dates.is_empty());
+    let covers = if has_others { Covers::OneDate } else { Covers::WholeOrder };
+
+    let own = html! {
+        (order_summary::render_heading_with_poster(event, days, seller.as_ref()))
+        (feedback.render(Part::Tickets))
+        (feedback.render(Part::ChangedOrder))
+        (bill::render(booking, layout, prices, fees, covers))
+        @if is_held || has_others {
+            div.extras {
+                @if is_held { (promotion_form(visitor, booking, feedback)) }
+                p.line.apart.date-actions {
+                    @if is_held { a href={ "/events/" (event.id) } { (t!("Change seats")) } }
+                    @if has_others { button.text type="submit" form="cancel" { (t!("Remove this date")) } }
                 }
             }
-            (further_dates)
         }
-    }
+    };
+    dates.push((event.spec.date_ms, own));
+    dates.sort_by_key(|(starts_ms, _)| *starts_ms);
+
+    let has_more_dates = is_held && app.index.dates_of_run(booking.event).len() > 1;
+    Ok(html! {
+        section.card.order.stack.several[has_others] #order data-changes
+            data-types={ "/bookings/" (booking.id) "/ticket-types" } aria-label=(t!("Your order")) {
+            @if has_others { p.small.soft { (t!("You have reserved {0} dates, and pay once.", dates.len())) } }
+            @for (_, date) in &dates { div.stack.order-date { (date) } }
+            @if has_others {
+                div.total {
+                    (t!("Total for {0} dates", dates.len())) span.number { (money::display(cart.total_with(booking), &booking.currency)) }
+                }
+            }
+            @if has_more_dates { p { a href={ "/events/" (booking.event) } { (t!("Add another date")) } } }
+        }
+    })
 }
 
 fn promotion_form(visitor: &Visitor, booking: &Booking, feedback: Feedback<'_>) -> Markup {
@@ -269,7 +256,7 @@ fn payment_fields(
             input type="hidden" name="total" value=(money::decimal(total, &booking.currency));
             @if total == 0 {
                 (feedback.render(Part::Payment))
-                button.main type="submit" { (t!("Get the free tickets")) }
+                div.pay-bar { button.main type="submit" { (t!("Get the free tickets")) } }
             } @else {
                 (methods(total, &booking.currency, ways, feedback))
             }
@@ -296,13 +283,15 @@ fn methods(total: u64, currency: &str, ways: &PaymentMethods, feedback: Feedback
             }
         }
         (feedback.render(Part::Payment))
-        @if let Some(cards) = cards { (card_form::button(total, currency, cards)) }
+        @if let Some(cards) = cards { div.pay-bar { (card_form::button(total, currency, cards)) } }
         @if has_list {
-            button.main type="submit" { (t!("Pay {0}", price)) }
+            div.pay-bar { button.main type="submit" { (t!("Pay {0}", price)) } }
         } @else {
             @for (method, name) in offered {
-                button.main[cards.is_none()] type="submit" name="method" value=(method) {
-                    (t!("Pay {0} with {1}", price, name))
+                div.stack.pay-bar[cards.is_none()] {
+                    button.main[cards.is_none()] type="submit" name="method" value=(method) {
+                        (t!("Pay {0} with {1}", price, name))
+                    }
                 }
             }
         }

@@ -46,7 +46,21 @@ pub(super) fn order(ticket: &SeasonTicket, layout: &Layout, feedback: Feedback<'
                     }
                 }
             }
-            @if !ticket.record.renewal { p { a href={ "/seasons/" (ticket.record.season) } { (t!("Change seats")) } } }
+            (change_seats(ticket))
+        }
+    }
+}
+
+/// Renders the way to other seats. Choosing them on the season's map would not replace a renewal.
+fn change_seats(ticket: &SeasonTicket) -> Markup {
+    html! {
+        @if ticket.record.renewal {
+            div.about-ticket #change-seats {
+                p.strong { (t!("Would you like other seats?")) }
+                p.small { (t!("Ask the box office before you renew.")) }
+            }
+        } @else {
+            p { a href={ "/seasons/" (ticket.record.season) } { (t!("Change seats")) } }
         }
     }
 }

@@ -3,6 +3,7 @@
 use api_app::brand::seller::Seller;
 use api_app::layout::{Layout, SeatLabel};
 use api_app::money::bill::Bill;
+use api_app::pictures::Poster;
 use api_base::i18n::t;
 use api_base::money;
 use api_base::ticket_days::TicketDays;
@@ -24,8 +25,35 @@ pub(crate) fn render_heading(event: &Event, days: &TicketDays, seller: Option<&S
     }
 }
 
-/// Renders a line for each place, fee and discount, and the total.
-pub(crate) fn render_bill(booking: &Booking, layout: &Layout, bill: &Bill) -> Markup {
+/// Renders the heading with the event's poster beside it.
+pub(crate) fn render_heading_with_poster(
+    event: &Event,
+    days: &TicketDays,
+    seller: Option<&Seller>,
+) -> Markup {
+    html! {
+        div.what {
+            (render_heading(event, days, seller))
+            @if let Some(poster) = Poster::of(&event.spec.image_url) { img src=(poster.card()) alt=""; }
+        }
+    }
+}
+
+/// The part of an order that a bill covers.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum Covers {
+    WholeOrder,
+    /// The bill has no total, which buyers would take for that of the order.
+    OneDate,
+}
+
+/// Renders a line for each place, fee and discount, and the total of a whole order.
+pub(crate) fn render_bill(
+    booking: &Booking,
+    layout: &Layout,
+    bill: &Bill,
+    covers: Covers,
+) -> Markup {
     let amount = |minor: i128| money::display(minor, &booking.currency);
     html! {
         table.bill {
@@ -46,7 +74,9 @@ pub(crate) fn render_bill(booking: &Booking, layout: &Layout, bill: &Bill) -> Ma
             tfoot {
                 // One cell spans both columns, or the total's large font would narrow the first
                 // column.
-                tr { td colspan="2" { div.total { (t!("Total")) span.number { (amount(booking.total.into())) } } } }
+                @if covers == Covers::WholeOrder {
+                    tr { td colspan="2" { div.total { (t!("Total")) span.number { (amount(booking.total.into())) } } } }
+                }
                 @for line in &bill.included {
                     tr.small.soft { td { (line.name) } td.number { (amount(line.minor)) } }
                 }

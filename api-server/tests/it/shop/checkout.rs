@@ -310,6 +310,8 @@ async fn reservations_of_two_dates_are_both_remembered_until_one_is_given_up() {
     let (later, page) = guest.checkout("0.1").await;
     http!(guest.browser, GET "/events/{first}" => has ["You have 2 seats reserved", "data-own=\"0.1\""]);
     check!(page => has ["Tue 15 Dec", "Total for 2 dates", "Pay $320.00"]);
+    assert_eq!(page.text.matches("class=\"total\"").count(), 1);
+    assert_eq!(page.text.matches("Remove this date").count(), 2);
     let release = format!("{earlier}/release");
     http!(guest.browser, POST release from page with ("next={later}{}", shown(&page, &release)) => redirects later);
     http!(guest.browser, GET ("/events/{}", guest.event) => has "You have 2 seats reserved");
