@@ -49,7 +49,7 @@ async fn season_of_eight_dates_is_set_up_bought_and_refunds_a_cancelled_date() {
     http!(server, "organiser" POST ("/events/{}/cancel", events[3]) => success);
     server.reconcile_until(Duration::from_secs(3_600), async || refunded().await > 0).await;
     assert_eq!(refunded().await, 5_000);
-    phone.run("document.querySelector('.season nav li:nth-child(4) a').click()").await;
+    phone.run("document.querySelector('.order-dates > ul > li:nth-child(4) > a').click()").await;
     phone.see("This event was cancelled").await;
     phone.see("$50.00").await;
     phone.check("season-cancelled-date").await;

@@ -5,8 +5,9 @@ use std::sync::Arc;
 use api_base::problem::Problem;
 use api_base::ticket_days::{DaysByType, TicketDays};
 use api_base::time;
+use api_domain::card;
 use api_domain::now::Now;
-use api_domain::owner::Owner;
+use api_domain::owner::{Owner, StoredOrder};
 use api_domain::status::BookingStatus;
 use api_domain::ticket::Ticket;
 use rowlock_client::types::{BookingId, Event, TicketId, UserId};
@@ -50,6 +51,8 @@ pub struct Listed {
     pub days: TicketDays,
     pub new_dates: Vec<NewDate>,
     pub now: Now,
+    /// The order, if it is a date of the visitor's season ticket.
+    pub season_date: Option<Box<StoredOrder>>,
 }
 
 impl Overview {
@@ -129,6 +132,8 @@ impl Overview {
                     new_dates(app, (&booking, &booking.ledger, Owner::of(&booking)), true).await?
                 }
             };
+            let is_subscribers =
+                !matches!(relation, Relation::Holder(_)) && card::is_of_subscriber(&booking);
             self.orders.push(Listed {
                 id,
                 relation,
@@ -139,6 +144,7 @@ impl Overview {
                 days,
                 new_dates,
                 now: time::now(at),
+                season_date: is_subscribers.then(|| Box::new(booking.clone())),
             });
         }
         Ok(())

@@ -1,18 +1,20 @@
 //! The page of an order that was paid: its tickets, its bill and its refunds.
+//!
+//! The page of a season ticket's first date stands for the whole purchase, and begins with the cards. Every other page
+//! begins with the tickets of its own date.
 
 use std::time::Duration;
 
-use api_app::access::purchases;
 use api_app::app::App;
 use api_app::events::refund_rule;
 use api_app::identity::caller::Caller;
 use api_app::money::bill::Bill;
 use api_app::money::receipts::{Subject, subjects};
+use api_app::seasons::cards::SeasonCards;
 use api_app::tickets::printed::Printer;
 use api_app::tickets::{friends, transfer_rule};
 use api_base::i18n::t;
 use api_base::problem::Problem;
-use api_base::time;
 use api_domain::order::Order;
 use api_domain::owner::buyer_email;
 use api_domain::ticket::Action;
@@ -21,8 +23,9 @@ use maud::{Markup, html};
 use rowlock_client::types::{BookingState, Event, EventState};
 use tokio::time::timeout;
 
-use crate::layout::order_summary;
+use crate::layout::order_summary::{self, Covers};
 use crate::layout::template::{self, Notice};
+use crate::orders::dates::OrderDates;
 use crate::orders::history::History;
 use crate::orders::season_cards;
 use crate::orders::ticket_cards::{self, Card, Tickets};
@@ -32,6 +35,23 @@ use crate::session::visitor::Visitor;
 const NEWS_MS: u64 = 5 * 60 * 1_000;
 const OTHER_DATES_TIME_MAX: Duration = Duration::from_secs(1);
 
+/// The parts of a page that are about its own booking. Those that don't apply are empty.
+#[derive(Default)]
+struct Parts {
+    /// The purchase or the refund of a moment ago.
+    news: Markup,
+    /// The tickets, or the reason why there are none.
+    tickets: Markup,
+    directions: Markup,
+    /// Earlier refunds and moves.
+    history: Markup,
+    sent_to: Markup,
+    bill: Markup,
+    receipts: Markup,
+    returns: Markup,
+    has_codes: bool,
+}
+
 pub(crate) async fn render(
     app: &App,
     visitor: &Visitor,
@@ -39,55 +59,156 @@ pub(crate) async fn render(
     (order, event): (&Order, Event),
     notice: Option<&Notice>,
 ) -> Result<Response, Problem> {
-    let booking = &order.booking;
-    let (title, content) = if booking.state == BookingState::Confirmed {
-        let printer = Box::pin(Printer::read(app, event, booking.clone())).await?;
-        (t!("Your tickets"), confirmed(app, visitor, caller, order, &printer).await?)
-    } else {
-        refunded(app, caller, order, &event, &Box::pin(History::read(app, caller, order)).await?)
-    };
     // The tickets must show even if another date's shard does not answer.
-    let dates =
-        timeout(OTHER_DATES_TIME_MAX, Box::pin(other_dates(app, (visitor, caller), order))).await;
-    let dates = dates.ok().flatten().unwrap_or_default();
-    let content = html! { (template::optional_notice(notice)) (dates) (content) };
+    let dates = Box::pin(OrderDates::read(app, (visitor, caller), order));
+    let dates = timeout(OTHER_DATES_TIME_MAX, dates).await.ok().flatten();
+    let covers = if dates.is_some() { Covers::OneDate } else { Covers::WholeOrder };
+
+    let name = event.spec.name.clone();
+    let has_statement =
+        order.ledger.combined.is_some() && !subjects(app, order, &order.ledger, &event).is_empty();
+    let is_confirmed = order.state == BookingState::Confirmed;
+    let (mut title, parts) = if is_confirmed {
+        let printer = Box::pin(Printer::read(app, event, order.booking.clone())).await?;
+        let parts = Box::pin(confirmed(app, visitor, caller, order, &printer, covers)).await?;
+        (t!("Your tickets"), parts)
+    } else {
+        let history = Box::pin(History::read(app, caller, order)).await?;
+        refunded(app, order, &event, &history)
+    };
+
+    let page = OrderPage { visitor, caller, order, parts, has_statement };
+    let subscription = dates.as_ref().and_then(|it| Some((it, it.as_subscription()?)));
+    let content = if let Some((dates, season)) = subscription {
+        title = t!("Your season ticket");
+        page.of_season(dates, season)
+    } else if is_confirmed {
+        page.with_tickets(dates.as_ref())
+    } else {
+        page.without_tickets(&name, dates.as_ref())
+    };
+    let content = html! { (template::optional_notice(notice)) (content) };
     Ok(template::page(visitor, Notice::status_of(notice), title, &content))
 }
 
-/// Lists the dates that were paid together. A guest's link opens only one, so the others need their own.
-async fn other_dates(
-    app: &App,
-    (visitor, caller): (&Visitor, &Caller),
-    order: &Order,
-) -> Option<Markup> {
-    let season = Box::pin(season_cards::render(app, (visitor, caller), order)).await;
-    if season.is_some() || order.ledger.season.is_some() {
-        return season;
-    }
-    order.ledger.combined.as_ref()?;
-    let mut dates = Vec::new();
-    let purchase = purchases::read(app, order.id).await.ok()?;
-    for it in purchase.paid_together().collect::<Vec<_>>() {
-        dates.push((it.id, app.cached_event(it.event).await.ok()?));
-    }
-    dates.sort_by_key(|(_, event)| event.spec.date_ms);
-    Some(html! {
-        nav.card.stack.tight.order-dates aria-label=(t!("Dates of this order")) {
-            p.strong { (t!("Dates of this order")) }
-            ul.plain.stack.tight {
-                @for (id, event) in dates {
-                    @let words = format!("{} · {}", time::display_at_venue(event.spec.date_ms, &event.spec.time_zone), event.spec.name);
-                    @if id == order.id {
-                        li aria-current="page" { (words) }
-                    } @else if caller.order.is_none() || visitor.order_token(id).is_some() {
-                        li { a href={ "/bookings/" (id) } { (words) } }
-                    } @else {
-                        li.soft { (t!("{0}: the link is in your email", words)) }
+struct OrderPage<'a> {
+    visitor: &'a Visitor,
+    caller: &'a Caller,
+    order: &'a Order,
+    parts: Parts,
+    has_statement: bool,
+}
+
+impl OrderPage<'_> {
+    fn of_season(&self, dates: &OrderDates, season: &SeasonCards) -> Markup {
+        let Self { visitor, caller, order, parts, .. } = self;
+        let first_date = html! {
+            (parts.history)
+            (parts.tickets)
+            (parts.bill)
+            (parts.receipts)
+            (parts.directions)
+            (parts.returns)
+        };
+        html! {
+            div.paid.subscription {
+                div.stack {
+                    h1 { (season.ticket.name()) }
+                    (parts.news)
+                    (dates.render_next())
+                    (season_cards::render((*visitor, *caller), order, season))
+                }
+                div.stack {
+                    (dates.render_list(Some(&first_date)))
+                    section.card.stack {
+                        h2 { (t!("Order {0}", order.id.reference())) }
+                        (parts.sent_to)
+                        (dates.render_bill(&order.currency))
+                        (self.statement_link())
                     }
+                    (self.further_links(true))
                 }
             }
         }
-    })
+    }
+
+    fn with_tickets(&self, dates: Option<&OrderDates>) -> Markup {
+        let Self { order, parts, .. } = self;
+        html! {
+            (self.folded_cards(dates))
+            div.paid {
+                div.stack {
+                    h1 { (t!("Your tickets")) }
+                    (parts.news)
+                    (parts.tickets)
+                }
+                div.stack {
+                    @if let Some(dates) = dates { (dates.render_list(None)) }
+                    (parts.directions)
+                    section.card.stack {
+                        h2 { (t!("Order {0}", order.id.reference())) }
+                        (parts.history)
+                        (parts.sent_to)
+                        @if let Some(dates) = dates {
+                            (dates.render_bill(&order.currency))
+                            details { summary { (t!("Prices of this date")) } (parts.bill) }
+                        } @else {
+                            (parts.bill)
+                        }
+                        (parts.receipts)
+                        (self.statement_link())
+                    }
+                    (parts.returns)
+                    (self.further_links(parts.has_codes))
+                }
+            }
+        }
+    }
+
+    fn without_tickets(&self, event_name: &str, dates: Option<&OrderDates>) -> Markup {
+        let content = html! {
+            (self.parts.history)
+            (self.parts.tickets)
+            (self.parts.receipts)
+            (self.statement_link())
+            @if self.caller.order.is_some() { (self.further_links(false)) }
+        };
+        html! {
+            (self.folded_cards(dates))
+            (template::card(event_name, &content))
+            @if let Some(dates) = dates { div.paid { (dates.render_list(None)) } }
+        }
+    }
+
+    /// Renders a subscriber's cards on the page of one date, where they must not be taken for its tickets.
+    fn folded_cards(&self, dates: Option<&OrderDates>) -> Markup {
+        let season = dates.and_then(|it| it.season.as_ref());
+        html! {
+            @if let Some(season) = season.filter(|it| !it.shown_to(self.caller).is_empty()) {
+                details.season {
+                    summary { (t!("Your season ticket")) ": " (season.ticket.name()) }
+                    div.stack { (season_cards::render((self.visitor, self.caller), self.order, season)) }
+                }
+            }
+        }
+    }
+
+    fn statement_link(&self) -> Markup {
+        html! {
+            @if self.has_statement {
+                p { a href={ "/bookings/" (self.order.id) "/statement.pdf" } { (t!("Statement for all dates (PDF)")) } }
+            }
+        }
+    }
+
+    fn further_links(&self, has_codes: bool) -> Markup {
+        html! {
+            p.line.small {
+                @if has_codes { a href={ "/bookings/" (self.order.id) "/new-codes" } { (t!("Get new codes")) } }
+                (data_link(self.caller))
+            }
+        }
+    }
 }
 
 async fn confirmed(
@@ -96,7 +217,8 @@ async fn confirmed(
     caller: &Caller,
     order: &Order,
     printer: &Printer,
-) -> Result<Markup, Problem> {
+    covers: Covers,
+) -> Result<Parts, Problem> {
     let booking = &order.booking;
     let Printer { event, layout, .. } = printer;
     let bill = Bill::of_printer(app, printer).await;
@@ -119,51 +241,38 @@ async fn confirmed(
     let changed_ms =
         booking.extras.refunds.iter().map(|it| it.decided_ms).fold(booking.confirmed_ms, u64::max);
     let is_news = !order.context.now().has_reached(changed_ms.saturating_add(NEWS_MS));
-    Ok(html! {
-        div.paid {
-            div.stack {
-                h1 { (t!("Your tickets")) }
-                @if is_news && booking.extras.refunds.is_empty() {
-                    p.notice role="status" { (t!("Thank you. Your order is confirmed.")) }
-                }
-                @if is_news { (history.notice) }
-                (tickets.render(visitor, actions))
+    Ok(Parts {
+        news: html! {
+            @if is_news && booking.extras.refunds.is_empty() {
+                p.notice role="status" { (t!("Thank you. Your order is confirmed.")) }
             }
-            div.stack {
-                (tickets.directions())
+            @if is_news { (history.notice) }
+        },
+        tickets: tickets.render(visitor, actions),
+        directions: tickets.directions(),
+        history: html! { @if !is_news { (history.notice) } },
+        sent_to: html! {
+            @if let Some(email) = buyer_email(booking).filter(|_| has_codes) {
+                p.small.soft { (t!("We have also sent your tickets to {0}.", email)) }
+            }
+        },
+        bill: order_summary::render_bill(booking, layout, &bill, covers),
+        receipts: receipt_links(app, order, event),
+        returns: html! {
+            @if !is_desk {
                 section.card.stack {
-                    h2 { (t!("Order {0}", booking.id.reference())) }
-                    @if !is_news { (history.notice) }
-                    @if let Some(email) = buyer_email(booking).filter(|_| has_codes) {
-                        p.small.soft { (t!("We have also sent your tickets to {0}.", email)) }
-                    }
-                    (order_summary::render_bill(booking, layout, &bill))
-                    (receipt_links(app, order, event))
-                }
-                @if !is_desk {
-                    section.card.stack {
-                        h2 { @if can_return { (t!("Can't come?")) } @else { (t!("Refunds")) } }
-                        p { (refund_rule::text(booking, event)) }
-                        @if can_return { a.button href={ (path) "/return" } { (t!("Return tickets")) } }
-                    }
-                }
-                p.line.small {
-                    @if has_codes { a href={ (path) "/new-codes" } { (t!("Get new codes")) } }
-                    (data_link(caller))
+                    h2 { @if can_return { (t!("Can't come?")) } @else { (t!("Refunds")) } }
+                    p { (refund_rule::text(booking, event)) }
+                    @if can_return { a.button href={ (path) "/return" } { (t!("Return tickets")) } }
                 }
             }
-        }
+        },
+        has_codes,
     })
 }
 
-/// Returns the title and the content for an order that has no tickets any more.
-fn refunded(
-    app: &App,
-    caller: &Caller,
-    booking: &Order,
-    event: &Event,
-    history: &History,
-) -> (&'static str, Markup) {
+/// Returns the title and the parts for an order that has no tickets any more.
+fn refunded(app: &App, booking: &Order, event: &Event, history: &History) -> (&'static str, Parts) {
     let is_cancelled = event.state == EventState::Cancelled;
     let (title, text) = if booking.state == BookingState::RefundDue {
         (t!("Refunded"), t!("Your payment arrived too late, and will be refunded."))
@@ -174,18 +283,16 @@ fn refunded(
     } else {
         (t!("Refunded"), t!("All tickets of this order were returned, and no longer work."))
     };
-    let content = html! {
-        (history.notice)
+    let tickets = html! {
         p { (text) }
         @if !is_cancelled {
             a.button href={ "/events/" (event.id) } { (t!("Back to the event")) }
         } @else if booking.state == BookingState::Refunded {
             a.button href={ "/bookings/" (booking.id) "/visit.ics" } { (t!("Update your calendar")) }
         }
-        (receipt_links(app, booking, event))
-        @if caller.order.is_some() { p.small { (data_link(caller)) } }
     };
-    (title, template::card(&event.spec.name, &content))
+    let receipts = receipt_links(app, booking, event);
+    (title, Parts { history: history.notice.clone(), tickets, receipts, ..Parts::default() })
 }
 
 /// Links to the receipt and the credit notes, if there are any.
@@ -201,9 +308,6 @@ fn receipt_links(app: &App, booking: &Order, event: &Event) -> Markup {
             p.line {
                 @for subject in subjects {
                     a href={ "/bookings/" (booking.id) "/" (subject.pdf_path()) } { (text(subject)) }
-                }
-                @if booking.ledger.combined.is_some() {
-                    a href={ "/bookings/" (booking.id) "/statement.pdf" } { (t!("Statement for all dates (PDF)")) }
                 }
             }
         }

@@ -5,6 +5,7 @@ mod chargebacks;
 mod new_codes;
 mod operations;
 mod other_buyers;
+mod pages;
 mod pending_changes;
 mod remaining_dates;
 mod renewals;

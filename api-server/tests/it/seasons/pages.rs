@@ -1,0 +1,108 @@
+//! The shop's pages of a season, of its dates, and of a subscriber's order.
+
+use serde_json::json;
+
+use crate::harness::{Reply, Server};
+use crate::support::seasons::{DAY_MS, Season, dates, in_days};
+
+/// A guest who has bought the first balcony seat for all dates.
+struct Guest<'a> {
+    server: &'a Server,
+    ticket: Reply,
+}
+
+impl<'a> Guest<'a> {
+    async fn new(season: &Season<'a>) -> Self {
+        let server = season.server;
+        let seats = server.seats(&season.events[0]).await;
+        let ticket = http!(server, anyone POST ("/seasons/{}/bookings", season.id)
+            {"seatIds": [seats[0]], "buyer": {"email": "bea@example.org"}} => 201);
+        server.pay_as(&ticket, ticket.token()).await;
+        Self { server, ticket }
+    }
+
+    async fn open(&self, path: &str) -> Reply {
+        let token = self.ticket.token();
+        let cookie = format!("__Host-rowlock_order={token}; rowlock_order={token}");
+        http!(self.server, anyone GET root "{path}" ["cookie": cookie] => 200)
+    }
+
+    async fn order(&self) -> Reply {
+        self.open(&format!("/bookings/{}", self.ticket.id())).await
+    }
+}
+
+/// Returns the line that an order's page marks as the next date.
+fn next_line(page: &Reply) -> &str {
+    let rest = page.text.split_once("id=\"next-date\"").unwrap().1;
+    rest.split_once("</li>").unwrap().0
+}
+
+#[tokio::test]
+async fn date_whose_seats_are_kept_for_subscribers_is_not_sold_out() {
+    let server = &Server::new();
+    let events = dates(server, &server.venue().await, 2).await;
+    let season = Season::of(server, events, json!({"keepUntil": in_days(server, 20)})).await;
+
+    for end in ["", "/embed"] {
+        http!(server, anyone GET root ("/events/{}{end}", season.events[0])
+            => has "Single tickets from", lacks "Sold out");
+    }
+}
+
+#[tokio::test]
+async fn event_whose_online_sale_has_ended_is_not_over() {
+    let server = &Server::new();
+    let event = dates(server, &server.venue().await, 1).await.remove(0);
+    http!(server, "organiser" POST "/events/{event}/end" {} => 200);
+
+    http!(server, anyone GET root "/events/{event}"
+        => has "Online sales have ended; ask at the box office", lacks "is over");
+}
+
+#[tokio::test]
+async fn season_is_among_the_events_and_its_page_shows_the_saving() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let path = format!("/seasons/{}", season.id);
+    server.until_found("", 3).await;
+
+    let home = http!(server, anyone GET root "/" => 200);
+    assert_eq!(home.text.matches(&path).count(), 1);
+
+    // Three single tickets cost $240 on the balcony, and $750 on the floor.
+    http!(server, anyone GET root "{path}"
+        => has ["from $100", "$240", "$140", "$750", "Save up to $450 a seat", "#season-seats"]);
+}
+
+#[tokio::test]
+async fn subscribers_page_has_one_bill_and_marks_the_next_date() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let guest = Guest::new(&season).await;
+
+    let page = check!(guest.order().await => has ["Season card", "Total for 3 dates", "$100.00"]);
+    assert_eq!(page.text.matches("class=\"total\"").count(), 1);
+    // Only the line of the first date unfolds on this page.
+    assert!(next_line(&page).contains("<details>"));
+
+    let second = guest.ticket.text_at("/dates/1/bookingId");
+    http!(server, "organiser" POST "/bookings/{second}/refund" {"reason": "ill"} => 200);
+    check!(guest.order().await => has ["Refunded", "Total for 2 dates", "$66.67"]);
+
+    server.cluster.advance(31 * DAY_MS);
+    let third = guest.ticket.text_at("/dates/2/bookingId");
+    let page = guest.order().await;
+    let token = next_line(&page).split_once("/orders/").unwrap().1.split_once('"').unwrap().0;
+    assert_eq!(api_app::auth::orders::booking_of_token(token).unwrap().to_string(), third);
+}
+
+#[tokio::test]
+async fn my_tickets_lists_a_season_once_by_its_name() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let page = Guest::new(&season).await.open("/bookings").await;
+
+    assert_eq!(page.text.matches("class=\"my-order\"").count(), 1);
+    check!(page => has ["Sundays", "Season ticket", "3 dates", "Next date"]);
+}
