@@ -8,7 +8,9 @@ use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
 use rowlock_proto::{BookingId, EventId, v1};
-pub use rowlock_types::money::seasons::{RENEWAL_MS_MAX, SeasonDate, SeasonHold};
+pub use rowlock_types::money::seasons::{
+    RENEWAL_MS_MAX, SeasonDate, SeasonHold, SeasonOptions, TypedPrice,
+};
 
 use crate::model::error::Error;
 use crate::model::principal::Principal;
@@ -20,6 +22,15 @@ use crate::transport::wire::{IntoWire, case};
 
 /// Name in the feed of the command that holds a date.
 pub const HOLD_COMMAND: &str = "hold-for-season";
+/// Name in the feed of the command that holds a date with [`SeasonOptions`].
+pub const HOLD_WITH_COMMAND: &str = "hold-for-season-with";
+
+fn hold_message(event: EventId, hold: SeasonHold) -> v1::HoldForSeason {
+    let SeasonHold { user, desk, channel, prices, until_ms, buyer, date, .. } = hold;
+    let (event, user) = (event.into_wire(), user.into_wire());
+    let (buyer, date) = (buyer.map(IntoWire::into_wire), Some(date.into_wire()));
+    v1::HoldForSeason { event, user, desk, channel, prices, until_ms, buyer, date }
+}
 
 impl Client {
     commands! {
@@ -29,10 +40,24 @@ impl Client {
         ///
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn hold_for_season(event: EventId, hold: SeasonHold) -> Order {
-            let SeasonHold { user, desk, channel, prices, until_ms, buyer, date, .. } = hold;
-            let (event, user) = (event.into_wire(), user.into_wire());
-            let (buyer, date) = (buyer.map(IntoWire::into_wire), Some(date.into_wire()));
-            Kind::HoldForSeason(v1::HoldForSeason { event, user, desk, channel, prices, until_ms, buyer, date })
+            Kind::HoldForSeason(hold_message(event, hold))
+        } => case!(Reply::Booking);
+
+        /// Like [`Client::hold_for_season`], with ticket types or other seasons' kept seats. Either call repeats the other.
+        /// Needs cluster version 4.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
+        pub async fn hold_for_season_with(event: EventId, hold: SeasonHold, options: SeasonOptions) -> Order {
+            let (hold, options) = (Some(hold_message(event, hold)), Some(options.into_wire()));
+            Kind::HoldForSeasonWith(v1::HoldForSeasonWith { event: event.into_wire(), hold, options })
+        } => case!(Reply::Booking);
+
+        /// Gives each place of an unpaid date a ticket type and a price. Needs cluster version 4.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
+        pub async fn set_season_types(id: BookingId, types: Vec<TypedPrice>) -> Order {
+            let types = types.into_iter().map(IntoWire::into_wire).collect();
+            Kind::SetSeasonTypes(v1::SetSeasonTypes { booking: id.into_wire(), types })
         } => case!(Reply::Booking);
 
         /// Sets the holds that `lead` must be paid with, and the barcode hashes of its cards if it has none.

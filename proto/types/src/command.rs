@@ -34,7 +34,9 @@ use crate::limits::{
 };
 use crate::money::MoneyCommand;
 use crate::money::purchases::PurchaseCommand;
-use crate::money::seasons::{SeasonHold, check_link};
+use crate::money::seasons::{
+    SeasonHold, SeasonOptions, TypedPrice, check_link, check_typed_prices,
+};
 use crate::refusal::{Refusal, invalid};
 use crate::requests::{RequestId, StepOrigin, check_outcome};
 use crate::risk::RiskCommand;
@@ -172,6 +174,17 @@ pub enum CommandKind {
         event: EventId,
         #[wire(flatten)]
         change: Box<MapChange>,
+    },
+    /// Holds one date of a season ticket with ticket types, or on seats that are kept for another season.
+    HoldForSeasonWith {
+        event: EventId,
+        hold: Box<SeasonHold>,
+        options: Box<SeasonOptions>,
+    },
+    /// Gives each place of an unpaid date of a season ticket a ticket type and a price.
+    SetSeasonTypes {
+        booking: BookingId,
+        types: Vec<TypedPrice>,
     },
     /// Holds one date of a season ticket.
     HoldForSeason {
@@ -422,6 +435,8 @@ commands! {
     26 "unredeem-ticket" 25 => UnredeemTicket { booking, place }, Upkeep, of_booking(booking), [];
     27 "block-places" 38 => BlockPlaces { event, area, count, reason }, Upkeep, of_event(event), [];
     420 "replace-map" 96 => ReplaceMap { event, change } since V3, Grows, of_event(event), [Wanted::SeatMap(change.to)];
+    484 "hold-for-season-with" 110 => HoldForSeasonWith { event, hold, options } since V4, Grows, of_event(event), [];
+    485 "set-season-types" 111 => SetSeasonTypes { booking, types } since V4, Upkeep, of_booking(booking), [];
     440 "hold-for-season" 97 => HoldForSeason { event, hold } since V3, Grows, of_event(event), [];
     441 "link-season" 98 => LinkSeason { booking, parts, cards } since V3, Upkeep, of_booking(booking), [];
     28 "set-buyer" 45 => SetBuyer { booking, buyer }, Upkeep, of_booking(booking), [];
@@ -736,6 +751,10 @@ impl CommandKind {
             }
             Self::HoldCart { cart, .. } => check_cart(cart),
             Self::ImportOrders { orders, .. } => check_batch(orders),
+            Self::HoldForSeasonWith { hold, options, .. } => options.check(hold),
+            Self::SetSeasonTypes { types, .. } => {
+                check_typed_prices(types, types.len().min(crate::SEATS_PER_HOLD_MAX))
+            }
             Self::HoldForSeason { hold, .. } => hold.check(),
             Self::LinkSeason { booking, parts, cards } => check_link(*booking, parts, cards),
             Self::Life(life) => life.check(),

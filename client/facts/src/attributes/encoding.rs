@@ -9,7 +9,7 @@ use rowlock_proto::SeatMapHash;
 use serde_json::{Map, Value, json};
 
 use super::values::{
-    Identity, NameClaim, RefundRefusal, RefusalKind, ShardBacklog, UnresolvedPayment,
+    Concession, Identity, NameClaim, RefundRefusal, RefusalKind, ShardBacklog, UnresolvedPayment,
 };
 
 #[derive(Clone, Debug)]
@@ -83,6 +83,11 @@ pub(super) const MAP_HASH: Encoding<SeatMapHash> = Encoding {
 
 pub(super) const JSON_OBJECT: Encoding<Map<String, Value>> =
     Encoding { encode: |object| json!(object).to_string(), decode: |text| text.parse().ok() };
+
+pub(super) const CONCESSIONS_JSON: Encoding<Vec<Concession>> = Encoding {
+    encode: |concessions| json!(concessions).to_string(),
+    decode: |text| serde_json::from_str(text).ok(),
+};
 
 pub(super) const NAME_CLAIM: Encoding<NameClaim> = Encoding {
     encode: |claim| format!("{} {}", claim.organisation, claim.since_ms),

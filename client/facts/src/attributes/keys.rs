@@ -15,14 +15,14 @@ use rowlock_proto::{BookingId, BookingReference, EventId, OrganisationId, SeatMa
 use serde_json::{Map, Value};
 
 use super::encoding::{
-    HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM, OFF, ONE, PADDED_HEX,
-    PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER, REFUND_REFUSAL, REFUSAL_PREFIX, RGB,
-    SHARD_BACKLOG, TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
+    CONCESSIONS_JSON, HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM, OFF, ONE,
+    PADDED_HEX, PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER, REFUND_REFUSAL, REFUSAL_PREFIX,
+    RGB, SHARD_BACKLOG, TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
 };
 use super::key::{Family, Key};
 use super::names;
 use super::row::{Copying, Erasure, Restoring, Row, table};
-use super::values::{Identity, NameClaim, RefundRefusal, ShardBacklog};
+use super::values::{Concession, Identity, NameClaim, RefundRefusal, ShardBacklog};
 #[cfg(test)]
 use super::values::{RefusalKind, UnresolvedPayment};
 
@@ -227,6 +227,9 @@ table! {
         /// The number of areas in the plan that all dates had.
         AREAS: Key<u32> = ("areas", plain()), Kept, NotCopied, Unchanged,
             0 => "areas=0";
+        /// The ticket types that have prices of their own.
+        CONCESSIONS: Key<Vec<Concession>> = ("concessions", CONCESSIONS_JSON), Kept, NotCopied, Unchanged,
+            vec![Concession { name: "Child".into(), prices: vec![900] }] => r#"concessions=[{"name":"Child","prices":[900]}]"#;
         DATES: Key<Vec<EventId>> = ("dates", list()), Kept, NotCopied, Unchanged,
             vec![EventId(7), EventId(2)] => "dates=evt-00000000000000000000000007 evt-00000000000000000000000002";
         /// The time until which seats are kept for subscribers, or 0.

@@ -60,3 +60,11 @@ pub struct UnresolvedPayment {
     pub attempt: u32,
     pub noticed_ms: u64,
 }
+
+/// A season's prices for a ticket type of its dates.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct Concession {
+    pub name: String,
+    /// The price of all dates in minor units, by category.
+    pub prices: Vec<u64>,
+}

@@ -144,10 +144,13 @@ functions! { Client:
 implements! {
     seasons::SeasonDate: [Data, Default];
     seasons::SeasonHold: [Data];
+    seasons::SeasonOptions: [Data, Default];
+    seasons::TypedPrice: [Data, Default];
 }
 
 constants! {
     seasons::HOLD_COMMAND: &str;
+    seasons::HOLD_WITH_COMMAND: &str;
     seasons::RENEWAL_MS_MAX: u64;
 }
 
@@ -157,9 +160,15 @@ public_fields! {
         season: String, lead: Option<BookingId>, parts: Vec<BookingId>, renewal: bool, seats: Vec<u32>, standing: Vec<u32>,
         cards: Vec<[u8; 16]>,
     }
+    seasons::TypedPrice { ticket_type: String, price: u64 }
+    seasons::SeasonOptions { types: Vec<seasons::TypedPrice>, shared_channels: Vec<String> }
     seasons::SeasonHold {
         user: UserId, desk: bool, channel: String, prices: Vec<u64>, until_ms: u64, buyer: Option<Buyer>, date: seasons::SeasonDate,
     }
+}
+
+functions! { seasons::TypedPrice:
+    fn new(ticket_type: String, price: u64) -> seasons::TypedPrice;
 }
 
 functions! { seasons::SeasonDate:
@@ -171,6 +180,10 @@ functions! { seasons::SeasonHold:
 }
 
 functions! { Client:
+    async hold_for_season_with(
+        it: &Client, event: EventId, hold: seasons::SeasonHold, options: seasons::SeasonOptions, by: Principal, key: RequestKey
+    ) -> Answer<Order>;
+    async set_season_types(it: &Client, id: BookingId, types: Vec<seasons::TypedPrice>, by: Principal, key: RequestKey) -> Answer<Order>;
     async hold_for_season(it: &Client, event: EventId, hold: seasons::SeasonHold, by: Principal, key: RequestKey) -> Answer<Order>;
     async link_season(
         it: &Client, lead: BookingId, parts: Vec<BookingId>, cards: Vec<[u8; 16]>, by: Principal, key: RequestKey

@@ -10,7 +10,7 @@ use super::moves::check_owner;
 use crate::booking::Buyer;
 use crate::cart::{Cart, check_cart};
 use crate::imports::BarcodeHash;
-use crate::limits::{SEATS_PER_HOLD_MAX, prices, required};
+use crate::limits::{SEATS_PER_HOLD_MAX, TYPE_BYTES_MAX, prices, required, text};
 use crate::refusal::{Refusal, invalid};
 use crate::wire::{FromWire, IntoWire};
 
@@ -92,6 +92,57 @@ impl SeasonHold {
         }
         check_cards(&date.cards, date.place_count())
     }
+}
+
+/// The ticket type of one place of a season ticket, and its price on one date.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = TypedPrice)]
+#[non_exhaustive]
+pub struct TypedPrice {
+    /// An empty name stands for the event's first type, if it has any.
+    pub ticket_type: String,
+    pub price: u64,
+}
+
+impl TypedPrice {
+    pub const fn new(ticket_type: String, price: u64) -> Self {
+        Self { ticket_type, price }
+    }
+}
+
+/// The parts of a season hold that need cluster version 4.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = SeasonOptions)]
+#[non_exhaustive]
+pub struct SeasonOptions {
+    /// One for each place, seats first, or none. They replace the hold's prices by category.
+    pub types: Vec<TypedPrice>,
+    /// Channels of other seasons, whose kept seats the hold may take too.
+    pub shared_channels: Vec<String>,
+}
+
+impl SeasonOptions {
+    pub(crate) fn check(&self, hold: &SeasonHold) -> Result<(), Refusal> {
+        hold.check()?;
+        if !self.types.is_empty() {
+            check_typed_prices(&self.types, hold.date.place_count())?;
+        }
+        if self.shared_channels.len() > usize::from(u8::MAX) {
+            return Err(invalid("a season hold can share at most 255 channels"));
+        }
+        self.shared_channels.iter().try_for_each(|name| required("channel", name))
+    }
+}
+
+/// Refuses unless each place has a valid type and price.
+pub fn check_typed_prices(types: &[TypedPrice], places: usize) -> Result<(), Refusal> {
+    if types.len() != places {
+        return Err(invalid(format!("{} ticket types are named for {places} places", types.len())));
+    }
+    types.iter().try_for_each(|place| {
+        text("ticket type", &place.ticket_type, TYPE_BYTES_MAX)?;
+        prices(&[place.price])
+    })
 }
 
 /// Refuses unless there is no card, or another one for each place.

@@ -205,13 +205,14 @@ impl Context<'_> {
             self.check_pass(booking.user)?;
         }
         let organiser = sold && principal == SYSTEM;
+        // Only staff may give one date a seat that is kept for the whole season.
+        let may_take_kept_seats =
+            booking.season().is_none() || (organiser && self.outbox.version >= ClusterVersion::V4);
+        let channel = if may_take_kept_seats { booking.terms.channel } else { 0 };
         Ok(Swap {
             seq,
             user: booking.user,
-            // One date must not take a seat that is kept for the whole season.
-            terms: booking
-                .season()
-                .map_or(booking.terms, |_| BookingTerms { channel: 0, ..booking.terms }),
+            terms: BookingTerms { channel, ..booking.terms },
             stays: ExistingBooking { places: stays, given: count(given.len()), sold },
             when: if organiser { When::UnlessCancelled } else { When::OnSale },
             given,

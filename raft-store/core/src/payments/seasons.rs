@@ -9,6 +9,7 @@
 //! Invariants:
 //! - A lead is paid only with exactly its parts, and a part only with its lead.
 //! - Such a hold takes no promotion, and keeps its places. Its buyer can't return them.
+//! - Until it is paid, its places can get other ticket types, each with a price that the seller names.
 //! - A card admits only once its booking is sold, and stands for the first code of its place, until
 //!   `events/purchases/cards.rs` records it.
 //!
@@ -23,12 +24,15 @@ use std::collections::BTreeSet;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, UserId};
 use rowlock_proto::shard::hash64;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::imports::BarcodeHash;
 use rowlock_types::money::combined::CombinedOrder;
-use rowlock_types::money::seasons::{RENEWAL_MS_MAX, SeasonHold, check_cards};
+use rowlock_types::money::seasons::{
+    RENEWAL_MS_MAX, SeasonHold, SeasonOptions, TypedPrice, check_cards, check_typed_prices,
+};
 use rowlock_types::terms::about;
 use rowlock_types::{
-    Answer, BookingTerms, ChangeKind, Command, EventState, Refusal, TermsChange, invalid,
+    Answer, BookingTerms, Cart, ChangeKind, Command, EventState, Refusal, TermsChange, invalid,
 };
 
 use crate::events::catalogue::price_count_mismatch;
@@ -39,6 +43,8 @@ use crate::events::terms::window::check_state;
 use crate::record_key::RecordKey;
 use crate::request::{check_seller, fingerprint, require};
 use crate::sales::cart::{Buyer, Choice, cart_fingerprint};
+use crate::sales::hold::price_each_place;
+use crate::sales::terms::ticket_type::places_with_types;
 use crate::seats::booking::{Booking, Place};
 
 /// Refuses an order that divides a season ticket.
@@ -54,11 +60,20 @@ pub(super) fn check_order(booking: &Booking, order: &CombinedOrder) -> Result<()
     require(is_whole, ErrorCode::SeasonIndivisible)
 }
 
+fn type_names(types: &[TypedPrice]) -> Vec<String> {
+    types.iter().map(|place| place.ticket_type.clone()).collect()
+}
+
 impl Context<'_> {
     /// A repeat is answered with the booking as it is now, whatever prices and expiry it asks for.
-    pub(crate) fn hold_for_season(&mut self, command: &Command, hold: &SeasonHold) -> Answer {
+    pub(crate) fn hold_for_season(
+        &mut self,
+        command: &Command,
+        hold: &SeasonHold,
+        options: &SeasonOptions,
+    ) -> Answer {
         check_seller(command.principal)?;
-        let (date, cart) = (&hold.date, hold.date.cart());
+        let (date, mut cart) = (&hold.date, hold.date.cart());
         let own = Command { principal: hold.user, ..command.clone() };
         let lead = date.lead.map_or(0, |it| hash64(&it.to_bytes()));
         let print = fingerprint(32, [cart_fingerprint(&cart, &date.season), lead].into_iter());
@@ -77,7 +92,9 @@ impl Context<'_> {
         let under = self.season_terms(hold)?;
         self.serve_waitlist_first()?;
         let buyer = Buyer::Subscriber { user: hold.user, under, is_renewal: date.renewal };
-        let Choice { seats, areas, types, .. } = match self.choose_places(buyer, &cart) {
+        cart.types = type_names(&options.types);
+        let chosen = self.choose_with_shared_seats(buyer, &cart, under, &options.shared_channels);
+        let Choice { seats, areas, types, .. } = match chosen {
             Ok(choice) => choice,
             // A renewal always has the same key, and is tried again once its obstacle has gone.
             Err(refusal) if date.renewal => return Err(refusal),
@@ -90,11 +107,91 @@ impl Context<'_> {
         self.booking_answer(id)
     }
 
+    /// Chooses places as if the cart's seats that the `shared` channels keep were kept for the buyer's own. They stay
+    /// allocated as they are, so a hold that ends gives them back to their season.
+    fn choose_with_shared_seats(
+        &mut self,
+        buyer: Buyer<'_>,
+        cart: &Cart,
+        under: BookingTerms,
+        shared: &[String],
+    ) -> Result<Choice, Refusal> {
+        let kept_elsewhere = |&seat: &u32| {
+            let terms = self.event.terms.as_deref()?;
+            let channel = *terms.allocated.get(&seat)?;
+            shared.contains(&terms.channel(channel)?.name).then_some((seat, channel))
+        };
+        let borrowed: Vec<(u32, u8)> = cart.seats.iter().filter_map(kept_elsewhere).collect();
+
+        for &(seat, _) in &borrowed {
+            self.event.allocate(seat, Some(under.channel));
+        }
+        let choice = self.choose_places(buyer, cart);
+        for &(seat, channel) in &borrowed {
+            self.event.allocate(seat, Some(channel));
+        }
+        choice
+    }
+
+    /// Changes the ticket types and prices of an unpaid date. Its places keep their numbers, and so their cards.
+    pub(crate) fn set_season_types(
+        &mut self,
+        principal: UserId,
+        id: BookingId,
+        wanted: &[TypedPrice],
+    ) -> Answer {
+        let booking = self.event.owned_booking(principal, id)?;
+        check_seller(principal)?;
+        let date = booking.season();
+        let date = date.ok_or_else(|| invalid("the booking is not a date of a season ticket"))?;
+        self.check_unsold(booking)?;
+        let before = booking.typed_places_without(&[]);
+        check_typed_prices(wanted, before.len())?;
+
+        let (seq, count) = (booking.seq(), booking.place_count());
+        let types =
+            self.event.resolve_type_names(&type_names(wanted), count, self.days_cutoff_ms())?;
+        let lines = booking.extras.as_ref().map_or(&[][..], |extras| &extras.areas);
+        let after = places_with_types(booking.granted_seats(), lines, &types);
+        let (seats, areas) = price_each_place(booking.granted_seats(), lines, wanted);
+        if after == before && seats.prices() == booking.prices() && areas == lines {
+            return self.booking_answer(id);
+        }
+        if !date.renewal {
+            self.event.check_types(&before, &after)?;
+        }
+
+        // The places are returned meanwhile, so that the capacities count them with their new types only.
+        let numbers = Vec::from_iter(0..count);
+        self.event.begin_exchange(seq, &numbers);
+        let fits = self.event.check_capacities(&after);
+        if fits.is_ok() {
+            if after != before || !areas.is_empty() {
+                self.change_extras(seq, |extras| (extras.areas, extras.types) = (areas, types));
+            }
+            self.change_booking(seq, |booking| {
+                booking.set_prices(seats);
+                // A failed payment that succeeds late has the old price, and must be refunded.
+                booking.clear_intent();
+            });
+        }
+        self.event.cancel_exchange(seq, &numbers);
+        fits?;
+
+        self.mark_waitlist_dirty();
+        self.booking_answer(id)
+    }
+
     /// Season tickets are sold before single ones, so the event's start of sale does not apply.
     fn season_terms(&self, hold: &SeasonHold) -> Result<BookingTerms, Refusal> {
         let (event, now_ms) = (&*self.event, self.outbox.clock.now_ms);
         let is_public = !hold.desk && !hold.date.renewal;
-        check_state(event, now_ms, !is_public)?;
+        if hold.desk && self.outbox.version >= ClusterVersion::V4 {
+            event.check_desk_state(now_ms)?;
+            event.check_desk_period(now_ms, 0)?;
+        } else {
+            check_state(event, now_ms, !is_public)?;
+        }
         if now_ms >= event.spec.date_ms {
             return Err(Refusal {
                 limit: event.spec.date_ms,

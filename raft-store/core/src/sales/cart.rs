@@ -118,7 +118,7 @@ impl Context<'_> {
             // These were the buyer's places before, so only the room for them counts.
             self.event.check_allocations(&cart.seats, under.channel)?;
             self.event.check_quotas(&cart.seats, &cart.areas, under.channel)?;
-            let types = self.event.resolve_type_names(&[], cart.count(), cutoff_ms)?;
+            let types = self.event.resolve_type_names(&cart.types, cart.count(), cutoff_ms)?;
             self.event.check_capacities(&places_with_types(&cart.seats, &areas, &types))?;
             return Ok(Choice { seats: cart.seats.clone(), areas, types, under });
         }

@@ -11,6 +11,7 @@ use rowlock_proto::BookingState;
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{BookingId, BookingLocator, RequestKey, UserId};
 use rowlock_proto::shard::{hash64, mix64};
+use rowlock_types::money::seasons::TypedPrice;
 use rowlock_types::{
     Answer, AreaLine, BookingTerms, ChangeKind, Command, CommandKind, Refusal, Reply, check_seats,
 };
@@ -89,11 +90,19 @@ impl Context<'_> {
 
         let area_counts: Vec<(u16, u32)> =
             areas.iter().map(|line| (line.area, line.count)).collect();
-        let (seats, areas) = if let CommandKind::HoldForSeason { hold, .. } = &command.kind {
+        let (seats, areas) = if let CommandKind::HoldForSeason { hold, .. }
+        | CommandKind::HoldForSeasonWith { hold, .. } = &command.kind
+        {
             if hold.until_ms != 0 {
                 expires_ms = hold.until_ms;
             }
-            price_by_category(self.event, seats, areas, &hold.prices)
+            if let CommandKind::HoldForSeasonWith { options, .. } = &command.kind
+                && !options.types.is_empty()
+            {
+                price_each_place(seats, areas, &options.types)
+            } else {
+                price_by_category(self.event, seats, areas, &hold.prices)
+            }
         } else {
             self.event.price_places(seats, areas, types)
         };
@@ -244,6 +253,26 @@ fn price_by_category(
     };
     let lines = areas.iter().map(|line| AreaLine { price: price(Place::Area(line.area)), ..*line });
     (PricedSeats::new(seats, seats.iter().map(|&seat| price(Place::Seat(seat)))), lines.collect())
+}
+
+/// Gives the seats, and then the places in areas, the prices that are listed for them.
+pub(crate) fn price_each_place(
+    seats: &[u32],
+    areas: &[AreaLine],
+    listed: &[TypedPrice],
+) -> (PricedSeats, Vec<AreaLine>) {
+    let prices = listed.iter().map(|place| place.price);
+    let seated = PricedSeats::new(seats, prices.clone().take(seats.len()));
+
+    let standing = areas.iter().flat_map(|line| (0..line.count).map(move |_| line.area));
+    let mut lines: Vec<AreaLine> = Vec::new();
+    for (area, price) in standing.zip(prices.skip(seats.len())) {
+        match lines.last_mut().filter(|line| (line.area, line.price) == (area, price)) {
+            Some(line) => line.count += 1,
+            None => lines.push(AreaLine { area, count: 1, price }),
+        }
+    }
+    (seated, lines)
 }
 
 fn granted_reply(event: &Event, booking: &Booking) -> Reply {

@@ -312,6 +312,12 @@ impl Booking {
         places.map(|(number, place, _)| (place, self.type_of(number))).collect()
     }
 
+    /// Gives the granted seats other prices.
+    pub(crate) fn set_prices(&mut self, seats: PricedSeats) {
+        assert_eq!(seats.seats(), self.seats.seats(), "the granted seats never change");
+        self.seats = seats;
+    }
+
     /// Clears the intent of the last payment attempt, because the booking has a new price or was sold another way. If
     /// that attempt succeeds late, it is refused and refunded.
     pub fn clear_intent(&mut self) {

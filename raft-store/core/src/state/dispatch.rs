@@ -10,6 +10,7 @@ use rowlock_proto::shard::hash64;
 use rowlock_proto::version::ClusterVersion;
 use rowlock_types::doors::DoorCommand;
 use rowlock_types::money::combined::OrderShare;
+use rowlock_types::money::seasons::SeasonOptions;
 use rowlock_types::purchases::PurchaseCommand;
 use rowlock_types::risk::RiskCommand;
 use rowlock_types::{
@@ -36,7 +37,13 @@ impl State {
                 self.event_context(found)?.hold_with_code(command, cart, "")
             }
             CommandKind::HoldForSeason { hold, .. } => {
-                self.event_context(found)?.hold_for_season(command, hold)
+                self.event_context(found)?.hold_for_season(command, hold, &SeasonOptions::default())
+            }
+            CommandKind::HoldForSeasonWith { hold, options, .. } => {
+                self.event_context(found)?.hold_for_season(command, hold, options)
+            }
+            CommandKind::SetSeasonTypes { booking, types } => {
+                self.booking_context(found)?.set_season_types(principal, *booking, types)
             }
             CommandKind::LinkSeason { booking, parts, cards } => {
                 self.booking_context(found)?.link_season(principal, *booking, parts, cards)

@@ -2,7 +2,9 @@
 
 use rowlock_proto::error_code::ErrorCode;
 use rowlock_proto::ids::{EventId, UserId};
-use rowlock_types::money::seasons::{RENEWAL_MS_MAX, SeasonDate, SeasonHold};
+use rowlock_types::money::seasons::{
+    RENEWAL_MS_MAX, SeasonDate, SeasonHold, SeasonOptions, TypedPrice,
+};
 use rowlock_types::terms::Channel;
 use rowlock_types::{CommandKind, LifeCommand, SYSTEM, TermsCommand};
 
@@ -54,4 +56,31 @@ fn unpaid_season_hold_survives_a_restart_admits_nobody_and_is_collected() {
             .unwrap();
     }
     assert_eq!(world.reloaded().booking(held.booking), None);
+}
+
+#[test]
+fn price_of_each_place_is_stored_and_only_a_seller_changes_it() {
+    let mut world = world();
+    world.done(CommandKind::RaiseVersion { version: 4 });
+    let CommandKind::HoldForSeason { event, hold } = hold(&world, 0) else { unreachable!() };
+    let priced = |price| vec![TypedPrice::new(String::new(), price)];
+    let mut options = Box::<SeasonOptions>::default();
+    options.types = priced(300);
+
+    let with_options = CommandKind::HoldForSeasonWith { event, hold, options };
+    let held = booking(world.answer(SYSTEM, 1, with_options));
+    assert_eq!(held.total, 300);
+
+    let change = |types| CommandKind::SetSeasonTypes { booking: held.booking, types };
+    for (sender, types, code) in [
+        (UserId(1), priced(1), ErrorCode::NotAllowed),
+        (SYSTEM, Vec::new(), ErrorCode::Invalid),
+        (SYSTEM, vec![TypedPrice::new("Child".to_owned(), 1)], ErrorCode::TicketTypeUnknown),
+    ] {
+        assert_eq!(world.answer(sender, 2, change(types)).unwrap_err().code, code);
+    }
+
+    let changed = booking(world.answer(SYSTEM, 3, change(priced(400))));
+    assert_eq!(changed.total, 400);
+    assert_eq!(world.reloaded().booking(held.booking), Some(changed));
 }

@@ -51,8 +51,9 @@ pub(crate) fn audit_terms(event: &Event, found: &mut Vec<String>) {
     }
     for (&seat, &channel) in &terms.allocated {
         let owner = event.owner(seat).filter(|&owner| owner != 0);
-        let by = owner.and_then(|seq| event.booking(seq)).map(|booking| booking.terms.channel);
-        if by.is_some_and(|by| by != channel) {
+        // A subscriber may have a seat that is kept for another season.
+        let booking = owner.and_then(|seq| event.booking(seq)).filter(|it| it.season().is_none());
+        if booking.is_some_and(|booking| booking.terms.channel != channel) {
             found.push(format!(
                 "seat {seat} of {}: booked although allocated to another channel",
                 event.id

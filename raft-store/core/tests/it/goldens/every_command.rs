@@ -9,7 +9,7 @@ use rowlock_types::doors::{DoorCommand, Scan};
 use rowlock_types::email_queue::{EmailCommand, QueuedEmail};
 use rowlock_types::lifecycle::DayMove;
 use rowlock_types::money::combined::{OrderPayment, OrderShare};
-use rowlock_types::money::seasons::{SeasonDate, SeasonHold};
+use rowlock_types::money::seasons::{SeasonDate, SeasonHold, SeasonOptions, TypedPrice};
 use rowlock_types::money::{
     BookingRefund, ChargebackOrder, ChargebackShift, DeskPayment, DirectSale, ExchangeOrder,
     LostRefund, Paper, RefundReport, ReturnOrder,
@@ -113,6 +113,8 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         UnblockSeats { event: f.at(1), seats: f.at(2) },
         BlockPlaces { event: f.at(1), area: f.at(2), count: f.at(3), reason: f.at(4) },
         ReplaceMap { event: f.at(1), change: Box::new(MapChange { from: f.at(2), to: f.at(3), removed: f.at(4) }) },
+        HoldForSeasonWith { event: f.at(1), hold: season_hold(f), options: season_options(f) },
+        SetSeasonTypes { booking: f.at(1), types: vec![TypedPrice::new(f.at(2), f.at(3))] },
         HoldForSeason { event: f.at(1), hold: season_hold(f) },
         LinkSeason { booking: f.at(1), parts: vec![f.at(2)], cards: vec![[3; 16]] },
         RefundPlaces { booking: f.at(1), refund: Box::new(refund(seats)) } for seats in seats(f),
@@ -316,6 +318,13 @@ fn door(f: Fill) -> Named<DoorCommand> {
         Merge { event: f.at(1), scans: f.list([scan(10), scan(20)]) },
         CheckOut { booking: f.at(1), place: f.at(2), seen_ms: f.at(3) },
     }
+}
+
+fn season_options(f: Fill) -> Box<SeasonOptions> {
+    let mut options = SeasonOptions::default();
+    options.types = vec![TypedPrice::new(f.at(15), f.at(16))];
+    options.shared_channels = vec![f.at(17)];
+    Box::new(options)
 }
 
 fn season_hold(f: Fill) -> Box<SeasonHold> {
