@@ -28,7 +28,7 @@ use crate::orders::ticket_audience::{
 };
 use crate::orders::{
     booking, booking_page, guest, my_tickets, new_codes, payment_return, returns, season_cards,
-    ticket_files, ticket_link, ticket_pages,
+    season_passes, ticket_files, ticket_link, ticket_pages,
 };
 use crate::session::audience::{
     AccountForm, AnyForm, AnyVisitor, EmbedForm, EmbedVisitor, Identified, InviteeForm, IssuerForm,
@@ -63,6 +63,7 @@ pub fn pages(
         GET "/bookings/{bookingId}/bank" => payment::bank: OrderOwner, NoKeys, NoBody, Safe, is_essential: true;
         GET "/bookings/{bookingId}/tickets.pdf" => ticket_files::pdf: HolderVisitor, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/season-cards.pdf" => season_cards::pdf: OrderOwner, NoKeys, NoBody, Safe;
+        GET "/bookings/{bookingId}/season-pass" => season_passes::pass: OrderOwner, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/visit.ics" => ticket_files::calendar_entry: HolderVisitor, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/pass/{wallet}" => ticket_files::pass_of_order: HolderVisitor, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/receipt.pdf" => ticket_files::receipt: ReceiptVisitor, NoKeys, NoBody, Safe;

@@ -101,7 +101,7 @@ impl RouteCase {
             _ if ends("/new-codes") || ends("/return-quote") => &world.paid,
             _ if ends("/reverse") => &world.disputed,
             _ if ends("/season") => &world.season_held,
-            _ if ends("/season-cards.pdf") => &world.season_paid,
+            _ if ends("/season-cards.pdf") || ends("/season-pass") => &world.season_paid,
             _ if ends("/settle") => &world.owed,
             _ if ends("/confirm-direct") => &world.free,
             _ => &world.held,
@@ -417,6 +417,7 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         case(GET, "/bookings/{bookingId}/season", OwnerOrOrganiser, &[200], none),
         case(DELETE, "/bookings/{bookingId}/season", OwnerOrOrganiser, &[204], none),
         case(GET, "/bookings/{bookingId}/season-cards.pdf", OwnerOrOrganiser, &[200], none),
+        case(GET, "/bookings/{bookingId}/season-pass", OwnerOrOrganiser, &[422], none),
         // Users who work with no events get an empty list.
         case(GET, "/events", SignedIn, &[200], none),
         case(POST, "/events", Organiser, &[201], World::event_body),

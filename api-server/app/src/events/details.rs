@@ -147,7 +147,7 @@ pub fn parse_prices(
     parse_prices_in("prices", given, layout, currency)
 }
 
-fn parse_prices_in(
+pub(crate) fn parse_prices_in(
     field: &str,
     given: &BTreeMap<String, Decimal>,
     layout: &Layout,

@@ -184,7 +184,10 @@ fn booking_trigger(change: &Change) -> Option<(BookingId, Trigger)> {
         ChangeKind::Waitlist { change: WaitlistChange::Offered { booking, .. }, .. } => {
             (booking, Trigger::Offered)
         }
-        ChangeKind::SeatsHeld { booking, .. } if change.command == seasons::HOLD_COMMAND => {
+        ChangeKind::SeatsHeld { booking, .. }
+            if change.command == seasons::HOLD_COMMAND
+                || change.command == seasons::HOLD_WITH_COMMAND =>
+        {
             (booking, Trigger::Offered)
         }
         ChangeKind::TicketTransferred { booking, place, version, .. } => {

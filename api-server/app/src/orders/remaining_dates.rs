@@ -210,7 +210,7 @@ async fn reseating(
     wanted: &[u32],
 ) -> Result<Reseating, Problem> {
     let layout = find::layout_for(app, &date.order).await?;
-    let seats = match date.channel_for_exchange() {
+    let seats = match date.channel_for_exchange(app.version_of(date.order.event).await?) {
         Some(channel) => app.inventory.channel_seats(date.order.event, channel).await?,
         None => app.inventory.seats(date.order.event).await?,
     };

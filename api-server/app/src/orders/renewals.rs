@@ -8,14 +8,14 @@
 //! - A label is unknown, or a seat is taken on one date: that subscriber is listed, and gets none of their places.
 //! - The next date is cancelled, and its holds end: the season sells nothing until the renewals are offered again.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::key::normal_email;
 use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonHold};
-use rowlock_client::types::{BookingState, Buyer, Cart, EventState, RequestKey, SeatState, Seats};
+use rowlock_client::types::{BookingState, Buyer, Cart, RequestKey, SeatState, Seats};
 use rowlock_client::{Answered, CLUSTER, subject};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::season as key;
@@ -68,14 +68,18 @@ struct RefusedRenewal {
 
 struct Renewal {
     hold: SeasonHold,
+    /// The concession of each place.
+    types: Vec<String>,
     key: RequestKey,
     /// Why the places are not free. That may be the same renewal from an earlier batch.
     obstacle: Option<Problem>,
 }
 
 fn cart_of(layout: &Layout, places: &[SubscribedPlace]) -> Result<Cart, Problem> {
-    let mut cart = Cart::default();
-    for SubscribedPlace { section, row, seat_number } in places.iter().take(SEATS_MAX + 1) {
+    let (mut cart, mut seats) = (Cart::default(), BTreeMap::new());
+    for SubscribedPlace { section, row, seat_number, ticket_type } in
+        places.iter().take(SEATS_MAX + 1)
+    {
         let unknown = || {
             Problem::new(
                 ErrorCode::SeatUnknown,
@@ -85,12 +89,16 @@ fn cart_of(layout: &Layout, places: &[SubscribedPlace]) -> Result<Cart, Problem>
         if seat_number.is_empty() {
             let area = (0..).zip(&layout.map.areas).find(|it| it.1.name == *section);
             cart.areas.push((area.ok_or_else(unknown)?.0, 1));
+            cart.types.push(ticket_type.clone());
         } else {
-            cart.seats.push(layout.find(section, row, seat_number).ok_or_else(unknown)?);
+            seats.insert(
+                layout.find(section, row, seat_number).ok_or_else(unknown)?,
+                ticket_type.clone(),
+            );
         }
     }
-    cart.seats.sort_unstable();
-    cart.seats.dedup();
+    cart.seats = seats.keys().copied().collect();
+    cart.types = seats.into_values().chain(cart.types).collect();
     Ok(cart)
 }
 
@@ -124,7 +132,9 @@ impl Batch<'_> {
             (subscriber, self.season);
         let buyer =
             buyer_details::validate(Buyer { name, email: normal_email(&email), phone, address })?;
-        let mut record = season_sales::record_of(season, &cart_of(&self.plans.next, &places)?)?;
+        let cart = cart_of(&self.plans.next, &places)?;
+        let mut record = season_sales::record_of(season, &cart)?;
+        let types = season_sales::types_of(season, &cart)?;
         record.renewal = true;
         self.plans.check(&record)?;
         let person = if buyer.email.is_empty() { &buyer.name } else { &buyer.email };
@@ -145,7 +155,7 @@ impl Batch<'_> {
         let mut hold =
             SeasonHold::new(user, season.name.clone(), season.shares(season.next()), record);
         (hold.until_ms, hold.buyer) = (self.until_ms, Some(buyer));
-        Ok(Renewal { hold, key: request.key(), obstacle })
+        Ok(Renewal { hold, types, key: request.key(), obstacle })
     }
 
     /// Records the deadline, and keeps the claimed seats until then. Returns those that were sold meanwhile.
@@ -194,10 +204,9 @@ impl Renewal {
             }
         }
         let has_standing = !self.hold.date.standing.is_empty();
-        let held = app
-            .inventory
-            .hold_for_season(next, self.hold, caller.principal(true), self.key)
-            .await?;
+        let (date, hold) = ((season, season.next()), (self.hold, &self.types[..]));
+        let held =
+            Box::pin(holds::hold_date(app, date, hold, caller.principal(true), self.key)).await?;
         if matches!(held.value.state, BookingState::Released | BookingState::Expired) {
             return Err(lapsed());
         }
@@ -226,13 +235,6 @@ pub async fn offer(
             ErrorCode::EventStateConflict,
             "publish all dates of the season first",
         ));
-    }
-    if let Some(date) = season.remaining().find(|it| it.state == EventState::Ended) {
-        let ended = Problem::new(
-            ErrorCode::SaleClosed,
-            "the sale has ended, so nobody could pay a renewal",
-        );
-        return Err(holds::on_date(ended, date));
     }
     if (1..=season.now_ms).contains(&season.kept_until_ms) {
         return Err(setup::no_longer_kept());

@@ -11,9 +11,9 @@ use super::buyers::{GuestPlaces, cart_size, require_eligible};
 use crate::app::Call;
 use crate::money::risk_checks;
 use crate::places::SEATS_MAX;
-use crate::seasons::holds::{SeasonTicket, complete, ended};
+use crate::seasons::holds::{SeasonTicket, complete, ended, hold_date};
 use crate::seasons::stock::Plans;
-use crate::seasons::{Season, SeasonStatus};
+use crate::seasons::{Season, SeasonStatus, concessions};
 
 /// Returns the record of a new season ticket for these places.
 pub(super) fn record_of(season: &Season, cart: &Cart) -> Result<SeasonDate, Problem> {
@@ -36,6 +36,20 @@ pub(super) fn record_of(season: &Season, cart: &Cart) -> Result<SeasonDate, Prob
         .collect();
     record.standing.sort_unstable();
     Ok(record)
+}
+
+/// Returns the cart's concessions in the order of its record, which sorts the standing places by area.
+pub(super) fn types_of(season: &Season, cart: &Cart) -> Result<Vec<String>, Problem> {
+    concessions::check(season, &cart.types)?;
+    let mut names = cart.types.iter().cloned().chain(std::iter::repeat(String::new()));
+    let mut types = Vec::from_iter(names.by_ref().take(cart.seats.len()));
+
+    let areas =
+        cart.areas.iter().flat_map(|&(area, count)| std::iter::repeat_n(area, count as usize));
+    let mut standing = Vec::from_iter(areas.zip(names));
+    standing.sort_by_key(|(area, _)| *area);
+    types.extend(standing.into_iter().map(|(_, name)| name));
+    Ok(types)
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -104,7 +118,11 @@ pub async fn hold(
     sold: Sold,
 ) -> Result<Answered<SeasonTicket>, Problem> {
     let Call { app, caller, request } = call;
-    let record = record_of(season, cart)?;
+    let season = &match sold {
+        Sold::Online => season.clone(),
+        Sold::AtDesk => season.at_desk(app).await?,
+    };
+    let (record, types) = (record_of(season, cart)?, types_of(season, cart)?);
     let (next, reserved) = match date_of_repeat(call, season).await? {
         Some(date) => (date, GuestPlaces::default()),
         None => {
@@ -114,8 +132,9 @@ pub async fn hold(
     };
     let mut hold = SeasonHold::new(caller.user, season.name.clone(), season.shares(next), record);
     (hold.desk, hold.buyer) = (sold == Sold::AtDesk, buyer);
+    let principal = caller.principal(true);
     let held =
-        app.inventory.hold_for_season(next.id, hold, caller.principal(true), request.key()).await;
+        Box::pin(hold_date(app, (season, next), (hold, &types), principal, request.key())).await;
     let held = held.map_err(|error| Problem::of_event(error, next.id));
     reserved.settle(app, held.as_ref().map(|it| &it.value.booking));
     let Answered { value: lead, at } = held?;

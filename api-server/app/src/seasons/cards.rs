@@ -35,10 +35,14 @@ use crate::layout::SeatLabel;
 pub struct Card {
     /// The seat that it stands for on most of the dates to come.
     pub seat: SeatLabel,
+    /// The ticket type of that seat, or empty.
+    pub ticket_type: String,
+    /// Tells the cards of one season ticket apart.
+    pub number: u32,
     pub code: String,
     /// The dates on which it is valid; at least one.
     pub dates: Vec<Arc<Event>>,
-    version: u32,
+    pub(crate) version: u32,
     tickets: BTreeSet<TicketId>,
 }
 
@@ -143,6 +147,7 @@ fn waits_for_review(order: &StoredOrder) -> bool {
 struct Night<'a> {
     card: SeasonCard<'a>,
     place: PlaceKind,
+    ticket_type: String,
     event: &'a Arc<Event>,
 }
 
@@ -156,7 +161,8 @@ async fn current_cards(
     for card in SeasonCard::by_hash(dates.iter().map(|(order, _)| order)).into_values() {
         let date = dates.iter().find(|(order, _)| order.id == card.order.id);
         if let (Some(ticket), Some((_, event))) = (card.valid_ticket(), date) {
-            let night = Night { card, place: ticket.place.kind, event };
+            let (place, ticket_type) = (ticket.place.kind, ticket.place.ticket_type.to_owned());
+            let night = Night { card, place, ticket_type, event };
             versions.entry((card.number, card.version)).or_default().push(night);
         }
     }
@@ -177,6 +183,8 @@ async fn current_cards(
         let layout = app.layout_of(usual.event).await?;
         cards.push(Card {
             seat: SeatLabel::of_place(&layout, usual.place),
+            ticket_type: usual.ticket_type.clone(),
+            number,
             code,
             dates: nights.iter().map(|night| Arc::clone(night.event)).collect(),
             version,
@@ -219,6 +227,14 @@ impl Card {
     /// True if the subscriber had another card for this place before.
     pub(crate) const fn is_replacement(&self) -> bool {
         self.version > 0
+    }
+
+    /// Returns "Season card", with its ticket type if it has one.
+    pub fn title(&self) -> String {
+        match self.ticket_type.as_str() {
+            "" => t!("Season card").to_owned(),
+            name => format!("{} · {name}", t!("Season card")),
+        }
     }
 
     /// Returns its QR code as a data URL.

@@ -14,13 +14,13 @@ use api_domain::places::PlaceKind;
 use api_domain::purchase::Purchase;
 use futures_util::future::{join_all, try_join_all};
 use rowlock_client::imports::barcode_hash;
-use rowlock_client::seasons::{SeasonDate, SeasonHold};
+use rowlock_client::seasons::{SeasonDate, SeasonHold, SeasonOptions};
 use rowlock_client::types::{Booking, BookingId, BookingState, Event, EventId, RequestKey};
-use rowlock_client::{CLUSTER, Error, Position};
+use rowlock_client::{Answered, CLUSTER, Error, Position, Principal};
 use rowlock_proto::ErrorCode;
 
-use super::Season;
-use super::stock::Plans;
+use super::stock::{Plans, shared_channels};
+use super::{Season, concessions, no_season_ticket};
 use crate::access::find::{event_with, optional};
 use crate::access::purchases;
 use crate::app::{App, Call};
@@ -121,14 +121,56 @@ impl SeasonTicket {
             return Ok(Some(ticket));
         }
         let season = Season::read(app, &ticket.record.season).await?.value;
+        let season = season.for_hold(app, lead).await?;
         let is_complete = further_dates(&season, lead)
             .map(|it| it.id)
             .eq(ticket.parts().iter().map(|it| it.1.id));
-        if is_complete && !ticket.parts().is_empty() {
-            return Ok(Some(ticket));
+        let types = concessions::of_order(&season, lead);
+        let mut ticket = if is_complete && !ticket.parts().is_empty() {
+            ticket
+        } else {
+            Plans::read(app, &season).await?.check(&ticket.record)?;
+            Box::pin(complete(app, &season, lead)).await?
+        };
+        let request = Request::of_season(&season.id, ticket.lead().id.to_string());
+        Box::pin(ticket.give_types(app, &season, &types, &request)).await?;
+        Ok(Some(ticket))
+    }
+
+    /// Gives the places of an unpaid season ticket these concessions, by number. Any other name stands for the full price.
+    pub async fn set_types(
+        call: &Call,
+        booking: &Booking,
+        names: &[String],
+    ) -> Result<Self, Problem> {
+        let Call { app, request, .. } = call;
+        let mut ticket = Box::pin(Self::open(app, booking)).await?.ok_or_else(no_season_ticket)?;
+        if ticket.lead().state != BookingState::Held {
+            return Err(Problem::invalid("an order can only be changed before the payment"));
         }
-        Plans::read(app, &season).await?.check(&ticket.record)?;
-        Box::pin(complete(app, &season, lead)).await.map(Some)
+
+        let season = Season::read(app, &ticket.record.season).await?.value;
+        let known = |name: &String| season.concession(name).map(|it| it.name.clone());
+        let types = Vec::from_iter(names.iter().map(|name| known(name).unwrap_or_default()));
+        Box::pin(ticket.give_types(app, &season, &types, request)).await?;
+        Ok(ticket)
+    }
+
+    /// The lead comes last, since its types count: see [`concessions`].
+    async fn give_types(
+        &mut self,
+        app: &App,
+        season: &Season,
+        types: &[String],
+        request: &Request,
+    ) -> Result<(), Problem> {
+        for (order, date) in self.dates.iter_mut().rev() {
+            let date: &Event = date;
+            let set =
+                concessions::set_on_date(app, season, (order, date), types, request.step_key());
+            set.await.map_err(|problem| on_date(problem, date))?;
+        }
+        Ok(())
     }
 }
 
@@ -148,6 +190,28 @@ fn part_hold(
     (hold.desk, hold.until_ms, hold.buyer) =
         (lead.desk, lead.expires_ms, lead.extras.buyer.as_deref().cloned());
     (hold, Request::of_season(&season.id, format!("{} {}", lead.id, event.id)).key())
+}
+
+/// Holds one date, with the concession of each place. Without concessions and shared seats, cluster version 3 will do.
+pub(crate) async fn hold_date(
+    app: &App,
+    (season, date): (&Season, &Event),
+    (hold, types): (SeasonHold, &[String]),
+    principal: Principal,
+    key: RequestKey,
+) -> Result<Answered<StoredOrder>, Error> {
+    let mut options = SeasonOptions::default();
+    options.shared_channels = shared_channels(app, season, date).await?;
+    if types.iter().any(|name| !name.is_empty()) {
+        let layout = app.layout_of(date).await?;
+        options.types = concessions::priced(season, (date, &layout), &hold.date, types);
+    }
+
+    if options == SeasonOptions::default() {
+        app.inventory.hold_for_season(date.id, hold, principal, key).await
+    } else {
+        app.inventory.hold_for_season_with(date.id, hold, options, principal, key).await
+    }
 }
 
 /// Returns the booking that this hold has made before. Only a repeat of the command names it.
@@ -174,11 +238,12 @@ pub(crate) async fn complete(
     let codes = card_codes::codes_of_sale(app, lead, record);
     let cards_of =
         |event: EventId| Vec::from_iter(codes.iter().map(|code| barcode_hash(event, code)));
+    let types = concessions::of_order(season, lead);
     let dates = Vec::from_iter(further_dates(season, lead));
     let holds = Vec::from_iter(dates.iter().map(|event| {
         let (mut hold, key) = part_hold(season, lead, record, event);
         hold.date.cards = cards_of(event.id);
-        Box::pin(app.inventory.hold_for_season(event.id, hold, CLUSTER, key))
+        Box::pin(hold_date(app, (season, event), (hold, &types), CLUSTER.into(), key))
     }));
     let (mut parts, mut failure) = (Vec::new(), dates.is_empty().then(ended));
     for (held, event) in join_all(holds).await.into_iter().zip(dates) {

@@ -6,8 +6,10 @@
 //! Invariants:
 //! - The dates never change, and neither does their order. The first that remains is held first, so buyers compete there.
 //! - A season exists only once every date has its channel.
+//! - A date whose sale has ended is left out of new season tickets. Only the desk sells it after the end of its online sale.
 
 pub mod cards;
+pub mod concessions;
 pub(crate) mod guards;
 pub mod holds;
 pub mod setup;
@@ -18,14 +20,17 @@ use std::sync::Arc;
 
 use api_base::problem::Problem;
 use api_base::time;
+use api_domain::owner::StoredOrder;
 use futures_util::future::try_join_all;
 use rowlock_client::types::{Event, EventId, EventState, OrganisationId};
 use rowlock_client::{Answered, Error};
 use rowlock_facts::attributes::AttributesOf;
 use rowlock_facts::attributes::keys::{self, season as key};
 use rowlock_facts::attributes::names::{SeasonList, SeasonRecord};
+use rowlock_facts::attributes::values::Concession;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::steps;
+use rowlock_proto::version::ClusterVersion;
 use serde::Serialize;
 use utoipa::ToSchema;
 
@@ -62,6 +67,7 @@ pub struct Season {
     pub dates: Vec<Arc<Event>>,
     /// The price of all dates, by category.
     pub prices: Vec<u64>,
+    pub concessions: Vec<Concession>,
     /// Start of the online sale, and end of the time in which seats are kept for subscribers; each may be 0.
     pub opens_ms: u64,
     pub kept_until_ms: u64,
@@ -70,6 +76,8 @@ pub struct Season {
     pub renewals: Option<(EventId, u64)>,
     /// Numbers of seats and areas in the plan that all dates had. Later ones may differ between dates.
     common: (u32, u32),
+    /// True if the remaining dates are those that the desk sells.
+    is_at_desk: bool,
     pub(crate) now_ms: u64,
 }
 
@@ -85,6 +93,8 @@ impl Season {
             name: stored.get(key::NAME)?.unwrap_or_default(),
             dates,
             prices: stored.get(key::PRICES)?.unwrap_or_default(),
+            concessions: stored.get(key::CONCESSIONS)?.unwrap_or_default(),
+            is_at_desk: false,
             opens_ms: stored.get(key::OPENS)?.unwrap_or(0),
             kept_until_ms: stored.get(key::KEPT_UNTIL)?.unwrap_or(0),
             is_paused: stored.has(key::PAUSED),
@@ -144,9 +154,41 @@ impl Season {
             .await
     }
 
+    /// Returns the season as the desk sells it: with the dates whose online sale has run out.
+    pub async fn at_desk(&self, app: &App) -> Result<Self, Error> {
+        let mut season = self.clone();
+        for date in &self.dates {
+            if self.includes_at(date, true) && !self.includes_at(date, false) {
+                season.is_at_desk = Box::pin(self.desk_sells(app, date)).await?;
+                if !season.is_at_desk {
+                    break;
+                }
+            }
+        }
+        Ok(season)
+    }
+
+    /// True if the cluster lets the desk sell a season ticket for a date whose online sale has ended.
+    async fn desk_sells(&self, app: &App, date: &Event) -> Result<bool, Error> {
+        let ends_ms = app.inventory.event_details(date.id).await?.value.desk_ends_ms;
+        Ok(!(1..=self.now_ms).contains(&ends_ms)
+            && app.version_of(date.id).await? >= ClusterVersion::V4)
+    }
+
+    /// Returns the season as it is sold to the buyer of this hold.
+    pub(crate) async fn for_hold(&self, app: &App, lead: &StoredOrder) -> Result<Self, Error> {
+        if lead.desk { self.at_desk(app).await } else { Ok(self.clone()) }
+    }
+
     /// True if a new season ticket includes this date.
     pub fn includes(&self, date: &Event) -> bool {
-        date.state != EventState::Cancelled && date.spec.date_ms > self.now_ms
+        self.includes_at(date, self.is_at_desk)
+    }
+
+    fn includes_at(&self, date: &Event, is_at_desk: bool) -> bool {
+        let has_run_out = (1..=self.now_ms).contains(&date.life.sale_ends_ms);
+        let is_sold = if has_run_out { is_at_desk } else { date.state != EventState::Ended };
+        is_sold && date.state != EventState::Cancelled && date.spec.date_ms > self.now_ms
     }
 
     pub fn remaining(&self) -> impl Iterator<Item = &Arc<Event>> {
@@ -164,13 +206,14 @@ impl Season {
     }
 
     pub fn status(&self) -> SeasonStatus {
+        let next_online = self.dates.iter().find(|it| self.includes_at(it, false)).map(|it| it.id);
         if self.remaining().count() < 2 {
             SeasonStatus::Ended
         } else if self.dates.iter().any(|it| it.state == EventState::Draft) {
             SeasonStatus::Draft
         } else if self
             .renewals
-            .is_some_and(|(date, until_ms)| until_ms > self.now_ms && date != self.next().id)
+            .is_some_and(|(date, until_ms)| until_ms > self.now_ms && Some(date) != next_online)
         {
             SeasonStatus::Interrupted
         } else if self.is_paused || self.remaining().any(|it| it.state != EventState::Published) {
@@ -182,14 +225,21 @@ impl Season {
         }
     }
 
+    pub(crate) fn concession(&self, name: &str) -> Option<&Concession> {
+        self.concessions.iter().find(|it| it.name == name)
+    }
+
     /// Returns a date's share of each category's price.
     pub fn shares(&self, date: &Event) -> Vec<u64> {
+        self.shares_of(date, "")
+    }
+
+    /// Like [`Self::shares`], for a ticket type. A type that is no concession has the full prices.
+    pub fn shares_of(&self, date: &Event, ticket_type: &str) -> Vec<u64> {
+        let prices = self.concession(ticket_type).map_or(&self.prices, |it| &it.prices);
         let at = self.dates.iter().position(|it| it.id == date.id).unwrap_or(0);
         let step = steps(date.spec.currency.as_bytes()).charged;
-        self.prices
-            .iter()
-            .map(|&price| share(price, step, at as u64, self.dates.len() as u64))
-            .collect()
+        prices.iter().map(|&price| share(price, step, at as u64, self.dates.len() as u64)).collect()
     }
 }
 

@@ -16,15 +16,17 @@ use api_domain::places::PlaceKind;
 use futures_util::future::try_join_all;
 use rowlock_client::combined::BOOKINGS_MAX;
 use rowlock_client::terms::Channel;
-use rowlock_client::types::{Event, EventId, EventState, SeatState};
+use rowlock_client::types::{Event, EventId, SeatState};
 use rowlock_client::{Answered, Error};
 use rowlock_facts::attributes::keys::event::{SEASONS, SOLD_BY_API};
 use rowlock_facts::attributes::keys::season_list::LAST_DATES;
 use rowlock_facts::attributes::keys::{SEASON_ID_PREFIX, season as key};
 use rowlock_facts::attributes::names::{SeasonList, SeasonRecord};
+use rowlock_facts::attributes::values::Concession;
 use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::steps;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::SEATS_PER_BLOCKING_MAX;
 use rowlock_types::attributes::KEYS_MAX;
 use serde::Deserialize;
@@ -34,12 +36,16 @@ use utoipa::ToSchema;
 use super::{Season, stock};
 use crate::access::{self, Permission};
 use crate::app::{App, Call};
-use crate::events::details::parse_prices;
+use crate::events::details::parse_prices_in;
 use crate::fields::{CODE_BYTES_MAX, check_id, parse_time, parse_time_or_zero};
 use crate::layout::{Layout, SeatLabel, indexes_of_sections};
 
 /// Attempts to keep seats, each without those that buyers took before it.
 const KEEP_TRIES: usize = 20;
+const CONCESSIONS_MAX: usize = 8;
+
+/// Prices by ticket type, and then by category.
+type ConcessionPrices = BTreeMap<String, BTreeMap<String, Decimal>>;
 
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -53,6 +59,10 @@ pub struct NewSeason {
     /// The price of all dates, for each category that has places. Each date adds its taxes, and none of its fees.
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Decimal>,
+    /// Prices like `prices` for up to 8 ticket types, by name. Every date must have these types, and none as its first.
+    /// Needs cluster version 4.
+    #[schema(value_type = Option<BTreeMap<String, BTreeMap<String, f64>>>)]
+    concessions: Option<ConcessionPrices>,
     /// Start of the online sale; at once if omitted. The dates' own starts don't apply.
     sale_start_date: Option<String>,
     /// Until then, seats that are free on all dates are sold only as season tickets. If omitted, none are kept.
@@ -67,6 +77,9 @@ pub struct SeasonChange {
     /// For new season tickets. Refused while renewals are open.
     #[schema(value_type = Option<BTreeMap<String, f64>>)]
     prices: Option<BTreeMap<String, Decimal>>,
+    /// Replaces all concessions. While renewals are open, they can only be added.
+    #[schema(value_type = Option<BTreeMap<String, BTreeMap<String, f64>>>)]
+    concessions: Option<ConcessionPrices>,
     sale_start_date: Option<String>,
     /// A time that has passed gives the kept seats to the sale of single tickets, for good.
     keep_until: Option<String>,
@@ -75,19 +88,63 @@ pub struct SeasonChange {
 }
 
 fn stored_prices(
+    field: &str,
     given: &BTreeMap<String, Decimal>,
     layout: &Layout,
     currency: &str,
 ) -> Result<Vec<u64>, Problem> {
     let (prices, step) =
-        (parse_prices(given, layout, currency)?, steps(currency.as_bytes()).charged);
+        (parse_prices_in(field, given, layout, currency)?, steps(currency.as_bytes()).charged);
     if prices.iter().any(|it| it % step != 0) {
         return Err(Problem::field(
-            "prices",
+            field,
             format!("must be multiples of {}", money::decimal(step, currency)),
         ));
     }
     Ok(prices)
+}
+
+/// Refuses concessions that a remaining date could not sell.
+async fn stored_concessions(
+    app: &App,
+    season: &Season,
+    given: &ConcessionPrices,
+) -> Result<Vec<Concession>, Problem> {
+    if given.is_empty() {
+        return Ok(Vec::new());
+    }
+    if given.len() > CONCESSIONS_MAX {
+        return Err(Problem::field(
+            "concessions",
+            format!("must have at most {CONCESSIONS_MAX} types"),
+        ));
+    }
+
+    for date in Vec::from_iter(season.remaining()) {
+        if app.version_of(date.id).await? < ClusterVersion::V4 {
+            let detail = "concessions need cluster version 4: an operator has to run `rowctl upgrade finalize`";
+            return Err(Problem::new(ErrorCode::UpgradeNotFinalized, detail));
+        }
+        let types = app.inventory.terms(date.id, 0, 0).await?.value.ticket_types;
+        for name in given.keys() {
+            let fault = match types.iter().position(|(it, _)| it.name == *name) {
+                None => "is no ticket type",
+                Some(0) => "is the full price, as the first ticket type",
+                Some(_) => continue,
+            };
+            let when = time::display(date.spec.date_ms, &date.spec.time_zone);
+            let detail = format!("has {name:.64}, which {fault} of {} ({when})", date.spec.name);
+            return Err(Problem::field("concessions", detail));
+        }
+    }
+
+    let (layout, currency) = (app.layout_of(season.next()).await?, &season.next().spec.currency);
+    let mut concessions = Vec::new();
+    for (name, prices) in given {
+        let prices = stored_prices("concessions", prices, &layout, currency)?;
+        concessions.push(Concession { name: name.clone(), prices });
+    }
+    Ok(concessions)
 }
 
 /// Returns the dates in order, if the caller manages them all, and the time.
@@ -129,7 +186,7 @@ async fn check_dates(app: &App, season: &Season, layouts: &[Arc<Layout>]) -> Res
         let channels = app.inventory.terms(date.id, 0, 0).await?.value.channels;
         let fault = if season.dates[..at].iter().any(|it| it.id == date.id) {
             "is listed twice"
-        } else if !season.includes(date) || date.state == EventState::Ended {
+        } else if !season.includes(date) {
             "is over or cancelled"
         } else if (date.spec.organisation, &date.spec.currency)
             != (first.organisation, &first.currency)
@@ -183,10 +240,13 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
         let fewest = layouts.iter().map(|layout| count(layout)).min().unwrap_or(0);
         u32::try_from(fewest).unwrap_or(u32::MAX)
     };
-    let stored = AttributesOf::default()
+    let mut stored = AttributesOf::default()
         .with(key::NAME, new.name)
         .with(key::DATES, dates.iter().map(|date| date.id).collect())
-        .with(key::PRICES, stored_prices(&new.prices, &layouts[0], &dates[0].spec.currency)?)
+        .with(
+            key::PRICES,
+            stored_prices("prices", &new.prices, &layouts[0], &dates[0].spec.currency)?,
+        )
         .with(key::SEATS, fewest(Layout::seat_count))
         .with(key::AREAS, fewest(|layout| layout.map.areas.len()))
         .with(key::OPENS, parse_time_or_zero("saleStartDate", new.sale_start_date.as_deref())?)
@@ -194,6 +254,9 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
         .with(key::REQUEST, request.id());
     let season = Season::of(&id, &stored, dates, now_ms)?;
     check_dates(app, &season, &layouts).await?;
+    if let Some(given) = new.concessions.as_ref().filter(|it| !it.is_empty()) {
+        stored = stored.with(key::CONCESSIONS, stored_concessions(app, &season, given).await?);
+    }
     let mut seats = Vec::new();
     if new.keep_until.is_some() || new.keep_sections.is_some() {
         seats = seats_to_keep(app, &season, &layouts[0], new.keep_sections.as_deref()).await?;
@@ -331,7 +394,8 @@ pub async fn change(
     let (Call { app, caller, request }, next) = (call, season.next());
     let (mut patch, deadline_ms) = (Patch::default(), season.renewal_deadline_ms());
     if let Some(given) = &change.prices {
-        let prices = stored_prices(given, &*app.layout_of(next).await?, &next.spec.currency)?;
+        let prices =
+            stored_prices("prices", given, &*app.layout_of(next).await?, &next.spec.currency)?;
         if deadline_ms.is_some() && prices != season.prices {
             return Err(Problem::field(
                 "prices",
@@ -339,6 +403,17 @@ pub async fn change(
             ));
         }
         patch = patch.set(key::PRICES, prices);
+    }
+    if let Some(given) = &change.concessions {
+        let concessions = stored_concessions(app, season, given).await?;
+        if deadline_ms.is_some() && season.concessions.iter().any(|it| !concessions.contains(it)) {
+            return Err(Problem::field(
+                "concessions",
+                "can only be added before the deadline of the renewals, which were offered at them",
+            ));
+        }
+        patch =
+            patch.set_or_remove(key::CONCESSIONS, (!concessions.is_empty()).then_some(concessions));
     }
     if let Some(text) = &change.sale_start_date {
         patch = patch.set(key::OPENS, parse_time("saleStartDate", text)?);

@@ -9,6 +9,7 @@ use rowlock_client::seasons::SeasonDate;
 use rowlock_client::types::{Event, SeatState, Seats};
 use rowlock_client::{Answered, Error};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 
 use super::Season;
 use super::holds::{ended, places};
@@ -75,10 +76,47 @@ pub(crate) async fn seats_by_date(
     try_join_all(reads).await
 }
 
+/// Returns the channels of a date's other seasons, whose kept seats this one may sell too. A season shares none while its
+/// subscribers can still renew.
+pub(super) async fn shared_channels(
+    app: &App,
+    season: &Season,
+    date: &Event,
+) -> Result<Vec<String>, Error> {
+    let mut others = Box::pin(super::of_event(app, date.id)).await?;
+    others.retain(|other| {
+        other.id != season.id
+            && other.kept_until_ms > season.now_ms
+            && other.renewals.is_none_or(|(_, until_ms)| until_ms <= season.now_ms)
+    });
+    if others.is_empty() || app.version_of(date.id).await? < ClusterVersion::V4 {
+        return Ok(Vec::new());
+    }
+    Ok(others.into_iter().map(|other| other.name).collect())
+}
+
+/// Makes those seats of a date available that another season keeps and shares.
+async fn add_shared_seats(app: &App, season: &Season, date: &mut Seats) -> Result<(), Error> {
+    for channel in shared_channels(app, season, &date.event).await? {
+        let shared = app.replicas.channel_seats(date.event.id, &channel).await?.value;
+        for (state, other) in date.states.iter_mut().zip(shared.states) {
+            if other == SeatState::Available {
+                *state = other;
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Returns the next date's seats, of which only those are available that are so on all dates. Its name and prices are
 /// those of a season ticket.
 pub async fn seats(app: &App, season: &Season) -> Result<SeatSnapshot, Problem> {
-    let mut dates = seats_by_date(app, season).await?.into_iter();
+    let mut dates = seats_by_date(app, season).await?;
+    let shared =
+        Vec::from_iter(dates.iter_mut().map(|date| add_shared_seats(app, season, &mut date.value)));
+    try_join_all(shared).await?;
+
+    let mut dates = dates.into_iter();
     let mut all = dates.next().ok_or_else(ended)?;
     let (Seats { states, event }, plans) = (&mut all.value, Plans::read(app, season).await?);
     for Answered { value: date, .. } in dates {
@@ -98,24 +136,31 @@ pub async fn seats(app: &App, season: &Season) -> Result<SeatSnapshot, Problem> 
     {
         area.blocked += area.available();
     }
-    (event.spec.name, event.spec.prices) = (season.name.clone(), prices(app, season).await?);
+    (event.spec.name, event.spec.prices) = (season.name.clone(), prices(app, season, "").await?);
     Ok(SeatSnapshot::new(all))
 }
 
-/// Returns the price of the remaining dates by category, with the taxes that each adds.
-async fn prices(app: &App, season: &Season) -> Result<Vec<u64>, Error> {
-    let reads = Vec::from_iter(season.remaining().map(|it| prices_of_date(app, season, it)));
+/// Returns the price of the remaining dates by category, with the taxes that each adds. An empty `concession` stands for
+/// the full price.
+pub async fn prices(app: &App, season: &Season, concession: &str) -> Result<Vec<u64>, Error> {
+    let reads =
+        Vec::from_iter(season.remaining().map(|it| prices_of_date(app, season, it, concession)));
     let dates = try_join_all(reads).await?;
     Ok((0..season.prices.len())
         .map(|category| dates.iter().map(|it| it.full(category)).sum())
         .collect())
 }
 
-async fn prices_of_date(app: &App, season: &Season, date: &Event) -> Result<PriceList, Error> {
+async fn prices_of_date(
+    app: &App,
+    season: &Season,
+    date: &Event,
+    concession: &str,
+) -> Result<PriceList, Error> {
     let (mut terms, rules) = app.replicas.terms_with_price_rules(date.id, 0, 0).await?.value;
     terms.fees.clear();
     terms.ticket_types.clear();
     let mut priced = date.clone();
-    priced.spec.prices = season.shares(date);
+    priced.spec.prices = season.shares_of(date, concession);
     Ok(PriceList::of(&priced, &terms, &rules))
 }

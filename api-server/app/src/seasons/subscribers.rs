@@ -13,9 +13,9 @@ use rowlock_types::ledger::RefundKind;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::Season;
 use super::holds::{SeasonTicket, places};
 use super::stock::is_common;
+use super::{Season, concessions};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 use crate::app::App;
@@ -45,12 +45,15 @@ pub struct SubscribedPlace {
     pub section: String,
     pub row: String,
     pub seat_number: String,
+    /// One of the season's concessions; omitted for the full price.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub ticket_type: String,
 }
 
 impl SubscribedPlace {
     fn of(layout: &Layout, place: PlaceKind) -> Self {
         let SeatLabel { section, row, seat_number, .. } = SeatLabel::of_place(layout, place);
-        Self { section, row, seat_number }
+        Self { section, row, seat_number, ticket_type: String::new() }
     }
 }
 
@@ -98,10 +101,16 @@ async fn subscribed_places(app: &App, last: &StoredOrder) -> Result<Vec<PlaceKin
 
 async fn subscriber(
     app: &App,
+    season: &Season,
     label: &(impl Fn(PlaceKind) -> SubscribedPlace + Sync),
     last: StoredOrder,
 ) -> Result<Subscriber, Error> {
-    let places = subscribed_places(app, &last).await?.into_iter().map(label).collect();
+    let places = subscribed_places(app, &last).await?;
+    let types = concessions::of_places(season, &last, &places);
+    let places = places.into_iter().zip(types);
+    let places = places
+        .map(|(place, ticket_type)| SubscribedPlace { ticket_type, ..label(place) })
+        .collect();
     let mut buyer = last.extras.buyer.as_deref().cloned().unwrap_or_default();
     if let Contact::User(user) = Owner::of(&last).contact(&last, last.user)
         && let Some(found) = optional(app.inventory.user(user).await)?
@@ -158,7 +167,7 @@ pub async fn page(
             None => false,
         }
     });
-    let reads = Vec::from_iter(orders.into_iter().map(|it| subscriber(app, &label, it)));
+    let reads = Vec::from_iter(orders.into_iter().map(|it| subscriber(app, season, &label, it)));
     let mut subscribers: Vec<Subscriber> =
         stream::iter(reads).buffered(CONCURRENT_READS_MAX).try_collect().await?;
     subscribers.retain(|it| !it.places.is_empty());

@@ -110,31 +110,13 @@ impl<'a> Job<'a> {
     }
 
     async fn apple_pass(&self, ticket: Ticket<'_>) -> Result<Download, Problem> {
-        let (app, printed) = (self.app.clone(), self.print(ticket));
-        let PassDetails { event, starts, ends, version, .. } =
-            wallet_details(&self.printer, ticket, &printed);
-        let sign = move || {
-            let wallet = app.apple_wallet.as_ref().ok_or_else(|| not_set_up("apple-wallet"))?;
-            let details = PassDetails { event, starts, ends, version, printed: &printed };
-            wallet.pass(&details, Duration::from_millis(time::now_ms())).map_err(|error| {
-                tracing::error!(%error, "failed to create an Apple Wallet pass");
-                Problem::internal()
-            })
-        };
-        let pass = self.app.render(sign).await??;
-        Ok(file(apple::MEDIA_TYPE, &ticket.id().to_string(), "pkpass", pass))
+        let printed = self.print(ticket);
+        apple_pass(self.app, wallet_details(&self.printer, ticket, &printed)).await
     }
 
     async fn google_link(&self, ticket: Ticket<'_>) -> Result<String, Problem> {
-        let wallet = self.app.wallet.as_ref().ok_or_else(|| not_set_up("google-wallet"))?;
         let printed = self.print(ticket);
-        let details = wallet_details(&self.printer, ticket, &printed);
-        wallet.link(&details, time::now_ms() / 1_000).await.map_err(|error| {
-            tracing::error!(%error, "failed to create a Google Wallet pass");
-            let detail =
-                "Google Wallet is unavailable; try again later, or download the ticket as a PDF";
-            Problem::new(ErrorCode::Unavailable, detail)
-        })
+        google_link(self.app, &wallet_details(&self.printer, ticket, &printed)).await
     }
 
     fn print(&self, ticket: Ticket<'_>) -> PrintedTicket {
@@ -296,6 +278,31 @@ pub async fn wallet_pass(
         "google-wallet" => job.google_link(ticket).await.map(WalletPass::Link),
         _ => Err(Problem::page_not_found()),
     }
+}
+
+pub(super) async fn apple_pass(app: &App, details: PassDetails<'_>) -> Result<Download, Problem> {
+    let PassDetails { event, starts, ends, version, printed } = details;
+    let (signer, name, printed) = (app.clone(), &printed.ticket, printed.clone());
+    let sign = move || {
+        let wallet = signer.apple_wallet.as_ref().ok_or_else(|| not_set_up("apple-wallet"))?;
+        let details = PassDetails { event, starts, ends, version, printed: &printed };
+        wallet.pass(&details, Duration::from_millis(time::now_ms())).map_err(|error| {
+            tracing::error!(%error, "failed to create an Apple Wallet pass");
+            Problem::internal()
+        })
+    };
+    let pass = app.render(sign).await??;
+    Ok(file(apple::MEDIA_TYPE, name, "pkpass", pass))
+}
+
+pub(super) async fn google_link(app: &App, details: &PassDetails<'_>) -> Result<String, Problem> {
+    let wallet = app.wallet.as_ref().ok_or_else(|| not_set_up("google-wallet"))?;
+    wallet.link(details, time::now_ms() / 1_000).await.map_err(|error| {
+        tracing::error!(%error, "failed to create a Google Wallet pass");
+        let detail =
+            "Google Wallet is unavailable; try again later, or download the ticket as a PDF";
+        Problem::new(ErrorCode::Unavailable, detail)
+    })
 }
 
 fn not_set_up(wallet: &str) -> Problem {

@@ -8,4 +8,5 @@ pub mod overview;
 pub mod people;
 pub mod printed;
 pub mod season_cards;
+pub mod season_passes;
 pub mod transfer_rule;

@@ -118,10 +118,12 @@ impl Printer {
 
     /// Says what the door checks for this place's ticket type; empty if it has no condition.
     pub fn condition(&self, place: BookedPlace<'_>) -> String {
-        let its = self
-            .ticket_types
-            .iter()
-            .find(|it| it.name == place.ticket_type && !it.condition.is_empty());
+        self.condition_of(place.ticket_type)
+    }
+
+    pub(crate) fn condition_of(&self, ticket_type: &str) -> String {
+        let its =
+            self.ticket_types.iter().find(|it| it.name == ticket_type && !it.condition.is_empty());
         its.map(|it| t!("Bring proof: {0}", it.condition)).unwrap_or_default()
     }
 

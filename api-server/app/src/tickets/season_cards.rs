@@ -1,6 +1,5 @@
 //! Prints season cards.
 
-use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_documents::tickets::pdf::PageSize;
 use api_documents::tickets::printed::PrintedTicket;
@@ -29,7 +28,8 @@ pub(crate) fn printed(card: &Card, ticket: &SeasonTicket, printer: &Printer) -> 
         section: seat.section,
         row: seat.row,
         seat: seat.number_with_notes,
-        ticket_type: t!("Season card").to_owned(),
+        ticket_type: card.title(),
+        condition: printer.condition_of(&card.ticket_type),
         reference: ticket.lead().id.reference().to_string(),
         code: card.code.clone(),
         test: is_test_payment(&ticket.lead().intent),

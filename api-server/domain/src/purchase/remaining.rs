@@ -11,6 +11,7 @@ use rowlock_client::Principal;
 use rowlock_client::refunds::BookingRefund;
 use rowlock_client::types::{BookingId, Cart, EventId, ExchangeOrder, Tender};
 use rowlock_proto::currency::split;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::{PRICE_MAX, SEATS_PER_HOLD_MAX};
 
 use super::{Command, DateCommand, Purchase, PurchaseChange, Step};
@@ -43,10 +44,11 @@ pub struct RemainingDate {
 
 impl RemainingDate {
     /// Returns the sales channel whose kept seats an exchange may take, by the cluster's rule. That is the booking's own,
-    /// except that one date must not take a seat which is kept for a whole season.
-    pub fn channel_for_exchange(&self) -> Option<&str> {
+    /// except for a season ticket before cluster version 4.
+    pub fn channel_for_exchange(&self, version: ClusterVersion) -> Option<&str> {
         let channel = self.order.extras.channel.as_str();
-        (!channel.is_empty() && self.order.ledger.season.is_none()).then_some(channel)
+        let is_allowed = self.order.ledger.season.is_none() || version >= ClusterVersion::V4;
+        (!channel.is_empty() && is_allowed).then_some(channel)
     }
 
     fn chosen_tickets(&self) -> impl Iterator<Item = Ticket<'_>> {

@@ -27,6 +27,7 @@ pub const OVERRIDES: &[(&str, &str, &str)] = &[
     ("post", "/seasons/{seasonId}/renewals", "offerRenewals"),
     ("delete", "/bookings/{bookingId}/season", "releaseSeasonTicket"),
     ("get", "/bookings/{bookingId}/season-cards.pdf", "downloadSeasonCards"),
+    ("get", "/bookings/{bookingId}/season-pass", "downloadSeasonPass"),
     ("get", "/events/{eventId}/dates/fields", "listEventFields"),
     ("post", "/events/{eventId}/scans", "mergeScans"),
     ("post", "/events/{eventId}/channels/{channel}/seats", "keepSeatsForChannel"),

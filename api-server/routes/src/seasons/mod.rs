@@ -52,6 +52,7 @@ struct SeasonView {
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Amount>,
     prices_minor: BTreeMap<String, u64>,
+    concessions: Vec<ConcessionView>,
     #[serde(skip_serializing_if = "Option::is_none")]
     sale_start_date: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -70,8 +71,29 @@ struct DateView {
     name: String,
     date: String,
     cancelled: bool,
-    /// False once it has begun or is cancelled: a new season ticket leaves it out, and costs its share less.
+    /// False once it has begun, is cancelled or its online sale has ended: a new season ticket leaves it out, and costs its share less.
     included: bool,
+}
+
+/// The prices of a ticket type, by category.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = SeasonConcession)]
+struct ConcessionView {
+    name: String,
+    #[schema(value_type = BTreeMap<String, f64>)]
+    prices: BTreeMap<String, Amount>,
+    prices_minor: BTreeMap<String, u64>,
+}
+
+impl ConcessionView {
+    fn of(name: &str, prices: &[u64], layout: &Layout, currency: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            prices: by_category(layout, prices, |it| Amount::new(it, currency)),
+            prices_minor: by_category(layout, prices, |it| it),
+        }
+    }
 }
 
 fn by_category<T>(
@@ -107,6 +129,11 @@ impl SeasonView {
             currency: spec.currency.clone(),
             prices: by_category(&layout, &season.prices, |it| Amount::new(it, &spec.currency)),
             prices_minor: by_category(&layout, &season.prices, |it| it),
+            concessions: season
+                .concessions
+                .iter()
+                .map(|it| ConcessionView::of(&it.name, &it.prices, &layout, &spec.currency))
+                .collect(),
             sale_start_date: if_set(season.opens_ms),
             keep_until: if_set(season.kept_until_ms),
             renew_until: season.renewal_deadline_ms().map(time::rfc3339),
@@ -195,22 +222,34 @@ struct SeasonSeats<'a> {
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Amount>,
     prices_minor: BTreeMap<String, u64>,
+    /// The same prices for each concession.
+    concessions: Vec<ConcessionView>,
 }
 
 /// List the places of a season that are free.
 ///
 /// A place counts if it is free on all remaining dates.
 #[utoipa::path(get, path = "/seasons/{seasonId}/seats", tag = "events",
+    params(("atDesk" = Option<bool>, Query, description = "If true, dates remain while the desk still sells them")),
     responses((status = 200, description = "The places and their prices", body = SeasonSeats<'_>),
         (status = 409, description = "sale-closed")))]
 pub(crate) async fn seats(
     call: Call<Option<Caller>>,
     Path(id): Path<String>,
+    query: Query,
 ) -> Result<Response, Problem> {
-    let season = Season::visible(&call.app, &id, call.caller.as_ref()).await?.value;
+    let mut season = Season::visible(&call.app, &id, call.caller.as_ref()).await?.value;
+    if query.flag("atDesk")? {
+        season = season.at_desk(&call.app).await?;
+    }
     let Answered { value: Seats { states, event }, at } =
         stock::seats(&call.app, &season).await?.seats;
     let (layout, spec) = (call.app.layout_of(&event).await?, &event.spec);
+    let mut concessions = Vec::new();
+    for concession in &season.concessions {
+        let prices = stock::prices(&call.app, &season, &concession.name).await?;
+        concessions.push(ConcessionView::of(&concession.name, &prices, &layout, &spec.currency));
+    }
     let free = (0..).zip(states).filter(|it| it.1 == SeatState::Available);
     let view = SeasonSeats {
         event_id: event.id.to_string(),
@@ -219,6 +258,7 @@ pub(crate) async fn seats(
         currency: &spec.currency,
         prices: by_category(&layout, &spec.prices, |it| Amount::new(it, &spec.currency)),
         prices_minor: by_category(&layout, &spec.prices, |it| it),
+        concessions,
     };
     Ok(reply::json_at(StatusCode::OK, at, &view))
 }

@@ -8,10 +8,12 @@ use api_app::orders::holds::Customer;
 use api_app::orders::season_sales::{self, Sold};
 use api_app::seasons::cards::{Card, SeasonCards};
 use api_app::seasons::holds::{self, SeasonTicket};
-use api_app::seasons::{Season, no_season_ticket};
-use api_app::tickets::season_cards;
+use api_app::seasons::{Season, concessions, no_season_ticket};
+use api_app::tickets::downloads::WalletPass;
+use api_app::tickets::{season_cards, season_passes};
 use api_base::money::Amount;
 use api_base::problem::Problem;
+use api_base::query::Query;
 use api_base::time;
 use api_domain::places::AreaId;
 use api_domain::status::BookingStatus;
@@ -37,6 +39,7 @@ endpoints! {
     get: OwnerOrSeller, Scope(BookingsRead), NoBody, Safe;
     release: OwnerOrSeller, Scope(BookingsWrite), NoBody, Keyed, on_repeat: ByHandler;
     download: OwnerOrSeller, Scope(BookingsRead), NoBody, Safe;
+    download_pass: OwnerOrSeller, Scope(BookingsRead), NoBody, Safe;
 }
 
 #[derive(Deserialize, ToSchema)]
@@ -45,7 +48,10 @@ pub(crate) struct NewSeasonTicket {
     /// From `GET /seasons/{seasonId}/seats`.
     #[schema(min_items = 1, max_items = 100)]
     seat_ids: Option<Vec<String>>,
-    /// Without ticket types: a season has one price for each category.
+    /// For each seat, one of the season's concessions, or the dates' first ticket type for the full price.
+    #[schema(max_items = 100)]
+    ticket_types: Option<Vec<String>>,
+    /// Their ticket types are named in the same way.
     #[schema(max_items = 100)]
     areas: Option<Vec<AreaRequest>>,
     /// A guest must give an email address.
@@ -64,17 +70,24 @@ impl NewSeasonTicket {
         let has_ids =
             |&date: &_| seat.map_or_else(|| area?.index_in(date), |it| it.index_in(date)).is_some();
         let date = season.dates.iter().map(|it| it.id).find(has_ids).unwrap_or(season.next().id);
-        let cart = parse_cart(
+        let mut cart = parse_cart(
             &call.app,
             date,
             self.seat_ids.as_deref(),
-            None,
+            self.ticket_types.as_deref(),
             None,
             self.areas.as_deref(),
         )
         .await?;
-        if cart.types.iter().any(|it| !it.is_empty()) {
-            return Err(Problem::field("areas", "must have no ticket types in a season"));
+        let has_types = cart.types.iter().any(|it| !it.is_empty());
+        if has_types && self.ticket_types.is_none() && season.concessions.is_empty() {
+            return Err(Problem::field(
+                "areas",
+                "must have no ticket types in a season without concessions",
+            ));
+        }
+        if has_types {
+            concessions::clear_full_price(&call.app, date, &mut cart.types).await?;
         }
         Ok(cart)
     }
@@ -121,6 +134,10 @@ struct DateView {
 #[serde(rename_all = "camelCase")]
 #[schema(as = SeasonCard)]
 struct CardView {
+    /// Names the card in `GET /bookings/{bookingId}/season-pass`.
+    number: u32,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ticket_type: Option<String>,
     /// The seat that it stands for on most of the dates to come.
     seat: SeatLabel,
     /// The content of its QR code. Doors send it with their `eventId`. New codes for the order replace it.
@@ -133,6 +150,8 @@ impl TicketView {
     fn of(ticket: &SeasonTicket, cards: &[&Card]) -> Self {
         let lead = ticket.lead();
         let cards = cards.iter().map(|card| CardView {
+            number: card.number,
+            ticket_type: (!card.ticket_type.is_empty()).then(|| card.ticket_type.clone()),
             seat: card.seat.clone(),
             code: card.code.clone(),
             event_ids: card.dates.iter().map(|event| event.id.to_string()).collect(),
@@ -178,9 +197,9 @@ fn held_response(held: &Answered<SeasonTicket>, order_token: Option<String>) -> 
         (status = 403, description = "not-allowed, order-refused, queue-pass-needed"),
         (status = 409, description = "seat-taken, seat-kept, quota-kept, not-enough-seats, capacity-reached, sale-not-open, \
             sale-paused, sale-closed, limit-exceeded, order-limit-exceeded, held-limit-exceeded, too-many-lapsed-holds, \
-            single-seat-left, waitlist-first"),
+            single-seat-left, waitlist-first, ticket-type-limit"),
         (status = 422, description = "invalid, seat-unknown, seat-of-another-event, seat-repeated, no-seats, area-unknown, \
-            too-many-seats, idempotency-key-reused")))]
+            too-many-seats, ticket-type-unknown, idempotency-key-reused")))]
 pub(crate) async fn hold(
     call: Call<Option<Caller>>,
     Path(id): Path<String>,
@@ -198,13 +217,13 @@ pub(crate) async fn hold(
 
 /// Hold a season ticket at the desk.
 ///
-/// Works also before the online sale, and while it is paused. Sell it with `POST /bookings/{bookingId}/confirm-direct`.
+/// Works also before the online sale, while it is paused, and after a date's online sale has ended. Sell it with `POST /bookings/{bookingId}/confirm-direct`.
 #[utoipa::path(post, path = "/seasons/{seasonId}/desk-bookings", tag = "bookings", request_body = NewSeasonTicket,
     responses((status = 201, description = "All dates are held", body = TicketView),
         (status = 409, description = "seat-taken, seat-kept, quota-kept, not-enough-seats, capacity-reached, sale-paused, \
-            sale-closed, order-limit-exceeded, single-seat-left, waitlist-first"),
+            sale-closed, order-limit-exceeded, single-seat-left, waitlist-first, ticket-type-limit"),
         (status = 422, description = "invalid, seat-unknown, seat-of-another-event, seat-repeated, no-seats, area-unknown, \
-            too-many-seats, idempotency-key-reused")))]
+            too-many-seats, ticket-type-unknown, idempotency-key-reused")))]
 pub(crate) async fn hold_at_desk(
     call: Call,
     season: Answered<Season>,
@@ -262,4 +281,33 @@ pub(crate) async fn download(call: Call, access: OrderAccess) -> Result<Response
     Box::pin(season_cards::download(&call.app, (own, &own.ledger), &call.caller))
         .await
         .map(reply::download)
+}
+
+/// Download a season card's wallet pass.
+///
+/// Wallets only work where they are set up. Sellers get only cards that were paid at the desk.
+#[utoipa::path(get, path = "/bookings/{bookingId}/season-pass", tag = "bookings",
+    params(("format" = String, Query, description = "apple-wallet for a pass, or google-wallet for an object with a `saveUrl`"),
+        ("card" = Option<u32>, Query, description = "The card's `number`; 0 by default")),
+    responses((status = 200, description = "The pass", content(
+            (FileBytes = "application/vnd.apple.pkpass"), (serde_json::Value = "application/json"))),
+        (status = 404, description = "booking-not-found, season-not-found"),
+        (status = 409, description = "booking-state-conflict"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn download_pass(
+    call: Call,
+    access: OrderAccess,
+    query: Query,
+) -> Result<Response, Problem> {
+    let own = &access.order.value;
+    Ok(
+        match Box::pin(season_passes::pass(&call.app, (own, &own.ledger), &call.caller, &query))
+            .await?
+        {
+            WalletPass::File(file) => reply::download(file),
+            WalletPass::Link(link) => {
+                reply::private(reply::json(StatusCode::OK, &serde_json::json!({"saveUrl": link})))
+            }
+        },
+    )
 }

@@ -63,7 +63,10 @@ pub(crate) async fn render(
     };
     let total = cart.total_with(booking);
     let order = match &ticket {
-        Some(ticket) => season::order(ticket, &checkout.layout, feedback),
+        Some(ticket) => {
+            let choices = Box::pin(season::choices(app, ticket)).await?;
+            season::order(ticket, &checkout.layout, choices.as_ref(), feedback)
+        }
         None => render_order(
             visitor,
             booking,

@@ -1,23 +1,46 @@
 //! The parts of the checkout that differ for a season ticket.
 
+use api_app::app::App;
+use api_app::events::prices::PriceList;
 use api_app::layout::Layout;
-use api_app::seasons::holds::{SeasonTicket, places};
+use api_app::seasons::holds::SeasonTicket;
+use api_app::seasons::{Season, concessions};
 use api_base::i18n::t;
+use api_base::problem::Problem;
 use api_base::{money, time};
 use api_domain::places::places as booked_places;
 use maud::{Markup, html};
 
+use crate::checkout::ticket_types;
 use crate::layout::feedback::{Feedback, Part};
-use crate::layout::order_summary::place_markup;
+use crate::layout::order_summary::{place_label, place_markup};
+use crate::selection::sorted_places;
+
+/// Returns the ticket types that the buyer can choose from, with their prices for all dates.
+pub(super) async fn choices(
+    app: &App,
+    ticket: &SeasonTicket,
+) -> Result<Option<PriceList>, Problem> {
+    let season = Season::read(app, &ticket.record.season).await?.value;
+    let dates = Vec::from_iter(ticket.dates.iter().map(|(_, event)| &**event));
+    let prices = concessions::choices(app, &season, &dates).await?;
+    Ok(prices.filter(|prices| ticket_types::has_choice(prices, ticket.lead())))
+}
 
 /// Renders the places with their prices for all dates, and the dates.
-pub(super) fn order(ticket: &SeasonTicket, layout: &Layout, feedback: Feedback<'_>) -> Markup {
+pub(super) fn order(
+    ticket: &SeasonTicket,
+    layout: &Layout,
+    choices: Option<&PriceList>,
+    feedback: Feedback<'_>,
+) -> Markup {
     let (lead, event) = &ticket.dates[0];
     let amount = |minor: u64| money::display(minor, &lead.currency);
     let all = Vec::from_iter(ticket.dates.iter().flat_map(|it| booked_places(&it.0)));
     let added_tax = ticket.total().saturating_sub(all.iter().map(|it| it.price).sum());
+    let types_path = format!("/bookings/{}/ticket-types", lead.id);
     html! {
-        section.card.order.stack #order data-changes aria-label=(t!("Your order")) {
+        section.card.order.stack #order data-changes data-types=(types_path) aria-label=(t!("Your order")) {
             div.stack.tight {
                 h2 { (ticket.name()) }
                 p.soft { (event.spec.venue_name) ", " (event.spec.city) }
@@ -26,10 +49,16 @@ pub(super) fn order(ticket: &SeasonTicket, layout: &Layout, feedback: Feedback<'
             (feedback.render(Part::ChangedOrder))
             table.bill {
                 tbody {
-                    @for (number, place) in (0..).zip(places(&ticket.record)) {
+                    @for place in &sorted_places(lead) {
                         tr {
-                            td { (place_markup(layout, place)) }
-                            td.number { (amount(all.iter().filter(|it| it.number == number).map(|it| it.price).sum())) }
+                            td {
+                                (place_markup(layout, place.kind))
+                                @if let Some(prices) = choices {
+                                    @let category = layout.category_of(place.kind).unwrap_or(0) as usize;
+                                    (ticket_types::select(prices, place, &place_label(layout, place.kind), |name| amount(prices.face_value(category, name))))
+                                }
+                            }
+                            td.number { (amount(all.iter().filter(|it| it.number == place.number).map(|it| it.price).sum())) }
                         }
                     }
                     @if added_tax > 0 { tr { td { (t!("Tax")) } td.number { (amount(added_tax)) } } }
@@ -37,6 +66,10 @@ pub(super) fn order(ticket: &SeasonTicket, layout: &Layout, feedback: Feedback<'
                 tfoot { tr { td colspan="2" {
                     div.total { (t!("Total for {0} dates", ticket.dates.len())) span.number { (amount(ticket.total())) } }
                 } } }
+            }
+            @if let Some(prices) = choices {
+                noscript { button type="submit" form="pay" formnovalidate formaction=(types_path) { (t!("Update the total")) } }
+                (ticket_types::conditions(prices))
             }
             details {
                 summary { (t!("Dates of this season")) }

@@ -1,8 +1,11 @@
 //! The choice of each place's ticket type (adult, child, carer) at the checkout.
 
+use std::collections::BTreeMap;
+
 use api_app::app::Call;
 use api_app::events::prices::PriceList;
 use api_app::orders::one_date::exchanges::change_hold;
+use api_app::seasons::holds::SeasonTicket;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_domain::places::BookedPlace;
@@ -33,12 +36,31 @@ pub(crate) async fn set(
     if types.len() != places.len() {
         return Err(Problem::invalid("your seats have changed: choose the ticket types again"));
     }
+    if Box::pin(SeasonTicket::read(&call.app, booking)).await?.is_some() {
+        return Box::pin(set_of_season(call, booking, &places, types)).await;
+    }
     let is_whole = places.len() <= EXCHANGED_WHOLE_MAX;
     let changed: Vec<_> =
         places.iter().zip(types).filter(|(it, name)| is_whole || it.ticket_type != *name).collect();
     let give = changed.iter().map(|(place, _)| place.number).collect();
     let take = Selection::of_places(changed.iter().map(|(it, name)| (it.kind, name.as_str())));
     change_hold(call, booking, give, take.cart()).await
+}
+
+/// Changes the types on all dates of a season ticket, whose places keep their numbers.
+async fn set_of_season(
+    call: &Call,
+    booking: &Booking,
+    places: &[BookedPlace<'_>],
+    types: &[String],
+) -> Result<Booking, Problem> {
+    let by_number: BTreeMap<_, _> =
+        places.iter().map(|place| place.number).zip(types.iter().cloned()).collect();
+    let names = Vec::from_iter(by_number.into_values());
+    let ticket = SeasonTicket::set_types(call, booking, &names).await?;
+
+    let own = ticket.dates.into_iter().find(|(order, _)| order.id == booking.id);
+    own.map(|(order, _)| order.booking).ok_or_else(Problem::booking_not_found)
 }
 
 /// Returns true if a place could have another ticket type than it has.

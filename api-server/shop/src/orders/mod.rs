@@ -12,6 +12,7 @@ pub(crate) mod payment;
 pub(crate) mod payment_return;
 pub(crate) mod returns;
 pub(crate) mod season_cards;
+pub(crate) mod season_passes;
 pub(crate) mod ticket_audience;
 pub(crate) mod ticket_cards;
 pub(crate) mod ticket_files;

@@ -51,13 +51,14 @@ pub(super) async fn render(
                             @for card in &cards {
                                 @let seat = &card.seat;
                                 li.ticket {
-                                    div.ticket-event { h2 { (t!("Season card")) } p { (card.period()) } }
+                                    div.ticket-event { h2 { (card.title()) } p { (card.period()) } }
                                     div.ticket-seat {
                                         @if !seat.row.is_empty() { p.ticket-place { (t!("Row {0} · Seat {1}", seat.row, seat.number_with_notes)) } }
                                         p { (seat.section) }
                                     }
                                     img src=(card.picture()) alt=(t!("Code of the ticket for {0}", seat.display_text())) width="240" height="240";
                                     p.ticket-number.small.soft { (t!("Show the same card at the door on every date.")) }
+                                    (super::season_passes::links(app, own.id, card))
                                 }
                             }
                         }

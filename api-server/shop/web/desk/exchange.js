@@ -9,6 +9,7 @@ import { t } from "../shared/texts.js";
 import { doing, field, form, say } from "../shared/ui.js";
 import { inCash, sendRounded } from "./cash.js";
 import { chooser } from "./chooser.js";
+import { offerKeptSeats } from "./kept-seats.js";
 import { placesOf } from "./parts.js";
 import { onlyThisDate } from "./purchase.js";
 
@@ -16,6 +17,7 @@ export default async function exchange({ order: id, me, signal }) {
   const booking = await api.get(`/bookings/${id}`);
   const [event, seats] = await Promise.all([api.get(`/events/${booking.eventId}`), api.get(`/events/${booking.eventId}/seats`)]);
   const hall = read(await api.get(`/events/${event.id}/seat-map`, { map: seats.seatMapHash }), seats);
+  if (booking.seasonId) await offerKeptSeats(hall, booking.seasonId);
   const back = `#/orders/${booking.bookingReference}`;
   const lines = placesOf(booking);
   // `lines` has the booking's seats, and then its areas.
@@ -30,7 +32,7 @@ export default async function exchange({ order: id, me, signal }) {
     for (const name of taken) if (left.includes(name)) left.splice(left.indexOf(name), 1);
     return left[0];
   };
-  const places = chooser({ event, hall, signal, types, nextType, changed: () => show(), label: t("Choose the new seats") });
+  const places = chooser({ event, hall, signal, types, nextType, isLive: !booking.seasonId, changed: () => show(), label: t("Choose the new seats") });
 
   const send = async (paid) => {
     const give = old.filter(({ input }) => input.checked).flatMap((line) => line.places);

@@ -7,6 +7,7 @@ import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { field, form, say, select } from "../shared/ui.js";
 import { datesOf } from "./all-dates.js";
+import { concessionFields } from "./concessions.js";
 import { priceField, pricesOf } from "./seasons.js";
 
 /** @typedef {{ id: string, name: string, date: string, status: string, venue: string, city: string, timeZone?: string, organisationId?: string }} Listed */
@@ -52,6 +53,7 @@ async function seasonForm(events, run) {
   const { id } = events.find((it) => run.has(it.id)) ?? events[0];
   const [{ currency, prices, timeZone }, map] = await Promise.all([api.get(`/events/${id}`), api.get(`/events/${id}/seat-map`)]);
   const hall = read(map);
+  const concessions = await concessionFields({ eventId: id, currency, categories: categories(hall).map((/** @type {{ name: string }} */ it) => it.name) });
   const dates = checkList(t("Dates"), events.map((it) => [it.id, `${when(it.date, timeZone)} · ${it.name}`, run.has(it.id)]));
   /** @type {{ name: string }[]} */
   const parts = hall.sections;
@@ -68,6 +70,7 @@ async function seasonForm(events, run) {
       name: values.name.trim(),
       eventIds,
       prices: pricesOf(values),
+      ...concessions.body(values),
       ...(saleStartDate && { saleStartDate: moment(saleStartDate, timeZone) }),
       ...(keepUntil && { keepUntil: moment(keepUntil, timeZone), keepSections: sections.chosen() }),
     });
@@ -80,6 +83,7 @@ async function seasonForm(events, run) {
     field(t("Name"), { name: "name", required: true, maxlength: 64, hint: t("The name and the dates can't be changed later.") }),
     dates.element,
     el("fieldset.stack.tight", el("legend", t("Price of all dates")), el("div.columns", categories(hall).map(price))),
+    concessions.element,
     field(t("Online sale opens"), { name: "saleStartDate", type: "datetime-local", optional: true, hint: t("At once, if empty. Set a later time if you want to offer renewals first.") }),
     keep,
     sections.element,

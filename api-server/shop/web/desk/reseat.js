@@ -7,6 +7,7 @@ import { hall as readHall } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { doing, say } from "../shared/ui.js";
 import { chooser } from "./chooser.js";
+import { offerKeptSeats } from "./kept-seats.js";
 import { changeRemaining, dateName, isUnused, remainingDates, seatLabel, tellStopped } from "./purchase.js";
 
 /**
@@ -30,19 +31,21 @@ export default async function reseat({ order: id, signal }) {
     "div.stack.wide",
     el("a.small", { href: `#/orders/${id}` }, `← ${booking.bookingReference}`),
     el("h1", t("Change seats on the remaining dates")),
-    shown ? await seatChoice(shown, dates, signal) : el("p", t("No remaining date has an unused ticket for a seat.")),
+    shown ? await seatChoice(shown, dates, booking.seasonId, signal) : el("p", t("No remaining date has an unused ticket for a seat.")),
   );
 }
 
 /**
  * @param {RemainingDate} shown
  * @param {RemainingDate[]} dates
+ * @param {string | undefined} seasonId
  * @param {AbortSignal} signal
  */
-async function seatChoice(shown, dates, signal) {
+async function seatChoice(shown, dates, seasonId, signal) {
   const path = `/events/${shown.eventId}`;
   const [event, seats] = await Promise.all([api.get(path), api.get(`${path}/seats`)]);
   const hall = readHall(await api.get(`${path}/seat-map`, { map: seats.seatMapHash }), seats);
+  if (seasonId) await offerKeptSeats(hall, seasonId);
 
   const places = chooser({
     event,
@@ -51,6 +54,7 @@ async function seatChoice(shown, dates, signal) {
     changed: show,
     pickSold: undefined,
     standing: false,
+    isLive: !seasonId,
     label: t("Choose the new seats"),
   });
   const old = unusedSeats(shown).map((seat) => ({

@@ -10,7 +10,7 @@ import { eventBadge } from "./parts.js";
 /** @typedef {{ eventId: string, name: string, date: string, cancelled: boolean, included: boolean }} SeasonEvent */
 /**
  * @typedef {{ id: string, name: string, status: string, paused: boolean, organisationId?: string, venueName: string, timeZone: string, currency: string,
- *   prices: Record<string, number>, saleStartDate?: string, keepUntil?: string, renewUntil?: string, dates: SeasonEvent[] }} Season
+ *   prices: Record<string, number>, concessions: { name: string, prices: Record<string, number> }[], saleStartDate?: string, keepUntil?: string, renewUntil?: string, dates: SeasonEvent[] }} Season
  */
 /** @typedef {{ tills: { id: string }[], managed: object[], isOrganiser: boolean, manages: (it: object) => boolean }} Staff */
 

@@ -2,6 +2,7 @@
 
 mod cards;
 mod chargebacks;
+mod concessions;
 mod new_codes;
 mod operations;
 mod other_buyers;

@@ -92,15 +92,18 @@ async fn reseating_takes_the_seats_of_the_bookings_own_channel_and_of_no_other()
 }
 
 #[tokio::test]
-async fn neither_exchange_nor_reseating_takes_a_seat_that_is_kept_for_subscribers() {
+async fn staff_reseat_a_subscriber_onto_kept_seats() {
     let server = &Server::new();
     let season = Season::kept(server).await;
     let seats = server.seats(&season.events[0]).await;
     let ticket = season.buy("alice", &[0]).await;
 
     let exchange = format!("/bookings/{ticket}/exchange");
-    http!(server, "organiser" POST exchange {"seatIds": [seats[1]]} => 409 "seat-kept");
-    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[1]]} => 409 "seat-taken");
+    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[1]]} => 200);
+    assert_eq!(season.states().await, ["ASBAA"; 3]);
+
+    http!(server, "organiser" POST exchange {"seatIds": [seats[2]]} => 200);
+    assert_eq!(season.states().await, ["AASAA", "ASBAA", "ASBAA"]);
 }
 
 #[tokio::test]

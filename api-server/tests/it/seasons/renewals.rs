@@ -292,7 +292,7 @@ async fn p4_renewal_paid_before_its_first_date_was_cancelled_is_not_offered_agai
 }
 
 #[tokio::test]
-async fn date_stays_on_sale_until_the_deadline_and_one_that_has_ended_prevents_an_offer() {
+async fn date_stays_on_sale_until_the_deadline_and_one_that_has_ended_is_left_out_of_an_offer() {
     let server = &Server::new();
     let (season, list) = (Season::open(server).await, json!([subscriber("ann", &[1])]));
     season.offer(&list).await;
@@ -304,7 +304,7 @@ async fn date_stays_on_sale_until_the_deadline_and_one_that_has_ended_prevents_a
 
     let other = Season::open(server).await;
     http!(server, "organiser" POST ("/events/{}/end", other.events[1]) => success);
-    check!(other.offer(&list).await => .code == "sale-closed");
+    check!(other.offer(&list).await => .kept == 1);
 }
 
 #[tokio::test]

@@ -123,6 +123,47 @@ async fn desk_sells_before_the_online_sale_and_prints_only_its_own_cards() {
 }
 
 #[tokio::test]
+async fn desk_sells_the_date_whose_online_sale_has_ended_and_the_shop_sells_the_rest() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (first, path) = (&season.events[0], format!("/seasons/{}", season.id));
+    http!(server, "organiser" PATCH "/events/{first}" {"saleEndDate": in_days(server, 28)} => 200);
+    server.cluster.advance(29 * DAY_MS);
+
+    check!(season.buy("alice", &[0]).await => .totalMinor == 6_666, .dates len 2);
+
+    http!(server, "organiser" GET "{path}/seats?atDesk=true" => .pricesMinor.Balcony == 10_000);
+    let held = http!(server, "organiser" POST "{path}/desk-bookings" {"seatIds": [server.seats(first).await[1]]} => 201, .dates len 3);
+    http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(100) => 200);
+    assert_eq!(season.states().await, ["ASAAA", "SSAAA", "SSAAA"]);
+}
+
+#[tokio::test]
+async fn date_that_was_ended_by_hand_is_left_out() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    http!(server, "organiser" POST ("/events/{}/end", season.events[2]) => success);
+
+    http!(server, anyone GET ("/seasons/{}", season.id) => .status == "ON_SALE", .dates[2].included == false);
+    check!(season.buy("alice", &[0]).await => .totalMinor == 6_667, .dates len 2);
+}
+
+#[tokio::test]
+async fn half_season_sells_kept_seats_and_gives_unpaid_ones_back() {
+    let server = &Server::new();
+    let whole = Season::kept(server).await;
+    let half = Season::of(server, whole.events[1..].to_vec(), json!({"name": "Spring"})).await;
+    check!(half.free().await => .availableSeatIds len 5);
+
+    half.buy("alice", &[0]).await;
+    let held = check!(half.hold("bob", &[1]).await => 201);
+    http!(server, "bob" DELETE "/bookings/{held}/season" => 204);
+
+    assert_eq!(whole.states().await, ["BBBAA", "SBBAA", "SBBAA"]);
+    check!(whole.hold("cy", &[0]).await => 409 "seat-taken");
+}
+
+#[tokio::test]
 async fn season_with_unfit_dates_is_refused_and_changes_nothing() {
     let (server, venue) = &Server::with_venue().await;
     let events = dates(server, venue, 2).await;

@@ -124,3 +124,19 @@ async fn save_link_is_short_and_pass_follows_event_changes() {
         check!(class => .eventName.defaultValue.value == name, .dateTime.start starts date[..10]);
     }
 }
+
+#[tokio::test]
+async fn season_card_has_a_pass_for_whoever_may_see_the_card() {
+    let (server, made) = server_with_wallet().await;
+    let season = crate::support::seasons::Season::open(&server).await;
+    let ticket = season.buy("alice", &[0, 1]).await;
+    let path = format!("/bookings/{ticket}/season-pass?format=google-wallet");
+
+    http!(server, "organiser" GET "{path}&card=1" => 409);
+    http!(server, "alice" GET "{path}&card=2" => 409);
+    http!(server, "alice" GET "{path}&card=1" => 200);
+
+    let made = made.lock().unwrap();
+    let (_, object) = made.iter().find(|(id, _)| id.starts_with("eventTicketObject/")).unwrap();
+    check!(object => .barcode.value == ticket.at("/cards/1/code"));
+}

@@ -221,6 +221,7 @@ fn is_step_of_payment(body: &Body) -> bool {
             | Command::FailPayment(_)
             | Command::SettleRefund(_)
             | Command::HoldForSeason(_)
+            | Command::HoldForSeasonWith(_)
             | Command::LinkSeason(_)
             | Command::Terms(_),
         ) => true,

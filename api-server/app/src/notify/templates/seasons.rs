@@ -20,8 +20,8 @@ use crate::events::refund_rule;
 use crate::money::bill::tax_name;
 use crate::notify::purchases::date_line;
 use crate::notify::trigger::Trigger;
-use crate::seasons::Season;
 use crate::seasons::cards::{Card, SeasonCards};
+use crate::seasons::{Season, concessions};
 use crate::tickets::printed::Printer;
 use crate::tickets::season_cards;
 
@@ -49,13 +49,11 @@ pub(in crate::notify) fn renewal_email(
     (order, printer): (&StoredOrder, &Printer),
 ) -> Option<Email> {
     let Printer { event, layout, brand, .. } = printer;
-    let categories = Vec::from_iter(places(order).filter_map(|it| layout.category_of(it.kind)));
-    let of_date =
-        |shares: Vec<u64>| categories.iter().filter_map(|&it| shares.get(it as usize)).sum::<u64>();
-    let price = money::display(
-        season.remaining().map(|it| of_date(season.shares(it))).sum::<u64>(),
-        &order.currency,
-    );
+    let (record, types) = (order.ledger.season.as_deref()?, concessions::of_order(season, order));
+    let shares = season
+        .remaining()
+        .flat_map(|date| concessions::priced(season, (date, layout), record, &types));
+    let price = money::display(shares.map(|share| share.price).sum::<u64>(), &order.currency);
     let (dates, has_added_tax) =
         (season.remaining().count(), order.total > places(order).map(|it| it.price).sum());
     let heading = t!("Renew your season ticket");

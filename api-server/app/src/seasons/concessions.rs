@@ -1,0 +1,130 @@
+//! Concessions: a season's prices for ticket types of its dates, such as "Reduced".
+//!
+//! Each date's booking has the ticket type, so tickets, doors and reports treat it like that of a single ticket. A list of
+//! types has a name for each place of a season ticket, by number. An empty name stands for the full price.
+//!
+//! The lead's types count. The code handles these failures:
+//! - A date refuses a type, or the server crashes: the lead changes last, so it still has the old types.
+//! - The dates have different types then: each opening of the season ticket, also for a payment, gives them the lead's.
+
+use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
+use api_domain::places::{PlaceKind, places as booked_places};
+use rowlock_client::seasons::{SeasonDate, TypedPrice};
+use rowlock_client::types::{Event, EventId, RequestKey};
+use rowlock_client::{CLUSTER, Error};
+use rowlock_proto::ErrorCode;
+
+use super::Season;
+use super::holds::places as places_of;
+use crate::app::App;
+use crate::events::prices::PriceList;
+use crate::layout::Layout;
+
+/// Refuses a name that is neither empty nor one of the season's concessions.
+pub(crate) fn check(season: &Season, types: &[String]) -> Result<(), Problem> {
+    match types.iter().find(|name| !name.is_empty() && season.concession(name).is_none()) {
+        Some(name) => Err(Problem::new(
+            ErrorCode::TicketTypeUnknown,
+            format!("the season has no concession {name:.64}"),
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Empties the names of a date's first ticket type, by which requests ask for the full price.
+pub async fn clear_full_price(app: &App, date: EventId, types: &mut [String]) -> Result<(), Error> {
+    let offered = app.inventory.terms(date, 0, 0).await?.value.ticket_types;
+    let full = offered.first().map(|(it, _)| &it.name);
+    for name in types.iter_mut().filter(|name| Some(&**name) == full) {
+        name.clear();
+    }
+    Ok(())
+}
+
+/// Returns the name if it is that of a concession, or else the empty one.
+fn name_of(season: &Season, ticket_type: Option<&String>) -> String {
+    ticket_type.filter(|name| season.concession(name).is_some()).cloned().unwrap_or_default()
+}
+
+/// Returns the types with which a date of a season ticket was held.
+pub(crate) fn of_order(season: &Season, order: &StoredOrder) -> Vec<String> {
+    let count = order.ledger.season.as_ref().map_or(0, |record| record.place_count());
+    (0..count).map(|number| name_of(season, order.extras.types.get(number))).collect()
+}
+
+/// Returns the type of each of these places, which the order has or was sold with.
+pub(crate) fn of_places(season: &Season, order: &StoredOrder, places: &[PlaceKind]) -> Vec<String> {
+    let current = booked_places(order).map(|place| (place.number as usize, place.kind));
+    let sold = order.ledger.season.iter().flat_map(|record| places_of(record).enumerate());
+    let mut known = Vec::from_iter(current.chain(sold));
+
+    let mut type_of = |place: &PlaceKind| {
+        let (number, _) = *known.iter().find(|(_, kind)| kind == place)?;
+        known.retain(|(other, _)| *other != number);
+        order.extras.types.get(number)
+    };
+    places.iter().map(|place| name_of(season, type_of(place))).collect()
+}
+
+/// Returns each place's type with its share of one date.
+pub(crate) fn priced(
+    season: &Season,
+    (date, layout): (&Event, &Layout),
+    record: &SeasonDate,
+    types: &[String],
+) -> Vec<TypedPrice> {
+    let priced = |(place, name): (PlaceKind, &String)| {
+        let shares = season.shares_of(date, name);
+        let share = layout.category_of(place).and_then(|category| shares.get(category as usize));
+        TypedPrice::new(name.clone(), share.copied().unwrap_or(0))
+    };
+    places_of(record).zip(types).map(priced).collect()
+}
+
+/// Gives one unpaid date these types, unless it has them.
+pub(super) async fn set_on_date(
+    app: &App,
+    season: &Season,
+    (order, date): (&mut StoredOrder, &Event),
+    types: &[String],
+    key: RequestKey,
+) -> Result<(), Problem> {
+    if of_order(season, order) == types {
+        return Ok(());
+    }
+
+    let record = order.ledger.season.as_deref().ok_or_else(Problem::internal)?;
+    let layout = app.layout_of(date).await?;
+    let priced = priced(season, (date, &layout), record, types);
+    let changed = app.inventory.set_season_types(order.id, priced, CLUSTER, key).await;
+    *order = changed.map_err(|error| Problem::of_booking(error, order))?.value;
+    Ok(())
+}
+
+/// Returns the ticket types that the buyer of a hold can choose from. Their prices are those of all `dates` together,
+/// before added taxes. The first type has the full price.
+pub async fn choices(
+    app: &App,
+    season: &Season,
+    dates: &[&Event],
+) -> Result<Option<PriceList>, Error> {
+    let Some(first) = dates.first().filter(|_| !season.concessions.is_empty()) else {
+        return Ok(None);
+    };
+    let (mut terms, rules) = app.replicas.terms_with_price_rules(first.id, 0, 0).await?.value;
+    let full = terms.ticket_types.first().map(|(it, _)| it.name.clone());
+    terms
+        .ticket_types
+        .retain(|(it, _)| full.as_ref() == Some(&it.name) || season.concession(&it.name).is_some());
+
+    for (ticket_type, prices) in &mut terms.ticket_types {
+        *prices = vec![0; season.prices.len()];
+        for date in dates {
+            for (price, share) in prices.iter_mut().zip(season.shares_of(date, &ticket_type.name)) {
+                *price += share;
+            }
+        }
+    }
+    Ok(Some(PriceList::of(first, &terms, &rules)))
+}

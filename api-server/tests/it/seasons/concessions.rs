@@ -1,0 +1,85 @@
+//! A season's prices for ticket types.
+
+use rowlock_client::CLUSTER;
+use rowlock_client::seasons::TypedPrice;
+use rowlock_client::types::RequestKey;
+use serde_json::json;
+
+use crate::harness::{Server, cash, visa};
+use crate::support::seasons::{Season, body, dates, renewal_tokens};
+
+/// Three dates. A balcony seat costs 100.00, or 60.00 as a concession.
+async fn season_with_concession(server: &Server) -> Season<'_> {
+    let events = dates(server, &server.venue().await, 3).await;
+    let types = json!({"ticketTypes": [{"name": "Adult", "percent": 100},
+        {"name": "Reduced", "percent": 50, "condition": "Student card"}]});
+    for event in &events {
+        server.set(event, "ticket-types", types.clone()).await;
+    }
+    let prices = json!({"concessions": {"Reduced": {"Balcony": 60, "Floor": 150}}});
+    Season::of(server, events, prices).await
+}
+
+#[tokio::test]
+async fn each_date_has_the_type_and_share_of_each_place() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    check!(season.free().await => .concessions[0].pricesMinor.Balcony == 6_000);
+
+    let seats = server.seats(&season.events[0]).await;
+    let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id)
+        {"seatIds": [seats[0], seats[1]], "ticketTypes": ["Adult", "Reduced"]}
+        => 201, .totalMinor == 16_000, .dates[0].totalMinor == 5_334, .dates[2].totalMinor == 5_333);
+    http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(160) => 200);
+
+    http!(server, "organiser" GET ("/bookings/{}", held.text_at("/dates/2/bookingId"))
+        => .seats[*].ticketType == ["Adult", "Reduced"]);
+    http!(server, "organiser" GET "/bookings/{held}/season" => .cards[1].ticketType == "Reduced");
+    http!(server, "organiser" GET ("/seasons/{}/subscribers", season.id)
+        => .subscribers[0].places[1].ticketType == "Reduced");
+}
+
+#[tokio::test]
+async fn renewal_is_offered_at_the_price_of_its_concession() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let subscriber = |name: &str, seat: &str, ticket_type: &str| {
+        json!({"name": name, "email": format!("{name}@example.org"),
+            "places": [{"section": "BALCONY", "row": "A", "seatNumber": seat, "ticketType": ticket_type}]})
+    };
+
+    let list = json!([subscriber("ann", "1", "Reduced"), subscriber("bo", "2", "Child")]);
+    check!(season.offer(&list).await => .kept == 1, .refused[0].code == "ticket-type-unknown");
+
+    assert_eq!(renewal_tokens(server, "ann").await.len(), 1);
+    let email = api_testing::mime::Part::parse(&server.emails()[0]);
+    assert!(email.text("text/plain").contains("$60.00"));
+    http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"concessions": {}} => 422 "invalid");
+}
+
+#[tokio::test]
+async fn interrupted_change_of_types_is_undone_before_the_payment() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let held = check!(season.hold("alice", &[0]).await => 201);
+
+    let part = held.text_at("/dates/2/bookingId");
+    let reduced = vec![TypedPrice::new("Reduced".to_owned(), 2_000)];
+    let change =
+        server.cluster.set_season_types(part.parse().unwrap(), reduced, CLUSTER, RequestKey(7));
+    assert_eq!(change.await.unwrap().value.total, 2_000);
+
+    http!(server, "alice" POST "/bookings/{held}/payment" with visa(100) => 200);
+    http!(server, "alice" GET "/bookings/{part}" => .totalMinor == 3_333, .seats[0].ticketType == "Adult");
+}
+
+#[tokio::test]
+async fn concession_must_be_a_further_type_of_every_date() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    for name in ["Adult", "Child"] {
+        let concessions = json!({name: {"Balcony": 1, "Floor": 1}});
+        http!(server, "organiser" POST "/seasons" {..body(&season.events), "name": "Other", "concessions": concessions}
+            => 422 "invalid", .field == "concessions");
+    }
+}
