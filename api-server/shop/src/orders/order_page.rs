@@ -77,7 +77,7 @@ pub(crate) async fn render(
         refunded(app, order, &event, &history)
     };
 
-    let page = OrderPage { visitor, caller, order, parts, has_statement };
+    let page = OrderPage { app, visitor, caller, order, parts, has_statement };
     let subscription = dates.as_ref().and_then(|it| Some((it, it.as_subscription()?)));
     let content = if let Some((dates, season)) = subscription {
         title = t!("Your season ticket");
@@ -92,6 +92,7 @@ pub(crate) async fn render(
 }
 
 struct OrderPage<'a> {
+    app: &'a App,
     visitor: &'a Visitor,
     caller: &'a Caller,
     order: &'a Order,
@@ -116,7 +117,7 @@ impl OrderPage<'_> {
                     h1 { (season.ticket.name()) }
                     (parts.news)
                     (dates.render_next())
-                    (season_cards::render((*visitor, *caller), order, season))
+                    (season_cards::render(self.app, (*visitor, *caller), order, season))
                 }
                 div.stack {
                     (dates.render_list(Some(&first_date)))
@@ -187,7 +188,7 @@ impl OrderPage<'_> {
             @if let Some(season) = season.filter(|it| !it.shown_to(self.caller).is_empty()) {
                 details.season {
                     summary { (t!("Your season ticket")) ": " (season.ticket.name()) }
-                    div.stack { (season_cards::render((self.visitor, self.caller), self.order, season)) }
+                    div.stack { (season_cards::render(self.app, (self.visitor, self.caller), self.order, season)) }
                 }
             }
         }

@@ -13,11 +13,13 @@ use axum::response::Response;
 use maud::{Markup, html};
 
 use crate::orders::extractors::OwnOrder;
+use crate::orders::season_passes;
 use crate::orders::ticket_cards::{OFFLINE_MS, link_hash};
 use crate::session::visitor::Visitor;
 
 /// Renders the cards that the caller may see. It is empty if there are none.
 pub(super) fn render(
+    app: &App,
     (visitor, caller): (&Visitor, &Caller),
     own: &Order,
     season: &SeasonCards,
@@ -34,7 +36,7 @@ pub(super) fn render(
                 @for (index, card) in cards.iter().enumerate() {
                     @let seat = &card.seat;
                     li.ticket.season-card {
-                        div.ticket-event { h2 { (t!("Season card")) } p { (ticket.name()) } div { (card.period()) } }
+                        div.ticket-event { h2 { (card.title()) } p { (ticket.name()) } div { (card.period()) } }
                         div.ticket-seat {
                             p.ticket-place {
                                 @if seat.row.is_empty() { (seat.section) } @else { (t!("Row {0} · Seat {1}", seat.row, seat.number_with_notes)) }
@@ -47,6 +49,7 @@ pub(super) fn render(
                             @if is_test_payment(&ticket.lead().intent) { span.test { "TEST" } }
                             span { (ticket.lead().id.reference()) }
                         }
+                        div.online.stack.tight { (season_passes::links(app, own.id, card)) }
                     }
                 }
             }
