@@ -120,7 +120,7 @@ impl History<'_> {
         let shown = order.live().filter(|it| it.holder == Holder::Buyer && order.is_valid(it));
         let shown = Vec::from_iter(shown.map(|it| &it.code.as_ref().unwrap().1));
         assert_eq!(
-            page.text.matches(PICTURE).count() - page.text.matches("<h2>Season card</h2>").count(),
+            page.text.matches(PICTURE).count() - page.text.matches("<h2>Season card").count(),
             shown.len(),
             "codes on the page of {}",
             order.id
