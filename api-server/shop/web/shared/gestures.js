@@ -112,6 +112,8 @@ export function sight(canvas, mapOf, words, hint, sectionWords) {
     tip.style.left = `${Math.min(Math.max(at.x, 110), map.size.width - 110)}px`;
     tip.style.top = `${at.y}px`;
   };
+  // An opened section moves away from under the mouse.
+  canvas.addEventListener("section", () => (tip.hidden = true));
   const tool = (sign, label, act) => el("button.icon", { type: "button", "aria-label": label, title: label, onclick: act }, sign);
   const tools = el("div.tools", hint, tool("+", t("Zoom in"), () => mapOf().closer(1.8)), tool("−", t("Zoom out"), () => mapOf().closer(1 / 1.8)), tool("⤢", t("Whole hall"), () => mapOf().showAll()));
   return { element: el("div.sight", canvas, tip, tools), pointed };

@@ -11,9 +11,10 @@ const GAP_PX = 8;
 /** Sizes of a name in a shape: the first that fits is used. */
 const NAME_PX = [11, 9];
 /** Distances from a stand at which its label may be: towards the middle of the hall, or else away from it. */
-const BESIDE_PX = [-28, -36, -44, -52, -60, -70, 28, 36, 44, 56];
+const BESIDE_PX = [-28, -36, -44, -52, -60, -70, -78, -86, -96, -112, 28, 36, 44, 56];
 /** The number or letter that tells the sections of one stand apart, as in "North 12" or "West B". */
 const SUFFIX = /(?:[A-Z]?\d+[A-Z]?|[A-Z](?:-\d+)?)$/;
+const CORNERS = [[-1, -1], [1, -1], [-1, 1], [1, 1]];
 const ARROWS = "→↘↓↙←↖↑↗";
 
 export function write(context, text, x, y, size, colour) {
@@ -79,7 +80,7 @@ export function nameSections(map, context, { mayCover, claim }) {
 
 /** Writes as much into a shape as fits upright: name and price, the name, or its suffix. Returns true if all did. */
 function labelInside(map, context, { section, outline, look }, [x, y]) {
-  const fits = (width, height) => [[-1, -1], [1, -1], [-1, 1], [1, 1]].every(([across, down]) => outline.covers(...map.at(x + (across * width) / 2, y + (down * height) / 2)));
+  const fits = (width, height) => CORNERS.every(([across, down]) => outline.covers(...map.at(x + (across * width) / 2, y + (down * height) / 2)));
   if (fits(Math.max(widthOf(context, section.name, 11), widthOf(context, look.price, 11)), 22)) {
     write(context, section.name, x, look.price ? y - 6 : y, 11, look.ink);
     write(context, look.price, x, y + 7, 11, look.ink);
@@ -111,7 +112,8 @@ export function labelShapes(map, context, shapes) {
       const far = Math.hypot(x - middle[0], y - middle[1]) || 1;
       return BESIDE_PX.map((away) => [x + ((x - middle[0]) / far) * away, y + ((y - middle[1]) / far) * away]);
     });
-    const at = beside.find((point) => isClear(map, point, width, height) && claim(...point, width, height));
+    const coversRing = ([x, y]) => CORNERS.some(([across, down]) => map.hasRingAt(x + (across * width) / 2, y + (down * height) / 2));
+    const at = beside.find((point) => isClear(map, point, width, height) && !coversRing(point) && claim(...point, width, height));
     if (at) lines.forEach((line, row) => write(context, line, at[0], at[1] + (row + 0.5) * LINE_PX - height / 2, 12, colours.ink));
   }
 }
@@ -189,8 +191,8 @@ export function overviewOf({ box, size, places, platform }, head) {
   return { left: size.width - width - GAP_PX, top: head + GAP_PX, width, height, scale, caption };
 }
 
-/** Draws the whole hall in a corner with a frame around the part in view, and names the section in the middle. */
-export function drawOverview(map, context, inView) {
+/** Draws the whole hall in a corner with a frame through the `corners` of the view, and names the section in the middle. */
+export function drawOverview(map, context, corners) {
   const { box, places, colours, platform, size } = map;
   const { left, top, width, height, scale, caption } = overviewOf(map, map.headPx);
   context.save();
@@ -219,7 +221,10 @@ export function drawOverview(map, context, inView) {
   context.fillStyle = colours.ink;
   for (const seat of map.chosen) context.fillRect(places.x[seat] - 1.5 / scale, places.y[seat] - 1.5 / scale, 3 / scale, 3 / scale);
   Object.assign(context, { strokeStyle: colours.accent, lineWidth: 2 / scale });
-  context.strokeRect(inView.left, inView.top, inView.right - inView.left, inView.bottom - inView.top);
+  context.beginPath();
+  for (const corner of corners) context.lineTo(...corner);
+  context.closePath();
+  context.stroke();
   context.restore();
 
   const seat = places.nearest(...map.at(size.width / 2, size.height / 2), places.pitch * 6, () => true);

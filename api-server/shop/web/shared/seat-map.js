@@ -3,10 +3,13 @@
 // While the map moves, two cached pictures are drawn: the whole hall at low resolution, and over it the last view,
 // sharp. Moving them costs the same for a hundred seats and for a hundred thousand. Once the map rests, the seats in
 // view are drawn one by one. From far away, a large hall can show its sections as shapes instead. One of
-// them is then opened as a step of its own: whole, with its edge, and with its neighbours faded.
+// them is then opened as a step of its own: whole, with its edge, and with its neighbours faded. A section that
+// faces a field is turned, so that its rows are level and the field is at the top.
+//
+// A view turns the hall by the angle `turn`, enlarges it by `scale`, and then moves it by `x` and `y`.
 
 import { drawOverview, labelShapes, nameRows, nameSections, overviewOf, room, write } from "./map-labels.js";
-import { outlineOf } from "./outlines.js";
+import { deepRing, outlineOf } from "./outlines.js";
 import { COMPANION, RESTRICTED_VIEW, WHEELCHAIR } from "./places.js";
 
 /** Smallest distance between seats, in pixels, at which one can be chosen by finger, and by mouse. */
@@ -64,8 +67,20 @@ export function lit(colour) {
 /** Returns the text colour that is legible on a colour. */
 export const inkOn = (colour) => (luminance(colour) > 0.18 ? "#000" : "#fff");
 
+const turned = (x, y, turn) => [x * Math.cos(turn) - y * Math.sin(turn), x * Math.sin(turn) + y * Math.cos(turn)];
+
+const boxAround = (points) =>
+  points.reduce(
+    (box, [x, y]) => ({ left: Math.min(box.left, x), top: Math.min(box.top, y), right: Math.max(box.right, x), bottom: Math.max(box.bottom, y) }),
+    { left: Infinity, top: Infinity, right: -Infinity, bottom: -Infinity },
+  );
+
 export class SeatMap {
   #outlines = null;
+  /** The outlines that are drawn from far away. */
+  #shapes = null;
+  /** The stretch of those shapes if the hall is a thin ring, or null. */
+  #ring = null;
   /** The open section of a large hall, or null. The canvas gets the event `section` when it changes. */
   section = null;
 
@@ -83,7 +98,7 @@ export class SeatMap {
     /** A box that belongs to the whole hall besides its seats, such as that of the underlay. */
     this.extra = null;
     this.context = canvas.getContext("2d");
-    this.view = { scale: 1, x: 0, y: 0 };
+    this.view = { scale: 1, x: 0, y: 0, turn: 0 };
     this.#placeStage();
     new ResizeObserver(() => this.resize()).observe(canvas);
     matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => this.recolour());
@@ -94,7 +109,7 @@ export class SeatMap {
     this.places = places;
     this.#placeStage();
     this.picture = null;
-    this.#outlines = null;
+    this.#outlines = this.#shapes = null;
     if (this.size) this.fit = this.#showing(this.box);
     this.draw();
   }
@@ -104,15 +119,18 @@ export class SeatMap {
     const { focus, box, pitch, count } = this.places;
     this.box = { ...box };
     if (this.extra) this.#include(this.extra);
-    this.platform = null;
+    this.platform = this.#ring = null;
     if (!focus || count === 0) return;
     const [x, y] = focus;
     const isAmong = x > box.left && x < box.right && y > box.top && y < box.bottom;
     const seat = this.places.nearest(x, y, Infinity, () => true);
     const room = Math.hypot(this.places.x[seat] - x, this.places.y[seat] - y);
     if (room < pitch) return;
-    const width = isAmong ? room * 1.2 : Math.max((box.right - box.left) * 0.35, pitch * 5);
-    const height = isAmong ? room * 0.7 : Math.min(pitch * 1.6, room * 1.6);
+    if (isAmong && this.hasSectionStep) this.#ring = deepRing(this.places, { x, y });
+    // The labels of the stands need room between a deepened ring and the field.
+    const field = this.#ring ? room * 0.5 : room;
+    const width = isAmong ? field * 1.2 : Math.max((box.right - box.left) * 0.35, pitch * 5);
+    const height = isAmong ? field * 0.7 : Math.min(pitch * 1.6, room * 1.6);
     this.platform = { x, y, width, height, isAmong };
     this.#include({ left: x - width / 2, right: x + width / 2, top: y - height, bottom: y + height });
   }
@@ -211,7 +229,11 @@ export class SeatMap {
     if (!this.hasSectionStep) return;
     const { places, section, size } = this;
     const isClose = this.isNear(true) || (section && this.view.scale > this.#showingSection(section).scale * 0.7);
-    if (this.isWhole || !isClose) return this.#open(null);
+    if (this.isWhole || !isClose) {
+      this.#open(null);
+      if (this.view.turn !== 0) this.#fly(this.#centredOn(this.#middleOf(this.view), this.view.scale, 0));
+      return;
+    }
     const middle = this.at(size.width / 2, size.height / 2);
     if (section && places.nearest(...middle, places.pitch * 3, this.isInFocus) >= 0) return;
     this.#open(places.sectionOf(places.nearest(...middle, Infinity, () => true)));
@@ -221,8 +243,8 @@ export class SeatMap {
     return this.hasOverview && this.places.count > 0 && this.view.scale > this.fit.scale * 1.25;
   }
 
-  /** Returns the view in which a box fills the canvas, less `head` pixels at the top and `side` at the right. */
-  #showing({ left, top, right, bottom }, head = 0, side = 0) {
+  /** Returns the view in which a box fills the canvas, less `head` pixels at the top and `side` at the right. The box is turned already. */
+  #showing({ left, top, right, bottom }, head = 0, side = 0, turn = 0) {
     const width = this.size.width - side;
     const around = this.places.pitch * 1.2;
     const above = (foot) => {
@@ -230,8 +252,9 @@ export class SeatMap {
       const wide = (width - 2 * MARGIN_PX) / (right - left + around);
       const high = (height - 2 * MARGIN_PX) / (bottom - top + around);
       const scale = Math.min(wide, high, NEAR_PX / this.places.pitch);
-      return { scale, x: width / 2 - ((left + right) / 2) * scale, y: head + height / 2 - ((top + bottom) / 2) * scale };
+      return { scale, x: width / 2 - ((left + right) / 2) * scale, y: head + height / 2 - ((top + bottom) / 2) * scale, turn };
     };
+    if (turn !== 0) return above(this.foot);
     // A hall reaches down beside the buttons if it has nothing in their corner.
     const tall = above(0);
     const corner = { left: (this.size.width - TOOLS_WIDTH_PX - tall.x) / tall.scale, top: (this.size.height - this.toolsPx - TOOLS_PX - tall.y) / tall.scale };
@@ -241,28 +264,51 @@ export class SeatMap {
     return hasSeat || hasArea || this.size.width < 3 * TOOLS_WIDTH_PX ? above(this.foot) : tall;
   }
 
+  /** Returns the angle that makes a section's longest row level, with the field above it. It is 0 without a field. */
+  #turnOf({ from, to }) {
+    const { places, platform } = this;
+    if (!this.hasSectionStep || !platform?.isAmong || from === to) return 0;
+    const rows = places.rows.slice(places.rowOf[from], places.rowOf[to - 1] + 1);
+    const row = rows.reduce((longest, it) => (it.to - it.from > longest.to - longest.from ? it : longest));
+    const [first, last] = [row.from, row.to - 1];
+
+    const level = -Math.atan2(places.y[last] - places.y[first], places.x[last] - places.x[first]);
+    const [, fieldBelow] = turned(platform.x - places.x[first], platform.y - places.y[first], level);
+    return fieldBelow > 0 ? level + Math.PI : level;
+  }
+
   /** Returns the view of a whole section in which the overview hides none of its seats. */
-  #showingSection({ box, from, to }) {
+  #showingSection(section) {
     const head = this.hasSectionStep ? STEP_PX : 0;
-    const view = this.#showing(box, head);
+    const turn = this.#turnOf(section);
+    const points = Array.from(this.places.x.subarray(section.from, section.to), (x, at) => turned(x, this.places.y[section.from + at], turn));
+    const box = boxAround(points);
+    const view = this.#showing(box, head, 0, turn);
+
     const { left, top, width, height } = overviewOf(this, head);
-    const { x, y } = this.places;
-    const isHidden = (across, at) => across * view.scale + view.x > left - MARGIN_PX && y[from + at] * view.scale + view.y < top + height + MARGIN_PX;
-    if (!this.hasOverview || !x.subarray(from, to).some(isHidden)) return view;
-    const [beside, below] = [this.#showing(box, head, width), this.#showing(box, head + height)];
+    const isHidden = ([x, y]) => x * view.scale + view.x > left - MARGIN_PX && y * view.scale + view.y < top + height + MARGIN_PX;
+    if (!this.hasOverview || !points.some(isHidden)) return view;
+    const [beside, below] = [this.#showing(box, head, width, turn), this.#showing(box, head + height, 0, turn)];
     return beside.scale > below.scale ? beside : below;
+  }
+
+  /** Returns the position in the hall that a view has in the middle of the canvas. */
+  #middleOf({ scale, x, y, turn }) {
+    return turned((this.size.width / 2 - x) / scale, (this.size.height / 2 - y) / scale, -turn);
+  }
+
+  #centredOn(middle, scale, turn) {
+    const [x, y] = turned(...middle, turn);
+    return { scale, x: this.size.width / 2 - x * scale, y: this.size.height / 2 - y * scale, turn };
   }
 
   /** Limits a view so that the hall stays in sight. */
   #bound(view) {
-    const { width, height } = this.size;
     const scale = Math.min(Math.max(view.scale, this.fit.scale), Math.max(NEAREST_PX / this.places.pitch, this.fit.scale));
-    const within = (at, low, high, size) => {
-      const [least, most] = [size / 2 - high * scale, size / 2 - low * scale];
-      return Math.min(Math.max(at, least), most);
-    };
     if (scale <= this.fit.scale) return { ...this.fit };
-    return { scale, x: within(view.x, this.box.left, this.box.right, width), y: within(view.y, this.box.top, this.box.bottom, height) };
+    const { left, top, right, bottom } = this.box;
+    const [x, y] = this.#middleOf({ ...view, scale });
+    return this.#centredOn([Math.min(Math.max(x, left), right), Math.min(Math.max(y, top), bottom)], scale, view.turn);
   }
 
   move(x, y) {
@@ -284,7 +330,7 @@ export class SeatMap {
 
   #zoomed(scale, x, y) {
     const factor = scale / this.view.scale;
-    return { scale, x: x - (x - this.view.x) * factor, y: y - (y - this.view.y) * factor };
+    return { scale, x: x - (x - this.view.x) * factor, y: y - (y - this.view.y) * factor, turn: this.view.turn };
   }
 
   /** `isFree`: the visitor moves the map, and has not asked for a certain section. */
@@ -324,13 +370,19 @@ export class SeatMap {
     if (section) this.#open(section);
     const from = this.view;
     const target = this.#bound(to);
+    const [start, end] = [this.#middleOf(from), this.#middleOf(target)];
+    // The hall turns the shorter way round.
+    const angle = Math.atan2(Math.sin(target.turn - from.turn), Math.cos(target.turn - from.turn));
     const ms = matchMedia("(prefers-reduced-motion: reduce)").matches ? 0 : FLIGHT_MS;
     const began = performance.now();
     const step = (now) => {
       const done = ms === 0 ? 1 : Math.min(1, Math.max(0, now - began) / ms);
       const eased = 1 - (1 - done) ** 3;
-      const between = (one, other) => one + (other - one) * eased;
-      this.view = { scale: between(from.scale, target.scale), x: between(from.x, target.x), y: between(from.y, target.y) };
+      const scale = from.scale + (target.scale - from.scale) * eased;
+      // Weighting by scale moves the target over the screen in a straight line.
+      const way = (eased * target.scale) / scale;
+      const middle = start.map((at, axis) => at + (end[axis] - at) * way);
+      this.view = done === 1 ? target : this.#centredOn(middle, scale, from.turn + angle * eased);
       this.#moves();
       this.#paint();
       if (done < 1) this.flight = requestAnimationFrame(step);
@@ -358,12 +410,11 @@ export class SeatMap {
 
   /** Moves the view to these seats and their surroundings. */
   showSeats(seats) {
-    const box = { left: Infinity, top: Infinity, right: -Infinity, bottom: -Infinity };
-    for (const seat of seats) {
-      const one = this.places.boxOf(seat, seat + 1);
-      Object.assign(box, { left: Math.min(box.left, one.left), top: Math.min(box.top, one.top), right: Math.max(box.right, one.right), bottom: Math.max(box.bottom, one.bottom) });
-    }
-    this.#fly(this.#showing(box), this.places.sectionOf(seats.at(-1)));
+    const { x, y } = this.places;
+    const section = this.places.sectionOf(seats.at(-1));
+    const turn = this.#turnOf(section);
+    const box = boxAround(seats.map((seat) => turned(x[seat], y[seat], turn)));
+    this.#fly(this.#showing(box, this.hasSectionStep ? STEP_PX : 0, 0, turn), section);
   }
 
   showSection(section) {
@@ -372,19 +423,30 @@ export class SeatMap {
 
   /** Converts a point of the canvas to a position in the hall. */
   at(x, y) {
-    const { scale, x: left, y: top } = this.view;
-    return [(x - left) / scale, (y - top) / scale];
+    const { scale, x: left, y: top, turn } = this.view;
+    return turned((x - left) / scale, (y - top) / scale, -turn);
+  }
+
+  /** Like `at`, but also undoes the stretch of a ring's shapes. */
+  #under(x, y) {
+    return this.#ring && this.showsShapes ? this.#ring.toHall(...this.at(x, y)) : this.at(x, y);
   }
 
   /** Converts a position in the hall to a point of the canvas. */
   onScreen(x, y) {
-    const { scale, x: left, y: top } = this.view;
-    return [x * scale + left, y * scale + top];
+    const { scale, x: left, y: top, turn } = this.view;
+    const [across, down] = turned(x, y, turn);
+    return [across * scale + left, down * scale + top];
   }
 
   hasOverviewAt(x, y) {
     const { left, top, height } = overviewOf(this, this.headPx);
     return this.#showsOverview && x >= left && y <= top + height;
+  }
+
+  /** True if a point of the canvas is on a deepened ring, whose shapes are larger than their seats. */
+  hasRingAt(x, y) {
+    return Boolean(this.#ring?.covers(...this.at(x, y)));
   }
 
   hasStageAt(x, y) {
@@ -396,7 +458,7 @@ export class SeatMap {
 
   /** Returns the section that can be opened at a point of the canvas. */
   sectionAt({ x, y }) {
-    const seat = this.showsShapes || this.section ? this.places.nearest(...this.at(x, y), this.places.pitch * 1.5, () => true) : -1;
+    const seat = this.showsShapes || this.section ? this.places.nearest(...this.#under(x, y), this.places.pitch * 1.5, () => true) : -1;
     const section = this.places.sectionOf(seat);
     return section === this.section ? undefined : section;
   }
@@ -418,7 +480,7 @@ export class SeatMap {
 
   /** Zooms in on a point: to the nearest section if that is a step or its seats can then be chosen, else to the nearest seats. */
   approach(x, y, isFine = false) {
-    const seat = this.places.nearest(...this.at(x, y), Infinity, () => true);
+    const seat = this.places.nearest(...this.#under(x, y), Infinity, () => true);
     if (seat < 0) return;
     const section = this.places.sectionOf(seat);
     if (this.hasSectionStep) return section === this.section ? this.showSeats([seat]) : this.showSection(section);
@@ -459,7 +521,7 @@ export class SeatMap {
     else if (hasRows) nameRows(this, context, this.#inView(), claim);
     const namesSections = !shapes && !this.resting && this.places.sections.length > 1 && (!isClose || this.isWhole || this.section);
     if (namesSections) nameSections(this, context, { mayCover: Boolean(this.section) || (!hasRows && !this.hasOverview), claim });
-    if (this.#showsOverview) drawOverview(this, context, this.#inView());
+    if (this.#showsOverview) drawOverview(this, context, this.#corners());
     if (!this.frame) return;
     context.strokeStyle = this.colours.accent;
     context.lineWidth = 2;
@@ -493,7 +555,8 @@ export class SeatMap {
   }
 
   #drawShapes(context) {
-    const shapes = this.outlines.map((it) => ({ ...it, look: this.sectionLook(it.section, this.colours) }));
+    this.#shapes ??= this.#ring ? this.outlines.map(({ section }) => ({ section, outline: outlineOf(this.places, section, this.#ring.toDrawn) })) : this.outlines;
+    const shapes = this.#shapes.map((it) => ({ ...it, look: this.sectionLook(it.section, this.colours) }));
     context.lineJoin = "round";
     for (const { outline, look } of shapes) {
       Object.assign(context, { fillStyle: look.fill, strokeStyle: look.fill, lineWidth: this.places.pitch * 0.9 });
@@ -505,9 +568,22 @@ export class SeatMap {
   }
 
   #inHall(context) {
-    const { scale, x, y } = this.view;
+    const { scale, x, y, turn } = this.view;
     const { ratio } = this.size;
     context.setTransform(ratio * scale, 0, 0, ratio * scale, ratio * x, ratio * y);
+    context.rotate(turn);
+  }
+
+  /** Calls `draw`, and keeps what it draws around a position in the hall upright, however the hall is turned. */
+  #upright(context, x, y, draw) {
+    // The cached picture of the whole hall is never turned.
+    if (this.view.turn === 0 || context !== this.context) return draw();
+    context.save();
+    context.translate(x, y);
+    context.rotate(-this.view.turn);
+    context.translate(-x, -y);
+    draw();
+    context.restore();
   }
 
   #drawAll(context) {
@@ -528,7 +604,7 @@ export class SeatMap {
   #drawSeen(context) {
     const { ratio } = this.size;
     const then = this.seenView;
-    if (!then) {
+    if (then?.turn !== this.view.turn) {
       this.#drawPicture(context);
       this.#drawChosen(context);
       return;
@@ -549,10 +625,16 @@ export class SeatMap {
     this.#drawChosen(context);
   }
 
+  /** Returns the positions in the hall of the canvas's corners, in order around it. */
+  #corners() {
+    const { width, height } = this.size;
+    return [this.at(0, 0), this.at(width, 0), this.at(width, height), this.at(0, height)];
+  }
+
   #inView() {
-    const { scale, x, y } = this.view;
+    const { left, top, right, bottom } = boxAround(this.#corners());
     const { pitch } = this.places;
-    return { left: -x / scale - pitch, top: -y / scale - pitch, right: (this.size.width - x) / scale + pitch, bottom: (this.size.height - y) / scale + pitch };
+    return { left: left - pitch, top: top - pitch, right: right + pitch, bottom: bottom + pitch };
   }
 
   #drawStage(context) {
@@ -566,7 +648,7 @@ export class SeatMap {
     context.beginPath();
     context.roundRect(x - width / 2, y - height / 2, width, height, height / 4);
     context.fill();
-    write(context, this.stage, x, y, size, this.colours.ink);
+    this.#upright(context, x, y, () => write(context, this.stage, x, y, size, this.colours.ink));
   }
 
   #drawAreas(context) {
@@ -581,8 +663,10 @@ export class SeatMap {
       context.strokeRect(x, y, width, height);
       const [title, detail] = this.areaWords?.(area) ?? [name];
       const size = Math.min(height * 0.3, width / Math.max(title.length * 0.65, 4), 22 / this.view.scale);
-      write(context, title, x + width / 2, y + height / 2 - (detail ? size * 0.6 : 0), size, this.colours.ink);
-      if (detail) write(context, detail, x + width / 2, y + height / 2 + size * 0.6, size * 0.75, this.colours.soft);
+      this.#upright(context, x + width / 2, y + height / 2, () => {
+        write(context, title, x + width / 2, y + height / 2 - (detail ? size * 0.6 : 0), size, this.colours.ink);
+        if (detail) write(context, detail, x + width / 2, y + height / 2 + size * 0.6, size * 0.75, this.colours.soft);
+      });
     });
   }
 
@@ -635,7 +719,8 @@ export class SeatMap {
           context.lineTo(x + r / 2, y + r / 2);
           context.moveTo(x + r / 2, y - r / 2);
           context.lineTo(x - r / 2, y + r / 2);
-        } else if (isDot || places.marks[seat] & (WHEELCHAIR | COMPANION)) context.rect(x - r, y - r, r * 2, r * 2);
+        } else if (isDot) context.rect(x - r, y - r, r * 2, r * 2);
+        else if (places.marks[seat] & (WHEELCHAIR | COMPANION)) this.#upright(context, x, y, () => context.rect(x - r, y - r, r * 2, r * 2));
         else {
           context.moveTo(x + r, y);
           context.arc(x, y, r, 0, TURN);
@@ -663,8 +748,11 @@ export class SeatMap {
     for (const seat of seats) {
       const mark = places.marks[seat];
       const text = mark & WHEELCHAIR ? "♿\ufe0e" : places.numbers[seat];
-      write(context, text, places.x[seat], places.y[seat] + pitch * 0.03, (pitch * 0.9) / Math.max(text.length, 2.4), ink);
-      if (mark & RESTRICTED_VIEW) context.fillRect(places.x[seat] - pitch * 0.2, places.y[seat] + pitch * 0.2, pitch * 0.4, pitch * 0.06);
+      const [x, y] = [places.x[seat], places.y[seat]];
+      this.#upright(context, x, y, () => {
+        write(context, text, x, y + pitch * 0.03, (pitch * 0.9) / Math.max(text.length, 2.4), ink);
+        if (mark & RESTRICTED_VIEW) context.fillRect(x - pitch * 0.2, y + pitch * 0.2, pitch * 0.4, pitch * 0.06);
+      });
     }
   }
 
@@ -683,7 +771,8 @@ export class SeatMap {
   }
 
   #drawOwn(context, seat, radius) {
-    const [x, y] = [this.places.x[seat], this.places.y[seat]];
+    const position = [this.places.x[seat], this.places.y[seat]];
+    const [x, y] = this.#ring && this.showsShapes ? this.#ring.toDrawn(...position) : position;
     context.fillStyle = this.colours.ink;
     context.strokeStyle = this.colours.card;
     context.lineWidth = radius * 0.2;
@@ -692,10 +781,12 @@ export class SeatMap {
     context.fill();
     context.stroke();
     if (this.isNear(false)) return this.#number(context, [seat], this.colours.card);
-    context.beginPath();
-    context.moveTo(x - radius * 0.45, y + radius * 0.05);
-    context.lineTo(x - radius * 0.1, y + radius * 0.4);
-    context.lineTo(x + radius * 0.5, y - radius * 0.35);
-    context.stroke();
+    this.#upright(context, x, y, () => {
+      context.beginPath();
+      context.moveTo(x - radius * 0.45, y + radius * 0.05);
+      context.lineTo(x - radius * 0.1, y + radius * 0.4);
+      context.lineTo(x + radius * 0.5, y - radius * 0.35);
+      context.stroke();
+    });
   }
 }
