@@ -19,7 +19,7 @@ export default async function events({ query, me }) {
   const next = new URLSearchParams({ ...(past && { when: "past" }), cursor: pagination.nextCursor ?? "" });
   return el(
     "div.stack.wide",
-    el("div.line.apart", el("h1", t("Events")), el("div.line", el("a.button", { href: "#/events/import" }, t("Import a schedule")), el("a.button.main", { href: "#/events/new" }, t("New event")))),
+    el("div.line.apart.events-head", el("h1", t("Events")), el("div.line", el("a.button", { href: "#/events/import" }, t("Import a schedule")), el("a.button.main", { href: "#/events/new" }, t("New event")))),
     el(
       "nav.tabs",
       { "aria-label": t("Which events") },

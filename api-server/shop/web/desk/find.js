@@ -9,7 +9,8 @@ import { orderRow } from "./orders.js";
 /** Events count as current for this long: one of last night still has customers. */
 const SINCE_MS = 2 * 24 * 60 * 60 * 1000;
 const EVENTS_MAX = 100;
-const AT_ONCE = 4;
+/** Browsers open six connections to a server that speaks HTTP/1. */
+const AT_ONCE = 6;
 const PAGE = 500;
 const PAGES_MAX = 10;
 
@@ -44,20 +45,39 @@ export default async function find({ query, me, signal }) {
   const { events, pagination } = await api.get("/events", { date_from: since, limit: EVENTS_MAX });
   const mine = events.filter((event) => me.sells(event));
   const list = el("section.card.flush.rows", { hidden: true });
-  const state = el("p.waits", { role: "status" });
-  const look = async () => {
-    for (let at = 0; at < mine.length && !signal.aborted; at += AT_ONCE) {
-      const some = mine.slice(at, at + AT_ONCE);
-      fill(state, t("Looking through {0}", some[0].name));
-      const found = await Promise.all(some.map((event) => within(event, wanted)));
-      found.forEach((its, index) => list.append(...its.map((booking) => orderRow(booking, some[index].timeZone, `${some[index].name}, ${when(some[index].date, some[index].timeZone)}`))));
+  const progress = el("progress", { max: mine.length, value: 0, "aria-label": t("Searching all current events") });
+  const state = el("p.soft", { role: "status" }, t("Searching all current events"));
+  const waiting = [...mine.entries()];
+  const rowsByEvent = mine.map(() => []);
+  const failures = [];
+
+  /** Takes one event after another, so that a slow or failing event holds up no other. */
+  async function work() {
+    while (waiting.length > 0 && !signal.aborted) {
+      const [at, event] = waiting.shift();
+      const name = `${event.name}, ${when(event.date, event.timeZone)}`;
+      try {
+        rowsByEvent[at] = (await within(event, wanted)).map((booking) => orderRow(booking, event.timeZone, name));
+      } catch (problem) {
+        failures.push(`${name}: ${problem.message}`);
+      }
+
+      // Rows stay in the order of their events, whichever answers first.
+      const later = rowsByEvent.slice(at + 1).flat()[0] ?? null;
+      for (const row of rowsByEvent[at]) list.insertBefore(row, later);
       list.hidden = list.childElementCount === 0;
+      progress.value += 1;
     }
+  }
+
+  function finish() {
+    progress.remove();
     const more = pagination.nextCursor ? t(" Later events were not looked through: their own list of orders has a search, too.") : "";
     const none = list.hidden ? t("No order was found. Try the number on the ticket (BKG-…), the email address, or only the last name.") : t("That is all.");
-    state.className = "soft";
-    fill(state, none + more);
-  };
-  look().catch((problem) => fill(state, problem.message));
-  return el("div.stack.wide", el("h1", t("Orders for “{0}”", wanted)), list, state);
+    const outcome = failures.length > 0 ? `${t("Events that could not be searched: {0}.", failures.length)} ${failures[0]}` : none;
+    fill(state, outcome + more);
+  }
+
+  Promise.all(Array.from({ length: AT_ONCE }, work)).then(finish);
+  return el("div.stack.wide", el("h1", t("Orders for “{0}”", wanted)), list, state, progress);
 }

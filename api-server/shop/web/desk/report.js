@@ -64,6 +64,8 @@ export default async function report({ me, query }) {
     field(t("To"), { type: "date", name: "to", value: to }),
   );
   fields.classList.add("filters");
+  // On a phone, the open form would push the figures off the first screen.
+  const filters = el("details.report-filters", { open: matchMedia("(min-width: 40.01rem)").matches }, el("summary", t("Choose events and days")), fields);
   const tab = ([words, first, last]) => el("a", { href: link({ ...scope, from: first, to: last }), "aria-current": first === from && last === to && "page" }, words);
   const file = doing(t("Download as table"), async () => {
     const name = [t("Report"), named?.name, from, to].filter(Boolean).join(" ");
@@ -74,11 +76,11 @@ export default async function report({ me, query }) {
   return el(
     "div.stack.wide",
     el(
-      "div.line.apart",
+      "div.line.apart.report-head",
       el("div.stack.tight.grow", el("h1", t("Reports")), el("p.soft", [choices.get(chosen[0]), days].filter(Boolean).join(" · "))),
       !isEmpty && el("div.line.no-print", el("button", { type: "button", onclick: () => print() }, t("Print")), file),
     ),
-    el("div.stack.no-print", el("nav.tabs", { "aria-label": t("Period") }, usual.map(tab)), fields),
+    el("div.stack.no-print", el("nav.tabs", { "aria-label": t("Period") }, usual.map(tab)), filters),
     isEmpty ? el("p.card.soft", t("Nothing was sold or refunded in these days.")) : answer.currencies.map((tables) => ofCurrency(tables, answer.currencies.length > 1)),
     el("p.small.soft.readable", t("A payment counts on the day it was made, and a refund on the day it was granted ({0}). Amounts include fees and taxes, as on the receipts.", answer.timeZone.replaceAll("_", " "))),
   );
