@@ -46,6 +46,32 @@ async fn map_on_a_laptop_is_wholly_in_view_with_row_names() {
 }
 
 #[tokio::test]
+async fn first_screen_of_a_phone_has_a_way_to_buy_in_the_shop_and_at_the_desk() {
+    let server = server();
+    let (event, url) = (concert(&server).await, server.serve().await);
+    let mut phone = window(Screen::Phone, 390, 664).await;
+    phone.open(&format!("{url}/")).await;
+    until(&mut phone, "document.querySelector('.search')?.offsetHeight <= 48").await;
+    phone.check("home").await;
+
+    phone.open(&format!("{url}/events/{event}")).await;
+    assert_in_view(&mut phone, ".many > button").await;
+    phone.click("Best seats").await;
+    // The map shows the chosen seats with their numbers, above the cart.
+    until_drawn(&mut phone, 20, "/^[0-9]+$/.test(text)").await;
+    let is_above_cart = "document.querySelector('#map').getBoundingClientRect().bottom \
+                         <= document.querySelector('.bar').getBoundingClientRect().top";
+    until(&mut phone, is_above_cart).await;
+
+    phone.open(&format!("{url}/desk/#token={}", server.token_of("organiser"))).await;
+    phone.see("Dvořák").await;
+    phone.run(&format!("location.hash = '#/events/{event}/sell'")).await;
+    let begins_high = "document.querySelector('canvas')?.getBoundingClientRect().top < 400";
+    until(&mut phone, begins_high).await;
+    phone.check("sell").await;
+}
+
+#[tokio::test]
 async fn stadium_on_a_phone_leads_from_a_list_of_sections_to_one_whole_section() {
     let server = server();
     let event = game(&server).await;
@@ -55,6 +81,7 @@ async fn stadium_on_a_phone_leads_from_a_list_of_sections_to_one_whole_section()
     assert_eq!(phone.run("document.querySelectorAll('.by-section li').length > 20").await, true);
     phone.run("[...document.querySelectorAll('.by-section button')].find((it) => it.textContent.startsWith('東下C')).click()").await;
     phone.see("All sections").await;
+    until_drawn(&mut phone, 1, "text.includes('↑')").await;
     phone.check("stadium-section").await;
     phone.click("Best seats").await;
     phone.see("$150.00 · 2 tickets").await;

@@ -12,11 +12,12 @@ import { fullScreen } from "./full-screen.js";
 import { load, watch } from "./hall.js";
 import { seatList } from "./list.js";
 import { legend, offers, standing } from "./offers.js";
-import { sectionOffers } from "./section-offers.js";
+import { foldPrices, sectionOffers } from "./section-offers.js";
 
 /** Look of seats that can't be chosen. They are small and grey, so that size distinguishes them too. */
 const GONE = -1;
 const SMALL_SCREEN = matchMedia("(max-width: 46rem), (max-height: 30rem)");
+const REDUCED_MOTION = matchMedia("(prefers-reduced-motion: reduce)");
 
 const numbers = (text) => text.split(".").filter(Boolean).map(Number);
 
@@ -154,13 +155,20 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
   function take(seats) {
     basket.say();
     for (const seat of seats) if (free[seat] && !isFull()) chosen.add(seat);
-    if (!map.isWhole) map.showSeats([...chosen]);
+    if (!map.isWhole && chosen.size > 0) map.showSeats([...chosen]);
     tell();
   }
 
+  /** Replaces the chosen seats by an offer, and shows it near enough to read the seats' numbers. */
   function takeOnly(seats) {
     chosen.clear();
     take(seats);
+    if (chosen.size === 0) return;
+    if (map.isWhole && !map.isNear(false)) map.showSeats([...chosen]);
+
+    // In two columns, the map stays in view by itself.
+    if (screen.isOpen() || getComputedStyle(place.parentElement).position === "sticky") return;
+    place.scrollIntoView({ block: "nearest", behavior: REDUCED_MOTION.matches ? "instant" : "smooth" });
   }
 
   function takeBest() {
@@ -219,13 +227,13 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
 
   const counter = el("output", { "aria-live": "polite" });
   const best = el("button", { type: "button", onclick: takeBest });
-  // The full screen covers the counter, so its empty cart has the same button.
-  const bestInCart = el("button.find", { type: "button", onclick: takeBestInCart });
+  // The empty cart has the same button, for when the counter is covered or out of view.
+  const bestInCart = el("button.find.main", { type: "button", onclick: takeBestInCart });
 
   function takeBestInCart() {
     takeBest();
     // The button is gone, and the focus would be lost with it.
-    picker.querySelector(onlySelects ? ".whole .head button" : ".bar > [type=submit]").focus();
+    picker.querySelector(onlySelects ? ".whole .head button" : ".bar > [type=submit]").focus({ preventScroll: true });
   }
 
   function want(seats) {
@@ -316,12 +324,23 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
       },
     });
     picker.querySelector(".offers").prepend(element);
+    foldPrices(picker.querySelector(".offers"));
     if (canChoose) hint.textContent = t("Tap a section");
     canvas.addEventListener("section", () => want(wanted));
     return () => {
       drawStep();
       draw();
     };
+  }
+
+  /** Tells `event.css` if the counter is above or below the screen, so that the cart can offer its button instead. */
+  function watchCounter() {
+    const observer = new IntersectionObserver((entries) => {
+      const { intersectionRatio, boundingClientRect } = entries.at(-1);
+      if (intersectionRatio >= 0.75) delete picker.dataset.counter;
+      else picker.dataset.counter = boundingClientRect.top < 0 ? "above" : "below";
+    }, { threshold: 0.75 });
+    observer.observe(many);
   }
 
   matchMedia("(prefers-color-scheme: dark)").addEventListener("change", () => {
@@ -341,7 +360,10 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
     map.resize();
     follow(canvas, map, { tapped, pointed, wheelZooms: () => !isEmbedded || screen.isOpen() });
     // A map that was pinched on a small screen needs all of it, or it would stand in the way of scrolling.
-    canvas.addEventListener("touchend", ({ touches }) => touches.length === 0 && !map.isWhole && SMALL_SCREEN.matches && screen.open());
+    let isPinched = false;
+    canvas.addEventListener("touchstart", ({ touches }) => (isPinched = touches.length > 1), { passive: true });
+    canvas.addEventListener("touchend", ({ touches }) => touches.length === 0 && isPinched && !map.isWhole && SMALL_SCREEN.matches && screen.open());
+    if (canChoose && !isEmbedded) watchCounter();
     const section = hall.sections.find(({ name }) => name === place.dataset.section);
     if (section && !SMALL_SCREEN.matches) map.showSection(section);
   }

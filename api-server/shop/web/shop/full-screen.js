@@ -25,6 +25,7 @@ export function fullScreen(picker, place, map) {
     parts.forEach((part, at) => stand[at].replaceWith(part));
     map.resize();
     map.reset();
+    if (map.chosen.size > 0) map.showSeats([...map.chosen]);
     map.canvas.style.touchAction = "pan-y";
     button.focus({ preventScroll: true });
   });

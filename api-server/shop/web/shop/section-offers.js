@@ -4,6 +4,9 @@ import { el, fill } from "../shared/dom.js";
 import { number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 
+/** Number of sections that are listed until the visitor asks for all. */
+const FIRST_ROWS = 6;
+
 /** @typedef {import("../shared/section-step.js").Section} Section */
 
 /**
@@ -21,6 +24,8 @@ export function sectionOffers(map, { front, offerOf, open }) {
   });
   const list = el("ul.plain", { onkeydown });
   const order = el("select.brief", { "aria-label": t("Offers by section"), onchange: sort }, el("option", { value: "price" }, t("Lowest price")), el("option", t("Nearest")));
+  const more = el("button.more", { type: "button", onclick: showAll }, t("Show more"));
+  let rowsMax = FIRST_ROWS;
   const shown = () => rows.filter(({ item }) => !item.hidden);
 
   /**
@@ -37,10 +42,20 @@ export function sectionOffers(map, { front, offerOf, open }) {
     next.button.focus();
   }
 
+  function showAll() {
+    const before = shown();
+    rowsMax = Infinity;
+    draw();
+    // The button is hidden now, and the focus would be lost with it.
+    shown().find((row) => !before.includes(row))?.button.focus({ preventScroll: true });
+  }
+
   function draw() {
+    let offers = 0;
     for (const row of rows) {
       const offer = offerOf(row.section);
-      row.item.hidden = !offer;
+      if (offer) offers += 1;
+      row.item.hidden = !offer || offers > rowsMax;
       if (!offer) continue;
       row.lowest = offer.lowest;
       row.swatch.style.background = offer.colour;
@@ -48,6 +63,7 @@ export function sectionOffers(map, { front, offerOf, open }) {
       row.price.textContent = offer.label;
       row.button.setAttribute("aria-pressed", String(row.section === map.section));
     }
+    more.hidden = offers <= rowsMax;
     const stop = shown().find(({ button }) => button.matches(":focus")) ?? shown()[0];
     for (const row of rows) row.button.tabIndex = row === stop ? 0 : -1;
   }
@@ -61,10 +77,19 @@ export function sectionOffers(map, { front, offerOf, open }) {
 
   draw();
   sort();
-  map.canvas.addEventListener("section", () => {
-    draw();
-    const item = rows.find(({ section }) => section === map.section)?.item;
-    if (item) list.scrollTop = Math.min(Math.max(list.scrollTop, item.offsetTop + item.offsetHeight - list.clientHeight), item.offsetTop);
-  });
-  return { element: el("div.by-section", el("div.line.apart", el("h2", t("Offers by section")), order), list), draw };
+  map.canvas.addEventListener("section", draw);
+  return { element: el("div.by-section", el("div.line.apart", el("h2", t("Offers by section")), order), list, more), draw };
+}
+
+/**
+ * Folds the prices of the categories away, since the sections show them too. Standing areas stay in view.
+ * @param {HTMLElement} offers
+ */
+export function foldPrices(offers) {
+  const categories = el("ul.plain", [...offers.querySelectorAll(".offer[data-category]")]);
+  const list = offers.querySelector(":scope > ul");
+  list?.after(el("details.by-category", el("summary", t("Prices by category")), categories));
+  if (list?.childElementCount !== 0) return;
+  list.remove();
+  offers.querySelector(":scope > h2")?.remove();
 }
