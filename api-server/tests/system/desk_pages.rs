@@ -126,8 +126,8 @@ async fn import_orders(page: &mut Browser) {
     let table = "Wisch,Area,Price,Barcode,Name\nK-17,Standing,12.50,4.00638E+12,Bo Lund\n";
     choose_file(page, table).await;
     page.click("Check the file").await;
-    page.see("Find by its header").await;
-    page.fill("Order number", "Wisch").await;
+    page.see("K-17").await;
+    page.fill("Wisch", "Order number").await;
     page.click("Check the file").await;
     page.see("D (Barcode)").await;
     page.check("order-import").await;

@@ -34,6 +34,7 @@ mod status;
 mod units;
 mod unread;
 mod words;
+mod zones;
 
 pub use best::{BestRow, best_rows};
 pub use errors::{PlanErrors, Problem};

@@ -5,11 +5,30 @@ use csv::{ReaderBuilder, StringRecord};
 use crate::PlanErrors;
 use crate::cell::{clean, shown};
 use crate::names::{is_among, list_headers, plain};
+use crate::status::Status;
 
 /// The meaning of columns that are not to be read.
 pub(crate) const IGNORE: &str = "ignore";
 /// Stands in place of a header to say that a meaning has no column.
 const NO_COLUMN: &str = "-";
+
+/// Gives every ticket a price, in a table that has none.
+pub(crate) const FIXED_PRICE: &str = "fixedprice";
+/// These rules say what a word in a status column means. They can be repeated.
+const STATUSES: [(&str, Status); 3] = [
+    ("paidstatus", Status::Sold),
+    ("unpaidstatus", Status::Unpaid),
+    ("cancelledstatus", Status::Cancelled),
+];
+
+fn status_of(meaning: &str) -> Option<Status> {
+    STATUSES.iter().find(|it| it.0 == meaning).map(|it| it.1)
+}
+
+/// Returns true if the rule for `meaning` gives a value instead of a header.
+pub(crate) fn takes_value(meaning: &str) -> bool {
+    meaning == FIXED_PRICE || status_of(meaning).is_some()
+}
 
 /// Columns that the user has named, as in `date=Spieltag,time=#3,hall=-,ignore=Price 2026`.
 ///
@@ -44,7 +63,11 @@ impl Mapping {
                 let known = meanings.join(", ");
                 return Err(format!("'{}' is not one of {known}, {IGNORE}", shown(&meaning)));
             }
-            if meaning != IGNORE && mapping.has(&meaning) {
+            if status_of(&meaning).is_some() {
+                if mapping.status(&header).is_some() {
+                    return Err(format!("the status '{}' is given twice", shown(&header)));
+                }
+            } else if meaning != IGNORE && mapping.has(&meaning) {
                 return Err(format!("'{}' is given twice", shown(&meaning)));
             }
             mapping.0.push((meaning.into_owned(), header.into_owned()));
@@ -101,6 +124,17 @@ impl Mapping {
         self.0.iter().any(|(of, _)| of == meaning)
     }
 
+    pub(crate) fn fixed_price(&self) -> Option<&str> {
+        self.0.iter().find(|(of, _)| of == FIXED_PRICE).map(|(_, price)| price.as_str())
+    }
+
+    /// Returns the meaning that the mapping gives to a cell of a status column.
+    pub(crate) fn status(&self, cell: &str) -> Option<Status> {
+        self.0.iter().find_map(|(of, word)| {
+            status_of(of).filter(|_| word.to_lowercase() == cell.to_lowercase())
+        })
+    }
+
     /// Returns true if the mapping gives `meaning` a column, rather than `-`.
     pub(crate) fn names_column(&self, meaning: &str) -> bool {
         self.0.iter().any(|(of, header)| of == meaning && header != NO_COLUMN)
@@ -108,7 +142,7 @@ impl Mapping {
 
     /// Returns each column that the mapping names, with its meaning.
     pub(crate) fn columns(&self, headers: &StringRecord) -> Result<Vec<(&str, usize)>, PlanErrors> {
-        let named = self.0.iter().filter(|(_, header)| header != NO_COLUMN);
+        let named = self.0.iter().filter(|(of, header)| header != NO_COLUMN && !takes_value(of));
         named.map(|(of, header)| Ok((of.as_str(), find(headers, of, header)?))).collect()
     }
 }

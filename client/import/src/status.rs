@@ -5,7 +5,7 @@ use crate::words::{NO, YES};
 
 const SOLD: &str = "paid|sold|valid|confirmed|complete|completed|active|issued|booked|attending|ok|free|freeorder|\
     complimentary|placed|registered|notcheckedin|eventbritecompleted|paypalcompleted|paidwithcash|paidwithcheck|bezahlt|\
-    verkauft|gültig|bestätigt|abgeschlossen|teilnahme|nimmtteil|teilnehmend|kostenlosebestellung|payé|pagado";
+    verkauft|gültig|bestätigt|abgeschlossen|teilnahme|nimmtteil|teilnehmend|kostenlosebestellung|payé|pagado|renewed|verlängert";
 const USED: &str = "checkedin|scanned|redeemed|used|admitted|eingecheckt|entwertet";
 const UNPAID: &str = "pending|unpaid|notpaid|reserved|awaitingpayment|pendingpayment|paymentpending|approvalpending|\
     pendingconfirmed|pendingoverdue|waitlist|waitlisted|ausstehend|freigabeausstehend|ausstehendbestätigt|unbezahlt|\
@@ -13,7 +13,7 @@ const UNPAID: &str = "pending|unpaid|notpaid|reserved|awaitingpayment|pendingpay
 const CANCELLED: &str = "cancelled|canceled|refunded|fullyrefunded|returned|void|voided|expired|invalid|deleted|revoked|\
     declined|failed|abandoned|chargeback|chargedback|notattending|notattendingrefundedcanceled|canceledpaidfee|storniert|\
     storno|storniertbezahltegebühr|erstattet|zurückerstattet|rückerstattet|abgelaufen|ungültig|gelöscht|keineteilnahme|\
-    nimmtnichtteil|nichtteilnehmend|annulé|remboursé|cancelado";
+    nimmtnichtteil|nichtteilnehmend|annulé|remboursé|cancelado|notrenewed|gekündigt";
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Status {

@@ -190,12 +190,17 @@ fn clean_header(text: &str) -> Cow<'_, str> {
 struct Limited<'a> {
     bytes: Cursor<&'a [u8]>,
     limit: u64,
+    /// The byte that ends a line. The reader gets a line feed in its place, since it counts no other.
+    line_end: u8,
 }
 
 impl Read for Limited<'_> {
     fn read(&mut self, buffer: &mut [u8]) -> io::Result<usize> {
         let count = self.bytes.by_ref().take(self.limit).read(buffer)?;
         self.limit -= count as u64;
+        if self.line_end == b'\r' {
+            buffer[..count].iter_mut().filter(|it| **it == b'\r').for_each(|it| *it = b'\n');
+        }
         Ok(count)
     }
 }
@@ -216,11 +221,16 @@ struct Lines<'a> {
 
 impl<'a> Lines<'a> {
     fn of(text: &'a str, delimiter: u8) -> Self {
+        // Excel's Macintosh format ends lines in a carriage return alone.
+        let first_end = text.bytes().find(|byte| matches!(byte, b'\r' | b'\n'));
+        let line_end =
+            first_end.filter(|&it| it == b'\r' && !text.contains("\r\n")).unwrap_or(b'\n');
+
         let reader = ReaderBuilder::new()
             .delimiter(delimiter)
             .has_headers(false)
             .flexible(true)
-            .from_reader(Limited { bytes: Cursor::new(text.as_bytes()), limit: 0 });
+            .from_reader(Limited { bytes: Cursor::new(text.as_bytes()), limit: 0, line_end });
         Self { text, delimiter, reader }
     }
 
@@ -229,10 +239,11 @@ impl<'a> Lines<'a> {
         let mut position = self.reader.position().clone();
         let from = usize::try_from(position.byte()).unwrap_or(usize::MAX);
         let rest = self.text.as_bytes().get(from..).unwrap_or_default();
+        let line_end = self.reader.get_ref().line_end;
         let (mut at, mut bytes, mut lines) = (0, 0, 0);
         while at < rest.len() {
             match rest[at] {
-                b'\n' => (bytes, lines) = (at + 1, lines + 1),
+                byte if byte == b'\n' || byte == line_end => (bytes, lines) = (at + 1, lines + 1),
                 b' ' | b'\t' | b'\r' => {}
                 byte if byte == self.delimiter => {}
                 _ => break,
@@ -272,7 +283,9 @@ impl Iterator for Lines<'_> {
             let bytes = self.text.as_bytes().get(bytes).unwrap_or_default();
             // The reader's position is before any empty lines that it skipped, so add those to get the line number.
             let empty = bytes.iter().take_while(|byte| matches!(byte, b'\r' | b'\n'));
-            let number = start.line() + empty.filter(|&&byte| byte == b'\n').count() as u64;
+            let line_ends = [b'\n', self.reader.get_ref().line_end];
+            let number =
+                start.line() + empty.filter(|&byte| line_ends.contains(byte)).count() as u64;
             if is_cut {
                 self.reader.get_mut().bytes = Cursor::new(&[]);
                 let what = "the line is longer than 1 MiB, and nothing below it was read; shorten it, or close its quote";

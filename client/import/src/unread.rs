@@ -18,9 +18,9 @@ const VALUES_MAX: usize = 100;
 const STEM_CHARS_MIN: usize = 5;
 const NEGATIVE: &str = "cancel|refund|void|voided|return|blocked|deleted|removed|revoked|expired|chargeback|dispute|\
     transfer|exchanged|resold|invalid|inactive|unpaid|unavailable|not|nicht|checkedin|scanned|redeemed|used|hold|held|kill|killed|reserv|\
-    postponed|private|soldout|test|storn|erstatt|sperr|ungültig|abgesagt|entfällt|verschoben|eingecheckt|annul|anulad|rembours";
+    postponed|private|soldout|test|storn|erstatt|sperr|ungültig|abgesagt|entfällt|verschoben|eingecheckt|annul|anulad|rembours|kündig|lapsed";
 const POSITIVE: &str = "status|statut|estado|stato|état|zustand|valid|activ|aktiv|confirmed|approved|attending|admission|\
-    availab|sellable|saleable|bookable|forsale|onsale|inuse|enabled|public|publish|gültig|bestätigt|verfügbar|verkäuflich|buchbar";
+    availab|sellable|saleable|bookable|forsale|onsale|inuse|enabled|public|publish|gültig|bestätigt|verfügbar|verkäuflich|buchbar|renew|verläng";
 const COUNT: &str = "qty|qté|quanti|cantidad|aantal|antal|anzahl|anz|menge|stück|stk|numberof|tickets|tix|seats|places|\
     plätze|karten|billets|entradas|persons|personen|people|guests|attendees|pax|adults|children|admit|units|size|capacity|\
     kapazität|lastseat|toseat|seatto|bisplatz|platzbis|performances|vorstellungen|repeat|recurr|wiederhol";
@@ -29,6 +29,12 @@ const WHEN: &str = "date|dates|datum|day|days|time|zeit|uhrzeit|when|termin|sess
 const AMOUNT: &str = "total|totaal|sum|summe|gesamt|amount|betrag|gross|brutto|paid|bezahlt|balance|due|outstanding|\
     discount|rabatt|fee|fees|gebühr|montant|importe|addonsquantity";
 const EVENT: &str = "eventid|eventslug|eventcode|subevent|production|show|venue|veranstaltung";
+/// Headers of the series for which a line is.
+pub(crate) const SERIES: &str = "serie|season|saison|package|subscription|abo|aboreihe|abonnement";
+const WHERE: &str =
+    "floor|side|etage|ebene|seite|seat2|platz2|secondseat|otherseat|extraseat|weitereplätze";
+const WHOM: &str =
+    "holder|subscriber|patron|onbehalf|beneficiary|recipient|abonnent|inhaber|empfänger";
 /// Values that set a line apart in any column.
 const EXCEPTIONS: &str = "cancelled|canceled|refund|refunded|void|voided|unpaid|blocked|killed|removed|postponed|transferred|\
     notforsale|unavailable|donation|merchandise|addon|parking|fee|shipping|giftcard|storniert|storno|gesperrt|abgesagt|\
@@ -93,6 +99,8 @@ fn suspect<'a>(
         [NEGATIVE, POSITIVE, COUNT, WHEN, AMOUNT, HISTORY].map(|words| mentions(header, words));
     let count = count || has_word(header, "count|headcount");
     let names_events = mentions(header, EVENT) && filled().count() > 1;
+    let names_series = mentions(header, SERIES) && filled().count() > 1;
+    let [names_places, names_people] = [WHERE, WHOM].map(|words| mentions(header, words));
     // Longer headers of such columns are questions to the buyer.
     let is_flag = !history
         && !count
@@ -123,4 +131,7 @@ fn suspect<'a>(
                 amount && !is_no(it) && it.contains(char::is_numeric)
             })
         })
+        .or_else(|| first("for which series a line is", &|it| names_series && !it.is_empty()))
+        .or_else(|| first("where a line's place is", &|it| names_places && !it.is_empty()))
+        .or_else(|| first("for whom a line is", &|it| names_people && !it.is_empty()))
 }

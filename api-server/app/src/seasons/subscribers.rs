@@ -7,7 +7,7 @@ use api_domain::places::{PlaceKind, places as booked_places};
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::Error;
 use rowlock_client::plan::orders::{Order, subscribers};
-use rowlock_client::plan::table::Mapping;
+use rowlock_client::plan::table::{Mapping, likely_headers};
 use rowlock_client::types::{BookingState, Event, EventState};
 use rowlock_types::ledger::RefundKind;
 use serde::{Deserialize, Serialize};
@@ -65,6 +65,18 @@ pub struct SubscriberList {
     problems: Vec<String>,
     /// Remarks on a table that leave no valid subscriber out.
     notes: Vec<String>,
+    /// The notes that may mean wrong subscribers or seats. Show them before you offer renewals.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    warnings: Vec<String>,
+    /// The columns of a table that were read, as `email=Contact`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    columns: Vec<String>,
+    /// Headers of the table's other columns.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    unused_columns: Vec<String>,
 }
 
 fn is_refunded(order: &StoredOrder, place: u32) -> bool {
@@ -168,9 +180,9 @@ pub async fn page(
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SubscriberTable {
-    /// CSV with a line for each seat, 100,000 at most. Headers are recognised as in an import of orders.
+    /// CSV with a line for each seat or block of seats, 100,000 seats at most. Headers are recognised as in an import of orders.
     table: String,
-    /// Columns by hand, as `email=Contact,seat=#7`.
+    /// Columns by hand, as `email=Contact,seat=#7,paidstatus=Current`.
     columns: Option<String>,
 }
 
@@ -186,19 +198,23 @@ pub async fn read_table(
     let layout = app.layout_of(season.next()).await?;
     app.parse_import(move || {
         let read = subscribers::read(&given.table, &mapping, &layout.map);
-        let list = read
-            .map_err(|errors| Problem::invalid(errors.to_string()).with("field", "table".into()))?;
-        let subscriber = |Order { buyer: [name, email, phone, address], tickets, .. }| {
-            let kinds = tickets.iter().map(|it| {
-                if it.place.standing {
-                    PlaceKind::Area(it.place.index)
-                } else {
-                    PlaceKind::Seat(it.place.index)
-                }
-            });
-            let places = kinds.map(|it| SubscribedPlace::of(&layout, it)).collect();
-            Subscriber { reference: String::new(), name, email, phone, address, places }
-        };
+        let list = read.map_err(|errors| {
+            let headers = likely_headers(&given.table);
+            let problem = Problem::invalid(errors.to_string()).with("field", "table".into());
+            problem.with("headers", headers.iter().collect())
+        })?;
+        let subscriber =
+            |Order { buyer: [name, email, phone, address], reference, tickets, .. }| {
+                let kinds = tickets.iter().map(|it| {
+                    if it.place.standing {
+                        PlaceKind::Area(it.place.index)
+                    } else {
+                        PlaceKind::Seat(it.place.index)
+                    }
+                });
+                let places = kinds.map(|it| SubscribedPlace::of(&layout, it)).collect();
+                Subscriber { reference, name, email, phone, address, places }
+            };
         let mut notes = list.notes;
         notes.extend(
             (list.cancelled > 0)
@@ -217,6 +233,9 @@ pub async fn read_table(
                 .collect(),
             problems: list.problems.iter().map(ToString::to_string).collect(),
             notes,
+            warnings: list.warnings,
+            columns: list.columns.iter().map(|it| format!("{}={}", it.field, it.header)).collect(),
+            unused_columns: list.unused,
             next_cursor: None,
         })
     })

@@ -7,6 +7,7 @@ import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { badge, doing, field, form, say, select } from "../shared/ui.js";
 import { clashText } from "./all-dates.js";
+import { columnMapper } from "./columns.js";
 import { contactQuestion } from "./contact.js";
 import { encodingField, textOf } from "./file-text.js";
 import { currencies, currencyInput, kinds } from "./new-event.js";
@@ -21,33 +22,25 @@ export default async function importEvents({ me }) {
   }
   const halls = select({ name: "venueId", required: true }, venues.map((hall) => [hall.id, `${hall.name}, ${hall.city}`]));
   const file = el("input", { type: "file", name: "file", required: true, accept: ".csv,.tsv,.txt" });
-  const columns = el("div.columns.thirds");
-  const mapping = el("details", { hidden: true }, el("summary", t("Say what the columns mean")), columns);
+  const mapper = columnMapper();
   const preview = el("div.stack");
   let changes = 0;
 
-  /** Offers a meaning for each header, and keeps what was chosen. */
-  async function showColumns(headers) {
+  async function showColumns(table, answer) {
     const priced = categories(read(await api.get(`/venues/${halls.value}/seat-map`))).map(({ name }) => [`price ${name}`, `${t("Price")}: ${name}`]);
-    const choices = [["", t("Automatic")], ...MEANINGS, ...priced, ["ignore", t("Leave out")]];
-    const chosen = new FormData(fields);
-    const one = (header, at) => header && field(header, { as: select({ name: `#${at + 1}` }, choices, chosen.get(`#${at + 1}`)) });
-    fill(columns, headers.map(one).filter(Boolean));
-    mapping.hidden = false;
+    mapper.show(table, { ...answer, meanings: [...MEANINGS, ...priced] });
   }
 
   async function check(values) {
     const before = changes;
     const table = await textOf(values.file, values.encoding);
-    const send = (more) => api.postTable("/events/import", { ...asked(values), ...more }, table);
+    const columns = mapper.rules();
+    const send = (more) => api.postTable("/events/import", { ...asked(values), columns, ...more }, table);
     const seen = await send({ dryRun: true }).catch(async (problem) => {
-      if (problem.body?.headers) {
-        await showColumns(problem.body.headers);
-        mapping.open = true;
-      }
+      if (problem.body?.headers) await showColumns(table, { headers: problem.body.headers, open: true });
       throw problem;
     });
-    await showColumns(seen.headers);
+    await showColumns(table, { headers: seen.headers, read: seen.columns });
     // The preview must not offer to import with settings that the form no longer shows.
     if (changes !== before) return;
     const view = { currency: values.currency, timeZone: venues.find((hall) => hall.id === values.venueId).timeZone };
@@ -75,7 +68,7 @@ export default async function importEvents({ me }) {
         field(t("03/04/2027 means"), { as: select({ name: "dateOrder" }, [["", t("What the other dates show")], ["day-first", t("3 April")], ["month-first", t("4 March")]]) }),
       ),
       ownerField(me),
-      mapping,
+      mapper.element,
       el("label.check", el("input", { type: "checkbox", name: "publish" }), t("Publish the events at once")),
       kinds(),
       currencies(),
@@ -84,19 +77,15 @@ export default async function importEvents({ me }) {
   fields.addEventListener("input", ({ target }) => {
     changes += 1;
     fill(preview);
-    if (target !== file && target !== halls) return;
-    fill(columns);
-    mapping.hidden = true;
+    if (target === file || target === halls) mapper.reset();
   });
   const questions = await Promise.all(me.managed.map(({ id }) => contactQuestion(id, me)));
   return el("div.stack.wide.readable", el("h1", t("Import a schedule")), questions, fields, preview);
 }
 
 /** Returns the filled-in values as the query of `POST /events/import`. */
-function asked({ venueId, organisationId, category, currency, hall, dateOrder, price, ...others }) {
-  const named = Object.entries(others).filter(([name, meaning]) => name.startsWith("#") && meaning);
-  const rules = named.map(([name, meaning]) => `"${meaning.replaceAll('"', '""')}=${name}"`);
-  return { venueId, organisationId, category, currency, hall, dateOrder, prices: price && `*=${price}`, columns: rules.join(",") };
+function asked({ venueId, organisationId, category, currency, hall, dateOrder, price }) {
+  return { venueId, organisationId, category, currency, hall, dateOrder, prices: price && `*=${price}` };
 }
 
 const refusals = (results) => el("div.notice.danger", el("p", el("strong", t("Refused lines: {0}", results.length))), el("ul.small", results.map(({ problem }) => el("li", problem.detail))));

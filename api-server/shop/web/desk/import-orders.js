@@ -4,7 +4,8 @@ import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
 import { money, number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
-import { ask, doing, field, figures, form, select } from "../shared/ui.js";
+import { ask, doing, field, figures, form } from "../shared/ui.js";
+import { columnMapper, PERSON_MEANINGS, PLACE_MEANINGS } from "./columns.js";
 import { encodingField, textOf } from "./file-text.js";
 import { eventHead } from "./parts.js";
 
@@ -14,10 +15,8 @@ const STEP_MIN = 500;
 const STEPS = 20;
 const PROBLEMS_PAGE = 100;
 const MEANINGS = [
-  ["order", t("Order number")], ["barcode", t("Barcode")], ["price", t("Price paid")], ["section", t("Section")], ["row", t("Row")],
-  ["seat", t("Seat")], ["area", t("Standing area")], ["quantity", t("Quantity")], ["type", t("Ticket type")], ["status", t("Status")],
-  ["name", t("Name")], ["firstname", t("First name")], ["lastname", t("Last name")], ["email", t("Email")], ["phone", t("Phone")],
-  ["address", t("Address")], ["postcode", t("Postcode")], ["city", t("City")], ["country", t("Country")], ["currency", t("Currency")],
+  ["order", t("Order number")], ["barcode", t("Barcode")], ["price", t("Price paid")], ...PLACE_MEANINGS, ["type", t("Ticket type")],
+  ...PERSON_MEANINGS, ["currency", t("Currency")],
   ["event", t("Event")], ["date", t("Date of the event")], ["time", t("Time of the event")], ["attendee", t("Attendee's name")],
   ["unitprice", t("Price of one ticket")], ["total", t("Total of a line")], ["ordertotal", t("Total of an order")],
 ];
@@ -45,31 +44,11 @@ function problemTable({ problems, problemCount }) {
 export default async function importOrders({ event: id, me }) {
   const event = await api.get(`/events/${id}`);
   const file = el("input", { type: "file", name: "file", required: true, accept: ".csv,.tsv,.txt" });
-  const mapper = el("details", { hidden: true });
+  const mapper = columnMapper({ statuses: true, tickets: true });
   const result = el("div.stack");
-  /** The columns that were chosen by hand, by meaning. */
-  let chosen = {};
+  mapper.element.addEventListener("input", () => fill(result));
 
-  const send = (upload, query) => {
-    const rules = Object.entries(upload.chosen).map(([meaning, header]) => `"${meaning}=${header.replaceAll('"', '""')}"`);
-    return api.post(`/events/${id}/bookings/import?${new URLSearchParams({ ...query, ...(rules.length > 0 && { columns: rules.join(",") }) })}`, { orderList: upload.text });
-  };
-
-  function showColumns(headers, read, isOpen) {
-    const one = ([meaning, label]) => {
-      const found = !chosen[meaning] && read.find((column) => column.meaning === meaning)?.header;
-      const choices = [["", found ? t("Found: {0}", found) : t("Find by its header")], ["-", t("None")], ...[...new Set(headers)].map((header) => [header, header])];
-      const input = select({ "data-meaning": meaning }, choices, chosen[meaning] ?? "");
-      input.addEventListener("change", () => {
-        if (input.value) chosen[meaning] = input.value;
-        else delete chosen[meaning];
-        fill(result);
-      });
-      return field(label, { as: input });
-    };
-    fill(mapper, el("summary", t("Columns")), el("div.columns", MEANINGS.map(one)));
-    Object.assign(mapper, { hidden: false, open: mapper.open || isOpen });
-  }
+  const send = ({ text, columns }, query) => api.post(`/events/${id}/bookings/import?${new URLSearchParams({ ...query, ...(columns && { columns }) })}`, { orderList: text });
 
   function showResult(upload, answer) {
     const { orders, tickets, barcodes, totalAmount, currency, cancelledLines, leftOutLines, alreadyImported, remaining, notes, warnings, unusedColumns, problemCount } = answer;
@@ -113,21 +92,21 @@ export default async function importOrders({ event: id, me }) {
   async function check() {
     fill(result);
     if (file.files[0].size > BYTES_MAX) throw new api.Problem(413, { detail: t("The file has more than 32 MB. Split it, and keep each order in one file.") });
-    const upload = { text: await textOf(file.files[0], file.form.elements.encoding.value), chosen: { ...chosen } };
+    const upload = { text: await textOf(file.files[0], file.form.elements.encoding.value), columns: mapper.rules() };
     try {
       const answer = await send(upload, { dryRun: true });
-      showColumns([...answer.columns.map(({ header }) => header), ...answer.unusedColumns], answer.columns, false);
+      const headers = [...answer.columns.map(({ header }) => header), ...answer.unusedColumns];
+      mapper.show(upload.text, { headers, meanings: MEANINGS, read: answer.columns.map(({ meaning, header }) => `${meaning}=${header}`) });
       showResult(upload, answer);
       result.scrollIntoView({ block: "nearest" });
     } catch (problem) {
-      if (problem.body?.headers) showColumns(problem.body.headers, [], true);
+      if (problem.body?.headers) mapper.show(upload.text, { headers: problem.body.headers, meanings: MEANINGS, open: true });
       throw problem;
     }
   }
 
   file.addEventListener("change", () => {
-    chosen = {};
-    mapper.hidden = true;
+    mapper.reset();
     fill(result);
   });
   const hint = t("A CSV file with a line for each ticket: order number, section, row and seat or a standing area, price paid and barcode. At most 100,000 tickets.");
@@ -138,7 +117,7 @@ export default async function importOrders({ event: id, me }) {
       "section.card.stack",
       el("h2", t("Import orders")),
       el("p", t("Take over the tickets that another system has sold for this event. Stop that system's sale first, and import before you publish here.")),
-      form({ action: t("Check the file"), main: false, send: check }, field(t("Sold tickets"), { as: file, hint }), encodingField(), mapper),
+      form({ action: t("Check the file"), main: false, send: check }, field(t("Sold tickets"), { as: file, hint }), encodingField(), mapper.element),
     ),
     result,
   );

@@ -6,14 +6,16 @@ import { local, moment, number, when } from "../shared/format.js";
 import { seatName } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { doing, field, figures, form, guardUnsaved, select } from "../shared/ui.js";
+import { columnMapper, PERSON_MEANINGS, PLACE_MEANINGS } from "./columns.js";
 import { encodingField, textOf } from "./file-text.js";
 import { seasonHead, seasonsOf } from "./seasons.js";
 
 /** @typedef {{ reference: string, name: string, email: string, places: { section: string, row: string, seatNumber: string }[] }} Subscriber */
-/** @typedef {{ subscribers: Subscriber[], problems: string[], notes: string[] }} List */
+/** @typedef {{ subscribers: Subscriber[], problems: string[], notes: string[], warnings?: string[], isTable?: boolean }} List */
 
 const BATCH = 500;
 const LISTED_MAX = 200;
+const MEANINGS = [["reference", t("Customer number")], ...PERSON_MEANINGS, ...PLACE_MEANINGS, ["lastseat", t("Last seat of a block")]];
 
 /**
  * @param {string} season
@@ -34,6 +36,31 @@ async function subscribersOf(season, renewing) {
 const shortList = (items) => [
   el("ul.small", items.slice(0, LISTED_MAX).map((it) => el("li", it))),
   items.length > LISTED_MAX && el("p.soft", t("These are the first {0} of {1}.", LISTED_MAX, number(items.length))),
+];
+
+/**
+ * Reads a spreadsheet's subscribers, and offers its columns for mapping.
+ * @param {string} season
+ * @param {string} table
+ * @param {ReturnType<typeof columnMapper>} mapper
+ * @returns {Promise<List>}
+ */
+async function readTable(season, table, mapper) {
+  const list = await api.post(`/seasons/${season}/read-subscribers`, { table, columns: mapper.rules() || undefined }).catch((problem) => {
+    if (problem.body?.headers) mapper.show(table, { headers: problem.body.headers, meanings: MEANINGS, open: true });
+    throw problem;
+  });
+  /** @type {{ columns?: string[], unusedColumns?: string[], warnings?: string[] }} */
+  const { columns = [], unusedColumns = [], warnings = [] } = list;
+  const headers = [...columns.map((it) => it.slice(it.indexOf("=") + 1)), ...unusedColumns];
+  mapper.show(table, { headers, meanings: MEANINGS, read: columns, open: warnings.length + list.problems.length > 0 });
+  return { ...list, isTable: true, notes: list.notes.filter((/** @type {string} */ note) => !warnings.includes(note)) };
+}
+
+/** @param {List} list */
+const tableSummary = ({ subscribers, warnings = [] }) => [
+  figures([[number(subscribers.length), t("subscribers read")], [number(subscribers.reduce((sum, it) => sum + it.places.length, 0)), t("seats read")]]),
+  warnings.map((warning) => el("p.notice.warn", warning)),
 ];
 
 /** @param {string} season */
@@ -81,6 +108,7 @@ export default async function renewals({ season: id, me, signal }) {
     const withoutEmail = subscribers.filter((it) => !it.email).length;
     fill(
       result,
+      dryRun && list.isTable && tableSummary(list),
       figures([[number(sums.kept), dryRun ? t("can be offered") : t("offered")], [number(sums.repeated), t("offered before")], [number(sums.problems.length), t("left out")]]),
       shortList(sums.problems),
       list.notes.map((note) => el("p.small.soft", note)),
@@ -91,10 +119,11 @@ export default async function renewals({ season: id, me, signal }) {
   }
 
   const source = select({ name: "source" }, [...earlier.map((it) => [it.id, it.name]), ["", t("A spreadsheet")]]);
-  const file = el("div.stack", field(t("CSV file"), { name: "table", type: "file", accept: ".csv,.tsv,.txt", required: true, hint: t("A line for each seat, with the columns name, email, section, row and seat.") }), encodingField());
+  const mapper = columnMapper({ statuses: true });
+  const file = el("div.stack", field(t("CSV file"), { name: "table", onchange: mapper.reset, type: "file", accept: ".csv,.tsv,.txt", required: true, hint: t("A line for each seat, with the columns name, email, section, row and seat.") }), encodingField(), mapper.element);
   /** @param {{ source: string, table: File, encoding: string, renewUntil: string }} values */
   const send = async (values) => {
-    const list = values.source ? await subscribersOf(values.source, false) : await api.post(`/seasons/${id}/read-subscribers`, { table: await textOf(values.table, values.encoding) });
+    const list = values.source ? await subscribersOf(values.source, false) : await readTable(id, await textOf(values.table, values.encoding), mapper);
     await run(list, moment(values.renewUntil, zone), true);
   };
   const check = form(

@@ -8,6 +8,8 @@ use crate::unread::mentions;
 const NOT_GIVEN: &str = "info requested";
 const SEVERAL_PEOPLE: &str =
     "Some orders name several people. The first is taken as the buyer, and gets all their tickets.";
+const SEVERAL_SUBSCRIBERS: &str = "An earlier line of the same subscriber has other details, and that person gets all the \
+    seats. If these are different subscribers, give each a customer number.";
 
 impl OrderList {
     /// Returns the columns of which a field is made: several for a name or an address.
@@ -26,6 +28,11 @@ impl OrderList {
     }
 }
 
+/// Returns true if a name begins with a first name as whole words.
+fn has_words(name: &str, first_name: &str) -> bool {
+    name.strip_prefix(first_name).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+}
+
 impl Reader<'_> {
     /// Joins the cells that are not empty.
     fn joined(&self, line: &Line, fields: &[&str], separator: &str) -> String {
@@ -38,7 +45,7 @@ impl Reader<'_> {
         // German lists have `Vorname` and `Name`, where the second is the last name.
         let name = match (self.list.column("firstname"), self.list.column("lastname")) {
             (Some(_), None)
-                if !self.cell(line, "name").starts_with(&*self.cell(line, "firstname")) =>
+                if !has_words(&self.cell(line, "name"), &self.cell(line, "firstname")) =>
             {
                 self.joined(line, &["firstname", "name"], " ")
             }
@@ -78,6 +85,10 @@ impl Reader<'_> {
             };
             match cells::buyer(field, text) {
                 Ok(()) if known.is_empty() => continue,
+                Ok(()) if self.has_subscribers => {
+                    is_another = true;
+                    self.warn_of(line, column.index, text, SEVERAL_SUBSCRIBERS);
+                }
                 Ok(()) if is_buyers() => {
                     let reason = format!(
                         "an earlier line of this order has another buyer, '{}'; correct the buyer or the order number",
@@ -86,6 +97,12 @@ impl Reader<'_> {
                     self.refuse(line, field, reason);
                 }
                 Ok(()) => is_another = true,
+                // A contact detail that can't be used must not cost a subscriber the seat.
+                Err(_) if self.has_subscribers && field != "name" => {
+                    let effect =
+                        format!("This is no valid {field}, so the subscriber is read without it.");
+                    self.warn_of(line, column.index, text, &effect);
+                }
                 Err(_) if self.list.is_inferred(field) => {
                     self.warn_of(
                         line,
@@ -101,7 +118,7 @@ impl Reader<'_> {
         if !is_another {
             let buyer = self.list.orders[at].buyer.iter_mut();
             buyer.zip(person).filter(|it| !it.1.is_empty()).for_each(|(known, text)| *known = text);
-        } else if !self.list.notes.iter().any(|it| it == SEVERAL_PEOPLE) {
+        } else if !self.has_subscribers && !self.list.notes.iter().any(|it| it == SEVERAL_PEOPLE) {
             self.list.notes.push(SEVERAL_PEOPLE.to_owned());
         }
     }

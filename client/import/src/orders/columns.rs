@@ -10,12 +10,12 @@ use csv::StringRecord;
 
 use super::validity::is_status_header;
 use super::{Target, basis, cells};
-use crate::mapping::missing;
+use crate::mapping::{missing, takes_value};
 use crate::table::{Line, Mapping, column_letters, is_among, plain, shown};
 use crate::unread::mentions;
 use crate::{PlanErrors, dates, words};
 
-/// The names under which columns are mapped by hand.
+/// The names under which columns are mapped by hand. The last four take a value instead of a header.
 pub const FIELDS: &[&str] = &[
     "order",
     "barcode",
@@ -44,6 +44,10 @@ pub const FIELDS: &[&str] = &[
     "unitprice",
     "total",
     "ordertotal",
+    "fixedprice",
+    "paidstatus",
+    "unpaidstatus",
+    "cancelledstatus",
 ];
 /// Headers of a date that may be the purchase's.
 const ANY_DATE: &str = "date|datum|datetime";
@@ -102,6 +106,7 @@ fn synonyms(field: &str) -> [&'static str; 2] {
         "section" => [words::SECTION.first, words::SECTION.others],
         "row" => [words::ROW.first, words::ROW.others],
         "seat" => [words::SEAT.first, words::SEAT.others],
+        "lastseat" => [words::LAST_SEAT.first, words::LAST_SEAT.others],
         "area" => ["standingarea|standing|stehbereich|stehplatzbereich", "area"],
         "quantity" => ["quantity|qty|anzahl|menge|quantité|cantidad", "places|count"],
         "type" => [
@@ -148,6 +153,11 @@ fn inferred(field: &str) -> &'static str {
         "section" => "seatzone|seatsection|sitzbereich|seatinglocation1",
         "row" => "seatrow|seatinglocation2",
         "seat" => "seatinglocation3",
+        "reference" => {
+            "customernumber|customerno|customernr|customerid|accountnumber|accountno|accountid|acctid|patronnumber|\
+            patronid|subscribernumber|subscriberno|subscriberid|membernumber|memberno|memberid|kundennummer|kundennr|kdnr|\
+            abonnentennummer|abonnentennr|abonummer|abonr|mitgliedsnummer"
+        }
         "quantity" => {
             "ticketquantity|ticketqty|ticketcount|numberoftickets|nooftickets|oftickets|numberofseats|noofseats|\
             ofseats|seatcount|tickets|ticketanzahl|ticketmenge|anzahltickets|anzahldertickets|anzahlkarten|anzahlplätze|\
@@ -196,6 +206,10 @@ pub(super) fn find(
     let (price, None) = (prices.next().unwrap_or("price"), prices.next()) else {
         return Err(PlanErrors::one("", "map only one of price, unitprice, total and ordertotal"));
     };
+    let has_fixed_price = mapping.fixed_price().is_some();
+    if has_fixed_price && mapping.names_column(price) {
+        return Err(PlanErrors::one("", format!("map only one of fixedprice and {price}")));
+    }
     let free = headers.iter().map(plain).enumerate();
     let free: Vec<_> =
         free.filter(|(at, word)| !word.is_empty() && named.iter().all(|it| it.1 != *at)).collect();
@@ -207,7 +221,10 @@ pub(super) fn find(
         words.filter_map(|word| free.iter().rfind(|it| is(&it.1, word))).map(|it| it.0).collect()
     };
     let (mut columns, mut errors) = (Vec::new(), PlanErrors::default());
-    for &field in fields.iter().filter(|it| !is_basis(it)) {
+    for &field in fields.iter().filter(|it| !is_basis(it) && !takes_value(it)) {
+        if field == "price" && has_fixed_price {
+            continue;
+        }
         let meaning = if field == "price" { price } else { field };
         let is_mapped = mapping.has(meaning);
         if matches!(field, "firstname" | "lastname" | "attendee")
@@ -239,6 +256,9 @@ pub(super) fn find(
                     "",
                     "export the barcodes too, or map barcode=- if the old tickets need not admit",
                 );
+            } else if field == "price" {
+                errors
+                    .push("", "if the file has no prices, map fixedprice=AMOUNT for every ticket");
             }
         }
         // `confirm` chooses among dates and times by their cells.
@@ -297,7 +317,9 @@ pub(super) fn confirm<I: Iterator<Item = Line>>(
             is_of_date && any(it, &|cell| dates::parse_time(cell).is_ok())
         })
     });
-    let order = choose("order", &|_| true).unwrap_or_default();
+    // A table of subscribers has no order numbers.
+    let groups = ["order", "reference", "email", "name", "lastname"];
+    let order = groups.into_iter().find_map(|field| choose(field, &|_| true)).unwrap_or_default();
     let quantity = choose("quantity", &|it| {
         any(it, &|cell| cells::quantity(cell).is_some()) && !counts_lines(lines(), order, it.index)
     });

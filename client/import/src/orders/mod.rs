@@ -42,7 +42,7 @@ use crate::cell::cut;
 use crate::mapping::IGNORE;
 use crate::table::{Line, Mapping, Table, is_among, plain, shown};
 use crate::unread::{Unread, mentions};
-use crate::{PlanErrors, money};
+use crate::{PlanErrors, money, zones};
 
 /// Largest file.
 pub const BYTES_MAX: usize = 32 << 20;
@@ -93,6 +93,8 @@ pub struct OrderList {
 #[non_exhaustive]
 pub struct Order {
     pub number: String,
+    /// The customer number of a subscriber. Empty for an order, and if the table has none.
+    pub reference: String,
     /// The order's first line.
     pub line: u64,
     /// The values of [`BUYER_FIELDS`]; each may be empty.
@@ -166,6 +168,20 @@ impl OrderList {
         self.warnings.push(text);
     }
 
+    fn warn_of_zones(&mut self) {
+        for field in ["date", "time"] {
+            if let Some(column) = self.column(field)
+                && let Some(named) = zones::named_in(&column.header)
+            {
+                let text = format!(
+                    "{column} names the time zone {}, but is read by the venue's clock. Check that the right lines are imported.",
+                    shown(&named.name)
+                );
+                self.warn(text);
+            }
+        }
+    }
+
     /// Adds a problem with the cell of `field` on a line. A line of several tickets gets each problem once.
     pub fn refuse(&mut self, line: u64, field: &str, code: ErrorCode, reason: String) {
         if self.problems.last().is_some_and(|last| last.line == line && last.reason == reason) {
@@ -205,53 +221,83 @@ pub fn read_for(
     currency: &str,
     target: Option<&Target>,
 ) -> Result<OrderList, PlanErrors> {
-    let (table, mut columns) =
-        Table::find(text, |headers| columns::find(FIELDS, headers, mapping, currency))?;
-    let (headers, lines) = (table.headers(), || table.checked_lines().take(TICKETS_MAX).flatten());
-    columns::confirm(&mut columns, headers, lines, target);
-    let is_unused = |&(index, header): &(usize, &str)| {
-        !header.is_empty() && columns.iter().all(|column| column.index != index)
-    };
-    let unused = table.headers().iter().enumerate().filter(is_unused);
-    let unused = unused.map(|(_, header)| header.to_owned()).collect();
-    let list = OrderList { columns, unused, ..OrderList::default() };
-    let column = list.column("price").expect("the price's column is required").clone();
-    let (basis, is_mapped) = (Basis::of(&column.header, mapping, headers), mapping.has("price"));
+    let found = Table::find(text, |headers| columns::find(FIELDS, headers, mapping, currency))?;
+    read_table(found, mapping, map, Kind::Orders { currency, target })
+}
+
+#[derive(Clone, Copy)]
+enum Kind<'a> {
+    Orders {
+        currency: &'a str,
+        target: Option<&'a Target>,
+    },
+    /// These lines have neither prices nor order numbers.
+    Subscribers,
+}
+
+/// Returns the columns that are neither read nor ignored on purpose, and add something to those that are read.
+fn unread_columns(
+    headers: &StringRecord,
+    list: &OrderList,
+    mapping: &Mapping,
+    has_totals: bool,
+) -> Result<Unread, PlanErrors> {
     let named = mapping.columns(headers)?;
     let is_unread = |&index: &usize| {
-        let is_implied = (basis.is_total() && mentions(&headers[index], PARTS_OF_TOTAL))
+        let is_implied = (has_totals && mentions(&headers[index], PARTS_OF_TOTAL))
             || (list.column("date").is_some() && is_among(PARTS_OF_DATE, &plain(&headers[index])));
         !is_implied
             && !named.contains(&(IGNORE, index))
             && list.columns.iter().all(|it| it.index != index)
     };
-    let unread = Unread::new((0..headers.len()).filter(is_unread));
-    let amounts = Amounts {
-        basis,
-        column,
-        is_mapped,
+    Ok(Unread::new((0..headers.len()).filter(is_unread)))
+}
+
+/// Reads orders and subscribers alike, so that both get every check and warning.
+fn read_table<'a>(
+    (table, mut columns): (Table<'_>, Vec<Column>),
+    mapping: &'a Mapping,
+    map: &'a SeatMap,
+    kind: Kind<'a>,
+) -> Result<OrderList, PlanErrors> {
+    let (currency, target) = match kind {
+        Kind::Orders { currency, target } => (currency, target),
+        Kind::Subscribers => ("", None),
+    };
+    let (headers, lines) = (table.headers(), || table.checked_lines().take(TICKETS_MAX).flatten());
+    columns::confirm(&mut columns, headers, lines, target);
+
+    let is_unused = |&(index, header): &(usize, &str)| {
+        !header.is_empty() && columns.iter().all(|column| column.index != index)
+    };
+    let unused = headers.iter().enumerate().filter(is_unused);
+    let unused = unused.map(|(_, header)| header.to_owned()).collect();
+    let mut list = OrderList { columns, unused, ..OrderList::default() };
+    list.warn_of_zones();
+
+    let fixed_price = mapping.fixed_price().map(|text| money::parse(text, currency)).transpose();
+    let fixed_price = fixed_price.map_err(|reason| PlanErrors::one("fixedprice", reason))?;
+    let amounts = list.column("price").map(|column| Amounts {
+        basis: Basis::of(&column.header, mapping, headers),
+        column: column.clone(),
+        is_mapped: mapping.has("price"),
         has_blanks: false,
         currency,
         target,
         partial: BTreeSet::new(),
-    };
-    read_lines(&table, list, map, unread, Some(amounts))
-}
+    });
+    let has_totals = amounts.as_ref().is_some_and(|it| it.basis.is_total());
+    let unread = unread_columns(headers, &list, mapping, has_totals)?;
 
-fn read_lines<'a>(
-    table: &Table<'_>,
-    list: OrderList,
-    map: &'a SeatMap,
-    unread: Unread,
-    amounts: Option<Amounts<'a>>,
-) -> Result<OrderList, PlanErrors> {
-    let (currency, target) = amounts.as_ref().map_or(("", None), |it| (it.currency, it.target));
     let statuses = list.columns.iter().filter(|it| it.field == "status");
     let mut reader = Reader {
         statuses: statuses.map(|it| (it.index, Form::of(it))).collect(),
         starts: Starts::of(&list, table.checked_lines().take(TICKETS_MAX).flatten(), target),
         unread,
         amounts,
+        fixed_price,
+        has_subscribers: matches!(kind, Kind::Subscribers),
+        mapping,
         list,
         target,
         places: Places::of(map),
@@ -299,8 +345,11 @@ struct Reader<'a> {
     event_name: Option<String>,
     /// The index of each status column.
     statuses: Vec<(usize, Form)>,
-    /// `None` for a list of subscribers, which has neither prices nor order numbers.
+    /// `None` if no column has prices.
     amounts: Option<Amounts<'a>>,
+    fixed_price: Option<u64>,
+    has_subscribers: bool,
+    mapping: &'a Mapping,
     unread: Unread,
     /// The cells of each warning, by their column and their effect.
     warnings: BTreeMap<(usize, String), Cells>,
@@ -343,6 +392,7 @@ impl Reader<'_> {
 
     fn finish(mut self, headers: &StringRecord) -> OrderList {
         self.check_barcodes_together();
+        self.check_shared_emails();
         let mut list = self.list;
         if let Some(amounts) = self.amounts {
             amounts.apply(&mut list);
@@ -366,11 +416,12 @@ impl Reader<'_> {
 
     fn read_line(&mut self, line: &Line) {
         let before = self.list.problem_count;
-        let number = if self.amounts.is_some() {
-            self.cell(line, "order")
-        } else {
+        let number = if self.has_subscribers {
             self.subscriber(line).into()
+        } else {
+            self.cell(line, "order")
         };
+        let reference = self.cell(line, "reference").into_owned();
         let is_bare = || ["barcode", "seat"].iter().all(|it| self.cell(line, it).is_empty());
         if is_bare() && is_among(SUMS, &plain(&number)) {
             let column = self.list.column("order").map_or(0, |it| it.index);
@@ -379,25 +430,34 @@ impl Reader<'_> {
             return;
         }
         let checked = match &*number {
-            "" if self.amounts.is_none() => {
+            "" if self.has_subscribers => {
                 Err("the subscriber is missing; give an email address or a name".to_owned())
             }
-            _ if self.amounts.is_none() => Ok(()),
+            _ if self.has_subscribers && reference.is_empty() => Ok(()),
             "" => Err("the order number is missing; every ticket needs one".to_owned()),
             number => cells::identifier(number, cells::NUMBER_BYTES_MAX),
         };
         // Lines without a usable number are checked like the others, each as an order of its own.
-        let number = self.valid(line, "order", checked).map(|()| number.into_owned());
+        let number = self
+            .valid(line, if self.has_subscribers { "reference" } else { "order" }, checked)
+            .map(|()| number.into_owned());
         let next = self.list.orders.len();
         let at =
             number.clone().map_or(next, |number| *self.by_number.entry(number).or_insert(next));
         if at == next {
             let number = number.unwrap_or_default();
-            self.list.orders.push(Order { number, line: line.number, ..Order::default() });
+            self.list.orders.push(Order {
+                number,
+                reference,
+                line: line.number,
+                ..Order::default()
+            });
         }
         if self.is_for_this_date(line) && self.is_valid_ticket(line) {
             self.check_event_name(line);
-            self.read_tickets(line, at);
+            if !self.read_seat_block(line, at) {
+                self.read_tickets(line, at);
+            }
             self.read_buyer(line, at);
             self.unread.observe(line);
         } else if let Some(amounts) = &mut self.amounts {
@@ -429,9 +489,13 @@ impl Reader<'_> {
         let Some(place) = place else { return };
         let ticket_type = cut(&self.cell(line, "type"), TYPE_BYTES_MAX).into_owned();
         let ticket = Ticket { line: line.number, place, price, barcode, ticket_type };
+        self.add_tickets(line, at, std::iter::repeat_n(ticket, quantity));
+    }
+
+    fn add_tickets(&mut self, line: &Line, at: usize, new: impl Iterator<Item = Ticket>) {
         let tickets = &mut self.list.orders[at].tickets;
         let had_room = tickets.len() <= ORDER_TICKETS_MAX;
-        tickets.extend(std::iter::repeat_n(ticket, quantity));
+        tickets.extend(new);
         if had_room && tickets.len() > ORDER_TICKETS_MAX {
             let reason = format!(
                 "the order has more than {ORDER_TICKETS_MAX} tickets; give the rest another order number"
@@ -444,7 +508,10 @@ impl Reader<'_> {
         let [section, row, seat, area] =
             ["section", "row", "seat", "area"].map(|it| self.cell(line, it));
         let found = match (seat.is_empty(), area.is_empty()) {
-            (false, _) => self.places.seat(&section, &row, &seat),
+            (false, _) => self.places.seat(&section, &row, &seat).or_else(|fault| {
+                let has_no_rows = self.list.column("row").is_none();
+                self.places.seat_in_one_cell(&section, &seat).filter(|_| has_no_rows).ok_or(fault)
+            }),
             // Without a seating plan, other systems name the area only in the ticket type.
             (true, true) if section.is_empty() => {
                 let by_type = self.places.area("section", &self.cell(line, "type"));
@@ -465,6 +532,11 @@ impl Reader<'_> {
             }
             _ => Err(fault),
         });
+        self.claim(line, found)
+    }
+
+    /// Returns the place, or refuses the line if the place is unknown or a seat of another line.
+    fn claim(&mut self, line: &Line, found: Result<Place, Fault>) -> Option<Place> {
         let Fault { field, code, reason } = match found {
             Ok(place) if place.standing => return Some(place),
             Ok(place) => match *self.seats.entry(place.index).or_insert(line.number) {
@@ -483,17 +555,17 @@ impl Reader<'_> {
 
     /// Returns the line's amount. `is_continued` is true if its order has an earlier line.
     fn read_price(&mut self, line: &Line, is_continued: bool) -> u64 {
-        let text = self.cell(line, "price");
-        let Some(amounts) = &mut self.amounts else { return 0 };
-        let is_on_other_line = text.is_empty() && is_continued && amounts.basis == Basis::Order;
-        amounts.has_blanks |= is_on_other_line;
-
         let currency = self.cell(line, "currency");
         if !currency.is_empty() && !money::is_sign_of(&currency, self.currency) {
             let reason =
                 format!("'{}' is not the event's currency, {}", shown(&currency), self.currency);
             self.refuse(line, "currency", reason);
         }
+
+        let text = self.cell(line, "price");
+        let Some(amounts) = &mut self.amounts else { return self.fixed_price.unwrap_or(0) };
+        let is_on_other_line = text.is_empty() && is_continued && amounts.basis == Basis::Order;
+        amounts.has_blanks |= is_on_other_line;
 
         let price = match &*text {
             "" if is_on_other_line => Ok(0),

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::SeatMap;
 
-use super::{Fault, Place};
-use crate::cell::{clean, strip_zero_fraction};
+use super::{Fault, ORDER_TICKETS_MAX, Place};
+use crate::cell::{clean, is_digits, strip_zero_fraction};
 use crate::table::{list, shown};
 
 /// The places of a map by their labels. Capital and small letters count only where they tell two places apart.
@@ -14,6 +14,8 @@ pub(super) struct Places<'a> {
     map: &'a SeatMap,
     /// Seats by the keys of row, seat and section, each with its exact labels.
     seats: BTreeMap<[String; 3], Vec<([&'a str; 3], Place)>>,
+    /// Seats by their index, each with its own label.
+    by_index: BTreeMap<u32, (&'a str, Place)>,
     /// The keys of each section's rows.
     rows: BTreeMap<String, Vec<String>>,
     areas: BTreeMap<String, Vec<(&'a str, Place)>>,
@@ -21,7 +23,12 @@ pub(super) struct Places<'a> {
 
 fn key(label: &str) -> String {
     let label = clean(label);
-    strip_zero_fraction(&label).unwrap_or(&label).to_lowercase()
+    let label = strip_zero_fraction(&label).unwrap_or(&label);
+    // Exports pad numbers with zeros, and spreadsheets remove them.
+    match label.parse::<u64>() {
+        Ok(number) if is_digits(label) => number.to_string(),
+        _ => label.to_lowercase(),
+    }
 }
 
 fn some_of<'a>(names: impl Iterator<Item = &'a str>) -> String {
@@ -38,12 +45,18 @@ fn pick<L: PartialEq>(candidates: &[(L, Place)], label: &L) -> Option<Place> {
 
 impl<'a> Places<'a> {
     pub(super) fn of(map: &'a SeatMap) -> Self {
-        let mut places =
-            Self { map, seats: BTreeMap::new(), rows: BTreeMap::new(), areas: BTreeMap::new() };
+        let mut places = Self {
+            map,
+            seats: BTreeMap::new(),
+            by_index: BTreeMap::new(),
+            rows: BTreeMap::new(),
+            areas: BTreeMap::new(),
+        };
         for (index, section, row, seat) in map.seats() {
             let labels = [row.label.as_str(), seat.label.as_str(), section.name.as_str()];
             let place = Place { standing: false, index, category: seat.category };
             places.seats.entry(labels.map(key)).or_default().push((labels, place));
+            places.by_index.insert(index, (seat.label.as_str(), place));
         }
         for section in &map.sections {
             let rows = places.rows.entry(key(&section.name)).or_default();
@@ -106,6 +119,48 @@ impl<'a> Places<'a> {
                 unknown("seat", format!("section '{section}', row '{row}' has no seat '{seat}'"))
             }
         })
+    }
+
+    /// Finds a seat that is written as `Stalls-A-001`, or as `A 1` with or without a `section`.
+    pub(super) fn seat_in_one_cell(&self, section: &str, cell: &str) -> Option<Place> {
+        const SEPARATORS: [char; 7] = ['-', '/', '_', ':', ',', '|', ' '];
+        let (rest, seat) = cell.rsplit_once(SEPARATORS)?;
+        let rest = rest.trim_end_matches(SEPARATORS);
+        let (named, row) = rest.rsplit_once(SEPARATORS).unwrap_or(("", rest));
+        match (section, named.trim_end_matches(SEPARATORS)) {
+            (section, "") | ("", section) => self.seat(section, row, seat).ok(),
+            _ => None,
+        }
+    }
+
+    /// Finds the seats from `first` to `last` of one row. They must be neighbours, with no other number between them.
+    pub(super) fn block(
+        &self,
+        section: &str,
+        row: &str,
+        first: &str,
+        last: &str,
+    ) -> Result<Vec<Place>, Fault> {
+        let (from, to) = (self.seat(section, row, first)?, self.seat(section, row, last)?);
+        if from == to {
+            return Ok(vec![from]);
+        }
+
+        let between = self.by_index.range(from.index.min(to.index)..=from.index.max(to.index));
+        let seats: Vec<_> = between.take(ORDER_TICKETS_MAX + 1).map(|(_, seat)| *seat).collect();
+        let number = |label: &str| key(label).parse::<u64>().ok();
+        let is_block = number(first).zip(number(last)).is_some_and(|(low, high)| {
+            seats.iter().all(|seat| number(seat.0).is_some_and(|it| (low..=high).contains(&it)))
+        });
+        if is_block && seats.len() <= ORDER_TICKETS_MAX {
+            return Ok(seats.into_iter().map(|(_, place)| place).collect());
+        }
+        let reason = format!(
+            "'{}' to '{}' are not a block of up to {ORDER_TICKETS_MAX} neighbouring seats; write a line for each seat",
+            shown(first),
+            shown(last)
+        );
+        Err(Fault { field: "seat", code: ErrorCode::SeatUnknown, reason })
     }
 
     /// Finds a standing area, whose name is in the column `field`. The name may be empty if the hall has nothing else.

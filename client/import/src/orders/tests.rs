@@ -431,3 +431,28 @@ fn details_of_two_people_are_not_mixed_and_two_buyers_are_refused() {
     assert_eq!(read_mapped(text, "").unwrap().orders[0].buyer, ["Ann", "", "", ""]);
     assert_eq!(problems(&text.replace("name", "buyer")), [(3, "name", "invalid")]);
 }
+
+#[test]
+fn mapping_supplies_a_price() {
+    let text = "order,area,qty\n1,Pit,2\n";
+    let error = |mapping| read_mapped(text, mapping).unwrap_err().to_string();
+    assert_eq!(outcome(text, "barcode=-,fixedprice=12.50"), "12.50 12.50");
+    assert!(error("barcode=-,price=-").contains("fixedprice=AMOUNT"));
+    assert!(error("barcode=-,fixedprice=dear").contains("fixedprice"));
+    assert!(error("barcode=-,fixedprice=1,total=qty").contains("only one of"));
+}
+
+#[test]
+fn mapping_says_what_a_status_means() {
+    let text = "order,area,price,status\n1,Pit,1,GOT\n2,Pit,2,Due\n3,Pit,3,gone\n4,Pit,4,kept\n";
+    let rules = "barcode=-,paidstatus=got,paidstatus=kept,unpaidstatus=due";
+    assert_eq!(outcome(text, rules), "refused:status warned:status");
+    assert_eq!(outcome(text, &format!("{rules},cancelledstatus=gone")), "1 4 warned:status");
+    assert!(Mapping::parse("paidstatus=a,unpaidstatus=A", FIELDS).is_err());
+}
+
+#[test]
+fn time_zone_in_a_header_gets_a_warning() {
+    let text = "order,area,price,Start UTC\n1,Pit,1,2027-04-03 19:30\n";
+    assert_eq!(outcome(text, "barcode=-,date=#4"), "1 warned:Start UTC");
+}

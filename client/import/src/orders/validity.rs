@@ -61,7 +61,9 @@ impl Reader<'_> {
     pub(super) fn is_valid_ticket(&mut self, line: &Line) -> bool {
         let is_one_ticket = matches!(&*self.cell(line, "quantity"), "" | "1");
         let read = |&(index, form): &(usize, Form)| {
-            (index, form, form.parse(&line.cell(index), is_one_ticket))
+            let cell = line.cell(index);
+            let mapped = self.mapping.status(&cell).filter(|_| form == Form::Worded);
+            (index, form, mapped.or_else(|| form.parse(&cell, is_one_ticket)))
         };
         let all: Vec<_> = self.statuses.iter().map(read).collect();
         let saying = |status| all.iter().find(|it| it.2 == Some(status)).map(|it| it.0);
@@ -87,7 +89,8 @@ impl Reader<'_> {
                 self.warn(line, index, "Scans are not imported, so such tickets admit once more.");
             } else if status.is_none() && strict == Some(index) {
                 let reason = format!(
-                    "the status '{}' is unknown; replace it by 'paid' or 'cancelled'",
+                    "the status '{}' is unknown; replace it by 'paid' or 'cancelled', or say what it means with the column \
+                     mapping paidstatus=WORD, unpaidstatus=WORD or cancelledstatus=WORD",
                     shown(&line.cell(index))
                 );
                 self.refuse(line, "status", reason);

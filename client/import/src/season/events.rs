@@ -16,8 +16,8 @@ use super::unused::Unused;
 use crate::cell::{is_formula_error, shown};
 use crate::mapping::missing;
 use crate::table::{Line, list, plain};
-use crate::unread::{Unread, mentions};
-use crate::{PlanErrors, dates};
+use crate::unread::{SERIES, Unread, mentions};
+use crate::{PlanErrors, dates, zones};
 
 /// Maximum number of halls in one table.
 const HALLS_MAX: usize = 1_000;
@@ -148,7 +148,8 @@ pub fn import(
     };
     let (mut events, mut left_out) = (Vec::new(), 0);
     let unknown = reading.columns.unknown.iter().copied();
-    let mut unread = Unread::new(unknown.filter(|&it| !mentions(reading.header(it), HARMLESS)));
+    let is_harmless = |header: &str| mentions(header, HARMLESS) || mentions(header, SERIES);
+    let mut unread = Unread::new(unknown.filter(|&it| !is_harmless(reading.header(it))));
     for line in reading.lines() {
         match (&line, &options.hall) {
             (Ok(line), Some(hall)) if names_another(&reading.hall(line), hall) => left_out += 1,
@@ -164,13 +165,37 @@ pub fn import(
         let what = format!("no seat map has a category '{}'; correct the prices", shown(name));
         return Err(PlanErrors::one("", what));
     }
+    let mut notes = notes(&reading, &unread, &skipped, alias.as_deref().zip(venue));
+    notes.extend(zone_warning(&reading, &events));
     Ok(Import {
         events,
         left_out,
         headers: reading.table.headers().iter().map(str::to_owned).collect(),
         columns: reading.meanings(),
-        notes: notes(&reading, &unread, &skipped, alias.as_deref().zip(venue)),
+        notes,
     })
+}
+
+/// Warns if the header of the date or the time names a zone whose clocks differ from the hall's.
+fn zone_warning(reading: &Reading<'_>, events: &[Result<Event, Refusal>]) -> Option<String> {
+    let mut columns = reading.columns.time.into_iter().chain([reading.columns.date]);
+    let (column, named) =
+        columns.find_map(|it| Some((it, zones::named_in(reading.header(it))?)))?;
+
+    let differs = |event: &&Event| {
+        let offset = event.zone.to_offset(event.begins);
+        named.zone.as_ref().is_none_or(|zone| zone.to_offset(event.begins) != offset)
+    };
+    let event = events.iter().flatten().find(differs)?;
+    Some(format!(
+        "{} names the time zone {}, but times are read by the hall's clock: line {} starts at {} in {}; \
+         convert the times if they are not local",
+        reading.table.column_name(column),
+        shown(&named.name),
+        event.line,
+        event.time.strftime("%H:%M"),
+        event.zone.iana_name().unwrap_or("the hall"),
+    ))
 }
 
 /// Describes what was left out or assumed. `alias` has the table's name for the venue, and the venue's own.

@@ -211,3 +211,21 @@ fn unused_column_that_may_change_an_event_gets_its_own_note() {
         assert_eq!(notes.iter().any(|it| it.starts_with("column E")), is_named, "{notes:?}");
     }
 }
+
+#[test]
+fn header_with_another_time_zone_than_the_halls_gets_a_warning() {
+    for (header, is_warned) in [
+        ("Start (ET)", true),
+        ("start_cet", true),
+        ("Time [Asia/Tokyo]", true),
+        ("Time (UTC+2)", true),
+        ("Time (UTC)", false),
+        ("Jour et heure", false),
+    ] {
+        let mut options = Options::new("EUR");
+        options.columns = parse_columns("time=#2").expect("a mapping");
+        let text = format!("Date,{header},Name,Price\n2027-05-01,19:30,Gala,10\n");
+        let notes = import_with(&text, &options).expect("a table").notes;
+        assert_eq!(notes.iter().any(|it| it.contains("time zone")), is_warned, "{header}");
+    }
+}

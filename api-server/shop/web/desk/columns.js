@@ -1,0 +1,155 @@
+// Lets staff say what the columns of a table mean. The server reads the table; the cells here are only samples.
+
+import { el, fill } from "../shared/dom.js";
+import { t } from "../shared/texts.js";
+import { field, select } from "../shared/ui.js";
+
+const SAMPLED_CHARS = 65_536;
+const SAMPLES_MAX = 3;
+const SAMPLE_CHARS_MAX = 30;
+
+export const PERSON_MEANINGS = [
+  ["name", t("Name")],
+  ["firstname", t("First name")],
+  ["lastname", t("Last name")],
+  ["email", t("Email")],
+  ["phone", t("Phone")],
+  ["address", t("Address")],
+  ["postcode", t("Postcode")],
+  ["city", t("City")],
+  ["country", t("Country")],
+];
+
+export const PLACE_MEANINGS = [
+  ["section", t("Section")],
+  ["row", t("Row")],
+  ["seat", t("Seat")],
+  ["area", t("Standing area")],
+  ["quantity", t("Quantity")],
+  ["status", t("Status")],
+];
+
+/** @param {string} text */
+const tidy = (text) => text.normalize().replace(/\s+/g, " ").trim();
+
+/**
+ * Splits the beginning of a table into lines of cells.
+ * @param {string} text
+ * @param {string} delimiter
+ */
+function firstLines(text, delimiter) {
+  const cell = new RegExp(`(?:"((?:[^"]|"")*)")?([^${delimiter}\\r\\n]*)([${delimiter}]|\\r\\n?|\\n|$)`, "g");
+  /** @type {string[][]} */
+  const lines = [[]];
+  for (const [, quoted = "", rest, end] of text.slice(0, SAMPLED_CHARS).matchAll(cell)) {
+    lines[lines.length - 1].push(tidy(quoted.replaceAll('""', '"') + rest));
+    if (end !== delimiter) lines.push([]);
+  }
+  return lines;
+}
+
+/**
+ * Returns the columns in the table's order, each with some of its values.
+ * @param {string} text
+ * @param {string[]} headers The headers that the server has found, in any order.
+ * @returns {{ header: string, samples: string[] }[]}
+ */
+function columnsOf(text, headers) {
+  const wanted = headers.map(tidy).filter(Boolean);
+  for (const delimiter of [",", ";", "\t", "|"]) {
+    const lines = firstLines(text, delimiter);
+    const at = lines.findIndex((line) => wanted.every((header) => line.includes(header)));
+    if (at < 0) continue;
+
+    const below = lines.slice(at + 1);
+    return lines[at].map((header, column) => {
+      const values = new Set(below.map((line) => line[column]).filter(Boolean));
+      return { header, samples: [...values].slice(0, SAMPLES_MAX) };
+    });
+  }
+  return headers.map((header) => ({ header, samples: [] }));
+}
+
+/** @param {string} text */
+const shortened = (text) => (text.length > SAMPLE_CHARS_MAX ? `${text.slice(0, SAMPLE_CHARS_MAX)}…` : text);
+
+/**
+ * A part of a form that is hidden until `show` is called. Its fields have no names, so they add nothing to the form's values.
+ * @param {{ statuses?: boolean, tickets?: boolean }} [asks] Also asks what statuses mean, and about missing prices and barcodes.
+ */
+export function columnMapper({ statuses = false, tickets = false } = {}) {
+  const columns = el("div.columns.thirds");
+  const price = el("input", { type: "number", inputmode: "decimal", min: 0, step: "any" });
+  const noBarcodes = el("input", { type: "checkbox" });
+  const words = [
+    { rule: "paidstatus", label: t("Statuses that count"), input: el("input") },
+    { rule: "unpaidstatus", label: t("Statuses that mean unpaid"), input: el("input") },
+    { rule: "cancelledstatus", label: t("Statuses that mean cancelled"), input: el("input") },
+  ];
+  const hint = t("Only for words that are not recognised. Separate them by commas.");
+  const element = el(
+    "details",
+    { hidden: true },
+    el("summary", t("Say what the columns mean")),
+    el(
+      "div.stack",
+      columns,
+      statuses &&
+        el(
+          "div.columns.thirds",
+          words.map(({ label, input }) => field(label, { as: input, optional: true, hint })),
+        ),
+      tickets && field(t("Price of every ticket, if the file has none"), { as: price, optional: true }),
+      tickets && el("label.check", noBarcodes, t("The file has no barcodes, and the old tickets need not admit")),
+    ),
+  );
+  /** @type {Map<string, string>} The meanings that were chosen by hand, by the column's name in a rule. */
+  const chosen = new Map();
+
+  return {
+    element,
+
+    /**
+     * @param {string} text The table.
+     * @param {{ headers: string[], meanings: string[][], read?: string[], open?: boolean }} answer `read` has the
+     *   columns that the server has read, as `date=Datum`.
+     */
+    show(text, { headers, meanings, read = [], open = false }) {
+      const all = columnsOf(text, headers);
+      const fields = all.map(({ header, samples }, at) => {
+        if (!header) return null;
+        const isClear = all.filter((it) => it.header === header).length === 1 && header !== "-";
+        const name = isClear ? header : `#${at + 1}`;
+
+        const found = !chosen.has(name) && meanings.find(([meaning]) => read.includes(`${meaning}=${header}`));
+        const automatic = found ? t("Found: {0}", found[1]) : t("Automatic");
+        const input = select({}, [["", automatic], ...meanings, ["ignore", t("Leave out")]], chosen.get(name));
+        input.addEventListener("change", () => (input.value ? chosen.set(name, input.value) : chosen.delete(name)));
+        return field(header, { as: input, hint: samples.map(shortened).join(" · ") });
+      });
+      fill(columns, fields);
+      element.hidden = false;
+      element.open ||= open;
+    },
+
+    /** Returns the choices as the API's `columns`. It is empty if nothing was chosen. */
+    rules() {
+      const rules = [...chosen].map(([name, meaning]) => `${meaning}=${name}`);
+      for (const { rule, input } of words) {
+        for (const word of input.value.split(",").map(tidy).filter(Boolean)) rules.push(`${rule}=${word}`);
+      }
+      if (price.value) rules.push(`fixedprice=${price.value}`);
+      if (noBarcodes.checked) rules.push("barcode=-");
+      return rules.map((rule) => `"${rule.replaceAll('"', '""')}"`).join(",");
+    },
+
+    /** Forgets the choices, which were for another file. */
+    reset() {
+      chosen.clear();
+      for (const input of [price, ...words.map((it) => it.input)]) input.value = "";
+      noBarcodes.checked = false;
+      fill(columns);
+      element.hidden = true;
+    },
+  };
+}
