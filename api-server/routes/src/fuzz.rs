@@ -59,6 +59,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<holds::PlacesToRelease>,
     parses_as::<api_app::events::imports::EventImport>,
     parses_as::<crate::orders::imports::OrderImport>,
+    parses_as::<crate::orders::guests::GuestTable>,
     parses_as::<lifecycle::SalePause>,
     parses_as::<api_app::events::lifecycle::SaleEnd>,
     parses_as::<api_app::notify::announcements::NewMessage>,

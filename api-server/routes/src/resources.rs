@@ -30,6 +30,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
     crate::orders::moves::RESOURCE,
     crate::tickets::new_codes::RESOURCE,
     crate::orders::imports::RESOURCE,
+    crate::orders::guests::RESOURCE,
     crate::organisations::keys::RESOURCE,
     crate::organisations::webhooks::RESOURCE,
     crate::organisations::members::RESOURCE,

@@ -469,6 +469,13 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         case(PUT, "/events/{eventId}/times", Organiser, &[200], |_| json!({"endDate": null})),
         case(GET, "/events/{eventId}/bookings", Seller, &[200], none),
         case(POST, "/events/{eventId}/bookings", Seller, &[201], free_seat),
+        case(
+            POST,
+            "/events/{eventId}/read-guests",
+            Seller,
+            &[200],
+            |_| json!({"table": "name\nAnn"}),
+        ),
         case(GET, "/events/{eventId}/seats/{seatId}/history", Seller, &[200], none),
         // The hall has no such seat, which only those learn who may import.
         case(

@@ -236,6 +236,9 @@ async fn hold_back_a_seat_on_all_dates(server: &Server, page: &mut Browser, even
 async fn add_guests_and_write_to_all(page: &mut Browser, event: &str) {
     page.run(&format!("location.hash = '#/events/{event}/guests'")).await;
     page.click("Paste a list").await;
+    page.fill("Guests, one on each line", "Name;Tickets;Night\nUma Roy;2;Friday").await;
+    page.click("Add all").await;
+    page.see("Column C (Night) is not read").await;
     page.fill("Guests, one on each line", "Bo Lund <bo@example.org>, 2\nCoach party\t97\nEk, Ida")
         .await;
     page.click("Add all").await;

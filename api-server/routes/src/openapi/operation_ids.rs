@@ -19,6 +19,7 @@ pub const OVERRIDES: &[(&str, &str, &str)] = &[
     ("get", "/events/{eventId}/seats/socket", "openEventSeatsSocket"),
     ("post", "/events/{eventId}/bookings", "holdAtDesk"),
     ("post", "/events/{eventId}/bookings/import", "importOrders"),
+    ("post", "/events/{eventId}/read-guests", "readGuests"),
     ("post", "/events/{eventId}/dates", "addEventDates"),
     ("post", "/events/{eventId}/dates/apply", "applyToEventDates"),
     ("post", "/seasons/{seasonId}/bookings", "holdSeasonTicket"),

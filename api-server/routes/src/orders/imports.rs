@@ -156,7 +156,8 @@ impl OrderImportResult {
             a column's number, or `-` for none. The meanings are order, barcode, price, section, row, seat, area, \
             quantity, type, status, currency, event, date, name, firstname, lastname, email, phone, address, postcode, \
             city, country, attendee, time and ignore. In place of price, unitprice, total or ordertotal say that the \
-            amount is for one ticket, its line or its order"),
+            amount is for one ticket, its line or its order. fixedprice=AMOUNT prices every ticket of a file \
+            without prices. paidstatus=WORD, unpaidstatus=WORD and cancelledstatus=WORD say what a status means"),
         ("encoding" = Option<String>, Query, description = "Of a `text/csv` body that is neither UTF-8 nor UTF-16, such \
             as windows-1252"),
         ("limit" = Option<usize>, Query, minimum = 1, maximum = 100000, description = "Import at most this many orders, \

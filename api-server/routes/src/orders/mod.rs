@@ -5,6 +5,7 @@ pub mod buyers;
 pub(crate) mod desk;
 pub(crate) mod event_bookings;
 pub(crate) mod exchanges;
+pub(crate) mod guests;
 pub mod holds;
 pub(crate) mod imports;
 pub(crate) mod moves;

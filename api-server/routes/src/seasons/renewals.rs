@@ -41,7 +41,7 @@ pub(crate) async fn list(
 
 /// Read a table of subscribers.
 ///
-/// Matches its seats with the season's plan, and joins the lines of one email address. It changes nothing.
+/// Matches its seats with the season's plan, and joins the lines of one customer number or email address. It changes nothing.
 #[utoipa::path(post, path = "/seasons/{seasonId}/read-subscribers", tag = "bookings", request_body = SubscriberTable,
     responses((status = 200, description = "The subscribers, ready for their renewals", body = SubscriberList),
         (status = 422, description = "invalid")))]

@@ -6,9 +6,11 @@ import { count } from "../shared/format.js";
 import { categories, hall as read } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { complain, field, form, say, select } from "../shared/ui.js";
+import { columnMapper } from "./columns.js";
 import { eventHead, placesOf, reload, ticketCount } from "./parts.js";
 
 const PAGE = 500;
+const MEANINGS = [["name", t("Name")], ["firstname", t("First name")], ["lastname", t("Last name")], ["email", t("Email")], ["quantity", t("Quantity")], ["status", t("Status")]];
 
 /** Returns all sold orders that cost nothing, except imported ones. */
 async function guestsOf(id) {
@@ -33,7 +35,7 @@ export async function giveAway(event, cart, { name, email, reason }) {
 function readGuest(line) {
   const [email] = line.match(/[^\s,;<>]+@[^\s,;<>]+/) ?? [];
   const cells = line.replace(email ?? /^/, "").split(/[\t,;<>]/).map((cell) => cell.trim()).filter(Boolean);
-  const many = cells.find((cell) => /^\d+$/.test(cell));
+  const many = cells.findLast((cell) => /^\d+$/.test(cell));
   return { name: cells.filter((cell) => cell !== many).join(", ") || email, email, quantity: Number(many ?? 1) };
 }
 
@@ -46,11 +48,44 @@ const reasonOf = ({ code, body, message }) => (code === "not-enough-seats" ? t("
 
 /** Adds many guests. Each line leaves the field once it is done, so the rest can be sent again. */
 function pastedList(event, where, done) {
+  const mapper = columnMapper();
+  const summary = el("div.stack", { "aria-live": "polite" });
+  /** The table that was pasted, and the lines that replaced it in the field. */
+  let pasted = { table: "", lines: "" };
+
+  /** Replaces a table by a line for each guest, which staff check before they add them. Returns false if it has no headers. */
+  async function readTable(table) {
+    const columns = mapper.rules() || undefined;
+    const found = await api.post(`/events/${event}/read-guests`, { table, columns }).catch((problem) => {
+      // Typed lines have no headers.
+      if (columns || !problem.body?.headers) throw problem;
+    });
+    if (!found) return false;
+
+    const lines = found.guests.map(({ name, email, quantity }) => [name, email, quantity].filter(Boolean).join(", ")).join("\n");
+    pasted = { table, lines };
+    fields.elements.list.value = lines;
+    mapper.show(table, { headers: found.headers, meanings: MEANINGS, read: found.columns });
+    const tickets = found.guests.reduce((sum, { quantity }) => sum + quantity, 0);
+    const sums = t("The table has {0} and {1}. Check the lines, and add them.", count(found.guests.length, "guest"), count(tickets, "ticket"));
+    fill(summary, el("p.notice", sums), found.warnings.map((warning) => el("p.notice.warn", warning)));
+    return true;
+  }
+  mapper.element.addEventListener("change", () => {
+    fields.elements.list.value = pasted.table;
+    fill(summary);
+  });
+
   const fields = form(
     {
       action: t("Add all"),
       main: false,
       async send({ list, where, reason }, { elements }) {
+        if (list.trim() !== pasted.table.trim()) mapper.reset();
+        if (list.trim() !== pasted.lines && (await readTable(list))) return;
+        mapper.reset();
+        fill(summary);
+
         const lines = list.split("\n").filter((line) => line.trim() !== "");
         const [all, failed] = [lines.length, []];
         while (lines.length > 0) {
@@ -65,6 +100,8 @@ function pastedList(event, where, done) {
       },
     },
     field(t("Guests, one on each line"), { type: "textarea", name: "list", required: true, rows: 6, placeholder: "Anna Ek, anna@example.org, 2", hint: t("Name, and if you like an email address and the number of tickets.") }),
+    mapper.element,
+    summary,
     el("div.columns", field(t("Seats for all"), { as: select({ name: "where" }, where) }), field(t("Note for all"), { name: "reason", optional: true, maxlength: 150, placeholder: t("Press") })),
   );
   return el("details", el("summary", t("Paste a list")), fields);

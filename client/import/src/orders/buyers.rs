@@ -28,9 +28,18 @@ impl OrderList {
     }
 }
 
-/// Returns true if a name begins with a first name as whole words.
-fn has_words(name: &str, first_name: &str) -> bool {
-    name.strip_prefix(first_name).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '))
+/// Joins the cells of a name. German lists have `Vorname` and `Name`, where the second is the last name.
+pub(super) fn full_name(name: &str, first: &str, last: &str) -> String {
+    let has_first =
+        name.strip_prefix(first).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
+    let parts = if name.is_empty() {
+        [first, last]
+    } else if last.is_empty() && !has_first {
+        [first, name]
+    } else {
+        [name, ""]
+    };
+    parts.join(" ").trim().to_owned()
 }
 
 impl Reader<'_> {
@@ -42,18 +51,10 @@ impl Reader<'_> {
 
     /// Returns the values of [`BUYER_FIELDS`] on a line.
     pub(super) fn person(&self, line: &Line) -> [String; 4] {
-        // German lists have `Vorname` and `Name`, where the second is the last name.
-        let name = match (self.list.column("firstname"), self.list.column("lastname")) {
-            (Some(_), None)
-                if !has_words(&self.cell(line, "name"), &self.cell(line, "firstname")) =>
-            {
-                self.joined(line, &["firstname", "name"], " ")
-            }
-            _ if self.cell(line, "name").is_empty() => {
-                self.joined(line, &["firstname", "lastname"], " ")
-            }
-            _ => self.cell(line, "name").into_owned(),
-        };
+        let [name, first, last] = ["name", "firstname", "lastname"].map(|it| self.cell(line, it));
+        // Beside columns for both parts, a name is complete.
+        let is_complete = !name.is_empty() && self.list.column("lastname").is_some();
+        let name = if is_complete { name.into_owned() } else { full_name(&name, &first, &last) };
         let street = self.cell(line, "address").replace('\r', "");
         let rest = [
             self.joined(line, &["postcode", "city"], " "),

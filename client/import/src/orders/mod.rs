@@ -18,6 +18,7 @@ mod basis;
 mod buyers;
 mod cells;
 mod columns;
+pub mod guests;
 mod places;
 pub mod subscribers;
 mod target;
@@ -416,7 +417,7 @@ impl Reader<'_> {
 
     fn read_line(&mut self, line: &Line) {
         let before = self.list.problem_count;
-        let number = if self.has_subscribers {
+        let number: Cow<'_, str> = if self.has_subscribers {
             self.subscriber(line).into()
         } else {
             self.cell(line, "order")

@@ -40,7 +40,7 @@ impl Form {
         }
     }
 
-    fn parse(self, cell: &str, is_one_ticket: bool) -> Option<Status> {
+    pub(super) fn parse(self, cell: &str, is_one_ticket: bool) -> Option<Status> {
         // Otherwise the cell is an amount or a count, such as the price of a free ticket, or one refund among three.
         let is_word = cell.starts_with(char::is_alphabetic);
         match self {

@@ -160,3 +160,24 @@ functions! { imports::Import:
         text: &str, mapping: &plan::table::Mapping, event: &Event, map: &seat_map::SeatMap, days: &[terms::Day],
     ) -> Result<imports::Import, plan::PlanErrors>;
 }
+
+constants! {
+    orders::guests::FIELDS: &[&str];
+}
+
+implements! {
+    orders::guests::Guest: [Data];
+    orders::guests::GuestList: [Data, Default];
+}
+
+public_fields! {
+    orders::guests::Guest { name: String, email: String, quantity: usize }
+    orders::guests::GuestList {
+        headers: Vec<String>, columns: Vec<orders::Column>, guests: Vec<orders::guests::Guest>,
+        warnings: Vec<String>
+    }
+}
+
+functions! { orders::guests:
+    fn read(text: &str, mapping: &plan::table::Mapping) -> Result<orders::guests::GuestList, plan::PlanErrors>;
+}
