@@ -40,7 +40,8 @@ public_fields! {
     imports::Import { list: orders::OrderList, counts: imports::Counts }
     orders::Column { field: &'static str, letter: String, header: String }
     orders::Order {
-        number: String, line: u64, buyer: [String; 4], tickets: Vec<orders::Ticket>, has_problem: bool
+        number: String, line: u64, buyer: [String; 4], tickets: Vec<orders::Ticket>, has_problem: bool,
+        reference: String
     }
     orders::OrderList {
         columns: Vec<orders::Column>, unused: Vec<String>, orders: Vec<orders::Order>,
@@ -158,4 +159,25 @@ functions! { imports::Import:
     fn read_with_days(
         text: &str, mapping: &plan::table::Mapping, event: &Event, map: &seat_map::SeatMap, days: &[terms::Day],
     ) -> Result<imports::Import, plan::PlanErrors>;
+}
+
+constants! {
+    orders::guests::FIELDS: &[&str];
+}
+
+implements! {
+    orders::guests::Guest: [Data];
+    orders::guests::GuestList: [Data, Default];
+}
+
+public_fields! {
+    orders::guests::Guest { name: String, email: String, quantity: usize }
+    orders::guests::GuestList {
+        headers: Vec<String>, columns: Vec<orders::Column>, guests: Vec<orders::guests::Guest>,
+        warnings: Vec<String>
+    }
+}
+
+functions! { orders::guests:
+    fn read(text: &str, mapping: &plan::table::Mapping) -> Result<orders::guests::GuestList, plan::PlanErrors>;
 }
