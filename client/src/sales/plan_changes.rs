@@ -8,10 +8,11 @@ use rowlock_plan::change::PlanChange;
 use rowlock_proto::seat_map::SeatMap;
 use rowlock_proto::{BookingId, BookingState, ErrorCode, EventId, RequestKey, UserId};
 
+use super::plan_refusals::{Conflict, Sales, needs_bookings, refusal};
 use crate::inventory::shared_attributes;
-use crate::model::error::Error;
+use crate::model::error::{Error, Refusal};
 use crate::model::key::request_key;
-use crate::model::types::{Answered, Event, SeatMapHash};
+use crate::model::types::{Answered, Booking, ClusterVersion, Event, SeatMapHash};
 use crate::transport::client::Client;
 
 /// Name in the feed of the command that changes a plan.
@@ -21,6 +22,8 @@ pub const ANNOUNCED_MAP: &str = shared_attributes::ANNOUNCED_MAP;
 /// Limit of the seats that one change removes.
 pub const SEATS_MAX: usize = 10_000;
 
+const PAGE_BOOKINGS: u32 = 500;
+
 /// The effect of a plan change on a seat. If several apply, the first is reported.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 #[non_exhaustive]
@@ -29,6 +32,8 @@ pub enum Effect {
     Recategorised,
     Renamed,
     Moved,
+    /// It gains or loses a mark, such as that of a wheelchair space.
+    Remarked,
 }
 
 impl Effect {
@@ -43,6 +48,7 @@ impl Effect {
             Self::Recategorised => "recategorised",
             Self::Renamed => "renamed",
             Self::Moved => "moved",
+            Self::Remarked => "remarked",
         }
     }
 }
@@ -55,6 +61,19 @@ pub struct AffectedSeat {
     pub effect: Effect,
     pub booking: BookingId,
     pub state: BookingState,
+    /// True if the booking keeps the seat for a subscriber who has not renewed yet.
+    pub is_renewal: bool,
+}
+
+/// Removed seats that are withheld from the public sale. Seats that replace them would be on sale.
+#[derive(Clone, Debug, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct WithheldSeats {
+    /// True if they are allocated to a channel, and false if they are blocked.
+    pub is_channel: bool,
+    /// The channel's name, or the reason of the block.
+    pub name: String,
+    pub seats: Vec<u32>,
 }
 
 /// A change, compared with the event's bookings.
@@ -70,6 +89,22 @@ pub struct PlanPreview {
     pub restored: Vec<u32>,
     /// Conflicts come first.
     pub affected: Vec<AffectedSeat>,
+    pub withheld: Vec<WithheldSeats>,
+    /// All reasons that prevent the change. [`Client::change_plan`] answers with the first.
+    pub refusals: Vec<Refusal>,
+}
+
+impl PlanPreview {
+    /// Returns the error that the change would get.
+    pub fn check(&self) -> Result<(), Error> {
+        self.refusals.first().map_or(Ok(()), |it| Err(Error::Refused(it.clone())))
+    }
+
+    /// Counts the booked seats and the other causes, such as standing areas, that prevent the change.
+    pub fn conflicts(&self) -> usize {
+        let seats = self.affected.iter().filter(|it| it.effect.is_conflict()).count();
+        seats + self.refusals.iter().filter(|it| it.seats.is_empty()).count()
+    }
 }
 
 /// Returns the seats that have another label in `after`.
@@ -88,7 +123,7 @@ impl Client {
         Ok(removed)
     }
 
-    /// Finds the bookings that a change of this event's map affects. It changes nothing.
+    /// Finds the bookings that a change of this event's map affects, and all that prevents it. It changes nothing.
     ///
     /// Refused as [`Self::require_no_renewal`] is, for the seats that are removed or get another category.
     pub async fn preview_plan(
@@ -96,14 +131,97 @@ impl Client {
         event: &Event,
         mut change: PlanChange,
     ) -> Result<PlanPreview, Error> {
-        let mut restored = self.removed_seats(event.id).await?;
+        let (blocked, mut restored) = self.blocked_with_removed(event.id).await?.value;
         change.removed.retain(|seat| !restored.remove(seat));
 
         let withdrawn = [&change.removed[..], &change.recategorised].concat();
         Box::pin(self.require_no_renewal(event.id, &withdrawn)).await?;
 
+        let mut affected = Box::pin(self.affected_seats(event.id, &change)).await?;
+        let map = Box::pin(self.seat_map_of(event)).await?;
+        let terms = self.terms(event.id, 0, 0).await?.value;
+        let details = self.event_details(event.id).await?.value;
+
+        // Only its booking tells a renewal from another hold.
+        let has_holds = affected.iter().any(|it| it.state == BookingState::Held);
+        let (bookings, renewals) = if has_holds || needs_bookings(&map, &terms, &change) {
+            Box::pin(self.bookings_and_renewals(event.id)).await?
+        } else {
+            (Vec::new(), BTreeSet::new())
+        };
+        for it in &mut affected {
+            it.is_renewal = renewals.contains(&it.booking);
+        }
+
+        let mut refusals = Vec::new();
+        if self.cluster_version(self.shard_of(event.id.slot())).await? < ClusterVersion::V3 {
+            let detail = "a change of plan needs cluster version 3; finalize the upgrade first";
+            refusals.push(refusal(ErrorCode::UpgradeNotFinalized, detail));
+        }
+        let [removed, recategorised] = [Effect::Removed, Effect::Recategorised].map(|effect| {
+            let seats = affected.iter().filter(|it| it.effect == effect);
+            Vec::from_iter(seats.map(|it| Conflict {
+                seat: it.seat,
+                booking: it.booking,
+                is_renewal: it.is_renewal,
+            }))
+        });
+        let all_blocked =
+            BTreeSet::from_iter(blocked.seats.iter().flat_map(|it| &it.seats).copied());
+        let sales = Sales {
+            details: &details,
+            map: &map,
+            terms: &terms,
+            blocked: &all_blocked,
+            bookings: &bookings,
+        };
+        refusals.extend(sales.refusals(&change, &removed, &recategorised));
+
+        let leaving: BTreeSet<u32> = change.removed.iter().copied().collect();
+        let blocks = blocked.seats.iter().map(|it| (false, &it.reason, &it.seats));
+        let channels = terms.channels.iter().map(|(it, _, seats)| (true, &it.name, seats));
+        let withheld = blocks.chain(channels).filter_map(|(is_channel, name, seats)| {
+            let seats = Vec::from_iter(seats.iter().copied().filter(|it| leaving.contains(it)));
+            (!seats.is_empty()).then(|| WithheldSeats { is_channel, name: name.clone(), seats })
+        });
+        let withheld = withheld.collect();
+
+        let (from, restored) = (event.spec.map, Vec::from_iter(restored));
+        Ok(PlanPreview { event: event.id, from, change, restored, affected, withheld, refusals })
+    }
+
+    /// Returns all bookings of an event, and the ids of those that are open renewals.
+    async fn bookings_and_renewals(
+        &self,
+        event: EventId,
+    ) -> Result<(Vec<Booking>, BTreeSet<BookingId>), Error> {
+        let (mut bookings, mut renewals) = (Vec::new(), BTreeSet::new());
+        let mut after = 0;
+        loop {
+            let page = self.orders(event, after, PAGE_BOOKINGS).await?.value;
+            let is_last = !page.more || page.items.is_empty();
+            for order in page.items {
+                after = order.id.locator().seq();
+                let is_renewal = order.ledger.season.as_ref().is_some_and(|it| it.renewal);
+                if is_renewal && order.state == BookingState::Held {
+                    renewals.insert(order.id);
+                }
+                bookings.push(order.booking);
+            }
+            if is_last {
+                return Ok((bookings, renewals));
+            }
+        }
+    }
+
+    async fn affected_seats(
+        &self,
+        event: EventId,
+        change: &PlanChange,
+    ) -> Result<Vec<AffectedSeat>, Error> {
         let mut effects = BTreeMap::new();
         for (effect, seats) in [
+            (Effect::Remarked, &change.remarked),
             (Effect::Moved, &change.moved),
             (Effect::Renamed, &change.renamed),
             (Effect::Recategorised, &change.recategorised),
@@ -115,7 +233,7 @@ impl Client {
         for seats in Vec::from_iter(effects.keys().copied()).chunks(SEATS_MAX) {
             let mut after = Some(0);
             while let Some(after_seq) = after {
-                let page = self.seat_history(event.id, seats, after_seq).await?.value;
+                let page = self.seat_history(event, seats, after_seq).await?.value;
                 after = page.next;
                 affected.extend(page.entries.into_iter().filter_map(|it| {
                     let (seat, booking, state) = (it.seat, it.booking, it.state);
@@ -125,17 +243,17 @@ impl Client {
                         effect,
                         booking,
                         state,
+                        is_renewal: false,
                     })
                 }));
             }
         }
         affected.sort_by_key(|it| (it.effect, it.seat));
-        let (from, restored) = (event.spec.map, Vec::from_iter(restored));
-        Ok(PlanPreview { event: event.id, from, change, restored, affected })
+        Ok(affected)
     }
 
     /// Makes a change, with the refusals of [`Self::replace_map`]. API servers then email the holders of renamed seats.
-    /// Safe to repeat under the same key.
+    /// If the preview has a refusal, nothing is sent. Safe to repeat with the same preview and key.
     ///
     /// Rights: the cluster checks none; the caller must.
     pub async fn change_plan(
@@ -144,6 +262,8 @@ impl Client {
         user: UserId,
         key: RequestKey,
     ) -> Result<Answered<()>, Error> {
+        preview.check()?;
+
         let PlanPreview { event, from, ref change, .. } = *preview;
         let bytes = change.map.encode().map_err(|error| Error::unavailable(error.to_string()))?;
         let to = self.put_seat_map(event.slot(), &bytes, user).await?;

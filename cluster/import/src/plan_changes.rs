@@ -3,11 +3,11 @@
 use anyhow::{Context as _, anyhow};
 use rowlock_client::key::request_key;
 use rowlock_client::plan::change::{PlanChange, Renames};
-use rowlock_client::plan_changes::PlanPreview;
+use rowlock_client::plan_changes::{Effect, PlanPreview};
 use rowlock_client::types::EventId;
 use rowlock_client::{CLUSTER, Error};
 use rowlock_cluster_base::context::Context;
-use rowlock_proto::seat_map::SeatMap;
+use rowlock_proto::seat_map::{SeatMap, flag};
 use serde::Serialize;
 
 use crate::plan_file::{self, PlanFile};
@@ -27,7 +27,7 @@ pub struct ChangeArgs {
     /// List the booked seats that would be affected, and change nothing.
     #[arg(long)]
     dry_run: bool,
-    /// Don't ask before booked seats are renamed or moved.
+    /// Don't ask before booked seats, marks or withheld seats are affected.
     #[arg(long)]
     yes: bool,
 }
@@ -40,11 +40,15 @@ pub struct Report {
     pub renamed: usize,
     pub moved: usize,
     pub recategorised: usize,
+    /// Seats that gain or lose a mark.
+    pub remarked: usize,
     /// Places in standing areas, before and after.
     pub standing: [u64; 2],
-    /// Number of the affected seats that prevent the change.
+    /// Number of the affected seats, and of other causes, that prevent the change.
     pub conflicts: usize,
+    pub refusals: Vec<Refused>,
     pub affected: Vec<Affected>,
+    pub withheld: Vec<Withheld>,
     pub notes: Vec<String>,
 }
 
@@ -55,6 +59,35 @@ pub struct Affected {
     /// Section, row and number.
     pub before: [String; 3],
     pub after: [String; 3],
+    pub marks_before: Vec<&'static str>,
+    pub marks_after: Vec<&'static str>,
+    /// True if the seat is kept for a subscriber's renewal.
+    pub renewal: bool,
+}
+
+#[derive(Clone, Debug, Serialize)]
+pub struct Refused {
+    pub code: &'static str,
+    pub detail: String,
+}
+
+/// A removed seat that is withheld from the public sale.
+#[derive(Clone, Debug, Serialize)]
+pub struct Withheld {
+    pub seat: [String; 3],
+    /// `blocked` or `channel`.
+    pub kind: &'static str,
+    /// The reason of the block, or the channel's name.
+    pub name: String,
+}
+
+fn marks(flags: u8) -> Vec<&'static str> {
+    let all = [
+        (flag::WHEELCHAIR, "wheelchair"),
+        (flag::COMPANION, "companion"),
+        (flag::RESTRICTED_VIEW, "restricted-view"),
+    ];
+    all.into_iter().filter(|(bit, _)| flags & bit != 0).map(|(_, name)| name).collect()
 }
 
 fn label_parts(label: &str) -> Vec<String> {
@@ -87,12 +120,24 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
     if args.dry_run || report.conflicts > 0 {
         return Ok(report);
     }
-    if let count @ 1.. = report.affected.len() {
-        let warning = format!(
-            "booked seats are renamed or moved ({count}); the holders of renamed ones get an email"
-        );
-        context.reporter.confirm(&warning, "Change the plan?", args.yes)?;
+
+    let booked = preview.affected.iter().filter(|it| it.effect != Effect::Remarked).count();
+    let risks = [
+        (booked, "booked seats are renamed or moved", "; the holders of renamed ones get an email"),
+        (report.remarked, "seats gain or lose a mark, such as wheelchair space", ""),
+        (
+            report.withheld.len(),
+            "blocked seats or seats of channels are removed",
+            "; added seats are on public sale",
+        ),
+    ];
+    let risks = risks.iter().filter(|(count, ..)| *count > 0);
+    let warnings =
+        Vec::from_iter(risks.map(|(count, what, more)| format!("{what} ({count}){more}")));
+    if !warnings.is_empty() {
+        context.reporter.confirm(&warnings.join("\nwarning: "), "Change the plan?", args.yes)?;
     }
+
     match Box::pin(client.change_plan(&preview, CLUSTER, request_key())).await {
         Ok(_) => Ok(Report { changed: true, ..report }),
         Err(Error::Unknown) => Err(anyhow!(
@@ -106,18 +151,39 @@ fn report(current: &SeatMap, preview: &PlanPreview, notes: Vec<String>) -> Repor
     let change = &preview.change;
     let maps = [current, &change.map];
     let seats = maps.map(|map| Vec::from_iter(map.seats()));
-    let affected = preview.affected.iter().map(|it| {
-        let [before, after] = seats.each_ref().map(|seats| {
-            let (_, section, row, seat) = seats[it.seat as usize];
+    let labels = |index: u32| {
+        seats.each_ref().map(|seats| {
+            let (_, section, row, seat) = seats[index as usize];
             [&section.name, &row.label, &seat.label].map(String::clone)
-        });
+        })
+    };
+
+    let affected = preview.affected.iter().map(|it| {
+        let [before, after] = labels(it.seat);
+        let [marks_before, marks_after] =
+            seats.each_ref().map(|seats| marks(seats[it.seat as usize].3.flags));
         Affected {
             booking: it.booking.reference().to_string(),
             effect: it.effect.as_str(),
             before,
             after,
+            marks_before,
+            marks_after,
+            renewal: it.is_renewal,
         }
     });
+    let refusals = preview.refusals.iter();
+    let refusals = refusals.map(|it| Refused { code: it.code.as_str(), detail: it.detail.clone() });
+
+    let mut withheld = Vec::new();
+    for group in &preview.withheld {
+        let kind = if group.is_channel { "channel" } else { "blocked" };
+        for &index in &group.seats {
+            let [seat, _] = labels(index);
+            withheld.push(Withheld { seat, kind, name: group.name.clone() });
+        }
+    }
+
     Report {
         changed: false,
         added: change.added.len() + preview.restored.len(),
@@ -126,7 +192,10 @@ fn report(current: &SeatMap, preview: &PlanPreview, notes: Vec<String>) -> Repor
         moved: change.moved.len(),
         recategorised: change.recategorised.len(),
         standing: maps.map(|map| map.areas.iter().map(|it| u64::from(it.capacity)).sum()),
-        conflicts: preview.affected.iter().filter(|it| it.effect.is_conflict()).count(),
+        remarked: change.remarked.len(),
+        conflicts: preview.conflicts(),
+        refusals: refusals.collect(),
+        withheld,
         affected: affected.collect(),
         notes,
     }

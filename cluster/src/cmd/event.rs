@@ -34,7 +34,7 @@ enum Verb {
     ///
     /// Seats are matched by section, row and number. A seat with another label counts as removed and added, unless
     /// --rename names it. Sold tickets keep their codes and prices. Exits with 1, and changes nothing, if a booked seat
-    /// would be removed or get another category.
+    /// would be removed or get another category, or if a standing area or a quota would lack places.
     ChangePlan(Box<plan_changes::ChangeArgs>),
 }
 
@@ -117,18 +117,36 @@ fn write_plan_change(report: &plan_changes::Report, f: &mut fmt::Formatter<'_>) 
         } else {
             String::new()
         };
-        writeln!(f, "{}: {} {}{to}", it.booking, it.before.join("/"), it.effect)?;
+        write!(f, "{}: {} {}{to}", it.booking, it.before.join("/"), it.effect)?;
+        if it.marks_before != it.marks_after {
+            let [old, new] = [&it.marks_before, &it.marks_after].map(|marks| marks.join(", "));
+            write!(f, "; marks [{new}] instead of [{old}]")?;
+        }
+        writeln!(f, "{}", if it.renewal { "; kept for a renewal" } else { "" })?;
+    }
+    for it in &report.withheld {
+        writeln!(f, "{} removed, with its setting ({}: {})", it.seat.join("/"), it.kind, it.name)?;
     }
     writeln!(
         f,
         "seats: {added} added, {removed} removed, {renamed} renamed, {moved} moved, {recategorised} recategorised"
     )?;
+    if report.remarked > 0 {
+        writeln!(f, "seats that gain or lose a mark: {}", report.remarked)?;
+    }
     if before != after {
         writeln!(f, "standing places: {after} instead of {before}")?;
     }
+    for it in &report.refusals {
+        writeln!(f, "refused: {}", it.detail)?;
+    }
+
+    let has_booked_conflict =
+        report.affected.iter().any(|it| matches!(it.effect, "removed" | "recategorised"));
     f.write_str(match (report.changed, report.conflicts) {
             (true, _) => "the plan has changed",
             (false, 0) => "nothing changed: this was a dry run",
+            (false, _) if !has_booked_conflict => "nothing changed",
             (false, _) => "nothing changed: exchange or refund the removed seats first, and keep the category of booked ones",
         })
 }

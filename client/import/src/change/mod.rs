@@ -33,6 +33,8 @@ pub struct PlanChange {
     pub moved: Vec<u32>,
     /// Seats that have another price category.
     pub recategorised: Vec<u32>,
+    /// Seats that gain or lose a mark: wheelchair space, companion seat or restricted view.
+    pub remarked: Vec<u32>,
 }
 
 /// A seat with its labels, and its position in its row.
@@ -46,7 +48,8 @@ struct Listed<'a> {
 }
 
 impl PlanChange {
-    /// Compares `edited` with `current`. A seat with a new label counts as removed and added, unless `renames` has it.
+    /// Compares `edited` with `current`. A seat with a new label counts as removed and added, unless `renames` has it,
+    /// or it differs only in case.
     pub fn between(
         current: &SeatMap,
         edited: &SeatMap,
@@ -100,6 +103,7 @@ impl PlanChange {
                 self.moved.extend((distance >= MOVED_MM_MIN).then_some(index));
                 self.recategorised
                     .extend((now.seat.category != was.seat.category).then_some(index));
+                self.remarked.extend((now.seat.flags != was.seat.flags).then_some(index));
                 self.push(now, continues);
                 continue;
             }

@@ -144,5 +144,14 @@ fn assign<'a>(
             errors.push(shown(&it.label), "two places are renamed to it");
         }
     }
+
+    // A retyped name means the same seats. Otherwise a blocked seat would be replaced by one that is on sale.
+    let mut left = BTreeMap::<[String; 3], VecDeque<usize>>::new();
+    for (label, positions) in open.into_iter().filter(|(_, it)| !it.is_empty()) {
+        left.entry(label.map(str::to_lowercase)).or_default().extend(positions);
+    }
+    for it in matches.iter_mut().filter(|it| it.to.is_none()) {
+        it.to = left.get_mut(&it.label.map(str::to_lowercase)).and_then(VecDeque::pop_front);
+    }
     errors.or(matches)
 }

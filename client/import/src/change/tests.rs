@@ -64,6 +64,22 @@ fn removed_seat_stays_in_its_row_and_moves_with_it() {
 }
 
 #[test]
+fn label_that_differs_only_in_case_is_renamed_unless_the_plan_has_both() {
+    let it = change(&["Süd A 1 2"], &["SÜD a 1 2"], &Renames::default());
+    assert_eq!((it.renamed, it.removed, it.added), (vec![0, 1], vec![], 2..2));
+
+    let it = change(&["S a 1", "S A 1"], &["S A 1"], &Renames::default());
+    assert_eq!((it.renamed, it.removed), (vec![], vec![0]));
+}
+
+#[test]
+fn lost_mark_is_listed() {
+    let (mut marked, plain) = (hall(&["S A 1 2"]), hall(&["S A 1 2"]));
+    marked.sections[0].rows[0].seats[1].flags = rowlock_proto::seat_map::flag::WHEELCHAIR;
+    assert_eq!(PlanChange::between(&marked, &plain, &Renames::default()).unwrap().remarked, [1]);
+}
+
+#[test]
 fn new_label_without_a_rename_removes_and_adds() {
     let it = change(&["S A 1 2"], &["S A 1 9"], &Renames::default());
     assert_eq!((it.removed, it.added, it.renamed), (vec![1], 2..3, vec![]));

@@ -86,7 +86,7 @@ public_fields! {
     plan::table::Line { number: u64 }
     plan::change::PlanChange {
         map: seat_map::SeatMap, added: Range<u32>, removed: Vec<u32>, renamed: Vec<u32>,
-        moved: Vec<u32>, recategorised: Vec<u32>
+        moved: Vec<u32>, recategorised: Vec<u32>, remarked: Vec<u32>
     }
 }
 
@@ -315,6 +315,7 @@ implements! {
     plan_changes::AffectedSeat: [Data, Copy];
     plan_changes::Effect: [Data, Copy];
     plan_changes::PlanPreview: [Data];
+    plan_changes::WithheldSeats: [Data];
     seat_history::SeatEntry: [Data, Copy];
     seat_history::SeatHistory: [Data, Default];
 }
@@ -326,9 +327,11 @@ constants! {
 }
 
 public_fields! {
-    plan_changes::AffectedSeat { seat: u32, effect: plan_changes::Effect, booking: BookingId, state: BookingState }
+    plan_changes::AffectedSeat { seat: u32, effect: plan_changes::Effect, booking: BookingId, state: BookingState, is_renewal: bool }
+    plan_changes::WithheldSeats { is_channel: bool, name: String, seats: Vec<u32> }
     plan_changes::PlanPreview {
         event: EventId, from: SeatMapHash, change: plan::change::PlanChange, restored: Vec<u32>, affected: Vec<plan_changes::AffectedSeat>,
+        withheld: Vec<plan_changes::WithheldSeats>, refusals: Vec<rowlock_client::Refusal>,
     }
     seat_history::SeatEntry { seat: u32, booking: BookingId, state: BookingState, place: u32, price: u64, gone: bool }
     seat_history::SeatHistory { entries: Vec<seat_history::SeatEntry>, next: Option<u32> }
@@ -336,6 +339,11 @@ public_fields! {
 
 functions! { plan_changes:
     fn renamed_seats(before: &seat_map::SeatMap, after: &seat_map::SeatMap) -> BTreeSet<u32>;
+}
+
+functions! { plan_changes::PlanPreview:
+    fn check(it: &plan_changes::PlanPreview) -> Result<(), Error>;
+    fn conflicts(it: &plan_changes::PlanPreview) -> usize;
 }
 
 functions! { plan_changes::Effect:
