@@ -52,6 +52,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
     crate::orders::seat_history::RESOURCE,
     crate::venues::seat_maps::RESOURCE,
     crate::venues::plan_changes::RESOURCE,
+    crate::venues::hall_plans::RESOURCE,
     crate::events::seats::RESOURCE,
     crate::money::shifts::RESOURCE,
     crate::shops::attempts::RESOURCE,

@@ -371,6 +371,11 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             |_| json!({"address": "2 Main Street"}),
         ),
         case(GET, "/venues/{venueId}/seat-map", All, &[200], none),
+        case(PUT, "/venues/{venueId}/seat-map", Organiser, &[200], |_| {
+            let mut hall = crate::world::hall();
+            hall["seatMap"]["categories"][0]["color"] = json!("#123456");
+            json!({"seatMap": hall["seatMap"], "seatMapCompanion": hall["seatMapCompanion"]})
+        }),
         case(GET, "/events/{eventId}/seat-map", All, &[200], none),
         case(PUT, "/events/{eventId}/seat-map", Organiser, &[204], |_| {
             let mut plan = crate::world::hall()["seatMap"].take();

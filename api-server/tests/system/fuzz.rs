@@ -276,8 +276,6 @@ fn complaint(bad: &Bad, reply: &Reply, changed: bool) -> Option<&'static str> {
         402 => None,
         // A wrong secret ends its session, which is a change.
         _ if bad.path.starts_with("/auth/refresh") => None,
-        // A new seating plan is stored before the command that checks its seats. No event uses it.
-        409 if bad.path.contains("/seat-map") && reply.at("/code") == "seat-taken" => None,
         _ => changed.then_some("it was refused, and changed something"),
     }
 }

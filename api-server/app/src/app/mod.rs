@@ -283,6 +283,9 @@ pub struct Parts {
     pub buyer_rules: ValueCache<EventId, BuyerRules>,
     pub(crate) date_labels: ValueCache<EventId, DateLabel>,
     pub(crate) streets: ValueCache<VenueId, String>,
+    pub(crate) venue_maps: ValueCache<VenueId, SeatMapHash>,
+    /// The key has the event's map and its number of blocked seats, so a change of the plan needs no eviction.
+    pub(crate) removed_seat_counts: ValueCache<(EventId, SeatMapHash, u32), u32>,
     pub verified_buyers: bool,
     pub proof_of_work: ProofOfWork,
     pub risk: Risk,
@@ -407,6 +410,8 @@ impl App {
             buyer_rules: ValueCache::default(),
             date_labels: ValueCache::default(),
             streets: ValueCache::default(),
+            venue_maps: ValueCache::default(),
+            removed_seat_counts: ValueCache::default(),
             verified_buyers: options.verified_buyers,
             proof_of_work: ProofOfWork::new(options.proof_of_work_from),
             risk: Risk::default(),

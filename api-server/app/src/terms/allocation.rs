@@ -181,13 +181,24 @@ pub async fn block_seats(
     position_of(event, changed.await)
 }
 
+/// Seats that a change of the plan has removed stay blocked unless `includes_removed`, since they may not exist any more.
 pub async fn unblock_seats(
     call: &Call,
     event: EventId,
     seats: &[u32],
+    includes_removed: bool,
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    let changed = app.inventory.unblock_seats(event, seats, caller.user, request.key());
+    let mut seats = seats.to_vec();
+    if !includes_removed && !seats.is_empty() {
+        let Answered { value: (_, removed), at } = blocked(app, event).await?;
+        seats.retain(|seat| !removed.contains(seat));
+        if seats.is_empty() {
+            return Ok(at);
+        }
+    }
+
+    let changed = app.inventory.unblock_seats(event, &seats, caller.user, request.key());
     position_of(event, changed.await)
 }
 

@@ -1,5 +1,7 @@
 //! Venues and their seating plans.
 
+pub mod hall_plans;
+pub mod own_plans;
 pub mod plan_changes;
 pub mod seating_plans;
 
@@ -10,6 +12,7 @@ use api_base::time;
 use api_base::words::SearchWords;
 use rowlock_client::types::{Event, Venue, VenueEntry, VenueId};
 use rowlock_client::{Answered, Error};
+use rowlock_proto::seat_map::SeatMap;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
@@ -106,6 +109,11 @@ fn check_text_fields(name: &str, city: &str, country: &str, address: &str) -> Re
     check_length("address", address, ADDRESS_BYTES_MAX)
 }
 
+fn capacity_of(map: &SeatMap) -> u32 {
+    let seats = u32::try_from(map.seat_count()).unwrap_or(u32::MAX);
+    map.areas.iter().fold(seats, |sum, area| sum.saturating_add(area.capacity))
+}
+
 /// The parameters of a request for a new venue. They are no part of its body, so a repeat may have others.
 #[derive(Clone, Copy, Debug)]
 pub struct CreationOptions {
@@ -148,9 +156,7 @@ pub async fn create(
     if dry_run {
         return Ok(Creation::DryRun(Box::new(read)));
     }
-    let (map, bytes) = (read.map, read.bytes);
-    let seats = u32::try_from(map.seat_count()).unwrap_or(u32::MAX);
-    let capacity = map.areas.iter().fold(seats, |sum, area| sum.saturating_add(area.capacity));
+    let (capacity, bytes) = (capacity_of(&read.map), read.bytes);
     let id = VenueId(request.id());
 
     // A seat map that no venue uses is no effect for the caller.
@@ -177,7 +183,7 @@ pub async fn create(
         Ok(found) => {
             let subject = (id.slot(), id.0);
             let known = app.idempotency_cache.is_request_of(&app.inventory, subject, key, found.at);
-            // If the first key is unknown, the bodies are compared in what no edit can change.
+            // If the first key is unknown, the bodies are compared in their plan and owner, which rarely change.
             let first = &found.value.venue;
             if !known.await?.unwrap_or((first.map, first.organisation) == (hash, organisation)) {
                 return Err(Problem::key_reused());

@@ -8,11 +8,12 @@ use rowlock_client::plan::change::{PlanChange, Renames};
 use rowlock_client::plan_changes::{PlanPreview, SEATS_MAX};
 use rowlock_client::types::{Event, EventState, Position};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::seat_map::SeatMap;
 use serde::Deserialize;
 use serde_json::value::RawValue;
 use utoipa::ToSchema;
 
-use super::seating_plans::{Source, invalid_plan};
+use super::seating_plans::{ParsedPlan, Source, invalid_plan};
 use crate::app::{App, Call};
 use crate::layout::Layout;
 
@@ -29,10 +30,11 @@ pub struct EditedPlan {
     seat_list: Option<String>,
     columns: Option<String>,
     category_by: Option<String>,
-    /// Labels that have changed. Without an entry, a seat with a new label counts as removed and added.
+    /// Labels that have changed. Without an entry, a seat with a new label counts as removed and added, unless it
+    /// differs only in case.
     #[serde(default)]
     renames: Vec<Rename>,
-    /// The `seatMapHash` of the plan that was edited. The change is refused if the event has another by now.
+    /// The `seatMapHash` of the plan that was edited. The change is refused if there is another by now.
     based_on: Option<String>,
 }
 
@@ -72,41 +74,84 @@ pub struct Preview {
     pub notes: Vec<String>,
 }
 
+/// An edited plan that has been parsed.
+pub(super) struct Edit {
+    pub(super) plan: ParsedPlan,
+    pub(super) based_on: Option<String>,
+    renames: Renames,
+    /// The field of the request that has the plan.
+    field: &'static str,
+}
+
+impl EditedPlan {
+    pub(super) async fn parse(self, app: &App) -> Result<Edit, Problem> {
+        if self.seat_map.is_none() && self.seat_list.is_none() {
+            return Err(Problem::field("seatMap", "is missing; send either seatMap or seatList"));
+        }
+
+        let renames = parse_renames(self.renames)?;
+        let field = if self.seat_list.is_some() { "seatList" } else { "seatMap" };
+        let source = Source {
+            map: self.seat_map,
+            companion: self.seat_map_companion,
+            list: self.seat_list,
+            columns: self.columns,
+            category_by: self.category_by,
+            is_verbatim: false,
+        };
+        let plan = app.parse_import(move || source.parse()).await?;
+        Ok(Edit { plan, based_on: self.based_on, renames, field })
+    }
+}
+
+impl Edit {
+    /// Matches the edited plan with a map. Call it on a blocking thread.
+    pub(super) fn compare(&self, current: &SeatMap) -> Result<PlanChange, Problem> {
+        self.compare_with(current, &self.renames)
+    }
+
+    pub(super) fn compare_with(
+        &self,
+        current: &SeatMap,
+        renames: &Renames,
+    ) -> Result<PlanChange, Problem> {
+        PlanChange::between(current, &self.plan.map, renames)
+            .map_err(|errors| invalid_plan(self.field, &errors))
+    }
+
+    /// Compares a change with the event's sales. Every dry run and every change passes through here.
+    pub(super) async fn check(
+        &self,
+        app: &App,
+        event: &Event,
+        change: PlanChange,
+    ) -> Result<PlanPreview, Problem> {
+        let plan = Box::pin(app.inventory.preview_plan(event, change)).await?;
+        if plan.change.removed.len() > SEATS_MAX {
+            let detail =
+                format!("lacks more than {SEATS_MAX} seats; remove them in several changes");
+            return Err(Problem::field(self.field, detail));
+        }
+        Ok(plan)
+    }
+}
+
 pub async fn preview(app: &App, event: &Event, edited: EditedPlan) -> Result<Preview, Problem> {
     if event.state == EventState::Cancelled {
         return Err(Problem::new(ErrorCode::EventStateConflict, CLOSED));
     }
-    if edited.based_on.is_some_and(|it| it != event.spec.map.to_string()) {
+    if edited.based_on.as_ref().is_some_and(|it| *it != event.spec.map.to_string()) {
         let detail = "the event's plan has changed since basedOn; read it, and edit it again";
         return Err(Problem::new(ErrorCode::SeatMapChanged, detail));
     }
-    if edited.seat_map.is_none() && edited.seat_list.is_none() {
-        return Err(Problem::field("seatMap", "is missing; send either seatMap or seatList"));
-    }
-    let (renames, current) = (parse_renames(edited.renames)?, app.layout_of(event).await?);
-    let field = if edited.seat_list.is_some() { "seatList" } else { "seatMap" };
-    let source = Source {
-        map: edited.seat_map,
-        companion: edited.seat_map_companion,
-        list: edited.seat_list,
-        columns: edited.columns,
-        category_by: edited.category_by,
-        is_verbatim: false,
-    };
-    let compare = move || {
-        let parsed = source.parse()?;
-        let change = PlanChange::between(&current.map, &parsed.map, &renames);
-        Ok((change.map_err(|errors| invalid_plan(field, &errors))?, current, parsed.notes))
-    };
-    let (change, current, notes) = app.parse_import(compare).await?;
-    let plan = app.inventory.preview_plan(event, change).await?;
-    if plan.change.removed.len() > SEATS_MAX {
-        return Err(Problem::field(
-            field,
-            format!("lacks more than {SEATS_MAX} seats; remove them in several changes"),
-        ));
-    }
-    Ok(Preview { current, plan, notes })
+
+    let edit = edited.parse(app).await?;
+    let current = app.layout_of(event).await?;
+    let compare = move || Ok((edit.compare(&current.map)?, current, edit));
+    let (change, current, edit) = app.parse_import(compare).await?;
+
+    let plan = edit.check(app, event, change).await?;
+    Ok(Preview { current, plan, notes: edit.plan.notes })
 }
 
 pub async fn change(
@@ -126,6 +171,9 @@ pub async fn change(
         return restored.map(|()| at).map_err(|error| Problem::from(error).after_side_effect());
     }
     let plan = preview(app, &event, edited).await?.plan;
+    plan.check().map_err(|error| Problem::of_event(error, event.id))?;
+
+    // The cluster can still refuse it, if a sale has come between.
     let changed = Box::pin(app.inventory.change_plan(&plan, caller.user, request.key())).await;
     app.events.evict(event.id);
     changed.map(|it| it.at).map_err(|error| {

@@ -13,6 +13,7 @@ use api_app::events::lifecycle;
 use api_app::events::managed::ManagedEvent;
 use api_app::identity::caller::Caller;
 use api_app::terms::pricing;
+use api_app::venues::own_plans::{self, OwnPlan};
 use api_base::events::PriceRange;
 use api_base::money::{Amount, Decimal};
 use api_base::position::with_position;
@@ -33,7 +34,7 @@ use utoipa::ToSchema;
 
 use crate::endpoint::endpoints;
 use crate::schema::values;
-use crate::venues::seat_maps::seat_map_url;
+use crate::venues::seat_maps::{event_seat_map_url, seat_map_url};
 
 endpoints! {
     create: NamedOwnerManager, Scope(EventsEdit), KiB(64), Keyed;
@@ -61,6 +62,9 @@ pub(crate) struct EventView {
     sale_start_date: String,
     /// Seats, and places in standing areas.
     total_seats: u32,
+    /// Seats that a change of the plan has removed. They are in the seat map, but not in `totalSeats`. Missing if 0.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    removed_seats: Option<u32>,
     /// Number of free places. Once the sale has opened, it excludes places reserved for channels. `status` says whether
     /// they can be bought.
     available_seats: u32,
@@ -132,6 +136,7 @@ struct EventVenueView {
     id: String,
     name: String,
     capacity: u32,
+    /// The venue's map, or the event's own if it differs.
     seat_map_url: String,
 }
 
@@ -156,10 +161,11 @@ impl PendingCancellationView {
 }
 
 impl EventView {
-    fn of(app: &App, event: &Event, sold_by: SoldBy, now_ms: u64) -> Self {
+    fn of(app: &App, event: &Event, plan: OwnPlan, sold_by: SoldBy, now_ms: u64) -> Self {
         let spec = &event.spec;
         let max = spec.max_seats_per_user;
-        let places = place_counts::count_places(event);
+        let mut places = place_counts::count_places(event);
+        places.total = places.total.saturating_sub(plan.removed_seats);
         let left = places.left(spec.sale_start_ms, now_ms);
         Self {
             id: event.id.to_string(),
@@ -170,7 +176,11 @@ impl EventView {
                 id: spec.venue.to_string(),
                 name: spec.venue_name.clone(),
                 capacity: places.total,
-                seat_map_url: seat_map_url(app, spec.venue),
+                seat_map_url: if plan.has_own_map {
+                    event_seat_map_url(app, event.id)
+                } else {
+                    seat_map_url(app, spec.venue)
+                },
             },
             city: spec.city.clone(),
             country: spec.country.clone(),
@@ -179,6 +189,7 @@ impl EventView {
             time_zone: time::zone_name(&spec.time_zone),
             sale_start_date: time::rfc3339(spec.sale_start_ms),
             total_seats: places.total,
+            removed_seats: (plan.removed_seats > 0).then_some(plan.removed_seats),
             available_seats: left,
             status: EventStatus::of(event, left, now_ms),
             pause_reason: Some(event.life.pause_reason.clone()).filter(|it| !it.is_empty()),
@@ -210,7 +221,7 @@ impl EventView {
         }
     }
 
-    fn for_manager(app: &App, found: Answered<ManagerDetails>) -> Self {
+    fn for_manager(app: &App, plan: OwnPlan, found: Answered<ManagerDetails>) -> Self {
         let EventDetails { event, cancellation, desk_ends_ms, can_reopen, .. } =
             &found.value.details;
         let now_ms = time::now(found.at).ms();
@@ -223,7 +234,7 @@ impl EventView {
             clashes: found.value.clashes,
             emails_delayed_until: found.value.emails.delayed_until_ms.map(time::rfc3339),
             emails_dropped_at: found.value.emails.dropped_ms.map(time::rfc3339),
-            ..Self::of(app, event, found.value.sold_by, now_ms)
+            ..Self::of(app, event, plan, found.value.sold_by, now_ms)
         }
     }
 }
@@ -318,11 +329,12 @@ pub(crate) async fn get(
     let found = reads.visible_event(caller.as_ref()).await?;
     let managed = details::read_if_managed(&reads, caller.as_ref(), &found.value).await?;
     let is_manager = managed.is_some();
+    let plan = Box::pin(own_plans::of(&app, &found.value)).await;
     let (at, view) = match managed {
-        Some(managed) => (managed.at, EventView::for_manager(&app, managed)),
+        Some(managed) => (managed.at, EventView::for_manager(&app, plan, managed)),
         None => {
             let sold_by = sold_by::shown(&app, found.value.id).await;
-            (found.at, EventView::of(&app, &found.value, sold_by, time::now(found.at).ms()))
+            (found.at, EventView::of(&app, &found.value, plan, sold_by, time::now(found.at).ms()))
         }
     };
     let reply = reply::cacheable(&headers, &view, CachePolicy::Seconds.or_private_if(is_manager));
@@ -345,9 +357,10 @@ pub(crate) async fn response_with_warnings(
     warnings: Vec<MovedEnd>,
 ) -> Result<Response, Problem> {
     let found = details::reload(app, id).await.map_err(Problem::after_side_effect)?;
+    let plan = Box::pin(own_plans::of(app, &found.value.details.event)).await;
     Ok(reply::json_at(
         status,
         found.at,
-        &EventView { warnings, ..EventView::for_manager(app, found) },
+        &EventView { warnings, ..EventView::for_manager(app, plan, found) },
     ))
 }

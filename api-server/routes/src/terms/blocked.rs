@@ -5,6 +5,7 @@ use api_app::events::managed::ManagedEvent;
 use api_app::fields::{REASON_BYTES_MAX, check_text};
 use api_app::terms::allocation;
 use api_base::problem::Problem;
+use api_base::query::Query;
 use api_domain::places::AreaId;
 use api_http::{Json, reply};
 use axum::http::StatusCode;
@@ -61,8 +62,10 @@ pub(crate) async fn block(
 
 /// Put blocked seats back on sale.
 ///
-/// The seats are offered to users on the waitlist first.
+/// The seats are offered to users on the waitlist first. Seats that a change of the seating plan has removed stay blocked,
+/// unless `includeRemoved` is true.
 #[utoipa::path(post, path = "/events/{eventId}/unblock-seats", tag = "events", request_body = SeatSelection,
+    params(("includeRemoved" = Option<bool>, Query, description = "true: also sell seats that were removed from the plan")),
     responses((status = 204, description = "They are back on sale"),
         (status = 409, description = "seat-not-blocked: they are held or sold"),
         (status = 422, description = "seat-unknown, seat-of-another-event, seat-repeated, no-seats, \
@@ -70,11 +73,13 @@ pub(crate) async fn block(
 pub(crate) async fn unblock(
     call: Call,
     event: Answered<Event>,
+    query: Query,
     body: Json<SeatSelection>,
 ) -> Result<Response, Problem> {
     let event = event.value.id;
     let seats = body.value.validate(event)?;
-    Ok(reply::no_content(allocation::unblock_seats(&call, event, &seats).await?))
+    let includes_removed = query.flag("includeRemoved")?;
+    Ok(reply::no_content(allocation::unblock_seats(&call, event, &seats, includes_removed).await?))
 }
 
 #[derive(Deserialize, ToSchema)]

@@ -1,5 +1,6 @@
 //! Venues and their seating plans.
 
+pub(crate) mod hall_plans;
 pub(crate) mod plan_changes;
 pub(crate) mod seat_maps;
 pub(crate) mod seating_plans;
@@ -52,6 +53,8 @@ pub(crate) struct VenueView {
     time_zone: String,
     capacity: u32,
     seat_map_url: String,
+    /// Identifies the seating plan. Send it as `basedOn` when you change the plan.
+    seat_map_hash: String,
     #[serde(skip_serializing_if = "Option::is_none")]
     organisation_id: Option<String>,
 }
@@ -72,6 +75,7 @@ impl VenueView {
             time_zone: time::zone_name(&venue.time_zone),
             capacity: venue.capacity,
             seat_map_url: seat_map_url(app, *id),
+            seat_map_hash: venue.map.to_string(),
             organisation_id: venue.organisation.map(|id| id.to_string()),
         }
     }

@@ -23,12 +23,13 @@ endpoints! {
 }
 
 const AFFECTED_MAX: usize = 10_000;
+const WITHHELD_MAX: usize = 20;
 
 /// The preview of a plan change. The numbers count seats.
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 #[schema(as = PlanChangePreview)]
-struct PreviewView {
+pub(super) struct PreviewView {
     /// Send it with the change.
     based_on: String,
     added: usize,
@@ -36,11 +37,18 @@ struct PreviewView {
     renamed: usize,
     moved: usize,
     recategorised: usize,
+    /// Seats that gain or lose a mark: wheelchair space, companion seat or restricted view.
+    remarked: usize,
     /// Places in standing areas.
     standing_before: u64,
     standing_after: u64,
-    /// Number of the affected seats that prevent the change.
+    /// Number of the affected seats, and of other causes, that prevent the change. If it is 0, the change is accepted,
+    /// unless a sale comes between.
     conflicts: usize,
+    /// All reasons that prevent the change. It would be answered with the first.
+    refusals: Vec<RefusalView>,
+    /// Removed seats that are blocked or allocated to a channel. Seats that replace them would be on public sale.
+    withheld: Vec<WithheldView>,
     affected_count: usize,
     /// The first 10,000 changed seats that are booked, conflicts first.
     affected: Vec<AffectedSeatView>,
@@ -49,10 +57,31 @@ struct PreviewView {
 }
 
 #[derive(Serialize, ToSchema)]
+#[schema(as = PlanChangeRefusal)]
+pub(super) struct RefusalView {
+    /// The `code` of the problem that the change would get.
+    pub(super) code: &'static str,
+    pub(super) detail: String,
+}
+
+#[derive(Serialize, ToSchema)]
+#[schema(as = WithheldSeats)]
+struct WithheldView {
+    /// `blocked` or `channel`.
+    kind: &'static str,
+    /// The reason of the block, or the channel's name.
+    name: String,
+    count: usize,
+    /// The first 20.
+    seats: Vec<SeatLabel>,
+}
+
+#[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
 struct AffectedSeatView {
     seat_id: String,
-    /// `renamed`, `moved`, or the conflicts `removed` and `recategorised`.
+    /// `renamed`, `moved`, `remarked`, or the conflicts `removed` and `recategorised`. `before` and `after` always have
+    /// the marks.
     effect: &'static str,
     before: SeatLabel,
     after: SeatLabel,
@@ -60,14 +89,18 @@ struct AffectedSeatView {
     booking_reference: String,
     #[schema(value_type = values::BookingStatus)]
     status: BookingStatus,
+    /// True if the seat is kept for a subscriber's renewal.
+    renewal: bool,
 }
 
 impl PreviewView {
-    fn of(Preview { current, plan, notes }: Preview) -> Self {
+    /// Lists at most `affected_max` booked seats.
+    pub(super) fn of(Preview { current, plan, notes }: Preview, affected_max: usize) -> Self {
+        let conflicts = plan.conflicts();
         let change = plan.change;
         let edited = Layout::new(change.map);
         let standing = |of: &Layout| of.map.areas.iter().map(|it| u64::from(it.capacity)).sum();
-        let affected = plan.affected.iter().take(AFFECTED_MAX).map(|it| AffectedSeatView {
+        let affected = plan.affected.iter().take(affected_max).map(|it| AffectedSeatView {
             seat_id: SeatId::new(plan.event, it.seat).to_string(),
             effect: it.effect.as_str(),
             before: SeatLabel::of(&current, it.seat),
@@ -75,7 +108,22 @@ impl PreviewView {
             booking_id: it.booking.to_string(),
             booking_reference: it.booking.reference().to_string(),
             status: BookingStatus::of(it.state),
+            renewal: it.is_renewal,
         });
+        let refusals = plan.refusals.into_iter();
+        let refusals = refusals.map(|it| RefusalView { code: it.code.as_str(), detail: it.detail });
+        let withheld = plan.withheld.into_iter().map(|it| WithheldView {
+            kind: if it.is_channel { "channel" } else { "blocked" },
+            count: it.seats.len(),
+            seats: it
+                .seats
+                .iter()
+                .take(WITHHELD_MAX)
+                .map(|&seat| SeatLabel::of(&current, seat))
+                .collect(),
+            name: it.name,
+        });
+
         Self {
             based_on: plan.from.to_string(),
             added: change.added.len() + plan.restored.len(),
@@ -85,7 +133,10 @@ impl PreviewView {
             recategorised: change.recategorised.len(),
             standing_before: standing(&current),
             standing_after: standing(&edited),
-            conflicts: plan.affected.iter().filter(|it| it.effect.is_conflict()).count(),
+            remarked: change.remarked.len(),
+            conflicts,
+            refusals: refusals.collect(),
+            withheld: withheld.collect(),
             affected_count: plan.affected.len(),
             affected: affected.collect(),
             notes,
@@ -98,7 +149,7 @@ impl PreviewView {
 /// Seats are matched by section, row and number, and keep their ids. Sold tickets keep their codes and prices, and the
 /// holders of renamed seats get an email. The venue and its other events stay as they are. Needs cluster version 3.
 #[utoipa::path(put, path = "/events/{eventId}/seat-map", tag = "events", request_body = EditedPlan,
-    params(("dryRun" = Option<bool>, Query, description = "true: only list the booked seats that are affected")),
+    params(("dryRun" = Option<bool>, Query, description = "true: only report what would change, and what prevents it")),
     responses((status = 204, description = "The plan has changed"),
         (status = 200, description = "With `dryRun`: what would change", body = PreviewView),
         (status = 409, description = "seat-taken, prices-in-use, capacity-in-use, quota-kept, seat-map-changed, \
@@ -114,7 +165,11 @@ pub(crate) async fn change(
     let edited = body.value;
     if dry_run {
         let preview = plan_changes::preview(&call.app, &event.value, edited).await?;
-        return Ok(reply::json_at(StatusCode::OK, event.at, &PreviewView::of(preview)));
+        return Ok(reply::json_at(
+            StatusCode::OK,
+            event.at,
+            &PreviewView::of(preview, AFFECTED_MAX),
+        ));
     }
     Ok(reply::no_content(plan_changes::change(&call, event, edited).await?))
 }

@@ -13,7 +13,7 @@ use api_http::cache::{self, CachePolicy};
 use api_http::path::BASE;
 use axum::http::{HeaderMap, StatusCode, header};
 use axum::response::{IntoResponse, Response};
-use rowlock_client::types::{SeatMapHash, Slot, VenueId};
+use rowlock_client::types::{EventId, SeatMapHash, Slot, VenueId};
 use rowlock_proto::seat_map::{Shape, flag};
 use serde::Serialize;
 use utoipa::ToSchema;
@@ -286,6 +286,10 @@ fn render_svg(layout: &Layout) -> String {
     }
     svg.push_str("</svg>\n");
     svg
+}
+
+pub(crate) fn event_seat_map_url(app: &App, event: EventId) -> String {
+    app.link(&format!("{BASE}/events/{event}/seat-map?format=svg"))
 }
 
 pub(crate) fn seat_map_url(app: &App, venue: VenueId) -> String {

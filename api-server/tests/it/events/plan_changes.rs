@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use serde_json::{Value, json};
 
-use crate::harness::Server;
+use crate::harness::{Server, venue_with_floor};
 use crate::support::ticket_emails::{ANN, Theatre};
 
 /// The usual hall, with this row and this first and last seat on the balcony.
@@ -143,4 +143,157 @@ async fn change_that_a_restore_lost_gives_the_same_seats_when_it_is_repeated() {
     let before = http!(server, anyone GET "/events/{event}/seats");
     http!(restored, anyone GET "/events/{event}/seats" => .seats == before.at("/seats"));
     http!(restored, "alice" GET "/bookings/{sold}" => .seats[0].row == "AA");
+}
+
+/// Checks that the dry run and the change name the same refusal, and that the plan stays.
+async fn refused(server: &Server, event: &str, plan: Value, code: &str) {
+    let path = format!("/events/{event}/seat-map");
+    let before = http!(server, anyone GET path => 200);
+    http!(server, "organiser" PUT "{path}?dryRun=true" with plan => 200, .conflicts == 1, .refusals[0].code == code);
+    http!(server, "organiser" PUT path with plan => 409, .code == code);
+    http!(server, anyone GET path => json == before.at(""));
+}
+
+fn plan_with_pit(capacity: u32) -> Value {
+    let mut hall = venue_with_floor();
+    hall["seatMapCompanion"]["areas"][0]["capacity"] = json!(capacity);
+    json!({"seatMap": hall["seatMap"], "seatMapCompanion": hall["seatMapCompanion"]})
+}
+
+#[tokio::test]
+async fn preview_lists_a_sold_wheelchair_space_that_loses_its_mark() {
+    let (server, event, _) = Server::with_floor().await;
+    server.buy(&event, "alice").await;
+    http!(server, "organiser" PUT "/events/{event}/seat-map?dryRun=true" {"seatMap": venue_with_floor()["seatMap"]}
+        => 200, .remarked == 1, .conflicts == 0, .affected[0].effect == "remarked",
+           .affected[0].before.wheelchair == true, .affected[0].after.wheelchair == null);
+}
+
+#[tokio::test]
+async fn standing_area_shrinks_to_its_sold_places_and_no_further() {
+    let (server, event, pit) = Server::with_floor().await;
+    http!(server, "alice" POST "/bookings" {"eventId": event, "areas": [{"areaId": pit, "quantity": 3}]} => 201);
+    refused(&server, &event, plan_with_pit(2), "capacity-in-use").await;
+    change(&server, &event, plan_with_pit(3)).await;
+}
+
+#[tokio::test]
+async fn seats_are_removed_until_a_quota_needs_the_rest() {
+    let (server, event) = Server::with_event().await;
+    http!(server, "organiser" PUT "/events/{event}/channels/Friends" {"quotas": {"Balcony": 2}} => 200);
+    refused(&server, &event, plan("A", "1,1"), "quota-kept").await;
+    change(&server, &event, plan("A", "1,2")).await;
+}
+
+#[tokio::test]
+async fn blocked_seat_stays_blocked_when_its_section_is_retyped_in_another_case() {
+    let (server, event, seats) = Server::with_seats().await;
+    http!(server, "organiser" POST "/events/{event}/block-seats" {"seatIds": [seats[2]], "reason": "camera"} => 204);
+    let list = "section,row,seat,last-seat,category\nBalcony,A,1,3,Balcony\nFLOOR,B,1,2,Floor";
+    http!(server, "organiser" PUT "/events/{event}/seat-map?dryRun=true" {"seatList": list}
+        => .renamed == 3, .added == 0, .removed == 0);
+    change(&server, &event, json!({"seatList": list})).await;
+    http!(server, anyone GET "/events/{event}" => .totalSeats == 5, .availableSeats == 4);
+}
+
+#[tokio::test]
+async fn preview_names_the_blocked_and_allocated_seats_that_are_removed() {
+    let (server, event, seats) = Server::with_seats().await;
+    http!(server, "organiser" POST "/events/{event}/block-seats" {"seatIds": [seats[2]], "reason": "camera"} => 204);
+    http!(server, "organiser" PUT "/events/{event}/channels/Press" {} => 200);
+    http!(server, "organiser" POST "/events/{event}/channels/Press/seats" {"seatIds": [seats[1]]} => 204);
+    http!(server, "organiser" PUT "/events/{event}/seat-map?dryRun=true" with plan("A", "1,1")
+        => .conflicts == 0, .withheld[*].name == ["camera", "Press"], .withheld[*].kind == ["blocked", "channel"],
+           .withheld[0].seats[0].seatNumber == "3");
+}
+
+#[tokio::test]
+async fn removed_seat_is_not_counted_and_is_unblocked_only_on_request() {
+    let (server, event, seats) = Server::with_seats().await;
+    http!(server, anyone GET "/events/{event}" => .venue.seatMapUrl has "/venues/");
+    change(&server, &event, plan("AA", "2,3")).await;
+    http!(server, "organiser" POST "/events/{event}/block-seats" {"seatIds": [seats[1]], "reason": "camera"} => 204);
+    http!(server, "organiser" POST "/events/{event}/unblock-seats" {"seatIds": [seats[0], seats[1]]} => 204);
+    http!(server, "organiser" GET "/events/{event}"
+        => .totalSeats == 4, .availableSeats == 4, .removedSeats == 1, .venue.capacity == 4, .venue.seatMapUrl has "/events/");
+
+    http!(server, "organiser" POST "/events/{event}/unblock-seats?includeRemoved=true" {"seatIds": [seats[0]]} => 204);
+    http!(server, "organiser" GET "/events/{event}" => .totalSeats == 5, .availableSeats == 5);
+}
+
+/// Returns a server, the id of a hall, and three dates in it.
+async fn hall_with_dates() -> (Server, String, Vec<String>) {
+    let (server, event) = Server::with_event().await;
+    let dates = ["2099-12-16T19:00:00Z", "2099-12-17T19:00:00Z"];
+    let added = http!(server, "organiser" POST "/events/{event}/dates" {"dates": dates, "publish": true} => success);
+    server.until(&format!("/events/{event}/dates"), |it| it.texts("/dates/*/id").len() == 3).await;
+
+    let hall = http!(server, anyone GET "/events/{event}").text_at("/venue/id").to_owned();
+    let [second, third] =
+        ["/dates/0/eventId", "/dates/1/eventId"].map(|it| added.text_at(it).to_owned());
+    (server, hall, vec![event, second, third])
+}
+
+#[tokio::test]
+async fn hall_changes_with_its_dates_and_no_row_is_renamed_twice() {
+    let (server, hall, dates) = hall_with_dates().await;
+    let shifted = json!({
+        "seatList": "section,row,seat,last-seat,category\nBALCONY,A,1,3,Balcony\nBALCONY,B,1,3,Balcony\nFLOOR,B,1,2,Floor",
+        "renames": [{"old": ["BALCONY", "A"], "new": ["BALCONY", "B"]}],
+    });
+    let sold = [server.buy(&dates[0], "alice").await, server.buy(&dates[1], "alice").await];
+    // An interrupted change has reached the first date, and the last has a plan of its own.
+    change(&server, &dates[0], shifted.clone()).await;
+    change(&server, &dates[2], plan("A", "1,4")).await;
+
+    http!(server, "organiser" PUT "/venues/{hall}/seat-map?dryRun=true" with shifted
+        => 200, .remaining == 1, .preview.added == 3, .preview.dates[*].outcome == ["done", "pending", "own-plan"],
+           .preview.dates[1].change.affected[0].after.row == "B");
+    for _ in 0..2 {
+        http!(server, "organiser" PUT "/venues/{hall}/seat-map" with shifted => 200, .remaining == 0);
+        for booking in &sold {
+            http!(server, "alice" GET "/bookings/{booking}" => .seats[0].row == "B");
+        }
+    }
+
+    let later = server.event_with(&hall, json!({})).await;
+    for (event, seats) in [(&dates[1], 8), (&dates[2], 6), (&later, 8)] {
+        http!(server, "organiser" GET "/events/{event}" => .totalSeats == seats);
+    }
+}
+
+#[tokio::test]
+async fn one_sold_seat_keeps_the_hall_and_all_its_dates_as_they_are() {
+    let (server, hall, dates) = hall_with_dates().await;
+    server.buy(&dates[2], "alice").await;
+    http!(server, "organiser" PUT "/venues/{hall}/seat-map?dryRun=true" with plan("A", "2,3")
+        => .preview.conflicts == 1, .preview.dates[2].refusal.code == "seat-taken");
+    http!(server, "organiser" PUT "/venues/{hall}/seat-map" with plan("A", "2,3")
+        => 409 "seat-taken", .conflictingEventId == dates[2]);
+    http!(server, "organiser" GET ("/events/{}", dates[0]) => .totalSeats == 5);
+    http!(server, anyone GET "/venues/{hall}" => .capacity == 5);
+}
+
+#[tokio::test]
+async fn dates_follow_a_second_change_of_their_hall_that_brings_a_seat_back() {
+    let (server, hall, dates) = hall_with_dates().await;
+    for (numbers, seats) in [("2,3", 4), ("1,4", 6)] {
+        http!(server, "organiser" PUT "/venues/{hall}/seat-map" with plan("A", numbers) => 200, .remaining == 0);
+        http!(server, anyone GET "/venues/{hall}" => .capacity == seats);
+        http!(server, "organiser" GET ("/events/{}", dates[1]) => .totalSeats == seats, .availableSeats == seats);
+    }
+}
+
+#[tokio::test]
+async fn hall_with_many_dates_changes_in_two_requests_and_last_of_all() {
+    let (server, event) = Server::with_event().await;
+    let dates = Vec::from_iter((10..30).map(|day| format!("2100-01-{day}T19:00:00Z")));
+    http!(server, "organiser" POST "/events/{event}/dates" {"dates": dates, "publish": true} => success);
+    server.until(&format!("/events/{event}/dates"), |it| it.texts("/dates/*/id").len() == 21).await;
+
+    let hall = http!(server, anyone GET "/events/{event}").text_at("/venue/id").to_owned();
+    for (remaining, capacity) in [(1, 5), (0, 6)] {
+        http!(server, "organiser" PUT "/venues/{hall}/seat-map" with plan("AA", "1,4") => 200, .remaining == remaining);
+        http!(server, anyone GET "/venues/{hall}" => .capacity == capacity);
+    }
 }

@@ -25,6 +25,9 @@ def seasons(api: Writer) -> None:
     api.write("POST", base + "/renewals", body=offer).gives({"kept": 1})
     plan = api.write("PUT", f"/events/{events[0]}/seat-map", body={"seatList": seat_list(3, 4)})
     plan.then(f"/events/{events[0]}/seats", {"seats": lambda seats: len(seats) == 12})
+    if "put" in api.session.record["openapi"]["paths"]["/venues/{venueId}/seat-map"]:
+        hall = f"/venues/{api['loft']['id']}"
+        api.write("PUT", hall + "/seat-map", body={"seatList": seat_list(3, 4)}).then(hall, {"capacity": 12})
 
 
 def api_key_policy(api: Writer) -> None:

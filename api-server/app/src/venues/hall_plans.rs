@@ -1,0 +1,296 @@
+//! Changes the seating plan of a hall together with its coming dates (decision 0095).
+//!
+//! No progress is stored: each request compares every date with the edited plan.
+//! - One date would be refused: all are checked first, and none changes.
+//! - A request is interrupted, or a sale comes between: the hall changes last, so a repeat still recognises the dates that
+//!   have its old plan.
+//! - A date has the edited plan already: it is compared without the renames, so no row is renamed twice.
+//! - A date has a plan of its own: it stays as it is, since the hall's plan would undo that date's changes.
+
+use std::collections::BTreeSet;
+use std::sync::Arc;
+
+use api_base::problem::{Problem, is_outage};
+use api_base::time;
+use rowlock_client::Answered;
+use rowlock_client::plan::change::{PlanChange, Renames};
+use rowlock_client::plan_changes::PlanPreview;
+use rowlock_client::types::{Event, EventState, Venue, VenueEntry};
+use rowlock_proto::seat_map::SeatMap;
+use rowlock_proto::{ErrorCode, SeatMapHash};
+use serde_json::json;
+
+use super::plan_changes::{Edit, EditedPlan, Preview};
+use crate::access::{self, Permission};
+use crate::app::Call;
+use crate::caches::idempotency::venue_edit_key;
+use crate::layout::Layout;
+
+/// Dates that one request changes, so that it ends in time and callers can show progress.
+const DATES_PER_REQUEST_MAX: usize = 20;
+
+#[derive(Debug)]
+pub enum DateOutcome<T> {
+    /// The date is going to change, as this preview says.
+    Pending(T),
+    /// The date has the edited plan.
+    Done,
+    OwnPlan,
+    /// The date's sale has ended for good.
+    Closed,
+    /// The date prevents the change. Some refusals come without a preview.
+    Refused(Problem, Option<T>),
+}
+
+#[derive(Debug)]
+pub struct HallPreview<T> {
+    pub based_on: SeatMapHash,
+    pub current: Arc<Layout>,
+    /// The difference between the hall's plan and the edited one.
+    pub change: PlanChange,
+    pub notes: Vec<String>,
+    /// In order of time.
+    pub dates: Vec<(Event, DateOutcome<T>)>,
+    /// The changes of the first pending dates.
+    next: Vec<PlanPreview>,
+}
+
+impl<T> HallPreview<T> {
+    /// Counts the dates that have yet to change.
+    pub fn count_remaining(&self) -> usize {
+        let outcomes = self.dates.iter().map(|(_, outcome)| outcome);
+        outcomes
+            .filter(|it| matches!(it, DateOutcome::Pending(_) | DateOutcome::Refused(..)))
+            .count()
+    }
+}
+
+/// The map of a date, compared with the hall's plan and the edited one.
+struct Comparison {
+    map: SeatMapHash,
+    current: Arc<Layout>,
+    /// The seats that the hall lacks, if the maps differ in nothing else.
+    beyond_hall: Option<BTreeSet<u32>>,
+    /// The seats that the hall lacks; `None` if it has none of them.
+    not_in_hall: Option<BTreeSet<u32>>,
+    /// The change without renames, if the date has all the edited plan's seats, alike.
+    same_seats: Option<PlanChange>,
+    with_renames: Result<PlanChange, Problem>,
+}
+
+/// True if the change can only remove seats, or alter details such as colours.
+fn keeps_places(change: &PlanChange, current: &SeatMap) -> bool {
+    let areas = |map: &SeatMap| {
+        Vec::from_iter(map.areas.iter().map(|it| (it.name.clone(), it.category, it.capacity)))
+    };
+    let lists = [&change.renamed, &change.moved, &change.recategorised, &change.remarked];
+    change.added.is_empty()
+        && lists.iter().all(|it| it.is_empty())
+        && areas(&change.map) == areas(current)
+}
+
+fn removed_by(change: &PlanChange) -> BTreeSet<u32> {
+    change.removed.iter().copied().collect()
+}
+
+impl Comparison {
+    fn new(map: SeatMapHash, current: Arc<Layout>, hall: &SeatMap, edit: &Edit) -> Self {
+        let to = |plan: &SeatMap| PlanChange::between(&current.map, plan, &Renames::default()).ok();
+        let is_alike = |change: &PlanChange| keeps_places(change, &current.map);
+
+        let to_hall = to(hall);
+        let not_in_hall = to_hall.as_ref().map(removed_by);
+        let beyond_hall = to_hall.filter(is_alike).as_ref().map(removed_by);
+        let same_seats = to(&edit.plan.map).filter(is_alike);
+        let with_renames = edit.compare(&current.map);
+        Self { map, current, beyond_hall, not_in_hall, same_seats, with_renames }
+    }
+
+    /// Returns the change for a date with these removed seats, or `None` if it has a plan of its own.
+    fn choose(&self, removed: &BTreeSet<u32>) -> Option<Result<PlanChange, Problem>> {
+        if let Some(change) = self.same_seats.as_ref().filter(|it| removed_by(it) == *removed) {
+            return Some(Ok(change.clone()));
+        }
+        if self.beyond_hall.as_ref() == Some(removed) {
+            return Some(self.with_renames.clone());
+        }
+
+        // A change that was interrupted before its last step has yet to put some seats back on sale.
+        let change = self.same_seats.as_ref()?;
+        let unwanted = removed_by(change);
+        let is_new = |seat: &u32| self.not_in_hall.as_ref().is_none_or(|it| it.contains(seat));
+        let is_interrupted =
+            unwanted.is_subset(removed) && removed.difference(&unwanted).all(is_new);
+        is_interrupted.then(|| Ok(change.clone()))
+    }
+}
+
+/// Returns the hall's coming events that the caller manages. Any organisation can use a hall that has no owner.
+async fn coming_dates(call: &Call, hall: &VenueEntry) -> Result<Vec<Event>, Problem> {
+    let Call { app, caller, .. } = call;
+    let found = app.index.events_at_venue(hall.id, time::now_ms()..u64::MAX).map_err(|error| {
+        tracing::error!(%error, "failed to search for a venue's events");
+        Problem::internal()
+    })?;
+
+    let mut dates = Vec::new();
+    for id in found.into_keys() {
+        match access::is_allowed_for_event(app, caller, Permission::Manage, id).await {
+            Ok(true) => dates.push(app.inventory.event(id).await?.value),
+            Ok(false) => {}
+            Err(problem) if problem.code() == ErrorCode::EventNotFound => {}
+            Err(problem) => return Err(problem),
+        }
+    }
+    dates.retain(|it| it.state != EventState::Cancelled);
+    dates.sort_by_key(|it| (it.spec.date_ms, it.id));
+    Ok(dates)
+}
+
+async fn survey<T: Send>(
+    call: &Call,
+    hall: &VenueEntry,
+    edit: &Arc<Edit>,
+    describe: fn(Preview) -> T,
+) -> Result<HallPreview<T>, Problem> {
+    let app = &call.app;
+    let layout = app.layout(hall.id.slot(), hall.venue.map).await?;
+    let is_changed = layout.map == edit.plan.map;
+    if !is_changed && edit.based_on.as_ref().is_some_and(|it| *it != hall.venue.map.to_string()) {
+        let detail = "the hall's plan has changed since basedOn; read it, and edit it again";
+        return Err(Problem::new(ErrorCode::SeatMapChanged, detail));
+    }
+
+    let (old, new) = (Arc::clone(&layout), Arc::clone(edit));
+    let compare = move || {
+        if is_changed {
+            new.compare_with(&old.map, &Renames::default())
+        } else {
+            new.compare(&old.map)
+        }
+    };
+    let change = app.parse_import(compare).await?;
+
+    let (mut dates, mut next) = (Vec::new(), Vec::new());
+    // Most dates have the map of the date before.
+    let mut latest: Option<Comparison> = None;
+    for event in coming_dates(call, hall).await? {
+        let map = event.spec.map;
+        let comparison = if let Some(known) = latest.take().filter(|it| it.map == map) {
+            known
+        } else {
+            let current = app.layout_of(&event).await?;
+            let (old, new) = (Arc::clone(&layout), Arc::clone(edit));
+            app.parse_import(move || Ok(Comparison::new(map, current, &old.map, &new))).await?
+        };
+
+        let removed = app.inventory.removed_seats(event.id).await?;
+        let checked = match comparison.choose(&removed) {
+            Some(Ok(change)) => Some(Box::pin(edit.check(app, &event, change)).await),
+            Some(Err(problem)) => Some(Err(problem)),
+            None => None,
+        };
+        let outcome = match checked {
+            None => DateOutcome::OwnPlan,
+            Some(Err(problem)) if is_outage(problem.code()) => return Err(problem),
+            Some(Err(problem)) => DateOutcome::Refused(problem, None),
+            Some(Ok(plan)) => outcome_of(&comparison.current, plan, &mut next, describe),
+        };
+        dates.push((event, outcome));
+        latest = Some(comparison);
+    }
+
+    let (based_on, notes) = (hall.venue.map, edit.plan.notes.clone());
+    Ok(HallPreview { based_on, current: layout, change, notes, dates, next })
+}
+
+/// Classifies a checked change, and adds it to `next` if this request is to make it.
+fn outcome_of<T>(
+    current: &Arc<Layout>,
+    plan: PlanPreview,
+    next: &mut Vec<PlanPreview>,
+    describe: fn(Preview) -> T,
+) -> DateOutcome<T> {
+    if plan.change.map == current.map && plan.change.removed.is_empty() && plan.restored.is_empty()
+    {
+        return DateOutcome::Done;
+    }
+
+    let describe =
+        |plan| describe(Preview { current: Arc::clone(current), plan, notes: Vec::new() });
+    match plan.check().map_err(|error| Problem::of_event(error, plan.event)) {
+        Err(problem) if problem.code() == ErrorCode::EventStateConflict => DateOutcome::Closed,
+        Err(problem) => DateOutcome::Refused(problem, Some(describe(plan))),
+        Ok(()) => {
+            if next.len() < DATES_PER_REQUEST_MAX {
+                next.push(plan.clone());
+            }
+            DateOutcome::Pending(describe(plan))
+        }
+    }
+}
+
+/// Previews the change for all dates. `describe` reduces the preview of one date, which has a whole map.
+pub async fn preview<T: Send>(
+    call: &Call,
+    hall: &VenueEntry,
+    edited: EditedPlan,
+    describe: fn(Preview) -> T,
+) -> Result<HallPreview<T>, Problem> {
+    let edit = Arc::new(edited.parse(&call.app).await?);
+    Box::pin(survey(call, hall, &edit, describe)).await
+}
+
+/// Changes the next dates, and after the last one the hall. Returns the number of dates that remain.
+pub async fn change(
+    call: &Call,
+    hall: Answered<VenueEntry>,
+    edited: EditedPlan,
+) -> Result<Answered<usize>, Problem> {
+    let Call { app, caller, request } = call;
+    let Answered { value: hall, at } = hall;
+    let edit = Arc::new(edited.parse(app).await?);
+    let found = Box::pin(survey(call, &hall, &edit, drop)).await;
+    if app.is_replay() {
+        return match found {
+            Ok(found) => Ok(Answered { value: found.count_remaining(), at }),
+            Err(problem) if is_outage(problem.code()) => Err(problem),
+            // A later change has replaced this one.
+            Err(_) => Ok(Answered { value: 0, at }),
+        };
+    }
+
+    let found = found?;
+    let remaining = found.count_remaining() - found.next.len();
+    for (event, outcome) in found.dates {
+        if let DateOutcome::Refused(problem, _) = outcome {
+            return Err(problem.with("conflictingEventId", json!(event.id.to_string())));
+        }
+    }
+
+    for plan in &found.next {
+        let send = |key| Box::pin(app.inventory.change_plan(plan, caller.user, key));
+        let changed = request.once(&format!("plan of {}", plan.event), send).await;
+        app.events.evict(plan.event);
+        changed.map_err(|error| {
+            let mut problem = Problem::of_event(error, plan.event);
+            problem
+                .detail
+                .push_str("; earlier dates may have changed, and a repeat finishes the rest");
+            problem.with("conflictingEventId", json!(plan.event.to_string()))
+        })?;
+    }
+    if remaining > 0 || found.current.map == edit.plan.map {
+        return Ok(Answered { value: remaining, at });
+    }
+
+    // The hall gets the plan as it was edited, without the removed seats that the maps of its dates keep.
+    let map = app.inventory.put_seat_map(hall.id.slot(), &edit.plan.bytes, caller.user).await?;
+    let capacity = super::capacity_of(&edit.plan.map);
+    // Its name or address may have changed meanwhile.
+    let venue = Venue { map, capacity, ..app.inventory.venue(hall.id).await?.value.venue };
+    let key = venue_edit_key(request.key());
+    let put = app.inventory.put_venue(hall.id, venue, caller.user, key).await?;
+    app.venue_maps.invalidate(hall.id);
+    Ok(put.map(|()| 0))
+}
