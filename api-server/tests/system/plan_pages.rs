@@ -35,7 +35,10 @@ async fn rows_are_renamed_shortened_and_lengthened_after_a_sale() {
     page.run(&format!("location.hash = '#/events/{event}'")).await;
 
     page.click("Change seating plan").await;
-    edit(&mut page, "First row", "B").await;
+    page.click("Open in the editor").await;
+    page.see("Small grey dots are sold or reserved seats").await;
+    page.fill("First row", "B").await;
+    page.click("Review changes").await;
     page.see("Becomes Stalls, row B, seat 1").await;
     page.check("plan-renamed").await;
     page.click("Save plan").await;
@@ -61,6 +64,15 @@ async fn rows_are_renamed_shortened_and_lengthened_after_a_sale() {
     page.check("seat-history").await;
     page.fill("Row", "C").await;
     page.see("Nobody has booked this seat.").await;
+
+    page.run(&format!("location.hash = '#/halls/{}/plan'", venue.as_str().unwrap())).await;
+    page.see("This changes the hall").await;
+    edit(&mut page, "Rows", "5").await;
+    page.see("Keeps its own plan").await;
+    page.check("hall-plan").await;
+    page.click("Save plan").await;
+    page.see("New event here").await;
+    http!(server, anyone GET ("/venues/{}", venue.as_str().unwrap()) => .capacity == 40);
 
     page.open(&format!("{}/events/{event}", server.serve().await)).await;
     page.see("Best seats").await;

@@ -57,9 +57,10 @@ export function keptDrawing(source) {
 
 /**
  * Makes the editor for a drawing, which is kept in this browser until the hall is saved. `closed()` is called when the
- * user leaves the editor, and `save()` after that if they press `action`. New blocks get the `category`.
+ * user leaves the editor, and `save()` after that if they press `action`. New blocks get the `category`. Seats for which
+ * `isBooked(seat)` is true are drawn as sold.
  */
-export function hallEditor(first, source, { closed, save, action = t("Save hall"), category: usual = "" }) {
+export function hallEditor(first, source, { closed, save, action = t("Save hall"), category: usual = "", isBooked }) {
   let drawing = first;
   let current = drawing.blocks[0];
   /** One of "blocks", "seats" and "picture". */
@@ -78,9 +79,10 @@ export function hallEditor(first, source, { closed, save, action = t("Save hall"
 
   // The map.
 
-  const { element, pointed } = sight(canvas, () => map, (seat) => [seats[seat].block.name, t("row {0}", seats[seat].row), t("seat {0}", seats[seat].label), seats[seat].category].join(" · "));
-  const lookOf = (seat) => `${seats[seat].block === current && tool === "blocks" ? "A" : "S"}${places.category[seat]}`;
-  const paint = (look, { ink }) => {
+  const { element, pointed } = sight(canvas, () => map, (seat) => [seats[seat].block.name, t("row {0}", seats[seat].row), t("seat {0}", seats[seat].label), seats[seat].category, isBooked?.(seats[seat]) && t("Booked seat")].filter(Boolean).join(" · "));
+  const lookOf = (seat) => (isBooked?.(seats[seat]) ? "booked" : `${seats[seat].block === current && tool === "blocks" ? "A" : "S"}${places.category[seat]}`);
+  const paint = (look, { ink, gone }) => {
+    if (look === "booked") return { fill: gone, size: 0.5 };
     const fill = places.categories[look.slice(1)][1];
     return { fill, line: look[0] === "A" && ink, ink: inkOn(fill) };
   };
@@ -381,7 +383,7 @@ export function hallEditor(first, source, { closed, save, action = t("Save hall"
     ),
     el("div.bar", more("rows", t("Balcony")), more("tables", t("Tables")), more("standing", t("Standing")), undo, redo),
     element,
-    el("div.side.stack", tabs, panel, notes, legend, el("div", el("button.text.small", { type: "button", onclick: exportPlan }, t("Save as a pretix plan")))),
+    el("div.side.stack", tabs, panel, notes, legend, isBooked && el("p.small.soft", t("Small grey dots are sold or reserved seats. You can move and rename them, but not remove them.")), el("div", el("button.text.small", { type: "button", onclick: exportPlan }, t("Save as a pretix plan")))),
   );
   showPanel();
   review();

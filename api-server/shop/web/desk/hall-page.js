@@ -26,7 +26,7 @@ export default async function hallPage({ hall: id, me }) {
     el("div.columns", field(t("City"), { name: "city", value: venue.city, required: true, maxlength: 255 }), field(t("Country"), { name: "country", value: venue.country, required: true, maxlength: 255 })),
     field(t("Time zone"), { name: "timeZone", value: venue.timeZone, required: true }),
   );
-  const actions = el("div.line", el("a.button", { href: `#/halls/new?copy=${id}` }, t("Copy and change")), el("a.button.main", { href: `#/events/new?hall=${id}` }, t("New event here")));
+  const actions = el("div.line", me.manages(venue) && el("a.button", { href: `#/halls/${id}/plan` }, t("Change seating plan")), el("a.button", { href: `#/halls/new?copy=${id}` }, t("Copy and change")), el("a.button.main", { href: `#/events/new?hall=${id}` }, t("New event here")));
   return el(
     "div.stack.wide",
     el("a.small", { href: "#/halls" }, t("← All halls")),
@@ -36,7 +36,7 @@ export default async function hallPage({ hall: id, me }) {
       hallMap(hall, { label: t("Seat map of {0}", venue.name) }).element,
       el(
         "div.stack",
-        el("section.card.stack", el("h2", t("Categories")), el("table.bill", el("tbody", kinds)), el("p.small.soft", t("These seats stay as they are, since tickets may be sold for them. For another layout, use “Copy and change”."))),
+        el("section.card.stack", el("h2", t("Categories")), el("table.bill", el("tbody", kinds)), el("p.small.soft", t("To rebuild this hall, change its seating plan. For a second layout, use “Copy and change”."))),
         me.manages(venue) && el("section.card.stack", el("h2", t("Where it is")), change),
       ),
     ),

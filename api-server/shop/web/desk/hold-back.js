@@ -19,11 +19,12 @@ export default async function holdBack({ event: id, me, signal }) {
   const side = el("section.card.stack", { "aria-live": "polite" });
   const places = chooser({ event, hall, signal, may: "AB", many: true, standing: false, most: SEATS_MAX, changed: () => show(), label: t("Choose seats to hold back, or to sell again") });
 
-  const free = (seatIds) => api.post(`/events/${id}/unblock-seats`, { seatIds });
+  const free = (seatIds, removed = false) => api.post(`/events/${id}/unblock-seats${removed ? "?includeRemoved=true" : ""}`, { seatIds });
+  const removedIds = new Set(blocked.seats.filter((it) => it.removed).flatMap((it) => it.seatIds));
 
   function show() {
     const chosen = places.seats();
-    const [open, back] = [chosen.filter(({ state }) => state === "A"), chosen.filter(({ state }) => state === "B")];
+    const [open, back] = [chosen.filter(({ state }) => state === "A"), chosen.filter((seat) => seat.state === "B" && !removedIds.has(seat.id))];
     const words = (its) => its.slice(0, NAMED).map(seatName).join("; ") + (its.length > NAMED ? t("; and {0} more", its.length - NAMED) : "");
     const hold = form(
       {
@@ -46,7 +47,7 @@ export default async function holdBack({ event: id, me, signal }) {
   show();
 
   const now = [
-    ...blocked.seats.map(({ reason, seatIds, removed }) => [removed ? t("Removed from the plan") : reason, count(seatIds.length, "seat"), () => free(seatIds)]),
+    ...blocked.seats.map(({ reason, seatIds, removed }) => [removed ? t("Removed from the plan") : reason, count(seatIds.length, "seat"), () => free(seatIds, removed)]),
     ...blocked.places.map(({ reason, areaId, name, quantity }) => [reason, `${name}: ${count(quantity, "standing place")}`, () => api.put(`/events/${id}/blocked-places`, { areaId, quantity: 0, reason })]),
   ];
   const line = ([reason, what, undo]) =>
@@ -57,7 +58,7 @@ export default async function holdBack({ event: id, me, signal }) {
     }));
   return el(
     "div.stack.wide",
-    eventHead(event, me, "seats", el("a.button", { href: `#/events/${id}/plan` }, t("Change seating plan"))),
+    eventHead(event, me, "seats"),
     el(
       "div.sides",
       hall.seats.length > 0 ? places.element : el("div"),

@@ -44,6 +44,7 @@ const PAGES = [
   ["halls", () => import("./halls.js")],
   ["halls/new", () => import("./new-hall.js")],
   ["halls/:hall", () => import("./hall-page.js")],
+  ["halls/:hall/plan", () => import("./hall-plan.js")],
   ["team", () => import("./team.js")],
   ["organisations/new", () => import("./found.js")],
   ["organisations/:organisation/brand", () => import("./brand.js")],

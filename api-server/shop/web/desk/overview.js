@@ -31,7 +31,8 @@ export default async function overview({ event: id, me, signal }) {
   let guests = 0;
 
   const showPlaces = () => {
-    const { A, R, S, B } = tally(hall);
+    const { A, R, S, B: blocked } = tally(hall);
+    const B = Math.max(blocked - (event.removedSeats ?? 0), 0);
     const sold = Math.max(S - guests, 0);
     const counts = [[number(sold), manages ? t("sold") : t("sold, with guests")], guests > 0 && [number(guests), t("on the guest list")], [number(R), t("reserved")], [number(A), t("available")], B > 0 && [number(B), t("held back")]];
     fill(numbers, figures(counts), fullness({ total: event.totalSeats, sold, held: R, back: B + guests }));

@@ -51,6 +51,7 @@ export const TABS = [
   ["guests", t("Guest list"), "sells"],
   ["write", t("Email buyers"), "manages"],
   ["seats", t("Hold back"), "manages"],
+  ["plan", t("Seating plan"), "manages"],
   ["prices", t("Prices"), "manages"],
   ["codes", t("Codes"), "manages"],
   ["waiting-room", t("Waiting room"), "manages"],

@@ -56,7 +56,37 @@ export function drawingOfEvent(map, isRemoved) {
 }
 
 /**
- * Returns the `renames` of the API. In a block that has grown or shrunk, a position says nothing, and labels decide.
+ * True if a block has grown or shrunk. A seat's position in it then says nothing, and labels decide.
+ * @param {Block} block
+ * @param {Block} old
+ */
+const isResized = (block, old) => ["rows", "seats", "lines", "tables", "chairs"].some((size) => block[size] !== old[size]);
+
+/**
+ * Returns a function that recognises the `booked` seats in an edited drawing, also after they were renamed.
+ * @param {Drawing} original
+ * @param {{ section: string, row: string, seatNumber: string }[]} booked
+ */
+export function bookedSeats(original, booked) {
+  const labels = new Set(booked.map(({ section, row, seatNumber }) => JSON.stringify([section, row, seatNumber])));
+  /** @type {(block: Block, seat: DrawnSeat) => boolean} */
+  const hasLabel = (block, { row, label }) => labels.has(JSON.stringify([block.name, row, label]));
+  const keys = original.blocks.map((block) => {
+    /** @type {DrawnSeat[]} */
+    const seats = seatsOf([block]);
+    return new Set(seats.filter((seat) => hasLabel(block, seat)).map(({ key }) => key));
+  });
+
+  /** @param {DrawnSeat & { block: Block }} seat */
+  return (seat) => {
+    const old = original.blocks[seat.block.origin];
+    if (!old) return false;
+    return isResized(seat.block, old) ? hasLabel(old, seat) : keys[seat.block.origin].has(seat.key);
+  };
+}
+
+/**
+ * Returns the `renames` of the API.
  * @param {Drawing} before
  * @param {Drawing} after
  */
@@ -66,7 +96,7 @@ export function renamesOf(before, after) {
     if (!old) return [];
     const name = block.name.trim();
     const whole = name === old.name ? [] : [{ old: [old.name], new: [name], area: block.kind === "standing" }];
-    if (["rows", "seats", "lines", "tables", "chairs"].some((size) => block[size] !== old[size])) return whole;
+    if (isResized(block, old)) return whole;
     /** @type {DrawnSeat[][]} */
     const [oldSeats, newSeats] = [seatsOf([old]), seatsOf([block])];
     const earlier = new Map(oldSeats.map((seat) => [seat.key, seat]));

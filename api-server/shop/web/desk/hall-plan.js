@@ -1,0 +1,84 @@
+// Changes the seating plan of a hall and its coming dates: in the hall editor, and then with one preview for all dates.
+
+import * as api from "../shared/api.js";
+import { el } from "../shared/dom.js";
+import { number, when } from "../shared/format.js";
+import { t } from "../shared/texts.js";
+import { badge } from "../shared/ui.js";
+import { drawingOfEvent } from "./plan-edits.js";
+import { changeCounts, effectsOnSales, refusalNotice } from "./plan-preview.js";
+import { planReview } from "./plan-review.js";
+
+/** @typedef {import("./plan-preview.js").Preview} Preview */
+/** @typedef {{ eventId: string, name: string, date: string, outcome: string, refusal?: import("./plan-preview.js").Refusal, change?: Preview }} HallDate */
+
+/** @type {Record<string, () => Node>} */
+const OUTCOMES = {
+  pending: () => badge(t("Gets the new plan")),
+  done: () => badge(t("Has the new plan")),
+  refused: () => badge(t("Prevents the change"), "danger"),
+  "own-plan": () => badge(t("Keeps its own plan"), "warn"),
+  closed: () => badge(t("Sale has ended: keeps its plan"), "warn"),
+};
+
+/**
+ * @param {HallDate} date
+ * @param {string} timeZone
+ */
+function dateLine({ eventId, name, date, outcome, refusal, change }, timeZone) {
+  const link = el("a", { href: `#/events/${eventId}/plan` }, `${name} · ${when(date, timeZone)}`);
+  const head = el("div.line.apart", link, OUTCOMES[outcome]?.() ?? outcome);
+  if (refusal) return el("li.stack.tight", head, change ? effectsOnSales(change) : refusalNotice(refusal));
+  if (!change || change.affectedCount + change.withheld.length === 0) return el("li", head);
+
+  const summary = el("summary", t("Booked seats that are affected: {0}", number(change.affectedCount)));
+  const details = el("details", { open: change.withheld.length > 0 }, summary, el("div.stack", effectsOnSales(change)));
+  return el("li.stack.tight", head, details);
+}
+
+/** @param {{ hall: string }} route */
+export default async function hallPlan({ hall: id }) {
+  const venue = await api.get(`/venues/${id}`);
+  const path = `/venues/${id}/seat-map`;
+  const map = await api.get(path, { map: venue.seatMapHash });
+  const bar = el("progress", { hidden: true, max: 1, value: 0, "aria-label": t("Dates") });
+  let total = 0;
+
+  /** @param {object} body */
+  async function check(body) {
+    const { remaining, preview } = await api.put(`${path}?dryRun=true`, body);
+    total = remaining;
+    /** @type {HallDate[]} */
+    const dates = preview.dates;
+    const lines = dates.map((date) => dateLine(date, venue.timeZone));
+    const list = lines.length > 0 ? el("ul.plain.stack", lines) : el("p", t("This hall has no coming dates."));
+    return { conflicts: preview.conflicts, content: [changeCounts(preview), list, bar] };
+  }
+
+  /** @param {object} body */
+  async function save(body) {
+    Object.assign(bar, { hidden: false, max: Math.max(total, 1) });
+    let remaining = Infinity;
+    while (remaining > 0) {
+      const answer = await api.put(path, body);
+      if (answer.remaining >= remaining)
+        throw new Error(t("Some dates have not changed yet. Press “Save plan” again."));
+      remaining = answer.remaining;
+      Object.assign(bar, { value: total - remaining });
+    }
+  }
+
+  const review = await planReview({
+    name: venue.name,
+    original: drawingOfEvent(map, () => false),
+    basedOn: venue.seatMapHash,
+    source: `.${id}.${venue.seatMapHash}`,
+    about: t(
+      "This changes the hall, its coming dates and the events that you create later. If saving is interrupted, save again: it goes on where it stopped.",
+    ),
+    check,
+    save,
+    next: `#/halls/${id}`,
+  });
+  return el("div.stack.wide", el("a.small", { href: `#/halls/${id}` }, t("← Hall")), el("h1", venue.name), review);
+}
