@@ -54,6 +54,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<api_app::seasons::setup::SeasonChange>,
     parses_as::<api_app::orders::renewals::NewRenewals>,
     parses_as::<api_app::seasons::subscribers::SubscriberTable>,
+    parses_as::<crate::seasons::subscriptions::SubscriptionPlaces>,
     parses_as::<crate::seasons::tickets::NewSeasonTicket>,
     parses_as::<exchanges::NewExchange>,
     parses_as::<holds::PlacesToRelease>,

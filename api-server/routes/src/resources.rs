@@ -48,6 +48,7 @@ pub(crate) const RESOURCES: &[Resource] = &[
     crate::events::search::RESOURCE,
     crate::seasons::RESOURCE,
     crate::seasons::renewals::RESOURCE,
+    crate::seasons::subscriptions::RESOURCE,
     crate::seasons::tickets::RESOURCE,
     crate::orders::seat_history::RESOURCE,
     crate::venues::seat_maps::RESOURCE,

@@ -14,7 +14,12 @@ const HISTORIES_PER_SERVER: usize = 25;
 const FAILURES_MAX: usize = 20;
 
 /// Operations that concern only people who have no order yet, and the checkout, whose single steps are drawn.
-const NOT_DRAWN: [&str; 3] = ["/events/{}/queue", "/events/{}/waitlist", "/bookings/{}/checkout"];
+const NOT_DRAWN: [&str; 4] = [
+    "/events/{}/queue",
+    "/events/{}/waitlist",
+    "/bookings/{}/checkout",
+    "/bookings/{}/subscription",
+];
 
 fn variable(name: &str, default: u64) -> u64 {
     std::env::var(name).map_or(default, |text| text.parse().expect(name))

@@ -61,6 +61,8 @@ dimension! {
         GoodwillRemaining,
         Exchange,
         ExchangeRemaining,
+        /// Reduces the subscription to one seat, and then ends it.
+        SetSubscription,
         Move,
         CancelDate,
         /// Records a chargeback that voids all tickets, and then reverses it.

@@ -73,14 +73,6 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
     },
     // Renewals.
     KnownFailure {
-        cause: "next year's list misses a change of the remaining dates if one date was changed before",
-        cells: &[
-            "RefundRemaining|RefundSeatRemaining|ExchangeRemaining/Moved|Exchanged|SeatRefunded",
-        ],
-        rules: &[Subscribers],
-        detail: "lists [{",
-    },
-    KnownFailure {
         cause: "a renewal can't be reduced to one seat",
         cells: &["RenewOneSeat"],
         rules: &[Answer],
@@ -91,11 +83,5 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
         cells: &["OpenRenewal/NewCodes"],
         rules: &[Answer],
         detail: "new-codes => 409",
-    },
-    KnownFailure {
-        cause: "a partial chargeback removes the subscriber from next year's list",
-        cells: &["Disputed|HalfDisputed"],
-        rules: &[Subscribers],
-        detail: "lists []",
     },
 ];

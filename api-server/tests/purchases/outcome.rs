@@ -91,6 +91,7 @@ fn check_operation(cell: Cell) -> Result<(), Exclusion> {
         }
         NewCodes | Resend | List | RefundRemaining | GoodwillRemaining => Ok(()),
         Export => require_link(cell),
+        SetSubscription => exclude_if(!cell.is_season(), "only a season ticket is a subscription"),
         RetainMidway | RetainToEnd => {
             exclude_if(cell.entry != Entry::ViaFirst, "the job names no booking")
         }
@@ -134,6 +135,7 @@ fn check_recovery(cell: Cell) -> Result<(), Exclusion> {
         }
         CorrectWhileVoid => Err("its changes are interrupted in cells of their own"),
         Resend | Export | List | Statement => Err("it changes nothing"),
+        SetSubscription => Err("it sends one command"),
         RetainMidway | RetainToEnd => Err("the job runs again by itself"),
         RefundDate | Goodwill | Exchange | CancelDate | Send | Void => Err("it concerns one date"),
         Move => Err(
@@ -165,6 +167,7 @@ fn is_refused(cell: Cell) -> bool {
         Goodwill | GoodwillRemaining | Exchange | ExchangeRemaining | Move => {
             matches!(cell.state, State::Disputed | State::HalfDisputed)
         }
+        SetSubscription => false,
         CorrectWhileVoid | NewCodes | Erase | Export | RetainMidway | RetainToEnd | List
         | Statement | RefundDate | RefundRemaining | RefundSeatRemaining | CancelDate
         | Chargeback | Send | Void | Renew | RenewOneSeat | Decline => false,

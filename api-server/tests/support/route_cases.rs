@@ -101,7 +101,7 @@ impl RouteCase {
             _ if ends("/new-codes") || ends("/return-quote") => &world.paid,
             _ if ends("/reverse") => &world.disputed,
             _ if ends("/season") => &world.season_held,
-            _ if ends("/season-cards.pdf") => &world.season_paid,
+            _ if ends("/season-cards.pdf") || ends("/subscription") => &world.season_paid,
             _ if ends("/settle") => &world.owed,
             _ if ends("/confirm-direct") => &world.free,
             _ => &world.held,
@@ -400,6 +400,9 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             |world| json!({"seatIds": [world.season_seat]}),
         ),
         case(GET, "/seasons/{seasonId}/subscribers", Seller, &[200], none),
+        case(GET, "/seasons/{seasonId}/subscriptions", Seller, &[200], none),
+        case(GET, "/bookings/{bookingId}/subscription", Seller, &[200], none),
+        case(PUT, "/bookings/{bookingId}/subscription", Seller, &[200], |_| json!({"places": []})),
         case(
             POST,
             "/seasons/{seasonId}/read-subscribers",

@@ -57,6 +57,7 @@ use crate::caches::report_index::ReportIndex;
 use crate::caches::seat_maps::SeatMapCache;
 use crate::caches::seats::SeatCache;
 use crate::caches::sessions::SessionCache;
+use crate::caches::subscriber_tables::SubscriberTables;
 use crate::caches::values::{DateLabel, ValueCache};
 use crate::delivery::email_budget::{EmailBudget, EmailLimits};
 use crate::delivery::email_queue::EmailQueue;
@@ -283,6 +284,7 @@ pub struct Parts {
     pub buyer_rules: ValueCache<EventId, BuyerRules>,
     pub(crate) date_labels: ValueCache<EventId, DateLabel>,
     pub(crate) streets: ValueCache<VenueId, String>,
+    pub(crate) subscriber_tables: SubscriberTables,
     pub verified_buyers: bool,
     pub proof_of_work: ProofOfWork,
     pub risk: Risk,
@@ -407,6 +409,7 @@ impl App {
             buyer_rules: ValueCache::default(),
             date_labels: ValueCache::default(),
             streets: ValueCache::default(),
+            subscriber_tables: SubscriberTables::default(),
             verified_buyers: options.verified_buyers,
             proof_of_work: ProofOfWork::new(options.proof_of_work_from),
             risk: Risk::default(),

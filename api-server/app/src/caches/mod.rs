@@ -11,4 +11,5 @@ pub mod seat_maps;
 pub mod seats;
 pub(crate) mod sessions;
 pub mod single_flight;
+pub(crate) mod subscriber_tables;
 pub(crate) mod values;

@@ -29,6 +29,7 @@ use crate::notify::holders::{self, DateChange};
 use crate::notify::purchases::{self as notices, RefundedDate};
 use crate::purchase::{self, Applied, Outcome};
 use crate::seasons::holds::on_date;
+use crate::seasons::subscriptions;
 
 /// Refunds the unused tickets of the remaining dates, or an amount. Returns the named booking.
 pub async fn refund(
@@ -79,6 +80,7 @@ pub async fn refund(
     let keeps_tickets = order.amount != 0;
     if !keeps_tickets {
         holders::send(app, refunds_of(&applied), caller.user, request.step_key());
+        change_subscription(call, &purchase, &applied, &order.seats, &[]).await?;
     }
 
     if is_final(&applied) {
@@ -121,6 +123,7 @@ pub async fn reseat(
 
     let reseated = reseated_dates(&reseatings, &applied, app.is_resumed());
     holders::send(app, reseated, caller.user, request.step_key());
+    change_subscription(call, &purchase, &applied, &order.give_seats, &order.take.seats).await?;
 
     // A repeat may have found all dates changed, by an attempt that died before its email.
     if is_final(&applied)
@@ -129,6 +132,21 @@ pub async fn reseat(
         notices::send_new_seats(app, first.date.order.id, caller.user, request.step_key());
     }
     Box::pin(finish(app, &purchase, applied)).await
+}
+
+/// Changes a subscription once all dates have changed. After an outage, the caller's repeat does so.
+async fn change_subscription(
+    call: &Call,
+    purchase: &Purchase,
+    applied: &Applied,
+    given: &[u32],
+    taken: &[u32],
+) -> Result<(), Problem> {
+    if applied.failure.is_some() {
+        return Ok(());
+    }
+    let changed = Box::pin(subscriptions::follow_remaining_dates(call, purchase, given, taken));
+    changed.await.map_err(Problem::after_side_effect)
 }
 
 /// Reads the purchase and its remaining dates. `seats` are of the named booking's event; none stand for all places.

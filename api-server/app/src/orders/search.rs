@@ -15,6 +15,7 @@ use rowlock_client::user_lists::LISTINGS_MAX;
 use crate::access::booking_pages::{PAGE_BOOKINGS, read_page};
 use crate::access::shop;
 use crate::app::App;
+use crate::seasons::holds::may_be_of_season;
 use crate::tickets::people::PersonView;
 
 /// Maximum pages of bookings that one search request scans.
@@ -136,6 +137,24 @@ pub async fn leads_of(
         leads.extend(
             orders.iter().filter_map(|it| Some((it.id, it.ledger.combined.as_ref()?.lead))),
         );
+    }
+    Ok(leads)
+}
+
+/// Returns the lead of each of an event's bookings that is a date of a season ticket, paid or not.
+pub async fn season_leads_of(
+    app: &App,
+    bookings: &[(Booking, PersonView)],
+) -> Result<BTreeMap<BookingId, BookingId>, Error> {
+    let ids =
+        Vec::from_iter(bookings.iter().filter(|it| may_be_of_season(&it.0)).map(|it| it.0.id));
+    let mut leads = BTreeMap::new();
+    for ids in ids.chunks(LISTINGS_MAX) {
+        for order in app.inventory.orders_by_id(ids).await?.value {
+            if let Some(record) = &order.ledger.season {
+                leads.insert(order.id, record.lead.unwrap_or(order.id));
+            }
+        }
     }
     Ok(leads)
 }

@@ -108,7 +108,9 @@ pub async fn hold(
     let (next, reserved) = match date_of_repeat(call, season).await? {
         Some(date) => (date, GuestPlaces::default()),
         None => {
-            Plans::read(app, season).await?.check(&record)?;
+            let plans = Plans::read(app, season).await?;
+            plans.check(&record)?;
+            plans.check_labels(&record)?;
             (season.next(), Box::pin(check_sale(call, season, cart, sold)).await?)
         }
     };

@@ -10,9 +10,12 @@
 pub mod cards;
 pub(crate) mod guards;
 pub mod holds;
+mod labels;
 pub mod setup;
 pub mod stock;
 pub mod subscribers;
+pub mod subscriptions;
+pub mod table;
 
 use std::sync::Arc;
 

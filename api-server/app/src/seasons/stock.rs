@@ -56,12 +56,40 @@ impl Plans {
         Ok(())
     }
 
+    /// Refuses a new sale of a seat that a card could not name. A renewal whose seat is renamed stays payable.
+    pub(crate) fn check_labels(&self, record: &SeasonDate) -> Result<(), Problem> {
+        if record.seats.iter().any(|&seat| self.is_renamed(seat)) {
+            return Err(Problem::new(
+                ErrorCode::SeatTaken,
+                "a seat has another section, row or number on some dates; give all dates the same seating plan",
+            ));
+        }
+        Ok(())
+    }
+
+    /// True if all dates have the seat, but not under one label.
+    fn is_renamed(&self, seat: u32) -> bool {
+        fn label(layout: &Layout, seat: u32) -> Option<[&str; 3]> {
+            let place = layout.place(seat)?;
+            Some([place.section.name.as_str(), place.row.label.as_str(), place.seat.label.as_str()])
+        }
+
+        is_common(self.common, PlaceKind::Seat(seat))
+            && self.others.iter().any(|other| label(other, seat) != label(&self.next, seat))
+    }
+
     /// True if the place is the same on all dates, and has one category.
     fn agree_on(&self, place: PlaceKind) -> bool {
         self.others.iter().all(|it| {
             is_common(self.common, place) && it.category_of(place) == self.next.category_of(place)
         })
     }
+}
+
+/// Counts the seats that the season does not sell, because their labels differ between its remaining dates.
+pub async fn renamed_seat_count(app: &App, season: &Season) -> Result<usize, Error> {
+    let plans = Plans::read(app, season).await?;
+    Ok((0..season.common.0).filter(|&seat| plans.is_renamed(seat)).count())
 }
 
 /// Returns the seats of each remaining date, as a subscriber may have them.
@@ -91,7 +119,8 @@ pub async fn seats(app: &App, season: &Season) -> Result<SeatSnapshot, Problem> 
             area.blocked += area.available().saturating_sub(other.available());
         }
     }
-    for (_, state) in (0..).zip(states).filter(|it| !plans.agree_on(PlaceKind::Seat(it.0))) {
+    let differs = |seat| !plans.agree_on(PlaceKind::Seat(seat)) || plans.is_renamed(seat);
+    for (_, state) in (0..).zip(states).filter(|it| differs(it.0)) {
         *state = SeatState::Blocked;
     }
     for (_, area) in (0..).zip(&mut event.areas).filter(|it| !plans.agree_on(PlaceKind::Area(it.0)))

@@ -1,23 +1,22 @@
 //! Lists of subscribers, from a season or from a table. They name places by their labels, which outlast a change of plan.
 
 use api_base::problem::Problem;
-use api_domain::movements::standing_chargebacks;
-use api_domain::owner::{Contact, Owner, StoredOrder};
-use api_domain::places::{PlaceKind, places as booked_places};
+use api_domain::owner::StoredOrder;
+use api_domain::places::PlaceKind;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::Error;
 use rowlock_client::plan::orders::{Order, subscribers};
 use rowlock_client::plan::table::Mapping;
-use rowlock_client::types::{BookingState, Event, EventState};
-use rowlock_types::ledger::RefundKind;
+use rowlock_client::types::{BookingId, BookingState, Buyer};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::Season;
-use super::holds::{SeasonTicket, places};
-use super::stock::is_common;
+use super::holds::places;
+use super::labels::Labels;
+use super::subscriptions::holder_of;
+use super::table::{self, Freshness, SubscriptionDoubt, SubscriptionStatus};
 use crate::access::booking_pages::read_orders;
-use crate::access::find::optional;
 use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
 
@@ -65,103 +64,77 @@ pub struct SubscriberList {
     problems: Vec<String>,
     /// Remarks on a table that leave no valid subscriber out.
     notes: Vec<String>,
+    /// The subscribers of this page whom staff should check before they offer renewals. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    doubts: Vec<DoubtfulSubscriber>,
 }
 
-fn is_refunded(order: &StoredOrder, place: u32) -> bool {
-    let is_given_up =
-        |kind| matches!(kind, RefundKind::Places | RefundKind::Rejection | RefundKind::Restored);
-    order.ledger.refund_details.iter().any(|it| is_given_up(it.kind) && it.places.contains(&place))
+#[derive(Debug, Serialize, ToSchema)]
+struct DoubtfulSubscriber {
+    reference: String,
+    reasons: Vec<SubscriptionDoubt>,
 }
 
-/// A refund or an exchange counts only if the last two dates have it: on one date it is a courtesy.
-async fn subscribed_places(app: &App, last: &StoredOrder) -> Result<Vec<PlaceKind>, Error> {
-    let current = |order: &StoredOrder| Vec::from_iter(booked_places(order).map(|it| it.kind));
-    let mut bought = Vec::from_iter((0..).zip(last.ledger.season.iter().flat_map(|it| places(it))));
-    let is_exchanged = booked_places(last).any(|it| !bought.contains(&(it.number, it.kind)));
-    if (is_exchanged || bought.iter().any(|it| is_refunded(last, it.0)))
-        && let Some(ticket) = Box::pin(SeasonTicket::read(app, last)).await?
-    {
-        let before = ticket
-            .dates
-            .iter()
-            .rfind(|it| it.0.id != last.id && it.1.state != EventState::Cancelled);
-        let (now, earlier) = (current(last), before.map(|it| current(&it.0)).unwrap_or_default());
-        if is_exchanged && now.len() == earlier.len() && now.iter().all(|it| earlier.contains(it)) {
-            return Ok(now);
-        }
-        bought.retain(|it| {
-            !is_refunded(last, it.0) || before.is_some_and(|date| !is_refunded(&date.0, it.0))
-        });
-    }
-    Ok(bought.into_iter().map(|it| it.1).collect())
-}
-
-async fn subscriber(
-    app: &App,
-    label: &(impl Fn(PlaceKind) -> SubscribedPlace + Sync),
-    last: StoredOrder,
-) -> Result<Subscriber, Error> {
-    let places = subscribed_places(app, &last).await?.into_iter().map(label).collect();
-    let mut buyer = last.extras.buyer.as_deref().cloned().unwrap_or_default();
-    if let Contact::User(user) = Owner::of(&last).contact(&last, last.user)
-        && let Some(found) = optional(app.inventory.user(user).await)?
-    {
-        let user = found.value.user;
-        buyer.email = user.email;
-        if buyer.name.is_empty() {
-            format!("{} {}", user.first_name, user.last_name).trim().clone_into(&mut buyer.name);
-        }
-    }
-    Ok(Subscriber {
-        reference: last
-            .ledger
-            .season
-            .as_ref()
-            .and_then(|it| it.lead)
-            .unwrap_or(last.id)
-            .reference()
-            .to_string(),
-        name: buyer.name,
-        email: buyer.email,
-        phone: buyer.phone,
-        address: buyer.address,
-        places,
-    })
-}
-
-/// Returns a page of those who have paid without a chargeback, or else of the renewals that are still open.
-pub async fn page(
-    app: &App,
-    season: &Season,
-    is_renewing: bool,
-    after: u32,
-) -> Result<SubscriberList, Problem> {
-    // Late buyers have the last date too.
-    let last = season.dates.iter().rfind(|it| it.state != EventState::Cancelled);
-    let date = last.filter(|_| !is_renewing).map_or_else(|| season.next(), AsRef::as_ref);
-    // Next season will have the labels of most dates, and not those of one that was rearranged.
-    let sharing =
-        |date: &Event| season.dates.iter().filter(|it| it.spec.map == date.spec.map).count();
-    let usual = season.dates.iter().max_by_key(|it| sharing(it)).map_or(date, AsRef::as_ref);
-    let (own, usual) = (app.layout_of(date).await?, app.layout_of(usual).await?);
-    let label = |place| {
-        SubscribedPlace::of(if is_common(season.common, place) { &usual } else { &own }, place)
-    };
-    let (mut orders, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
-    let next_cursor = next.map(|it| it.to_string());
-    orders.retain(|order| {
-        match order.ledger.season.as_deref().filter(|it| it.season == season.id) {
-            Some(it) if is_renewing => {
-                it.renewal && order.state.owns_seats() && order.state != BookingState::Confirmed
-            }
-            Some(_) => order.state.was_sold() && standing_chargebacks(order).next().is_none(),
-            None => false,
-        }
+fn subscriber(root: BookingId, holder: Buyer, places: &[SeatLabel]) -> Subscriber {
+    let Buyer { name, email, phone, address } = holder;
+    let places = places.iter().map(|place| SubscribedPlace {
+        section: place.section.clone(),
+        row: place.row.clone(),
+        seat_number: place.seat_number.clone(),
     });
-    let reads = Vec::from_iter(orders.into_iter().map(|it| subscriber(app, &label, it)));
-    let mut subscribers: Vec<Subscriber> =
+    let reference = root.reference().to_string();
+    Subscriber { reference, name, email, phone, address, places: places.collect() }
+}
+
+/// Returns a page of next year's list. The first page reads the season, and the others follow that reading if they can.
+pub async fn paid(app: &App, season: &Season, after: u64) -> Result<SubscriberList, Problem> {
+    let freshness = if after == 0 { Freshness::Current } else { Freshness::Recent };
+    let rows = Box::pin(table::read(app, season, freshness)).await?;
+    let mut rest =
+        rows.iter().filter(|row| row.status == SubscriptionStatus::Paid && row.position > after);
+
+    let mut list = SubscriberList::default();
+    let mut last = after;
+    for row in rest.by_ref().take(PAGE_BOOKINGS as usize) {
+        list.subscribers.push(subscriber(row.root, row.holder.clone(), &row.places));
+        if !row.doubts.is_empty() {
+            let reference = row.root.reference().to_string();
+            list.doubts.push(DoubtfulSubscriber { reference, reasons: row.doubts.clone() });
+        }
+        last = row.position;
+    }
+    list.next_cursor = rest.next().map(|_| last.to_string());
+    Ok(list)
+}
+
+async fn renewing_subscriber(
+    app: &App,
+    labels: &Labels,
+    order: StoredOrder,
+) -> Result<Subscriber, Error> {
+    let holder = Box::pin(holder_of(app, &order)).await?;
+
+    let record = order.ledger.season.as_deref();
+    let offered = record.into_iter().flat_map(places);
+    let offered: Vec<_> = offered.map(|place| labels.of(order.event, place)).collect();
+    Ok(subscriber(record.and_then(|record| record.lead).unwrap_or(order.id), holder, &offered))
+}
+
+/// Returns a page of the renewals that are still open.
+pub async fn renewing(app: &App, season: &Season, after: u32) -> Result<SubscriberList, Problem> {
+    let labels = Box::pin(Labels::read(app, season)).await?;
+    let (mut orders, next) = read_orders(app, season.next().id, after, PAGE_BOOKINGS).await?;
+    orders.retain(|order| {
+        let record = order.ledger.season.as_deref();
+        record.is_some_and(|record| record.season == season.id && record.renewal)
+            && order.state.owns_seats()
+            && order.state != BookingState::Confirmed
+    });
+
+    let reads = Vec::from_iter(orders.into_iter().map(|it| renewing_subscriber(app, &labels, it)));
+    let subscribers: Vec<Subscriber> =
         stream::iter(reads).buffered(CONCURRENT_READS_MAX).try_collect().await?;
-    subscribers.retain(|it| !it.places.is_empty());
+    let next_cursor = next.map(|next| next.to_string());
     Ok(SubscriberList { subscribers, next_cursor, ..SubscriberList::default() })
 }
 
@@ -218,6 +191,7 @@ pub async fn read_table(
             problems: list.problems.iter().map(ToString::to_string).collect(),
             notes,
             next_cursor: None,
+            doubts: Vec::new(),
         })
     })
     .await

@@ -15,6 +15,16 @@ impl Purchase {
         self.holders().into_iter().map(|holder| holder.order)
     }
 
+    /// True while chargebacks void the tickets, or have taken all money that was not paid back.
+    pub fn is_charged_back(&self) -> bool {
+        let holders = self.holders();
+        let mut chargebacks = self.bookings().flat_map(|order| movements::chargebacks(order));
+
+        chargebacks.any(movements::voids_tickets)
+            || (holders.iter().any(|holder| holder.charged_back() > 0)
+                && holders.iter().all(|holder| holder.kept() == 0))
+    }
+
     /// Records those parts of a chargeback that are missing. With `counts_payouts`, it can also take money that the desk
     /// has paid out, which the cluster accepts from version 3 on.
     pub fn charge_back(

@@ -8,7 +8,9 @@ use api_app::access::find;
 use api_app::app::{App, Call};
 use api_app::layout::{Layout, SeatLabel};
 use api_app::money::csv::Csv;
-use api_app::orders::search::{OrderSearch, leads_of, moved_among, search_bookings, with_buyers};
+use api_app::orders::search::{
+    OrderSearch, leads_of, moved_among, search_bookings, season_leads_of, with_buyers,
+};
 use api_app::tickets::people::PersonView;
 use api_base::money::{Amount, decimal};
 use api_base::problem::Problem;
@@ -60,6 +62,11 @@ struct EventBookingView {
     /// The number of the whole order, if the booking is paid together with other dates.
     #[serde(skip_serializing_if = "Option::is_none")]
     lead_booking_reference: Option<String>,
+    /// The number of the season ticket that the booking is a date of, and the name of its season.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    season_ticket_reference: Option<String>,
+    #[serde(skip_serializing_if = "Option::is_none")]
+    season_name: Option<String>,
     /// The order's number in the system that sold it. Only imported bookings have it.
     #[serde(skip_serializing_if = "Option::is_none")]
     old_order_number: Option<String>,
@@ -86,12 +93,16 @@ impl EventBookingView {
         (booking, buyer): (Booking, PersonView),
         moved: &[BookingId],
         leads: &BTreeMap<BookingId, BookingId>,
+        season_leads: &BTreeMap<BookingId, BookingId>,
         layout: &Layout,
     ) -> Self {
+        let season_lead = season_leads.get(&booking.id);
         Self {
             booking_id: booking.id.to_string(),
             booking_reference: booking.id.reference().to_string(),
             lead_booking_reference: leads.get(&booking.id).map(|it| it.reference().to_string()),
+            season_ticket_reference: season_lead.map(|lead| lead.reference().to_string()),
+            season_name: season_lead.map(|_| booking.extras.channel.clone()),
             old_order_number: booking.old_order_number().map(str::to_owned),
             status: BookingStatus::of(booking.state),
             moved: moved.contains(&booking.id),
@@ -304,8 +315,11 @@ async fn list_response(
 ) -> Result<Response, Problem> {
     let moved = moved_among(app, &bookings).await?;
     let leads = leads_of(app, &bookings).await?;
-    let bookings =
-        bookings.into_iter().map(|it| EventBookingView::of(it, &moved, &leads, layout)).collect();
+    let season_leads = season_leads_of(app, &bookings).await?;
+    let bookings = bookings
+        .into_iter()
+        .map(|it| EventBookingView::of(it, &moved, &leads, &season_leads, layout))
+        .collect();
     let next_cursor = next.map(|next| next.to_string());
     Ok(reply::private(reply::json(StatusCode::OK, &EventBookingsView { bookings, next_cursor })))
 }

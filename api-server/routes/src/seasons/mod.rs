@@ -1,6 +1,7 @@
 //! Seasons: their dates, prices and free places.
 
 pub(crate) mod renewals;
+pub(crate) mod subscriptions;
 pub(crate) mod tickets;
 
 use std::collections::BTreeMap;
@@ -189,6 +190,9 @@ struct SeasonSeats<'a> {
     /// The next date. The ids are those of its seats and areas, and its seat map has their labels.
     event_id: String,
     available_seat_ids: Vec<String>,
+    /// The number of seats that are not sold, because their labels differ between the dates. Missing if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    renamed_seat_count: Option<usize>,
     areas: Vec<AreaView<'a>>,
     currency: &'a str,
     /// The price of the remaining dates by category, with all taxes.
@@ -211,10 +215,12 @@ pub(crate) async fn seats(
     let Answered { value: Seats { states, event }, at } =
         stock::seats(&call.app, &season).await?.seats;
     let (layout, spec) = (call.app.layout_of(&event).await?, &event.spec);
+    let renamed = stock::renamed_seat_count(&call.app, &season).await?;
     let free = (0..).zip(states).filter(|it| it.1 == SeatState::Available);
     let view = SeasonSeats {
         event_id: event.id.to_string(),
         available_seat_ids: free.map(|it| SeatId::new(event.id, it.0).to_string()).collect(),
+        renamed_seat_count: (renamed > 0).then_some(renamed),
         areas: areas::of_event(&event, &layout),
         currency: &spec.currency,
         prices: by_category(&layout, &spec.prices, |it| Amount::new(it, &spec.currency)),

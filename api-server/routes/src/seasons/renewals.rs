@@ -21,7 +21,8 @@ endpoints! {
 
 /// List the subscribers of a season.
 ///
-/// Leaves out those with a chargeback, and places that were refunded on the last two dates.
+/// This is next year's list: each paid subscription with its holder and places. It leaves out those that staff have ended,
+/// and those that are wholly refunded or charged back. Pages after the first may be a minute old.
 #[utoipa::path(get, path = "/seasons/{seasonId}/subscribers", tag = "bookings",
     params(("renewing" = Option<bool>, Query, description = "true: instead, those whose renewal is still open"),
         ("cursor" = Option<String>, Query, description = "`nextCursor` of the page before")),
@@ -32,11 +33,13 @@ pub(crate) async fn list(
     season: Answered<Season>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let (is_renewing, after) = (query.flag("renewing")?, query.number("cursor")?.unwrap_or(0));
-    Ok(reply::json(
-        StatusCode::OK,
-        &subscribers::page(&call.app, &season.value, is_renewing, after).await?,
-    ))
+    let (app, season) = (&call.app, &season.value);
+    let list = if query.flag("renewing")? {
+        Box::pin(subscribers::renewing(app, season, query.number("cursor")?.unwrap_or(0))).await?
+    } else {
+        Box::pin(subscribers::paid(app, season, query.number("cursor")?.unwrap_or(0))).await?
+    };
+    Ok(reply::json(StatusCode::OK, &list))
 }
 
 /// Read a table of subscribers.

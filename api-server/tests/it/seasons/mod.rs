@@ -9,3 +9,4 @@ mod pending_changes;
 mod remaining_dates;
 mod renewals;
 mod sales;
+mod subscriptions;

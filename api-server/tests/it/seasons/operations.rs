@@ -199,7 +199,7 @@ async fn date_with_an_added_seat_can_join_a_season_and_one_with_other_labels_can
 }
 
 #[tokio::test]
-async fn subscriber_who_changed_seats_for_good_is_listed_with_the_new_one_by_its_usual_label() {
+async fn subscriber_who_changed_seats_date_by_date_is_flagged_and_listed_by_the_usual_label() {
     let server = &Server::new();
     let season = Season::open(server).await;
     let ticket = season.buy("alice", &[0]).await;
@@ -209,5 +209,6 @@ async fn subscriber_who_changed_seats_for_good_is_listed_with_the_new_one_by_its
     }
     http!(server, "organiser" PUT ("/events/{}/seat-map", season.events[2]) with plan("AA", "1,3") => 204);
     http!(server, "organiser" GET ("/seasons/{}/subscribers", season.id)
-        => .subscribers[0].places len 1, .subscribers[0].places[0].row == "A", .subscribers[0].places[0].seatNumber == "3");
+        => .subscribers[0].places len 1, .subscribers[0].places[0].row == "A", .subscribers[0].places[0].seatNumber == "1",
+        .doubts[0].reasons[0] == "EXCHANGED");
 }

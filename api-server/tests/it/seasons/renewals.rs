@@ -92,7 +92,7 @@ async fn last_season_lists_its_own_seats_but_none_that_were_disputed_or_given_up
     http!(server, "organiser" POST ("{}/exchange", path(0, 2)) {"givePlaces": [0], "seatIds": [server.seats(&old.events[2]).await[2]]} => 200);
     http!(server, "organiser" POST ("{}/refund", path(0, 2)) {"places": [1], "reason": "ill"} => 200);
     http!(server, "organiser" POST ("{}/chargebacks", path(1, 0)) {"reference": "arn", "amount": 300, "reason": "fraud"} => success);
-    for date in [1, 2] {
+    for date in [0, 1, 2] {
         http!(server, "organiser" POST ("{}/refund", path(2, date)) {"reason": "moved away"} => 200);
     }
     let list =

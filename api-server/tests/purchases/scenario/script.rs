@@ -94,6 +94,10 @@ impl Scenario<'_> {
             Operation::ExchangeRemaining => {
                 self.exchange_remaining(Seat { night, number: 1 }, 4).await
             }
+            Operation::SetSubscription => {
+                self.keep_subscribed(night, 1).await?;
+                self.keep_subscribed(night, 0).await
+            }
             Operation::Move => self.move_seats(&own_seats, SPARE_NIGHT).await,
             Operation::CancelDate => self.cancel(night).await,
             Operation::Chargeback => {

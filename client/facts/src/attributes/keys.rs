@@ -109,6 +109,15 @@ table! {
         /// An own shop's id of the order.
         REFERENCE: Key<String> = ("shop.reference", plain()), Kept, NotCopied, Reconciled,
             "o-42".into() => "shop.reference=o-42";
+        /// The area of each standing place of a subscription.
+        SUBSCRIPTION_AREAS: Key<Vec<u32>> = ("subscription.areas", list()), Kept, NotCopied, Unchanged,
+            vec![0, 0] => "subscription.areas=0 0";
+        /// Set in the root of a season ticket once staff have changed its subscription: the date whose plan numbers the
+        /// seats and areas. With neither, the subscription has ended.
+        SUBSCRIPTION_DATE: Key<EventId> = ("subscription.date", plain()), Kept, NotCopied, Unchanged,
+            EventId(7) => "subscription.date=evt-00000000000000000000000007";
+        SUBSCRIPTION_SEATS: Key<Vec<u32>> = ("subscription.seats", list()), Kept, NotCopied, Unchanged,
+            vec![4, 5] => "subscription.seats=4 5";
     }
 
     mod brand_name for names::BrandName {

@@ -90,6 +90,20 @@ impl Scenario<'_> {
         Ok(())
     }
 
+    /// Keeps the first `count` seats of the subscription.
+    pub(crate) async fn keep_subscribed(&mut self, night: Night, count: usize) -> Step {
+        let shown =
+            self.server.require(self.staff_on(night, "GET /bookings/{}/subscription")).await;
+        let body = json!({"places": &shown.list("/places")[..count]});
+        self.change(self.staff_on(night, "PUT /bookings/{}/subscription").with(body)).await?;
+
+        if let Some(subscription) = &mut self.oracle.subscription {
+            *subscription = subscription.iter().copied().take(count).collect();
+        }
+        self.finish_step().await;
+        Ok(())
+    }
+
     /// Moves seats of one night to the same seats of a new one. It names no tender, since nothing is to be paid.
     pub(crate) async fn move_seats(&mut self, seats: &[Seat], night: Night) -> Step {
         self.create_night(night).await;

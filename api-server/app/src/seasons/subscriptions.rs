@@ -1,0 +1,316 @@
+//! A subscription: the holder and the places that next year's list offers.
+//!
+//! The holder is the buyer of the purchase's root. The places are those that were bought, until staff change them on
+//! purpose. They are then attributes of the root. What happens to single dates changes neither.
+//!
+//! The code handles these failures:
+//! - The server dies after the remaining dates have changed: the caller's repeat changes the subscription.
+//! - A change is applied twice: the second finds none of the old seats, and changes nothing.
+//! - Two changes meet: each write requires the places that it has read, and is computed again if they differ.
+
+use api_base::problem::Problem;
+use api_domain::movements::standing_chargebacks;
+use api_domain::moves::moved_to;
+use api_domain::owner::{Contact, Owner, StoredOrder};
+use api_domain::places::{PlaceKind, places as booked_places};
+use api_domain::purchase::Purchase;
+use rowlock_client::Error;
+use rowlock_client::types::{BookingId, BookingState, Buyer, Event, EventId, EventState};
+use rowlock_facts::attributes::keys::booking::{
+    SUBSCRIPTION_AREAS, SUBSCRIPTION_DATE, SUBSCRIPTION_SEATS,
+};
+use rowlock_facts::attributes::{AttributesOf, Patch};
+use rowlock_proto::ErrorCode;
+
+use super::holds::places as bought_places;
+use super::labels::Labels;
+use super::{Season, no_season_ticket};
+use crate::access::find::{self, optional};
+use crate::access::purchases;
+use crate::app::{App, Call};
+use crate::caches::subscriber_tables::{Subscription, SubscriptionDoubt, SubscriptionStatus};
+use crate::places::SEATS_MAX;
+
+const WRITE_ATTEMPTS_MAX: usize = 3;
+
+/// The places of a subscription. An ended one has none.
+#[derive(Debug)]
+struct Places {
+    /// The date whose plan numbers them.
+    date: EventId,
+    kinds: Vec<PlaceKind>,
+    is_set_by_staff: bool,
+}
+
+impl Places {
+    fn bought(root: &StoredOrder) -> Self {
+        let kinds = root.ledger.season.as_deref().into_iter().flat_map(bought_places).collect();
+        Self { date: root.event, kinds, is_set_by_staff: false }
+    }
+
+    fn of(root: &StoredOrder, stored: &AttributesOf<BookingId>) -> Result<Self, Error> {
+        let Some(date) = stored.get(SUBSCRIPTION_DATE)? else { return Ok(Self::bought(root)) };
+
+        let seats = stored.get(SUBSCRIPTION_SEATS)?.unwrap_or_default();
+        let areas = stored.get(SUBSCRIPTION_AREAS)?.unwrap_or_default();
+        let kinds =
+            seats.into_iter().map(PlaceKind::Seat).chain(areas.into_iter().map(PlaceKind::Area));
+        Ok(Self { date, kinds: kinds.collect(), is_set_by_staff: true })
+    }
+}
+
+fn patch_of(date: EventId, places: &[PlaceKind]) -> Patch<BookingId> {
+    let (mut seats, mut areas) = (Vec::new(), Vec::new());
+    for place in places {
+        match *place {
+            PlaceKind::Seat(seat) => seats.push(seat),
+            PlaceKind::Area(area) => areas.push(area),
+        }
+    }
+    seats.sort_unstable();
+    seats.dedup();
+    areas.sort_unstable();
+
+    Patch::default()
+        .set(SUBSCRIPTION_DATE, date)
+        .set_or_remove(SUBSCRIPTION_SEATS, (!seats.is_empty()).then_some(seats))
+        .set_or_remove(SUBSCRIPTION_AREAS, (!areas.is_empty()).then_some(areas))
+}
+
+/// A season ticket's booking of its latest date that is not cancelled.
+#[derive(Debug)]
+pub(super) struct LastDate {
+    pub(super) booking: BookingId,
+    pub(super) date_ms: u64,
+    /// The places for which it has tickets.
+    places: Vec<PlaceKind>,
+    was_moved: bool,
+    is_disputed: bool,
+}
+
+impl LastDate {
+    /// Returns `None` if the booking was not sold, or its date is cancelled.
+    pub(super) fn of(order: &StoredOrder, date: &Event) -> Option<Self> {
+        let has_tickets = order.state == BookingState::Confirmed;
+        (order.state.was_sold() && date.state != EventState::Cancelled).then(|| Self {
+            booking: order.id,
+            date_ms: date.spec.date_ms,
+            places: booked_places(order).filter(|_| has_tickets).map(|place| place.kind).collect(),
+            was_moved: !moved_to(order, &order.ledger).is_empty(),
+            is_disputed: standing_chargebacks(order).next().is_some(),
+        })
+    }
+
+    /// Releases before 0.3.0 changed seats for good date by date, which looks like a courtesy on the last one.
+    fn doubt_about(&self, places: &Places) -> Option<SubscriptionDoubt> {
+        if places.is_set_by_staff {
+            None
+        } else if self.places.iter().any(|place| !places.kinds.contains(place)) {
+            Some(SubscriptionDoubt::Exchanged)
+        } else {
+            let has_fewer = self.places.len() < places.kinds.len() && !self.was_moved;
+            has_fewer.then_some(SubscriptionDoubt::Refunded)
+        }
+    }
+}
+
+/// Returns the subscription of a root that was sold or is a renewal. It can't know of double claims.
+pub(super) async fn describe(
+    app: &App,
+    (season, labels): (&Season, &Labels),
+    root: &StoredOrder,
+    last: Option<&LastDate>,
+) -> Result<Subscription, Error> {
+    let date_index = season.dates.iter().position(|date| date.id == root.event).unwrap_or(0);
+
+    let (places, status) = if root.state.was_sold() {
+        let places = Places::of(root, &app.fresh_attributes(root.id).await?)?;
+        let status = match Box::pin(has_ended(app, root, &places, last)).await? {
+            true => SubscriptionStatus::Ended,
+            false => SubscriptionStatus::Paid,
+        };
+        (places, status)
+    } else {
+        (Places::bought(root), status_of_renewal(root, &season.dates[date_index]))
+    };
+    let holder = Box::pin(holder_of(app, root)).await?;
+
+    let mut doubts = Vec::new();
+    if status == SubscriptionStatus::Paid {
+        doubts.extend(last.and_then(|last| last.doubt_about(&places)));
+        if holder.name.is_empty() && holder.email.is_empty() {
+            doubts.push(SubscriptionDoubt::NoHolder);
+        }
+    }
+
+    Ok(Subscription {
+        root: root.id,
+        status,
+        holder,
+        places: places.kinds.iter().map(|&place| labels.of(places.date, place)).collect(),
+        doubts,
+        expires_ms: root.expires_ms,
+        created_ms: root.created_ms,
+        position: ((date_index as u64 + 1) << 32) | u64::from(root.id.locator().seq()),
+    })
+}
+
+fn status_of_renewal(lead: &StoredOrder, date: &Event) -> SubscriptionStatus {
+    if lead.state.owns_seats() {
+        SubscriptionStatus::Open
+    } else if lead.state == BookingState::Released && date.state != EventState::Cancelled {
+        SubscriptionStatus::Declined
+    } else {
+        SubscriptionStatus::Lapsed
+    }
+}
+
+/// Reads the whole purchase only if its first and last dates show that it may have been undone.
+async fn has_ended(
+    app: &App,
+    root: &StoredOrder,
+    places: &Places,
+    last: Option<&LastDate>,
+) -> Result<bool, Error> {
+    if places.kinds.is_empty() {
+        return Ok(true);
+    }
+
+    let is_disputed =
+        standing_chargebacks(root).next().is_some() || last.is_some_and(|last| last.is_disputed);
+    let may_be_refunded = !places.is_set_by_staff
+        && root.state != BookingState::Confirmed
+        && last.is_some_and(|last| last.places.is_empty());
+    if !is_disputed && !may_be_refunded {
+        return Ok(false);
+    }
+
+    let purchase = purchases::of(app, root.clone()).await?;
+    let has_tickets = purchase.bookings().any(|order| order.state == BookingState::Confirmed);
+    Ok(purchase.is_charged_back() || (may_be_refunded && !has_tickets))
+}
+
+pub(super) async fn holder_of(app: &App, root: &StoredOrder) -> Result<Buyer, Error> {
+    let mut buyer = root.extras.buyer.as_deref().cloned().unwrap_or_default();
+    if let Contact::User(user) = Owner::of(root).contact(root, root.user)
+        && let Some(found) = optional(app.inventory.user(user).await)?
+    {
+        let user = found.value.user;
+        buyer.email = user.email;
+        if buyer.name.is_empty() {
+            format!("{} {}", user.first_name, user.last_name).trim().clone_into(&mut buyer.name);
+        }
+    }
+    Ok(buyer)
+}
+
+/// Returns the purchase of a booking, and its season, if it began with a season ticket that was paid.
+async fn paid_purchase(app: &App, booking: BookingId) -> Result<(Purchase, Season), Problem> {
+    let purchase = purchases::read(app, booking).await?;
+    let record = purchase.root().ledger.season.as_deref().ok_or_else(no_season_ticket)?;
+    if !purchase.root().state.was_sold() {
+        let detail = "the season ticket is not paid, so it is no subscription yet";
+        return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
+    }
+
+    let season = Box::pin(Season::read(app, &record.season)).await?.value;
+    Ok((purchase, season))
+}
+
+/// Returns the subscription that a booking belongs to.
+pub async fn read(app: &App, booking: BookingId) -> Result<Subscription, Problem> {
+    let (purchase, season) = Box::pin(paid_purchase(app, booking)).await?;
+    let labels = Box::pin(Labels::read(app, &season)).await?;
+
+    let as_last = |order: &StoredOrder| {
+        order.ledger.season.as_ref()?;
+        LastDate::of(order, season.dates.iter().find(|date| date.id == order.event)?)
+    };
+    let last = purchase.bookings().filter_map(as_last).max_by_key(|last| last.date_ms);
+    Ok(Box::pin(describe(app, (&season, &labels), purchase.root(), last.as_ref())).await?)
+}
+
+/// Sets the places of a subscription, each by its section, row and seat number. None end it. No ticket changes.
+pub async fn set(
+    Call { app, caller, request }: &Call,
+    booking: BookingId,
+    wanted: &[[&str; 3]],
+) -> Result<Subscription, Problem> {
+    if wanted.len() > SEATS_MAX {
+        return Err(Problem::field("places", format!("must have at most {SEATS_MAX} items")));
+    }
+    let (purchase, season) = Box::pin(paid_purchase(app, booking)).await?;
+    let labels = Box::pin(Labels::read(app, &season)).await?;
+
+    let mut places = Vec::new();
+    for &[section, row, number] in wanted {
+        let place = labels.find(section, row, number)?;
+        if matches!(place, PlaceKind::Seat(_)) && places.contains(&place) {
+            return Err(Problem::field("places", "must name each seat only once"));
+        }
+        places.push(place);
+    }
+
+    let patch = patch_of(labels.date, &places);
+    Box::pin(app.set_attributes(purchase.root().id, patch, caller.user, request.key())).await?;
+    Box::pin(read(app, booking)).await.map_err(Problem::after_side_effect)
+}
+
+/// Follows a refund or an exchange of all remaining dates. The seats are those of the named booking's plan. If `given` is
+/// empty, all places were given up.
+pub(crate) async fn follow_remaining_dates(
+    Call { app, caller, request }: &Call,
+    purchase: &Purchase,
+    given: &[u32],
+    taken: &[u32],
+) -> Result<(), Problem> {
+    // The desk may have moved a date to another person, whose changes don't concern the subscriber.
+    let is_subscribers = purchase.buyers_bookings().any(|order| order.ledger.season.is_some());
+    let root = purchase.root();
+    let Some(record) = root.ledger.season.as_deref().filter(|_| is_subscribers) else {
+        return Ok(());
+    };
+
+    let season = Box::pin(Season::read(app, &record.season)).await?.value;
+    let labels = Box::pin(Labels::read(app, &season)).await?;
+    let next = season.next();
+    let next_layout = app.layout_of(next).await?;
+    let named_layout = find::layout_for(app, purchase.named()).await?;
+    let on_next_date = |seats: &[u32]| -> Vec<PlaceKind> {
+        let same = seats.iter().filter_map(|&seat| next_layout.same_seat(&named_layout, seat));
+        same.map(PlaceKind::Seat).collect()
+    };
+
+    let mut attempts = 0;
+    loop {
+        let stored = app.fresh_attributes(root.id).await?;
+        let Places { date, kinds, .. } = Places::of(root, &stored)?;
+        let old: Vec<_> =
+            kinds.into_iter().filter_map(|place| labels.renumber(place, date, next.id)).collect();
+
+        let given_up = if given.is_empty() { old.clone() } else { on_next_date(given) };
+        let Some(new) = replaced(&old, &given_up, &on_next_date(taken)) else { return Ok(()) };
+
+        let patch = patch_of(next.id, &new)
+            .only_if_unchanged(SUBSCRIPTION_DATE, &stored)
+            .only_if_unchanged(SUBSCRIPTION_SEATS, &stored)
+            .only_if_unchanged(SUBSCRIPTION_AREAS, &stored);
+        attempts += 1;
+        match Box::pin(app.set_attributes(root.id, patch, caller.user, request.step_key())).await {
+            Err(Error::Refused(_)) if attempts < WRITE_ATTEMPTS_MAX => {}
+            written => return Ok(written?),
+        }
+    }
+}
+
+/// Returns `None` if none of the given places is the subscription's. It never grows: a seat that a subscriber had for one
+/// evening is not replaced.
+fn replaced(old: &[PlaceKind], given: &[PlaceKind], taken: &[PlaceKind]) -> Option<Vec<PlaceKind>> {
+    let mut places: Vec<_> = old.iter().copied().filter(|place| !given.contains(place)).collect();
+    let freed = old.len() - places.len();
+
+    let new: Vec<_> =
+        taken.iter().copied().filter(|place| !places.contains(place)).take(freed).collect();
+    places.extend(new);
+    (freed > 0).then_some(places)
+}

@@ -1,0 +1,246 @@
+//! The table of all subscribers of a season: those who have paid, and those who were offered a renewal.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use api_base::words::{SearchWords, fold};
+use api_domain::owner::StoredOrder;
+use futures_util::future::try_join_all;
+use rowlock_client::Error;
+use rowlock_client::types::{BookingId, Buyer, Event, EventState};
+use rowlock_client::user_lists::LISTINGS_MAX;
+
+use super::Season;
+use super::labels::Labels;
+use super::subscriptions::{LastDate, describe};
+use crate::access::booking_pages::read_orders;
+use crate::app::App;
+pub use crate::caches::subscriber_tables::{Subscription, SubscriptionDoubt, SubscriptionStatus};
+use crate::layout::SeatLabel;
+
+const PAGE_BOOKINGS: u32 = 1_000;
+const CONCURRENT_READS_MAX: usize = 64;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Freshness {
+    Current,
+    /// The table may be the one that this server has read within the last minute.
+    Recent,
+}
+
+/// Returns all subscriptions of a season, by their first date and then in the order of their sale.
+pub async fn read(
+    app: &App,
+    season: &Season,
+    freshness: Freshness,
+) -> Result<Arc<[Subscription]>, Error> {
+    if freshness == Freshness::Recent
+        && let Some(rows) = app.subscriber_tables.get(&season.id)
+    {
+        return Ok(rows);
+    }
+
+    let labels = Box::pin(Labels::read(app, season)).await?;
+    let mut found = Found::default();
+    for date in dates_to_read(season) {
+        Box::pin(found.read_date(app, season, date)).await?;
+    }
+    Box::pin(found.read_missing_roots(app)).await?;
+
+    let roots: Vec<_> = found.roots.iter().collect();
+    let mut rows = Vec::with_capacity(roots.len());
+    for batch in roots.chunks(CONCURRENT_READS_MAX) {
+        let mut reads = Vec::new();
+        for &(lead, root) in batch {
+            reads.push(Box::pin(describe(app, (season, &labels), root, found.last.get(lead))));
+        }
+        rows.extend(try_join_all(reads).await?);
+    }
+
+    rows.sort_by_key(|row| row.position);
+    drop_replaced_offers(&mut rows);
+    flag_double_claims(&mut rows);
+
+    let rows: Arc<[Subscription]> = rows.into();
+    app.subscriber_tables.put(&season.id, Arc::clone(&rows));
+    Ok(rows)
+}
+
+/// Returns a few dates on which all subscribers are found, since reading every date takes as many times longer.
+///
+/// A season ticket has every date that was still to come at its sale, so it has the latest. The one before that, and the
+/// one that was meant to be last, find those who bought before a past date was postponed. Unpaid renewals may have only
+/// their first date.
+fn dates_to_read(season: &Season) -> Vec<&Event> {
+    let all = || season.dates.iter().map(Arc::as_ref);
+    let mut played: Vec<&Event> =
+        all().filter(|date| date.state != EventState::Cancelled).collect();
+    if played.len() < 2 {
+        return all().collect();
+    }
+
+    let mut wanted = BTreeSet::from_iter(played.last().map(|date| date.id));
+    played.sort_by_key(|date| date.spec.date_ms);
+    wanted.extend(played.iter().rev().take(2).map(|date| date.id));
+
+    let renewals = season.renewals.and_then(|(id, _)| all().position(|date| date.id == id));
+    wanted.extend(all().take(renewals.unwrap_or(0) + 1).map(|date| date.id));
+    all().filter(|date| wanted.contains(&date.id)).collect()
+}
+
+/// The bookings that were found so far, by the id of their lead.
+#[derive(Debug, Default)]
+struct Found {
+    roots: BTreeMap<BookingId, StoredOrder>,
+    last: BTreeMap<BookingId, LastDate>,
+    /// The leads of all sold bookings.
+    sold: BTreeSet<BookingId>,
+}
+
+impl Found {
+    async fn read_date(&mut self, app: &App, season: &Season, date: &Event) -> Result<(), Error> {
+        let mut next = Some(0);
+        while let Some(after) = next {
+            let orders;
+            (orders, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
+            for order in orders {
+                self.add(season, date, order);
+            }
+        }
+        Ok(())
+    }
+
+    fn add(&mut self, season: &Season, date: &Event, order: StoredOrder) {
+        let record = order.ledger.season.as_deref().filter(|record| record.season == season.id);
+        let Some(record) = record else { return };
+        let (lead, is_renewal) = (record.lead.unwrap_or(order.id), record.renewal);
+
+        if let Some(last) = LastDate::of(&order, date)
+            && self.last.get(&lead).is_none_or(|earlier| earlier.date_ms < last.date_ms)
+        {
+            self.last.insert(lead, last);
+        }
+        if order.state.was_sold() {
+            self.sold.insert(lead);
+        }
+        if lead == order.id && (is_renewal || order.state.was_sold()) {
+            self.roots.insert(lead, order);
+        }
+    }
+
+    /// Reads the roots of those who bought in mid-season.
+    async fn read_missing_roots(&mut self, app: &App) -> Result<(), Error> {
+        let mut by_slot = BTreeMap::<_, Vec<BookingId>>::new();
+        for &lead in &self.sold {
+            if !self.roots.contains_key(&lead) {
+                by_slot.entry(lead.slot()).or_default().push(lead);
+            }
+        }
+        for leads in by_slot.values() {
+            for batch in leads.chunks(LISTINGS_MAX) {
+                for root in app.inventory.orders_by_id(batch).await?.value {
+                    if root.state.was_sold() {
+                        self.roots.insert(root.id, root);
+                    }
+                }
+            }
+        }
+
+        // If a restore has lost a lead or its sale, the last date stands in.
+        for (&lead, last) in &self.last {
+            if self.roots.get(&lead).is_none_or(|root| !root.state.was_sold()) {
+                let stand_in = app.inventory.order(last.booking).await?.value;
+                self.roots.insert(lead, stand_in);
+            }
+        }
+        Ok(())
+    }
+}
+
+fn names_of(place: &SeatLabel) -> [&str; 3] {
+    [place.section.as_str(), place.row.as_str(), place.seat_number.as_str()]
+}
+
+/// Identifies a person as an offer of renewals does.
+fn person_of(holder: &Buyer) -> &str {
+    if holder.email.is_empty() { &holder.name } else { &holder.email }
+}
+
+/// Drops a declined or lapsed renewal if its subscriber has bought or was offered again. One list may offer a person
+/// several season tickets, which have one deadline and different places.
+fn drop_replaced_offers(rows: &mut Vec<Subscription>) {
+    let mut by_person = BTreeMap::<&str, Vec<&Subscription>>::new();
+    for row in rows.iter().filter(|row| !person_of(&row.holder).is_empty()) {
+        by_person.entry(person_of(&row.holder)).or_default().push(row);
+    }
+
+    let replaces = |new: &Subscription, old: &Subscription| {
+        let is_shared =
+            |place: &SeatLabel| old.places.iter().any(|other| names_of(other) == names_of(place));
+        (new.created_ms, new.position) > (old.created_ms, old.position)
+            && (new.expires_ms != old.expires_ms || new.places.iter().any(is_shared))
+    };
+    let mut replaced = BTreeSet::new();
+    for own in by_person.values() {
+        for old in own {
+            let is_over =
+                matches!(old.status, SubscriptionStatus::Declined | SubscriptionStatus::Lapsed);
+            if is_over && own.iter().any(|new| replaces(new, old)) {
+                replaced.insert(old.root);
+            }
+        }
+    }
+    rows.retain(|row| !replaced.contains(&row.root));
+}
+
+fn flag_double_claims(rows: &mut [Subscription]) {
+    let mut first_claims = BTreeMap::new();
+    let mut double = BTreeSet::new();
+    for row in rows.iter().filter(|row| row.status == SubscriptionStatus::Paid) {
+        for seat in row.places.iter().filter(|place| !place.seat_number.is_empty()) {
+            let first = *first_claims.entry(names_of(seat)).or_insert(row.root);
+            if first != row.root {
+                double.extend([first, row.root]);
+            }
+        }
+    }
+
+    for row in rows.iter_mut().filter(|row| double.contains(&row.root)) {
+        row.doubts.push(SubscriptionDoubt::DoubleClaim);
+    }
+}
+
+#[derive(Debug)]
+pub struct Filter<'a> {
+    pub status: Option<SubscriptionStatus>,
+    pub only_doubtful: bool,
+    /// Words of the holder's details, or a booking's reference.
+    pub words: Option<&'a str>,
+}
+
+impl Filter<'_> {
+    /// Returns the matching rows, ordered by their holders' names.
+    pub fn apply<'r>(&self, rows: &'r [Subscription]) -> Vec<&'r Subscription> {
+        let words = self.words.map(SearchWords::new);
+        let has_words = |row: &Subscription| {
+            words.as_ref().is_none_or(|words| {
+                let Buyer { name, email, phone, address } = &row.holder;
+                let reference = row.root.reference().to_string();
+                let texts = [name, email, phone, address].map(String::as_str);
+                words.matches(&texts, &[reference.as_str()])
+            })
+        };
+
+        let mut found: Vec<_> = rows
+            .iter()
+            .filter(|row| self.status.is_none_or(|status| status == row.status))
+            .filter(|row| !self.only_doubtful || !row.doubts.is_empty())
+            .filter(|row| has_words(row))
+            .collect();
+        found.sort_by_cached_key(|row| {
+            let Buyer { name, email, .. } = &row.holder;
+            fold(if name.is_empty() { email } else { name })
+        });
+        found
+    }
+}

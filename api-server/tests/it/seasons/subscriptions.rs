@@ -1,0 +1,165 @@
+//! Tests that a subscription changes only on purpose, and the lists that come from it.
+
+use serde_json::{Value, json};
+
+use crate::events::plan_changes::plan;
+use crate::harness::{Reply, Server};
+use crate::support::seasons::{DAY_MS, Season, Subscriber, dates, in_days, subscriber};
+
+async fn next_year(season: &Season<'_>) -> Reply {
+    http!(season.server, "organiser" GET ("/seasons/{}/subscribers", season.id) => 200)
+}
+
+fn places(seats: &[u32]) -> Value {
+    json!({"places": subscriber("anybody", seats)["places"]})
+}
+
+#[tokio::test]
+async fn subscriber_who_was_ill_on_the_last_two_dates_keeps_the_seat() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    alice.refund(1).await;
+    alice.refund(2).await;
+    check!(next_year(&season).await
+        => .subscribers len 1, .subscribers[0].places[0].seatNumber == "1", .doubts[0].reasons[0] == "REFUNDED");
+
+    // Staff confirm the seat.
+    http!(server, "organiser" PUT ("/bookings/{}/subscription", alice.booking(2)) with places(&[1])
+        => 200, .status == "PAID", .doubts len 0);
+}
+
+#[tokio::test]
+async fn subscriber_who_was_reseated_for_good_has_the_new_seat_whatever_the_last_night_has() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let seats = server.seats(&season.events[0]).await;
+    http!(server, "organiser" POST ("/bookings/{}/exchange", alice.booking(0)) {"seatIds": [seats[1]], "dates": "remaining"} => 200);
+    alice.exchange(2, 2).await;
+    check!(next_year(&season).await => .subscribers[0].places len 1, .subscribers[0].places[0].seatNumber == "2");
+}
+
+#[tokio::test]
+async fn refund_of_the_remaining_dates_removes_a_seat_and_then_ends_the_subscription() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0, 1]).await;
+    let path = format!("/bookings/{}", alice.booking(0));
+    let seats = server.seats(&season.events[0]).await;
+
+    http!(server, "organiser" POST "{path}/refund" {"amount": 3, "reason": "noise", "dates": "remaining"} => 200);
+    check!(next_year(&season).await => .subscribers[0].places len 2);
+
+    http!(server, "organiser" POST "{path}/refund" {"seatIds": [seats[0]], "reason": "alone", "dates": "remaining"} => 200);
+    check!(next_year(&season).await => .subscribers[0].places len 1, .subscribers[0].places[0].seatNumber == "2");
+
+    http!(server, "organiser" POST "{path}/refund" {"reason": "moved away", "dates": "remaining"} => 200);
+    check!(next_year(&season).await => .subscribers len 0);
+    http!(server, "organiser" GET "{path}/subscription" => .status == "ENDED");
+}
+
+#[tokio::test]
+async fn late_buyer_is_listed_although_the_last_date_was_played_early() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    http!(server, "organiser" PATCH ("/events/{}", season.events[2]) {"date": in_days(server, 1)} => 200);
+    server.cluster.advance(2 * DAY_MS);
+    season.buy("bob", &[0]).await;
+    check!(next_year(&season).await => .subscribers len 1);
+}
+
+#[tokio::test]
+async fn seat_that_a_late_buyer_takes_after_a_move_is_a_double_claim() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let others = dates(server, &server.venue().await, 2).await;
+    alice.move_to(1, &others[0], 0).await;
+    alice.move_to(2, &others[1], 0).await;
+    season.cancel(0).await;
+    server.add_user("bob").await;
+    season.buy("bob", &[0]).await;
+    check!(next_year(&season).await
+        => .subscribers len 2, .doubts len 2, .doubts[0].reasons len 1, .doubts[0].reasons[0] == "DOUBLE_CLAIM");
+
+    http!(server, "organiser" PUT ("/bookings/{}/subscription", alice.booking(0)) with places(&[2]) => 200);
+    http!(server, "organiser" GET ("/seasons/{}/subscriptions", season.id) => .counts.paid == 2, .counts.doubtful == 0);
+}
+
+#[tokio::test]
+async fn subscriber_whose_account_is_deleted_is_flagged() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let account = json!({"email": "ann@example.org", "password": "correct horse"});
+    let session = http!(server, anyone POST "/auth/register" with account => 201);
+    season.buy(session.text_at("/user/id"), &[0]).await;
+    http!(server, token_in(session) DELETE "/users/me" {"password": "correct horse"} => 204);
+    check!(next_year(&season).await => .subscribers len 1, .doubts[0].reasons[0] == "NO_HOLDER");
+}
+
+#[tokio::test]
+async fn staff_end_and_resume_a_subscription_without_changing_tickets() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let path = format!("/bookings/{}/subscription", alice.booking(1));
+
+    http!(server, "organiser" PUT path with places(&[9]) => 422 "seat-unknown");
+    http!(server, "organiser" PUT path with places(&[2, 2]) => 422 "invalid", .field == "places");
+    http!(server, "organiser" PUT path with places(&[]) => 200, .status == "ENDED");
+    check!(next_year(&season).await => .subscribers len 0);
+
+    http!(server, "organiser" PUT path with places(&[2, 3]) => 200, .status == "PAID");
+    check!(next_year(&season).await => .subscribers[0].places len 2);
+    assert_eq!(season.states().await, ["SAAAA"; 3]);
+
+    let held = season.hold("bob", &[4]).await;
+    http!(server, "organiser" PUT "/bookings/{held}/subscription" with places(&[1]) => 409 "booking-state-conflict");
+}
+
+#[tokio::test]
+async fn row_that_is_renamed_for_the_rest_of_the_season_has_its_new_name_on_card_and_list() {
+    let server = &Server::new();
+    let season = Season::of_dates(server, 5).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    for event in &season.events[3..] {
+        http!(server, "organiser" PUT "/events/{event}/seat-map" with plan("AA", "1,3") => 204);
+    }
+    check!(next_year(&season).await => .subscribers[0].places[0].row == "AA");
+    check!(alice.view().await => .cards[0].seat.row == "A");
+
+    // The row has two names on the remaining dates.
+    check!(season.free().await => .availableSeatIds len 2, .renamedSeatCount == 3);
+    check!(season.hold("bob", &[1]).await => 409 "seat-taken");
+
+    // The card follows the next date.
+    for event in &season.events[..3] {
+        http!(server, "organiser" PUT "/events/{event}/seat-map" with plan("AA", "1,3") => 204);
+        check!(alice.view().await => .cards[0].seat.row == "AA");
+    }
+    check!(season.free().await => .availableSeatIds len 4);
+}
+
+#[tokio::test]
+async fn table_has_each_person_once_and_is_filtered_paged_and_downloaded() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let mut formula = subscriber("cy", &[3]);
+    formula["name"] = json!("=cy");
+    check!(season.offer(&json!([subscriber("ann", &[1]), subscriber("bo", &[2]), formula])).await => .kept == 3);
+    let path = format!("/seasons/{}/subscriptions", season.id);
+
+    let ann = http!(server, "organiser" GET "{path}?q=ann" => .total == 1, .subscriptions[0].status == "OPEN");
+    http!(server, "organiser" DELETE ("/bookings/{}/season", ann.text_at("/subscriptions/0/bookingId")) => 204);
+    http!(server, "organiser" GET "{path}?status=DECLINED" => .total == 1, .counts.open == 2);
+
+    let mut again = subscriber("ann", &[1]);
+    again["reference"] = json!("again");
+    check!(season.offer(&json!([again])).await => .kept == 1);
+    let first = http!(server, "organiser" GET "{path}?limit=2" => .total == 3, .counts.declined == 0, .subscriptions len 2);
+    http!(server, "organiser" GET ("{path}?limit=2&cursor={}", first.text_at("/nextCursor")) => .subscriptions len 1);
+
+    http!(server, "organiser" GET "{path}?format=csv" => has ["'=cy,cy@example.org,,,BALCONY,A,3,OPEN,"]);
+    http!(server, "organiser" GET "{path}?status=GONE" => 422 "invalid", .field == "status");
+}
