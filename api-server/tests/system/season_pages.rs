@@ -23,7 +23,7 @@ async fn season_of_eight_dates_is_set_up_bought_and_refunds_a_cancelled_date() {
     desk.fill("Floor", "200").await;
     desk.check("season-new").await;
     desk.click("Create season").await;
-    desk.see("Seats that are free on all dates: 5").await;
+    desk.see("0 of 5 sold").await;
     desk.check("season-overview").await;
 
     let mut phone = Browser::start(Screen::Phone).await;
@@ -83,8 +83,11 @@ async fn subscriber_of_the_desk_renews_in_two_taps() {
     desk.fill("Deadline", &in_days(&server, 10)[..16]).await;
     desk.click("Check the list").await;
     desk.click("Offer the renewals").await;
-    desk.see("ann@example.org").await;
+    desk.see("Show the subscribers").await;
     desk.check("season-renewals").await;
+    desk.click("Show the subscribers").await;
+    desk.see("ann@example.org").await;
+    desk.check("season-subscribers").await;
 
     let mut phone = Browser::start(Screen::Phone).await;
     phone
@@ -126,6 +129,7 @@ async fn desk_refunds_one_date_and_then_reseats_and_refunds_those_that_remain() 
     desk.click("Change seats").await;
     desk.see("Refund an amount").await;
     assert_eq!(season.states().await, ["AAAAA", "ASAAA", "ASAAA"]);
+    desk.see("Next season: BALCONY, row A, seat 2").await;
 
     desk.click("Refund").await;
     desk.click("All 2 remaining dates").await;

@@ -37,6 +37,7 @@ const PAGES = [
   ["seasons/new", () => import("./new-season.js")],
   ["seasons/:season", () => import("./season.js")],
   ["seasons/:season/sell", () => import("./season-sell.js")],
+  ["seasons/:season/subscribers", () => import("./subscribers.js")],
   ["seasons/:season/renewals", () => import("./renewals.js")],
   ["find", () => import("./find.js")],
   ["shifts", () => import("./shifts.js")],

@@ -126,7 +126,9 @@ function ticketsPreview(dates, label, { currency, seasonId }, buyer) {
   );
 
   const tickets = parts.reduce((all, part) => all + part.tickets, 0);
-  const cardsEnd = seasonId && el("p", t("The season cards of these seats stop working on these dates."));
+  const cardsEnd =
+    seasonId &&
+    el("p", t("The season cards of these seats stop working on these dates, and the seats leave next year's list."));
   if (hasChargeback(dates)) {
     return [deductionNotice(), el("p.strong", t("{0}: the tickets stop working.", count(tickets, "ticket"))), cardsEnd];
   }

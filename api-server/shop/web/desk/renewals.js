@@ -3,7 +3,6 @@
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
 import { local, moment, number, when } from "../shared/format.js";
-import { seatName } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { doing, field, figures, form, guardUnsaved, select } from "../shared/ui.js";
 import { encodingField, textOf } from "./file-text.js";
@@ -17,17 +16,18 @@ const LISTED_MAX = 200;
 
 /**
  * @param {string} season
- * @param {boolean} renewing
  * @returns {Promise<List>}
  */
-async function subscribersOf(season, renewing) {
+async function subscribersOf(season) {
   const subscribers = [];
+  let doubtful = 0;
   for (let cursor = "0"; cursor; ) {
-    const page = await api.get(`/seasons/${season}/subscribers`, { cursor, renewing });
+    const page = await api.get(`/seasons/${season}/subscribers`, { cursor });
+    doubtful += page.doubts?.length ?? 0;
     subscribers.push(...page.subscribers);
     cursor = page.nextCursor;
   }
-  return { subscribers, problems: [], notes: [] };
+  return { subscribers, problems: [], notes: doubtful > 0 ? [t("Subscribers to check before the next renewals: {0}", number(doubtful))] : [] };
 }
 
 /** @param {(string | Node)[]} items */
@@ -36,21 +36,13 @@ const shortList = (items) => [
   items.length > LISTED_MAX && el("p.soft", t("These are the first {0} of {1}.", LISTED_MAX, number(items.length))),
 ];
 
-/** @param {string} season */
-async function standing(season) {
-  const [paid, open] = await Promise.all([subscribersOf(season, false), subscribersOf(season, true)]);
-  /** @param {Subscriber} it */
-  const line = (it) => el("span", el("a", { href: `#/orders/${it.reference}` }, it.name || it.email), ` · ${it.places.map((place) => (place.seatNumber ? seatName(place) : place.section)).join("; ")}`);
-  return [figures([[number(paid.subscribers.length), t("have paid")], [number(open.subscribers.length), t("have yet to renew")]]), shortList(open.subscribers.map(line))];
-}
-
-/** @param {{ season: string, me: import("./seasons.js").Staff, signal: AbortSignal }} route */
-export default async function renewals({ season: id, me, signal }) {
+/** @param {{ season: string, me: import("./seasons.js").Staff, query: URLSearchParams, signal: AbortSignal }} route */
+export default async function renewals({ season: id, me, query, signal }) {
   /** @type {import("./seasons.js").Season} */
   const season = await api.get(`/seasons/${id}`);
   const zone = season.timeZone || undefined;
   const earlier = (await seasonsOf(season.organisationId)).filter((it) => it.id !== id);
-  const [result, now] = [el("div.stack", { "aria-live": "polite" }), el("div.stack", await standing(id))];
+  const result = el("div.stack", { "aria-live": "polite" });
 
   /**
    * @param {List} list
@@ -87,14 +79,14 @@ export default async function renewals({ season: id, me, signal }) {
       withoutEmail > 0 && el("p.notice.warn", t("Without an email address: {0}. They can renew only at the desk.", number(withoutEmail))),
       dryRun && sums.kept > 0 && [el("p", t("Their seats are kept until {0}, and each gets an email with a link to pay.", when(renewUntil, zone))), el("div", doing(t("Offer the renewals"), () => run(list, renewUntil, false), "main"))],
     );
-    if (!dryRun) fill(now, await standing(id));
+    if (!dryRun) result.append(el("p", el("a", { href: `#/seasons/${id}/subscribers` }, t("Show the subscribers"))));
   }
 
-  const source = select({ name: "source" }, [...earlier.map((it) => [it.id, it.name]), ["", t("A spreadsheet")]]);
+  const source = select({ name: "source" }, [...earlier.map((it) => [it.id, it.name]), ["", t("A spreadsheet")]], query.get("from"));
   const file = el("div.stack", field(t("CSV file"), { name: "table", type: "file", accept: ".csv,.tsv,.txt", required: true, hint: t("A line for each seat, with the columns name, email, section, row and seat.") }), encodingField());
   /** @param {{ source: string, table: File, encoding: string, renewUntil: string }} values */
   const send = async (values) => {
-    const list = values.source ? await subscribersOf(values.source, false) : await api.post(`/seasons/${id}/read-subscribers`, { table: await textOf(values.table, values.encoding) });
+    const list = values.source ? await subscribersOf(values.source) : await api.post(`/seasons/${id}/read-subscribers`, { table: await textOf(values.table, values.encoding) });
     await run(list, moment(values.renewUntil, zone), true);
   };
   const check = form(
@@ -109,5 +101,5 @@ export default async function renewals({ season: id, me, signal }) {
   };
   check.addEventListener("change", changed);
   changed();
-  return el("div.stack.wide", seasonHead(season, me, "/renewals"), el("div.sides.even", el("section.card.stack", el("h2", t("New renewals")), check, result), el("section.card.stack", el("h2", t("Subscribers")), now)));
+  return el("div.stack.wide", seasonHead(season, me, "/renewals"), el("div.sides", el("section.card.stack", el("h2", t("New renewals")), check, result)));
 }

@@ -1,4 +1,4 @@
-// The season ticket of an order: its dates, its payment at the desk, and its cards.
+// The season ticket of an order: its dates, its payment at the desk, its cards, and its subscription.
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
@@ -8,8 +8,23 @@ import { ask, doing } from "../shared/ui.js";
 import { bookingBadge, reload } from "./parts.js";
 import { openPdf } from "./print.js";
 import { payment } from "./sell.js";
+import { subscriberActions } from "./subscriber-actions.js";
+import { doubtWords, placeLines } from "./subscription-parts.js";
 
 /** @typedef {{ bookingId: string, name: string, date: string, status: string }} SeasonBooking */
+
+/** @param {string} bookingId */
+async function subscriptionOf(bookingId) {
+  /** @type {import("./subscription-parts.js").Subscription & { problem?: Error }} */
+  const subscription = await api.get(`/bookings/${bookingId}/subscription`).catch((problem) => ({ problem }));
+  if (subscription.problem) return el("p.notice.danger", subscription.problem.message);
+
+  const words = subscription.status === "PAID" ? placeLines(subscription.places).join("; ") : t("The subscription has ended.");
+  return [
+    el("div.line.apart", el("p", el("strong", `${t("Next season")}: `), words), el("div.line", subscriberActions(subscription, reload))),
+    subscription.doubts.length > 0 && el("p.notice.warn", doubtWords(subscription)),
+  ];
+}
 
 /**
  * @param {{ bookingId: string, status: string, buyer?: object }} booking
@@ -31,6 +46,7 @@ export async function seasonOfOrder({ bookingId, status, buyer }, event) {
     el("div.line.apart", el("h2", `${t("Season ticket")}: `, el("a", { href: `#/seasons/${ticket.seasonId}` }, ticket.name)), el("strong.number", money(ticket.totalAmount, ticket.currency))),
     el("details", el("summary", count(ticket.dates.length, "date")), el("ul.plain.stack.tight", ticket.dates.map(date))),
     release && [el("p.soft", t("Reserved until {0}.", when(ticket.expiresAt, event.timeZone))), payment(event, [{ ...ticket, buyer }], ticket.totalAmount, undefined, reload), el("div", release)],
+    ["CONFIRMED", "REFUNDED"].includes(status) && (await subscriptionOf(bookingId)),
     ticket.cards.length > 0 && el("div", doing(t("Print season cards"), () => openPdf(`${path}-cards.pdf`), "main")),
   );
 }
