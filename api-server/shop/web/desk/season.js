@@ -132,7 +132,7 @@ function datesCard({ dates, timeZone }) {
       { href: `#/events/${eventId}` },
       el("span.line", el("strong", when(date, timeZone || undefined)), name, cancelled ? badge(t("Cancelled"), "danger") : !included && badge(t("Past date"))),
     );
-  return el("section.card.flush.rows", el("h2", t("Dates")), dates.map(row));
+  return el("section.card.flush.rows.season-dates", el("h2", t("Dates")), dates.map(row));
 }
 
 /** @param {{ season: string, me: import("./seasons.js").Staff }} route */

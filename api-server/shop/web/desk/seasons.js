@@ -28,12 +28,13 @@ export const seasonsOf = async (organisationId) => (await api.get("/seasons", { 
  * @param {Season} season
  * @param {Staff} me
  * @param {string} current
+ * @param {Node} [aside]
  */
-export function seasonHead(season, me, current) {
+export function seasonHead(season, me, current, aside) {
   const tabs = [["", t("Overview")], ["/sell", t("Sell")], ["/subscribers", t("Subscribers")], ...(me.manages(season) ? [["/renewals", t("Renewals")]] : [])];
   return el(
     "div.stack.event-head",
-    el("div.line.apart", el("div.stack.tight.grow", el("h1", season.name), facts(season))),
+    el("div.line.apart", el("div.stack.tight.grow", el("h1", season.name), facts(season)), aside),
     el("nav.tabs", { "aria-label": t("Season") }, tabs.map(([path, words]) => el("a", { href: `#/seasons/${season.id}${path}`, "aria-current": path === current && "page" }, words))),
     season.status === "INTERRUPTED" && el("p.notice.danger", t("The date that held the renewals is gone. Offer them again, and then resume the sale.")),
     season.status === "DRAFT" && el("p.notice.warn", t("Publish all its dates to sell this season.")),

@@ -192,13 +192,12 @@ export default async function subscribers({ season: id, me, query }) {
   await turnTo(cursors, false);
   return el(
     "div.stack.wide",
-    seasonHead(season, me, "/subscribers"),
+    seasonHead(season, me, "/subscribers", el("div.line.small", file, offer)),
     el(
       "section.card.stack",
       el("div.subscriber-tools", search, filters),
       list,
       el("div.line.apart", range, el("div.line", previous, next)),
     ),
-    el("div.line", file, offer),
   );
 }
