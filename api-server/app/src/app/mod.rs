@@ -57,6 +57,7 @@ use crate::caches::report_index::ReportIndex;
 use crate::caches::seat_maps::SeatMapCache;
 use crate::caches::seats::SeatCache;
 use crate::caches::sessions::SessionCache;
+use crate::caches::subscriber_tables::SubscriberTables;
 use crate::caches::values::{DateLabel, ValueCache};
 use crate::delivery::email_budget::{EmailBudget, EmailLimits};
 use crate::delivery::email_queue::EmailQueue;
@@ -286,6 +287,7 @@ pub struct Parts {
     pub(crate) venue_maps: ValueCache<VenueId, SeatMapHash>,
     /// The key has the event's map and its number of blocked seats, so a change of the plan needs no eviction.
     pub(crate) removed_seat_counts: ValueCache<(EventId, SeatMapHash, u32), u32>,
+    pub(crate) subscriber_tables: SubscriberTables,
     pub verified_buyers: bool,
     pub proof_of_work: ProofOfWork,
     pub risk: Risk,
@@ -412,6 +414,7 @@ impl App {
             streets: ValueCache::default(),
             venue_maps: ValueCache::default(),
             removed_seat_counts: ValueCache::default(),
+            subscriber_tables: SubscriberTables::default(),
             verified_buyers: options.verified_buyers,
             proof_of_work: ProofOfWork::new(options.proof_of_work_from),
             risk: Risk::default(),

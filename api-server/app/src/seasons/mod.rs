@@ -12,9 +12,12 @@ pub mod cards;
 pub mod concessions;
 pub(crate) mod guards;
 pub mod holds;
+mod labels;
 pub mod setup;
 pub mod stock;
 pub mod subscribers;
+pub mod subscriptions;
+pub mod table;
 
 use std::sync::Arc;
 

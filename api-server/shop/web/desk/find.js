@@ -4,7 +4,10 @@ import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
 import { when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
+import { badge } from "../shared/ui.js";
 import { orderRow } from "./orders.js";
+import { bookingBadge, placesOf } from "./parts.js";
+import { personName } from "./who.js";
 
 /** Events count as current for this long: one of last night still has customers. */
 const SINCE_MS = 2 * 24 * 60 * 60 * 1000;
@@ -34,6 +37,16 @@ async function within(event, words) {
   return found;
 }
 
+/** One row for all dates of a season ticket. It shows the places of the booking that stands for it, and opens that. */
+const seasonRow = (booking) =>
+  el(
+    "a.row",
+    { href: `#/orders/${booking.bookingReference}` },
+    el("span.line.apart", el("strong", personName(booking.buyer)), badge(t("Season ticket"))),
+    el("span.small.soft", [booking.seasonName, booking.buyer?.email !== personName(booking.buyer) && booking.buyer?.email, placesOf(booking).map(({ words }) => words).join("; ")].filter(Boolean).join(" · ")),
+    el("span.line.small.soft", bookingBadge(booking.status, booking.moved), booking.seasonTicketReference),
+  );
+
 export default async function find({ query, me, signal }) {
   const wanted = (query.get("q") ?? "").trim();
   const direct = await byNumber(wanted);
@@ -50,6 +63,23 @@ export default async function find({ query, me, signal }) {
   const waiting = [...mine.entries()];
   const rowsByEvent = mine.map(() => []);
   const failures = [];
+  const seasonTickets = new Map();
+
+  /** Returns the new rows for a booking. A season ticket has one row for all its dates. */
+  function rowsOf(booking, at, name) {
+    const reference = booking.seasonTicketReference;
+    if (!reference) return [orderRow(booking, mine[at].timeZone, name)];
+
+    // The first date with tickets stands for the season ticket, rather than one that was refunded.
+    const shown = seasonTickets.get(reference);
+    const rank = booking.status === "CONFIRMED" ? at : mine.length + at;
+    if (shown && shown.rank <= rank) return [];
+
+    const row = seasonRow(booking);
+    shown?.row.remove();
+    seasonTickets.set(reference, { row, rank });
+    return [row];
+  }
 
   /** Takes one event after another, so that a slow or failing event holds up no other. */
   async function work() {
@@ -57,13 +87,13 @@ export default async function find({ query, me, signal }) {
       const [at, event] = waiting.shift();
       const name = `${event.name}, ${when(event.date, event.timeZone)}`;
       try {
-        rowsByEvent[at] = (await within(event, wanted)).map((booking) => orderRow(booking, event.timeZone, name));
+        rowsByEvent[at] = (await within(event, wanted)).flatMap((booking) => rowsOf(booking, at, name));
       } catch (problem) {
         failures.push(`${name}: ${problem.message}`);
       }
 
       // Rows stay in the order of their events, whichever answers first.
-      const later = rowsByEvent.slice(at + 1).flat()[0] ?? null;
+      const later = rowsByEvent.slice(at + 1).flat().find((row) => row.parentNode === list) ?? null;
       for (const row of rowsByEvent[at]) list.insertBefore(row, later);
       list.hidden = list.childElementCount === 0;
       progress.value += 1;
