@@ -54,6 +54,7 @@ pub async fn start(
     tokio::spawn(after_restore::run(app.clone(), repair::check_for_search, background.clone()));
     tokio::spawn(repair::run(app.clone(), background.clone()));
     tokio::spawn(api_app::orders::pending_changes::run(&app, &background));
+    tokio::spawn(api_app::orders::renewals::upkeep::run(&app, &background));
 
     let mut lists = user_lists::start(&app, &background);
     let mut notifiers = notify::start(&app, &transports, &background);

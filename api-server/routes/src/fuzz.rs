@@ -53,6 +53,8 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<api_app::seasons::setup::NewSeason>,
     parses_as::<api_app::seasons::setup::SeasonChange>,
     parses_as::<api_app::orders::renewals::NewRenewals>,
+    parses_as::<api_app::orders::renewals::changes::RenewalChange>,
+    parses_as::<api_app::orders::renewals::changes::RenewalExtension>,
     parses_as::<api_app::seasons::subscribers::SubscriberTable>,
     parses_as::<crate::seasons::tickets::NewSeasonTicket>,
     parses_as::<exchanges::NewExchange>,

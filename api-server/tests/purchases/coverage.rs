@@ -30,6 +30,10 @@ const NOT_CALLED: &[(&str, &[&str])] = &[
         "the oracle knows no fraud review; fraud_verdict_on_one_date_decides_all_and_the_card_waits_for_it approves and rejects a season ticket",
         &["POST /bookings/{}/judgement"],
     ),
+    (
+        "it changes all unpaid orders of a season, which the tests of renewals check",
+        &["PATCH /seasons/{}/renewals", "DELETE /seasons/{}"],
+    ),
     ("it changes no order", &["PATCH /seasons/{}", "POST /seasons/{}/read-subscribers"]),
     (
         "it changes an account's profile or how its owner signs in, and no order",

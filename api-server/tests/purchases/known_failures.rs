@@ -81,12 +81,6 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
         detail: "lists [{",
     },
     KnownFailure {
-        cause: "a renewal can't be reduced to one seat",
-        cells: &["RenewOneSeat"],
-        rules: &[Answer],
-        detail: "season-indivisible",
-    },
-    KnownFailure {
         cause: "the link of an open renewal can't be replaced",
         cells: &["OpenRenewal/NewCodes"],
         rules: &[Answer],

@@ -414,6 +414,16 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             &[200],
             |world| json!({"renewUntil": seasons::in_days(&world.server, 10), "subscribers": [seasons::subscriber("ann", &[1])]}),
         ),
+        // The world's season has no renewals. `seasons/renewal_changes.rs` has the changes that succeed.
+        case(
+            PATCH,
+            "/seasons/{seasonId}/renewals",
+            Organiser,
+            &[409],
+            |world| json!({"renewUntil": seasons::in_days(&world.server, 10)}),
+        ),
+        case(PATCH, "/bookings/{bookingId}/renewal", OwnerOrOrganiser, &[409], |_| json!({})),
+        case(DELETE, "/seasons/{seasonId}", Organiser, &[204, 409], none),
         case(GET, "/bookings/{bookingId}/season", OwnerOrOrganiser, &[200], none),
         case(DELETE, "/bookings/{bookingId}/season", OwnerOrOrganiser, &[204], none),
         case(GET, "/bookings/{bookingId}/season-cards.pdf", OwnerOrOrganiser, &[200], none),

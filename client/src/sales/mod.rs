@@ -20,7 +20,6 @@ pub mod plan_changes;
 pub mod purchases;
 pub mod queue;
 pub mod refunds;
-mod renewals;
 pub mod returns;
 pub mod risk;
 pub mod seasons;

@@ -89,8 +89,6 @@ impl Client {
     }
 
     /// Finds the bookings that a change of this event's map affects. It changes nothing.
-    ///
-    /// Refused as [`Self::require_no_renewal`] is, for the seats that are removed or get another category.
     pub async fn preview_plan(
         &self,
         event: &Event,
@@ -98,9 +96,6 @@ impl Client {
     ) -> Result<PlanPreview, Error> {
         let mut restored = self.removed_seats(event.id).await?;
         change.removed.retain(|seat| !restored.remove(seat));
-
-        let withdrawn = [&change.removed[..], &change.recategorised].concat();
-        Box::pin(self.require_no_renewal(event.id, &withdrawn)).await?;
 
         let mut effects = BTreeMap::new();
         for (effect, seats) in [

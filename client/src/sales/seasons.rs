@@ -8,7 +8,7 @@ use rowlock_proto::v1::query::Kind as Query;
 use rowlock_proto::v1::query_reply::Kind as Found;
 use rowlock_proto::v1::reply::Kind as Reply;
 use rowlock_proto::{BookingId, EventId, v1};
-pub use rowlock_types::money::seasons::{RENEWAL_MS_MAX, SeasonDate, SeasonHold};
+pub use rowlock_types::money::seasons::{RENEWAL_MS_MAX, SeasonAmendment, SeasonDate, SeasonHold};
 
 use crate::model::error::Error;
 use crate::model::principal::Principal;
@@ -40,6 +40,18 @@ impl Client {
         /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
         pub async fn link_season(lead: BookingId, parts: Vec<BookingId>, cards: Vec<[u8; 16]>) -> Order {
             Kind::LinkSeason(v1::LinkSeason { booking: lead.into_wire(), parts: parts.into_wire(), cards: cards.into_wire() })
+        } => case!(Reply::Booking);
+
+        /// Changes one date of an unpaid renewal. Amend the lead, then its parts, and call [`Client::link_season`] again:
+        /// until then it can't be paid. Needs cluster version 4.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
+        pub async fn amend_season_hold(id: BookingId, amendment: SeasonAmendment) -> Order {
+            let SeasonAmendment { seen_seats, seen_standing, seats, standing, held_seats, prices, until_ms, cards, .. } = amendment;
+            let (booking, cards) = (id.into_wire(), cards.into_wire());
+            Kind::AmendSeasonHold(v1::AmendSeasonHold {
+                booking, seen_seats, seen_standing, seats, standing, held_seats, prices, until_ms, cards,
+            })
         } => case!(Reply::Booking);
     }
 

@@ -34,7 +34,7 @@ use crate::limits::{
 };
 use crate::money::MoneyCommand;
 use crate::money::purchases::PurchaseCommand;
-use crate::money::seasons::{SeasonHold, check_link};
+use crate::money::seasons::{SeasonAmendment, SeasonHold, check_link};
 use crate::refusal::{Refusal, invalid};
 use crate::requests::{RequestId, StepOrigin, check_outcome};
 use crate::risk::RiskCommand;
@@ -184,6 +184,12 @@ pub enum CommandKind {
         booking: BookingId,
         parts: Vec<BookingId>,
         cards: Vec<BarcodeHash>,
+    },
+    /// Changes the places, prices or deadline of one date of an unpaid renewal.
+    AmendSeasonHold {
+        booking: BookingId,
+        #[wire(flatten)]
+        amendment: Box<SeasonAmendment>,
     },
     /// Frees sold places and records a refund of their price. If no places are named, all remaining ones are refunded.
     RefundPlaces {
@@ -424,6 +430,7 @@ commands! {
     420 "replace-map" 96 => ReplaceMap { event, change } since V3, Grows, of_event(event), [Wanted::SeatMap(change.to)];
     440 "hold-for-season" 97 => HoldForSeason { event, hold } since V3, Grows, of_event(event), [];
     441 "link-season" 98 => LinkSeason { booking, parts, cards } since V3, Upkeep, of_booking(booking), [];
+    442 "amend-season-hold" 120 => AmendSeasonHold { booking, amendment } since V4, Grows, of_booking(booking), [];
     28 "set-buyer" 45 => SetBuyer { booking, buyer }, Upkeep, of_booking(booking), [];
     400 "correct-buyer" 94 => CorrectBuyer { booking, buyer, correction } since V3, Upkeep, of_booking(booking), [];
     // Guests and friends only finish a sale or a transfer.
@@ -737,6 +744,7 @@ impl CommandKind {
             Self::HoldCart { cart, .. } => check_cart(cart),
             Self::ImportOrders { orders, .. } => check_batch(orders),
             Self::HoldForSeason { hold, .. } => hold.check(),
+            Self::AmendSeasonHold { amendment, .. } => amendment.check(),
             Self::LinkSeason { booking, parts, cards } => check_link(*booking, parts, cards),
             Self::Life(life) => life.check(),
             Self::ReleasePlaces { places, .. } => check_places(places),

@@ -15,10 +15,20 @@ impl App {
 
     /// Refuses `setting` until every shard is at version 3.
     pub(crate) async fn require_version_3(&self, setting: &str) -> Result<(), Problem> {
+        self.require_version(ClusterVersion::V3, setting).await
+    }
+
+    /// Refuses `setting` until every shard is at this version.
+    pub(crate) async fn require_version(
+        &self,
+        version: ClusterVersion,
+        setting: &str,
+    ) -> Result<(), Problem> {
         for shard in (0..self.inventory.shard_count()).map(ShardId) {
-            if self.inventory.cluster_version(shard).await? < ClusterVersion::V3 {
+            if self.inventory.cluster_version(shard).await? < version {
+                let number = version.number();
                 let detail = format!(
-                    "{setting} needs cluster version 3: an operator has to run `rowctl upgrade finalize`"
+                    "{setting} needs cluster version {number}: an operator has to run `rowctl upgrade finalize`"
                 );
                 return Err(Problem::new(ErrorCode::UpgradeNotFinalized, detail));
             }

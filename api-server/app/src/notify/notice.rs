@@ -26,9 +26,9 @@ use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
 use crate::delivery::email_queue::{Job, Priority, Recheck};
 use crate::money::bill::Bill;
+use crate::seasons::cards;
 use crate::seasons::cards::SeasonCards;
-use crate::seasons::holds::is_open_renewal;
-use crate::seasons::{Season, cards};
+use crate::seasons::holds::{is_open_renewal, offered_season};
 use crate::tickets::printed::Printer;
 
 #[derive(Deserialize, Serialize)]
@@ -462,10 +462,10 @@ async fn write_season(
 ) -> Result<Written, Error> {
     let printer = read_printer(app, order, event.clone()).await?;
     let language = order_language(app, event, order, attributes_of(order)).await;
-    let email = if let Some(record) =
-        order.ledger.season.as_ref().filter(|_| !order.state.was_sold())
-    {
-        let season = Season::cached(app, &record.season).await?;
+    let email = if order.ledger.season.is_some() && !order.state.was_sold() {
+        // The feed reports a renewal with its first date. Nobody is told of it before the others are held too.
+        let season = Box::pin(offered_season(app, order)).await;
+        let season = season.map_err(|problem| unavailable(problem.code().as_str()))?;
         season.and_then(|it| language.sync_scope(|| renewal_email(app, to, &it, (order, &printer))))
     } else {
         let season = Box::pin(SeasonCards::of(app, order.clone())).await?;

@@ -1,26 +1,35 @@
 //! Keeps subscribers' places until a deadline. The feed then sends each a link to pay.
 //!
-//! A renewal is a guest's hold on the next date alone, while the season's channel keeps its seats on the others. No channel
-//! can keep a certain standing place, so a renewal with one holds all dates at once.
+//! A renewal is a guest's season ticket that is held on all remaining dates until its deadline (decision 0097).
 //!
 //! The code handles these failures:
 //! - A batch is interrupted, repeated, or lost in a restore: the key of a hold follows from its subscriber and places.
+//! - The server crashes between two dates: a repeat, the offer's email or `upkeep.rs` holds the others, whichever is first.
 //! - A label is unknown, or a seat is taken on one date: that subscriber is listed, and gets none of their places.
-//! - The next date is cancelled, and its holds end: the season sells nothing until the renewals are offered again.
+//! - A seat is taken after that check: the renewal is taken back, and the same list can offer it again.
+//! - The next date is cancelled, and its holds end: the other dates stay held, and the season sells nothing until the
+//!   renewals are offered again.
+
+pub mod changes;
+pub mod upkeep;
 
 use std::collections::BTreeSet;
 
 use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::key::normal_email;
-use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonHold};
-use rowlock_client::types::{BookingState, Buyer, Cart, EventState, RequestKey, SeatState, Seats};
-use rowlock_client::{Answered, CLUSTER, subject};
+use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonDate, SeasonHold};
+use rowlock_client::types::{
+    BookingState, Buyer, Cart, EventId, EventState, RequestKey, SeatState, Seats, UserId,
+};
+use rowlock_client::{Answered, CLUSTER, Error, subject};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::season as key;
 use rowlock_facts::attributes::names::SeasonRecord;
 use rowlock_proto::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
@@ -33,12 +42,18 @@ use crate::fields::parse_time;
 use crate::layout::{Layout, SeatLabel};
 use crate::places::SEATS_MAX;
 use crate::request::Request;
+use crate::seasons::holds::SeasonTicket;
+use crate::seasons::renewal_terms::{Exceptions, Substitute};
 use crate::seasons::stock::{Plans, seats_by_date};
 use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber};
 use crate::seasons::{Season, SeasonStatus, holds, setup};
 
 const BATCH_MAX: usize = 500;
-const CONCURRENT_HOLDS_MAX: usize = 64;
+/// Each renewal sends the holds of all its dates at once. Other buyers wait behind these.
+const CONCURRENT_RENEWALS_MAX: usize = 16;
+/// Limit of the offers of the same places to one subscriber.
+const GENERATIONS_MAX: u32 = 16;
+const SUBSTITUTES_MAX: usize = 500;
 
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -47,6 +62,26 @@ pub struct NewRenewals {
     renew_until: String,
     #[schema(min_items = 1, max_items = 500)]
     subscribers: Vec<Subscriber>,
+    /// If true, free places are offered even though the season's seats have gone on sale as single tickets.
+    #[serde(default)]
+    late: bool,
+    /// If true, subscribers whose offer was declined, withdrawn or has expired get a new one, with a new link.
+    #[serde(default)]
+    again: bool,
+    /// Seats that stand in for subscribers' own on one date. Needs cluster version 4.
+    #[serde(default)]
+    #[schema(max_items = 500)]
+    substitutes: Vec<SubstituteSeat>,
+}
+
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct SubstituteSeat {
+    /// A remaining date of the season.
+    event_id: String,
+    /// The subscriber's own seat, which decides the price.
+    seat: SubscribedPlace,
+    substitute: SubscribedPlace,
 }
 
 #[derive(Debug, Default, Serialize, ToSchema)]
@@ -67,8 +102,11 @@ struct RefusedRenewal {
 }
 
 struct Renewal {
+    /// The lead, without its user. It names the seats that are held on the next date.
     hold: SeasonHold,
-    key: RequestKey,
+    /// Tells this renewal from all others of the season.
+    identity: String,
+    exceptions: Exceptions,
     /// Why the places are not free. That may be the same renewal from an earlier batch.
     obstacle: Option<Problem>,
 }
@@ -105,8 +143,90 @@ fn taken(layout: &Layout, seat: u32) -> Problem {
 fn lapsed() -> Problem {
     Problem::new(
         ErrorCode::BookingExpired,
-        "the earlier offer was declined or has expired; sell these places at the desk",
+        "the earlier offer was declined or has expired; offer it again, or sell these places at the desk",
     )
+}
+
+fn parse_substitutes(
+    season: &Season,
+    layout: &Layout,
+    given: &[SubstituteSeat],
+) -> Result<Vec<Substitute>, Problem> {
+    let invalid = |fault: &str| Problem::field("substitutes", fault.to_owned());
+    if given.len() > SUBSTITUTES_MAX {
+        return Err(invalid(&format!("must have at most {SUBSTITUTES_MAX} items")));
+    }
+    let index_of = |place: &SubscribedPlace| -> Result<u32, Problem> {
+        let cart = cart_of(layout, std::slice::from_ref(place))?;
+        cart.seats.first().copied().ok_or_else(|| invalid("must name seats, not standing places"))
+    };
+
+    let mut named = BTreeSet::new();
+    let mut substitutes = Vec::new();
+    for SubstituteSeat { event_id, seat, substitute } in given {
+        let date = event_id.parse::<EventId>().ok();
+        let date = date.filter(|&id| season.remaining().any(|it| it.id == id));
+        let date = date.ok_or_else(|| invalid("must name remaining dates of the season"))?;
+        let (own_seat, seat) = (index_of(seat)?, index_of(substitute)?);
+        if !named.insert((date, own_seat)) || !named.insert((date, seat)) {
+            return Err(invalid("must name each seat only once for a date"));
+        }
+        substitutes.push(Substitute { date, own_seat, seat });
+    }
+    Ok(substitutes)
+}
+
+/// Refuses substitutes that are a subscriber's own seats, or that another plan of the season has elsewhere.
+fn check_substitutes(plans: &Plans, own: &[u32], exceptions: &Exceptions) -> Result<(), Problem> {
+    let mut record = SeasonDate::default();
+    record.seats = exceptions.substitutes.iter().map(|it| it.seat).collect();
+    if record.seats.iter().any(|seat| own.contains(seat)) {
+        return Err(Problem::field("substitutes", "must not be the subscriber's own seats"));
+    }
+    plans.check(&record)
+}
+
+/// Refuses a deadline until which a subscriber could not pay.
+fn check_deadline(season: &Season, until_ms: u64) -> Result<(), Problem> {
+    if until_ms <= season.now_ms
+        || until_ms > (season.now_ms + RENEWAL_MS_MAX).min(season.next().spec.date_ms)
+    {
+        return Err(Problem::field(
+            "renewUntil",
+            "must be within the next 90 days, and before the season's next date",
+        ));
+    }
+    if let Some(date) = season.remaining().find(|it| season_sale_end_ms(it) < until_ms) {
+        let late = Problem::field("renewUntil", "must not be after the end of this date's sale");
+        return Err(holds::on_date(late, date));
+    }
+    Ok(())
+}
+
+/// True once the season's channels have closed, which is final.
+fn are_seats_on_sale(season: &Season) -> bool {
+    (1..=season.now_ms).contains(&season.kept_until_ms)
+}
+
+/// Raises the season's deadline, and the time until which it keeps seats. It must precede the holds that have it.
+async fn record_deadline(call: &Call, season: &Season, until_ms: u64) -> Result<(), Problem> {
+    let Call { app, caller, request } = call;
+    let until_ms = until_ms.max(season.renewal_deadline_ms().unwrap_or(0));
+    let mut patch = Patch::default().set(key::RENEWAL_DATE, season.next().id);
+    patch = patch.set(key::RENEW_UNTIL, until_ms);
+
+    if !are_seats_on_sale(season) {
+        let kept_until_ms = until_ms.max(season.kept_until_ms);
+        setup::put_channels(call, season, kept_until_ms).await?;
+        patch = patch.set(key::KEPT_UNTIL, kept_until_ms);
+    }
+    // Later batches have yet to get their seats back, so the organiser resumes the sale.
+    if season.status() == SeasonStatus::Interrupted {
+        patch = patch.set_flag(key::PAUSED, true);
+    }
+    Ok(app
+        .set_attributes(SeasonRecord::of(&season.id), patch, caller.user, request.step_key())
+        .await?)
 }
 
 /// The places of the season while one batch is checked.
@@ -115,7 +235,10 @@ struct Batch<'a> {
     plans: Plans,
     dates: Vec<Answered<Seats>>,
     until_ms: u64,
-    claimed: BTreeSet<u32>,
+    substitutes: Vec<Substitute>,
+    claimed: BTreeSet<(EventId, u32)>,
+    /// The claimed seats that have no substitute on any date.
+    to_keep: BTreeSet<u32>,
 }
 
 impl Batch<'_> {
@@ -128,50 +251,112 @@ impl Batch<'_> {
         record.renewal = true;
         self.plans.check(&record)?;
         let person = if buyer.email.is_empty() { &buyer.name } else { &buyer.email };
-        let identity = serde_json::json!([reference, person, record.seats, record.standing]);
-        let request = Request::of_season(&season.id, identity.to_string());
-        let obstacle = self.dates.iter().find_map(|Answered { value: date, .. }| {
-            let is_free = |seat: u32| {
-                date.states.get(seat as usize) == Some(&SeatState::Available)
-                    && !self.claimed.contains(&seat)
-            };
-            let seat = record.seats.iter().find(|&&it| !is_free(it))?;
-            Some(holds::on_date(taken(&self.plans.next, *seat), &date.event))
-        });
-        if obstacle.is_none() {
-            self.claimed.extend(&record.seats);
-        }
-        let user = subject::user_id(&format!("guest {}", hex::encode(request.bytes(4))));
+        let identity =
+            serde_json::json!([reference, person, record.seats, record.standing]).to_string();
+
+        let substitutes = self.substitutes.iter().filter(|it| record.seats.contains(&it.own_seat));
+        let exceptions = Exceptions { prices: None, substitutes: substitutes.copied().collect() };
+        check_substitutes(&self.plans, &record.seats, &exceptions)?;
+        let obstacle = self.claim(&record.seats, &exceptions).err();
+
+        record.seats = exceptions.seats_on(season.next().id, &record.seats);
         let mut hold =
-            SeasonHold::new(user, season.name.clone(), season.shares(season.next()), record);
+            SeasonHold::new(UserId(0), season.name.clone(), season.shares(season.next()), record);
         (hold.until_ms, hold.buyer) = (self.until_ms, Some(buyer));
-        Ok(Renewal { hold, key: request.key(), obstacle })
+        Ok(Renewal { hold, identity, exceptions, obstacle })
     }
 
-    /// Records the deadline, and keeps the claimed seats until then. Returns those that were sold meanwhile.
-    async fn keep(&self, call: &Call) -> Result<BTreeSet<u32>, Problem> {
-        let (Call { app, caller, request }, season) = (call, self.season);
-        let until_ms = self.until_ms.max(season.renewal_deadline_ms().unwrap_or(0));
-        let kept_until_ms = until_ms.max(season.kept_until_ms);
-        setup::put_channels(call, season, kept_until_ms).await?;
-        let mut patch = Patch::default().set(key::RENEWAL_DATE, season.next().id);
-        patch = patch.set(key::RENEW_UNTIL, until_ms).set(key::KEPT_UNTIL, kept_until_ms);
-        // Later batches have yet to get their seats back, so the organiser resumes the sale.
-        if season.status() == SeasonStatus::Interrupted {
-            patch = patch.set_flag(key::PAUSED, true);
+    /// Sets a subscriber's seats aside on all dates, or on none.
+    fn claim(&mut self, own_seats: &[u32], exceptions: &Exceptions) -> Result<(), Problem> {
+        let mut wanted = Vec::new();
+        for Answered { value: date, .. } in &self.dates {
+            for seat in exceptions.seats_on(date.event.id, own_seats) {
+                let is_free = date.states.get(seat as usize) == Some(&SeatState::Available)
+                    && !self.claimed.contains(&(date.event.id, seat));
+                if !is_free {
+                    return Err(holds::on_date(taken(&self.plans.next, seat), &date.event));
+                }
+                wanted.push((date.event.id, seat));
+            }
         }
-        app.set_attributes(SeasonRecord::of(&season.id), patch, caller.user, request.step_key())
-            .await?;
-        setup::keep(call, season, &Vec::from_iter(self.claimed.iter().copied())).await
+
+        self.claimed.extend(wanted);
+        let has_substitute =
+            |seat: u32| exceptions.substitutes.iter().any(|it| it.own_seat == seat);
+        self.to_keep.extend(own_seats.iter().copied().filter(|&seat| !has_substitute(seat)));
+        Ok(())
+    }
+
+    /// Records the deadline, and keeps the claimed seats for the season, so that those which are declined go to other
+    /// subscribers first. Returns the seats that were sold meanwhile.
+    async fn keep(&self, call: &Call) -> Result<BTreeSet<u32>, Problem> {
+        record_deadline(call, self.season, self.until_ms).await?;
+        if are_seats_on_sale(self.season) {
+            return Ok(BTreeSet::new());
+        }
+        setup::keep(call, self.season, &Vec::from_iter(self.to_keep.iter().copied())).await
     }
 }
 
+#[derive(Clone, Copy, Debug)]
+struct OfferOptions {
+    is_dry_run: bool,
+    /// If true, an offer that has ended unpaid is followed by a new one.
+    again: bool,
+}
+
+fn has_ended(lead: &StoredOrder) -> bool {
+    matches!(lead.state, BookingState::Released | BookingState::Expired)
+}
+
+/// True if [`take_back`] has ended the offer, so that the subscriber never got it.
+fn was_taken_back(lead: &StoredOrder) -> bool {
+    lead.state == BookingState::Released
+        && lead.extras.buyer.is_none()
+        && lead.ledger.season.as_ref().is_some_and(|it| it.parts.is_empty())
+}
+
+/// Ends a new renewal that one date has refused, and deletes its buyer.
+async fn take_back(call: &Call, lead: &StoredOrder) -> Result<(), Problem> {
+    let ticket = SeasonTicket::read(&call.app, lead).await?.ok_or_else(Problem::internal)?;
+    holds::release(call, &ticket).await?;
+    call.app.inventory.set_buyer(lead.id, None, CLUSTER).await?;
+    Ok(())
+}
+
 impl Renewal {
+    /// Returns the lead of the first offer (generation 0) or a later one. The keys are stored, so they must not change.
+    fn lead_hold(&self, generation: u32) -> (SeasonHold, RequestKey) {
+        let identity = match generation {
+            0 => self.identity.clone(),
+            _ => format!("{} {generation}", self.identity),
+        };
+        let request = Request::of_season(&self.hold.date.season, identity);
+
+        let mut hold = self.hold.clone();
+        hold.user = subject::user_id(&format!("guest {}", hex::encode(request.bytes(4))));
+        (hold, request.key())
+    }
+
+    /// Returns the leads of the offers that a date has held, by generation.
+    async fn earlier_leads(&self, app: &App, date: EventId) -> Result<Vec<StoredOrder>, Error> {
+        let mut leads = Vec::new();
+        for generation in 0..GENERATIONS_MAX {
+            let found = holds::earlier_booking(app, date, self.lead_hold(generation)).await?;
+            let Some(lead) = found else { break };
+            let is_last = !has_ended(&lead);
+            leads.push(lead);
+            if is_last {
+                break;
+            }
+        }
+        Ok(leads)
+    }
+
     /// True if it was paid while an earlier date held the renewals.
     async fn was_paid_earlier(&self, app: &App, season: &Season) -> Result<bool, Problem> {
         for date in Vec::from_iter(season.dates.iter().take_while(|it| !season.includes(it))) {
-            let found = holds::earlier_booking(app, date.id, (self.hold.clone(), self.key)).await?;
-            if found.is_some_and(|it| it.state.was_sold()) {
+            if self.earlier_leads(app, date.id).await?.iter().any(|it| it.state.was_sold()) {
                 return Ok(true);
             }
         }
@@ -179,32 +364,67 @@ impl Renewal {
     }
 
     /// Returns true if it is new.
-    async fn offer(self, call: &Call, season: &Season, is_dry_run: bool) -> Result<bool, Problem> {
-        let (Call { app, caller, .. }, next) = (call, season.next().id);
+    async fn offer(
+        mut self,
+        call: &Call,
+        season: &Season,
+        options: OfferOptions,
+    ) -> Result<bool, Problem> {
+        let app = &call.app;
         if Box::pin(self.was_paid_earlier(app, season)).await? {
             return Ok(false);
         }
-        if self.obstacle.is_some() || is_dry_run {
-            let is_new = !app.inventory.has_hold(next, self.hold.user, self.key).await?.value;
-            if !is_new && self.obstacle.is_none() && !self.hold.date.seats.is_empty() {
-                return Err(lapsed());
+
+        let earlier = Box::pin(self.earlier_leads(app, season.next().id)).await?;
+        if let Some(lead) = earlier.last().filter(|it| !has_ended(it)) {
+            if !options.is_dry_run && upkeep::is_incomplete(lead) {
+                Box::pin(holds::complete(app, season, lead)).await?;
             }
-            if is_new || is_dry_run {
-                return self.obstacle.filter(|_| is_new).map_or(Ok(is_new), Err);
-            }
+            return Ok(false);
         }
-        let has_standing = !self.hold.date.standing.is_empty();
-        let held = app
-            .inventory
-            .hold_for_season(next, self.hold, caller.principal(true), self.key)
-            .await?;
-        if matches!(held.value.state, BookingState::Released | BookingState::Expired) {
+        if !options.again && !earlier.iter().all(was_taken_back) {
             return Err(lapsed());
         }
-        if has_standing && held.value.state == BookingState::Held {
-            Box::pin(holds::complete(app, season, &held.value)).await?;
+
+        let generation = u32::try_from(earlier.len()).unwrap_or(GENERATIONS_MAX);
+        if generation == GENERATIONS_MAX {
+            return Err(Problem::new(
+                ErrorCode::BookingExpired,
+                format!("these places were offered {GENERATIONS_MAX} times; sell them at the desk"),
+            ));
         }
-        Ok(held.at.first_index == 0)
+        if let Some(obstacle) = self.obstacle.take() {
+            return Err(obstacle);
+        }
+        if options.is_dry_run {
+            return Ok(true);
+        }
+        Box::pin(self.hold_all_dates(call, season, generation)).await
+    }
+
+    /// Returns true unless another request has made this offer at the same moment.
+    async fn hold_all_dates(
+        &self,
+        call: &Call,
+        season: &Season,
+        generation: u32,
+    ) -> Result<bool, Problem> {
+        let Call { app, caller, .. } = call;
+        let (hold, key) = self.lead_hold(generation);
+        if !self.exceptions.substitutes.is_empty() {
+            self.exceptions.write(call, season, hold.user).await?;
+        }
+
+        let held =
+            app.inventory.hold_for_season(season.next().id, hold, caller.principal(true), key);
+        let Answered { value: lead, at } = held.await?;
+        if let Err(problem) = Box::pin(holds::complete(app, season, &lead)).await {
+            if problem.status().is_client_error() {
+                Box::pin(take_back(call, &lead)).await?;
+            }
+            return Err(problem);
+        }
+        Ok(at.first_index == 0)
     }
 }
 
@@ -234,27 +454,24 @@ pub async fn offer(
         );
         return Err(holds::on_date(ended, date));
     }
-    if (1..=season.now_ms).contains(&season.kept_until_ms) {
+    if are_seats_on_sale(season) && !new.late {
         return Err(setup::no_longer_kept());
     }
-    if until_ms <= season.now_ms
-        || until_ms > (season.now_ms + RENEWAL_MS_MAX).min(season.next().spec.date_ms)
-    {
-        return Err(Problem::field(
-            "renewUntil",
-            "must be within the next 90 days, and before the season's next date",
-        ));
-    }
-    if let Some(date) = season.remaining().find(|it| season_sale_end_ms(it) < until_ms) {
-        let late = Problem::field("renewUntil", "must not be after the end of this date's sale");
-        return Err(holds::on_date(late, date));
+    check_deadline(season, until_ms)?;
+
+    let plans = Plans::read(&call.app, season).await?;
+    let substitutes = parse_substitutes(season, &plans.next, &new.substitutes)?;
+    if !substitutes.is_empty() {
+        call.app.require_version(ClusterVersion::V4, "a substitute seat").await?;
     }
     if !is_dry_run && season.status() == SeasonStatus::Interrupted {
         Box::pin(release_orphans(call, season)).await?;
     }
-    let (plans, dates) =
-        (Plans::read(&call.app, season).await?, seats_by_date(&call.app, season).await?);
-    let mut batch = Batch { season, plans, dates, until_ms, claimed: BTreeSet::new() };
+
+    let dates = seats_by_date(&call.app, season).await?;
+    let (claimed, to_keep) = (BTreeSet::new(), BTreeSet::new());
+    let mut batch = Batch { season, plans, dates, until_ms, substitutes, claimed, to_keep };
+    let options = OfferOptions { is_dry_run, again: new.again };
     let mut renewals = Vec::from_iter(new.subscribers.into_iter().map(|it| batch.prepare(it)));
     if !is_dry_run && renewals.iter().any(Result::is_ok) {
         let lost = Box::pin(batch.keep(call)).await?;
@@ -269,13 +486,13 @@ pub async fn offer(
         }
     }
     let offers = Vec::from_iter(renewals.into_iter().map(|renewal| async move {
-        match async { Box::pin(renewal?.offer(call, season, is_dry_run)).await }.await {
+        match async { Box::pin(renewal?.offer(call, season, options)).await }.await {
             Err(problem) if problem.status().is_server_error() => Err(problem),
             outcome => Ok(outcome),
         }
     }));
     let outcomes: Vec<_> =
-        stream::iter(offers).buffered(CONCURRENT_HOLDS_MAX).try_collect().await?;
+        stream::iter(offers).buffered(CONCURRENT_RENEWALS_MAX).try_collect().await?;
     let mut results = RenewalResults::default();
     for (index, outcome) in outcomes.into_iter().enumerate() {
         match outcome {

@@ -483,7 +483,6 @@ impl Copying<'_> {
             let Some((opens_ms, closes_ms)) = period else { continue };
 
             Box::pin(guards::require_ordinary_channel(app, id, &it.name)).await?;
-            guards::require_no_renewal(app, id, seats).await?;
 
             let channel = Channel { opens_ms, closes_ms, ..it.clone() };
             app.inventory.put_channel(id, channel, user, self.key()).await?;
@@ -529,7 +528,6 @@ impl Copying<'_> {
             if to.blocked.seats.contains(it) {
                 continue;
             }
-            guards::require_no_renewal(app, id, &it.seats).await?;
             for seats in it.seats.chunks(SEATS_PER_COMMAND_MAX) {
                 let set = app.inventory.block_seats(id, seats, &it.reason, user, self.key()).await;
                 set.map_err(|error| Problem::of_event(error, id))?;

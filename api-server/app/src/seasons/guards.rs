@@ -1,4 +1,4 @@
-//! Refuses changes to one date that would take seats from its seasons.
+//! Refuses changes to the channel that a season has on one of its dates.
 
 use api_base::problem::Problem;
 use rowlock_client::types::EventId;
@@ -19,13 +19,4 @@ pub(crate) async fn require_ordinary_channel(
         ));
     }
     Ok(())
-}
-
-/// Refuses seats that a renewal holds on another date, because they look free on this one.
-pub(crate) async fn require_no_renewal(
-    app: &App,
-    event: EventId,
-    seats: &[u32],
-) -> Result<(), Problem> {
-    Ok(Box::pin(app.inventory.require_no_renewal(event, seats)).await?)
 }

@@ -4,6 +4,8 @@
 //! - A later date refuses: a new buyer's holds are released. A renewal stays, and is completed when it is opened again.
 //! - The server crashes, or two tabs do the same: the further dates have keys that follow from the lead.
 //! - A date is cancelled or begins before the payment: the lead is linked again. The payment's amount shows the change.
+//! - A change of a renewal stops between two dates: whoever opens or pays it first makes all dates meet its terms.
+//! - A renewal is declined while its dates are being held: the server that holds them releases them again.
 
 use std::sync::Arc;
 
@@ -13,13 +15,14 @@ use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
 use api_domain::purchase::Purchase;
 use futures_util::future::{join_all, try_join_all};
-use rowlock_client::imports::barcode_hash;
+use rowlock_client::imports::{BarcodeHash, barcode_hash};
 use rowlock_client::seasons::{SeasonDate, SeasonHold};
 use rowlock_client::types::{Booking, BookingId, BookingState, Event, EventId, RequestKey};
 use rowlock_client::{CLUSTER, Error, Position};
 use rowlock_proto::ErrorCode;
 
 use super::Season;
+use super::renewal_terms::RenewalTerms;
 use super::stock::Plans;
 use crate::access::find::{event_with, optional};
 use crate::access::purchases;
@@ -113,7 +116,7 @@ impl SeasonTicket {
         Ok(Some(Self { record, dates }))
     }
 
-    /// Like [`Self::read`]. An unpaid one first gets a hold on each remaining date.
+    /// Like [`Self::read`]. An unpaid one first gets a hold on each remaining date, which meets a renewal's terms.
     pub async fn open(app: &App, booking: &Booking) -> Result<Option<Self>, Problem> {
         let Some(ticket) = Box::pin(Self::read(app, booking)).await? else { return Ok(None) };
         let lead = ticket.lead();
@@ -125,7 +128,13 @@ impl SeasonTicket {
             .map(|it| it.id)
             .eq(ticket.parts().iter().map(|it| it.1.id));
         if is_complete && !ticket.parts().is_empty() {
-            return Ok(Some(ticket));
+            let terms = Box::pin(RenewalTerms::read(app, &season, lead)).await?;
+            let are_met = |terms: RenewalTerms| {
+                ticket.dates.iter().all(|(order, date)| terms.are_met_by(order, date))
+            };
+            if terms.is_none_or(are_met) {
+                return Ok(Some(ticket));
+            }
         }
         Plans::read(app, &season).await?.check(&ticket.record)?;
         Box::pin(complete(app, &season, lead)).await.map(Some)
@@ -145,8 +154,9 @@ fn part_hold(
     let mut date = record.clone();
     (date.lead, date.parts) = (Some(lead.id), Vec::new());
     let mut hold = SeasonHold::new(lead.user, season.name.clone(), season.shares(event), date);
-    (hold.desk, hold.until_ms, hold.buyer) =
-        (lead.desk, lead.expires_ms, lead.extras.buyer.as_deref().cloned());
+    (hold.desk, hold.until_ms) = (lead.desk, lead.expires_ms);
+    // The further dates of a renewal get their buyer with the payment, since many are never paid.
+    hold.buyer = lead.extras.buyer.as_deref().filter(|_| !record.renewal).cloned();
     (hold, Request::of_season(&season.id, format!("{} {}", lead.id, event.id)).key())
 }
 
@@ -169,21 +179,73 @@ pub(crate) async fn complete(
     season: &Season,
     lead: &StoredOrder,
 ) -> Result<SeasonTicket, Problem> {
-    let record = lead.ledger.season.as_deref().ok_or_else(Problem::internal)?;
+    let terms = Box::pin(RenewalTerms::read(app, season, lead)).await?;
+    Box::pin(complete_with(app, season, lead, terms.as_ref())).await
+}
+
+/// Holds one further date. The date of a renewal is also amended, unless it meets the terms.
+async fn hold_part(
+    app: &App,
+    (mut hold, key): (SeasonHold, RequestKey),
+    event: &Event,
+    cards: Vec<BarcodeHash>,
+    terms: Option<&RenewalTerms>,
+) -> Result<StoredOrder, Error> {
+    hold.date.cards.clone_from(&cards);
+    if let Some(terms) = terms {
+        hold.date.seats = terms.seats_on(event.id);
+        hold.prices = terms.priced_season().shares(event);
+    }
+
+    let held = Box::pin(app.inventory.hold_for_season(event.id, hold, CLUSTER, key)).await?.value;
+    match terms {
+        Some(terms) => terms.apply(app, (held, event), cards).await,
+        None => Ok(held),
+    }
+}
+
+/// Releases the further dates of a renewal if it was declined meanwhile. Holds that can't be released expire.
+async fn release_if_declined(app: &App, request: &Request, lead: BookingId, parts: &[BookingId]) {
+    let found = app.inventory.order(lead).await;
+    if found.is_ok_and(|it| it.value.state == BookingState::Released) {
+        drop(release_all(app, request, lead, parts).await);
+    }
+}
+
+/// Like [`complete`], with the terms that a renewal is to have. The lead is amended first, which stops any payment.
+pub(crate) async fn complete_with(
+    app: &App,
+    season: &Season,
+    lead: &StoredOrder,
+    terms: Option<&RenewalTerms>,
+) -> Result<SeasonTicket, Problem> {
+    let first = season.dates.iter().find(|it| it.id == lead.event).ok_or_else(Problem::internal)?;
+    let mut record = lead.ledger.season.as_deref().ok_or_else(Problem::internal)?.clone();
+    if let Some(terms) = terms {
+        record.seats.clone_from(&terms.seats);
+        record.standing.clone_from(&terms.standing);
+    }
     let request = Request::of_season(&season.id, lead.id.to_string());
-    let codes = card_codes::codes_of_sale(app, lead, record);
+    let codes = card_codes::codes_of_sale(app, lead, &record);
     let cards_of =
         |event: EventId| Vec::from_iter(codes.iter().map(|code| barcode_hash(event, code)));
+
+    let mut lead = lead.clone();
+    if let Some(terms) = terms {
+        let amended = Box::pin(terms.apply(app, (lead, first), cards_of(first.id))).await;
+        lead = amended.map_err(|error| on_date(Problem::of_event(error, first.id), first))?;
+    }
+    let lead = &lead;
+
     let dates = Vec::from_iter(further_dates(season, lead));
     let holds = Vec::from_iter(dates.iter().map(|event| {
-        let (mut hold, key) = part_hold(season, lead, record, event);
-        hold.date.cards = cards_of(event.id);
-        Box::pin(app.inventory.hold_for_season(event.id, hold, CLUSTER, key))
+        let hold = part_hold(season, lead, &record, event);
+        Box::pin(hold_part(app, hold, event, cards_of(event.id), terms))
     }));
     let (mut parts, mut failure) = (Vec::new(), dates.is_empty().then(ended));
     for (held, event) in join_all(holds).await.into_iter().zip(dates) {
         match held {
-            Ok(held) => parts.push((held.value, Arc::clone(event))),
+            Ok(held) => parts.push((held, Arc::clone(event))),
             Err(error) => {
                 let mut problem = Problem::of_event(error, lead.event);
                 if record.renewal && problem.code() == ErrorCode::SeatTaken {
@@ -196,7 +258,9 @@ pub(crate) async fn complete(
     }
     let ids = Vec::from_iter(parts.iter().map(|it| it.0.id));
     if let Some(problem) = failure {
-        if !record.renewal && problem.status().is_client_error() {
+        if record.renewal {
+            Box::pin(release_if_declined(app, &request, lead.id, &ids)).await;
+        } else if problem.status().is_client_error() {
             // Holds that can't be released expire.
             drop(release_all(app, &request, lead.id, &ids).await);
         }
@@ -204,13 +268,30 @@ pub(crate) async fn complete(
     }
     let linked = app
         .inventory
-        .link_season(lead.id, ids, cards_of(lead.event), CLUSTER, request.step_key())
+        .link_season(lead.id, ids.clone(), cards_of(lead.event), CLUSTER, request.step_key())
         .await;
+    if record.renewal && linked.is_err() {
+        Box::pin(release_if_declined(app, &request, lead.id, &ids)).await;
+    }
     let lead = linked.map_err(|error| Problem::of_booking(error, lead).after_side_effect())?.value;
-    let first = season.dates.iter().find(|it| it.id == lead.event).ok_or_else(Problem::internal)?;
     let record = lead.ledger.season.as_deref().cloned().unwrap_or_default();
     parts.insert(0, (lead, Arc::clone(first)));
     Ok(SeasonTicket { record, dates: parts })
+}
+
+/// Returns the season at a renewal's prices, once all its dates are held. Returns `None` if a date refuses.
+pub(crate) async fn offered_season(
+    app: &App,
+    lead: &StoredOrder,
+) -> Result<Option<Season>, Problem> {
+    let ticket = match Box::pin(SeasonTicket::open(app, lead)).await {
+        Ok(Some(ticket)) => ticket,
+        Err(problem) if problem.status().is_server_error() => return Err(problem),
+        Ok(None) | Err(_) => return Ok(None),
+    };
+    let season = Season::read(app, &ticket.record.season).await?.value;
+    let terms = Box::pin(RenewalTerms::read(app, &season, ticket.lead())).await?;
+    Ok(Some(terms.map_or(season, |terms| terms.priced_season())))
 }
 
 pub(crate) fn on_date(mut problem: Problem, event: &Event) -> Problem {
@@ -222,7 +303,7 @@ pub(crate) fn on_date(mut problem: Problem, event: &Event) -> Problem {
 /// Returns the holds that must be paid with `lead`, each with its buyer; none unless it leads a season ticket.
 pub(crate) async fn parts_to_pay(app: &App, lead: &Booking) -> Result<Vec<Booking>, Problem> {
     let ticket = SeasonTicket::open(app, lead).await?.filter(|it| it.lead().id == lead.id);
-    // A renewal that was never opened has no parts, so its amount would look wrong.
+    // A renewal that was never completed has no parts, so its amount would look wrong.
     if ticket.is_some() && lead.state == BookingState::Expired {
         return Err(Problem::new(
             ErrorCode::BookingExpired,

@@ -10,6 +10,8 @@
 pub mod cards;
 pub(crate) mod guards;
 pub mod holds;
+pub mod removal;
+pub(crate) mod renewal_terms;
 pub mod setup;
 pub mod stock;
 pub mod subscribers;
@@ -209,7 +211,15 @@ pub async fn of_organisation(
     app: &App,
     organisation: OrganisationId,
 ) -> Result<Vec<Season>, Error> {
-    let listed = app.attributes(SeasonList::of(Some(organisation))).await?;
+    of_seller(app, Some(organisation)).await
+}
+
+/// Like [`of_organisation`]. `None` stands for the events that have no organisation.
+pub(crate) async fn of_seller(
+    app: &App,
+    organisation: Option<OrganisationId>,
+) -> Result<Vec<Season>, Error> {
+    let listed = app.attributes(SeasonList::of(organisation)).await?;
     with_ids(app, listed.ids(keys::season_list::LAST_DATES)?).await
 }
 

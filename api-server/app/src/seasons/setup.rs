@@ -25,6 +25,7 @@ use rowlock_facts::attributes::names::{SeasonList, SeasonRecord};
 use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::currency::steps;
+use rowlock_proto::version::ClusterVersion;
 use rowlock_types::SEATS_PER_BLOCKING_MAX;
 use rowlock_types::attributes::KEYS_MAX;
 use serde::Deserialize;
@@ -64,9 +65,11 @@ pub struct NewSeason {
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct SeasonChange {
-    /// For new season tickets. Refused while renewals are open.
+    /// For new season tickets. Refused while renewals are open, unless `repriceRenewals` is true.
     #[schema(value_type = Option<BTreeMap<String, f64>>)]
     prices: Option<BTreeMap<String, Decimal>>,
+    /// If true, open renewals cost the new `prices` too, unless they have their own. Needs cluster version 4.
+    reprice_renewals: Option<bool>,
     sale_start_date: Option<String>,
     /// A time that has passed gives the kept seats to the sale of single tickets, for good.
     keep_until: Option<String>,
@@ -74,7 +77,7 @@ pub struct SeasonChange {
     paused: Option<bool>,
 }
 
-fn stored_prices(
+pub(crate) fn stored_prices(
     given: &BTreeMap<String, Decimal>,
     layout: &Layout,
     currency: &str,
@@ -332,10 +335,13 @@ pub async fn change(
     let (mut patch, deadline_ms) = (Patch::default(), season.renewal_deadline_ms());
     if let Some(given) = &change.prices {
         let prices = stored_prices(given, &*app.layout_of(next).await?, &next.spec.currency)?;
-        if deadline_ms.is_some() && prices != season.prices {
+        if change.reprice_renewals == Some(true) {
+            app.require_version(ClusterVersion::V4, "changing a renewal").await?;
+        } else if deadline_ms.is_some() && prices != season.prices {
             return Err(Problem::field(
                 "prices",
-                "can't change before the deadline of the renewals, which were offered at them",
+                "can't change before the deadline of the renewals, which were offered at them; \
+                 send repriceRenewals to change those too",
             ));
         }
         patch = patch.set(key::PRICES, prices);

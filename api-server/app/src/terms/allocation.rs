@@ -87,7 +87,6 @@ pub async fn allocate_seats(
     seats: &[u32],
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    guards::require_no_renewal(app, event, seats).await?;
     let changed = app.inventory.keep_seats(event, channel, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -98,7 +97,6 @@ pub async fn deallocate_seats(
     seats: &[u32],
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    guards::require_no_renewal(app, event, seats).await?;
     let changed = app.inventory.free_seats(event, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -176,7 +174,6 @@ pub async fn block_seats(
     reason: &str,
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    guards::require_no_renewal(app, event, seats).await?;
     let changed = app.inventory.block_seats(event, seats, reason, caller.user, request.key());
     position_of(event, changed.await)
 }

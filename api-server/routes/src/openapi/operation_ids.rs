@@ -25,6 +25,8 @@ pub const OVERRIDES: &[(&str, &str, &str)] = &[
     ("post", "/seasons/{seasonId}/desk-bookings", "holdSeasonTicketAtDesk"),
     ("post", "/seasons/{seasonId}/read-subscribers", "readSubscribers"),
     ("post", "/seasons/{seasonId}/renewals", "offerRenewals"),
+    ("patch", "/seasons/{seasonId}/renewals", "extendRenewals"),
+    ("patch", "/bookings/{bookingId}/renewal", "changeRenewal"),
     ("delete", "/bookings/{bookingId}/season", "releaseSeasonTicket"),
     ("get", "/bookings/{bookingId}/season-cards.pdf", "downloadSeasonCards"),
     ("get", "/events/{eventId}/dates/fields", "listEventFields"),

@@ -9,7 +9,7 @@ use api_app::app::{App, Call};
 use api_app::identity::caller::Caller;
 use api_app::layout::Layout;
 use api_app::seasons::setup::{self, NewSeason, SeasonChange};
-use api_app::seasons::{self, Season, SeasonStatus, stock};
+use api_app::seasons::{self, Season, SeasonStatus, removal, stock};
 use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -31,6 +31,7 @@ endpoints! {
     list: Viewer, AnyKey, NoBody, Safe;
     get: Viewer, AnyKey, NoBody, Safe;
     update: SeasonManager, Scope(EventsEdit), KiB(64), Keyed;
+    delete: SeasonManager, Scope(EventsEdit), NoBody, Keyed, on_repeat: ByHandler;
     seats: Viewer, AnyKey, NoBody, Safe;
 }
 
@@ -181,6 +182,18 @@ pub(crate) async fn update(
     let changed = setup::change(&call, &season.value, body.value).await?;
     let view = SeasonView::of(&call.app, &changed.value).await?;
     Ok(reply::json_at(StatusCode::OK, changed.at, &view))
+}
+
+/// Delete a season.
+///
+/// Works only while no season ticket is sold. Its renewals and other holds end without an email, and its kept seats go on
+/// sale. The dates stay, and can't have another season of this name.
+#[utoipa::path(delete, path = "/seasons/{seasonId}", tag = "events",
+    responses((status = 204, description = "The season is deleted"),
+        (status = 409, description = "booking-state-conflict")))]
+pub(crate) async fn delete(call: Call, season: Answered<Season>) -> Result<Response, Problem> {
+    Box::pin(removal::delete(&call, &season.value)).await?;
+    Ok(reply::no_content(season.at))
 }
 
 #[derive(Serialize, ToSchema)]

@@ -1,6 +1,7 @@
 //! Subscribers, and the renewal of their season tickets.
 
 use api_app::app::Call;
+use api_app::orders::renewals::changes::{self, ExtendedRenewals, RenewalExtension};
 use api_app::orders::renewals::{self, NewRenewals, RenewalResults};
 use api_app::seasons::Season;
 use api_app::seasons::subscribers::{self, SubscriberList, SubscriberTable};
@@ -17,6 +18,7 @@ endpoints! {
     list: SeasonSeller, Scope(BookingsRead), NoBody, Safe;
     read_table: SeasonManager, Scope(BookingsImport), MiB(16), Keyed, cards: Cards::Whole, on_repeat: ByHandler;
     offer: SeasonManager, Scope(BookingsImport), MiB(4), Keyed, on_repeat: ByHandler;
+    extend: SeasonManager, Scope(BookingsImport), KiB(64), Keyed, on_repeat: ByHandler;
 }
 
 /// List the subscribers of a season.
@@ -58,14 +60,14 @@ pub(crate) async fn read_table(
 
 /// Offer renewals.
 ///
-/// Keeps each subscriber's places until the deadline, and emails them a link to pay. Nobody is charged automatically. Send
+/// Holds each subscriber's places on all dates until the deadline, and emails them a link to pay. Nobody is charged automatically. Send
 /// a longer list in batches; a subscriber who is sent again gets no second offer. The season's `keepUntil` is raised to
 /// the deadline.
 #[utoipa::path(post, path = "/seasons/{seasonId}/renewals", tag = "bookings", request_body = NewRenewals,
     params(("dryRun" = Option<bool>, Query, description = "true: only check the subscribers and their seats")),
     responses((status = 200, description = "The outcome of the batch", body = RenewalResults),
-        (status = 409, description = "sale-closed, channel-closed, seat-taken, event-state-conflict"),
-        (status = 422, description = "invalid, idempotency-key-reused")))]
+        (status = 409, description = "sale-closed, channel-closed, seat-taken, event-state-conflict, upgrade-not-finalized"),
+        (status = 422, description = "invalid, seat-unknown, idempotency-key-reused")))]
 pub(crate) async fn offer(
     call: Call,
     season: Answered<Season>,
@@ -74,5 +76,22 @@ pub(crate) async fn offer(
 ) -> Result<Response, Problem> {
     let results =
         Box::pin(renewals::offer(&call, &season.value, body.value, query.flag("dryRun")?)).await?;
+    Ok(reply::json(StatusCode::OK, &results))
+}
+
+/// Extend the open renewals.
+///
+/// Moves the deadline of up to 500 renewals, and that of the season. Repeat it with `nextCursor` until the answer has none.
+/// Nobody is emailed. Needs cluster version 4.
+#[utoipa::path(patch, path = "/seasons/{seasonId}/renewals", tag = "bookings", request_body = RenewalExtension,
+    responses((status = 200, description = "The outcome of the page", body = ExtendedRenewals),
+        (status = 409, description = "booking-expired, channel-closed, upgrade-not-finalized"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn extend(
+    call: Call,
+    season: Answered<Season>,
+    body: Json<RenewalExtension>,
+) -> Result<Response, Problem> {
+    let results = Box::pin(changes::extend_all(&call, &season.value, body.value)).await?;
     Ok(reply::json(StatusCode::OK, &results))
 }

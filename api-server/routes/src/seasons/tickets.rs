@@ -5,6 +5,7 @@ use api_app::app::Call;
 use api_app::identity::caller::Caller;
 use api_app::layout::SeatLabel;
 use api_app::orders::holds::Customer;
+use api_app::orders::renewals::changes::{self, RenewalChange};
 use api_app::orders::season_sales::{self, Sold};
 use api_app::seasons::cards::{Card, SeasonCards};
 use api_app::seasons::holds::{self, SeasonTicket};
@@ -36,6 +37,7 @@ endpoints! {
     hold_at_desk: SeasonSeller, Scope(BookingsWrite), KiB(64), Keyed, on_repeat: ByHandler;
     get: OwnerOrSeller, Scope(BookingsRead), NoBody, Safe;
     release: OwnerOrSeller, Scope(BookingsWrite), NoBody, Keyed, on_repeat: ByHandler;
+    change_renewal: OwnerOrSeller, Scope(BookingsWrite), KiB(64), Keyed, on_repeat: ByHandler;
     download: OwnerOrSeller, Scope(BookingsRead), NoBody, Safe;
 }
 
@@ -219,7 +221,7 @@ pub(crate) async fn hold_at_desk(
 
 /// Get the season ticket of a booking.
 ///
-/// The booking may be that of any date, also one to which a card was moved. The first read of a renewal turns its kept seats into holds, which gives its total.
+/// The booking may be that of any date, also one to which a card was moved.
 #[utoipa::path(get, path = "/bookings/{bookingId}/season", tag = "bookings",
     responses((status = 200, description = "Its dates and cards", body = TicketView),
         (status = 404, description = "booking-not-found, season-not-found"),
@@ -248,6 +250,26 @@ pub(crate) async fn release(call: Call, access: OrderAccess) -> Result<Response,
     let ticket =
         SeasonTicket::read(&call.app, &access.order.value).await?.ok_or_else(no_season_ticket)?;
     Ok(reply::no_content(holds::release(&call, &ticket).await?))
+}
+
+/// Change a renewal.
+///
+/// Changes all dates of an open renewal, which keeps its id and its link. The subscriber may drop places, or choose other
+/// free ones. Nobody is emailed. Needs cluster version 4.
+#[utoipa::path(patch, path = "/bookings/{bookingId}/renewal", tag = "bookings", request_body = RenewalChange,
+    responses((status = 200, description = "The renewal as it is now", body = TicketView),
+        (status = 403, description = "not-allowed"),
+        (status = 404, description = "booking-not-found, season-not-found"),
+        (status = 409, description = "seat-taken, seat-kept, quota-kept, not-enough-seats, capacity-reached, sale-closed, \
+            waitlist-first, booking-expired, booking-state-conflict, payment-in-progress, upgrade-not-finalized"),
+        (status = 422, description = "invalid, seat-unknown, no-seats, too-many-seats")))]
+pub(crate) async fn change_renewal(
+    call: Call,
+    access: OrderAccess,
+    body: Json<RenewalChange>,
+) -> Result<Response, Problem> {
+    let ticket = Box::pin(changes::change(&call, access, body.value)).await?;
+    Ok(reply::private(reply::json(StatusCode::OK, &TicketView::of(&ticket, &[]))))
 }
 
 /// Download season cards.

@@ -108,8 +108,9 @@ impl Scenario<'_> {
             // The payment follows, as after other operations on an offer.
             Operation::Renew => Ok(()),
             Operation::RenewOneSeat => {
-                let release = self.buyer_on(night, "POST /bookings/{}/release")?;
-                self.change(release.with(json!({"places": [1]}))).await?;
+                let change = self.buyer_on(night, "PATCH /bookings/{}/renewal")?;
+                let place = json!({"section": "BALCONY", "row": "A", "seatNumber": "1"});
+                self.change(change.with(json!({"places": [place]}))).await?;
                 self.pay(&[1]).await
             }
             Operation::Decline => {

@@ -223,6 +223,15 @@ table! {
             1_500 => "pending-until=1500";
     }
 
+    mod renewal for names::RenewalRecord {
+        /// The price of all dates in minor units, by category, if it is not the season's.
+        PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
+            vec![18_000, 0, 9_000] => "prices=18000 0 9000";
+        /// Three numbers for each substitute: the date's position in the season, the subscriber's seat, and the substitute.
+        SUBSTITUTES: Key<Vec<u32>> = ("substitutes", list()), Kept, NotCopied, Unchanged,
+            vec![2, 0, 14] => "substitutes=2 0 14";
+    }
+
     mod season for names::SeasonRecord {
         /// The number of areas in the plan that all dates had.
         AREAS: Key<u32> = ("areas", plain()), Kept, NotCopied, Unchanged,
@@ -242,10 +251,10 @@ table! {
         /// The price of all dates in minor units, by category.
         PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
             vec![18_000, 0, 9_000] => "prices=18000 0 9000";
-        /// The latest deadline of the renewals. The client crate reads it too.
+        /// The latest deadline of the renewals.
         RENEW_UNTIL: Key<u64> = (shared::RENEW_UNTIL, plain()), Kept, NotCopied, Unchanged,
             1_500 => "renew-until=1500";
-        /// The date that holds the renewals. The client crate reads it too.
+        /// The date that holds the renewals.
         RENEWAL_DATE: Key<EventId> = (shared::RENEWAL_DATE, plain()), Kept, NotCopied, Unchanged,
             EventId(7) => "renewal-date=evt-00000000000000000000000007";
         /// The id of the request that created the season.

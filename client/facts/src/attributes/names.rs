@@ -46,6 +46,8 @@ names! {
     Payments = "payments";
     /// The backlogs of a range of shards, as the reconcilers with one consumer have counted them.
     ReconcilerBacklog = "reconciler-backlog";
+    /// The terms that staff have agreed with one subscriber.
+    RenewalRecord = "renewal";
     Restores = "restores";
     /// One time in the calendar of a run, which one date can claim.
     RunTimeClaim = "run-time";
@@ -185,6 +187,13 @@ impl Restores {
 impl RunTimeClaim {
     pub fn of(run: EventId, date_ms: u64) -> Self {
         Self(hash(Self::KIND, format!("{run} {date_ms}")))
+    }
+}
+
+impl RenewalRecord {
+    /// Each renewal is offered to a guest of its own, whose id is known before its bookings exist.
+    pub fn of(guest: UserId) -> Self {
+        Self(hash(Self::KIND, guest))
     }
 }
 

@@ -88,6 +88,7 @@ fn names_have_their_golden_kinds_and_texts() {
     );
     check(names::Restores::of_cluster(), "restores", "");
     check(names::RunTimeClaim::of(EventId(7), 15), "run-time", "evt-00000000000000000000000007 15");
+    check(names::RenewalRecord::of(UserId(7)), "renewal", &UserId(7).to_string());
     check(names::SeasonList::of(None), "seasons", "");
     check(names::SeasonList::of(Some(OrganisationId(7))), "seasons", organisation);
     check(names::SeasonRecord::of("ssn-0a1b"), "season", "ssn-0a1b");
@@ -128,27 +129,6 @@ fn client_crate_writes_what_the_table_does() {
     let map = SeatMapHash([0x0a; 32]);
     let first = Patch::default().only_if(ANNOUNCED_MAP, None).set(ANNOUNCED_MAP, map);
     assert_eq!(shared::set_first_announced_map(map), first.stored);
-}
-
-#[test]
-fn client_crate_reads_what_the_table_does() {
-    let event = attributes(&["run=a", "ssn-0a1b=Sundays", "ssn-0c=Fridays"]);
-    assert_eq!(event.ids(keys::event::SEASONS).unwrap(), shared::season_ids(&event.stored));
-
-    let date = "renewal-date=evt-00000000000000000000000007";
-    for pairs in [
-        &[date, "renew-until=1500"][..],
-        &[date],
-        &[],
-        &[date, "renew-until=soon"],
-        &["renewal-date=7th", "renew-until=1500"],
-    ] {
-        let season = attributes(pairs);
-        let typed = season
-            .get(keys::season::RENEWAL_DATE)
-            .and_then(|date| Ok(date.zip(season.get(keys::season::RENEW_UNTIL)?)));
-        assert_eq!(shared::renewals(&season.stored), typed, "{pairs:?}");
-    }
 }
 
 #[test]

@@ -175,9 +175,8 @@ functions! { Client:
     async link_season(
         it: &Client, lead: BookingId, parts: Vec<BookingId>, cards: Vec<[u8; 16]>, by: Principal, key: RequestKey
     ) -> Answer<Order>;
+    async amend_season_hold(
+        it: &Client, id: BookingId, amendment: seasons::SeasonAmendment, by: Principal, key: RequestKey
+    ) -> Answer<Order>;
     async channel_seats(it: &Client, event: EventId, channel: &str) -> Answer<Seats>;
-}
-
-functions! { Client:
-    async require_no_renewal(it: &Client, event: EventId, seats: &[u32]) -> Result<(), Error>;
 }

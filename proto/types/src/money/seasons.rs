@@ -94,6 +94,56 @@ impl SeasonHold {
     }
 }
 
+/// The new contents of one date of an unpaid renewal.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, FromWire)]
+#[wire(message = AmendSeasonHold, except(booking))]
+#[non_exhaustive]
+pub struct SeasonAmendment {
+    /// The seats that the sender saw in the booking's [`SeasonDate`].
+    pub seen_seats: Vec<u32>,
+    /// The standing places that the sender saw there.
+    pub seen_standing: Vec<u32>,
+    /// The seats of the season ticket. Their categories decide the price.
+    pub seats: Vec<u32>,
+    /// The area of each standing place, in order.
+    pub standing: Vec<u32>,
+    /// For each of `seats`, that seat or its substitute on this date.
+    pub held_seats: Vec<u32>,
+    /// This date's share of the season's price, by category.
+    pub prices: Vec<u64>,
+    /// The hold's expiry, unless it has a later one.
+    pub until_ms: u64,
+    /// The barcode of each place's card, or none.
+    pub cards: Vec<BarcodeHash>,
+}
+
+impl SeasonAmendment {
+    /// Returns the places that the booking will own.
+    #[doc(hidden)]
+    pub fn cart(&self) -> Cart {
+        let (seats, standing) = (self.held_seats.clone(), self.standing.clone());
+        SeasonDate { seats, standing, ..SeasonDate::default() }.cart()
+    }
+
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(), Refusal> {
+        prices(&self.prices)?;
+        check_cart(&self.cart())?;
+
+        let is_paired = self.seats.len() == self.held_seats.len()
+            && BTreeSet::from_iter(&self.seats).len() == self.seats.len();
+        if !is_paired || !self.standing.is_sorted() {
+            return Err(invalid(
+                "an amendment must have sorted areas, and one held seat for each different seat",
+            ));
+        }
+        if self.seen_seats.len() + self.seen_standing.len() > SEATS_PER_HOLD_MAX {
+            return Err(invalid(format!("a hold has at most {SEATS_PER_HOLD_MAX} places")));
+        }
+        check_cards(&self.cards, self.seats.len() + self.standing.len())
+    }
+}
+
 /// Refuses unless there is no card, or another one for each place.
 pub fn check_cards(cards: &[BarcodeHash], places: usize) -> Result<(), Refusal> {
     if !cards.is_empty() && (cards.len() != places || BTreeSet::from_iter(cards).len() != places) {

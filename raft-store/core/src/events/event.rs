@@ -19,7 +19,9 @@ use rowlock_types::access::BookingAccess;
 use rowlock_types::attributes::Attributes;
 use rowlock_types::purchases::PendingChange;
 use rowlock_types::terms::KeptPlaces;
-use rowlock_types::{AreaCounts, BookingTerms, EventSpec, EventState, Refusal, SYSTEM, SeatCounts};
+use rowlock_types::{
+    AreaCounts, AreaLine, BookingTerms, EventSpec, EventState, Refusal, SYSTEM, SeatCounts,
+};
 
 use super::attributes::BookingAttributes;
 use super::buyers::Buyers;
@@ -50,6 +52,7 @@ use crate::seats::free_index::Free;
 use crate::seats::layout::Layout;
 use crate::seats::numbering::Numbering;
 use crate::seats::ownership::{Claim, Moved, Seats, StoredSeats};
+use crate::seats::priced_seats::PricedSeats;
 use crate::table::Table;
 
 /// Time for which a refusal is remembered.
@@ -327,6 +330,18 @@ impl Event {
     /// Gives the offered places back to a booking whose exchange was refused.
     pub(crate) fn cancel_exchange(&mut self, seq: u32, given: &[u32]) {
         self.move_places(|seats| seats.cancel_exchange(seq, given));
+    }
+
+    /// Replaces all places of a hold that has offered them, and returns the new ones. The caller has checked that they
+    /// are free.
+    pub(crate) fn regrant(
+        &mut self,
+        seq: u32,
+        priced: PricedSeats,
+        areas: Vec<AreaLine>,
+        types: Vec<u8>,
+    ) -> Places {
+        self.move_places(|seats| seats.regrant(seq, priced, areas, types))
     }
 
     /// Gives a booking its new places, and returns them. The caller has checked that they are free.

@@ -12,6 +12,7 @@
 //! Invariants:
 //! - A booking that may still be paid is never collected: if a payment was begun, the booking stays, since a late
 //!   success must find it (P6). Bookings that a waitlist entry names stay too.
+//! - From version 4 on, the lead of a renewal stays until its event is over.
 //! - Only the number of a collected booking remains, and is never reused. The booking reads as if it had never
 //!   existed, and a repeat of its request is checked as new (P4 lasts a day).
 //! - `Indexes::collecting` lists every event with something to collect, and when.
@@ -222,7 +223,7 @@ impl Context<'_> {
                 .seats()
                 .booking_or_collected(seq)
                 .is_some_and(|booking| booking.expires_ms.saturating_add(KEPT_MS) <= clock_ms);
-            if is_old && self.event.is_collectable(seq) {
+            if is_old && self.event.is_collectable(seq) && !self.is_listed_renewal(seq) {
                 let no = self.event.no();
                 if self.event.booking(seq).is_some_and(|it| it.money.is_some()) {
                     self.outbox.touch(RecordKey::Money(no, self.block_of_booking(seq)));
@@ -253,6 +254,14 @@ impl Context<'_> {
         self.outbox.touch(RecordKey::Retention(self.event.no()));
         self.schedule_collection();
         Ok(Reply::Tended { steps: to - from, more })
+    }
+
+    /// Returns true for the lead of a renewal that stays, so that staff can see who has declined or not answered.
+    fn is_listed_renewal(&self, seq: u32) -> bool {
+        let date = self.event.booking(seq).and_then(Booking::season);
+        self.outbox.version >= ClusterVersion::V4
+            && self.outbox.clock.now_ms < self.event.archivable_at()
+            && date.is_some_and(|date| date.renewal && date.lead.is_none())
     }
 
     fn archive(&mut self) {

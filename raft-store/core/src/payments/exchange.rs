@@ -398,7 +398,7 @@ impl Context<'_> {
     }
 
     /// Records that a booking has new places.
-    fn note_new_places(
+    pub(super) fn note_new_places(
         &mut self,
         booking: BookingId,
         Places { seats, areas, .. }: Places,

@@ -30,6 +30,7 @@ pub(crate) mod organiser_refunds;
 pub(crate) mod receipts;
 mod refund_reports;
 pub(crate) mod refunds;
+mod renewals;
 pub(crate) mod returns;
 mod seasons;
 pub mod shares;

@@ -1,7 +1,7 @@
 //! Season tickets: orders for several dates (`combined.rs`) whose holds have the season's prices.
 //!
 //! ```text
-//! lead  HoldForSeason    holds the first date, for which buyers compete. A renewal waits here until it is opened
+//! lead  HoldForSeason    holds the first date, for which buyers compete
 //! part  HoldForSeason    holds another date, and names the lead
 //! lead  LinkSeason       names all parts. From here on it is paid like any order
 //! ```
@@ -60,6 +60,9 @@ impl Context<'_> {
         check_seller(command.principal)?;
         let (date, cart) = (&hold.date, hold.date.cart());
         let own = Command { principal: hold.user, ..command.clone() };
+        if let Some(known) = self.repeated_renewal(&own, date) {
+            return self.booking_answer(known);
+        }
         let lead = date.lead.map_or(0, |it| hash64(&it.to_bytes()));
         let print = fingerprint(32, [cart_fingerprint(&cart, &date.season), lead].into_iter());
         if let Some(answer) = self.remembered_answer(&own, print) {

@@ -229,7 +229,7 @@ impl Context<'_> {
     }
 }
 
-fn price_by_category(
+pub(crate) fn price_by_category(
     event: &Event,
     seats: &[u32],
     areas: &[AreaLine],

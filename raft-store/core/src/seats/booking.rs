@@ -23,7 +23,7 @@ pub struct Booking {
     pub user: UserId,
     /// Only `Seats::transition` changes it.
     pub(super) state: BookingState,
-    /// The seats that were granted. The list never changes, even when seats are given back.
+    /// The seats that were granted. Only the amendment of a renewal changes the list; seats that are given back stay.
     seats: PricedSeats,
     /// Key of the request that made the booking, to recognise retries (P4).
     pub key: RequestKey,
@@ -270,6 +270,16 @@ impl Booking {
         self.extras_mut().mark_gone(given);
         self.extras_mut().add_types(next, types);
         self.money_mut().added.extend_from_slice(added);
+    }
+
+    /// Replaces all places, as if the hold had been granted with these. They are numbered from 0.
+    pub(super) fn regrant(&mut self, seats: PricedSeats, areas: Vec<AreaLine>, types: Vec<u8>) {
+        self.seats = seats;
+        if self.extras.is_some() || !areas.is_empty() || !types.is_empty() {
+            let extras = self.extras_mut();
+            extras.areas = areas;
+            extras.types = types;
+        }
     }
 
     /// Returns a copy as it would be after an exchange, for pricing.

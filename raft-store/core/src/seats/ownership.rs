@@ -13,7 +13,7 @@ use rowlock_proto::BookingState::{
     self, Capturing, Confirmed, Expired, Held, Paying, RefundDue, Refunded, Released,
 };
 use rowlock_proto::ids::UserId;
-use rowlock_types::{AreaCounts, BookingTerms, SeatCounts};
+use rowlock_types::{AreaCounts, AreaLine, BookingTerms, SeatCounts};
 
 use super::blocked::{AreaReason, Blocked};
 use super::booking::{Booking, Place, Places, seat_count};
@@ -22,6 +22,7 @@ use super::free_index::Free;
 use super::layout::Layout;
 use super::numbering::Numbering;
 use super::owners::Owners;
+use super::priced_seats::PricedSeats;
 
 /// Every step that a booking's state may take.
 const TRANSITIONS: &[(BookingState, BookingState)] = &[
@@ -177,6 +178,21 @@ impl Seats {
         let first = booking.place_count();
         booking.exchange(given, added, types);
         let places = booking.places_numbered(first..booking.place_count());
+        self.move_places(seq, places, Claim::None, claim)
+    }
+
+    /// Gives new places to a hold that has offered all its own with [`Self::begin_exchange`], and forgets the old ones.
+    pub(crate) fn regrant(
+        &mut self,
+        seq: u32,
+        seats: PricedSeats,
+        areas: Vec<AreaLine>,
+        types: Vec<u8>,
+    ) -> Moved {
+        let (booking, claim) = self.booking_with_claim(seq);
+        assert_eq!(claim, Claim::Held, "only a hold is granted again");
+        booking.regrant(seats, areas, types);
+        let places = booking.places();
         self.move_places(seq, places, Claim::None, claim)
     }
 

@@ -41,6 +41,9 @@ impl State {
             CommandKind::LinkSeason { booking, parts, cards } => {
                 self.booking_context(found)?.link_season(principal, *booking, parts, cards)
             }
+            CommandKind::AmendSeasonHold { booking, amendment } => {
+                self.booking_context(found)?.amend_season_hold(principal, *booking, amendment)
+            }
             CommandKind::ExtendHold { booking } => {
                 self.booking_context(found)?.extend_hold(principal, key, *booking)
             }

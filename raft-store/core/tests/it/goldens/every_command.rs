@@ -9,7 +9,7 @@ use rowlock_types::doors::{DoorCommand, Scan};
 use rowlock_types::email_queue::{EmailCommand, QueuedEmail};
 use rowlock_types::lifecycle::DayMove;
 use rowlock_types::money::combined::{OrderPayment, OrderShare};
-use rowlock_types::money::seasons::{SeasonDate, SeasonHold};
+use rowlock_types::money::seasons::{SeasonAmendment, SeasonDate, SeasonHold};
 use rowlock_types::money::{
     BookingRefund, ChargebackOrder, ChargebackShift, DeskPayment, DirectSale, ExchangeOrder,
     LostRefund, Paper, RefundReport, ReturnOrder,
@@ -115,6 +115,7 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         ReplaceMap { event: f.at(1), change: Box::new(MapChange { from: f.at(2), to: f.at(3), removed: f.at(4) }) },
         HoldForSeason { event: f.at(1), hold: season_hold(f) },
         LinkSeason { booking: f.at(1), parts: vec![f.at(2)], cards: vec![[3; 16]] },
+        AmendSeasonHold { booking: f.at(1), amendment: season_amendment(f) },
         RefundPlaces { booking: f.at(1), refund: Box::new(refund(seats)) } for seats in seats(f),
         SettleRefund { booking: f.at(1), refund: f.at(2), reference: f.at(3) },
         TransferTicket { booking: f.at(1), place: f.at(2), version: f.at(3), to: f.at(4) },
@@ -316,6 +317,14 @@ fn door(f: Fill) -> Named<DoorCommand> {
         Merge { event: f.at(1), scans: f.list([scan(10), scan(20)]) },
         CheckOut { booking: f.at(1), place: f.at(2), seen_ms: f.at(3) },
     }
+}
+
+fn season_amendment(f: Fill) -> Box<SeasonAmendment> {
+    let mut amendment = SeasonAmendment::default();
+    (amendment.seen_seats, amendment.seen_standing) = (f.at(2), f.at(3));
+    (amendment.seats, amendment.standing, amendment.held_seats) = (f.at(4), f.at(5), f.at(6));
+    (amendment.prices, amendment.until_ms, amendment.cards) = (f.at(7), f.at(8), vec![[9; 16]]);
+    Box::new(amendment)
 }
 
 fn season_hold(f: Fill) -> Box<SeasonHold> {

@@ -1,0 +1,290 @@
+//! Changes open renewals. Their bookings and links stay the same.
+//!
+//! A change stores the renewal's exceptions, amends the lead, amends the other dates, and links them again. The code
+//! handles these failures:
+//! - A new seat is not free on one date: the change is refused before it begins.
+//! - A seat is taken after that check: the earlier places and prices are restored. A later deadline stays.
+//! - The server crashes: whoever opens or pays the renewal next finishes what was stored, and so does `upkeep.rs`.
+//! - A payment begins first: the lead refuses the change. Otherwise the payment is refused until all dates agree.
+
+use std::collections::BTreeMap;
+
+use api_base::money::Decimal;
+use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
+use rowlock_client::Answered;
+use rowlock_client::types::{BookingState, SeatState};
+use rowlock_proto::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
+use serde::{Deserialize, Serialize};
+use utoipa::ToSchema;
+
+use super::{
+    CONCURRENT_RENEWALS_MAX, SubstituteSeat, cart_of, check_deadline, check_substitutes,
+    parse_substitutes, record_deadline, taken,
+};
+use crate::access::Permission;
+use crate::access::booking_pages::read_orders;
+use crate::access::order::OrderAccess;
+use crate::app::{App, Call};
+use crate::fields::parse_time;
+use crate::orders::season_sales;
+use crate::seasons::holds::{self, SeasonTicket};
+use crate::seasons::renewal_terms::RenewalTerms;
+use crate::seasons::stock::{Plans, seats_by_date};
+use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace};
+use crate::seasons::{Season, SeasonStatus, setup};
+
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct RenewalChange {
+    /// All places that the renewal is to have. Only staff may give it more than it has.
+    #[schema(min_items = 1, max_items = 100)]
+    places: Option<Vec<SubscribedPlace>>,
+    /// All substitutes that it is to have. For staff only.
+    #[schema(max_items = 500)]
+    substitutes: Option<Vec<SubstituteSeat>>,
+    /// Its own price for all dates, for each category that has places. For those who manage the season.
+    #[schema(value_type = Option<BTreeMap<String, f64>>)]
+    prices: Option<BTreeMap<String, Decimal>>,
+    /// A later deadline. For staff only.
+    renew_until: Option<String>,
+}
+
+#[derive(Debug, Deserialize, ToSchema)]
+#[serde(rename_all = "camelCase", deny_unknown_fields)]
+pub struct RenewalExtension {
+    /// Within 90 days, and before the season's next date. A renewal with a later deadline keeps that.
+    renew_until: String,
+    /// `nextCursor` of the answer before.
+    cursor: Option<String>,
+}
+
+#[derive(Debug, Default, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+pub struct ExtendedRenewals {
+    /// The number of renewals in this page that are open until the deadline, or longer.
+    extended: usize,
+    /// The ids of the renewals that could not be extended, such as those in payment.
+    refused_booking_ids: Vec<String>,
+    /// Send it as `cursor` to extend the next page.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    next_cursor: Option<String>,
+}
+
+fn not_open() -> Problem {
+    Problem::new(
+        ErrorCode::BookingStateConflict,
+        "the booking is not a renewal that waits for its payment",
+    )
+}
+
+fn check_open(ticket: &SeasonTicket) -> Result<(), Problem> {
+    let lead = ticket.lead();
+    if ticket.record.renewal && lead.state == BookingState::Expired {
+        let detail = "the renewal has expired; the box office can offer it again";
+        return Err(Problem::new(ErrorCode::BookingExpired, detail));
+    }
+    if holds::is_open_renewal(lead) { Ok(()) } else { Err(not_open()) }
+}
+
+const fn place_count(terms: &RenewalTerms) -> usize {
+    terms.seats.len() + terms.standing.len()
+}
+
+impl RenewalChange {
+    const fn needs_staff(&self) -> bool {
+        self.substitutes.is_some() || self.prices.is_some() || self.renew_until.is_some()
+    }
+
+    /// Returns the terms that result from the change.
+    fn applied_to(
+        &self,
+        old: &RenewalTerms,
+        season: &Season,
+        plans: &Plans,
+    ) -> Result<RenewalTerms, Problem> {
+        let mut new = old.clone();
+        if let Some(places) = &self.places {
+            let record = season_sales::record_of(season, &cart_of(&plans.next, places)?)?;
+            plans.check(&record)?;
+            new.exceptions.substitutes.retain(|it| {
+                record.seats.contains(&it.own_seat) && !record.seats.contains(&it.seat)
+            });
+            (new.seats, new.standing) = (record.seats, record.standing);
+        }
+
+        if let Some(given) = &self.substitutes {
+            new.exceptions.substitutes = parse_substitutes(season, &plans.next, given)?;
+            if new.exceptions.substitutes.iter().any(|it| !new.seats.contains(&it.own_seat)) {
+                return Err(Problem::field("substitutes", "must stand for seats of this renewal"));
+            }
+            check_substitutes(plans, &new.seats, &new.exceptions)?;
+        }
+
+        if let Some(given) = &self.prices {
+            let prices = setup::stored_prices(given, &plans.next, &season.next().spec.currency)?;
+            new.exceptions.prices = (prices != season.prices).then_some(prices);
+        }
+
+        if let Some(text) = &self.renew_until {
+            new.until_ms = parse_time("renewUntil", text)?;
+            check_deadline(season, new.until_ms)?;
+            if new.until_ms < old.until_ms {
+                return Err(Problem::field(
+                    "renewUntil",
+                    "must not be before the renewal's deadline",
+                ));
+            }
+        }
+        Ok(new)
+    }
+}
+
+/// Refuses unless the seats that the renewal gains are free.
+async fn check_free(
+    app: &App,
+    (season, plans): (&Season, &Plans),
+    old: &RenewalTerms,
+    new: &RenewalTerms,
+) -> Result<(), Problem> {
+    for Answered { value: date, .. } in seats_by_date(app, season).await? {
+        let own = old.seats_on(date.event.id);
+        let is_taken = |seat: &u32| {
+            !own.contains(seat) && date.states.get(*seat as usize) != Some(&SeatState::Available)
+        };
+        if let Some(seat) = new.seats_on(date.event.id).into_iter().find(is_taken) {
+            return Err(holds::on_date(taken(&plans.next, seat), &date.event));
+        }
+    }
+    Ok(())
+}
+
+/// Changes the renewal of which the caller has named any date.
+pub async fn change(
+    call: &Call,
+    access: OrderAccess,
+    change: RenewalChange,
+) -> Result<SeasonTicket, Problem> {
+    let Call { app, caller, .. } = call;
+    let (named, is_staff) = access.resolve(change.needs_staff())?;
+    let ticket = Box::pin(SeasonTicket::read(app, &named.value)).await?.ok_or_else(not_open)?;
+    check_open(&ticket)?;
+    if change.needs_staff() && !is_staff {
+        let detail = "only the box office can change a renewal's substitutes, prices or deadline";
+        return Err(Problem::new(ErrorCode::NotAllowed, detail));
+    }
+    app.require_version(ClusterVersion::V4, "changing a renewal").await?;
+
+    let (lead, id) = (ticket.lead(), &ticket.record.season);
+    let season = match change.prices {
+        Some(_) => Box::pin(Season::find(app, id, caller, Permission::Manage)).await?.value,
+        None => Season::read(app, id).await?.value,
+    };
+    let plans = Plans::read(app, &season).await?;
+    let old = Box::pin(RenewalTerms::read(app, &season, lead)).await?.ok_or_else(not_open)?;
+    let new = change.applied_to(&old, &season, &plans)?;
+    if !is_staff && place_count(&new) > place_count(&old) {
+        let detail = "only the box office can add places to a renewal";
+        return Err(Problem::new(ErrorCode::NotAllowed, detail));
+    }
+    check_free(app, (&season, &plans), &old, &new).await?;
+
+    if new.until_ms > old.until_ms {
+        Box::pin(record_deadline(call, &season, new.until_ms)).await?;
+    }
+    if new.exceptions != old.exceptions {
+        new.exceptions.write(call, &season, lead.user).await?;
+    }
+    match Box::pin(holds::complete_with(app, &season, lead, Some(&new))).await {
+        Err(problem) if problem.status().is_client_error() => {
+            Box::pin(undo(call, &season, lead, old, &new)).await?;
+            Err(problem)
+        }
+        outcome => outcome,
+    }
+}
+
+/// Restores the earlier terms after a date has refused the new ones.
+async fn undo(
+    call: &Call,
+    season: &Season,
+    lead: &StoredOrder,
+    mut old: RenewalTerms,
+    new: &RenewalTerms,
+) -> Result<(), Problem> {
+    if new.exceptions != old.exceptions {
+        old.exceptions.write(call, season, lead.user).await?;
+    }
+
+    // A payment or another change may have come first, and then the lead is not this change's to restore.
+    let lead = call.app.inventory.order(lead.id).await?.value;
+    let record = lead.ledger.season.as_deref();
+    let is_amended = record.is_some_and(|it| it.seats == new.seats && it.standing == new.standing);
+    if lead.state != BookingState::Held || !is_amended {
+        return Ok(());
+    }
+
+    old.until_ms = lead.expires_ms;
+    match Box::pin(holds::complete_with(&call.app, season, &lead, Some(&old))).await {
+        Err(problem) if problem.status().is_server_error() => Err(problem),
+        // If the old places are gone too, opening the renewal names the date, and another change repairs it.
+        Ok(_) | Err(_) => Ok(()),
+    }
+}
+
+async fn extend_one(
+    app: &App,
+    season: &Season,
+    lead: &StoredOrder,
+    until_ms: u64,
+) -> Result<(), Problem> {
+    if !holds::is_open_renewal(lead) {
+        return Err(not_open());
+    }
+    let mut terms = Box::pin(RenewalTerms::read(app, season, lead)).await?.ok_or_else(not_open)?;
+    terms.until_ms = terms.until_ms.max(until_ms);
+    Box::pin(holds::complete_with(app, season, lead, Some(&terms))).await.map(drop)
+}
+
+/// Extends one page of a season's open renewals.
+pub async fn extend_all(
+    call: &Call,
+    season: &Season,
+    extension: RenewalExtension,
+) -> Result<ExtendedRenewals, Problem> {
+    let app = &call.app;
+    let until_ms = parse_time("renewUntil", &extension.renew_until)?;
+    let after = extension.cursor.as_deref().map_or(Ok(0), str::parse::<u32>);
+    let after =
+        after.map_err(|_| Problem::field("cursor", "must be a nextCursor of this route"))?;
+    check_deadline(season, until_ms)?;
+    if season.renewal_deadline_ms().is_none() || season.status() == SeasonStatus::Interrupted {
+        let detail = "the season has no open renewals; offer them again";
+        return Err(Problem::new(ErrorCode::BookingExpired, detail));
+    }
+    app.require_version(ClusterVersion::V4, "changing a renewal").await?;
+    Box::pin(record_deadline(call, season, until_ms)).await?;
+
+    let (mut leads, next) = read_orders(app, season.next().id, after, PAGE_BOOKINGS).await?;
+    leads.retain(|order| {
+        let record = order.ledger.season.as_deref();
+        record.is_some_and(|it| it.season == season.id && it.renewal && it.lead.is_none())
+            && order.state.owns_seats()
+            && order.state != BookingState::Confirmed
+    });
+    let work = Vec::from_iter(leads.iter().map(|it| extend_one(app, season, it, until_ms).boxed()));
+    let outcomes: Vec<_> = stream::iter(work).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
+
+    let next_cursor = next.map(|it| it.to_string());
+    let mut results = ExtendedRenewals { next_cursor, ..ExtendedRenewals::default() };
+    for (lead, outcome) in leads.iter().zip(outcomes) {
+        match outcome {
+            Ok(()) => results.extended += 1,
+            Err(problem) if problem.status().is_server_error() => return Err(problem),
+            Err(_) => results.refused_booking_ids.push(lead.id.to_string()),
+        }
+    }
+    Ok(results)
+}

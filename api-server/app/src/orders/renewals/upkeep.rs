@@ -1,0 +1,99 @@
+//! Holds the further dates of renewals that lack them.
+//!
+//! API servers of release 0.2.0 hold only a renewal's first date, also while newer ones run beside them. An offer or a
+//! change that was interrupted leaves the lead without parts too. The server that reconciles the lead's shard looks for
+//! such leads while the season can be renewed. It stores no progress, since a lead with parts is done.
+
+use std::collections::BTreeSet;
+use std::time::Duration;
+
+use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
+use futures_util::future::BoxFuture;
+use futures_util::{FutureExt as _, StreamExt as _, stream};
+use rowlock_client::types::{EventId, ShardId};
+use tokio_util::sync::CancellationToken;
+
+use super::CONCURRENT_RENEWALS_MAX;
+use crate::access::booking_pages::read_orders;
+use crate::app::App;
+use crate::app::supervisor::supervise;
+use crate::seasons::subscribers::PAGE_BOOKINGS;
+use crate::seasons::{self, Season, holds};
+
+const ROUND_INTERVAL: Duration = Duration::from_secs(60);
+const PAGE_EVENTS: u32 = 100;
+
+/// True for the lead of an open renewal that names no further dates.
+pub(super) fn is_incomplete(lead: &StoredOrder) -> bool {
+    holds::is_open_renewal(lead)
+        && lead.ledger.season.as_ref().is_some_and(|it| it.parts.is_empty())
+}
+
+pub fn run(app: &App, stop: &CancellationToken) -> BoxFuture<'static, ()> {
+    let (own, stop) = (app.clone(), stop.clone());
+    supervise(app.clone(), "renewals", move |_| {
+        let (app, stop) = (own.clone(), stop.clone());
+        let work = async move {
+            loop {
+                tokio::time::sleep(ROUND_INTERVAL).await;
+                let shards = (0..app.inventory.shard_count()).map(ShardId);
+                for shard in Vec::from_iter(shards.filter(|it| app.reconciled_shards.contains(*it)))
+                {
+                    if let Err(problem) = complete_in_shard(&app, shard).boxed().await {
+                        let code = problem.code().as_str();
+                        tracing::warn!(shard = shard.0, code, "completing renewals failed");
+                    }
+                }
+            }
+        };
+        stop.run_until_cancelled_owned(work).map(drop).boxed()
+    })
+}
+
+/// Completes the renewals whose lead is in this shard.
+pub async fn complete_in_shard(app: &App, shard: ShardId) -> Result<(), Problem> {
+    let mut sellers = BTreeSet::new();
+    let mut after = None;
+    loop {
+        let page = app.inventory.events_of(shard, after, PAGE_EVENTS).await?.value;
+        sellers.extend(page.items.iter().map(|event| event.spec.organisation));
+        after = page.items.last().map(|event| event.id).filter(|_| page.more);
+        if after.is_none() {
+            break;
+        }
+    }
+
+    for seller in sellers {
+        for listed in seasons::of_seller(app, seller).await? {
+            let Some((date, until_ms)) = listed.renewals else { continue };
+            if until_ms > listed.now_ms && app.inventory.shard_of(date.slot()) == shard {
+                Box::pin(complete_season(app, &listed.id, date)).await?;
+            }
+        }
+    }
+    Ok(())
+}
+
+async fn complete_season(app: &App, id: &str, date: EventId) -> Result<(), Problem> {
+    let season = Season::read(app, id).await?.value;
+    let mut refused = 0_usize;
+    let mut next = Some(0);
+    while let Some(after) = next {
+        let mut leads;
+        (leads, next) = read_orders(app, date, after, PAGE_BOOKINGS).await?;
+        leads.retain(|lead| {
+            is_incomplete(lead) && lead.ledger.season.as_ref().is_some_and(|it| it.season == id)
+        });
+
+        let work =
+            Vec::from_iter(leads.iter().map(|lead| holds::complete(app, &season, lead).boxed()));
+        let outcomes: Vec<_> = stream::iter(work).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
+        refused += outcomes.iter().filter(|outcome| outcome.is_err()).count();
+    }
+
+    if refused > 0 {
+        tracing::warn!(season = id, refused, "some renewals can't be held on all dates");
+    }
+    Ok(())
+}

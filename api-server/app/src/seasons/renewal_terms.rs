@@ -1,0 +1,176 @@
+//! The places, prices and deadline that each date of an unpaid renewal must have.
+//!
+//! They follow from stored facts alone: the lead has the places and the deadline, the season has the prices, and the
+//! renewal's attributes have its substitutes and its own prices. So any server can finish an interrupted change.
+
+use std::sync::Arc;
+
+use api_domain::owner::StoredOrder;
+use api_domain::places::{PlaceKind, places};
+use rowlock_client::imports::BarcodeHash;
+use rowlock_client::key::request_key;
+use rowlock_client::seasons::SeasonAmendment;
+use rowlock_client::types::{Event, EventId, UserId};
+use rowlock_client::{CLUSTER, Error};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::renewal as key;
+use rowlock_facts::attributes::names::RenewalRecord;
+use rowlock_proto::ErrorCode;
+
+use super::Season;
+use crate::app::{App, Call};
+use crate::layout::Layout;
+
+/// A seat that stands in for a subscriber's own on one date.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) struct Substitute {
+    pub(crate) date: EventId,
+    pub(crate) own_seat: u32,
+    pub(crate) seat: u32,
+}
+
+/// The exceptions that staff have made for one renewal.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub(crate) struct Exceptions {
+    pub(crate) prices: Option<Vec<u64>>,
+    pub(crate) substitutes: Vec<Substitute>,
+}
+
+impl Exceptions {
+    async fn read(app: &App, season: &Season, guest: UserId) -> Result<Self, Error> {
+        let stored = app.fresh_attributes(RenewalRecord::of(guest)).await?;
+        let numbers = stored.get(key::SUBSTITUTES)?.unwrap_or_default();
+        let substitutes = numbers.chunks(3).filter_map(|numbers| {
+            let &[position, own_seat, seat] = numbers else { return None };
+            Some(Substitute { date: season.dates.get(position as usize)?.id, own_seat, seat })
+        });
+        Ok(Self { prices: stored.get(key::PRICES)?, substitutes: substitutes.collect() })
+    }
+
+    pub(crate) async fn write(
+        &self,
+        Call { app, request, .. }: &Call,
+        season: &Season,
+        guest: UserId,
+    ) -> Result<(), Error> {
+        let mut numbers = Vec::new();
+        for (position, date) in (0..).zip(&season.dates) {
+            for substitute in self.substitutes.iter().filter(|it| it.date == date.id) {
+                numbers.extend([position, substitute.own_seat, substitute.seat]);
+            }
+        }
+
+        let patch = Patch::default()
+            .set_or_remove(key::PRICES, self.prices.clone())
+            .set_or_remove(key::SUBSTITUTES, (!numbers.is_empty()).then_some(numbers));
+        app.set_attributes(RenewalRecord::of(guest), patch, CLUSTER, request.step_key()).await
+    }
+
+    /// Returns each of a subscriber's seats, or its substitute on this date.
+    pub(crate) fn seats_on(&self, date: EventId, own_seats: &[u32]) -> Vec<u32> {
+        let seat_for = |&own_seat: &u32| {
+            let found =
+                self.substitutes.iter().find(|it| (it.date, it.own_seat) == (date, own_seat));
+            found.map_or(own_seat, |it| it.seat)
+        };
+        own_seats.iter().map(seat_for).collect()
+    }
+}
+
+#[derive(Clone, Debug)]
+pub(crate) struct RenewalTerms {
+    season: Season,
+    layout: Arc<Layout>,
+    pub(crate) exceptions: Exceptions,
+    pub(crate) seats: Vec<u32>,
+    pub(crate) standing: Vec<u32>,
+    pub(crate) until_ms: u64,
+}
+
+impl RenewalTerms {
+    /// Returns `None` unless `lead` is a renewal.
+    pub(crate) async fn read(
+        app: &App,
+        season: &Season,
+        lead: &StoredOrder,
+    ) -> Result<Option<Self>, Error> {
+        let Some(record) = lead.ledger.season.as_deref().filter(|it| it.renewal) else {
+            return Ok(None);
+        };
+        let exceptions = Exceptions::read(app, season, lead.user).await?;
+
+        // A hold that begins with a substitute names that as its own seat, until it is amended.
+        let own_seat = |&seat: &u32| {
+            let found =
+                exceptions.substitutes.iter().find(|it| (it.date, it.seat) == (lead.event, seat));
+            found.map_or(seat, |it| it.own_seat)
+        };
+        let seats = record.seats.iter().map(own_seat).collect();
+
+        Ok(Some(Self {
+            season: season.clone(),
+            layout: app.layout_of(season.next()).await?,
+            exceptions,
+            seats,
+            standing: record.standing.clone(),
+            until_ms: lead.expires_ms,
+        }))
+    }
+
+    /// Returns the season with the prices of this renewal.
+    pub(crate) fn priced_season(&self) -> Season {
+        let mut season = self.season.clone();
+        if let Some(prices) = &self.exceptions.prices {
+            season.prices.clone_from(prices);
+        }
+        season
+    }
+
+    pub(crate) fn seats_on(&self, date: EventId) -> Vec<u32> {
+        self.exceptions.seats_on(date, &self.seats)
+    }
+
+    pub(crate) fn are_met_by(&self, order: &StoredOrder, date: &Event) -> bool {
+        let shares = self.priced_season().shares(date);
+        let price = |place| {
+            let share = self.layout.category_of(place).and_then(|it| shares.get(it as usize));
+            share.copied().unwrap_or(0)
+        };
+        let seats = self.seats.iter().zip(self.seats_on(date.id));
+        let seats = seats.map(|(&own, held)| (PlaceKind::Seat(held), price(PlaceKind::Seat(own))));
+        let standing =
+            self.standing.iter().map(|&area| (PlaceKind::Area(area), price(PlaceKind::Area(area))));
+
+        order.expires_ms >= self.until_ms
+            && order.ledger.season.as_ref().is_some_and(|it| it.seats == self.seats)
+            && places(order).map(|it| (it.kind, it.price)).eq(seats.chain(standing))
+    }
+
+    /// Amends the hold of one date, unless it meets the terms. Returns it as it is then.
+    pub(crate) async fn apply(
+        &self,
+        app: &App,
+        (order, date): (StoredOrder, &Event),
+        cards: Vec<BarcodeHash>,
+    ) -> Result<StoredOrder, Error> {
+        if self.are_met_by(&order, date) {
+            return Ok(order);
+        }
+
+        let seen = order.ledger.season.as_deref().cloned().unwrap_or_default();
+        let mut amendment = SeasonAmendment::default();
+        (amendment.seen_seats, amendment.seen_standing) = (seen.seats, seen.standing);
+        (amendment.seats, amendment.standing) = (self.seats.clone(), self.standing.clone());
+        amendment.held_seats = self.seats_on(date.id);
+        amendment.prices = self.priced_season().shares(date);
+        (amendment.until_ms, amendment.cards) = (self.until_ms, cards);
+
+        let amend = app.inventory.amend_season_hold(order.id, amendment, CLUSTER, request_key());
+        match Box::pin(amend).await {
+            Ok(amended) => Ok(amended.value),
+            // Before version 4 no renewal changes. Its dates differ only by the moment at which a checkout extended them.
+            Err(error) if error.code() == Some(ErrorCode::UpgradeNotFinalized) => Ok(order),
+            Err(error) => Err(error),
+        }
+    }
+}

@@ -1,0 +1,187 @@
+//! Amends an unpaid renewal, one date at a time, from version 4 on. Each booking keeps its id, key and fingerprint.
+//!
+//! ```text
+//! lead  AmendSeasonHold  changes the first date, and forgets the parts, so that no payment can begin
+//! part  AmendSeasonHold  changes another date
+//! lead  LinkSeason       names the parts again
+//! ```
+//!
+//! The code handles these failures:
+//! - A new place is not free: nothing changes (P2).
+//! - A payment has begun: the amendment is refused. One that begins later finds no parts, and is refused.
+//! - A failed payment succeeds after the amendment: its intent was cleared, so it is refunded.
+//! - The command arrives twice: it changes nothing, and leaves the lead linked.
+//! - It arrives after another change of the places: it has seen other places, and is refused.
+//! - The server crashes between two dates: a repeat of `HoldForSeason` finds each part, whatever places it has by then.
+
+use rowlock_proto::BookingState;
+use rowlock_proto::error_code::ErrorCode;
+use rowlock_proto::ids::{BookingId, UserId};
+use rowlock_proto::version::ClusterVersion;
+use rowlock_types::money::seasons::{RENEWAL_MS_MAX, SeasonAmendment, SeasonDate};
+use rowlock_types::{Answer, AreaLine, ChangeKind, Command, Refusal, invalid};
+
+use crate::events::catalogue::price_count_mismatch;
+use crate::events::context::Context;
+use crate::events::deadlines::Deadline;
+use crate::events::keys::KeyOwner;
+use crate::request::{check_seller, require};
+use crate::sales::cart::{Buyer, Choice};
+use crate::sales::hold::price_by_category;
+use crate::seats::booking::{Booking, Place};
+use crate::seats::priced_seats::PricedSeats;
+
+impl Context<'_> {
+    /// Returns the date of a renewal that this request has held before. Its places may have been amended since.
+    pub(super) fn repeated_renewal(
+        &mut self,
+        command: &Command,
+        asked: &SeasonDate,
+    ) -> Option<BookingId> {
+        if self.outbox.version < ClusterVersion::V4 || !asked.renewal {
+            return None;
+        }
+        let KeyOwner::Booking(seq) = self.event.key_owner((command.principal, command.key))? else {
+            return None;
+        };
+
+        let booking = self.event.booking(seq)?;
+        let known = booking.season()?;
+        if !known.renewal || known.season != asked.season || known.lead != asked.lead {
+            return None;
+        }
+        self.outbox.first_index = booking.index;
+        Some(booking.id)
+    }
+
+    pub(crate) fn amend_season_hold(
+        &mut self,
+        principal: UserId,
+        id: BookingId,
+        amendment: &SeasonAmendment,
+    ) -> Answer {
+        let booking = self.event.owned_booking(principal, id)?;
+        check_seller(principal)?;
+        self.check_unsold(booking)?;
+        let date = booking.season().filter(|date| date.renewal);
+        let mut date = date.ok_or_else(|| invalid("the booking is not a renewal"))?.clone();
+
+        if amendment.prices.len() != self.event.spec.prices.len() {
+            return price_count_mismatch(self.event.spec.prices.len(), amendment.prices.len());
+        }
+        self.check_amendment(&date, amendment)?;
+
+        let seq = booking.seq();
+        let is_later = amendment.until_ms > booking.expires_ms;
+        let has_places = self.has_amended_places(booking, amendment);
+        if has_places && !is_later && date.seats == amendment.seats {
+            return self.booking_answer(id);
+        }
+
+        // Only this step can still refuse, so it comes first.
+        if !has_places {
+            self.replace_places(id, amendment)?;
+        }
+        if is_later {
+            self.postpone_expiry(id, amendment.until_ms)?;
+        }
+
+        date.seats.clone_from(&amendment.seats);
+        date.standing.clone_from(&amendment.standing);
+        date.cards.clone_from(&amendment.cards);
+        date.parts.clear();
+        self.change_money(seq, |money| money.links.season = Some(Box::new(date)));
+        self.change_booking(seq, Booking::clear_intent);
+        self.booking_answer(id)
+    }
+
+    fn check_amendment(
+        &self,
+        date: &SeasonDate,
+        amendment: &SeasonAmendment,
+    ) -> Result<(), Refusal> {
+        amendment.check()?;
+        if amendment.until_ms > self.outbox.clock.now_ms.saturating_add(RENEWAL_MS_MAX) {
+            return Err(invalid("a season hold must end within 90 days"));
+        }
+        let are_known = amendment.seats.iter().all(|&seat| self.event.owner(seat).is_some());
+        require(are_known, ErrorCode::SeatUnknown)?;
+
+        let has =
+            |seats: &[u32], standing: &[u32]| date.seats == seats && date.standing == standing;
+        let is_current = has(&amendment.seen_seats, &amendment.seen_standing)
+            || has(&amendment.seats, &amendment.standing);
+        require(is_current, ErrorCode::BookingStateConflict)
+    }
+
+    /// A substitute costs as much as the seat that it stands for.
+    fn price_amended(
+        &self,
+        amendment: &SeasonAmendment,
+        areas: &[AreaLine],
+    ) -> (PricedSeats, Vec<AreaLine>) {
+        let (own, areas) =
+            price_by_category(self.event, &amendment.seats, areas, &amendment.prices);
+        (PricedSeats::new(&amendment.held_seats, own.prices().iter().copied()), areas)
+    }
+
+    /// Returns true if the booking has the amendment's places at its prices.
+    fn has_amended_places(&self, booking: &Booking, amendment: &SeasonAmendment) -> bool {
+        let (seats, _) = self.price_amended(amendment, &[]);
+        let seated = seats.iter().map(|(seat, price)| (Place::Seat(seat), price));
+        let standing = amendment.standing.iter().map(|&area| {
+            let place = Place::Area(u16::try_from(area).unwrap_or(u16::MAX));
+            let category = self.event.category(place);
+            let price = category.and_then(|category| amendment.prices.get(usize::from(category)));
+            (place, price.copied().unwrap_or(0))
+        });
+        booking.all_places().map(|(_, place, price)| (place, price)).eq(seated.chain(standing))
+    }
+
+    fn replace_places(
+        &mut self,
+        id: BookingId,
+        amendment: &SeasonAmendment,
+    ) -> Result<(), Refusal> {
+        let booking = self.event.find_booking(id)?;
+        let (seq, user, expires_ms) = (booking.seq(), booking.user, booking.expires_ms);
+        let buyer = Buyer::Subscriber { user, under: booking.terms, is_renewal: true };
+        let own = Vec::from_iter(0..booking.place_count());
+        self.serve_waitlist_first()?;
+
+        // The old places are free during the search, so that the new ones may overlap with them.
+        let old = self.event.begin_exchange(seq, &own);
+        let Choice { areas, types, .. } = match self.choose_places(buyer, &amendment.cart()) {
+            Ok(choice) => choice,
+            Err(refusal) => {
+                self.event.cancel_exchange(seq, &own);
+                return Err(refusal);
+            }
+        };
+
+        let (seats, areas) = self.price_amended(amendment, &areas);
+        let new = self.event.regrant(seq, seats, areas, types);
+        self.touch_seats(&old.seats);
+        self.touch_seats(&new.seats);
+        self.touch_booking(seq);
+        self.touch_extras(seq);
+
+        self.note_returned(id, old, BookingState::Released);
+        self.note_new_places(id, new, (user, false), (0, expires_ms));
+        self.mark_waitlist_dirty();
+        Ok(())
+    }
+
+    fn postpone_expiry(&mut self, id: BookingId, expires_ms: u64) -> Result<(), Refusal> {
+        let booking = self.event.find_booking(id)?;
+        let (event, seq) = (self.event.id, booking.seq());
+        let old_due_ms = self.outbox.clock.due_at(booking.expires_ms);
+        let new_due_ms = self.outbox.clock.due_at(expires_ms);
+
+        self.remove_deadline(Deadline { at_ms: old_due_ms, event, seq });
+        self.add_deadline(Deadline { at_ms: new_due_ms, event, seq });
+        self.change_booking(seq, |booking| booking.expires_ms = expires_ms);
+        self.outbox.note(ChangeKind::HoldExtended { booking: id, expires_ms });
+        Ok(())
+    }
+}
