@@ -152,7 +152,7 @@ fn parse_substitutes(
     layout: &Layout,
     given: &[SubstituteSeat],
 ) -> Result<Vec<Substitute>, Problem> {
-    let invalid = |fault: &str| Problem::field("substitutes", fault.to_owned());
+    let invalid = |fault: &str| Problem::field("substitutes", fault);
     if given.len() > SUBSTITUTES_MAX {
         return Err(invalid(&format!("must have at most {SUBSTITUTES_MAX} items")));
     }

@@ -20,6 +20,7 @@ use rowlock_client::seasons::{SeasonDate, SeasonHold};
 use rowlock_client::types::{Booking, BookingId, BookingState, Event, EventId, RequestKey};
 use rowlock_client::{CLUSTER, Error, Position};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 
 use super::Season;
 use super::renewal_terms::RenewalTerms;
@@ -155,8 +156,7 @@ fn part_hold(
     (date.lead, date.parts) = (Some(lead.id), Vec::new());
     let mut hold = SeasonHold::new(lead.user, season.name.clone(), season.shares(event), date);
     (hold.desk, hold.until_ms) = (lead.desk, lead.expires_ms);
-    // The further dates of a renewal get their buyer with the payment, since many are never paid.
-    hold.buyer = lead.extras.buyer.as_deref().filter(|_| !record.renewal).cloned();
+    hold.buyer = lead.extras.buyer.as_deref().cloned();
     (hold, Request::of_season(&season.id, format!("{} {}", lead.id, event.id)).key())
 }
 
@@ -232,15 +232,22 @@ pub(crate) async fn complete_with(
 
     let mut lead = lead.clone();
     if let Some(terms) = terms {
-        let amended = Box::pin(terms.apply(app, (lead, first), cards_of(first.id))).await;
+        let amended = Box::pin(terms.apply(app, (lead, first.as_ref()), cards_of(first.id))).await;
         lead = amended.map_err(|error| on_date(Problem::of_event(error, first.id), first))?;
     }
     let lead = &lead;
 
+    // Many renewals are never paid, so their further dates get the buyer with the payment. Before version 4, the limits
+    // for an address could refuse that.
+    let omits_buyer = record.renewal && app.version_of(lead.event).await? >= ClusterVersion::V4;
+
     let dates = Vec::from_iter(further_dates(season, lead));
     let holds = Vec::from_iter(dates.iter().map(|event| {
-        let hold = part_hold(season, lead, &record, event);
-        Box::pin(hold_part(app, hold, event, cards_of(event.id), terms))
+        let (mut hold, key) = part_hold(season, lead, &record, event);
+        if omits_buyer {
+            hold.buyer = None;
+        }
+        Box::pin(hold_part(app, (hold, key), event, cards_of(event.id), terms))
     }));
     let (mut parts, mut failure) = (Vec::new(), dates.is_empty().then(ended));
     for (held, event) in join_all(holds).await.into_iter().zip(dates) {

@@ -7,5 +7,6 @@ mod operations;
 mod other_buyers;
 mod pending_changes;
 mod remaining_dates;
+mod renewal_changes;
 mod renewals;
 mod sales;

@@ -3,26 +3,37 @@
 use std::sync::Arc;
 
 use api_app::auth::orders::booking_of_token;
+use api_app::orders::renewals::upkeep;
 use rowlock_client::CLUSTER;
 use rowlock_client::plan::change::{PlanChange, Renames};
-use rowlock_client::types::RequestKey;
+use rowlock_client::seasons::{SeasonDate, SeasonHold};
+use rowlock_client::types::{BookingId, Buyer, EventId, RequestKey, UserId};
+use rowlock_proto::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
+use crate::cluster::Cluster;
 use crate::harness::{Reply, Server, cash, visa};
 use crate::support::seasons::{DAY_MS, Season, dates, in_days, renewal_tokens, subscriber};
 
-async fn pay(server: &Server, token: &str, amount: f64) -> Reply {
+pub(super) async fn pay(server: &Server, token: &str, amount: f64) -> Reply {
     http!(server, bearer(token) POST ("/bookings/{}/payment", booking_of_token(token).unwrap()) with visa(amount))
 }
 
-/// Uses the client crate, since the API refuses to block the seat of a renewal.
-async fn block_first_seat(server: &Server, event: &str) {
-    server
-        .app
-        .inventory
-        .block_seats(event.parse().unwrap(), &[0], "camera", CLUSTER, RequestKey(7))
-        .await
-        .unwrap();
+/// Holds the first seat for Ann on the first date alone, as release 0.2.0 does, and as a crash leaves an offer.
+async fn hold_first_date(season: &Season<'_>) -> BookingId {
+    let server = season.server;
+    check!(season.offer(&json!([subscriber("bo", &[3])])).await => .kept == 1);
+    let stored = api_app::seasons::Season::read(&server.app, &season.id).await.unwrap().value;
+
+    let mut date = SeasonDate::default();
+    (date.season, date.renewal, date.seats) = (season.id.clone(), true, vec![0]);
+    let mut hold =
+        SeasonHold::new(UserId(77), stored.name.clone(), stored.shares(stored.next()), date);
+    hold.until_ms = stored.renewal_deadline_ms().unwrap();
+    hold.buyer = Some(Buyer { email: "ann@example.org".to_owned(), ..Buyer::default() });
+    let held = server.app.inventory.hold_for_season(stored.next().id, hold, CLUSTER, RequestKey(7));
+    held.await.unwrap().value.id
 }
 
 #[tokio::test]
@@ -33,7 +44,7 @@ async fn p5_seats_are_kept_until_the_deadline_and_then_go_on_sale() {
     http!(server, "organiser" PATCH ("/events/{}", season.events[1]) {"maxSeatsPerUser": 1} => 200);
     let list = json!([subscriber("ann", &[1, 2]), subscriber("bo", &[3])]);
     check!(season.offer(&list).await => .kept == 2);
-    assert_eq!(season.states().await, ["RRRAA", "BBBAA", "BBBAA"]);
+    assert_eq!(season.states().await, ["RRRAA"; 3]);
     check!(season.hold("cy", &[2]).await => 409 "seat-taken");
     for change in
         [json!({"prices": {"Balcony": 1, "Floor": 1}}), json!({"keepUntil": in_days(server, 1)})]
@@ -143,16 +154,33 @@ async fn cancelled_first_date_stops_the_sale_until_the_renewals_are_offered_agai
 }
 
 #[tokio::test]
-async fn renewal_outlasts_a_date_that_refuses_for_a_while() {
+async fn renewal_on_one_date_is_completed_without_anybody_opening_it() {
+    for version in [ClusterVersion::V3, ClusterVersion::V4] {
+        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
+        let season = Season::open(server).await;
+        let lead = hold_first_date(&season).await;
+        assert_eq!(season.states().await, ["RARAA", "AARAA", "AARAA"]);
+
+        let first: EventId = season.events[0].parse().unwrap();
+        let shard = server.app.inventory.shard_of(first.slot());
+        upkeep::complete_in_shard(&server.app, shard).await.unwrap();
+        assert_eq!(season.states().await, ["RARAA"; 3]);
+        http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" with cash(100) => 200);
+    }
+}
+
+#[tokio::test]
+async fn incomplete_renewal_sends_no_email_and_outlasts_a_date_that_refuses() {
     let server = &Server::new();
     let season = Season::open(server).await;
-    season.offer(&json!([subscriber("ann", &[1])])).await;
-    let (token, last) = (renewal_tokens(server, "ann").await.remove(0), &season.events[2]);
+    let (lead, last) = (hold_first_date(&season).await, &season.events[2]);
     let seats = &server.seats(last).await[..1];
-    block_first_seat(server, last).await;
-    check!(pay(server, &token, 100.0).await => 409 "seat-taken");
+    http!(server, "organiser" POST "/events/{last}/block-seats" {"seatIds": seats, "reason": "camera"} => success);
+    assert!(renewal_tokens(server, "ann").await.is_empty());
+    http!(server, "organiser" GET "/bookings/{lead}/season" => 409 "seat-taken");
+
     http!(server, "organiser" POST "/events/{last}/unblock-seats" {"seatIds": seats} => success);
-    check!(pay(server, &token, 100.0).await => 200);
+    http!(server, "organiser" GET "/bookings/{lead}/season" => 200, .dates len 3);
 }
 
 #[tokio::test]
@@ -179,11 +207,12 @@ async fn changes_to_a_later_date_cannot_take_the_seat_of_a_renewal() {
     http!(server, "organiser" DELETE "{date}/channels/Sundays" => .code == "season-indivisible");
     http!(server, "organiser" PUT "{date}/channels/Sundays" {} => .code == "season-indivisible");
     http!(server, "organiser" POST "{date}/channels/Sundays/codes" {"count": 1} => .code == "season-indivisible");
-    http!(server, "organiser" POST "{date}/free-seats" {"seatIds": [seats[2]]} => 409 "seat-taken");
+    http!(server, "organiser" POST "{date}/free-seats" {"seatIds": [seats[2]]} => success);
+    http!(server, "cy" POST "/bookings" {"eventId": season.events[1], "seatIds": [seats[2]]} => 409 "seat-taken");
     http!(server, "organiser" POST "{date}/block-seats" {"seatIds": [seats[2]], "reason": "camera"} => 409 "seat-taken");
     let plan = "section,row,seat,last-seat,category\nBALCONY,A,1,2,Balcony\nFLOOR,B,1,2,Floor";
     http!(server, "organiser" PUT "{date}/seat-map" {"seatList": plan}
-        => 409 "seat-taken", .detail starts "BALCONY, row A, seat 3 is kept for renewal");
+        => 409 "seat-taken");
     http!(server, "organiser" POST "{date}/block-seats" {"seatIds": [seats[0]], "reason": "camera"} => success);
     check!(pay(server, &renewal_tokens(server, "ann").await[0], 100.0).await => 200);
 }
@@ -201,11 +230,11 @@ async fn settings_copied_from_another_date_cannot_take_the_seat_of_a_renewal() {
     http!(server, "organiser" POST "{date}/block-seats" {"seatIds": [seats[2]], "reason": "pillar"} => success);
     http!(server, "organiser" POST "{date}/dates/apply" {"parts": ["blocked"]} => .failed == 0);
     http!(server, "organiser" POST "{date}/block-seats" {"seatIds": [seats[0]], "reason": "camera"} => success);
-    http!(server, "organiser" POST "{date}/dates/apply" {"parts": ["blocked"]} => .failed == 2, has "kept for renewal");
+    http!(server, "organiser" POST "{date}/dates/apply" {"parts": ["blocked"]} => .failed == 2);
 
     http!(server, "organiser" PUT "{date}/channels/Press" {} => success);
     http!(server, "organiser" POST "{date}/channels/Press/seats" {"seatIds": [seats[1]]} => success);
-    http!(server, "organiser" POST "{date}/dates/apply" {"parts": ["channels"]} => .failed == 2, has "kept for renewal");
+    http!(server, "organiser" POST "{date}/dates/apply" {"parts": ["channels"]} => .failed == 2);
     http!(server, "organiser" DELETE "{date}/channels/Press" => success);
 
     // A channel with the season's name would replace the season's own.
@@ -217,7 +246,7 @@ async fn settings_copied_from_another_date_cannot_take_the_seat_of_a_renewal() {
 
 /// `rowctl event change-plan` takes this path.
 #[tokio::test]
-async fn client_refuses_a_plan_without_the_seat_of_a_renewal_until_that_is_cancelled() {
+async fn client_cannot_take_the_seat_of_a_renewal_until_that_is_cancelled() {
     let server = &Server::new();
     let (season, client) = (Season::open(server).await, &server.app.inventory);
     season.offer(&json!([subscriber("ann", &[3])])).await;
@@ -228,11 +257,13 @@ async fn client_refuses_a_plan_without_the_seat_of_a_renewal_until_that_is_cance
     let change = PlanChange::between(&current, &edited, &Renames::default()).unwrap();
 
     let renewal = booking_of_token(&renewal_tokens(server, "ann").await[0]).unwrap();
-    let refusal = client.preview_plan(&event, change.clone()).await.unwrap_err();
-    check!(refusal.to_string() => has format!("seat 3 is kept for renewal {}", renewal.reference()));
+    let refusal = client.block_seats(event.id, &[2], "camera", CLUSTER, RequestKey(7)).await;
+    assert_eq!(refusal.unwrap_err().code(), Some(ErrorCode::SeatTaken));
+    let preview = client.preview_plan(&event, change.clone()).await.unwrap();
+    assert_eq!(preview.affected.len(), 1);
 
     http!(server, "organiser" DELETE "/bookings/{renewal}/season" => 204);
-    assert_eq!(client.preview_plan(&event, change).await.unwrap().change.removed, [2]);
+    assert!(client.preview_plan(&event, change).await.unwrap().affected.is_empty());
 }
 
 #[tokio::test]
@@ -268,13 +299,14 @@ async fn corrected_address_gets_the_link_and_can_get_it_again() {
 async fn renewal_that_one_date_refused_is_released_on_the_others() {
     let server = &Server::new();
     let season = Season::open(server).await;
-    season.offer(&json!([subscriber("ann", &[1, 2])])).await;
-    let token = renewal_tokens(server, "ann").await.remove(0);
-    block_first_seat(server, &season.events[2]).await;
-    check!(pay(server, &token, 200.0).await => 409 "seat-taken");
-    assert_eq!(season.states().await, ["RRAAA", "RRAAA", "BBAAA"]);
-    http!(server, "organiser" DELETE ("/bookings/{}/season", booking_of_token(&token).unwrap()) => 204);
-    check!(season.hold("ann", &[1, 2]).await => 201);
+    let (lead, last) = (hold_first_date(&season).await, &season.events[2]);
+    let seats = &server.seats(last).await[..1];
+    http!(server, "organiser" POST "/events/{last}/block-seats" {"seatIds": seats, "reason": "camera"} => success);
+    http!(server, "organiser" GET "/bookings/{lead}/season" => 409 "seat-taken");
+    assert_eq!(season.states().await, ["RARAA", "RARAA", "BARAA"]);
+
+    http!(server, "organiser" DELETE "/bookings/{lead}/season" => 204);
+    assert_eq!(season.states().await, ["AARAA", "AARAA", "BARAA"]);
 }
 
 #[tokio::test]
@@ -344,5 +376,5 @@ async fn list_that_is_offered_after_a_restore_adds_only_the_lost_renewals() {
     season.offer(&list).await;
     let season = Season { server: restored, ..season };
     check!(season.offer(&list).await => .kept == 1, .repeated == 1, .refused len 0);
-    assert_eq!(season.states().await, ["RRAAA", "BBAAA", "BBAAA"]);
+    assert_eq!(season.states().await, ["RRAAA"; 3]);
 }

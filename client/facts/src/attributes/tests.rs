@@ -88,7 +88,7 @@ fn names_have_their_golden_kinds_and_texts() {
     );
     check(names::Restores::of_cluster(), "restores", "");
     check(names::RunTimeClaim::of(EventId(7), 15), "run-time", "evt-00000000000000000000000007 15");
-    check(names::RenewalRecord::of(UserId(7)), "renewal", &UserId(7).to_string());
+    check(names::RenewalRecord::of(UserId(7)), "renewal", user);
     check(names::SeasonList::of(None), "seasons", "");
     check(names::SeasonList::of(Some(OrganisationId(7))), "seasons", organisation);
     check(names::SeasonRecord::of("ssn-0a1b"), "season", "ssn-0a1b");

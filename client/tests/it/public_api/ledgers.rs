@@ -144,6 +144,7 @@ functions! { Client:
 implements! {
     seasons::SeasonDate: [Data, Default];
     seasons::SeasonHold: [Data];
+    seasons::SeasonAmendment: [Data, Default];
 }
 
 constants! {
@@ -156,6 +157,10 @@ public_fields! {
     seasons::SeasonDate {
         season: String, lead: Option<BookingId>, parts: Vec<BookingId>, renewal: bool, seats: Vec<u32>, standing: Vec<u32>,
         cards: Vec<[u8; 16]>,
+    }
+    seasons::SeasonAmendment {
+        seen_seats: Vec<u32>, seen_standing: Vec<u32>, seats: Vec<u32>, standing: Vec<u32>, held_seats: Vec<u32>,
+        prices: Vec<u64>, until_ms: u64, cards: Vec<[u8; 16]>,
     }
     seasons::SeasonHold {
         user: UserId, desk: bool, channel: String, prices: Vec<u64>, until_ms: u64, buyer: Option<Buyer>, date: seasons::SeasonDate,

@@ -192,7 +192,10 @@ impl Context<'_> {
         // From version 4 on, a late payment that is being refunded counts as sold, so that it can follow its purchase.
         let is_past_limits = state.was_sold()
             || (state == BookingState::RefundDue && self.outbox.version >= ClusterVersion::V4);
-        if !is_past_limits {
+        // The further dates of a renewal get their buyer late, and no limit applies to them.
+        let is_renewal = self.outbox.version >= ClusterVersion::V4
+            && booking.season().is_some_and(|date| date.renewal);
+        if !is_past_limits && !is_renewal {
             self.check_address(booking, address, Step::Identify)?;
         }
         // `BeginPayment` has not checked the new address, so its check is repeated here.

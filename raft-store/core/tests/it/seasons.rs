@@ -1,10 +1,11 @@
 //! The stored state of season holds. The API server's tests have their rules.
 
 use rowlock_proto::error_code::ErrorCode;
-use rowlock_proto::ids::{EventId, UserId};
-use rowlock_types::money::seasons::{RENEWAL_MS_MAX, SeasonDate, SeasonHold};
+use rowlock_proto::ids::{BookingId, EventId, UserId};
+use rowlock_types::money::combined::OrderShare;
+use rowlock_types::money::seasons::{RENEWAL_MS_MAX, SeasonAmendment, SeasonDate, SeasonHold};
 use rowlock_types::terms::Channel;
-use rowlock_types::{CommandKind, LifeCommand, SYSTEM, TermsCommand};
+use rowlock_types::{CommandKind, LifeCommand, MoneyCommand, SYSTEM, TermsCommand};
 
 use crate::fixture::{World, booking};
 
@@ -54,4 +55,100 @@ fn unpaid_season_hold_survives_a_restart_admits_nobody_and_is_collected() {
             .unwrap();
     }
     assert_eq!(world.reloaded().booking(held.booking), None);
+}
+
+const DAY_MS: u64 = 24 * 3_600_000;
+const PART: BookingId = BookingId(0xbeef);
+
+fn renewal(world: &World) -> CommandKind {
+    let mut command = hold(world, DAY_MS);
+    if let CommandKind::HoldForSeason { hold, .. } = &mut command {
+        hold.date.renewal = true;
+    }
+    command
+}
+
+fn link(lead: BookingId) -> CommandKind {
+    CommandKind::LinkSeason { booking: lead, parts: vec![PART], cards: Vec::new() }
+}
+
+/// Returns a cluster of version 4, and the linked lead of a renewal of seat 1.
+fn world_with_renewal() -> (World, BookingId) {
+    let mut world = world();
+    world.done(CommandKind::RaiseVersion { version: 4 });
+    let lead = booking(world.answer(SYSTEM, 1, renewal(&world))).booking;
+    world.answer(SYSTEM, 2, link(lead)).unwrap();
+    (world, lead)
+}
+
+fn amend(world: &World, lead: BookingId, seen: u32, seat: u32) -> CommandKind {
+    let mut amendment = SeasonAmendment::default();
+    (amendment.seen_seats, amendment.seats, amendment.held_seats) =
+        (vec![seen], vec![seat], vec![seat]);
+    amendment.prices = vec![400; world.state.event(EVENT).unwrap().spec.prices.len()];
+    amendment.until_ms = 2 * DAY_MS;
+    CommandKind::AmendSeasonHold { booking: lead, amendment: Box::new(amendment) }
+}
+
+fn begin_payment(lead: BookingId, amount: u64) -> CommandKind {
+    let shares = vec![OrderShare::new(lead, amount), OrderShare::new(PART, amount)];
+    CommandKind::Money(MoneyCommand::BeginOrder { booking: lead, shares })
+}
+
+#[test]
+fn amended_renewal_keeps_its_id_and_its_key_and_survives_a_restart() {
+    let (mut world, lead) = world_with_renewal();
+    let amended = booking(world.answer(SYSTEM, 3, amend(&world, lead, 1, 2)));
+    assert_eq!(
+        (&amended.seats[..], amended.total, amended.expires_ms),
+        (&[2][..], 400, 2 * DAY_MS)
+    );
+    assert_eq!(world.reloaded().booking(lead), Some(amended.clone()));
+    assert_eq!(booking(world.answer(SYSTEM, 1, renewal(&world))), amended);
+    world.held(9, EVENT, &[1]);
+}
+
+#[test]
+fn refused_amendment_changes_nothing() {
+    let (mut world, lead) = world_with_renewal();
+    world.held(9, EVENT, &[3]);
+    let before = world.state.booking(lead);
+    for (sender, seen, seat, code) in [
+        (UserId(1), 1, 2, ErrorCode::NotAllowed),
+        (SYSTEM, 1, 3, ErrorCode::SeatTaken),
+        (SYSTEM, 1, 4, ErrorCode::SeatUnknown),
+        (SYSTEM, 0, 2, ErrorCode::BookingStateConflict),
+    ] {
+        assert_eq!(
+            world.answer(sender, 3, amend(&world, lead, seen, seat)).unwrap_err().code,
+            code
+        );
+        assert_eq!(world.reloaded().booking(lead), before);
+    }
+}
+
+#[test]
+fn payment_waits_for_the_link_after_an_amendment_and_prevents_the_next_one() {
+    let (mut world, lead) = world_with_renewal();
+    world.answer(SYSTEM, 3, amend(&world, lead, 1, 2)).unwrap();
+    let refusal = world.answer(SYSTEM, 4, begin_payment(lead, 400)).unwrap_err();
+    assert_eq!(refusal.code, ErrorCode::SeasonIndivisible);
+
+    // A late copy of the amendment leaves the link.
+    world.answer(SYSTEM, 5, link(lead)).unwrap();
+    world.answer(SYSTEM, 3, amend(&world, lead, 1, 2)).unwrap();
+    world.answer(SYSTEM, 6, begin_payment(lead, 400)).unwrap();
+    let refusal = world.answer(SYSTEM, 7, amend(&world, lead, 2, 0)).unwrap_err();
+    assert_eq!(refusal.code, ErrorCode::PaymentInProgress);
+}
+
+#[test]
+fn lead_of_a_lapsed_renewal_is_not_collected_before_its_event_is_over() {
+    let (mut world, lead) = world_with_renewal();
+    for _ in 0..3 {
+        world.now_ms += 2 * DAY_MS;
+        let collect = CommandKind::Life(LifeCommand::Collect { event: EVENT, max: 100 });
+        world.answer(SYSTEM, 0, collect).unwrap();
+    }
+    assert!(world.reloaded().booking(lead).is_some());
 }

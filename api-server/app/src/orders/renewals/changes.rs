@@ -12,7 +12,7 @@ use std::collections::BTreeMap;
 use api_base::money::Decimal;
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
-use futures_util::{FutureExt as _, StreamExt as _, stream};
+use futures_util::{StreamExt as _, stream};
 use rowlock_client::Answered;
 use rowlock_client::types::{BookingState, SeatState};
 use rowlock_proto::ErrorCode;
@@ -274,7 +274,8 @@ pub async fn extend_all(
             && order.state.owns_seats()
             && order.state != BookingState::Confirmed
     });
-    let work = Vec::from_iter(leads.iter().map(|it| extend_one(app, season, it, until_ms).boxed()));
+    let work =
+        Vec::from_iter(leads.iter().map(|it| Box::pin(extend_one(app, season, it, until_ms))));
     let outcomes: Vec<_> = stream::iter(work).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
 
     let next_cursor = next.map(|it| it.to_string());

@@ -87,7 +87,7 @@ async fn complete_season(app: &App, id: &str, date: EventId) -> Result<(), Probl
         });
 
         let work =
-            Vec::from_iter(leads.iter().map(|lead| holds::complete(app, &season, lead).boxed()));
+            Vec::from_iter(leads.iter().map(|lead| Box::pin(holds::complete(app, &season, lead))));
         let outcomes: Vec<_> = stream::iter(work).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
         refused += outcomes.iter().filter(|outcome| outcome.is_err()).count();
     }
