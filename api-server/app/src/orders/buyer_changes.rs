@@ -58,6 +58,17 @@ pub async fn set(
 
 /// Erases the buyer of a purchase that the caller owns or sells.
 pub async fn delete(call: &Call, access: OrderAccess) -> Result<Position, Problem> {
+    // The further dates of an unpaid renewal leave their buyer to the lead.
+    let named = &access.order.value;
+    let renewal = named.ledger.season.as_deref().filter(|date| date.renewal);
+    let lacks_buyer = named.extras.buyer.is_none() && !named.state.was_sold();
+    let access = match renewal.and_then(|date| date.lead).filter(|_| lacks_buyer) {
+        Some(lead) => {
+            OrderAccess::find(&call.app, &lead.to_string(), &call.caller, Permission::Sell).await?
+        }
+        None => access,
+    };
+
     let (found, is_staff) = access.resolve(false)?;
     if found.value.extras.buyer.is_none() {
         return Ok(found.at);

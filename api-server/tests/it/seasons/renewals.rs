@@ -281,6 +281,20 @@ async fn declined_renewal_is_reported_as_such_and_erased_on_all_dates() {
 }
 
 #[tokio::test]
+async fn further_dates_store_no_buyer_and_their_erasure_reaches_the_lead() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    season.offer(&json!([subscriber("ann", &[1])])).await;
+    let lead = booking_of_token(&renewal_tokens(server, "ann").await[0]).unwrap();
+    let ticket = http!(server, "organiser" GET "/bookings/{lead}/season" => 200);
+    let last = ticket.text_at("/dates/2/bookingId");
+
+    http!(server, "organiser" GET "/bookings/{last}" => .buyer.email == null);
+    http!(server, "organiser" DELETE "/bookings/{last}/buyer" => success);
+    http!(server, "organiser" GET "/bookings/{lead}" => .buyer.email == null);
+}
+
+#[tokio::test]
 async fn corrected_address_gets_the_link_and_can_get_it_again() {
     let server = &Server::new();
     let season = Season::open(server).await;

@@ -207,6 +207,15 @@ table! {
             }) => "12=3 2 bkg-00000000000000000000000007 1 1500";
     }
 
+    mod renewal for names::RenewalRecord {
+        /// The price of all dates in minor units, by category, if it is not the season's.
+        PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
+            vec![18_000, 0, 9_000] => "prices=18000 0 9000";
+        /// Three numbers for each substitute: the date's position in the season, the subscriber's seat, and the substitute.
+        SUBSTITUTES: Key<Vec<u32>> = ("substitutes", list()), Kept, NotCopied, Unchanged,
+            vec![2, 0, 14] => "substitutes=2 0 14";
+    }
+
     mod restores for names::Restores {
         /// The time at which API servers first saw each restore, by its number.
         FIRST_SEEN: Family<u64, u64> = ("", plain(), plain()), Kept, NotCopied, Updated,
@@ -221,15 +230,6 @@ table! {
             EventId(7) => "event=evt-00000000000000000000000007";
         PENDING_UNTIL: Key<u64> = ("pending-until", plain()), Kept, NotCopied, Unchanged,
             1_500 => "pending-until=1500";
-    }
-
-    mod renewal for names::RenewalRecord {
-        /// The price of all dates in minor units, by category, if it is not the season's.
-        PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
-            vec![18_000, 0, 9_000] => "prices=18000 0 9000";
-        /// Three numbers for each substitute: the date's position in the season, the subscriber's seat, and the substitute.
-        SUBSTITUTES: Key<Vec<u32>> = ("substitutes", list()), Kept, NotCopied, Unchanged,
-            vec![2, 0, 14] => "substitutes=2 0 14";
     }
 
     mod season for names::SeasonRecord {

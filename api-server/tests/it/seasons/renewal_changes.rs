@@ -1,0 +1,175 @@
+//! Changes of open renewals, late and repeated offers, and the deletion of a season.
+
+use api_app::auth::orders::booking_of_token;
+use rowlock_client::CLUSTER;
+use rowlock_client::seasons::SeasonAmendment;
+use rowlock_client::types::RequestKey;
+use rowlock_proto::version::ClusterVersion;
+use serde_json::{Value, json};
+
+use super::renewals::pay;
+use crate::cluster::Cluster;
+use crate::harness::Server;
+use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
+
+fn seat(number: u32) -> Value {
+    json!({"section": "BALCONY", "row": "A", "seatNumber": number.to_string()})
+}
+
+/// Offers Ann these seats, and returns her token and the path of her booking.
+async fn offer_to_ann(season: &Season<'_>, seats: &[u32]) -> (String, String) {
+    check!(season.offer(&json!([subscriber("ann", seats)])).await => .kept == 1);
+    let token = renewal_tokens(season.server, "ann").await.remove(0);
+    let path = format!("/bookings/{}", booking_of_token(&token).unwrap());
+    (token, path)
+}
+
+#[tokio::test]
+async fn subscriber_renews_one_other_seat_with_the_same_link() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, path) = offer_to_ann(&season, &[1, 2]).await;
+
+    for change in [
+        json!({"places": [seat(1), seat(2), seat(3)]}),
+        json!({"prices": {"Balcony": 1, "Floor": 1}}),
+        json!({"renewUntil": in_days(server, 20)}),
+        json!({"substitutes": []}),
+    ] {
+        http!(server, bearer(token) PATCH "{path}/renewal" with change => 403 "not-allowed");
+    }
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(3)]} => 200, .totalMinor == 10_000);
+    check!(season.offer(&json!([subscriber("ann", &[1, 2])])).await => .kept == 0, .repeated == 1);
+
+    check!(pay(server, &token, 100.0).await => 200);
+    assert_eq!(season.states().await, ["BBSAA"; 3]);
+    http!(server, bearer(token) GET "{path}/season" => .cards len 1);
+    http!(server, "organiser" PATCH "{path}/renewal" {"places": [seat(1)]} => 409 "booking-state-conflict");
+}
+
+#[tokio::test]
+async fn seat_that_is_taken_on_one_date_changes_nothing() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    server.book(&season.events[2], "dee").await;
+    let (token, path) = offer_to_ann(&season, &[2]).await;
+    let before = season.states().await;
+
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(1)]} => 409 "seat-taken");
+    assert_eq!(season.states().await, before);
+    check!(pay(server, &token, 100.0).await => 200);
+}
+
+#[tokio::test]
+async fn change_that_stopped_after_the_lead_is_finished_by_the_payment() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, _) = offer_to_ann(&season, &[1, 2]).await;
+    let stored = api_app::seasons::Season::read(&server.app, &season.id).await.unwrap().value;
+
+    let mut amendment = SeasonAmendment::default();
+    (amendment.seen_seats, amendment.seats, amendment.held_seats) = (vec![0, 1], vec![2], vec![2]);
+    amendment.prices = stored.shares(stored.next());
+    let lead = booking_of_token(&token).unwrap();
+    server.app.inventory.amend_season_hold(lead, amendment, CLUSTER, RequestKey(7)).await.unwrap();
+    assert_eq!(season.states().await, ["BBRAA", "RRAAA", "RRAAA"]);
+
+    check!(pay(server, &token, 200.0).await => .code == "amount-mismatch");
+    check!(pay(server, &token, 100.0).await => 200);
+    assert_eq!(season.states().await, ["BBSAA"; 3]);
+}
+
+#[tokio::test]
+async fn substitute_for_a_blocked_seat_gives_a_normal_season_ticket() {
+    for date in [0, 1] {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let event = &season.events[date];
+        let seats = &server.seats(event).await[..1];
+        http!(server, "organiser" POST "/events/{event}/block-seats" {"seatIds": seats, "reason": "sound desk"} => success);
+
+        let substitutes = json!([{"eventId": event, "seat": seat(1), "substitute": seat(3)}]);
+        http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+            {"renewUntil": in_days(server, 10), "subscribers": [subscriber("ann", &[1, 2])], "substitutes": substitutes}
+            => .kept == 1);
+        let token = renewal_tokens(server, "ann").await.remove(0);
+        check!(pay(server, &token, 200.0).await => 200);
+
+        let mut owed = ["SSAAA"; 3];
+        owed[date] = "BSSAA";
+        assert_eq!(season.states().await, owed);
+        http!(server, bearer(token) GET ("/bookings/{}/season", booking_of_token(&token).unwrap()) => .cards len 2);
+        http!(server, "organiser" GET ("/seasons/{}/subscribers", season.id)
+            => .subscribers[0].places == json!([seat(1), seat(2)]));
+    }
+}
+
+#[tokio::test]
+async fn corrected_prices_reach_open_renewals_but_an_own_price_stays() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (ann, path) = offer_to_ann(&season, &[1]).await;
+    season.offer(&json!([subscriber("bo", &[2])])).await;
+    let bo = renewal_tokens(server, "bo").await.remove(0);
+
+    http!(server, "organiser" PATCH "{path}/renewal" {"prices": {"Balcony": 50, "Floor": 300}} => .totalMinor == 5_000);
+    http!(server, "organiser" PATCH ("/seasons/{}", season.id)
+        {"prices": {"Balcony": 80, "Floor": 300}, "repriceRenewals": true} => 200);
+    check!(pay(server, &ann, 50.0).await => 200);
+    check!(pay(server, &bo, 80.0).await => 200);
+}
+
+#[tokio::test]
+async fn p5_extended_deadlines_hold_on_all_dates_and_the_season_shows_the_latest() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (ann, path) = offer_to_ann(&season, &[1]).await;
+    season.offer(&json!([subscriber("bo", &[2])])).await;
+    let (later, latest) = (in_days(server, 12), in_days(server, 14));
+
+    http!(server, "organiser" PATCH "{path}/renewal" {"renewUntil": in_days(server, 9)} => 422 "invalid");
+    http!(server, "organiser" PATCH "{path}/renewal" {"renewUntil": latest} => .expiresAt == latest);
+    http!(server, "organiser" PATCH ("/seasons/{}/renewals", season.id) {"renewUntil": later} => .extended == 2);
+    http!(server, "organiser" GET ("/seasons/{}", season.id) => .renewUntil == latest);
+
+    server.cluster.advance(11 * DAY_MS);
+    assert_eq!(season.states().await, ["RRAAA"; 3]);
+    server.cluster.advance(2 * DAY_MS);
+    check!(pay(server, &ann, 100.0).await => 200);
+    assert_eq!(season.states().await, ["SBAAA"; 3]);
+}
+
+#[tokio::test]
+async fn lapsed_and_forgotten_subscribers_get_a_late_offer_also_at_version_3() {
+    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V3), |_| {});
+    let season = Season::open(server).await;
+    let (old, path) = offer_to_ann(&season, &[1]).await;
+    http!(server, "organiser" PATCH "{path}/renewal" {"places": [seat(2)]} => 409 "upgrade-not-finalized");
+    server.cluster.advance(10 * DAY_MS + 60_000);
+
+    let (path, until) = (format!("/seasons/{}/renewals", season.id), in_days(server, 2));
+    let list = json!([subscriber("ann", &[1]), subscriber("bo", &[2])]);
+    http!(server, "organiser" POST path {"renewUntil": until, "subscribers": list, "late": true}
+        => .kept == 1, .refused[0].code == "booking-expired");
+    for kept in [1, 0] {
+        http!(server, "organiser" POST path {"renewUntil": until, "subscribers": list, "late": true, "again": true}
+            => .kept == kept, .refused len 0);
+    }
+    let new = renewal_tokens(server, "ann").await.into_iter().find(|it| *it != old).unwrap();
+    check!(pay(server, &new, 100.0).await => 200);
+}
+
+#[tokio::test]
+async fn season_is_deleted_with_its_offers_unless_one_is_sold() {
+    let server = &Server::new();
+    let season = Season::kept(server).await;
+    offer_to_ann(&season, &[1]).await;
+    http!(server, "organiser" DELETE ("/seasons/{}", season.id) => 204);
+    http!(server, "organiser" GET ("/seasons/{}", season.id) => 404 "season-not-found");
+    assert_eq!(season.states().await, ["AAAAA"; 3]);
+
+    let sold = Season::open(server).await;
+    sold.buy("bob", &[0]).await;
+    http!(server, "organiser" DELETE ("/seasons/{}", sold.id) => 409 "booking-state-conflict");
+    http!(server, "organiser" GET ("/seasons/{}", sold.id) => .status == "ON_SALE");
+}
