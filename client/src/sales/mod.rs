@@ -21,7 +21,6 @@ mod plan_refusals;
 pub mod purchases;
 pub mod queue;
 pub mod refunds;
-mod renewals;
 pub mod returns;
 pub mod risk;
 pub mod seasons;

@@ -124,8 +124,6 @@ impl Client {
     }
 
     /// Finds the bookings that a change of this event's map affects, and all that prevents it. It changes nothing.
-    ///
-    /// Refused as [`Self::require_no_renewal`] is, for the seats that are removed or get another category.
     pub async fn preview_plan(
         &self,
         event: &Event,
@@ -133,9 +131,6 @@ impl Client {
     ) -> Result<PlanPreview, Error> {
         let (blocked, mut restored) = self.blocked_with_removed(event.id).await?.value;
         change.removed.retain(|seat| !restored.remove(seat));
-
-        let withdrawn = [&change.removed[..], &change.recategorised].concat();
-        Box::pin(self.require_no_renewal(event.id, &withdrawn)).await?;
 
         let mut affected = Box::pin(self.affected_seats(event.id, &change)).await?;
         let map = Box::pin(self.seat_map_of(event)).await?;

@@ -71,6 +71,8 @@ pub struct Subscription {
     pub status: SubscriptionStatus,
     pub holder: Buyer,
     pub places: Vec<SeatLabel>,
+    /// The concession of each place, or an empty name for the full price.
+    pub(crate) ticket_types: Vec<String>,
     pub doubts: Vec<SubscriptionDoubt>,
     /// The deadline of its hold.
     pub expires_ms: u64,

@@ -74,12 +74,14 @@ pub struct NewSeason {
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct SeasonChange {
-    /// For new season tickets. Refused while renewals are open.
+    /// For new season tickets. Refused while renewals are open, unless `repriceRenewals` is true.
     #[schema(value_type = Option<BTreeMap<String, f64>>)]
     prices: Option<BTreeMap<String, Decimal>>,
     /// Replaces all concessions. While renewals are open, they can only be added.
     #[schema(value_type = Option<BTreeMap<String, BTreeMap<String, f64>>>)]
     concessions: Option<ConcessionPrices>,
+    /// If true, open renewals cost the new `prices` too, unless they have their own. Needs cluster version 4.
+    reprice_renewals: Option<bool>,
     sale_start_date: Option<String>,
     /// A time that has passed gives the kept seats to the sale of single tickets, for good.
     keep_until: Option<String>,
@@ -87,7 +89,7 @@ pub struct SeasonChange {
     paused: Option<bool>,
 }
 
-fn stored_prices(
+pub(crate) fn stored_prices(
     field: &str,
     given: &BTreeMap<String, Decimal>,
     layout: &Layout,
@@ -396,10 +398,13 @@ pub async fn change(
     if let Some(given) = &change.prices {
         let prices =
             stored_prices("prices", given, &*app.layout_of(next).await?, &next.spec.currency)?;
-        if deadline_ms.is_some() && prices != season.prices {
+        if change.reprice_renewals == Some(true) {
+            app.require_version(ClusterVersion::V4, "changing a renewal").await?;
+        } else if deadline_ms.is_some() && prices != season.prices {
             return Err(Problem::field(
                 "prices",
-                "can't change before the deadline of the renewals, which were offered at them",
+                "can't change before the deadline of the renewals, which were offered at them; \
+                 send repriceRenewals to change those too",
             ));
         }
         patch = patch.set(key::PRICES, prices);

@@ -6,6 +6,7 @@ use api_base::problem::Problem;
 use api_domain::places::PlaceKind;
 use futures_util::future::try_join_all;
 use rowlock_client::seasons::SeasonDate;
+use rowlock_client::terms::{EventTerms, PriceRules};
 use rowlock_client::types::{Event, SeatState, Seats};
 use rowlock_client::{Answered, Error};
 use rowlock_proto::ErrorCode;
@@ -186,10 +187,21 @@ async fn prices_of_date(
     date: &Event,
     concession: &str,
 ) -> Result<PriceList, Error> {
-    let (mut terms, rules) = app.replicas.terms_with_price_rules(date.id, 0, 0).await?.value;
+    let (terms, rules) = app.replicas.terms_with_price_rules(date.id, 0, 0).await?.value;
+    Ok(share_prices(season, date, concession, (terms, &rules)))
+}
+
+/// Returns the prices of a date's share of the season. A subscriber pays the date's taxes, but neither its fees nor the
+/// prices of its ticket types.
+pub fn share_prices(
+    season: &Season,
+    date: &Event,
+    concession: &str,
+    (mut terms, rules): (EventTerms, &PriceRules),
+) -> PriceList {
     terms.fees.clear();
     terms.ticket_types.clear();
     let mut priced = date.clone();
     priced.spec.prices = season.shares_of(date, concession);
-    Ok(PriceList::of(&priced, &terms, &rules))
+    PriceList::of(&priced, &terms, rules)
 }

@@ -12,7 +12,7 @@ use api_base::problem::Problem;
 use api_domain::movements::standing_chargebacks;
 use api_domain::moves::moved_to;
 use api_domain::owner::{Contact, Owner, StoredOrder};
-use api_domain::places::{PlaceKind, places as booked_places};
+use api_domain::places::PlaceKind;
 use api_domain::purchase::Purchase;
 use rowlock_client::Error;
 use rowlock_client::types::{BookingId, BookingState, Buyer, Event, EventId, EventState};
@@ -22,9 +22,9 @@ use rowlock_facts::attributes::keys::booking::{
 use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 
-use super::holds::places as bought_places;
+use super::holds::{own_places, places as bought_places};
 use super::labels::Labels;
-use super::{Season, no_season_ticket};
+use super::{Season, concessions, no_season_ticket};
 use crate::access::find::{self, optional};
 use crate::access::purchases;
 use crate::app::{App, Call};
@@ -95,7 +95,7 @@ impl LastDate {
         (order.state.was_sold() && date.state != EventState::Cancelled).then(|| Self {
             booking: order.id,
             date_ms: date.spec.date_ms,
-            places: booked_places(order).filter(|_| has_tickets).map(|place| place.kind).collect(),
+            places: if has_tickets { own_places(order) } else { Vec::new() },
             was_moved: !moved_to(order, &order.ledger).is_empty(),
             is_disputed: standing_chargebacks(order).next().is_some(),
         })
@@ -143,16 +143,34 @@ pub(super) async fn describe(
         }
     }
 
+    let ticket_types = Box::pin(types_of(app, season, (root, last), &places)).await?;
     Ok(Subscription {
         root: root.id,
         status,
         holder,
         places: places.kinds.iter().map(|&place| labels.of(places.date, place)).collect(),
+        ticket_types,
         doubts,
         expires_ms: root.expires_ms,
         created_ms: root.created_ms,
         position: ((date_index as u64 + 1) << 32) | u64::from(root.id.locator().seq()),
     })
+}
+
+/// Returns the concession of each place. Only the remaining dates know the seats that staff have given in exchange.
+async fn types_of(
+    app: &App,
+    season: &Season,
+    (root, last): (&StoredOrder, Option<&LastDate>),
+    places: &Places,
+) -> Result<Vec<String>, Error> {
+    match last.filter(|_| places.is_set_by_staff && !season.concessions.is_empty()) {
+        Some(last) => {
+            let order = app.inventory.order(last.booking).await?.value;
+            Ok(concessions::of_places(season, &order, &places.kinds))
+        }
+        None => Ok(concessions::of_places(season, root, &places.kinds)),
+    }
 }
 
 fn status_of_renewal(lead: &StoredOrder, date: &Event) -> SubscriptionStatus {

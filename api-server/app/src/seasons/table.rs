@@ -11,6 +11,7 @@ use rowlock_client::types::{BookingId, Buyer, Event, EventState};
 use rowlock_client::user_lists::LISTINGS_MAX;
 
 use super::Season;
+use super::holds::was_taken_back;
 use super::labels::Labels;
 use super::subscriptions::{LastDate, describe};
 use crate::access::booking_pages::read_orders;
@@ -123,7 +124,8 @@ impl Found {
         if order.state.was_sold() {
             self.sold.insert(lead);
         }
-        if lead == order.id && (is_renewal || order.state.was_sold()) {
+        let was_offered = is_renewal && !was_taken_back(&order);
+        if lead == order.id && (was_offered || order.state.was_sold()) {
             self.roots.insert(lead, order);
         }
     }

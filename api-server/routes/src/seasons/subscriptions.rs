@@ -220,7 +220,7 @@ pub(crate) async fn get(call: Call, booking: Answered<Booking>) -> Result<Respon
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SubscriptionPlaces {
-    /// An empty list ends the subscription.
+    /// An empty list ends the subscription. `ticketType` is ignored: a place has that of its ticket.
     #[schema(max_items = 100)]
     places: Vec<SubscribedPlace>,
 }
@@ -239,7 +239,7 @@ pub(crate) async fn set(
     body: Json<SubscriptionPlaces>,
 ) -> Result<Response, Problem> {
     let mut places = Vec::new();
-    for SubscribedPlace { section, row, seat_number } in &body.value.places {
+    for SubscribedPlace { section, row, seat_number, .. } in &body.value.places {
         places.push([section.as_str(), row.as_str(), seat_number.as_str()]);
     }
 

@@ -4,6 +4,7 @@ use api_app::access::max_age::MaxAge;
 use api_app::app::App;
 use api_app::events::prices::{PriceList, read_terms};
 use api_app::seasons::Season;
+use api_app::seasons::stock::share_prices;
 use api_base::i18n::t;
 use api_base::money;
 use futures_util::future::try_join_all;
@@ -113,13 +114,6 @@ async fn of_date(
     let reads = MaxAge::default_for(false).reads(app, date.id);
     let found = read_terms(&reads, date.id).await?;
 
-    // A subscriber pays the date's taxes, but neither its fees nor the prices of its ticket types.
-    let mut terms = found.value.0.clone();
-    terms.fees.clear();
-    terms.ticket_types.clear();
-    let mut priced = date.clone();
-    priced.spec.prices = season.shares(date);
-    let shares = PriceList::of(&priced, &terms, &found.value.1);
-
+    let shares = share_prices(season, date, "", (found.value.0.clone(), &found.value.1));
     Ok((shares, PriceList::on_sale(date, found)))
 }

@@ -58,6 +58,22 @@ async fn renewal_is_offered_at_the_price_of_its_concession() {
 }
 
 #[tokio::test]
+async fn changed_renewal_keeps_the_concession_of_a_kept_place() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let seat = |number: &str, ticket_type: &str| json!({"section": "BALCONY", "row": "A", "seatNumber": number, "ticketType": ticket_type});
+    let places = [seat("1", ""), seat("2", "Reduced")];
+    let list = json!([{"name": "ann", "email": "ann@example.org", "places": places}]);
+    check!(season.offer(&list).await => .kept == 1);
+
+    let token = renewal_tokens(server, "ann").await.remove(0);
+    let path = format!("/bookings/{}", api_app::auth::orders::booking_of_token(&token).unwrap());
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat("2", "")]} => 200, .totalMinor == 6_000);
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat("3", "")]} => 200, .totalMinor == 10_000);
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat("3", "Reduced")]} => 200, .totalMinor == 6_000);
+}
+
+#[tokio::test]
 async fn interrupted_change_of_types_is_undone_before_the_payment() {
     let server = &Server::new();
     let season = season_with_concession(server).await;

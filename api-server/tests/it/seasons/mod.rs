@@ -9,6 +9,7 @@ mod other_buyers;
 mod pages;
 mod pending_changes;
 mod remaining_dates;
+mod renewal_changes;
 mod renewals;
 mod sales;
 mod subscriptions;

@@ -146,6 +146,7 @@ implements! {
     seasons::SeasonHold: [Data];
     seasons::SeasonOptions: [Data, Default];
     seasons::TypedPrice: [Data, Default];
+    seasons::SeasonAmendment: [Data, Default];
 }
 
 constants! {
@@ -162,6 +163,10 @@ public_fields! {
     }
     seasons::TypedPrice { ticket_type: String, price: u64 }
     seasons::SeasonOptions { types: Vec<seasons::TypedPrice>, shared_channels: Vec<String> }
+    seasons::SeasonAmendment {
+        seen_seats: Vec<u32>, seen_standing: Vec<u32>, seats: Vec<u32>, standing: Vec<u32>, held_seats: Vec<u32>,
+        prices: Vec<u64>, until_ms: u64, cards: Vec<[u8; 16]>, types: Vec<seasons::TypedPrice>,
+    }
     seasons::SeasonHold {
         user: UserId, desk: bool, channel: String, prices: Vec<u64>, until_ms: u64, buyer: Option<Buyer>, date: seasons::SeasonDate,
     }
@@ -188,9 +193,8 @@ functions! { Client:
     async link_season(
         it: &Client, lead: BookingId, parts: Vec<BookingId>, cards: Vec<[u8; 16]>, by: Principal, key: RequestKey
     ) -> Answer<Order>;
+    async amend_season_hold(
+        it: &Client, id: BookingId, amendment: seasons::SeasonAmendment, by: Principal, key: RequestKey
+    ) -> Answer<Order>;
     async channel_seats(it: &Client, event: EventId, channel: &str) -> Answer<Seats>;
-}
-
-functions! { Client:
-    async require_no_renewal(it: &Client, event: EventId, seats: &[u32]) -> Result<(), Error>;
 }
