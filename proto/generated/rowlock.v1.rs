@@ -209,7 +209,7 @@ pub struct Command {
     pub by: ::prost::bytes::Bytes,
     #[prost(
         oneof = "command::Kind",
-        tags = "10, 11, 12, 13, 14, 15, 280, 281, 20, 21, 22, 23, 24, 25, 26, 27, 28, 50, 51, 52, 53, 54, 55, 301, 302, 170, 171, 330, 350, 60, 61, 62, 172, 173, 174, 220, 221, 321, 30, 31, 240, 320, 300, 340, 360, 363, 400, 420, 460, 200, 201, 202, 203, 205, 290, 291, 204, 260, 180, 40, 41, 150, 151, 152"
+        tags = "10, 11, 12, 13, 14, 15, 280, 281, 20, 21, 22, 23, 24, 25, 26, 27, 28, 50, 51, 52, 53, 54, 55, 301, 302, 170, 171, 330, 350, 60, 61, 62, 172, 173, 174, 484, 485, 175, 220, 221, 321, 30, 31, 240, 320, 300, 340, 360, 363, 400, 420, 460, 200, 201, 202, 203, 205, 290, 291, 204, 260, 180, 40, 41, 150, 151, 152"
     )]
     pub kind: ::core::option::Option<command::Kind>,
 }
@@ -287,6 +287,12 @@ pub mod command {
         HoldForSeason(super::HoldForSeason),
         #[prost(message, tag = "174")]
         LinkSeason(super::LinkSeason),
+        #[prost(message, tag = "484")]
+        HoldForSeasonWith(super::HoldForSeasonWith),
+        #[prost(message, tag = "485")]
+        SetSeasonTypes(super::SetSeasonTypes),
+        #[prost(message, tag = "175")]
+        AmendSeasonHold(super::AmendSeasonHold),
         #[prost(message, tag = "220")]
         VoidTicket(super::VoidTicket),
         #[prost(message, tag = "221")]
@@ -1805,6 +1811,69 @@ pub struct LinkSeason {
     pub parts: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
     #[prost(bytes = "bytes", repeated, tag = "3")]
     pub cards: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+}
+/// The ticket type of one place of a season ticket, and its price on one date. An empty name stands for the event's first type.
+#[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
+pub struct TypedPrice {
+    #[prost(string, tag = "1")]
+    pub ticket_type: ::prost::alloc::string::String,
+    #[prost(uint64, tag = "2")]
+    pub price: u64,
+}
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SeasonOptions {
+    /// One for each place, seats first, or none. They replace the prices by category.
+    #[prost(message, repeated, tag = "1")]
+    pub types: ::prost::alloc::vec::Vec<TypedPrice>,
+    /// Channels of other seasons, whose kept seats the hold may take too.
+    #[prost(string, repeated, tag = "2")]
+    pub shared_channels: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+}
+/// HoldForSeason with options. The event inside `hold` is ignored. Sellers only. Needs cluster version 4.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct HoldForSeasonWith {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub event: ::prost::bytes::Bytes,
+    #[prost(message, optional, tag = "2")]
+    pub hold: ::core::option::Option<HoldForSeason>,
+    #[prost(message, optional, tag = "3")]
+    pub options: ::core::option::Option<SeasonOptions>,
+}
+/// Gives each place of an unpaid date of a season ticket a ticket type and a price. Sellers only. Needs cluster version 4.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct SetSeasonTypes {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    #[prost(message, repeated, tag = "2")]
+    pub types: ::prost::alloc::vec::Vec<TypedPrice>,
+}
+/// Changes one date of an unpaid renewal. A lead must then be linked again. Sellers only. Needs cluster version 4.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct AmendSeasonHold {
+    #[prost(bytes = "bytes", tag = "1")]
+    pub booking: ::prost::bytes::Bytes,
+    /// The places that the sender saw in the booking's SeasonDate.
+    #[prost(uint32, repeated, tag = "2")]
+    pub seen_seats: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, repeated, tag = "3")]
+    pub seen_standing: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, repeated, tag = "4")]
+    pub seats: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint32, repeated, tag = "5")]
+    pub standing: ::prost::alloc::vec::Vec<u32>,
+    /// For each of `seats`, that seat or its substitute on this date.
+    #[prost(uint32, repeated, tag = "6")]
+    pub held_seats: ::prost::alloc::vec::Vec<u32>,
+    #[prost(uint64, repeated, tag = "7")]
+    pub prices: ::prost::alloc::vec::Vec<u64>,
+    /// At most 90 days ahead. The hold keeps a later expiry.
+    #[prost(uint64, tag = "8")]
+    pub until_ms: u64,
+    #[prost(bytes = "bytes", repeated, tag = "9")]
+    pub cards: ::prost::alloc::vec::Vec<::prost::bytes::Bytes>,
+    /// One for each place, seats first, or none. They replace the prices by category.
+    #[prost(message, repeated, tag = "10")]
+    pub types: ::prost::alloc::vec::Vec<TypedPrice>,
 }
 #[derive(Clone, PartialEq, Eq, Hash, ::prost::Message)]
 pub struct RefundDetail {
