@@ -294,14 +294,14 @@ impl Default for Metrics {
 }
 
 fn register_skipped_changes(registry: &mut Registry) -> Family<ConsumerLabels, Counter> {
-    let skipped = Family::<ConsumerLabels, Counter>::default();
+    let skipped_changes = Family::<ConsumerLabels, Counter>::default();
     for consumer in ["letters", "texts", "webhooks"] {
-        skipped.get_or_create(&ConsumerLabels { consumer: consumer.to_owned() }).inc_by(0);
+        skipped_changes.get_or_create(&ConsumerLabels { consumer: consumer.to_owned() }).inc_by(0);
     }
 
     let what = "Changes whose emails, SMS or webhooks were not sent, because the feed lacked them";
-    registry.register("rowlock_skipped_changes", what, skipped.clone());
-    skipped
+    registry.register("rowlock_skipped_changes", what, skipped_changes.clone());
+    skipped_changes
 }
 
 fn counters_at_zero(outcomes: &[&'static str]) -> Family<OutcomeLabels, Counter> {
