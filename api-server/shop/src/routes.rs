@@ -17,7 +17,7 @@ use axum::response::Response;
 use serde_json::Value;
 
 use crate::account::{email_links, identities, invitation, personal_data, sign_in};
-use crate::browse::{dates, embed, event, events, hall, hold, season};
+use crate::browse::{dates, embed, event, events, hall, hold, renewal, season};
 use crate::checkout::three_d_secure;
 use crate::layout::organiser::{self, DeskUser};
 use crate::layout::{language, message};
@@ -60,6 +60,7 @@ pub fn pages(
         GET MESSAGE_PATH => message::show: AnyVisitor, NoKeys, NoBody, Safe, session: Cached;
         GET "/bookings" => my_tickets::list: AnyVisitor, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}" => booking_page::show: OrderOwner, NoKeys, NoBody, Safe;
+        GET "/bookings/{bookingId}/renewal" => renewal::show: OrderOwner, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/bank" => payment::bank: OrderOwner, NoKeys, NoBody, Safe, is_essential: true;
         GET "/bookings/{bookingId}/tickets.pdf" => ticket_files::pdf: HolderVisitor, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/season-cards.pdf" => season_cards::pdf: OrderOwner, NoKeys, NoBody, Safe;
@@ -162,6 +163,7 @@ fn actions() -> Vec<Route> {
         POST "/bookings/{bookingId}/promotion" => booking::set_promotion: OwnerForm, NoKeys, KiB(64), Unkeyed,
             rate_limit: Guests;
         POST "/bookings/{bookingId}/ticket-types" => booking::set_ticket_types: OwnerForm, NoKeys, KiB(64), Unkeyed;
+        POST "/bookings/{bookingId}/renewal/hold" => renewal::submit: OwnerForm, NoKeys, KiB(64), Unkeyed;
         POST "/bookings/{bookingId}/release" => booking::release: OwnerForm, NoKeys, KiB(64), Unkeyed;
         POST "/bookings/{bookingId}/return-sum" => returns::ask: OwnerForm, NoKeys, KiB(64), Unkeyed;
         POST "/bookings/{bookingId}/forget" => personal_data::delete_buyer: OwnerForm, NoKeys, KiB(64), Unkeyed,

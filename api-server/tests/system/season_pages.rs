@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::browser::{Browser, Screen};
-use crate::support::seasons::{Season, dates, in_days, renewal_tokens};
+use crate::support::seasons::{Season, dates, in_days, renewal_tokens, subscriber};
 use crate::support::seat_map::server;
 
 #[tokio::test]
@@ -102,6 +102,81 @@ async fn subscriber_of_the_desk_renews_in_two_taps() {
     phone.click("Pay $100.00").await;
     phone.see("Season card").await;
     assert_eq!(new.states().await, ["SAAAA"; 3]);
+}
+
+/// Picks the seat with this number from the list below the map of the open dialog.
+async fn pick(desk: &mut Browser, number: u32) {
+    desk.click("Choose from a list").await;
+    desk.click(&format!("Seat {number},")).await;
+}
+
+async fn change_renewal(desk: &mut Browser, action: &str) {
+    desk.click("Change renewal").await;
+    desk.click(action).await;
+}
+
+#[tokio::test]
+async fn renewal_is_changed_by_the_desk_and_by_its_subscriber() {
+    let server = server();
+    let season = Season::open(&server).await;
+    check!(season.offer(&json!([subscriber("ann", &[1, 2])])).await => .kept == 1);
+    let mut desk = Browser::at_desk(&server, Screen::Desktop).await;
+    desk.see("Seasons").await;
+    desk.run(&format!("location.hash = '#/seasons/{}/subscribers'", season.id)).await;
+
+    change_renewal(&mut desk, "Withdraw").await;
+    desk.see("Withdraw this renewal?").await;
+    desk.click("Withdraw").await;
+    desk.click("Offer again").await;
+    desk.fill("New deadline", &in_days(&server, 11)[..16]).await;
+    desk.click("Offer again").await;
+    desk.see("The renewal is offered").await;
+
+    change_renewal(&mut desk, "Change seats").await;
+    pick(&mut desk, 3).await;
+    desk.check("renewal-seats").await;
+    desk.click("Save").await;
+    desk.see("The renewal costs $300.00").await;
+
+    change_renewal(&mut desk, "Correct the price").await;
+    desk.fill("Balcony", "90").await;
+    desk.click("Save").await;
+    desk.see("The renewal costs $270.00").await;
+
+    change_renewal(&mut desk, "Substitute for one date").await;
+    pick(&mut desk, 5).await;
+    desk.check("renewal-substitute").await;
+    desk.click("Save").await;
+    desk.see("Download as table").await;
+    assert!(season.states().await[0].ends_with('R'));
+
+    desk.click("Renewals").await;
+    desk.fill("New deadline", &in_days(&server, 14)[..16]).await;
+    desk.click("Extend all deadlines").await;
+    desk.see("Renewals that are open until").await;
+    desk.check("renewal-deadlines").await;
+
+    let token = renewal_tokens(&server, "ann").await.pop().unwrap();
+    let mut phone = Browser::start(Screen::Phone).await;
+    phone.open(&format!("{}/orders/{token}", server.serve().await)).await;
+    phone.click("Renew fewer seats").await;
+    phone.run("document.querySelector('[name=drop]').click()").await;
+    phone.check("renewal-fewer").await;
+    phone.click("Give up the ticked seats").await;
+    phone.see("Pay $180.00").await;
+
+    phone.click("Choose other seats").await;
+    phone.see("· 2 tickets").await;
+    phone.check("renewal-map").await;
+    let map = phone.run("location.origin + location.pathname").await;
+    phone.open(&format!("{}?seats=3", map.as_str().unwrap())).await;
+    phone.see("· 1 ticket").await;
+    phone.click("Go to checkout").await;
+    phone.click("Pay $90.00").await;
+    phone.see("Season card").await;
+    for date in season.states().await {
+        assert_eq!(Vec::from_iter(date.match_indices('S')), [(3, "S")]);
+    }
 }
 
 #[tokio::test]

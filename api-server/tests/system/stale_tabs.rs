@@ -8,7 +8,7 @@ use serde_json::json;
 use crate::browser::{Browser, Screen};
 use crate::harness::{Server, listen, wait_for};
 use crate::support::issuer_sign_in::client_of_new_issuer;
-use crate::support::seasons::Season;
+use crate::support::seasons::{Season, renewal_tokens, subscriber};
 use crate::support::waiting::{guarded, sold_out};
 
 const OUT_OF_DATE: &str = "That page was out of date, so nothing was changed.";
@@ -374,6 +374,18 @@ async fn season(tabs: &mut Tabs) {
     tabs.expect_seats(&events[2], "AAAAA").await;
 }
 
+async fn renewal(tabs: &mut Tabs) {
+    let season = Season::open(&tabs.server).await;
+    check!(season.offer(&json!([subscriber("ida", &[1, 2, 3])])).await => .kept == 1);
+    let token = renewal_tokens(&tabs.server, "ida").await.remove(0);
+
+    tabs.open(&format!("/orders/{token}")).await;
+    let order = tabs.text("location.pathname").await;
+    tabs.twice(&order, "/bookings/{bookingId}/renewal/hold", ["drop=0", "drop=1"], OUT_OF_DATE)
+        .await;
+    tabs.page.see("Pay $200.00").await;
+}
+
 #[tokio::test]
 async fn every_form_sent_from_a_stale_tab_does_what_it_showed_or_nothing() {
     let ((listener, url), issuer) = (listen().await, client_of_new_issuer().await);
@@ -399,6 +411,7 @@ async fn every_form_sent_from_a_stale_tab_does_what_it_showed_or_nothing() {
     Box::pin(tickets(tabs, &event, &order)).await;
     Box::pin(run(tabs)).await;
     Box::pin(season(tabs)).await;
+    Box::pin(renewal(tabs)).await;
     Box::pin(accounts(tabs)).await;
     Box::pin(waiting(tabs)).await;
 

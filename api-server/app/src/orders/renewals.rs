@@ -17,6 +17,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
+use api_domain::places::PlaceKind;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::key::normal_email;
@@ -94,11 +95,18 @@ pub struct RenewalResults {
 }
 
 #[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 struct RefusedRenewal {
     /// Position in `subscribers`, from 0.
     index: usize,
     code: &'static str,
     detail: String,
+    /// The first date on which a seat is not free. Offer it again with a substitute for that date.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    event_id: Option<String>,
+    /// The subscriber's own seat that needs the substitute.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    seat: Option<SubscribedPlace>,
 }
 
 struct Renewal {
@@ -280,11 +288,16 @@ impl Batch<'_> {
     fn claim(&mut self, own_seats: &[u32], exceptions: &Exceptions) -> Result<(), Problem> {
         let mut wanted = Vec::new();
         for Answered { value: date, .. } in &self.dates {
-            for seat in exceptions.seats_on(date.event.id, own_seats) {
+            for (seat, &own) in
+                exceptions.seats_on(date.event.id, own_seats).into_iter().zip(own_seats)
+            {
                 let is_free = date.states.get(seat as usize) == Some(&SeatState::Available)
                     && !self.claimed.contains(&(date.event.id, seat));
                 if !is_free {
-                    return Err(holds::on_date(taken(&self.plans.next, seat), &date.event));
+                    let own = SubscribedPlace::of(&self.plans.next, PlaceKind::Seat(own));
+                    return Err(holds::on_date(taken(&self.plans.next, seat), &date.event)
+                        .with("takenOn", date.event.id.to_string().into())
+                        .with("ownSeat", serde_json::json!(own)));
                 }
                 wanted.push((date.event.id, seat));
             }
@@ -497,6 +510,8 @@ pub async fn offer(
             Err(problem) => results.refused.push(RefusedRenewal {
                 index,
                 code: problem.code().as_str(),
+                event_id: serde_json::from_str(&problem.extra("takenOn")).ok(),
+                seat: serde_json::from_str(&problem.extra("ownSeat")).ok(),
                 detail: problem.detail,
             }),
         }

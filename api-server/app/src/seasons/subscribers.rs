@@ -50,7 +50,7 @@ pub struct SubscribedPlace {
 }
 
 impl SubscribedPlace {
-    fn of(layout: &Layout, place: PlaceKind) -> Self {
+    pub fn of(layout: &Layout, place: PlaceKind) -> Self {
         let SeatLabel { section, row, seat_number, .. } = SeatLabel::of_place(layout, place);
         Self { section, row, seat_number, ticket_type: String::new() }
     }

@@ -9,6 +9,7 @@ pub mod hall;
 pub(crate) mod hold;
 pub(crate) mod no_tickets;
 pub(crate) mod offers;
+pub(crate) mod renewal;
 pub(crate) mod sale;
 pub(crate) mod season;
 mod season_offers;

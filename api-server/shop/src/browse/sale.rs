@@ -20,6 +20,7 @@ use api_base::i18n::{number, t};
 use api_base::problem::Problem;
 use api_base::query::encode;
 use api_base::{place_counts, time};
+use api_domain::places::place_count;
 use api_domain::status::EventStatus;
 use futures_util::future::join;
 use maud::{Markup, PreEscaped, html};
@@ -122,9 +123,19 @@ impl Sale {
         season: &Season,
         selection: &Selection,
     ) -> Result<Self, Problem> {
+        let own = Reservation::of_season(app, visitor, season).await;
+        Box::pin(Self::of_season_with(app, season, own, selection)).await
+    }
+
+    /// Like [`Self::of_season`], for a visitor who holds `own`. It ignores whether the season's sale is open.
+    pub(crate) async fn of_season_with(
+        app: &App,
+        season: &Season,
+        own: Reservation,
+        selection: &Selection,
+    ) -> Result<Self, Problem> {
         let found = Arc::new(stock::seats(app, season).await?);
-        let (event, own) =
-            (&found.seats.value.event, Reservation::of_season(app, visitor, season).await);
+        let event = &found.seats.value.event;
         Ok(Self {
             layout: app.layout_of(event).await?,
             prices: PriceList::plain(event),
@@ -327,7 +338,7 @@ impl Sale {
                             @if needs_account { (t!("Sign in to reserve")) } @else { (t!("Go to checkout")) }
                         }
                     }
-                    @if shown == Shown::InShop && !needs_account && visitor.caller.is_none() {
+                    @if shown == Shown::InShop && !needs_account && visitor.caller.is_none() && selection.renewal.is_none() {
                         noscript { button.text type="submit" name="account" value="1" { (t!("Sign in first")) } }
                     }
                 }
@@ -375,7 +386,10 @@ impl Sale {
             _ => t!("Stage"),
         };
         let chosen: &[u32] = if self.may_hold() { &self.selection.seats } else { &[] };
-        let limit = Some(spec.max_seats_per_user as usize).filter(|limit| *limit != 0);
+        let limit = match self.own.get().filter(|_| self.selection.renewal.is_some()) {
+            Some((renewal, _)) => Some(place_count(renewal) as usize),
+            None => Some(spec.max_seats_per_user as usize).filter(|limit| *limit != 0),
+        };
         let (live, when) = match self.selection.season {
             Some(_) => (None, t!("Season ticket").to_owned()),
             None => (

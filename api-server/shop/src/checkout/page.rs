@@ -64,7 +64,7 @@ pub(crate) async fn render(
     let order = match &ticket {
         Some(ticket) => {
             let choices = Box::pin(season::choices(app, ticket)).await?;
-            season::order(ticket, &checkout.layout, choices.as_ref(), feedback)
+            season::order(visitor, ticket, &checkout.layout, choices.as_ref(), feedback)
         }
         None => Box::pin(render_order(app, visitor, (booking, cart), &checkout, feedback)).await?,
     };

@@ -3,18 +3,21 @@
 use api_app::app::App;
 use api_app::events::prices::PriceList;
 use api_app::layout::Layout;
-use api_app::seasons::holds::SeasonTicket;
+use api_app::seasons::holds::{self, SeasonTicket};
 use api_app::seasons::{Season, concessions};
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::{money, time};
 use api_domain::places::places as booked_places;
 use maud::{Markup, html};
+use rowlock_client::types::BookingState;
 
-use crate::checkout::ticket_types;
+use crate::checkout::{shown, ticket_types};
 use crate::layout::feedback::{Feedback, Part};
 use crate::layout::order_summary::{place_label, place_markup};
+use crate::layout::template;
 use crate::selection::sorted_places;
+use crate::session::visitor::Visitor;
 
 /// Returns the ticket types that the buyer can choose from, with their prices for all dates.
 pub(super) async fn choices(
@@ -29,6 +32,7 @@ pub(super) async fn choices(
 
 /// Renders the places with their prices for all dates, and the dates.
 pub(super) fn order(
+    visitor: &Visitor,
     ticket: &SeasonTicket,
     layout: &Layout,
     choices: Option<&PriceList>,
@@ -79,21 +83,40 @@ pub(super) fn order(
                     }
                 }
             }
-            (change_seats(ticket))
+            (change_seats(visitor, ticket, layout))
         }
     }
 }
 
-/// Renders the way to other seats. Choosing them on the season's map would not replace a renewal.
-fn change_seats(ticket: &SeasonTicket) -> Markup {
+/// Renders the ways to other seats, and to fewer. A renewal has its own map, since the season's would not replace it.
+fn change_seats(visitor: &Visitor, ticket: &SeasonTicket, layout: &Layout) -> Markup {
+    let lead = ticket.lead();
+    let path = format!("/bookings/{}/renewal", lead.id);
+    let places = Vec::from_iter(holds::places(&ticket.record));
     html! {
-        @if ticket.record.renewal {
-            div.about-ticket #change-seats {
-                p.strong { (t!("Would you like other seats?")) }
-                p.small { (t!("Ask the box office before you renew.")) }
-            }
-        } @else {
+        @if !ticket.record.renewal {
             p { a href={ "/seasons/" (ticket.record.season) } { (t!("Change seats")) } }
+        } @else if lead.state == BookingState::Held {
+            div.stack.tight #change-seats {
+                @if places.len() > 1 {
+                    details {
+                        summary { (t!("Renew fewer seats")) }
+                        form.stack.tight method="post" action={ (path) "/hold" } {
+                            (template::form_token_field(visitor))
+                            (shown::places(lead))
+                            input type="hidden" name="dropping" value="1";
+                            fieldset.stack.tight {
+                                legend.small { (t!("Tick the seats that you give up. Only the box office can add them again.")) }
+                                @for (position, &place) in places.iter().enumerate() {
+                                    label.check { input type="checkbox" name="drop" value=(position); (place_label(layout, place)) }
+                                }
+                            }
+                            div { button type="submit" { (t!("Give up the ticked seats")) } }
+                        }
+                    }
+                }
+                p { a href=(path) { (t!("Choose other seats")) } }
+            }
         }
     }
 }

@@ -24,7 +24,7 @@ use api_base::query::{Query, encode};
 use api_domain::places::{AreaId, BookedPlace, PlaceKind, places};
 use maud::{Markup, html};
 use rowlock_client::Answered;
-use rowlock_client::types::{Booking, Cart, EventId};
+use rowlock_client::types::{Booking, BookingId, Cart, EventId};
 use rowlock_proto::{ErrorCode, SeatId};
 use sha2::{Digest, Sha256};
 
@@ -47,6 +47,8 @@ pub(crate) struct Selection {
     pub(crate) code: String,
     /// The season for all of whose dates the places are chosen.
     pub(crate) season: Option<String>,
+    /// The renewal whose places are to be replaced.
+    pub(crate) renewal: Option<BookingId>,
 }
 
 impl Selection {
@@ -67,6 +69,7 @@ impl Selection {
                 .unwrap_or_default(),
             code: query.get("code").unwrap_or("").to_owned(),
             season: None,
+            renewal: None,
         }
     }
 
@@ -90,6 +93,7 @@ impl Selection {
             types: form_data.get_all("type"),
             code: form_data.get("code").to_owned(),
             season: None,
+            renewal: None,
         };
         let mut checked = Ok(());
         for (name, value) in form_data.fields() {
@@ -170,9 +174,11 @@ impl Selection {
 
     /// Returns the path of the page on which the places are chosen.
     pub(crate) fn page(&self, event: EventId) -> String {
-        self.season
-            .as_ref()
-            .map_or_else(|| format!("/events/{event}"), |id| format!("/seasons/{id}"))
+        match (self.renewal, &self.season) {
+            (Some(booking), _) => format!("/bookings/{booking}/renewal"),
+            (None, Some(season)) => format!("/seasons/{season}"),
+            (None, None) => format!("/events/{event}"),
+        }
     }
 
     /// Returns the URL of the event's page with this selection.

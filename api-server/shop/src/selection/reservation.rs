@@ -22,6 +22,7 @@ use api_app::orders::one_date::exchanges::change_hold;
 use api_app::places::SEATS_MAX;
 use api_app::request::Request;
 use api_app::seasons::Season;
+use api_app::seasons::holds::SeasonTicket;
 use api_base::i18n::{many, t};
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
@@ -48,6 +49,15 @@ impl Reservation {
     /// Like [`Self::find`], for the first date of a season ticket.
     pub(crate) async fn of_season(app: &App, visitor: &Visitor, season: &Season) -> Self {
         Self(Box::pin(Self::read(app, visitor, season.next().id, Some(&season.id))).await)
+    }
+
+    /// Returns a renewal with the subscriber's own seats, even if its first date has a substitute.
+    pub(crate) fn of_renewal(ticket: &SeasonTicket, owner: Caller) -> Self {
+        let mut booking = ticket.lead().booking.clone();
+        for (held, own) in booking.seats.iter_mut().zip(&ticket.record.seats) {
+            *held = *own;
+        }
+        Self(Some((booking, owner)))
     }
 
     pub(crate) const fn get(&self) -> Option<&(Booking, Caller)> {

@@ -40,7 +40,7 @@ export default async function order({ order: id, me }) {
     unfinishedMove(booking),
     purchaseWarning(purchase),
     await moveLinks(booking),
-    booking.seasonId ? await seasonOfOrder(booking, event) : booking.combined && (await paidTogether(booking)),
+    booking.seasonId ? await seasonOfOrder(booking, event, me.manages(event)) : booking.combined && (await paidTogether(booking)),
     el(
       "div.sides",
       el(

@@ -7,12 +7,18 @@ import { t } from "../shared/texts.js";
 import { doing, field, figures, form, guardUnsaved, select } from "../shared/ui.js";
 import { columnMapper, PERSON_MEANINGS, PLACE_MEANINGS } from "./columns.js";
 import { encodingField, textOf } from "./file-text.js";
+import { deadlinesCard } from "./renewal-deadlines.js";
+import { chooseSubstitute, isSamePlace, withSubstitute } from "./renewal-seats.js";
 import { seasonHead, seasonsOf } from "./seasons.js";
 
 /** @typedef {{ reference: string, name: string, email: string, places: { section: string, row: string, seatNumber: string }[] }} Subscriber */
 /** @typedef {{ subscribers: Subscriber[], problems: string[], notes: string[], warnings?: string[], isTable?: boolean }} List */
 
-const BATCH = 500;
+/** @typedef {{ renewUntil: string, late: boolean, again: boolean, substitutes: import("./renewal-seats.js").Substitute[] }} Terms */
+
+/** Subscribers in one request. A check takes the most that the API allows; an offer takes fewer, so that its progress shows. */
+const CHECK_BATCH = 500;
+const OFFER_BATCH = 250;
 const LISTED_MAX = 200;
 const MEANINGS = [["reference", t("Customer number")], ...PERSON_MEANINGS, ...PLACE_MEANINGS, ["lastseat", t("Last seat of a block")]];
 
@@ -72,24 +78,50 @@ export default async function renewals({ season: id, me, query, signal }) {
   const result = el("div.stack", { "aria-live": "polite" });
 
   /**
+   * Returns the line of a refused subscriber. If a seat is taken on one date, its button chooses a substitute, and checks the list again.
+   * @param {{ list: List, terms: Terms }} offer
+   * @param {Subscriber} subscriber
+   * @param {{ detail: string, eventId?: string, seat?: import("./subscription-parts.js").Place }} refusal
+   */
+  function refusedLine({ list, terms }, { name, email, reference, places }, { detail, eventId, seat }) {
+    const holder = name || email || reference;
+    if (!eventId) return `${holder}: ${detail}`;
+
+    const choose = async () => {
+      const isChosen = await chooseSubstitute(season, { places, eventId, seat }, async (added) => {
+        const isGiven = terms.substitutes.some((it) => it.eventId === added.eventId && isSamePlace(it.substitute, added.substitute));
+        if (isGiven) throw new api.Problem(409, { detail: t("Another subscriber gets this seat as a substitute.") });
+        terms.substitutes = withSubstitute(terms.substitutes, added);
+      });
+      if (isChosen) await run(list, terms, true);
+    };
+    const button = doing(t("Choose a substitute"), choose, "text");
+    button.append(el("span.unseen", `: ${holder}`));
+    return el("span", `${holder}: ${detail} `, button);
+  }
+
+  /**
    * @param {List} list
-   * @param {string} renewUntil
+   * @param {Terms} terms
    * @param {boolean} dryRun
    */
-  async function run(list, renewUntil, dryRun) {
+  async function run(list, terms, dryRun) {
     const { subscribers } = list;
+    const { renewUntil } = terms;
+    const size = dryRun ? CHECK_BATCH : OFFER_BATCH;
     const bar = el("progress", { max: subscribers.length, value: 0, "aria-label": t("Renewals") });
-    const done = el("span.soft");
+    const done = el("span.soft", t("{0} of {1}", 0, number(subscribers.length)));
     fill(result, bar, done);
     guardUnsaved(bar, () => !dryRun);
+    /** @type {{ kept: number, repeated: number, problems: (string | Node)[] }} */
     const sums = { kept: 0, repeated: 0, problems: [...list.problems] };
     try {
-      for (let at = 0; at < subscribers.length && !signal.aborted; at += BATCH) {
-        const batch = subscribers.slice(at, at + BATCH);
-        const { kept, repeated, refused } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { renewUntil, subscribers: batch });
+      for (let at = 0; at < subscribers.length && !signal.aborted; at += size) {
+        const batch = subscribers.slice(at, at + size);
+        const { kept, repeated, refused } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { ...terms, subscribers: batch });
         sums.kept += kept;
         sums.repeated += repeated;
-        for (const { index, detail } of refused) sums.problems.push(`${batch[index].name || batch[index].email || batch[index].reference}: ${detail}`);
+        for (const refusal of refused) sums.problems.push(refusedLine({ list, terms }, batch[refusal.index], refusal));
         bar.value = at + batch.length;
         done.textContent = t("{0} of {1}", number(bar.value), number(subscribers.length));
       }
@@ -103,9 +135,10 @@ export default async function renewals({ season: id, me, query, signal }) {
       dryRun && list.isTable && tableSummary(list),
       figures([[number(sums.kept), dryRun ? t("can be offered") : t("offered")], [number(sums.repeated), t("offered before")], [number(sums.problems.length), t("left out")]]),
       shortList(sums.problems),
+      terms.substitutes.length > 0 && el("p.small.soft", t("Substitute seats: {0}", number(terms.substitutes.length))),
       list.notes.map((note) => el("p.small.soft", note)),
       withoutEmail > 0 && el("p.notice.warn", t("Without an email address: {0}. They can renew only at the desk.", number(withoutEmail))),
-      dryRun && sums.kept > 0 && [el("p", t("Their seats are kept until {0}, and each gets an email with a link to pay.", when(renewUntil, zone))), el("div", doing(t("Offer the renewals"), () => run(list, renewUntil, false), "main"))],
+      dryRun && sums.kept > 0 && [el("p", t("Their seats are kept until {0}, and each gets an email with a link to pay.", when(renewUntil, zone))), el("div", doing(t("Offer the renewals"), () => run(list, terms, false), "main"))],
     );
     if (!dryRun) result.append(el("p", el("a", { href: `#/seasons/${id}/subscribers` }, t("Show the subscribers"))));
   }
@@ -113,16 +146,18 @@ export default async function renewals({ season: id, me, query, signal }) {
   const source = select({ name: "source" }, [...earlier.map((it) => [it.id, it.name]), ["", t("A spreadsheet")]], query.get("from"));
   const mapper = columnMapper({ statuses: true });
   const file = el("div.stack", field(t("CSV file"), { name: "table", onchange: mapper.reset, type: "file", accept: ".csv,.tsv,.txt", required: true, hint: t("A line for each seat, with the columns name, email, section, row and seat.") }), encodingField(), mapper.element);
-  /** @param {{ source: string, table: File, encoding: string, renewUntil: string }} values */
+  /** @param {{ source: string, table: File, encoding: string, renewUntil: string, late?: string, again?: string }} values */
   const send = async (values) => {
     const list = values.source ? await subscribersOf(values.source) : await readTable(id, await textOf(values.table, values.encoding), mapper);
-    await run(list, moment(values.renewUntil, zone), true);
+    await run(list, { renewUntil: moment(values.renewUntil, zone), late: Boolean(values.late), again: Boolean(values.again), substitutes: [] }, true);
   };
   const check = form(
     { draft: undefined, cancel: undefined, action: t("Check the list"), main: false, send },
     field(t("Subscribers from"), { as: source }),
     file,
     field(t("Deadline"), { name: "renewUntil", type: "datetime-local", required: true, value: season.renewUntil && local(season.renewUntil, zone), hint: t("Within 90 days. Seats that are not renewed then go on sale.") }),
+    el("label.check", el("input", { type: "checkbox", name: "again" }), t("Also offer to those whose renewal was declined or has lapsed")),
+    el("label.check", el("input", { type: "checkbox", name: "late" }), t("Offer late, even if the seats are already on sale")),
   );
   const changed = () => {
     file.hidden = source.value !== "";
@@ -130,5 +165,5 @@ export default async function renewals({ season: id, me, query, signal }) {
   };
   check.addEventListener("change", changed);
   changed();
-  return el("div.stack.wide", seasonHead(season, me, "/renewals"), el("div.sides", el("section.card.stack", el("h2", t("New renewals")), check, result)));
+  return el("div.stack.wide", seasonHead(season, me, "/renewals"), el("div.sides", el("section.card.stack", el("h2", t("New renewals")), check, result), season.renewUntil && deadlinesCard(season, signal)));
 }

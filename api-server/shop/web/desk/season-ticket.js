@@ -7,6 +7,7 @@ import { t } from "../shared/texts.js";
 import { ask, doing } from "../shared/ui.js";
 import { bookingBadge, reload } from "./parts.js";
 import { openPdf } from "./print.js";
+import { renewalActions } from "./renewal-actions.js";
 import { payment } from "./sell.js";
 import { subscriberActions } from "./subscriber-actions.js";
 import { doubtWords, placeLines } from "./subscription-parts.js";
@@ -27,10 +28,35 @@ async function subscriptionOf(bookingId) {
 }
 
 /**
+ * Returns the buttons of an unpaid renewal. Its row is read only on demand, since a large season takes seconds.
+ * @param {{ seasonId: string, bookingId: string, bookingReference: string }} ticket
+ * @param {boolean} isOpen
+ * @param {boolean} manages
+ */
+function renewalButtons({ seasonId, bookingId, bookingReference }, isOpen, manages) {
+  /** @param {import("./renewal-actions.js").Action} action */
+  async function run(action) {
+    const path = `/seasons/${seasonId}`;
+    const [season, { subscriptions }] = await Promise.all([api.get(path), api.get(`${path}/subscriptions`, { q: bookingReference })]);
+    const renewal = subscriptions.find((/** @type {{ bookingId: string }} */ row) => row.bookingId === bookingId);
+    if (!renewal) throw new api.Problem(409, { detail: t("This subscriber already has a newer offer.") });
+    if (!(await action(renewal, season))) return;
+
+    // A new offer is another order.
+    if (isOpen) reload();
+    else location.hash = `#${path}/subscribers?status=OPEN`;
+  }
+
+  const buttons = renewalActions(isOpen, manages).map(([words, action]) => doing(words, () => run(action)));
+  return buttons.length > 0 && el("div.line.small", { role: "group", "aria-label": t("Change renewal") }, buttons);
+}
+
+/**
  * @param {{ bookingId: string, status: string, buyer?: object }} booking
  * @param {{ timeZone?: string, currency: string }} event
+ * @param {boolean} manages
  */
-export async function seasonOfOrder({ bookingId, status, buyer }, event) {
+export async function seasonOfOrder({ bookingId, status, buyer }, event, manages) {
   const path = `/bookings/${bookingId}/season`;
   const release = status === "PENDING" && doing(t("Cancel order"), async () => {
     if (!(await ask(t("Give up these seats?"), t("They become free on all dates."), { action: t("Give up the seats"), danger: true }))) return;
@@ -45,7 +71,8 @@ export async function seasonOfOrder({ bookingId, status, buyer }, event) {
     "section.card.stack",
     el("div.line.apart", el("h2", `${t("Season ticket")}: `, el("a", { href: `#/seasons/${ticket.seasonId}` }, ticket.name)), el("strong.number", money(ticket.totalAmount, ticket.currency))),
     el("details", el("summary", count(ticket.dates.length, "date")), el("ul.plain.stack.tight", ticket.dates.map(date))),
-    release && [el("p.soft", t("Reserved until {0}.", when(ticket.expiresAt, event.timeZone))), payment(event, [{ ...ticket, buyer }], ticket.totalAmount, undefined, reload), el("div", release)],
+    ticket.renewal && ["PENDING", "EXPIRED", "CANCELLED"].includes(status) && ticket.cards.length === 0 && renewalButtons(ticket, status === "PENDING", manages),
+    release && [el("p.soft", t("Reserved until {0}.", when(ticket.expiresAt, event.timeZone))), payment(event, [{ ...ticket, buyer }], ticket.totalAmount, undefined, reload), !ticket.renewal && el("div", release)],
     ["CONFIRMED", "REFUNDED"].includes(status) && (await subscriptionOf(bookingId)),
     ticket.cards.length > 0 && el("div", doing(t("Print season cards"), () => openPdf(`${path}-cards.pdf`), "main")),
   );

@@ -5,7 +5,7 @@ import { el, fill } from "../shared/dom.js";
 import { local, moment, money, number, sum, when } from "../shared/format.js";
 import { hall as readHall } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
-import { badge, doing, field, figures, form, say } from "../shared/ui.js";
+import { ask, badge, doing, field, figures, form, say } from "../shared/ui.js";
 import { concessionFields } from "./concessions.js";
 import { hallMap } from "./hall-map.js";
 import { fullness, key, reload } from "./parts.js";
@@ -26,7 +26,11 @@ async function settings(season) {
   /** @param {Record<string, string>} values */
   const send = (values) => {
     const changed = Object.entries(times).filter(([name, before]) => values[name] && values[name] !== before);
-    return save({ prices: pricesOf(values), ...concessions.body(values), ...Object.fromEntries(changed.map(([name]) => [name, moment(values[name], zone)])) });
+    const isRepriced = Object.entries(pricesOf(values)).some(([name, price]) => price !== season.prices[name]);
+    if (isRepriced && season.renewUntil && !values.repriceRenewals) {
+      throw new api.Problem(422, { detail: t("Renewals are open at the old prices. Tick the box to change theirs too.") });
+    }
+    return save({ prices: pricesOf(values), repriceRenewals: values.repriceRenewals ? true : undefined, ...concessions.body(values), ...Object.fromEntries(changed.map(([name]) => [name, moment(values[name], zone)])) });
   };
   return el(
     "section.card.stack",
@@ -34,6 +38,7 @@ async function settings(season) {
     form(
       { draft: undefined, cancel: undefined, action: t("Save"), send },
       el("div.columns", Object.entries(season.prices).map(([name, value]) => priceField(name, season.currency, { value }))),
+      season.renewUntil && el("label.check", el("input", { type: "checkbox", name: "repriceRenewals" }), t("Change the price of open renewals too")),
       concessions.element,
       field(t("Online sale opens"), { name: "saleStartDate", type: "datetime-local", value: times.saleStartDate, required: Boolean(times.saleStartDate), optional: !times.saleStartDate }),
       times.keepUntil && field(t("Keep seats for subscribers until"), { name: "keepUntil", type: "datetime-local", value: times.keepUntil, required: true }),
@@ -139,6 +144,16 @@ function datesCard({ dates, timeZone }) {
   return el("section.card.flush.rows.season-dates", el("h2", t("Dates")), dates.map(row));
 }
 
+/** @param {Season} season */
+async function deleteSeason({ id, name }) {
+  const text = t("This withdraws its renewals, and puts its kept seats on sale. The dates stay. A season that has sold a ticket can't be deleted.");
+  if (!(await ask(t("Delete {0}?", name), text, { action: t("Delete season"), danger: true }))) return;
+
+  await api.remove(`/seasons/${id}`);
+  say(t("The season is deleted."));
+  location.hash = "#/seasons";
+}
+
 /** @param {{ season: string, me: import("./seasons.js").Staff }} route */
 export default async function overview({ season: id, me }) {
   /** @type {Season} */
@@ -160,7 +175,7 @@ export default async function overview({ season: id, me }) {
     el(
       "div.sides.overview",
       el("div.stack", laterCard(sales(season, free)), free && (await mapCard(season, free)), datesCard(season)),
-      el("div.stack", manages && isPublic && laterCard(takings(season)), free && manages && (await settings(season)), free && isPublic && el("p", shop)),
+      el("div.stack", manages && isPublic && laterCard(takings(season)), free && manages && (await settings(season)), el("div.line.apart", free && isPublic && shop, manages && doing(t("Delete season"), () => deleteSeason(season), "text"))),
     ),
   );
 }

@@ -6,6 +6,7 @@ import { day, number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { dialog, doing, download, say } from "../shared/ui.js";
 import { separator } from "./orders.js";
+import { renewalButton } from "./renewal-actions.js";
 import { seasonHead, seasonsOf } from "./seasons.js";
 import { subscriberActions } from "./subscriber-actions.js";
 import { STATUSES, doubtWords, placeLines, statusBadge } from "./subscription-parts.js";
@@ -22,10 +23,10 @@ const TYPING_MS = 250;
 
 /**
  * @param {Subscription} subscription
- * @param {Season} season
+ * @param {{ season: Season, manages: boolean }} context
  * @param {() => unknown} changed
  */
-function row(subscription, season, changed) {
+function row(subscription, { season, manages }, changed) {
   const { name, email, phone, bookingReference, status, renewUntil, places, doubts } = subscription;
   const contact = [name && email, phone].filter(Boolean).join(" · ");
   const deadline = status === "OPEN" && t("until {0}", day(renewUntil, season.timeZone || undefined));
@@ -44,7 +45,7 @@ function row(subscription, season, changed) {
       doubts.length > 0 && el("div.small.doubt", doubtWords(subscription)),
     ),
     el("td", statusBadge(subscription), deadline && el("div.small.soft", deadline)),
-    el("td", el("div.line", subscriberActions(subscription, changed))),
+    el("td", el("div.line", renewalButton(subscription, { season, manages }, changed), subscriberActions(subscription, changed))),
   );
 }
 
@@ -171,7 +172,7 @@ export default async function subscribers({ season: id, me, query }) {
       el("th", t("Status")),
       el("th", el("span.unseen", t("Actions"))),
     );
-    const rows = subscriptions.map((subscription) => row(subscription, season, refresh));
+    const rows = subscriptions.map((subscription) => row(subscription, { season, manages: me.manages(season) }, refresh));
     fill(list, rows.length > 0 && el("table.subscribers", el("thead", head), el("tbody", rows)));
   }
 

@@ -14,6 +14,7 @@ import { badge } from "../shared/ui.js";
  * @property {string} name
  * @property {string} email
  * @property {string} phone
+ * @property {string} address
  * @property {Place[]} places
  * @property {string[]} doubts
  * @property {string} [renewUntil]

@@ -95,6 +95,11 @@ const fn place_count(terms: &RenewalTerms) -> usize {
 }
 
 impl RenewalChange {
+    /// Returns the only change that a subscriber may make.
+    pub const fn of_places(places: Vec<SubscribedPlace>) -> Self {
+        Self { places: Some(places), substitutes: None, prices: None, renew_until: None }
+    }
+
     const fn needs_staff(&self) -> bool {
         self.substitutes.is_some() || self.prices.is_some() || self.renew_until.is_some()
     }

@@ -1,0 +1,206 @@
+// The dialogs in which staff choose a renewal's seats: those of all dates, or a substitute for one date.
+
+import * as api from "../shared/api.js";
+import { el, fill } from "../shared/dom.js";
+import { money, when } from "../shared/format.js";
+import { hall as readHall, seatName } from "../shared/hall.js";
+import { t } from "../shared/texts.js";
+import { dialog, field, form, say, select } from "../shared/ui.js";
+import { chooser } from "./chooser.js";
+import { seasonHall } from "./season-places.js";
+
+/**
+ * @typedef {import("./seasons.js").Season} Season
+ * @typedef {import("./subscription-parts.js").Subscription} Subscription
+ * @typedef {import("./subscription-parts.js").Place} Place
+ * @typedef {{ eventId: string, seat: Place, substitute: Place }} Substitute
+ */
+
+/** @param {Place} place */
+export const labelOf = ({ section, row, seatNumber }) => ({ section, row, seatNumber });
+
+/**
+ * @param {Place} one
+ * @param {Place} other
+ */
+export const isSamePlace = (one, other) => JSON.stringify(labelOf(one)) === JSON.stringify(labelOf(other));
+
+/** @param {Place} place */
+const placeName = (place) => (place.seatNumber ? seatName(place) : place.section);
+
+/** @param {string} detail */
+const refusal = (detail) => new api.Problem(422, { detail });
+
+/**
+ * Changes a renewal, and says what it costs afterwards.
+ * @param {string} bookingId
+ * @param {object} change
+ */
+export async function changeRenewal(bookingId, change) {
+  const { totalAmount, currency } = await api.patch(`/bookings/${bookingId}/renewal`, change);
+  say(t("Saved. The renewal costs {0}.", money(totalAmount, currency)));
+}
+
+/**
+ * @param {Subscription} renewal
+ * @param {Season} season
+ */
+export async function changeSeats({ bookingId, places }, season) {
+  const { free, hall, types } = await seasonHall(season.id);
+  const own = places.map((place) => ({ place, box: el("input", { type: "checkbox", checked: true }) }));
+  const added = el("div.stack.tight", { "aria-live": "polite" });
+  const { signal } = new AbortController();
+  const map = chooser({ event: free, hall, signal, types, isLive: false, changed: showAdded, pickSold: undefined });
+
+  function showAdded() {
+    const lines = map.lines().map(({ words, price, types: choice }) => el("tr", el("td", words, choice), el("td.number", money(price, free.currency))));
+    fill(added, lines.length > 0 ? el("table.bill", el("tbody", lines)) : el("p.soft", t("Pick seats that are free on all dates.")));
+  }
+
+  /** @param {string | undefined} name */
+  const concession = (name) => (name && name !== types[0]?.name ? { ticketType: name } : {});
+
+  function chosenPlaces() {
+    const lines = map.lines();
+    const seats = map.seats().map((seat, index) => ({ ...labelOf(seat), ...concession(lines[index].type) }));
+
+    /** @type {{ areaId: string, quantity: number, ticketTypes?: string[] }[]} */
+    const areas = map.cart().areas ?? [];
+    const standing = areas.flatMap(({ areaId, quantity, ticketTypes }) => {
+      const section = hall.areas.find((/** @type {{ id: string }} */ area) => area.id === areaId).name;
+      return Array.from({ length: quantity }, (_, index) => ({ section, ...concession(ticketTypes?.[index]) }));
+    });
+    return [...own.filter(({ box }) => box.checked).map(({ place }) => labelOf(place)), ...seats, ...standing];
+  }
+
+  showAdded();
+  return dialog(t("Change the renewal's seats"), (/** @type {(isSaved: boolean) => void} */ close) => {
+    async function send() {
+      const wanted = chosenPlaces();
+      if (wanted.length === 0) throw refusal(t("Keep at least one seat, or withdraw the renewal."));
+      await changeRenewal(bookingId, { places: wanted });
+      close(true);
+    }
+
+    const side = form(
+      { draft: undefined, action: t("Save"), cancel: () => close(false), send },
+      el("fieldset.stack.tight", el("legend", t("Seats to keep")), own.map(({ place, box }) => el("label.check", box, placeName(place)))),
+      el("h3", t("Seats to add")),
+      added,
+    );
+    return el("div.sides.renewal-map", map.element, side);
+  });
+}
+
+/**
+ * Returns a date's hall, in which the seats that are kept for the season are available too.
+ * @param {string} eventId
+ * @param {Set<number>} freeOnAllDates
+ */
+async function hallOfDate(eventId, freeOnAllDates) {
+  const seats = await api.get(`/events/${eventId}/seats`);
+  const hall = readHall(await api.get(`/events/${eventId}/seat-map`, { map: seats.seatMapHash }), seats);
+  for (const seat of hall.seats) if (freeOnAllDates.has(seat.index)) seat.state = "A";
+  return hall;
+}
+
+/**
+ * Asks for a date, one of `places`, and the seat that stands in for it. Resolves with true once `save` has succeeded.
+ * @param {Season} season
+ * @param {{ places: Place[], eventId?: string, seat?: Place, given?: Substitute[] }} start
+ * @param {(substitute: Substitute) => Promise<unknown>} save
+ */
+export async function chooseSubstitute(season, { places, eventId, seat, given = [] }, save) {
+  const { free, hall } = await seasonHall(season.id);
+  const freeOnAllDates = new Set(hall.seats.filter((it) => it.state === "A").map((it) => it.index));
+  const seats = places.filter((place) => place.seatNumber);
+  const dates = new Map(season.dates.filter((it) => it.included).map((it) => [it.eventId, `${when(it.date, season.timeZone || undefined)} · ${it.name}`]));
+
+  const date = select({ name: "date" }, [...dates], eventId);
+  const position = seats.findIndex((it) => seat && isSamePlace(it, seat));
+  const own = select({ name: "seat" }, seats.map((it, index) => [String(index), seatName(it)]), String(position));
+  const plan = el("div");
+  const chosen = el("p.strong", { role: "status" });
+  /** @type {ReturnType<typeof chooser> | undefined} */
+  let map;
+
+  function showChosen() {
+    const [substitute] = map?.seats() ?? [];
+    chosen.textContent = substitute ? t("Substitute: {0}", seatName(substitute)) : t("Pick a seat that is free on this date.");
+  }
+
+  async function showDate() {
+    const wanted = date.value;
+    map = undefined;
+    showChosen();
+    fill(plan, el("p.waits", t("Loading")));
+
+    const ofDate = await hallOfDate(wanted, freeOnAllDates);
+    if (wanted !== date.value) return;
+    const { signal } = new AbortController();
+    map = chooser({ event: free, hall: ofDate, signal, isLive: false, standing: false, most: 1, changed: showChosen, pickSold: undefined });
+    fill(plan, map.element);
+  }
+
+  date.addEventListener("change", () => showDate().catch((problem) => fill(plan, el("p.notice.danger", problem.message))));
+  await showDate();
+
+  return dialog(t("Substitute seat for one date"), (/** @type {(isSaved: boolean) => void} */ close) => {
+    async function send() {
+      const [substitute] = map?.seats() ?? [];
+      if (!substitute) throw refusal(t("Pick a seat that is free on this date."));
+      await save({ eventId: date.value, seat: labelOf(seats[Number(own.value)]), substitute: labelOf(substitute) });
+      close(true);
+    }
+
+    const side = form(
+      { draft: undefined, action: t("Save"), cancel: () => close(false), send },
+      field(t("Date"), { as: date }),
+      field(t("Instead of"), { as: own, hint: t("The price stays the same.") }),
+      chosen,
+      given.map((it) => el("p.small.soft", `${dates.get(it.eventId)}: ${seatName(it.seat)} → ${seatName(it.substitute)}`)),
+    );
+    return el("div.sides.renewal-map", plan, side);
+  });
+}
+
+/**
+ * Returns the substitutes with `added`, which replaces an earlier one for the same date and seat.
+ * @param {Substitute[]} substitutes
+ * @param {Substitute} added
+ */
+export const withSubstitute = (substitutes, added) => [...substitutes.filter((it) => it.eventId !== added.eventId || !isSamePlace(it.seat, added.seat)), added];
+
+/**
+ * Finds a renewal's substitutes by comparing the seats of each date with its own.
+ * @param {Subscription} renewal
+ * @returns {Promise<Substitute[]>}
+ */
+async function substitutesOf({ bookingId, places }) {
+  /** @type {{ dates: { bookingId: string, eventId: string, status: string }[] }} */
+  const { dates } = await api.get(`/bookings/${bookingId}/season`);
+  const own = places.filter((place) => place.seatNumber);
+
+  const found = dates.filter((date) => date.status === "PENDING").map(async (date) => {
+    /** @type {{ seats: Place[] }} */
+    const { seats } = await api.get(`/bookings/${date.bookingId}`);
+    const missing = own.filter((place) => !seats.some((seat) => isSamePlace(seat, place)));
+    const others = seats.filter((seat) => seat.seatNumber && !own.some((place) => isSamePlace(seat, place)));
+    return missing.slice(0, others.length).map((seat, index) => ({ eventId: date.eventId, seat: labelOf(seat), substitute: labelOf(others[index]) }));
+  });
+  return (await Promise.all(found)).flat();
+}
+
+/**
+ * @param {Subscription} renewal
+ * @param {Season} season
+ */
+export async function giveSubstitute(renewal, season) {
+  if (!renewal.places.some((place) => place.seatNumber)) throw refusal(t("Standing places have no substitutes."));
+
+  const given = await substitutesOf(renewal);
+  // The request replaces all substitutes, and a colleague may have given one meanwhile.
+  return chooseSubstitute(season, { places: renewal.places, given }, async (added) =>
+    changeRenewal(renewal.bookingId, { substitutes: withSubstitute(await substitutesOf(renewal), added) }),
+  );
+}
