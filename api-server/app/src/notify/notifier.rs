@@ -13,6 +13,7 @@ use futures_util::{FutureExt as _, StreamExt as _, stream};
 use rowlock_client::Error;
 use rowlock_client::consume::Handle;
 use rowlock_client::types::{BookingId, Change, Event, ShardId, UserId};
+use rowlock_client::user_lists::LISTINGS_MAX;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -121,8 +122,9 @@ impl Notifier {
     }
 
     /// Sends all notifications of a batch. After an error, the same batch or a longer one must follow.
-    pub(super) async fn send(&self, batch: Batch) -> Result<(), Error> {
+    pub(super) async fn send(&self, mut batch: Batch) -> Result<(), Error> {
         let began = Instant::now();
+        Box::pin(self.drop_further_dates(&mut batch)).await;
 
         let mut by_booking = BTreeMap::<BookingId, (u64, Vec<_>)>::new();
         for ((booking, trigger), cause) in batch.bookings {
@@ -165,6 +167,38 @@ impl Notifier {
         result?;
         self.pause_if_overloaded(began).await;
         Ok(())
+    }
+
+    /// Removes the offers that are further dates of a season ticket, of which nobody is notified. They are most of the
+    /// holds of renewals, so they are read many at a time. Any that remain are read again one by one.
+    async fn drop_further_dates(&self, batch: &mut Batch) {
+        let mut by_event = BTreeMap::<_, Vec<BookingId>>::new();
+        for &(id, trigger) in batch.bookings.keys() {
+            if trigger == Trigger::Offered {
+                by_event.entry((id.slot().number(), id.locator().event_no())).or_default().push(id);
+            }
+        }
+        by_event.retain(|_, ids| ids.len() > 1);
+        if by_event.is_empty() {
+            return;
+        }
+
+        // A stop during the reads must find the whole batch unfinished.
+        let mut unfinished = Vec::from_iter(batch.bookings.values().map(|cause| cause.revision));
+        unfinished.extend(batch.plans.values().chain(batch.passed_over.values()));
+        unfinished.extend(batch.reschedules.values().map(|reschedule| reschedule.revision));
+        self.lock_sent_keys().unfinished = unfinished;
+
+        for ids in by_event.into_values() {
+            for chunk in ids.chunks(LISTINGS_MAX) {
+                let Ok(found) = self.app.inventory.orders_by_id(chunk).await else { return };
+                for order in found.value {
+                    if order.ledger.season.as_ref().is_some_and(|it| it.lead.is_some()) {
+                        batch.bookings.remove(&(order.id, Trigger::Offered));
+                    }
+                }
+            }
+        }
     }
 
     async fn finish_part(

@@ -382,6 +382,13 @@ pub(crate) async fn offered_season(
     app: &App,
     lead: &StoredOrder,
 ) -> Result<Option<Season>, Problem> {
+    // A lead names its parts only once all are held, so the emails of a large offer need not read them.
+    if let Some(record) = lead.ledger.season.as_deref().filter(|it| !it.parts.is_empty()) {
+        let season = Season::read(app, &record.season).await?.value;
+        let terms = Box::pin(RenewalTerms::read(app, &season, lead)).await?;
+        return Ok(Some(terms.map_or(season, |terms| terms.priced_season())));
+    }
+
     let ticket = match Box::pin(SeasonTicket::open(app, lead)).await {
         Ok(Some(ticket)) => ticket,
         Err(problem) if problem.status().is_server_error() => return Err(problem),

@@ -259,6 +259,13 @@ pub async fn of_event(app: &App, event: EventId) -> Result<Vec<Season>, Error> {
     with_ids(app, app.attributes(event).await?.ids(keys::event::SEASONS)?).await
 }
 
+/// Like [`of_event`], without `own`. Every hold of a season asks for these, and most dates have no other season.
+async fn others_of_event(app: &App, event: EventId, own: &Season) -> Result<Vec<Season>, Error> {
+    let mut ids = app.attributes(event).await?.ids(keys::event::SEASONS)?;
+    ids.retain(|id| *id != own.id);
+    with_ids(app, ids).await
+}
+
 /// Returns the seasons of an organisation, drafts too, as they were a moment ago.
 pub async fn of_organisation(
     app: &App,

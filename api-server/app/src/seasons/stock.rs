@@ -112,10 +112,9 @@ pub(super) async fn shared_channels(
     season: &Season,
     date: &Event,
 ) -> Result<Vec<String>, Error> {
-    let mut others = Box::pin(super::of_event(app, date.id)).await?;
+    let mut others = Box::pin(super::others_of_event(app, date.id, season)).await?;
     others.retain(|other| {
-        other.id != season.id
-            && other.kept_until_ms > season.now_ms
+        other.kept_until_ms > season.now_ms
             && other.renewals.is_none_or(|(_, until_ms)| until_ms <= season.now_ms)
     });
     if others.is_empty() || app.version_of(date.id).await? < ClusterVersion::V4 {

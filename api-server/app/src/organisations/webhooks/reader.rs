@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use futures_util::future::try_join_all;
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::Error;
 use rowlock_client::messages::{self, About, of_sale};
 use rowlock_client::organisations::Organisation;
@@ -15,6 +15,9 @@ use super::shop_messages;
 use crate::app::App;
 use crate::app::restores::RestoreTimes;
 use crate::delivery::webhook_sender::message::{Message, body};
+
+/// One change can end a thousand holds. Buyers must not wait behind the reads of all of them.
+const CONCURRENT_READS_MAX: usize = 64;
 
 type Addressed = (OrganisationId, Arc<Message>);
 
@@ -127,7 +130,9 @@ impl Reader {
                 });
             }
         }
-        Ok(try_join_all(reads).await?.into_iter().flatten().collect())
+        let found: Vec<_> =
+            stream::iter(reads).buffered(CONCURRENT_READS_MAX).try_collect().await?;
+        Ok(found.into_iter().flatten().collect())
     }
 }
 

@@ -47,6 +47,14 @@ pub(super) async fn data(
     id: BookingId,
 ) -> Result<Option<Value>, Error> {
     let order = find::optional(app.inventory.order(id).await)?.map(|it| it.value);
+    // A lapsed renewal is reported once, by its first date.
+    let is_expiry =
+        matches!(change.kind, ChangeKind::SeatsReturned(_) | ChangeKind::HoldsExpired(_));
+    let record = order.as_ref().and_then(|it| it.ledger.season.as_deref());
+    if is_expiry && record.is_some_and(|it| it.renewal && it.lead.is_some()) {
+        return Ok(None);
+    }
+
     let facts = match &order {
         Some(order) => shop::order_facts(app, order).await?,
         // Ended holds are deleted after a day.
