@@ -7,10 +7,11 @@
 //! - The server crashes between two dates: a repeat, the offer's email or `upkeep.rs` holds the others, whichever is first.
 //! - A label is unknown, or a seat is taken on one date: that subscriber is listed, and gets none of their places.
 //! - A seat is taken after that check: the renewal is taken back, and the same list can offer it again.
-//! - The next date is cancelled, and its holds end: the other dates stay held, and the season sells nothing until the
-//!   renewals are offered again.
+//! - The next date is cancelled, and its holds end: the season sells nothing until `next_date.rs` or staff have offered
+//!   the renewals again.
 
 pub mod changes;
+mod next_date;
 pub mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -22,7 +23,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::key::normal_email;
 use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonDate, SeasonHold};
 use rowlock_client::types::{
-    BookingState, Buyer, Cart, EventId, RequestKey, SeatState, Seats, UserId,
+    BookingId, BookingState, Buyer, Cart, EventId, RequestKey, SeatState, Seats, UserId,
 };
 use rowlock_client::{Answered, CLUSTER, Error, subject};
 use rowlock_facts::attributes::Patch;
@@ -356,11 +357,30 @@ impl Renewal {
         Ok(leads)
     }
 
-    /// True if it was paid while an earlier date held the renewals.
-    async fn was_paid_earlier(&self, app: &App, season: &Season) -> Result<bool, Problem> {
-        for date in Vec::from_iter(season.dates.iter().take_while(|it| !season.includes(it))) {
-            if self.earlier_leads(app, date.id).await?.iter().any(|it| it.state.was_sold()) {
+    /// True if an offer on an earlier date was paid, or has moved to the next date and is still open.
+    async fn has_earlier_offer(&self, app: &App, season: &Season) -> Result<bool, Problem> {
+        let gone = Vec::from_iter(season.dates.iter().take_while(|it| !season.includes(it)));
+        let mut guests = BTreeSet::new();
+        for date in &gone {
+            let leads = self.earlier_leads(app, date.id).await?;
+            if leads.iter().any(|it| it.state.was_sold()) {
                 return Ok(true);
+            }
+            guests.extend(leads.last().map(|it| it.user));
+        }
+
+        let next = season.next().id;
+        let later = Vec::from_iter(gone.iter().skip(1).map(|it| it.id).chain([next]));
+        for guest in guests {
+            for &date in &later {
+                let mut hold = self.hold.clone();
+                hold.user = guest;
+                let hold = (hold, next_date::lead_key(season, guest));
+                let moved = holds::earlier_booking(app, date, hold).await?;
+                if moved.is_some_and(|it| it.state.was_sold() || (date == next && !has_ended(&it)))
+                {
+                    return Ok(true);
+                }
             }
         }
         Ok(false)
@@ -374,7 +394,7 @@ impl Renewal {
         options: OfferOptions,
     ) -> Result<bool, Problem> {
         let app = &call.app;
-        if Box::pin(self.was_paid_earlier(app, season)).await? {
+        if Box::pin(self.has_earlier_offer(app, season)).await? {
             return Ok(false);
         }
 
@@ -506,15 +526,23 @@ pub async fn offer(
 
 /// Releases the further dates of unpaid renewals whose first date is gone, so that they can be offered again.
 async fn release_orphans(Call { app, request, .. }: &Call, season: &Season) -> Result<(), Problem> {
+    // Renewals that have already moved have their lead on the next date.
+    let event_of = |id: BookingId| (id.slot().number(), id.locator().event_no());
+    let mut next_event = None;
     for date in Vec::from_iter(season.remaining()) {
         let mut next = Some(0);
         while let Some(after) = next {
             let orders;
             (orders, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
+            if date.id == season.next().id {
+                next_event = next_event.or_else(|| orders.first().map(|it| event_of(it.id)));
+            }
             let orphans = orders.iter().filter(|order| {
                 let record =
                     order.ledger.season.as_deref().filter(|_| order.state == BookingState::Held);
-                record.is_some_and(|it| it.season == season.id && it.renewal && it.lead.is_some())
+                let lead =
+                    record.filter(|it| it.season == season.id && it.renewal).and_then(|it| it.lead);
+                lead.is_some_and(|lead| Some(event_of(lead)) != next_event)
             });
             let releases = Vec::from_iter(
                 orphans.map(|it| app.inventory.release(it.id, CLUSTER, request.step_key())),

@@ -13,7 +13,8 @@ use api_domain::status::EventStatus;
 use axum::http::StatusCode;
 use axum::response::Response;
 use maud::html;
-use rowlock_client::types::{Booking, BookingState};
+use rowlock_client::seasons::SeasonDate;
+use rowlock_client::types::{Booking, BookingState, EventState};
 
 use crate::layout::order_summary::{place_markup, render_heading};
 use crate::layout::template::{self, Notice, Page};
@@ -24,7 +25,7 @@ pub(crate) async fn render(
     app: &App,
     visitor: &Visitor,
     booking: &Booking,
-    season: Option<&str>,
+    season: Option<&SeasonDate>,
     notice: Option<&Notice>,
 ) -> Result<Response, Problem> {
     let reads = MaxAge::CURRENT.reads(app, booking.event);
@@ -33,12 +34,16 @@ pub(crate) async fn render(
     let (event, now_ms) = (&seats.event, time::now(found.seats.at).ms());
     let prices = PriceList::read(&reads, event).await?;
     let selection =
-        Selection { season: season.map(str::to_owned), ..Selection::of_booking(booking) };
+        Selection { season: season.map(|it| it.season.clone()), ..Selection::of_booking(booking) };
     let sale = EventStatus::of(event, place_counts::places_left(event, now_ms), now_ms);
     // A hold from a presale needs its access code again, which the event's page asks for.
     let can_hold = sale == EventStatus::OnSale && booking.extras.channel.is_empty();
     let gone = alternative::notice(visitor, &selection, (seats, &layout), &prices);
+    let has_lost_its_date = season.is_some_and(|it| it.renewal)
+        && event.state == EventState::Cancelled
+        && booking.expires_ms > now_ms;
     let title = match booking.state {
+        _ if has_lost_its_date => t!("The first date of your renewal is cancelled"),
         BookingState::Released => t!("Your order is cancelled"),
         _ => t!("Your reservation has expired"),
     };
@@ -50,6 +55,7 @@ pub(crate) async fn render(
             Some(doubt) => { (template::notice(&doubt.text)) }
             None => { p { (t!("You haven't been charged.")) } }
         }
+        @if has_lost_its_date { p { (t!("If your renewal was still open, we will email you a new link for the other dates.")) } }
         @if season.is_some() { h2 { (booking.extras.channel) } } @else { (render_heading(event, &TicketDays::default(), None)) }
         ul.plain.lapsed { @for kind in selection.places() { li { (place_markup(&layout, kind)) } } }
         @if can_hold {

@@ -223,6 +223,9 @@ table! {
         /// Three numbers for each substitute: the date's position in the season, the subscriber's seat, and the substitute.
         SUBSTITUTES: Key<Vec<u32>> = ("substitutes", list()), Kept, NotCopied, Unchanged,
             vec![2, 0, 14] => "substitutes=2 0 14";
+        /// The date on which it is offered again, since the date of its lead was cancelled.
+        NEXT_DATE: Key<EventId> = ("next-date", plain()), Kept, NotCopied, Unchanged,
+            EventId(7) => "next-date=evt-00000000000000000000000007";
     }
 
     mod restores for names::Restores {

@@ -1,4 +1,4 @@
-//! Holds the further dates of renewals that lack them.
+//! Holds the further dates of renewals that lack them, and starts `next_date.rs` once their first date is cancelled.
 //!
 //! API servers of release 0.2.0 hold only a renewal's first date, also while newer ones run beside them. An offer or a
 //! change that was interrupted leaves the lead without parts too. The server that reconciles the lead's shard looks for
@@ -11,17 +11,21 @@ use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use futures_util::future::BoxFuture;
 use futures_util::{FutureExt as _, StreamExt as _, stream};
-use rowlock_client::types::{EventId, ShardId};
+use rowlock_client::types::{EventId, EventState, ShardId};
+use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::CONCURRENT_RENEWALS_MAX;
+use super::{CONCURRENT_RENEWALS_MAX, next_date};
 use crate::access::booking_pages::read_orders;
 use crate::app::App;
 use crate::app::supervisor::supervise;
 use crate::seasons::subscribers::PAGE_BOOKINGS;
-use crate::seasons::{self, Season, holds};
+use crate::seasons::{self, Season, SeasonStatus, holds};
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(60);
+/// A round reads every lead. After a long one, the pause is this multiple of its duration, up to a limit.
+const PAUSE_FACTOR: u32 = 50;
+const PAUSE_MAX: Duration = Duration::from_secs(5 * 60);
 const PAGE_EVENTS: u32 = 100;
 
 /// True for the lead of an open renewal that names no further dates.
@@ -35,8 +39,10 @@ pub fn run(app: &App, stop: &CancellationToken) -> BoxFuture<'static, ()> {
     supervise(app.clone(), "renewals", move |_| {
         let (app, stop) = (own.clone(), stop.clone());
         let work = async move {
+            let mut pause = ROUND_INTERVAL;
             loop {
-                tokio::time::sleep(ROUND_INTERVAL).await;
+                tokio::time::sleep(pause).await;
+                let began = Instant::now();
                 let shards = (0..app.inventory.shard_count()).map(ShardId);
                 for shard in Vec::from_iter(shards.filter(|it| app.reconciled_shards.contains(*it)))
                 {
@@ -45,6 +51,7 @@ pub fn run(app: &App, stop: &CancellationToken) -> BoxFuture<'static, ()> {
                         tracing::warn!(shard = shard.0, code, "completing renewals failed");
                     }
                 }
+                pause = (began.elapsed() * PAUSE_FACTOR).clamp(ROUND_INTERVAL, PAUSE_MAX);
             }
         };
         stop.run_until_cancelled_owned(work).map(drop).boxed()
@@ -77,6 +84,14 @@ pub async fn complete_in_shard(app: &App, shard: ShardId) -> Result<(), Problem>
 
 async fn complete_season(app: &App, id: &str, date: EventId) -> Result<(), Problem> {
     let season = Season::read(app, id).await?.value;
+    if season.dates.iter().any(|it| it.id == date && it.state == EventState::Cancelled) {
+        let is_current = season.renewals.is_some_and(|(stored, _)| stored == date);
+        if is_current && season.status() == SeasonStatus::Interrupted {
+            Box::pin(next_date::offer_all(app, &season, date)).await?;
+        }
+        return Ok(());
+    }
+
     let mut refused = 0_usize;
     let mut next = Some(0);
     while let Some(after) = next {

@@ -1,0 +1,136 @@
+//! Offers open renewals again on the season's next date, once the date of their leads is cancelled.
+//!
+//! The cancellation releases the leads, so only its held parts tell an open renewal from a declined one. The new lead
+//! has the old one's user, and so its prices and substitutes. The feed sends the new link, as for any offer.
+//!
+//! The code handles these failures:
+//! - The server crashes after it has released the parts: the renewal's attributes already name the new date.
+//! - Two servers do the same, or one does it again: the new lead's key follows from its user.
+//! - A seat is taken meanwhile, or a lead names no parts: the season stays interrupted, and so sells nothing.
+//! - The buyer was erased: the parts are released, and no offer follows.
+
+use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
+use futures_util::future::join_all;
+use futures_util::{StreamExt as _, stream};
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
+use rowlock_client::seasons::{SeasonDate, SeasonHold};
+use rowlock_client::types::{BookingId, BookingState, EventId, RequestKey, UserId};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::{renewal, season as key};
+use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
+
+use super::{CONCURRENT_RENEWALS_MAX, upkeep};
+use crate::access::booking_pages::read_orders;
+use crate::access::find::optional;
+use crate::app::App;
+use crate::request::Request;
+use crate::seasons::renewal_terms::RenewalTerms;
+use crate::seasons::subscribers::PAGE_BOOKINGS;
+use crate::seasons::{Season, holds};
+
+/// Returns the key of the lead that replaces a cancelled one. It is stored, so it must not change.
+pub(super) fn lead_key(season: &Season, guest: UserId) -> RequestKey {
+    Request::of_season(&season.id, format!("next date of {guest}")).key()
+}
+
+/// Offers the renewals of the `cancelled` date again. The season sells again once none is left.
+pub(super) async fn offer_all(
+    app: &App,
+    season: &Season,
+    cancelled: EventId,
+) -> Result<(), Problem> {
+    let mut left = 0_usize;
+    let mut next = Some(0);
+    while let Some(after) = next {
+        let leads;
+        (leads, next) = read_orders(app, cancelled, after, PAGE_BOOKINGS).await?;
+
+        let work = Vec::from_iter(leads.iter().map(|lead| Box::pin(offer_one(app, season, lead))));
+        let outcomes: Vec<_> = stream::iter(work).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
+        left += outcomes.iter().filter(|outcome| !matches!(outcome, Ok(true))).count();
+    }
+
+    if left > 0 {
+        let season = season.id.as_str();
+        tracing::warn!(season, left, "some renewals of a cancelled date were not offered again");
+        return Ok(());
+    }
+    let patch = Patch::default().set(key::RENEWAL_DATE, season.next().id);
+    Ok(app.set_attributes(SeasonRecord::of(&season.id), patch, CLUSTER, request_key()).await?)
+}
+
+/// Returns true if nothing is left to do for this booking.
+async fn offer_one(app: &App, season: &Season, old: &StoredOrder) -> Result<bool, Problem> {
+    let Some(record) = old.ledger.season.as_deref() else { return Ok(true) };
+    let is_lead = record.season == season.id && record.renewal && record.lead.is_none();
+    let is_over = old.state.was_sold() || old.expires_ms <= season.now_ms;
+    if !is_lead || is_over || holds::was_taken_back(old) {
+        return Ok(true);
+    }
+    // The cancellation has yet to end this lead, or nothing tells whether it was open.
+    if old.state.owns_seats() || record.parts.is_empty() {
+        return Ok(false);
+    }
+
+    let stored = app.fresh_attributes(RenewalRecord::of(old.user)).await?;
+    let date = season.next().id;
+    match stored.get(renewal::NEXT_DATE)?.filter(|&noted| noted != old.event) {
+        Some(noted) if noted == date => {}
+        // The date to which it has moved is gone too.
+        Some(_) => return Ok(false),
+        None => {
+            if !is_any_held(app, &record.parts).await? {
+                // It was declined, unless another server has just released the parts.
+                let stored = app.fresh_attributes(RenewalRecord::of(old.user)).await?;
+                return Ok(stored.get(renewal::NEXT_DATE)? != Some(date));
+            }
+            let patch = Patch::default().set(renewal::NEXT_DATE, date);
+            app.set_attributes(RenewalRecord::of(old.user), patch, CLUSTER, request_key()).await?;
+        }
+    }
+
+    if !app.inventory.has_hold(date, old.user, lead_key(season, old.user)).await?.value {
+        let releases = Vec::from_iter(
+            record.parts.iter().map(|&part| app.inventory.release(part, CLUSTER, request_key())),
+        );
+        for released in join_all(releases).await {
+            optional(released)?;
+        }
+    }
+    if old.extras.buyer.is_none() {
+        return Ok(true);
+    }
+
+    let lead = Box::pin(hold_lead(app, season, old)).await?;
+    if upkeep::is_incomplete(&lead) {
+        Box::pin(holds::complete(app, season, &lead)).await?;
+    }
+    Ok(true)
+}
+
+async fn is_any_held(app: &App, parts: &[BookingId]) -> Result<bool, Problem> {
+    for &part in parts {
+        let found = optional(app.inventory.booking(part).await)?;
+        if found.is_some_and(|it| it.value.state == BookingState::Held) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
+async fn hold_lead(app: &App, season: &Season, old: &StoredOrder) -> Result<StoredOrder, Problem> {
+    let terms = Box::pin(RenewalTerms::read(app, season, old)).await?;
+    let terms = terms.ok_or_else(Problem::internal)?;
+    let (priced, date) = (terms.priced_season(), season.next());
+
+    let mut record = SeasonDate::default();
+    (record.season, record.renewal) = (season.id.clone(), true);
+    (record.seats, record.standing) = (terms.seats_on(date.id), terms.standing.clone());
+    let mut hold = SeasonHold::new(old.user, season.name.clone(), priced.shares(date), record);
+    (hold.until_ms, hold.buyer) = (terms.until_ms, old.extras.buyer.as_deref().cloned());
+
+    let (hold, key) = ((hold, &terms.types[..]), lead_key(season, old.user));
+    Ok(Box::pin(holds::hold_date(app, (&priced, date), hold, CLUSTER.into(), key)).await?.value)
+}
