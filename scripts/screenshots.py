@@ -1,18 +1,22 @@
 """Takes the manual's screenshots again, on a temporary playground, and writes them to docs/images."""
 
 import argparse
+import email
+import email.policy
 import io
 import json
 import os
 import random
+import re
 import signal
 import subprocess
 import sys
 import tempfile
+import time
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
-from datetime import date, timedelta
+from datetime import UTC, date, datetime, timedelta
 from itertools import groupby
 from pathlib import Path
 from typing import Any
@@ -24,10 +28,12 @@ ROOT = Path(__file__).resolve().parents[1]
 IMAGES = ROOT / "docs/images"
 PLAY = "The Tempest"
 BUYER = {"name": "Ann Berg", "email": "ann@example.com"}
+SUBSCRIBERS = ["Ann Berg", "Tom Okafor", "Mia Lindqvist", "Raj Patel"]
 SOLD_SHARE = 0.35
 WINDOW_WIDTH = 1240
 WINDOW_HEIGHT = 1100
 MARGIN = 14
+EMAIL_WAIT_S = 30
 
 Json = dict[str, Any]
 
@@ -37,6 +43,7 @@ class Playground:
     url: str
     # Signs in the owner of the sample's theatre.
     token: str
+    mail: Path
 
 
 @dataclass
@@ -46,6 +53,9 @@ class Scene:
     playground: Playground
     event: Json
     order: Json
+    api: "Api"
+    # Only the pictures that need the season create it, since its renewals hold seats.
+    season_id: str | None = None
 
 
 @dataclass
@@ -76,7 +86,8 @@ def start_playground(programs: Path, port: int) -> Iterator[Playground]:
                 if not line:
                     sys.exit("error: the playground did not start")
                 started = json.loads(line)
-                yield Playground(url=started["page"], token=started["desk"].partition("#token=")[2])
+                token = started["desk"].partition("#token=")[2]
+                yield Playground(url=started["page"], token=token, mail=Path(data) / "mail")
             finally:
                 # rowctl stops the node and the API server before it exits.
                 process.terminate()
@@ -111,7 +122,48 @@ def prepare_scene(api: Api) -> Scene:
     sell_part_of_hall(api, event["id"])
     seats = {"quantity": 3, "ticketTypes": ["Adult", "Adult", "Concession"]}
     order = sell(api, event["id"], {"bestAvailable": seats, "buyer": BUYER}, "cash")
-    return Scene(api.playground, event, order)
+    return Scene(api.playground, event, order, api)
+
+
+def prepare_season(scene: Scene) -> str:
+    """Returns the id of a season of the play's later dates, which has open renewals."""
+    if scene.season_id:
+        return scene.season_id
+
+    api = scene.api
+    dates = sorted(api.call("GET", f"/events?q={PLAY}")["events"], key=lambda event: event["date"])[1:5]
+    prices = {"Stalls": 112, "Balcony": 88, "Gallery": 60}
+    body = {"name": "Autumn season", "eventIds": [event["id"] for event in dates], "prices": prices}
+    season_id = str(api.call("POST", "/seasons", body)["id"])
+
+    free = api.call("GET", f"/seasons/{season_id}/seats")
+    available = set(free["availableSeatIds"])
+    seats = [seat for seat in api.call("GET", f"/events/{free['eventId']}/seats")["seats"] if seat["id"] in available]
+    seats = [seat for seat in seats if not seat.get("wheelchair") and not seat.get("companion")]
+    places = [{key: seat[key] for key in ("section", "row", "seatNumber")} for seat in seats]
+    subscribers = [
+        {"name": name, "email": f"{name.split()[0].lower()}@example.com", "places": places[2 * index : 2 * index + 2]}
+        for index, name in enumerate(SUBSCRIBERS)
+    ]
+    deadline = f"{datetime.now(UTC) + timedelta(days=7):%Y-%m-%d}T17:00:00Z"
+    api.call("POST", f"/seasons/{season_id}/renewals", {"renewUntil": deadline, "subscribers": subscribers})
+
+    scene.season_id = season_id
+    return season_id
+
+
+def renewal_link(scene: Scene) -> str:
+    """Waits for the email that offers the first subscriber a renewal, and returns the path of its link."""
+    deadline = time.monotonic() + EMAIL_WAIT_S
+    while time.monotonic() < deadline:
+        for path in scene.playground.mail.rglob("*.eml"):
+            message = email.message_from_bytes(path.read_bytes(), policy=email.policy.default)
+            body = message.get_body(("plain",))
+            is_offer = str(message["Subject"]).startswith("Renew") and BUYER["email"] in str(message["To"])
+            if is_offer and body and (link := re.search(r"/orders/\S+", body.get_content())):
+                return link[0]
+        time.sleep(0.2)
+    sys.exit("error: the playground wrote no email with a renewal")
 
 
 def open_desk(page: Page, scene: Scene, path: str) -> None:
@@ -213,6 +265,25 @@ def desk_refund(page: Page, scene: Scene) -> bytes:
     return page.screenshot(animations="disabled")
 
 
+def desk_season(page: Page, scene: Scene) -> bytes:
+    open_desk(page, scene, f"seasons/{prepare_season(scene)}")
+    page.get_by_text("have yet to renew").wait_for()
+    return capture_down_to(card(page, "Seats now"))
+
+
+def desk_subscribers(page: Page, scene: Scene) -> bytes:
+    open_desk(page, scene, f"seasons/{prepare_season(scene)}/subscribers")
+    return capture_down_to(page.locator(".card", has=page.locator("table.subscribers")))
+
+
+def shop_renewal(page: Page, scene: Scene) -> bytes:
+    prepare_season(scene)
+    page.goto(renewal_link(scene))
+    page.get_by_text("Renew fewer seats").click()
+    page.locator("[name=drop]").last.check()
+    return capture_down_to(page.locator("#order"))
+
+
 def door(page: Page, scene: Scene) -> bytes:
     page.set_viewport_size({"width": 390, "height": 720})
     # The door shares the desk's session.
@@ -238,6 +309,9 @@ PICTURES: dict[str, Callable[[Page, Scene], bytes]] = {
     "desk-prices": desk_prices,
     "desk-on-sale": desk_on_sale,
     "desk-refund": desk_refund,
+    "desk-season": desk_season,
+    "desk-subscribers": desk_subscribers,
+    "shop-renewal": shop_renewal,
     "door": door,
 }
 

@@ -5,7 +5,14 @@ import { el } from "../shared/dom.js";
 import { local, moment, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, dialog, doing, field, form, say } from "../shared/ui.js";
-import { changeRenewal, changeSeats, chooseSubstitute, giveSubstitute, labelOf, withSubstitute } from "./renewal-seats.js";
+import {
+  changeRenewal,
+  changeSeats,
+  chooseSubstitute,
+  giveSubstitute,
+  labelOf,
+  withSubstitute,
+} from "./renewal-seats.js";
 import { priceField, pricesOf } from "./seasons.js";
 import { placeLines } from "./subscription-parts.js";
 
@@ -63,7 +70,10 @@ const correctPrice = ({ bookingId }, { prices, currency }) =>
     t("Save"),
     (values) => changeRenewal(bookingId, { prices: pricesOf(values) }),
     el("p", t("Enter this subscriber's price of one seat for all dates. The fields start with the season's prices.")),
-    el("div.columns", Object.entries(prices).map(([name, value]) => priceField(name, currency, { value }))),
+    el(
+      "div.columns",
+      Object.entries(prices).map(([name, value]) => priceField(name, currency, { value })),
+    ),
   );
 
 /** @param {{ bookingId: string }} renewal */
@@ -101,10 +111,17 @@ async function offerAgain(renewal, season) {
   async function offer(values) {
     const renewUntil = moment(values.renewUntil, season.timeZone || undefined);
     const subscribers = [{ name, email, phone, address, places }];
-    const { kept, refused } = await api.post(`/seasons/${season.id}/renewals`, { renewUntil, subscribers, substitutes, again: true, late: true });
+    const { kept, refused } = await api.post(`/seasons/${season.id}/renewals`, {
+      renewUntil,
+      subscribers,
+      substitutes,
+      again: true,
+      late: true,
+    });
 
     const [obstacle] = refused;
-    if (!obstacle) return say(kept > 0 ? t("The renewal is offered.") : t("This subscriber already has a newer offer."));
+    if (!obstacle)
+      return say(kept > 0 ? t("The renewal is offered.") : t("This subscriber already has a newer offer."));
     if (!obstacle.eventId) throw new api.Problem(409, obstacle);
 
     const isChosen = await chooseSubstitute(season, { places, ...obstacle, given: substitutes }, async (added) => {
@@ -118,7 +135,12 @@ async function offerAgain(renewal, season) {
     t("Offer again"),
     t("Offer again"),
     offer,
-    el("p", email ? t("{0} gets an email with a new link to pay.", email) : t("This subscriber has no email address, and can renew only at the desk.")),
+    el(
+      "p",
+      email
+        ? t("{0} gets an email with a new link to pay.", email)
+        : t("This subscriber has no email address, and can renew only at the desk."),
+    ),
     deadlineField(season.renewUntil, season),
   );
 }
@@ -134,7 +156,13 @@ export function renewalActions(isOpen, manages) {
 
   /** @type {[string, Action][]} */
   const ofManagers = manages ? [[t("Correct the price"), correctPrice]] : [];
-  return [[t("Change seats"), changeSeats], [t("Substitute for one date"), giveSubstitute], ...ofManagers, [t("Extend the deadline"), extend], [t("Withdraw"), withdraw]];
+  return [
+    [t("Change seats"), changeSeats],
+    [t("Substitute for one date"), giveSubstitute],
+    ...ofManagers,
+    [t("Extend the deadline"), extend],
+    [t("Withdraw"), withdraw],
+  ];
 }
 
 /**
@@ -152,7 +180,10 @@ export function renewalButton(renewal, { season, manages }, changed) {
   const choose = () =>
     dialog(holder, (/** @type {(action?: Action) => void} */ close) => [
       el("p", placeLines(renewal.places).join("; ")),
-      el("div.stack.tight", actions.map(([words, action]) => el("button", { type: "button", onclick: () => close(action) }, words))),
+      el(
+        "div.stack.tight",
+        actions.map(([words, action]) => el("button", { type: "button", onclick: () => close(action) }, words)),
+      ),
       el("div.line.end", el("button.text", { type: "button", onclick: () => close() }, t("Close"))),
     ]);
 

@@ -47,7 +47,10 @@ export function deadlinesCard(season, signal) {
   async function send(values) {
     const renewUntil = moment(values.renewUntil, zone);
     const { extended, refused } = await extendAll(renewUntil).catch((problem) => {
-      fill(result, !problem.field && el("p.notice.warn", t("Some deadlines may not be extended yet. It is safe to try again.")));
+      fill(
+        result,
+        !problem.field && el("p.notice.warn", t("Some deadlines may not be extended yet. It is safe to try again.")),
+      );
       throw problem;
     });
 
@@ -55,7 +58,10 @@ export function deadlinesCard(season, signal) {
     fill(
       result,
       el("p.notice", t("Renewals that are open until {0}: {1}", when(renewUntil, zone), number(extended))),
-      refused.length > 0 && [el("p.notice.warn", t("Not extended, for example because they are being paid: {0}", number(refused.length))), el("ul.small", links)],
+      refused.length > 0 && [
+        el("p.notice.warn", t("Not extended, for example because they are being paid: {0}", number(refused.length))),
+        el("ul.small", links),
+      ],
     );
   }
 

@@ -53,8 +53,17 @@ export async function changeSeats({ bookingId, places }, season) {
   const map = chooser({ event: free, hall, signal, types, isLive: false, changed: showAdded, pickSold: undefined });
 
   function showAdded() {
-    const lines = map.lines().map(({ words, price, types: choice }) => el("tr", el("td", words, choice), el("td.number", money(price, free.currency))));
-    fill(added, lines.length > 0 ? el("table.bill", el("tbody", lines)) : el("p.soft", t("Pick seats that are free on all dates.")));
+    const lines = map
+      .lines()
+      .map((/** @type {{ words: string, price: number, types?: unknown }} */ { words, price, types: choice }) =>
+        el("tr", el("td", words, choice), el("td.number", money(price, free.currency))),
+      );
+    fill(
+      added,
+      lines.length > 0
+        ? el("table.bill", el("tbody", lines))
+        : el("p.soft", t("Pick seats that are free on all dates.")),
+    );
   }
 
   /** @param {string | undefined} name */
@@ -84,7 +93,11 @@ export async function changeSeats({ bookingId, places }, season) {
 
     const side = form(
       { draft: undefined, action: t("Save"), cancel: () => close(false), send },
-      el("fieldset.stack.tight", el("legend", t("Seats to keep")), own.map(({ place, box }) => el("label.check", box, placeName(place)))),
+      el(
+        "fieldset.stack.tight",
+        el("legend", t("Seats to keep")),
+        own.map(({ place, box }) => el("label.check", box, placeName(place))),
+      ),
       el("h3", t("Seats to add")),
       added,
     );
@@ -112,13 +125,23 @@ async function hallOfDate(eventId, freeOnAllDates) {
  */
 export async function chooseSubstitute(season, { places, eventId, seat, given = [] }, save) {
   const { free, hall } = await seasonHall(season.id);
-  const freeOnAllDates = new Set(hall.seats.filter((it) => it.state === "A").map((it) => it.index));
+  /** @type {{ index: number, state: string }[]} */
+  const ofSeason = hall.seats;
+  const freeOnAllDates = new Set(ofSeason.filter((it) => it.state === "A").map((it) => it.index));
   const seats = places.filter((place) => place.seatNumber);
-  const dates = new Map(season.dates.filter((it) => it.included).map((it) => [it.eventId, `${when(it.date, season.timeZone || undefined)} · ${it.name}`]));
+  const dates = new Map(
+    season.dates
+      .filter((it) => it.included)
+      .map((it) => [it.eventId, `${when(it.date, season.timeZone || undefined)} · ${it.name}`]),
+  );
 
   const date = select({ name: "date" }, [...dates], eventId);
   const position = seats.findIndex((it) => seat && isSamePlace(it, seat));
-  const own = select({ name: "seat" }, seats.map((it, index) => [String(index), seatName(it)]), String(position));
+  const own = select(
+    { name: "seat" },
+    seats.map((it, index) => [String(index), seatName(it)]),
+    String(position),
+  );
   const plan = el("div");
   const chosen = el("p.strong", { role: "status" });
   /** @type {ReturnType<typeof chooser> | undefined} */
@@ -126,7 +149,9 @@ export async function chooseSubstitute(season, { places, eventId, seat, given = 
 
   function showChosen() {
     const [substitute] = map?.seats() ?? [];
-    chosen.textContent = substitute ? t("Substitute: {0}", seatName(substitute)) : t("Pick a seat that is free on this date.");
+    chosen.textContent = substitute
+      ? t("Substitute: {0}", seatName(substitute))
+      : t("Pick a seat that is free on this date.");
   }
 
   async function showDate() {
@@ -138,11 +163,22 @@ export async function chooseSubstitute(season, { places, eventId, seat, given = 
     const ofDate = await hallOfDate(wanted, freeOnAllDates);
     if (wanted !== date.value) return;
     const { signal } = new AbortController();
-    map = chooser({ event: free, hall: ofDate, signal, isLive: false, standing: false, most: 1, changed: showChosen, pickSold: undefined });
+    map = chooser({
+      event: free,
+      hall: ofDate,
+      signal,
+      isLive: false,
+      standing: false,
+      most: 1,
+      changed: showChosen,
+      pickSold: undefined,
+    });
     fill(plan, map.element);
   }
 
-  date.addEventListener("change", () => showDate().catch((problem) => fill(plan, el("p.notice.danger", problem.message))));
+  date.addEventListener("change", () =>
+    showDate().catch((problem) => fill(plan, el("p.notice.danger", problem.message))),
+  );
   await showDate();
 
   return dialog(t("Substitute seat for one date"), (/** @type {(isSaved: boolean) => void} */ close) => {
@@ -158,7 +194,9 @@ export async function chooseSubstitute(season, { places, eventId, seat, given = 
       field(t("Date"), { as: date }),
       field(t("Instead of"), { as: own, hint: t("The price stays the same.") }),
       chosen,
-      given.map((it) => el("p.small.soft", `${dates.get(it.eventId)}: ${seatName(it.seat)} → ${seatName(it.substitute)}`)),
+      given.map((it) =>
+        el("p.small.soft", `${dates.get(it.eventId)}: ${seatName(it.seat)} → ${seatName(it.substitute)}`),
+      ),
     );
     return el("div.sides.renewal-map", plan, side);
   });
@@ -169,7 +207,10 @@ export async function chooseSubstitute(season, { places, eventId, seat, given = 
  * @param {Substitute[]} substitutes
  * @param {Substitute} added
  */
-export const withSubstitute = (substitutes, added) => [...substitutes.filter((it) => it.eventId !== added.eventId || !isSamePlace(it.seat, added.seat)), added];
+export const withSubstitute = (substitutes, added) => [
+  ...substitutes.filter((it) => it.eventId !== added.eventId || !isSamePlace(it.seat, added.seat)),
+  added,
+];
 
 /**
  * Finds a renewal's substitutes by comparing the seats of each date with its own.
@@ -181,13 +222,17 @@ async function substitutesOf({ bookingId, places }) {
   const { dates } = await api.get(`/bookings/${bookingId}/season`);
   const own = places.filter((place) => place.seatNumber);
 
-  const found = dates.filter((date) => date.status === "PENDING").map(async (date) => {
-    /** @type {{ seats: Place[] }} */
-    const { seats } = await api.get(`/bookings/${date.bookingId}`);
-    const missing = own.filter((place) => !seats.some((seat) => isSamePlace(seat, place)));
-    const others = seats.filter((seat) => seat.seatNumber && !own.some((place) => isSamePlace(seat, place)));
-    return missing.slice(0, others.length).map((seat, index) => ({ eventId: date.eventId, seat: labelOf(seat), substitute: labelOf(others[index]) }));
-  });
+  const found = dates
+    .filter((date) => date.status === "PENDING")
+    .map(async (date) => {
+      /** @type {{ seats: Place[] }} */
+      const { seats } = await api.get(`/bookings/${date.bookingId}`);
+      const missing = own.filter((place) => !seats.some((seat) => isSamePlace(seat, place)));
+      const others = seats.filter((seat) => seat.seatNumber && !own.some((place) => isSamePlace(seat, place)));
+      return missing
+        .slice(0, others.length)
+        .map((seat, index) => ({ eventId: date.eventId, seat: labelOf(seat), substitute: labelOf(others[index]) }));
+    });
   return (await Promise.all(found)).flat();
 }
 

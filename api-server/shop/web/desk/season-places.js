@@ -7,6 +7,7 @@ import { hall as readHall } from "../shared/hall.js";
  * Returns the next date's hall, in which a seat is available only if it is so on all dates, and the ticket types.
  * @param {string} seasonId
  * @param {{ atDesk?: boolean }} [query]
+ * @returns {Promise<{ free: any, hall: ReturnType<typeof readHall>, types: any }>}
  */
 export async function seasonHall(seasonId, query) {
   const free = await api.get(`/seasons/${seasonId}/seats`, query);
@@ -21,7 +22,8 @@ export async function seasonHall(seasonId, query) {
   }
 
   // The dates' first ticket type has the full price.
-  const [full] = free.concessions.length > 0 ? ((await api.get(`/events/${free.eventId}/prices`)).ticketTypes ?? []) : [];
+  const [full] =
+    free.concessions.length > 0 ? ((await api.get(`/events/${free.eventId}/prices`)).ticketTypes ?? []) : [];
   const types = full ? [{ name: full.name, prices: free.prices }, ...free.concessions] : [];
   return { free, hall, types };
 }

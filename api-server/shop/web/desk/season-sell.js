@@ -19,7 +19,7 @@ export default async function sellSeason({ season: id, me, signal }) {
     location.hash = `#/orders/${bookingId}`;
   };
   function showChoice() {
-    const lines = places.lines().map(({ words, price, types: choice }) => el("tr", el("td", words, choice), el("td.number", money(price, free.currency))));
+    const lines = places.lines().map((/** @type {{ words: string, price: number, types?: unknown }} */ { words, price, types: choice }) => el("tr", el("td", words, choice), el("td.number", money(price, free.currency))));
     fill(side, el("h2", t("New sale")), lines.length === 0 ? el("p.soft", t("Pick seats that are free on all dates.")) : [el("table.bill", el("tbody", lines)), doing(t("Reserve on all dates"), hold, "main")]);
   }
   showChoice();

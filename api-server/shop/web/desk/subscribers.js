@@ -45,7 +45,14 @@ function row(subscription, { season, manages }, changed) {
       doubts.length > 0 && el("div.small.doubt", doubtWords(subscription)),
     ),
     el("td", statusBadge(subscription), deadline && el("div.small.soft", deadline)),
-    el("td", el("div.line", renewalButton(subscription, { season, manages }, changed), subscriberActions(subscription, changed))),
+    el(
+      "td",
+      el(
+        "div.line",
+        renewalButton(subscription, { season, manages }, changed),
+        subscriberActions(subscription, changed),
+      ),
+    ),
   );
 }
 
@@ -172,7 +179,9 @@ export default async function subscribers({ season: id, me, query }) {
       el("th", t("Status")),
       el("th", el("span.unseen", t("Actions"))),
     );
-    const rows = subscriptions.map((subscription) => row(subscription, { season, manages: me.manages(season) }, refresh));
+    const rows = subscriptions.map((subscription) =>
+      row(subscription, { season, manages: me.manages(season) }, refresh),
+    );
     fill(list, rows.length > 0 && el("table.subscribers", el("thead", head), el("tbody", rows)));
   }
 
