@@ -18,6 +18,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
+use api_domain::purchase::PurchaseChange;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::key::normal_email;
@@ -324,8 +325,9 @@ fn has_ended(lead: &StoredOrder) -> bool {
 async fn take_back(call: &Call, lead: &StoredOrder) -> Result<(), Problem> {
     let ticket = SeasonTicket::read(&call.app, lead).await?.ok_or_else(Problem::internal)?;
     holds::release(call, &ticket).await?;
-    call.app.inventory.set_buyer(lead.id, None, CLUSTER).await?;
-    Ok(())
+
+    let change = PurchaseChange::forget_failed_offer(lead);
+    crate::purchase::apply(&call.app, change, call.request.step_key()).await.check()
 }
 
 impl Renewal {

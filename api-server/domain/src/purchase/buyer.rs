@@ -339,4 +339,9 @@ impl PurchaseChange {
         let set = Command::SetBuyer(Some(buyer));
         Self::under_one_key(vec![Step::new(hold.id, hold.user.into(), set)])
     }
+
+    /// Deletes the buyer of a renewal that could not be offered. Nobody has heard of it, so nobody is told.
+    pub fn forget_failed_offer(lead: &Booking) -> Self {
+        Self::under_one_key(vec![Step::new(lead.id, lead.user.into(), Command::SetBuyer(None))])
+    }
 }

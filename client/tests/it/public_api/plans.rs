@@ -331,7 +331,7 @@ public_fields! {
     plan_changes::WithheldSeats { is_channel: bool, name: String, seats: Vec<u32> }
     plan_changes::PlanPreview {
         event: EventId, from: SeatMapHash, change: plan::change::PlanChange, restored: Vec<u32>, affected: Vec<plan_changes::AffectedSeat>,
-        withheld: Vec<plan_changes::WithheldSeats>, refusals: Vec<rowlock_client::Refusal>,
+        withheld: Vec<plan_changes::WithheldSeats>, refusals: Vec<Refusal>,
     }
     seat_history::SeatEntry { seat: u32, booking: BookingId, state: BookingState, place: u32, price: u64, gone: bool }
     seat_history::SeatHistory { entries: Vec<seat_history::SeatEntry>, next: Option<u32> }
