@@ -19,6 +19,11 @@ impl PlaceCounts {
         self.free.saturating_sub(self.allocated.unwrap_or(0))
     }
 
+    /// Returns the total without the free places that are allocated to channels. Those are no sign of demand.
+    pub fn total_without_allocated(&self) -> u32 {
+        self.total.saturating_sub(self.allocated.unwrap_or(0))
+    }
+
     /// Returns the number of places to show as left, for an event whose sale opens at `sale_start_ms`. Places allocated
     /// to channels count until then, since they may still be released before the public can buy.
     pub fn left(&self, sale_start_ms: u64, now_ms: u64) -> u32 {

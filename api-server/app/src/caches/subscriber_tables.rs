@@ -79,6 +79,8 @@ pub struct Subscription {
     pub(crate) created_ms: u64,
     /// Orders a season's subscriptions by their first date, and then by their sale. It is never 0.
     pub(crate) position: u64,
+    /// Orders next year's list, and is its cursor.
+    pub(crate) cursor: u64,
 }
 
 #[derive(Debug)]

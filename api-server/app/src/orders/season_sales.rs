@@ -126,9 +126,7 @@ pub async fn hold(
     let (next, reserved) = match date_of_repeat(call, season).await? {
         Some(date) => (date, GuestPlaces::default()),
         None => {
-            let plans = Plans::read(app, season).await?;
-            plans.check(&record)?;
-            plans.check_labels(&record)?;
+            Plans::read(app, season).await?.check(&record)?;
             (season.next(), Box::pin(check_sale(call, season, cart, sold)).await?)
         }
     };

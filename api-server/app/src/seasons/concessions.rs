@@ -17,6 +17,7 @@ use rowlock_proto::ErrorCode;
 
 use super::Season;
 use super::holds::places as places_of;
+use super::renewal_terms::RenewalTerms;
 use crate::app::App;
 use crate::events::prices::PriceList;
 use crate::layout::Layout;
@@ -107,11 +108,15 @@ pub(super) async fn set_on_date(
 pub async fn choices(
     app: &App,
     season: &Season,
+    lead: &StoredOrder,
     dates: &[&Event],
 ) -> Result<Option<PriceList>, Error> {
     let Some(first) = dates.first().filter(|_| !season.concessions.is_empty()) else {
         return Ok(None);
     };
+    let renewal = Box::pin(RenewalTerms::read(app, season, lead)).await?;
+    let season = &renewal.map_or_else(|| season.clone(), |terms| terms.priced_season());
+
     let (mut terms, rules) = app.replicas.terms_with_price_rules(first.id, 0, 0).await?.value;
     let full = terms.ticket_types.first().map(|(it, _)| it.name.clone());
     terms

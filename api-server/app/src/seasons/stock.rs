@@ -58,17 +58,6 @@ impl Plans {
         Ok(())
     }
 
-    /// Refuses a new sale of a seat that a card could not name. A renewal whose seat is renamed stays payable.
-    pub(crate) fn check_labels(&self, record: &SeasonDate) -> Result<(), Problem> {
-        if record.seats.iter().any(|&seat| self.is_renamed(seat)) {
-            return Err(Problem::new(
-                ErrorCode::SeatTaken,
-                "a seat has another section, row or number on some dates; give all dates the same seating plan",
-            ));
-        }
-        Ok(())
-    }
-
     /// True if all dates have the seat, but not under one label.
     fn is_renamed(&self, seat: u32) -> bool {
         fn label(layout: &Layout, seat: u32) -> Option<[&str; 3]> {
@@ -88,7 +77,7 @@ impl Plans {
     }
 }
 
-/// Counts the seats that the season does not sell, because their labels differ between its remaining dates.
+/// Counts the seats whose labels differ between the remaining dates of a season.
 pub async fn renamed_seat_count(app: &App, season: &Season) -> Result<usize, Error> {
     let plans = Plans::read(app, season).await?;
     Ok((0..season.common.0).filter(|&seat| plans.is_renamed(seat)).count())
@@ -144,7 +133,19 @@ pub async fn seats(app: &App, season: &Season) -> Result<SeatSnapshot, Problem> 
     let shared =
         Vec::from_iter(dates.iter_mut().map(|date| add_shared_seats(app, season, &mut date.value)));
     try_join_all(shared).await?;
+    free_on_all(app, season, dates).await
+}
 
+/// Like [`seats`], without those that other seasons keep. An exchange can't take them.
+pub async fn own_seats(app: &App, season: &Season) -> Result<SeatSnapshot, Problem> {
+    free_on_all(app, season, seats_by_date(app, season).await?).await
+}
+
+async fn free_on_all(
+    app: &App,
+    season: &Season,
+    dates: Vec<Answered<Seats>>,
+) -> Result<SeatSnapshot, Problem> {
     let mut dates = dates.into_iter();
     let mut all = dates.next().ok_or_else(ended)?;
     let (Seats { states, event }, plans) = (&mut all.value, Plans::read(app, season).await?);
@@ -158,8 +159,7 @@ pub async fn seats(app: &App, season: &Season) -> Result<SeatSnapshot, Problem> 
             area.blocked += area.available().saturating_sub(other.available());
         }
     }
-    let differs = |seat| !plans.agree_on(PlaceKind::Seat(seat)) || plans.is_renamed(seat);
-    for (_, state) in (0..).zip(states).filter(|it| differs(it.0)) {
+    for (_, state) in (0..).zip(states).filter(|it| !plans.agree_on(PlaceKind::Seat(it.0))) {
         *state = SeatState::Blocked;
     }
     for (_, area) in (0..).zip(&mut event.areas).filter(|it| !plans.agree_on(PlaceKind::Area(it.0)))

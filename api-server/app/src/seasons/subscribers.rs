@@ -1,5 +1,7 @@
 //! Lists of subscribers, from a season or from a table. They name places by their labels, which outlast a change of plan.
 
+use std::collections::BTreeMap;
+
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
@@ -26,7 +28,8 @@ const CONCURRENT_READS_MAX: usize = 16;
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Subscriber {
-    /// Tells apart the season tickets of one person. In a season's list, it is a booking's reference.
+    /// Tells apart the season tickets of one person. In a season's list, it is a booking's reference. From a table, it
+    /// is the customer number if nothing else tells two subscribers apart.
     pub reference: String,
     pub name: String,
     /// Without one, a renewal can only be paid at the desk.
@@ -50,9 +53,9 @@ pub struct SubscribedPlace {
 }
 
 impl SubscribedPlace {
-    fn of(layout: &Layout, place: PlaceKind) -> Self {
+    fn of(layout: &Layout, place: PlaceKind, ticket_type: String) -> Self {
         let SeatLabel { section, row, seat_number, .. } = SeatLabel::of_place(layout, place);
-        Self { section, row, seat_number, ticket_type: String::new() }
+        Self { section, row, seat_number, ticket_type }
     }
 }
 
@@ -111,8 +114,11 @@ fn subscriber(
 pub async fn paid(app: &App, season: &Season, after: u64) -> Result<SubscriberList, Problem> {
     let freshness = if after == 0 { Freshness::Current } else { Freshness::Recent };
     let rows = Box::pin(table::read(app, season, freshness)).await?;
-    let mut rest =
-        rows.iter().filter(|row| row.status == SubscriptionStatus::Paid && row.position > after);
+    let mut listed = Vec::from_iter(
+        rows.iter().filter(|row| row.status == SubscriptionStatus::Paid && row.cursor > after),
+    );
+    listed.sort_by_key(|row| row.cursor);
+    let mut rest = listed.into_iter();
 
     let mut list = SubscriberList::default();
     let mut last = after;
@@ -127,7 +133,7 @@ pub async fn paid(app: &App, season: &Season, after: u64) -> Result<SubscriberLi
             let reference = row.root.reference().to_string();
             list.doubts.push(DoubtfulSubscriber { reference, reasons: row.doubts.clone() });
         }
-        last = row.position;
+        last = row.cursor;
     }
     list.next_cursor = rest.next().map(|_| last.to_string());
     Ok(list)
@@ -181,6 +187,50 @@ pub struct SubscriberTable {
     columns: Option<String>,
 }
 
+/// Clears the customer numbers that an offer does not need to tell subscribers apart.
+///
+/// The reference is part of an offer's identity, and release 0.2.0 read none from a table. A table that was offered
+/// then must still count as offered before.
+fn clear_needless_references(subscribers: &mut [Subscriber]) {
+    let person = |it: &Subscriber| {
+        if it.email.is_empty() { it.name.clone() } else { it.email.to_lowercase() }
+    };
+    let only_stands = |it: &Subscriber| it.places.iter().all(|place| place.seat_number.is_empty());
+
+    let mut standing: BTreeMap<String, usize> = BTreeMap::new();
+    for subscriber in subscribers.iter().filter(|it| only_stands(it)) {
+        *standing.entry(person(subscriber)).or_default() += 1;
+    }
+    for subscriber in subscribers {
+        let person = person(subscriber);
+        let is_shared = standing.get(&person).is_some_and(|&count| count > 1);
+        let is_needed = person.is_empty() || (is_shared && only_stands(subscriber));
+        if !is_needed {
+            subscriber.reference.clear();
+        }
+    }
+}
+
+/// Returns the concession that a cell names, or the empty name of the full price.
+fn concession_named(concessions: &[String], cell: &str) -> String {
+    let found = concessions.iter().find(|name| name.to_lowercase() == cell.to_lowercase());
+    found.cloned().unwrap_or_default()
+}
+
+/// Warns of ticket types that would silently get the full price, if the season has concessions.
+fn unknown_types_warning(concessions: &[String], orders: &[Order]) -> Option<String> {
+    let mut tickets = orders.iter().flat_map(|order| &order.tickets);
+    let first = tickets.find(|ticket| {
+        !concessions.is_empty()
+            && !ticket.ticket_type.is_empty()
+            && concession_named(concessions, &ticket.ticket_type).is_empty()
+    })?;
+    Some(format!(
+        "Ticket types that are no concession of the season get the full price, such as '{}' in line {}.",
+        first.ticket_type, first.line
+    ))
+}
+
 pub async fn read_table(
     app: &App,
     season: &Season,
@@ -191,6 +241,7 @@ pub async fn read_table(
         .map_err(|reason| Problem::field("columns", format!("is invalid: {reason}")))?
         .unwrap_or_default();
     let layout = app.layout_of(season.next()).await?;
+    let concessions = Vec::from_iter(season.concessions.iter().map(|it| it.name.clone()));
     app.parse_import(move || {
         let read = subscribers::read(&given.table, &mapping, &layout.map);
         let list = read.map_err(|errors| {
@@ -198,18 +249,22 @@ pub async fn read_table(
             let problem = Problem::invalid(errors.to_string()).with("field", "table".into());
             problem.with("headers", headers.iter().collect())
         })?;
-        let subscriber =
-            |Order { buyer: [name, email, phone, address], reference, tickets, .. }| {
-                let kinds = tickets.iter().map(|it| {
-                    if it.place.standing {
-                        PlaceKind::Area(it.place.index)
-                    } else {
-                        PlaceKind::Seat(it.place.index)
-                    }
-                });
-                let places = kinds.map(|it| SubscribedPlace::of(&layout, it)).collect();
-                Subscriber { reference, name, email, phone, address, places }
-            };
+        let subscriber = |Order {
+                              buyer: [name, email, phone, address],
+                              reference,
+                              tickets,
+                              ..
+                          }| {
+            let places = tickets.iter().map(|it| {
+                let kind = if it.place.standing {
+                    PlaceKind::Area(it.place.index)
+                } else {
+                    PlaceKind::Seat(it.place.index)
+                };
+                SubscribedPlace::of(&layout, kind, concession_named(&concessions, &it.ticket_type))
+            });
+            Subscriber { reference, name, email, phone, address, places: places.collect() }
+        };
         let mut notes = list.notes;
         notes.extend(
             (list.cancelled > 0)
@@ -219,16 +274,17 @@ pub async fn read_table(
             (!list.unused.is_empty())
                 .then(|| format!("Columns that are not read: {}.", list.unused.join(", "))),
         );
+        let mut warnings = list.warnings;
+        warnings.extend(unknown_types_warning(&concessions, &list.orders));
+
+        let valid = list.orders.into_iter().filter(|it| !it.has_problem && !it.tickets.is_empty());
+        let mut subscribers = Vec::from_iter(valid.map(subscriber));
+        clear_needless_references(&mut subscribers);
         Ok(SubscriberList {
-            subscribers: list
-                .orders
-                .into_iter()
-                .filter(|it| !it.has_problem && !it.tickets.is_empty())
-                .map(subscriber)
-                .collect(),
+            subscribers,
             problems: list.problems.iter().map(ToString::to_string).collect(),
             notes,
-            warnings: list.warnings,
+            warnings,
             columns: list.columns.iter().map(|it| format!("{}={}", it.field, it.header)).collect(),
             unused_columns: list.unused,
             next_cursor: None,

@@ -8,6 +8,8 @@
 //! - A change is applied twice: the second finds none of the old seats, and changes nothing.
 //! - Two changes meet: each write requires the places that it has read, and is computed again if they differ.
 
+use std::collections::BTreeMap;
+
 use api_base::problem::Problem;
 use api_domain::movements::standing_chargebacks;
 use api_domain::moves::moved_to;
@@ -17,7 +19,7 @@ use api_domain::purchase::Purchase;
 use rowlock_client::Error;
 use rowlock_client::types::{BookingId, BookingState, Buyer, Event, EventId, EventState};
 use rowlock_facts::attributes::keys::booking::{
-    SUBSCRIPTION_AREAS, SUBSCRIPTION_DATE, SUBSCRIPTION_SEATS,
+    SUBSCRIPTION_AREAS, SUBSCRIPTION_DATE, SUBSCRIPTION_SEATS, SUBSCRIPTION_TYPES,
 };
 use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
@@ -39,48 +41,107 @@ struct Places {
     /// The date whose plan numbers them.
     date: EventId,
     kinds: Vec<PlaceKind>,
+    /// The concession of each place.
+    types: Vec<String>,
     is_set_by_staff: bool,
 }
 
 impl Places {
-    fn bought(root: &StoredOrder) -> Self {
-        let kinds = root.ledger.season.as_deref().into_iter().flat_map(bought_places).collect();
-        Self { date: root.event, kinds, is_set_by_staff: false }
+    fn bought(season: &Season, root: &StoredOrder) -> Self {
+        let kinds =
+            Vec::from_iter(root.ledger.season.as_deref().into_iter().flat_map(bought_places));
+        let types = concessions::of_places(season, root, &kinds);
+        Self { date: root.event, kinds, types, is_set_by_staff: false }
     }
 
-    fn of(root: &StoredOrder, stored: &AttributesOf<BookingId>) -> Result<Self, Error> {
-        let Some(date) = stored.get(SUBSCRIPTION_DATE)? else { return Ok(Self::bought(root)) };
+    fn of(
+        season: &Season,
+        root: &StoredOrder,
+        stored: &AttributesOf<BookingId>,
+    ) -> Result<Self, Error> {
+        let Some(date) = stored.get(SUBSCRIPTION_DATE)? else {
+            return Ok(Self::bought(season, root));
+        };
 
         let seats = stored.get(SUBSCRIPTION_SEATS)?.unwrap_or_default();
         let areas = stored.get(SUBSCRIPTION_AREAS)?.unwrap_or_default();
-        let kinds =
-            seats.into_iter().map(PlaceKind::Seat).chain(areas.into_iter().map(PlaceKind::Area));
-        Ok(Self { date, kinds: kinds.collect(), is_set_by_staff: true })
+        let kinds = Vec::from_iter(
+            seats.into_iter().map(PlaceKind::Seat).chain(areas.into_iter().map(PlaceKind::Area)),
+        );
+        let mut types = stored.get(SUBSCRIPTION_TYPES)?.unwrap_or_default();
+        types.resize(kinds.len(), String::new());
+        Ok(Self { date, kinds, types, is_set_by_staff: true })
+    }
+
+    /// Returns a concession for each place of `date`: the one that it has here, or else its entry in `otherwise`.
+    fn types_for(
+        &self,
+        labels: &Labels,
+        (date, places): (EventId, &[PlaceKind]),
+        otherwise: Vec<String>,
+    ) -> Vec<String> {
+        let renumbered = self.kinds.iter().map(|&place| labels.renumber(place, self.date, date));
+        let mut known = Vec::from_iter(renumbered.zip(&self.types));
+
+        let type_of = |(&place, other): (&PlaceKind, String)| {
+            let found = known.iter().position(|(kind, _)| *kind == Some(place));
+            found.map_or(other, |index| known.remove(index).1.clone())
+        };
+        places.iter().zip(otherwise).map(type_of).collect()
     }
 }
 
-fn patch_of(date: EventId, places: &[PlaceKind]) -> Patch<BookingId> {
-    let (mut seats, mut areas) = (Vec::new(), Vec::new());
-    for place in places {
+fn patch_of(date: EventId, places: &[PlaceKind], types: Vec<String>) -> Patch<BookingId> {
+    let (mut seats, mut areas) = (BTreeMap::new(), Vec::new());
+    for (place, name) in places.iter().zip(types) {
         match *place {
-            PlaceKind::Seat(seat) => seats.push(seat),
-            PlaceKind::Area(area) => areas.push(area),
+            PlaceKind::Seat(seat) => {
+                seats.insert(seat, name);
+            }
+            PlaceKind::Area(area) => areas.push((area, name)),
         }
     }
-    seats.sort_unstable();
-    seats.dedup();
     areas.sort_unstable();
+
+    let (seats, mut types): (Vec<u32>, Vec<String>) = seats.into_iter().unzip();
+    let (areas, standing_types): (Vec<u32>, Vec<String>) = areas.into_iter().unzip();
+    types.extend(standing_types);
+    let has_concession = types.iter().any(|name| !name.is_empty());
 
     Patch::default()
         .set(SUBSCRIPTION_DATE, date)
         .set_or_remove(SUBSCRIPTION_SEATS, (!seats.is_empty()).then_some(seats))
         .set_or_remove(SUBSCRIPTION_AREAS, (!areas.is_empty()).then_some(areas))
+        .set_or_remove(SUBSCRIPTION_TYPES, has_concession.then_some(types))
+}
+
+/// Returns the concessions that these places have on the last date with tickets. It is read again, since an exchange may
+/// just have changed it.
+async fn types_on_tickets(
+    app: &App,
+    season: &Season,
+    purchase: &Purchase,
+    places: &[PlaceKind],
+) -> Result<Vec<String>, Error> {
+    let with_tickets = purchase
+        .bookings()
+        .filter(|order| order.ledger.season.is_some() && order.state == BookingState::Confirmed);
+    let last = with_tickets
+        .max_by_key(|order| season.dates.iter().position(|date| date.id == order.event))
+        .map(|order| order.id);
+    let Some(last) = last.filter(|_| !season.concessions.is_empty()) else {
+        return Ok(vec![String::new(); places.len()]);
+    };
+
+    let order = app.inventory.order(last).await?.value;
+    Ok(concessions::of_places(season, &order, places))
 }
 
 /// A season ticket's booking of its latest date that is not cancelled.
 #[derive(Debug)]
 pub(super) struct LastDate {
     pub(super) booking: BookingId,
+    event: EventId,
     pub(super) date_ms: u64,
     /// The places for which it has tickets.
     places: Vec<PlaceKind>,
@@ -94,6 +155,7 @@ impl LastDate {
         let has_tickets = order.state == BookingState::Confirmed;
         (order.state.was_sold() && date.state != EventState::Cancelled).then(|| Self {
             booking: order.id,
+            event: date.id,
             date_ms: date.spec.date_ms,
             places: if has_tickets { own_places(order) } else { Vec::new() },
             was_moved: !moved_to(order, &order.ledger).is_empty(),
@@ -124,14 +186,14 @@ pub(super) async fn describe(
     let date_index = season.dates.iter().position(|date| date.id == root.event).unwrap_or(0);
 
     let (places, status) = if root.state.was_sold() {
-        let places = Places::of(root, &app.fresh_attributes(root.id).await?)?;
+        let places = Places::of(season, root, &app.fresh_attributes(root.id).await?)?;
         let status = match Box::pin(has_ended(app, root, &places, last)).await? {
             true => SubscriptionStatus::Ended,
             false => SubscriptionStatus::Paid,
         };
         (places, status)
     } else {
-        (Places::bought(root), status_of_renewal(root, &season.dates[date_index]))
+        (Places::bought(season, root), status_of_renewal(root, &season.dates[date_index]))
     };
     let holder = Box::pin(holder_of(app, root)).await?;
 
@@ -143,34 +205,25 @@ pub(super) async fn describe(
         }
     }
 
-    let ticket_types = Box::pin(types_of(app, season, (root, last), &places)).await?;
+    let position = ((date_index as u64 + 1) << 32) | u64::from(root.id.locator().seq());
     Ok(Subscription {
         root: root.id,
         status,
         holder,
         places: places.kinds.iter().map(|&place| labels.of(places.date, place)).collect(),
-        ticket_types,
+        ticket_types: places.types,
         doubts,
         expires_ms: root.expires_ms,
         created_ms: root.created_ms,
-        position: ((date_index as u64 + 1) << 32) | u64::from(root.id.locator().seq()),
+        position,
+        cursor: last.and_then(|last| released_cursor(season, last)).unwrap_or(position),
     })
 }
 
-/// Returns the concession of each place. Only the remaining dates know the seats that staff have given in exchange.
-async fn types_of(
-    app: &App,
-    season: &Season,
-    (root, last): (&StoredOrder, Option<&LastDate>),
-    places: &Places,
-) -> Result<Vec<String>, Error> {
-    match last.filter(|_| places.is_set_by_staff && !season.concessions.is_empty()) {
-        Some(last) => {
-            let order = app.inventory.order(last.booking).await?.value;
-            Ok(concessions::of_places(season, &order, &places.kinds))
-        }
-        None => Ok(concessions::of_places(season, root, &places.kinds)),
-    }
+/// Release 0.2.0 pages through the bookings of the season's last date. Servers of both releases may serve one list.
+fn released_cursor(season: &Season, last: &LastDate) -> Option<u64> {
+    let date = season.dates.iter().rfind(|date| date.state != EventState::Cancelled)?;
+    (date.id == last.event).then(|| u64::from(last.booking.locator().seq()))
 }
 
 fn status_of_renewal(lead: &StoredOrder, date: &Event) -> SubscriptionStatus {
@@ -248,11 +301,12 @@ pub async fn read(app: &App, booking: BookingId) -> Result<Subscription, Problem
     Ok(Box::pin(describe(app, (&season, &labels), purchase.root(), last.as_ref())).await?)
 }
 
-/// Sets the places of a subscription, each by its section, row and seat number. None end it. No ticket changes.
+/// Sets the places of a subscription, each by its section, row, seat number and ticket type. None end it. No ticket changes.
+/// A place without a ticket type keeps the one that it has.
 pub async fn set(
     Call { app, caller, request }: &Call,
     booking: BookingId,
-    wanted: &[[&str; 3]],
+    wanted: &[[&str; 4]],
 ) -> Result<Subscription, Problem> {
     if wanted.len() > SEATS_MAX {
         return Err(Problem::field("places", format!("must have at most {SEATS_MAX} items")));
@@ -261,7 +315,7 @@ pub async fn set(
     let labels = Box::pin(Labels::read(app, &season)).await?;
 
     let mut places = Vec::new();
-    for &[section, row, number] in wanted {
+    for &[section, row, number, _] in wanted {
         let place = labels.find(section, row, number)?;
         if matches!(place, PlaceKind::Seat(_)) && places.contains(&place) {
             return Err(Problem::field("places", "must name each seat only once"));
@@ -269,8 +323,22 @@ pub async fn set(
         places.push(place);
     }
 
-    let patch = patch_of(labels.date, &places);
-    Box::pin(app.set_attributes(purchase.root().id, patch, caller.user, request.key())).await?;
+    let mut named = Vec::from_iter(wanted.iter().map(|&[.., name]| name.to_owned()));
+    concessions::clear_full_price(app, labels.date, &mut named).await?;
+    concessions::check(&season, &named)?;
+
+    let root = purchase.root();
+    let current = Places::of(&season, root, &app.fresh_attributes(root.id).await?)?;
+    let on_tickets = Box::pin(types_on_tickets(app, &season, &purchase, &places)).await?;
+    let mut types = current.types_for(&labels, (labels.date, &places), on_tickets);
+    for ((kept, name), [.., given]) in types.iter_mut().zip(named).zip(wanted) {
+        if !given.is_empty() {
+            *kept = name;
+        }
+    }
+
+    let patch = patch_of(labels.date, &places, types);
+    Box::pin(app.set_attributes(root.id, patch, caller.user, request.key())).await?;
     Box::pin(read(app, booking)).await.map_err(Problem::after_side_effect)
 }
 
@@ -302,14 +370,20 @@ pub(crate) async fn follow_remaining_dates(
     let mut attempts = 0;
     loop {
         let stored = app.fresh_attributes(root.id).await?;
-        let Places { date, kinds, .. } = Places::of(root, &stored)?;
-        let old: Vec<_> =
-            kinds.into_iter().filter_map(|place| labels.renumber(place, date, next.id)).collect();
+        let current = Places::of(&season, root, &stored)?;
+        let old: Vec<_> = current
+            .kinds
+            .iter()
+            .filter_map(|&place| labels.renumber(place, current.date, next.id))
+            .collect();
 
         let given_up = if given.is_empty() { old.clone() } else { on_next_date(given) };
         let Some(new) = replaced(&old, &given_up, &on_next_date(taken)) else { return Ok(()) };
 
-        let patch = patch_of(next.id, &new)
+        let on_tickets = Box::pin(types_on_tickets(app, &season, purchase, &new)).await?;
+        let types = current.types_for(&labels, (next.id, &new), on_tickets);
+        let patch = patch_of(next.id, &new, types)
+            .only_if_unchanged(SUBSCRIPTION_TYPES, &stored)
             .only_if_unchanged(SUBSCRIPTION_DATE, &stored)
             .only_if_unchanged(SUBSCRIPTION_SEATS, &stored)
             .only_if_unchanged(SUBSCRIPTION_AREAS, &stored);

@@ -26,6 +26,8 @@ const PAGE_BOOKINGS: u32 = 20;
 pub struct Overview {
     pub orders: Vec<Listed>,
     pub has_more: bool,
+    /// The account's bookings on the page before. A season ticket that has one of them is shown there.
+    pub shown_before: Vec<BookingId>,
     /// True if some orders are known only by the visitor's own tokens.
     pub has_guest_orders: bool,
 }
@@ -69,6 +71,11 @@ impl Overview {
             let found =
                 app.inventory.user_list(caller.user, None, skip, PAGE_BOOKINGS).await?.value;
             overview.has_more = found.more;
+            if let Some(skip) = skip.checked_sub(PAGE_BOOKINGS) {
+                let before =
+                    app.inventory.user_list(caller.user, None, skip, PAGE_BOOKINGS).await?;
+                overview.shown_before = before.value.items.iter().map(|it| it.booking).collect();
+            }
             for it in &found.items {
                 let relation =
                     if it.buyer { Relation::Buyer } else { Relation::Holder(caller.user) };

@@ -230,7 +230,7 @@ struct SeasonSeats<'a> {
     /// The next date. The ids are those of its seats and areas, and its seat map has their labels.
     event_id: String,
     available_seat_ids: Vec<String>,
-    /// The number of seats that are not sold, because their labels differ between the dates. Missing if there are none.
+    /// The number of seats whose labels differ between the dates. Missing if there are none.
     #[serde(skip_serializing_if = "Option::is_none")]
     renamed_seat_count: Option<usize>,
     areas: Vec<AreaView<'a>>,
@@ -247,7 +247,8 @@ struct SeasonSeats<'a> {
 ///
 /// A place counts if it is free on all remaining dates.
 #[utoipa::path(get, path = "/seasons/{seasonId}/seats", tag = "events",
-    params(("atDesk" = Option<bool>, Query, description = "If true, dates remain while the desk still sells them")),
+    params(("atDesk" = Option<bool>, Query, description = "If true, dates remain while the desk still sells them"),
+        ("forExchange" = Option<bool>, Query, description = "If true, seats that other seasons keep are left out, since an exchange can't take them")),
     responses((status = 200, description = "The places and their prices", body = SeasonSeats<'_>),
         (status = 409, description = "sale-closed")))]
 pub(crate) async fn seats(
@@ -259,8 +260,12 @@ pub(crate) async fn seats(
     if query.flag("atDesk")? {
         season = season.at_desk(&call.app).await?;
     }
-    let Answered { value: Seats { states, event }, at } =
-        stock::seats(&call.app, &season).await?.seats;
+    let found = if query.flag("forExchange")? {
+        Box::pin(stock::own_seats(&call.app, &season)).await?
+    } else {
+        Box::pin(stock::seats(&call.app, &season)).await?
+    };
+    let Answered { value: Seats { states, event }, at } = found.seats;
     let (layout, spec) = (call.app.layout_of(&event).await?, &event.spec);
     let mut concessions = Vec::new();
     for concession in &season.concessions {

@@ -32,7 +32,7 @@ endpoints! {
 const LIMIT: usize = 100;
 const LIMIT_MAX: usize = 500;
 
-const COLUMNS: [&str; 10] = [
+const COLUMNS: [&str; 11] = [
     "name",
     "email",
     "phone",
@@ -41,8 +41,9 @@ const COLUMNS: [&str; 10] = [
     "row",
     "seat",
     "status",
-    "reference",
+    "subscriberId",
     "doubts",
+    "ticketType",
 ];
 
 #[derive(Serialize, ToSchema)]
@@ -137,7 +138,7 @@ struct SubscriptionTable {
     next_cursor: Option<String>,
 }
 
-/// Writes a line for each place, as a table of subscribers has. An ended subscription gets one without a place.
+/// Writes a line for each place, which `read-subscribers` can read. An ended subscription gets one without a place.
 fn csv_of(csv: Csv, rows: &[&Subscription]) -> String {
     let no_place = [SeatLabel::default()];
     let mut text = csv.header(&COLUMNS);
@@ -147,11 +148,12 @@ fn csv_of(csv: Csv, rows: &[&Subscription]) -> String {
         let facts = [row.status.name().to_owned(), row.root.reference().to_string(), doubts];
 
         let places = if row.places.is_empty() { no_place.as_slice() } else { &row.places };
-        for place in places {
+        for (index, place) in places.iter().enumerate() {
             let texts =
                 [name, email, phone, address, &place.section, &place.row, &place.seat_number];
             let cells = texts.into_iter().map(|cell| csv.text(cell)).chain(facts.iter().cloned());
-            text.push_str(&csv.line(&Vec::from_iter(cells)));
+            let ticket_type = csv.text(row.ticket_types.get(index).map_or("", String::as_str));
+            text.push_str(&csv.line(&Vec::from_iter(cells.chain([ticket_type]))));
         }
     }
     text
@@ -220,7 +222,8 @@ pub(crate) async fn get(call: Call, booking: Answered<Booking>) -> Result<Respon
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SubscriptionPlaces {
-    /// An empty list ends the subscription. `ticketType` is ignored: a place has that of its ticket.
+    /// An empty list ends the subscription. A place without `ticketType` keeps its own. For the full price, name
+    /// the first ticket type of the season's dates.
     #[schema(max_items = 100)]
     places: Vec<SubscribedPlace>,
 }
@@ -232,15 +235,15 @@ pub(crate) struct SubscriptionPlaces {
     responses((status = 200, description = "The subscription", body = SubscriptionView),
         (status = 404, description = "booking-not-found, season-not-found"),
         (status = 409, description = "booking-state-conflict"),
-        (status = 422, description = "invalid, seat-unknown")))]
+        (status = 422, description = "invalid, seat-unknown, ticket-type-unknown")))]
 pub(crate) async fn set(
     call: Call,
     booking: Answered<Booking>,
     body: Json<SubscriptionPlaces>,
 ) -> Result<Response, Problem> {
     let mut places = Vec::new();
-    for SubscribedPlace { section, row, seat_number, .. } in &body.value.places {
-        places.push([section.as_str(), row.as_str(), seat_number.as_str()]);
+    for SubscribedPlace { section, row, seat_number, ticket_type } in &body.value.places {
+        places.push([section.as_str(), row.as_str(), seat_number.as_str(), ticket_type.as_str()]);
     }
 
     let changed = Box::pin(subscriptions::set(&call, booking.value.id, &places)).await?;

@@ -105,8 +105,12 @@ async fn state_of(app: &App, date: &RunDate) -> String {
         }
         (EventStatus::Upcoming, _) => t!("Soon"),
         (EventStatus::Paused, _) => t!("Paused"),
-        (_, Availability::Low) => t!("Few left"),
+        (_, Availability::Low) if is_scarce(date) => t!("Few left"),
         _ => "",
     };
     state.to_owned()
+}
+
+fn is_scarce(date: &RunDate) -> bool {
+    Availability::of(date.available, date.places.total_without_allocated()) == Availability::Low
 }

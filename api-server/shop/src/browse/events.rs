@@ -231,7 +231,7 @@ async fn sale_badge(
             let shortage = Shortage::read(app, event, now.ms()).await;
             return (shortage.label(&event.spec.time_zone), "");
         }
-        _ => match availability {
+        _ => match without_allocated(availability, event) {
             Availability::High => ("", ""),
             Availability::Medium => (t!("Selling fast"), "warn"),
             Availability::Low => (t!("Few left"), "danger"),
@@ -239,6 +239,17 @@ async fn sale_badge(
         },
     };
     (label.to_owned(), class)
+}
+
+/// Corrects a level that counts the places which are kept for channels as taken.
+fn without_allocated(indexed: Availability, event: Option<&Event>) -> Availability {
+    let places = event.map(api_base::place_counts::count_places);
+    match places.filter(|it| it.allocated.is_some() && it.on_public_sale() > 0) {
+        Some(places) if indexed != Availability::SoldOut => {
+            Availability::of(places.on_public_sale(), places.total_without_allocated())
+        }
+        Some(_) | None => indexed,
+    }
 }
 
 async fn result_card(app: &App, hit: &Hit) -> Markup {

@@ -198,10 +198,10 @@ impl Sale {
     /// Renders the number of tickets left, if it is less than a quarter.
     pub(crate) fn scarcity(&self) -> Markup {
         let places = place_counts::count_places(self.event());
-        let left = places.on_public_sale();
+        let (left, total) = (places.on_public_sale(), places.total_without_allocated());
         html! {
-            @if self.status == EventStatus::OnSale && left.saturating_mul(4) < places.total {
-                p { span.badge.warn { (t!("{0} of {1} tickets left", number(left), number(places.total))) } }
+            @if self.status == EventStatus::OnSale && left.saturating_mul(4) < total {
+                p { span.badge.warn { (t!("{0} of {1} tickets left", number(left), number(total))) } }
             }
         }
     }

@@ -23,7 +23,7 @@ pub(super) async fn choices(
 ) -> Result<Option<PriceList>, Problem> {
     let season = Season::read(app, &ticket.record.season).await?.value;
     let dates = Vec::from_iter(ticket.dates.iter().map(|(_, event)| &**event));
-    let prices = concessions::choices(app, &season, &dates).await?;
+    let prices = concessions::choices(app, &season, ticket.lead(), &dates).await?;
     Ok(prices.filter(|prices| ticket_types::has_choice(prices, ticket.lead())))
 }
 

@@ -14,6 +14,7 @@ use api_domain::status::BookingStatus;
 use axum::http::StatusCode;
 use axum::response::Response;
 use maud::{Markup, html};
+use rowlock_client::types::BookingId;
 use tokio::time::timeout;
 
 use crate::layout::date_icon::date_icon;
@@ -36,9 +37,9 @@ struct Entry {
 
 pub(crate) async fn list(app: App, visitor: Visitor, query: Query) -> Result<Response, Problem> {
     let page = query.number("page")?.unwrap_or(1).clamp(1, PAGE_MAX);
-    let Overview { orders, has_more, has_guest_orders } =
+    let Overview { orders, has_more, shown_before, has_guest_orders } =
         Overview::read(&app, visitor.account.as_ref(), visitor.order_tokens(), page).await?;
-    let entries = Box::pin(entries(&app, &visitor, orders)).await;
+    let entries = Box::pin(entries(&app, &visitor, orders, &shown_before)).await;
     let (mut upcoming, past): (Vec<_>, Vec<_>) = entries.into_iter().partition(|it| it.is_upcoming);
     upcoming.sort_by_key(|entry| entry.starts_ms);
     let cards = |entries: &[Entry]| html! { ul.plain.stack.tight { @for entry in entries { li { (entry.card) } } } };
@@ -87,7 +88,12 @@ fn guest_help(visitor: &Visitor, has_orders: bool) -> Markup {
 }
 
 /// Returns an entry for each order, and one for all dates of a season ticket.
-async fn entries(app: &App, visitor: &Visitor, orders: Vec<Listed>) -> Vec<Entry> {
+async fn entries(
+    app: &App,
+    visitor: &Visitor,
+    orders: Vec<Listed>,
+    shown_before: &[BookingId],
+) -> Vec<Entry> {
     let mut entries = Vec::new();
     let mut covered = Vec::new();
     let mut may_wait = true;
@@ -117,7 +123,9 @@ async fn entries(app: &App, visitor: &Visitor, orders: Vec<Listed>) -> Vec<Entry
             link_of(listed_lead.unwrap_or(listed))
         };
         covered.extend(season.dates.iter().map(|(order, _)| order.id));
-        entries.push(season_entry(listed, &season, &link));
+        if season.dates.iter().all(|(order, _)| !shown_before.contains(&order.id)) {
+            entries.push(season_entry(listed, &season, &link));
+        }
     }
     entries
 }

@@ -4,14 +4,14 @@ import * as api from "../shared/api.js";
 import { hall as readHall } from "../shared/hall.js";
 
 /**
- * Marks the seats of a date's hall as available that the season can sell.
+ * Marks the seats of a date's hall as available that an exchange can take for the season.
  *
  * @param {{ seats: { index: number, state: string }[] }} hall
  * @param {string} seasonId
  */
 export async function offerKeptSeats(hall, seasonId) {
   // A season without a remaining date has no seats to offer.
-  const free = await api.get(`/seasons/${seasonId}/seats`, { atDesk: true }).catch(() => undefined);
+  const free = await api.get(`/seasons/${seasonId}/seats`, { atDesk: true, forExchange: true }).catch(() => undefined);
   if (!free) return;
 
   // The ids are those of the season's next date, and each seat has the same position on all dates.

@@ -14,7 +14,7 @@ import { seasonHead, seasonsOf } from "./seasons.js";
 
 const BATCH = 500;
 const LISTED_MAX = 200;
-const MEANINGS = [["reference", t("Customer number")], ...PERSON_MEANINGS, ...PLACE_MEANINGS, ["lastseat", t("Last seat of a block")]];
+const MEANINGS = [["reference", t("Customer number")], ...PERSON_MEANINGS, ...PLACE_MEANINGS, ["lastseat", t("Last seat of a block")], ["type", t("Ticket type")]];
 
 /**
  * @param {string} season

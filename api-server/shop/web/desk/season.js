@@ -150,7 +150,7 @@ export default async function overview({ season: id, me }) {
 
   const renamed =
     free?.renamedSeatCount &&
-    t("Seats that this season doesn't sell, because they have other labels on some dates: {0}. Give all dates the same seating plan.", number(free.renamedSeatCount));
+    t("Seats that have other labels on some dates: {0}. A season card shows only one label, so give all dates the same seating plan.", number(free.renamedSeatCount));
   const shop = el("a", { href: `/seasons/${id}`, target: "_blank", rel: "noopener" }, t("Its page in the shop"));
 
   return el(

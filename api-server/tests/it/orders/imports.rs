@@ -274,3 +274,16 @@ async fn old_barcode_stays_when_the_buyer_gets_a_first_address() {
     check!(it.scan("redeem", "P-1").await => 200);
     assert_eq!(counts(&it.send("", SOLD).await), [0, 3, 0]);
 }
+
+#[tokio::test]
+async fn order_that_was_imported_without_its_first_name_does_not_differ() {
+    let it = Takeover::on(Server::new()).await;
+    let file = |first: &str, name: &str| {
+        format!(
+            "Order,Section,Row,Seat,Price,Barcode,Vorname,Name\n1,BALCONY,A,1,70,A,{first},{name}\n"
+        )
+    };
+    assert_eq!(counts(&it.send("", &file("", "Annesley")).await), [1, 0, 0]);
+    assert_eq!(counts(&it.send("", &file("Ann", "Annesley")).await), [0, 1, 0]);
+    check!(it.send("", &file("Ann", "Berg")).await => 422 "invalid");
+}

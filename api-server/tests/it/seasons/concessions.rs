@@ -99,3 +99,57 @@ async fn concession_must_be_a_further_type_of_every_date() {
             => 422 "invalid", .field == "concessions");
     }
 }
+
+#[tokio::test]
+async fn downloaded_table_reads_back_with_its_concessions() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let seats = server.seats(&season.events[0]).await;
+    let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id)
+        {"seatIds": [seats[0], seats[1]], "ticketTypes": ["Adult", "Reduced"]} => 201);
+    http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(160) => 200);
+    check!(season.offer(&json!([crate::support::seasons::subscriber("unpaid", &[3])])).await => .kept == 1);
+
+    let file =
+        http!(server, "organiser" GET ("/seasons/{}/subscriptions?format=csv", season.id) => 200);
+    http!(server, "organiser" POST ("/seasons/{}/read-subscribers", season.id) {"table": file.text}
+        => .problems len 0, .subscribers len 1, .subscribers[0].places[1].ticketType == "Reduced");
+}
+
+#[tokio::test]
+async fn door_and_report_show_the_concession() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let event = &season.events[1];
+    let seats = server.seats(&season.events[0]).await;
+    let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id)
+        {"seatIds": [seats[0]], "ticketTypes": ["Reduced"]} => 201);
+    http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(60) => 200);
+
+    let ticket = http!(server, "organiser" GET "/bookings/{held}/season" => 200);
+    http!(server, "organiser" POST "/tickets/redeem" {"code": ticket.at("/cards/0/code"), "eventId": event, "door": "North"}
+        => 200, .ticketType == "Reduced");
+    http!(server, "organiser" GET "/reports/sales?events={event}&by=ticket-type" => 200, has "Reduced");
+}
+
+#[tokio::test]
+async fn subscription_keeps_its_concession_until_staff_change_it() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let seats = server.seats(&season.events[0]).await;
+    let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id)
+        {"seatIds": [seats[0]], "ticketTypes": ["Reduced"]} => 201);
+    http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(60) => 200);
+    let list = format!("/seasons/{}/subscribers", season.id);
+
+    http!(server, "organiser" POST "/bookings/{held}/exchange" {"seatIds": [seats[1]], "dates": "remaining"} => 200);
+    http!(server, "organiser" POST ("/bookings/{}/refund", held.text_at("/dates/2/bookingId")) {"reason": "ill"} => 200);
+    http!(server, "organiser" GET "{list}" => .subscribers[0].places[0].ticketType == "Reduced");
+
+    let places = |name: &str| json!({"places": [{"section": "BALCONY", "row": "A", "seatNumber": "2", "ticketType": name}]});
+    http!(server, "organiser" PUT "/bookings/{held}/subscription" with places("Child") => 422 "ticket-type-unknown");
+    http!(server, "organiser" PUT "/bookings/{held}/subscription" with places("") => 200);
+    http!(server, "organiser" GET "{list}" => has "Reduced");
+    http!(server, "organiser" PUT "/bookings/{held}/subscription" with places("Adult") => 200);
+    http!(server, "organiser" GET "{list}" => lacks "Reduced");
+}

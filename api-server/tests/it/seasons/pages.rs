@@ -106,3 +106,43 @@ async fn my_tickets_lists_a_season_once_by_its_name() {
     assert_eq!(page.text.matches("class=\"my-order\"").count(), 1);
     check!(page => has ["Sundays", "Season ticket", "3 dates", "Next date"]);
 }
+
+#[tokio::test]
+async fn seats_that_are_kept_for_subscribers_do_not_make_the_others_scarce() {
+    let server = &Server::new();
+    let event = dates(server, &server.venue().await, 1).await.remove(0);
+    let seats = server.seats(&event).await;
+    http!(server, "organiser" PUT "/events/{event}/channels/Sundays" {} => success);
+    http!(server, "organiser" POST "/events/{event}/channels/Sundays/seats" {"seatIds": seats[1..]} => success);
+
+    http!(server, anyone GET root "/events/{event}" => 200, lacks "tickets left");
+}
+
+#[tokio::test]
+async fn accounts_season_with_more_dates_than_a_page_is_listed_once() {
+    let server = &Server::new();
+    let season = Season::of_dates(server, 21).await;
+    server.add_user("alice").await;
+    season.buy("alice", &[0]).await;
+
+    let token = server.token_of("alice");
+    let cookie = format!("__Host-rowlock_session={token}; rowlock_session={token}");
+    for (number, entries) in [(1, 1), (2, 0)] {
+        let page =
+            http!(server, anyone GET root "/bookings?page={number}" ["cookie": cookie] => 200);
+        assert_eq!(page.text.matches("class=\"my-order\"").count(), entries, "page {number}");
+    }
+}
+
+#[tokio::test]
+async fn postponed_date_is_not_the_next_one_on_the_subscribers_page() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let guest = Guest::new(&season).await;
+    http!(server, "organiser" PATCH ("/events/{}", season.events[0]) {"date": in_days(server, 60)} => 200);
+
+    let page = guest.order().await;
+    let token = next_line(&page).split_once("/orders/").unwrap().1.split_once('"').unwrap().0;
+    let next = api_app::auth::orders::booking_of_token(token).unwrap();
+    assert_eq!(next.to_string(), guest.ticket.text_at("/dates/1/bookingId"));
+}

@@ -125,7 +125,7 @@ async fn table_is_grouped_by_subscriber_and_one_without_email_renews_at_the_desk
     http!(server, "organiser" POST "{path}/read-subscribers" {"table": "Row,Seat\nA,1"} => 422 "invalid");
     let block = "Customer no,Name,Renew,Section,Row,Seat\rK7,Di Moe,no,BALCONY,A,4-5\r";
     http!(server, "organiser" POST "{path}/read-subscribers" {"table": block}
-        => .subscribers[0].reference == "K7", .subscribers[0].places len 2, .warnings len 1);
+        => .subscribers[0].name == "Di Moe", .subscribers[0].places len 2, .warnings len 1);
     check!(season.offer(list.at("/subscribers")).await => .kept == 2);
     let open = http!(server, "organiser" GET "{path}/subscribers?renewing=true");
     let of = |name| {
@@ -264,6 +264,7 @@ async fn client_cannot_take_the_seat_of_a_renewal_until_that_is_cancelled() {
     assert_eq!(refusal.unwrap_err().code(), Some(ErrorCode::SeatTaken));
     let preview = client.preview_plan(&event, change.clone()).await.unwrap();
     assert_eq!(preview.affected.len(), 1);
+    assert!(preview.affected[0].is_renewal);
 
     http!(server, "organiser" DELETE "/bookings/{renewal}/season" => 204);
     assert!(client.preview_plan(&event, change).await.unwrap().affected.is_empty());

@@ -130,15 +130,15 @@ async fn row_that_is_renamed_for_the_rest_of_the_season_has_its_new_name_on_card
     check!(alice.view().await => .cards[0].seat.row == "A");
 
     // The row has two names on the remaining dates.
-    check!(season.free().await => .availableSeatIds len 2, .renamedSeatCount == 3);
-    check!(season.hold("bob", &[1]).await => 409 "seat-taken");
+    check!(season.free().await => .availableSeatIds len 4, .renamedSeatCount == 3);
+    check!(season.hold("bob", &[1]).await => 201);
 
     // The card follows the next date.
     for event in &season.events[..3] {
         http!(server, "organiser" PUT "/events/{event}/seat-map" with plan("AA", "1,3") => 204);
         check!(alice.view().await => .cards[0].seat.row == "AA");
     }
-    check!(season.free().await => .availableSeatIds len 4);
+    check!(season.free().await => .availableSeatIds len 3, lacks "renamedSeatCount");
 }
 
 #[tokio::test]
@@ -162,4 +162,27 @@ async fn table_has_each_person_once_and_is_filtered_paged_and_downloaded() {
 
     http!(server, "organiser" GET "{path}?format=csv" => has ["'=cy,cy@example.org,,,BALCONY,A,3,OPEN,"]);
     http!(server, "organiser" GET "{path}?status=GONE" => 422 "invalid", .field == "status");
+}
+
+#[tokio::test]
+async fn list_continues_from_a_cursor_of_release_0_2() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    season.buy("bob", &[1]).await;
+
+    let last: rowlock_client::types::BookingId = alice.booking(2).parse().unwrap();
+    http!(server, "organiser" GET ("/seasons/{}/subscribers?cursor={}", season.id, last.locator().seq())
+        => .subscribers len 1, .subscribers[0].places[0].seatNumber == "2");
+}
+
+#[tokio::test]
+async fn table_that_was_offered_without_its_customer_numbers_was_offered_before() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 1);
+
+    let table = "Customer number,name,email,section,row,seat\n17,ann,ann@example.org,BALCONY,A,1";
+    let read = http!(server, "organiser" POST ("/seasons/{}/read-subscribers", season.id) {"table": table} => 200);
+    check!(season.offer(read.at("/subscribers")).await => .repeated == 1, .refused len 0);
 }

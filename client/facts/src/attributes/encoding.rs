@@ -89,6 +89,11 @@ pub(super) const CONCESSIONS_JSON: Encoding<Vec<Concession>> = Encoding {
     decode: |text| serde_json::from_str(text).ok(),
 };
 
+pub(super) const TEXTS_JSON: Encoding<Vec<String>> = Encoding {
+    encode: |texts| json!(texts).to_string(),
+    decode: |text| serde_json::from_str(text).ok(),
+};
+
 pub(super) const NAME_CLAIM: Encoding<NameClaim> = Encoding {
     encode: |claim| format!("{} {}", claim.organisation, claim.since_ms),
     decode: |text| {

@@ -17,7 +17,7 @@ use serde_json::{Map, Value};
 use super::encoding::{
     CONCESSIONS_JSON, HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM, OFF, ONE,
     PADDED_HEX, PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER, REFUND_REFUSAL, REFUSAL_PREFIX,
-    RGB, SHARD_BACKLOG, TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
+    RGB, SHARD_BACKLOG, TEXTS_JSON, TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
 };
 use super::key::{Family, Key};
 use super::names;
@@ -118,6 +118,9 @@ table! {
             EventId(7) => "subscription.date=evt-00000000000000000000000007";
         SUBSCRIPTION_SEATS: Key<Vec<u32>> = ("subscription.seats", list()), Kept, NotCopied, Unchanged,
             vec![4, 5] => "subscription.seats=4 5";
+        /// The concession of each of those places, seats first. Missing if all have the full price.
+        SUBSCRIPTION_TYPES: Key<Vec<String>> = ("subscription.types", TEXTS_JSON), Kept, NotCopied, Unchanged,
+            vec![String::new(), "Child".into()] => r#"subscription.types=["","Child"]"#;
     }
 
     mod brand_name for names::BrandName {

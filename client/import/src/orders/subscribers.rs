@@ -6,10 +6,11 @@ use csv::StringRecord;
 use rowlock_proto::seat_map::SeatMap;
 
 use super::{
-    Column, Fault, Kind, ORDER_TICKETS_MAX, OrderList, Place, Reader, Ticket, cells, columns,
-    read_table,
+    Column, Fault, Kind, ORDER_TICKETS_MAX, OrderList, Place, Reader, TYPE_BYTES_MAX, Ticket,
+    cells, columns, read_table,
 };
 use crate::PlanErrors;
+use crate::cell::cut;
 use crate::mapping::missing;
 use crate::table::{Line, Mapping, Table, shown};
 
@@ -32,12 +33,14 @@ pub const FIELDS: &[&str] = &[
     "country",
     "reference",
     "lastseat",
+    "type",
     "paidstatus",
     "unpaidstatus",
     "cancelledstatus",
 ];
 /// Headers of a column that has section, row and seat in one cell.
 const WHOLE_SEAT: &str = "seatid|seatcode|platzid|platzcode";
+const TICKET_TYPE: &str = "tickettype|concession|ticketart|ermäßigung";
 /// Shared email addresses that get a warning of their own.
 const SHARED_EMAILS_MAX: usize = 20;
 
@@ -45,7 +48,12 @@ const SHARED_EMAILS_MAX: usize = 20;
 /// postal address.
 pub fn read(text: &str, mapping: &Mapping, map: &SeatMap) -> Result<OrderList, PlanErrors> {
     let find = |headers: &StringRecord| -> Result<Vec<Column>, PlanErrors> {
-        let mut columns = columns::find(FIELDS, headers, mapping, "")?;
+        // An order list has more headers for the type, and refuses a file that has two of them.
+        let fields = Vec::from_iter(FIELDS.iter().copied().filter(|&field| field != "type"));
+        let mut columns = columns::find(&fields, headers, mapping, "")?;
+        if let Ok(Some(index)) = mapping.column(headers, "type", &[TICKET_TYPE]) {
+            columns.push(Column::new("type", headers, index, false));
+        }
         if columns.iter().all(|it| !matches!(it.field, "seat" | "row"))
             && let Ok(Some(index)) = mapping.column(headers, "seat", &[WHOLE_SEAT])
         {
@@ -127,12 +135,13 @@ impl Reader<'_> {
         }
 
         places.retain(|&place| self.claim(line, Ok(place)).is_some());
+        let ticket_type = cut(&self.cell(line, "type"), TYPE_BYTES_MAX).into_owned();
         let ticket = |place| Ticket {
             line: line.number,
             place,
             price: 0,
             barcode: String::new(),
-            ticket_type: String::new(),
+            ticket_type: ticket_type.clone(),
         };
         self.add_tickets(line, at, places.into_iter().map(ticket));
         true

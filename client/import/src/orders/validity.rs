@@ -20,6 +20,15 @@ pub(super) fn is_status_header(word: &str) -> bool {
     [WORDED, CANCELLED, VALID, PAID, ADD_ON].iter().any(|words| is_among(words, word))
 }
 
+/// Reads the words that only Rowlock's own table of subscriptions has.
+fn exported_status(cell: &str) -> Option<Status> {
+    match cell {
+        "OPEN" => Some(Status::Unpaid),
+        "LAPSED" | "ENDED" => Some(Status::Cancelled),
+        _ => None,
+    }
+}
+
 /// The way in which a status column is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Form {
@@ -63,7 +72,8 @@ impl Reader<'_> {
         let read = |&(index, form): &(usize, Form)| {
             let cell = line.cell(index);
             let mapped = self.mapping.status(&cell).filter(|_| form == Form::Worded);
-            (index, form, mapped.or_else(|| form.parse(&cell, is_one_ticket)))
+            let exported = exported_status(&cell).filter(|_| self.has_subscribers);
+            (index, form, mapped.or(exported).or_else(|| form.parse(&cell, is_one_ticket)))
         };
         let all: Vec<_> = self.statuses.iter().map(read).collect();
         let saying = |status| all.iter().find(|it| it.2 == Some(status)).map(|it| it.0);

@@ -276,6 +276,18 @@ const AREA_FULL: &str = "the standing area has no place left for this ticket";
 const SEAT_KEPT: &str =
     "this seat is blocked, or kept for a channel; pause the sale, and free the seat first";
 
+/// True if the earlier import has only the end of the buyer's name. Released versions could miss a column of first names.
+fn lacked_first_name(entry: &Entry, earlier: &EarlierImport) -> bool {
+    let Some(mut buyer) = entry.order.buyer.clone() else { return false };
+    while let Some((_, rest)) = buyer.name.split_once(' ') {
+        buyer.name = rest.to_owned();
+        if buyer_digest(Some(&buyer)) >> 48 == earlier.buyer_digest >> 48 {
+            return true;
+        }
+    }
+    false
+}
+
 /// Reports how an order differs from its earlier import. Returns true if it does not. The file may lack tickets that
 /// have ended here, since a later export leaves out what was refunded in both systems.
 fn compare(list: &mut OrderList, entry: &Entry, earlier: &EarlierImport, currency: &str) -> bool {
@@ -283,6 +295,8 @@ fn compare(list: &mut OrderList, entry: &Entry, earlier: &EarlierImport, currenc
     // The earlier import may not have read a column whose meaning is only inferred.
     let (skips_type, skipped) =
         (list.is_inferred("type"), BUYER_FIELDS.map(|it| list.is_inferred(it)));
+    let has = |field: &str| list.columns.iter().any(|it| it.field == field);
+    let joins_first_name = has("firstname") && !has("lastname");
     let mut differs = |line, field: &str, how: &str| {
         let reason = format!(
             "order {} was imported {how}; an import changes no order: undo the change in the file, or remove the \
@@ -334,7 +348,10 @@ fn compare(list: &mut OrderList, entry: &Entry, earlier: &EarlierImport, currenc
             differs(read.line, "type", &format!("with the ticket type '{}'", was.ticket_type));
         }
     }
-    let changed_bits = buyer_digest(entry.order.buyer.as_ref()) ^ earlier.buyer_digest;
+    let mut changed_bits = buyer_digest(entry.order.buyer.as_ref()) ^ earlier.buyer_digest;
+    if joins_first_name && lacked_first_name(entry, earlier) {
+        changed_bits &= u64::MAX >> 16;
+    }
     for ((field, shift), is_skipped) in BUYER_FIELDS.into_iter().zip([48, 32, 16, 0]).zip(skipped) {
         if !is_skipped && !entry.is_cancelled() && (changed_bits >> shift) & 0xffff != 0 {
             differs(entry.read.line, field, &format!("with another {field} of its buyer"));
