@@ -366,3 +366,15 @@ async fn lines_and_taxes_add_up_for_every_kind_of_sale_and_refund() {
         assert!(descriptions.contains(line), "{line} is not in {descriptions:?}");
     }
 }
+
+#[tokio::test]
+async fn receipt_of_a_season_ticket_names_its_concession() {
+    let server = &Server::new();
+    let season = crate::seasons::concessions::season_with_concession(server).await;
+    let seats = server.seats(&season.events[0]).await;
+    let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id)
+        {"seatIds": [seats[0]], "ticketTypes": ["Reduced"]} => 201);
+
+    let id = sell(server, &held, "cash", held.at("/totalAmount")).await;
+    check!(text(server, &id, "").await => has "seat 1, Reduced");
+}

@@ -9,7 +9,7 @@ use crate::harness::{Server, cash, visa};
 use crate::support::seasons::{Season, body, dates, renewal_tokens};
 
 /// Three dates. A balcony seat costs 100.00, or 60.00 as a concession.
-async fn season_with_concession(server: &Server) -> Season<'_> {
+pub(crate) async fn season_with_concession(server: &Server) -> Season<'_> {
     let events = dates(server, &server.venue().await, 3).await;
     let types = json!({"ticketTypes": [{"name": "Adult", "percent": 100},
         {"name": "Reduced", "percent": 50, "condition": "Student card"}]});

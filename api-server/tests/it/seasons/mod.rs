@@ -2,7 +2,7 @@
 
 mod cards;
 mod chargebacks;
-mod concessions;
+pub(crate) mod concessions;
 mod new_codes;
 mod operations;
 mod other_buyers;

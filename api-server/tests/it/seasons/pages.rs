@@ -3,7 +3,7 @@
 use serde_json::json;
 
 use crate::harness::{Reply, Server};
-use crate::support::seasons::{DAY_MS, Season, dates, in_days};
+use crate::support::seasons::{DAY_MS, Season, Subscriber, dates, in_days};
 
 /// A guest who has bought the first balcony seat for all dates.
 struct Guest<'a> {
@@ -145,4 +145,18 @@ async fn postponed_date_is_not_the_next_one_on_the_subscribers_page() {
     let token = next_line(&page).split_once("/orders/").unwrap().1.split_once('"').unwrap().0;
     let next = api_app::auth::orders::booking_of_token(token).unwrap();
     assert_eq!(next.to_string(), guest.ticket.text_at("/dates/1/bookingId"));
+}
+
+#[tokio::test]
+async fn moved_date_is_not_called_refunded_on_the_subscribers_page() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let other = dates(server, &server.venue().await, 1).await.remove(0);
+    alice.move_to(1, &other, 0).await;
+
+    let token = server.token_of("alice");
+    let cookie = format!("__Host-rowlock_session={token}; rowlock_session={token}");
+    http!(server, anyone GET root ("/bookings/{}", alice.booking(0)) ["cookie": cookie]
+        => 200, has "Moved", lacks "Refunded");
 }
