@@ -24,6 +24,8 @@ use crate::transport::wire::{IntoWire, case};
 pub const HOLD_COMMAND: &str = "hold-for-season";
 /// Name in the feed of the command that holds a date with [`SeasonOptions`].
 pub const HOLD_WITH_COMMAND: &str = "hold-for-season-with";
+/// Name in the feed of the command that amends a renewal. The booking gives back its places, and holds the new ones.
+pub const AMEND_COMMAND: &str = "amend-season-hold";
 
 fn hold_message(event: EventId, hold: SeasonHold) -> v1::HoldForSeason {
     let SeasonHold { user, desk, channel, prices, until_ms, buyer, date, .. } = hold;

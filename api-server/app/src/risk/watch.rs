@@ -10,6 +10,7 @@ use std::hash::{BuildHasher as _, RandomState};
 use std::sync::{Mutex, MutexGuard, PoisonError};
 use std::time::Duration;
 
+use rowlock_client::seasons::AMEND_COMMAND;
 use rowlock_client::types::{BookingId, BookingState, Change, ChangeKind, EventId, UserId};
 use tokio::time::Instant;
 
@@ -93,7 +94,8 @@ impl Tracker {
     /// Handles changes from the feed of a shard.
     pub fn observe(&self, changes: &[Change]) {
         let holds = &mut *self.holds.lock().unwrap_or_else(PoisonError::into_inner);
-        for change in changes {
+        // An amended renewal gives back its places, but its hold does not end.
+        for change in changes.iter().filter(|change| change.command != AMEND_COMMAND) {
             match &change.kind {
                 ChangeKind::SeatsHeld { event, booking, user, .. } => {
                     holds.insert(*booking, *user, *event);

@@ -12,7 +12,7 @@ use rowlock_client::types::{
     AreaLine, Booking, BookingId, BookingState, Change, ChangeKind, EventId, MoneyChange,
     SeatMapHash, SeatsReturned,
 };
-use rowlock_client::{Client, Error, exchange, imports};
+use rowlock_client::{Client, Error, exchange, imports, seasons};
 
 use super::Row;
 use super::journal::Step;
@@ -164,7 +164,8 @@ impl Reader {
         bookings: &BTreeMap<BookingId, Booking>,
     ) -> anyhow::Result<Vec<Row>> {
         let command = change.command.as_str();
-        let exchanged = command == exchange::COMMAND;
+        // An amended renewal is neither given up nor held anew.
+        let exchanged = command == exchange::COMMAND || command == seasons::AMEND_COMMAND;
         Ok(match &change.kind {
             ChangeKind::Queue { event, change } => {
                 let (step, count) = match change {

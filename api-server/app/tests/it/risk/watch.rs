@@ -2,6 +2,7 @@
 
 use rowlock_api_server_app::risk::rules::Signals;
 use rowlock_api_server_app::risk::watch::{HOUR, Tracker};
+use rowlock_client::seasons::AMEND_COMMAND;
 use rowlock_client::types::{
     BookingId, BookingState, Change, ChangeKind, EventId, SeatsReturned, UserId,
 };
@@ -44,4 +45,17 @@ async fn unpaid_holds_count_for_an_hour() {
     assert_eq!(tracker.signals(other, EVENT).unpaid, 0);
     tokio::time::advance(HOUR).await;
     assert_eq!(tracker.signals(bot, EVENT), Signals::default());
+}
+
+#[tokio::test(start_paused = true)]
+async fn amended_renewal_is_not_an_unpaid_hold() {
+    let (tracker, user, booking) = (Tracker::default(), UserId(1), BookingId(1));
+    let held = ChangeKind::SeatsHeld { event: EVENT, booking, user, seats: vec![1], expires_ms: 1 };
+    let state = BookingState::Released;
+    let back = SeatsReturned { event: EVENT, booking, seats: vec![1], state };
+    let mut amended = change(ChangeKind::SeatsReturned(back));
+    AMEND_COMMAND.clone_into(&mut amended.command);
+
+    tracker.observe(&[change(held), amended]);
+    assert_eq!(tracker.signals(user, EVENT).unpaid, 0);
 }
