@@ -1,5 +1,7 @@
 //! Changes of open renewals, late and repeated offers, and the deletion of a season.
 
+use std::sync::Arc;
+
 use api_app::auth::orders::booking_of_token;
 use rowlock_client::CLUSTER;
 use rowlock_client::seasons::SeasonAmendment;
@@ -9,6 +11,7 @@ use serde_json::{Value, json};
 
 use super::renewals::pay;
 use crate::cluster::Cluster;
+use crate::crash_points::CrashPoint;
 use crate::harness::Server;
 use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
 
@@ -58,6 +61,88 @@ async fn seat_that_is_taken_on_one_date_changes_nothing() {
     http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(1)]} => 409 "seat-taken");
     assert_eq!(season.states().await, before);
     check!(pay(server, &token, 100.0).await => 200);
+}
+
+/// Stops one of the commands that hold or amend a date, after `passing` others.
+fn stop_after(server: &Server, passing: u32) -> Arc<CrashPoint> {
+    let gate = CrashPoint::new(passing);
+    *server.cluster.faults.before_season_hold.lock().unwrap() = Some(Arc::clone(&gate));
+    gate
+}
+
+#[tokio::test]
+async fn seat_that_is_taken_in_the_middle_of_a_change_restores_the_offer() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, path) = offer_to_ann(&season, &[2]).await;
+
+    let gate = stop_after(server, 0);
+    let change = async {
+        http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(1)]} => 409 "seat-taken");
+    };
+    let rival = async {
+        gate.stopped().await;
+        server.book(&season.events[2], "dee").await;
+        gate.open();
+    };
+    tokio::join!(Box::pin(change), Box::pin(rival));
+
+    assert_eq!(season.states().await, ["ARAAA", "ARAAA", "RRAAA"]);
+    check!(pay(server, &token, 100.0).await => 200);
+}
+
+#[tokio::test]
+async fn overtaken_change_leaves_the_same_seat_on_all_dates() {
+    let server = &Server::new();
+    let season = Season::of_dates(server, 2).await;
+    let (token, path) = offer_to_ann(&season, &[1]).await;
+
+    let gate = stop_after(server, 1);
+    let slow = async {
+        http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(2)]} => 200);
+    };
+    let fast = async {
+        gate.stopped().await;
+        http!(server, "organiser" PATCH "{path}/renewal" {"places": [seat(3)]} => 200);
+        gate.open();
+    };
+    tokio::join!(Box::pin(slow), Box::pin(fast));
+
+    assert_eq!(season.states().await, ["BARAA"; 2]);
+}
+
+#[tokio::test]
+async fn change_that_stops_before_the_lead_keeps_the_substitute_of_the_old_seat() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, path) = offer_to_ann(&season, &[1]).await;
+    let event = &season.events[1];
+    let substitutes = json!([{"eventId": event, "seat": seat(1), "substitute": seat(3)}]);
+    http!(server, "organiser" PATCH "{path}/renewal" {"substitutes": substitutes} => 200);
+
+    let gate = stop_after(server, 0);
+    let change = async {
+        http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(2)]} => 200);
+    };
+    tokio::select! {
+        () = Box::pin(change) => panic!("the change did not stop"),
+        () = gate.stopped() => {}
+    }
+
+    check!(pay(server, &token, 100.0).await => 200);
+    assert_eq!(season.states().await, ["SAAAA", "BASAA", "SAAAA"]);
+}
+
+#[tokio::test]
+async fn subscriber_takes_no_other_seat_while_the_sale_is_paused() {
+    let server = &Server::new();
+    let season = Season::kept(server).await;
+    let (token, path) = offer_to_ann(&season, &[1, 2]).await;
+    http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"paused": true} => 200);
+
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(3)]} => .code == "sale-paused");
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat(2)]} => 200);
+    http!(server, "organiser" PATCH "{path}/renewal" {"places": [seat(3)]} => 200);
 }
 
 #[tokio::test]

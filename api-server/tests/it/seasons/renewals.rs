@@ -37,6 +37,21 @@ async fn hold_first_date(season: &Season<'_>) -> BookingId {
 }
 
 #[tokio::test]
+async fn renewal_that_holds_only_its_first_date_can_be_changed() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let lead = hold_first_date(&season).await;
+
+    let places = subscriber("ann", &[2])["places"].take();
+    http!(server, "organiser" PATCH "/bookings/{lead}/renewal"
+        {"places": places, "prices": {"Balcony": 50, "Floor": 300}, "renewUntil": in_days(server, 12)} => 200);
+    assert_eq!(season.states().await, ["ARRAA"; 3]);
+
+    server.cluster.advance(11 * DAY_MS);
+    http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" with cash(50) => 200);
+}
+
+#[tokio::test]
 async fn p5_seats_are_kept_until_the_deadline_and_then_go_on_sale() {
     let server = &Server::new();
     let season = Season::open(server).await;

@@ -71,6 +71,8 @@ pub(crate) struct Faults {
     pub(crate) before_order_change: Mutex<Option<Arc<CrashPoint>>>,
     /// The next command that stores the link of an email stops here before it is sent.
     pub(crate) before_link: Mutex<Option<Arc<CrashPoint>>>,
+    /// Each command that holds or amends a date of a season ticket passes here before it is sent.
+    pub(crate) before_season_hold: Mutex<Option<Arc<CrashPoint>>>,
     /// While set, the outcomes of requests can't be stored.
     pub(crate) lose_outcomes: AtomicBool,
     /// Largest number of changes that feeds send together.
@@ -98,6 +100,7 @@ impl Default for Faults {
             before_step: Mutex::new(None),
             before_order_change: Mutex::new(None),
             before_link: Mutex::new(None),
+            before_season_hold: Mutex::new(None),
             lose_outcomes: AtomicBool::new(false),
             maps_down: AtomicBool::new(false),
             readable: AtomicU32::new(u32::MAX),
@@ -336,6 +339,12 @@ impl FaultyTransport {
             && matches!(account.kind, Some(Account::IssueLink(_)))
         {
             let gate = self.cluster.faults.before_link.lock().unwrap().take();
+            if let Some(gate) = gate {
+                gate.pass().await;
+            }
+        }
+        if let Some(Command::HoldForSeason(_) | Command::AmendSeasonHold(_)) = command_of(body) {
+            let gate = self.cluster.faults.before_season_hold.lock().unwrap().clone();
             if let Some(gate) = gate {
                 gate.pass().await;
             }

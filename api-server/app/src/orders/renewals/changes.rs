@@ -5,6 +5,7 @@
 //! - A new seat is not free on one date: the change is refused before it begins.
 //! - A seat is taken after that check: the earlier places and prices are restored. A later deadline stays.
 //! - The server crashes: whoever opens or pays the renewal next finishes what was stored, and so does `upkeep.rs`.
+//! - Two changes overlap: the one that ends last gives all dates the places that the lead has then.
 //! - A payment begins first: the lead refuses the change. Otherwise the payment is refused until all dates agree.
 
 use std::collections::BTreeMap;
@@ -31,7 +32,7 @@ use crate::app::{App, Call};
 use crate::fields::parse_time;
 use crate::orders::season_sales;
 use crate::seasons::holds::{self, SeasonTicket};
-use crate::seasons::renewal_terms::RenewalTerms;
+use crate::seasons::renewal_terms::{Exceptions, RenewalTerms};
 use crate::seasons::stock::{Plans, seats_by_date};
 use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace};
 use crate::seasons::{Season, SeasonStatus, concessions, setup};
@@ -152,6 +153,38 @@ impl RenewalChange {
     }
 }
 
+/// Refuses a subscriber's change that only staff may make.
+fn check_own_change(
+    season: &Season,
+    old: &RenewalTerms,
+    new: &RenewalTerms,
+) -> Result<(), Problem> {
+    if place_count(new) > place_count(old) {
+        let detail = "only the box office can add places to a renewal";
+        return Err(Problem::new(ErrorCode::NotAllowed, detail));
+    }
+
+    // While the sale is stopped, a free seat may be that of a subscriber who has yet to get an offer.
+    let is_stopped = matches!(season.status(), SeasonStatus::Paused | SeasonStatus::Interrupted);
+    if is_stopped && new.seats.iter().any(|seat| !old.seats.contains(seat)) {
+        let detail =
+            "while the season's sale is paused, only the box office can give you other seats";
+        return Err(Problem::new(ErrorCode::SalePaused, detail));
+    }
+    Ok(())
+}
+
+/// Returns the exceptions to store during a change. A seat that is given up keeps its substitutes, since it stays in the
+/// renewal if the server crashes before the lead is amended.
+fn exceptions_meanwhile(old: &RenewalTerms, new: &RenewalTerms) -> Exceptions {
+    let mut exceptions = new.exceptions.clone();
+    let leaving = old.exceptions.substitutes.iter().filter(|substitute| {
+        !new.seats.contains(&substitute.own_seat) && !new.seats.contains(&substitute.seat)
+    });
+    exceptions.substitutes.extend(leaving.copied());
+    exceptions
+}
+
 /// Refuses unless the seats that the renewal gains are free.
 async fn check_free(
     app: &App,
@@ -195,25 +228,34 @@ pub async fn change(
     let plans = Plans::read(app, &season).await?;
     let old = Box::pin(RenewalTerms::read(app, &season, lead)).await?.ok_or_else(not_open)?;
     let new = change.applied_to((lead, &old), &season, &plans)?;
-    if !is_staff && place_count(&new) > place_count(&old) {
-        let detail = "only the box office can add places to a renewal";
-        return Err(Problem::new(ErrorCode::NotAllowed, detail));
+    if !is_staff {
+        check_own_change(&season, &old, &new)?;
     }
     check_free(app, (&season, &plans), &old, &new).await?;
 
     if new.until_ms > old.until_ms {
         Box::pin(record_deadline(call, &season, new.until_ms)).await?;
     }
-    if new.exceptions != old.exceptions {
-        new.exceptions.write(call, &season, lead.user).await?;
+    let meanwhile = exceptions_meanwhile(&old, &new);
+    if meanwhile != old.exceptions {
+        meanwhile.write(call, &season, lead.user).await?;
     }
-    match Box::pin(holds::complete_with(app, &season, lead, Some(&new))).await {
+    let changed = match Box::pin(holds::complete_with(app, &season, lead, Some(&new))).await {
         Err(problem) if problem.status().is_client_error() => {
             Box::pin(undo(call, &season, lead, old, &new)).await?;
-            Err(problem)
+            return Err(problem);
         }
-        outcome => outcome,
+        outcome => outcome?,
+    };
+
+    // Another change has overtaken this one, which may have put its own places on some dates afterwards.
+    if changed.record.seats != new.seats || changed.record.standing != new.standing {
+        return Box::pin(holds::complete(app, &season, changed.lead())).await;
     }
+    if meanwhile != new.exceptions {
+        new.exceptions.write(call, &season, lead.user).await?;
+    }
+    Ok(changed)
 }
 
 /// Restores the earlier terms after a date has refused the new ones.
@@ -232,12 +274,17 @@ async fn undo(
     let lead = call.app.inventory.order(lead.id).await?.value;
     let record = lead.ledger.season.as_deref();
     let is_amended = record.is_some_and(|it| it.seats == new.seats && it.standing == new.standing);
-    if lead.state != BookingState::Held || !is_amended {
+    if lead.state != BookingState::Held {
         return Ok(());
     }
 
     old.until_ms = lead.expires_ms;
-    match Box::pin(holds::complete_with(&call.app, season, &lead, Some(&old))).await {
+    let restored = if is_amended {
+        Box::pin(holds::complete_with(&call.app, season, &lead, Some(&old))).await
+    } else {
+        Box::pin(holds::complete(&call.app, season, &lead)).await
+    };
+    match restored {
         Err(problem) if problem.status().is_server_error() => Err(problem),
         // If the old places are gone too, opening the renewal names the date, and another change repairs it.
         Ok(_) | Err(_) => Ok(()),
