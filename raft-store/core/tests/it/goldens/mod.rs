@@ -35,7 +35,7 @@ use self::events::{
 use self::file::{LINES, hex, unhex};
 use self::payments::{
     adjustments, chargeback_shifts, combined, exchange, imports, money, moves, purchases,
-    refund_reports, returns, seasons,
+    refund_reports, renewals, returns, seasons,
 };
 use self::sales::{buyers, desk, risk, terms, waiting_room, waitlist};
 use crate::fixture::{World, booking, map_hash, spec};
@@ -328,6 +328,7 @@ const GOLDENS: [Golden; 36] = [
     golden!("v4-chargeback-shifts.txt", chargeback_shifts, &[0, 1, 4, 5, 6, 13, 15, 35, 36]),
     golden!("v4-refund-reports.txt", refund_reports, &[0, 1, 4, 5, 6, 9, 15, 35, 36]),
     golden!("v3-seasons.txt", seasons, &[0, 1, 4, 5, 6, 9, 11, 13, 15, 35, 36, 53]),
+    golden!("v4-renewals.txt", renewals, &[0, 1, 4, 5, 6, 9, 11, 13, 15, 35, 36, 53]),
     golden!(
         "v4-purchases.txt",
         purchases,

@@ -39,6 +39,7 @@ mod money;
 mod moves;
 mod organisations;
 mod purchases;
+mod renewals;
 mod terms;
 mod user_lists;
 mod waiting_room;
@@ -483,6 +484,10 @@ impl Script {
             [user, "subscribes", seats @ ..] => self.subscribe(user, numbers(seats)),
             [by, "changes", words @ ..] => {
                 let (by, command) = (self.user(by), self.purchase_command(words));
+                self.apply(by, key, command);
+            }
+            [by, "renewal", words @ ..] => {
+                let (by, command) = (self.user(by), self.renewal_command(words));
                 self.apply(by, key, command);
             }
             ["purchase?", id] => self.show_purchase(id),

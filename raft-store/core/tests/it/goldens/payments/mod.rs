@@ -10,5 +10,6 @@ pub(super) mod moves;
 pub(super) mod purchases;
 pub(super) mod receipts;
 pub(super) mod refund_reports;
+pub(super) mod renewals;
 pub(super) mod returns;
 pub(super) mod seasons;

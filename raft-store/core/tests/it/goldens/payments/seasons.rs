@@ -10,7 +10,7 @@ use super::combined::{DATES, apply_all, pay_online, two_dates};
 use crate::fixture::{World, booking};
 use crate::goldens::numbered_commands;
 
-const CHANNEL: &str = "Sundays";
+pub(super) const CHANNEL: &str = "Sundays";
 pub(super) const SHARE: u64 = 500;
 const SOLD_SEAT: u8 = 1;
 const RENEWED_SEAT: u8 = 2;
