@@ -72,6 +72,18 @@ dimension! {
         Void,
         Renew,
         RenewOneSeat,
+        /// Gives an offer seat 3 instead of seat 2 on the second night.
+        Substitute,
+        /// Halves the price of one offer.
+        CorrectPrice,
+        /// Halves the price of the season and its offers.
+        Reprice,
+        Extend,
+        ExtendAll,
+        /// Withdraws an offer, and makes it again.
+        OfferAgain,
+        /// Makes an offer again after it has lapsed.
+        OfferLate,
         Decline,
     }
 }

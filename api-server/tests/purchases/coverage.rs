@@ -31,10 +31,10 @@ const NOT_CALLED: &[(&str, &[&str])] = &[
         &["POST /bookings/{}/judgement"],
     ),
     (
-        "it changes all unpaid orders of a season, which the tests of renewals check",
-        &["PATCH /seasons/{}/renewals", "DELETE /seasons/{}"],
+        "it withdraws all offers as Decline does one, and leaves no season to observe",
+        &["DELETE /seasons/{}"],
     ),
-    ("it changes no order", &["PATCH /seasons/{}", "POST /seasons/{}/read-subscribers"]),
+    ("it changes no order", &["POST /seasons/{}/read-subscribers"]),
     (
         "it changes an account's profile or how its owner signs in, and no order",
         &[

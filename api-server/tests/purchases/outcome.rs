@@ -85,7 +85,11 @@ fn check_operation(cell: Cell) -> Result<(), Exclusion> {
             exclude_if(cell.version == Version::V3, "a renewal changes from version 4 on")?;
             require_link(cell)
         }
-        Renew | RenewOneSeat | Decline => exclude_if(!is_open, "there is no open renewal"),
+        Substitute | CorrectPrice | Reprice | Extend | ExtendAll if is_open => {
+            exclude_if(cell.version == Version::V3, "a renewal changes from version 4 on")
+        }
+        Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice | Extend | ExtendAll
+        | OfferAgain | OfferLate | Decline => exclude_if(!is_open, "there is no open renewal"),
         CorrectAddress | Erase => Ok(()),
         NewCodes | Resend if is_open => require_link(cell),
         _ if is_open => Err("an open renewal has neither tickets nor money"),
@@ -144,7 +148,10 @@ fn check_recovery(cell: Cell) -> Result<(), Exclusion> {
         Move => Err(
             "p4_move_that_stops_at_any_call_is_finished_by_another_server interrupts it after each call",
         ),
-        Renew | RenewOneSeat | Decline => Err("holds and payments have crash tests of their own"),
+        Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice | Extend | ExtendAll
+        | OfferAgain | OfferLate | Decline => {
+            Err("holds and payments have crash tests of their own")
+        }
     }
 }
 
@@ -173,6 +180,7 @@ fn is_refused(cell: Cell) -> bool {
         SetSubscription => false,
         CorrectWhileVoid | NewCodes | Erase | Export | RetainMidway | RetainToEnd | List
         | Statement | RefundDate | RefundRemaining | RefundSeatRemaining | CancelDate
-        | Chargeback | Send | Void | Renew | RenewOneSeat | Decline => false,
+        | Chargeback | Send | Void | Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice
+        | Extend | ExtendAll | OfferAgain | OfferLate | Decline => false,
     }
 }

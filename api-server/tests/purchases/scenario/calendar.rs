@@ -13,6 +13,8 @@ pub(super) const DAY_MS: u64 = 86_400_000;
 const NIGHT_DAYS: [u64; 5] = [20, 70, 71, 72, 73];
 pub(super) const SPARE_NIGHT: Night = 4;
 pub(super) const RENEWAL_DEADLINE_DAY: u64 = 10;
+/// The deadline of an offer that was extended, or made late.
+pub(super) const LATER_DEADLINE_DAY: u64 = 15;
 pub(super) const RETENTION_DAYS: u64 = 30;
 /// The first night is archived and past its retention period, and the others are still to come.
 pub(super) const MIDWAY_DAY: u64 = 58;

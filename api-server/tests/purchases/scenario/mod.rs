@@ -6,6 +6,7 @@
 mod calendar;
 mod collecting;
 mod observing;
+mod offers;
 mod sale;
 mod script;
 mod steps;

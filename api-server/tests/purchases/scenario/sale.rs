@@ -6,6 +6,7 @@ use api_testing::transcript::Reply;
 use serde_json::{Value, json};
 
 use super::calendar::RENEWAL_DEADLINE_DAY;
+use super::offers::place;
 use super::{BUYER_NAME, PRICE, Scenario, Step, dollars, text};
 use crate::cell::{Channel, Product, State};
 use crate::server::Request;
@@ -36,7 +37,7 @@ impl Scenario<'_> {
         self.pay(&SEAT_NUMBERS).await
     }
 
-    async fn create_buyer(&mut self) -> Value {
+    pub(super) async fn create_buyer(&mut self) -> Value {
         let mut buyer = json!({"name": BUYER_NAME});
         let address = self.address("buyer");
         match self.cell.channel {
@@ -133,7 +134,6 @@ impl Scenario<'_> {
     }
 
     async fn offer_renewal(&mut self, mut subscriber: Value) -> Step {
-        let place = |number: usize| json!({"section": "BALCONY", "row": "A", "seatNumber": number.to_string()});
         subscriber["places"] = json!(SEAT_NUMBERS.map(place));
         let offer =
             json!({"renewUntil": self.date(RENEWAL_DEADLINE_DAY), "subscribers": [subscriber]});
@@ -156,11 +156,12 @@ impl Scenario<'_> {
 
     /// Pays for the seats with these numbers on all nights.
     pub(super) async fn pay(&mut self, numbers: &[usize]) -> Step {
-        let mut sum = 0;
+        let (mut sum, price) = (0, self.agreed_price());
         for &night in self.events.keys() {
             for &number in numbers {
-                self.oracle.buy(Seat { night, number }, PRICE);
-                sum += PRICE;
+                let seat = self.seat_or_substitute(Seat { night, number });
+                self.oracle.buy(seat, price);
+                sum += price;
             }
         }
         self.oracle.subscription = self.cell.is_season().then(|| numbers.iter().copied().collect());

@@ -3,7 +3,7 @@
 use api_oracle::{Night, Person, Seat};
 use serde_json::json;
 
-use super::calendar::{END_DAY, MIDWAY_DAY, RENEWAL_DEADLINE_DAY, SPARE_NIGHT};
+use super::calendar::{END_DAY, MIDWAY_DAY, SPARE_NIGHT};
 use super::sale::SEAT_NUMBERS;
 use super::{PRICE, Scenario, Step};
 use crate::cell::{MOVED_NIGHT, Operation, Product, State};
@@ -22,7 +22,7 @@ impl Scenario<'_> {
             Operation::Decline | Operation::Erase | Operation::RenewOneSeat
         );
         if self.cell.product == Product::OpenRenewal && keeps_offer {
-            self.advance_to(RENEWAL_DEADLINE_DAY - 1);
+            self.advance_to(self.deadline_day() - 1);
             self.pay(&SEAT_NUMBERS).await?;
         }
         Ok(())
@@ -117,6 +117,15 @@ impl Scenario<'_> {
                 self.change(change.with(json!({"places": [place]}))).await?;
                 self.pay(&[1]).await
             }
+            Operation::Substitute => self.substitute().await,
+            Operation::CorrectPrice => self.correct_price().await,
+            Operation::Reprice => self.reprice().await,
+            Operation::Extend => self.extend(self.staff_on(0, "PATCH /bookings/{}/renewal")).await,
+            Operation::ExtendAll => {
+                self.extend(self.staff("PATCH /seasons/{}/renewals", &[&self.season])).await
+            }
+            Operation::OfferAgain => self.offer_again().await,
+            Operation::OfferLate => self.offer_late().await,
             Operation::Decline => {
                 self.change(self.staff_on(night, "DELETE /bookings/{}/season")).await?;
                 self.finish_step().await;
