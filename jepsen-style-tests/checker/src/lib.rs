@@ -95,6 +95,7 @@ pub const CHECKS: &[(&str, &str)] = &[
     ("desk", "each step of a seller's script gets the expected answer"),
     ("settings", "changed settings are read back"),
     ("purchases", "a change of the buyer or the codes reaches all dates, and ends the old card"),
+    ("renewals", "an offered seat stays payable until its deadline, and is on no other booking"),
     ("upkeep", "the cluster record has exactly the changes that took effect"),
     ("age", "keys, sessions and events end on time, and sales stay"),
     ("majority", "a majority goes on selling during a fault that never heals"),

@@ -204,7 +204,7 @@ const UPGRADE_EVERY: u64 = 3;
 const DATES_EVERY: u64 = 5;
 /// One seed in this many has shops on the client's engine.
 const SHOPS_EVERY: u64 = 11;
-/// One seed in this many has the scripts of the desk, another those of the settings, and a third those of purchases.
+/// One seed in this many has the scripts of the desk, and one each those of settings, purchases and renewals.
 const SCRIPTS_EVERY: u64 = 7;
 /// One seed in this many has stale readers. They make followers apply at once, so most seeds go without.
 const STALE_READERS_EVERY: u64 = 4;
@@ -240,16 +240,18 @@ impl Plan {
         plan.parts.extend((seed % SCRIPTS_EVERY == 1).then_some(Part::Desk));
         plan.parts.extend((seed % SCRIPTS_EVERY == 2).then_some(Part::Settings));
         plan.parts.extend((seed % SCRIPTS_EVERY == 4).then_some(Part::Purchases));
+        plan.parts.extend((seed % SCRIPTS_EVERY == 5).then_some(Part::Renewals));
         plan.has_stale_readers = seed % STALE_READERS_EVERY == 2;
         if seed % NO_CACHES_EVERY == NO_CACHES_EVERY - 1 {
             (plan.shape.tiny_user_cache, plan.shape.event_cache_bytes) = (Some(0), Some(0));
             plan.parts.push(Part::Accounts);
         }
-        if plan
-            .parts
-            .iter()
-            .any(|it| matches!(it, Part::Desk | Part::Settings | Part::Purchases | Part::Accounts))
-        {
+        if plan.parts.iter().any(|it| {
+            matches!(
+                it,
+                Part::Desk | Part::Settings | Part::Purchases | Part::Renewals | Part::Accounts
+            )
+        }) {
             plan.network_faults.calls_twice = RARE_CALLS_TWICE;
         }
         if only.contains(&Kind::RollingUpgrade)

@@ -78,6 +78,16 @@ fn changes_of_purchases_under_faults_reach_all_dates() {
 }
 
 #[test]
+fn renewals_under_faults_stay_payable() {
+    let _machine = machine::beside_others();
+    for seed in [1, 3] {
+        let plan = Plan { parts: vec![Part::Renewals], workers: 0, shoppers: 0, ..Plan::of(seed) };
+        let outcome = simulate(seed, &plan);
+        assert!(outcome.violations.is_empty(), "seed {seed}: {:#?}", outcome.violations);
+    }
+}
+
+#[test]
 fn p6_shops_on_the_engine_under_faults_keep_charges_and_seats_together() {
     let _machine = machine::beside_others();
     for seed in 1..=seed_count(SHOP_SEEDS) {

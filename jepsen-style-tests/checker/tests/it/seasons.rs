@@ -9,6 +9,7 @@ fn divided_lost_unbalanced_stuck_and_doubled_orders_are_each_found() {
         seats: vec![1],
         was_sold: true,
         is_paying: false,
+        owns_seats: true,
         share: 40,
     };
     let whole = || ObservedOrder {
@@ -36,4 +37,23 @@ fn divided_lost_unbalanced_stuck_and_doubled_orders_are_each_found() {
     ] {
         assert!(faults_of(&orders)[0].contains(words), "{words}");
     }
+}
+
+#[test]
+fn offer_that_lost_a_date_or_shares_its_seat_is_found() {
+    let held = || Date { seats: vec![1], owns_seats: true, ..Date::default() };
+    let offer = |dates| ObservedOrder {
+        lead: "offer".to_owned(),
+        size: 2,
+        dates,
+        offered_seats: vec![1],
+        ..ObservedOrder::default()
+    };
+    assert_eq!(faults_of(&[offer(vec![held(), held()])]), [""; 0]);
+
+    let ended = Date { owns_seats: false, ..held() };
+    assert!(faults_of(&[offer(vec![held(), ended])])[0].contains("on 1 of 2 dates"));
+
+    let rival = ObservedOrder { size: 1, dates: vec![held()], ..ObservedOrder::default() };
+    assert!(faults_of(&[offer(vec![held(), held()]), rival])[0].contains("is offered to"));
 }

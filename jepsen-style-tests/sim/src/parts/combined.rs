@@ -2,7 +2,7 @@
 
 use futures_util::future::{join, join3};
 use rowlock_client::combined::{CombinedOrder, OrderShare};
-use rowlock_client::seasons::{SeasonDate, SeasonHold, SeasonOptions, TypedPrice};
+use rowlock_client::seasons::{SeasonDate, SeasonHold};
 use rowlock_client::terms::Channel;
 use rowlock_client::{CLUSTER, Client};
 use rowlock_jepsen_workload::stage::{self, PRICE};
@@ -113,19 +113,14 @@ pub(super) async fn season(it: &Runner, client: &Client) -> Result<(), Stop> {
         it.send(|key| client.put_channel(event, channel.clone(), STAFF, key)).await?;
     }
     let categories = ask(|| client.event(first)).await?.value.spec.prices.len();
-    let hold = |lead| {
+    let hold = |event, lead| {
         let mut date = SeasonDate::default();
         (date.season, date.lead, date.seats, date.cards) =
             (channel.name.clone(), lead, vec![0], vec![[1; 16]]);
-        SeasonHold::new(user, channel.name.clone(), vec![SHARE; categories], date)
+        let hold = SeasonHold::new(user, channel.name.clone(), vec![SHARE; categories], date);
+        it.send(move |key| client.hold_for_season(event, hold.clone(), CLUSTER, key))
     };
-    let priced = |price| vec![TypedPrice::new(String::new(), price)];
-    let mut options = SeasonOptions::default();
-    options.types = priced(PRICE);
-    let hold_lead =
-        |key| client.hold_for_season_with(first, hold(None), options.clone(), CLUSTER, key);
-    let lead = it.send(hold_lead).await?.id;
-    it.send(|key| client.set_season_types(lead, priced(SHARE), CLUSTER, key)).await?;
+    let lead = hold(first, None).await?.id;
     refused(
         it.send(|key| client.begin_payment(lead, SHARE, user, key)).await,
         ErrorCode::SeasonIndivisible,
@@ -136,8 +131,7 @@ pub(super) async fn season(it: &Runner, client: &Client) -> Result<(), Stop> {
         }
         it.send(|key| client.hold(second, &[0], rival, key)).await
     };
-    let part = it.send(|key| client.hold_for_season(second, hold(Some(lead)), CLUSTER, key));
-    let (part, single) = Box::pin(join(part, single)).await;
+    let (part, single) = Box::pin(join(hold(second, Some(lead)), single)).await;
     if refusal(single)?.is_none() {
         return refused(part, ErrorCode::SeatTaken);
     }

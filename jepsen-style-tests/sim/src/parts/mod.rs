@@ -11,6 +11,7 @@ mod desk;
 mod lists;
 mod people;
 mod purchases;
+mod renewals;
 mod room;
 pub mod script;
 mod settings;
@@ -76,6 +77,8 @@ named_enum! {
         Settings = "settings",
         /// Servers that change the buyer and the codes of season tickets, while clerks move their dates.
         Purchases = "purchases",
+        /// Sellers who offer, amend and sell renewals, while other buyers want their seats.
+        Renewals = "renewals",
         /// Operators who change the cluster record at the same time.
         Upkeep = "upkeep",
         ..Standalone
@@ -85,7 +88,7 @@ named_enum! {
 impl Part {
     /// The parts that a seed picks from. [`Self::Accounts`] comes with a tiny user cache instead, and
     /// those after it are added to some plans.
-    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 7).0;
+    pub const DRAWN: &[Self] = Self::ALL.split_at(Self::ALL.len() - 8).0;
 
     /// Returns true if its check may need all changes since the beginning.
     pub(super) const fn needs_whole_feed(self) -> bool {
@@ -147,6 +150,7 @@ impl Parts {
             Part::Desk => return Ok(Playing::Callers(desk::open(people))),
             Part::Settings => return Ok(Playing::Callers(settings::open(people))),
             Part::Purchases => return Ok(Playing::Callers(purchases::open(people))),
+            Part::Renewals => return Ok(Playing::Callers(renewals::open(people))),
             Part::Upkeep => return Ok(Playing::Callers(upkeep::open(people))),
             Part::Waitlist => waitlist::open(&mut people).await?,
             Part::Room => room::open(&mut people).await?,
@@ -205,7 +209,7 @@ impl Parts {
                         }
                         [accounts::check(&lines), witness::calls(&lines)].concat()
                     }
-                    Part::Desk | Part::Settings | Part::Purchases => {
+                    Part::Desk | Part::Settings | Part::Purchases | Part::Renewals => {
                         script::check(part, record.lines()?, &mut found.cases)
                     }
                     Part::Waitlist
@@ -225,6 +229,7 @@ impl Parts {
                 Part::Desk
                     | Part::Settings
                     | Part::Purchases
+                    | Part::Renewals
                     | Part::Feed
                     | Part::Waitlist
                     | Part::Room

@@ -32,7 +32,7 @@ use super::people::People;
 
 pub(crate) const STAFF: UserId = UserId(78);
 /// Longer than a run with all its clock jumps, so that no hold expires.
-const HOLD_TTL_MS: u64 = 30 * 60 * 1_000;
+pub(super) const HOLD_TTL_MS: u64 = 30 * 60 * 1_000;
 /// Long enough that a script runs only a few times in a seed, since each run adds an event.
 const PAUSE_MS: std::ops::Range<u64> = 1_500..12_000;
 

@@ -1,6 +1,9 @@
 //! Buyers of season tickets and of single ones compete for a few seats on the real API servers. Then a date may be cancelled.
+//! One more caller offers renewals.
 //!
 //! Owns: the requests, and `history.seasons.jsonl`. Must not: judge an outcome.
+
+mod renewals;
 
 use std::collections::BTreeMap;
 use std::time::Duration;
@@ -22,8 +25,9 @@ use crate::driver::{Caller, Driver, Failed, RunningWorkload, WorkloadEnv};
 use crate::web::organiser::{Organiser, REPEAT_MAX, Request, list, text};
 
 pub(super) const ABOUT: &str =
-    "season tickets and single ones that compete for seats, and a cancelled date";
+    "season tickets and single ones that compete for seats, renewals, and a cancelled date";
 
+/// The callers that sell season tickets.
 const CALLERS: usize = 2;
 const DATES: usize = 3;
 /// Buyers of each seat, who ask at the same time.
@@ -37,12 +41,17 @@ pub(super) async fn start(
     services: &Services,
 ) -> Result<RunningWorkload, Failed> {
     let mut driver = Driver::new(env, env.record("seasons")?, 0x7365_6173_6f6e, services.clone());
-    for number in 0..CALLERS {
+    for number in 0..=CALLERS {
         let mut caller = driver.caller(number, ());
         driver.callers.spawn(async move {
             loop {
                 let start_ns = caller.shared.env.clock.now_ns();
-                let end = Box::pin(sell(&mut caller)).await.map_or_else(End::Refused, End::Done);
+                let orders = if number < CALLERS {
+                    Box::pin(sell(&mut caller)).await
+                } else {
+                    Box::pin(renewals::renew(&mut caller)).await
+                };
+                let end = orders.map_or_else(End::Refused, End::Done);
                 let call = Call::new(caller.name(), Ask::Sale, end);
                 caller.shared.record.ended(Call { start_ns, ..call });
                 if caller.is_over() {
@@ -84,10 +93,12 @@ async fn buy(
     send(caller, &who, format!("POST /bookings/{id}/payment"), payment).await.map(|_| id)
 }
 
-async fn sell(caller: &mut Caller<Services>) -> Result<Vec<ObservedOrder>, String> {
-    let Services { web, foreign, .. } = caller.shared.state.clone();
-    let organiser = Organiser::create(&web, &caller.name()).await?;
-    let staff = |line: String, body| Request::new(&organiser.staff, line, body).done(&web);
+/// Creates a season. Returns its id, and the ids of the seats on each date.
+async fn create_season(
+    Services { web, foreign, .. }: &Services,
+    organiser: &Organiser,
+) -> Result<(String, BTreeMap<EventId, Vec<String>>), String> {
+    let staff = |line: String, body| Request::new(&organiser.staff, line, body).done(web);
     let mut seats = BTreeMap::new();
     for _ in 0..DATES {
         let event: EventId = organiser
@@ -101,11 +112,20 @@ async fn sell(caller: &mut Caller<Services>) -> Result<Vec<ObservedOrder>, Strin
         seats.insert(event, Vec::from_iter(list(&all["seats"]).map(|it| text(&it["id"]))));
     }
     // Dates of one time are ordered by their ids.
-    let events = Vec::from_iter(seats.keys().copied());
-    let ids = Vec::from_iter(events.iter().map(EventId::to_string));
+    let ids = Vec::from_iter(seats.keys().map(EventId::to_string));
     let season =
         json!({"name": "Season", "eventIds": ids, "prices": {"Balcony": 100, "Floor": 100}});
     let season = text(&staff("POST /seasons".to_owned(), season).await?["id"]);
+    Ok((season, seats))
+}
+
+async fn sell(caller: &mut Caller<Services>) -> Result<Vec<ObservedOrder>, String> {
+    let services = caller.shared.state.clone();
+    let organiser = Organiser::create(&services.web, &caller.name()).await?;
+    let staff = |line: String, body| Request::new(&organiser.staff, line, body).done(&services.web);
+    let (season, seats) = Box::pin(create_season(&services, &organiser)).await?;
+    let events = Vec::from_iter(seats.keys().copied());
+
     let mut paid = Vec::new();
     for (seat, on_first_date) in seats[&events[0]].iter().enumerate().take(SEATS) {
         let wishes = Vec::from_iter((0..RIVALS).map(|rival| {
@@ -165,13 +185,16 @@ async fn observe(
                 .entry(season.and_then(|it| it.lead).unwrap_or(booking.id).to_string())
                 .or_default();
             let was_sold = booking.state.was_sold();
+            // Renewals are paid at the desk, so the provider has no charge for them.
+            let is_charged = was_sold && season.is_none_or(|it| !it.renewal);
             order.size = if season.is_some() { DATES } else { 1 };
             order.dates.push(Date {
                 event: event.to_string(),
                 seats: booking.seats.clone(),
                 was_sold,
                 is_paying: matches!(booking.state, BookingState::Paying | BookingState::Capturing),
-                share: if was_sold && cancelled != Some(event) {
+                owns_seats: booking.state.owns_seats(),
+                share: if is_charged && cancelled != Some(event) {
                     booking.total.cast_signed()
                 } else {
                     0

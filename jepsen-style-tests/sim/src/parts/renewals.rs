@@ -1,0 +1,171 @@
+//! Scripts of renewals. An offered seat stays payable until its deadline, and is on no other booking.
+//!
+//! The ledger checks in the feed that no seat has two owners, and that no offer ends before its deadline.
+
+use std::time::Duration;
+
+use futures_util::future::join;
+use rowlock_client::combined::{CombinedOrder, OrderShare};
+use rowlock_client::seasons::{SeasonAmendment, SeasonDate, SeasonHold, SeasonOptions, TypedPrice};
+use rowlock_client::terms::Channel;
+use rowlock_client::{CLUSTER, Client};
+use rowlock_jepsen_workload::driver::RunningWorkload;
+use rowlock_jepsen_workload::stage::PRICE;
+use rowlock_proto::{BookingId, BookingState, ErrorCode, EventId, UserId};
+
+use super::Part;
+use super::people::People;
+use super::script::{
+    self, HOLD_TTL_MS, Runner, STAFF, Script, Stop, any_refusal, ask, cash, expect, refusal,
+    refused,
+};
+
+const SEASON: &str = "Season";
+const SHARE: u64 = PRICE / 2;
+const EXTENSION_MS: u64 = 60_000;
+/// The time until the deadline of an offer that is to lapse.
+const SHORT_OFFER_MS: u64 = 2_000;
+
+pub(super) fn open(people: People) -> RunningWorkload {
+    let amended: Script = |runner, client| Box::pin(amend_and_pay(runner, client));
+    let lapsing: Script = |runner, client| Box::pin(lapse(runner, client));
+    script::start(people, Part::Renewals, 0x7265_6e65_0000_0000, &[amended, amended, lapsing])
+}
+
+/// Publishes a date of the season. Also returns the season's share for each category.
+async fn publish_date(runner: &Runner, client: &Client) -> Result<(EventId, Vec<u64>), Stop> {
+    let event = runner.event(client).await?;
+    let channel = Channel { name: SEASON.to_owned(), ..Channel::default() };
+    runner.send(|key| client.put_channel(event, channel.clone(), STAFF, key)).await?;
+
+    let categories = ask(|| client.event(event)).await?.value.spec.prices.len();
+    Ok((event, vec![SHARE; categories]))
+}
+
+/// Returns the offer of seat 0 on one date.
+fn offer(user: UserId, prices: &[u64], lead: Option<BookingId>, until_ms: u64) -> SeasonHold {
+    let mut date = SeasonDate::default();
+    SEASON.clone_into(&mut date.season);
+    (date.renewal, date.lead, date.seats) = (true, lead, vec![0]);
+
+    let mut hold = SeasonHold::new(user, SEASON.to_owned(), prices.to_vec(), date);
+    hold.until_ms = until_ms;
+    hold
+}
+
+/// Offers the first date at the full price, and corrects that. Returns the lead and its deadline.
+async fn offer_lead(
+    runner: &Runner,
+    client: &Client,
+    event: EventId,
+    hold: &SeasonHold,
+) -> Result<(BookingId, u64), Stop> {
+    let priced = |price| vec![TypedPrice::new(String::new(), price)];
+    let mut options = SeasonOptions::default();
+    options.types = priced(PRICE);
+    let hold_as = |by: UserId, key| {
+        client.hold_for_season_with(event, hold.clone(), options.clone(), by, key)
+    };
+
+    let held = runner.send(|key| hold_as(CLUSTER, key)).await?;
+    let lead = held.id;
+    any_refusal(runner.send(|key| hold_as(hold.user, key)).await)?;
+    any_refusal(runner.send(|key| client.set_season_types(lead, priced(1), hold.user, key)).await)?;
+    runner.send(|key| client.set_season_types(lead, priced(SHARE), CLUSTER, key)).await?;
+    Ok((lead, held.expires_ms))
+}
+
+/// A subscriber moves to another seat, which a rival wants on the second date, and pays.
+async fn amend_and_pay(runner: &Runner, client: &Client) -> Result<(), Stop> {
+    let (user, rival, dice) = (UserId(runner.id()), UserId(runner.id()), runner.id());
+    let (first, prices) = publish_date(runner, client).await?;
+    let (second, _) = publish_date(runner, client).await?;
+
+    let lead_hold = offer(user, &prices, None, 0);
+    let (lead, until_ms) = Box::pin(offer_lead(runner, client, first, &lead_hold)).await?;
+    let part_hold = offer(user, &prices, Some(lead), until_ms);
+    let part = runner
+        .send(|key| client.hold_for_season(second, part_hold.clone(), CLUSTER, key))
+        .await?
+        .id;
+    runner.send(|key| client.link_season(lead, vec![part], Vec::new(), CLUSTER, key)).await?;
+    refused(runner.send(|key| client.hold(second, &[0], rival, key)).await, ErrorCode::SeatTaken)?;
+
+    let amend = |booking: BookingId, seen: u32, seat: u32, by: UserId| {
+        let mut amendment = SeasonAmendment::default();
+        (amendment.seen_seats, amendment.seats) = (vec![seen], vec![seat]);
+        (amendment.held_seats, amendment.until_ms) = (vec![seat], until_ms + EXTENSION_MS);
+        amendment.prices.clone_from(&prices);
+        runner.send(move |key| client.amend_season_hold(booking, amendment.clone(), by, key))
+    };
+    any_refusal(amend(lead, 0, 3, user).await)?;
+    amend(lead, 0, 1, CLUSTER).await?;
+
+    let single = async {
+        for _ in 0..dice % 2 {
+            ask(|| client.booking(lead)).await?;
+        }
+        runner.send(|key| client.hold(second, &[1], rival, key)).await
+    };
+    let (amended, single) = Box::pin(join(amend(part, 0, 1, CLUSTER), single)).await;
+    let seat = if refusal(single)?.is_none() {
+        refused(amended, ErrorCode::SeatTaken)?;
+        // Back on seat 0, the lead would accept a late copy of its first amendment.
+        amend(lead, 1, 2, CLUSTER).await?;
+        amend(part, 0, 2, CLUSTER).await?;
+        2
+    } else {
+        amended?;
+        1
+    };
+
+    runner.send(|key| client.link_season(lead, vec![part], Vec::new(), CLUSTER, key)).await?;
+    Box::pin(pay(runner, client, [lead, part], seat)).await
+}
+
+async fn pay(
+    runner: &Runner,
+    client: &Client,
+    [lead, part]: [BookingId; 2],
+    seat: u32,
+) -> Result<(), Stop> {
+    let order =
+        &CombinedOrder::new(lead, 1, [lead, part].map(|id| OrderShare::new(id, SHARE)).into());
+    runner.send(|key| client.begin_order(lead, &order.shares, CLUSTER, key)).await?;
+    runner.send(|key| client.join_order(part, lead, 1, SHARE, CLUSTER, key)).await?;
+    runner.send(|key| client.prepare_order(lead, 1, CLUSTER, key)).await?;
+    runner.send(|key| client.sell_order(lead, 1, cash(2 * SHARE), CLUSTER, key)).await?;
+    ask(|| client.settle_parts(order)).await?;
+
+    for id in [lead, part] {
+        let sold = ask(|| client.booking(id)).await?.value;
+        let found = (sold.state, sold.seats, sold.total);
+        expect("P11: a renewed date", found, (BookingState::Confirmed, vec![seat], SHARE))?;
+    }
+    Ok(())
+}
+
+/// A rival asks for an offered seat around its deadline, and gets it only once the offer has lapsed.
+async fn lapse(runner: &Runner, client: &Client) -> Result<(), Stop> {
+    let (user, rival) = (UserId(runner.id()), UserId(runner.id()));
+    let (event, prices) = publish_date(runner, client).await?;
+
+    // The expiry of an ordinary hold tells the shard's time.
+    let other = runner.send(|key| client.hold(event, &[9], rival, key)).await?;
+    let hold = offer(user, &prices, None, other.expires_ms - HOLD_TTL_MS + SHORT_OFFER_MS);
+    let offered =
+        runner.send(|key| client.hold_for_season(event, hold.clone(), CLUSTER, key)).await;
+    let lead = match offered {
+        // A fault has delayed the offer past its deadline.
+        Err(error) if error.code() == Some(ErrorCode::BookingExpired) => return Ok(()),
+        offered => offered?.id,
+    };
+
+    let pause_ms = if runner.id().is_multiple_of(2) { SHORT_OFFER_MS } else { 2 * SHORT_OFFER_MS };
+    tokio::time::sleep(Duration::from_millis(pause_ms)).await;
+    if let Some(code) = refusal(runner.send(|key| client.hold(event, &[0], rival, key)).await)? {
+        return expect("refusal", code, ErrorCode::SeatTaken);
+    }
+    let state = ask(|| client.booking(lead)).await?.value.state;
+    expect("P5: an offer whose seat is taken", state, BookingState::Expired)
+}
