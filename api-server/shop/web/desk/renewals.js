@@ -20,7 +20,7 @@ import { seasonHead, seasonsOf } from "./seasons.js";
 const CHECK_BATCH = 500;
 const OFFER_BATCH = 250;
 const LISTED_MAX = 200;
-const MEANINGS = [["reference", t("Customer number")], ...PERSON_MEANINGS, ...PLACE_MEANINGS, ["lastseat", t("Last seat of a block")]];
+const MEANINGS = [["reference", t("Customer number")], ...PERSON_MEANINGS, ...PLACE_MEANINGS, ["lastseat", t("Last seat of a block")], ["type", t("Ticket type")]];
 
 /**
  * @param {string} season

@@ -37,6 +37,21 @@ async fn hold_first_date(season: &Season<'_>) -> BookingId {
 }
 
 #[tokio::test]
+async fn renewal_that_holds_only_its_first_date_can_be_changed() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let lead = hold_first_date(&season).await;
+
+    let places = subscriber("ann", &[2])["places"].take();
+    http!(server, "organiser" PATCH "/bookings/{lead}/renewal"
+        {"places": places, "prices": {"Balcony": 50, "Floor": 300}, "renewUntil": in_days(server, 12)} => 200);
+    assert_eq!(season.states().await, ["ARRAA"; 3]);
+
+    server.cluster.advance(11 * DAY_MS);
+    http!(server, "organiser" POST "/bookings/{lead}/confirm-direct" with cash(50) => 200);
+}
+
+#[tokio::test]
 async fn p5_seats_are_kept_until_the_deadline_and_then_go_on_sale() {
     let server = &Server::new();
     let season = Season::open(server).await;
@@ -125,7 +140,7 @@ async fn table_is_grouped_by_subscriber_and_one_without_email_renews_at_the_desk
     http!(server, "organiser" POST "{path}/read-subscribers" {"table": "Row,Seat\nA,1"} => 422 "invalid");
     let block = "Customer no,Name,Renew,Section,Row,Seat\rK7,Di Moe,no,BALCONY,A,4-5\r";
     http!(server, "organiser" POST "{path}/read-subscribers" {"table": block}
-        => .subscribers[0].reference == "K7", .subscribers[0].places len 2, .warnings len 1);
+        => .subscribers[0].name == "Di Moe", .subscribers[0].places len 2, .warnings len 1);
     check!(season.offer(list.at("/subscribers")).await => .kept == 2);
     let open = http!(server, "organiser" GET "{path}/subscribers?renewing=true");
     let of = |name| {
@@ -295,6 +310,7 @@ async fn client_cannot_take_the_seat_of_a_renewal_until_that_is_cancelled() {
     assert_eq!(refusal.unwrap_err().code(), Some(ErrorCode::SeatTaken));
     let preview = client.preview_plan(&event, change.clone()).await.unwrap();
     assert_eq!(preview.affected.len(), 1);
+    assert!(preview.affected[0].is_renewal);
 
     http!(server, "organiser" DELETE "/bookings/{renewal}/season" => 204);
     assert!(client.preview_plan(&event, change).await.unwrap().affected.is_empty());
