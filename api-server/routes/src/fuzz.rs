@@ -55,6 +55,7 @@ const DECODERS: &[fn(&[u8]) -> bool] = &[
     parses_as::<api_app::orders::renewals::NewRenewals>,
     parses_as::<api_app::orders::renewals::changes::RenewalChange>,
     parses_as::<api_app::orders::renewals::changes::RenewalExtension>,
+    parses_as::<api_app::orders::renewals::reminders::NewReminders>,
     parses_as::<api_app::seasons::subscribers::SubscriberTable>,
     parses_as::<crate::seasons::subscriptions::SubscriptionPlaces>,
     parses_as::<crate::seasons::tickets::NewSeasonTicket>,

@@ -34,7 +34,10 @@ const NOT_CALLED: &[(&str, &[&str])] = &[
         "it changes all unpaid orders of a season, which the tests of renewals check",
         &["PATCH /seasons/{}/renewals", "DELETE /seasons/{}"],
     ),
-    ("it changes no order", &["PATCH /seasons/{}", "POST /seasons/{}/read-subscribers"]),
+    (
+        "it changes no order",
+        &["PATCH /seasons/{}", "POST /seasons/{}/read-subscribers", "POST /seasons/{}/reminders"],
+    ),
     (
         "it changes an account's profile or how its owner signs in, and no order",
         &[

@@ -71,11 +71,4 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
         rules: &[Card],
         detail: "",
     },
-    // Renewals.
-    KnownFailure {
-        cause: "the link of an open renewal can't be replaced",
-        cells: &["OpenRenewal/NewCodes"],
-        rules: &[Answer],
-        detail: "new-codes => 409",
-    },
 ];

@@ -81,13 +81,13 @@ fn check_entry(cell: Cell) -> Result<(), Exclusion> {
 fn check_operation(cell: Cell) -> Result<(), Exclusion> {
     let is_open = cell.product == Product::OpenRenewal;
     match cell.operation {
-        RenewOneSeat if is_open => {
+        RenewOneSeat | NewCodes if is_open => {
             exclude_if(cell.version == Version::V3, "a renewal changes from version 4 on")?;
             require_link(cell)
         }
         Renew | RenewOneSeat | Decline => exclude_if(!is_open, "there is no open renewal"),
         CorrectAddress | Erase => Ok(()),
-        NewCodes | Resend if is_open => require_link(cell),
+        Resend if is_open => require_link(cell),
         _ if is_open => Err("an open renewal has neither tickets nor money"),
         Statement => {
             exclude_if(cell.channel == Channel::Import, "the other system has issued the receipt")

@@ -431,6 +431,7 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             &[409],
             |world| json!({"renewUntil": seasons::in_days(&world.server, 10)}),
         ),
+        case(POST, "/seasons/{seasonId}/reminders", Organiser, &[409], |_| json!({})),
         case(PATCH, "/bookings/{bookingId}/renewal", OwnerOrOrganiser, &[409], |_| json!({})),
         case(DELETE, "/seasons/{seasonId}", Organiser, &[204, 409], none),
         case(GET, "/bookings/{bookingId}/season", OwnerOrOrganiser, &[200], none),

@@ -74,7 +74,7 @@ impl PersonalData {
         let own = orders::listed_bookings(app, user, BOOKINGS_MAX, is_not_sold_by_user).await?;
         let (by_address, friends) = match orders::verified_email(app, user).await?.value {
             Some(email) => (
-                orders::bookings_of_address(app, &email, BOOKINGS_MAX).await?,
+                orders::all_bookings_of_address(app, &email, BOOKINGS_MAX).await?,
                 friends::with_address(app, &email).await?,
             ),
             None => (Vec::new(), Vec::new()),

@@ -386,7 +386,9 @@ pub async fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
     send_in_background(app, move |app| async move {
         let found = orders::bookings_of_address(&app, &email, LINKS_MAX).await?;
         let mut lines = String::new();
-        let bought = found.into_iter().filter(|(_, it)| it.state == BookingState::Confirmed);
+        let bought = found.into_iter().filter(|(_, it)| {
+            it.state == BookingState::Confirmed || it.state == BookingState::Held
+        });
         for (listing, order) in bought {
             if !sold_by::notifies(&app, &order).await? {
                 continue;
@@ -395,7 +397,11 @@ pub async fn send_booking_links(app: &App, email: &str) -> Result<(), Problem> {
             let (name, date) = (&event.spec.name, event.spec.date_ms);
             let date = time::display_long(date, &event.spec.time_zone);
             let link = orders::link(&app, &order).unwrap_or_default();
-            lines += &format!("{name}, {date}\n{link}\n\n");
+            lines += &if order.state == BookingState::Held {
+                format!("{}: {}\n{link}\n\n", t!("Renew your season ticket"), order.extras.channel)
+            } else {
+                format!("{name}, {date}\n{link}\n\n")
+            };
         }
         if lines.is_empty() {
             return Ok(());

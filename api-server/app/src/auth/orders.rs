@@ -18,6 +18,8 @@
 //! hold without an address, which a website with the embed knows, ends with the sale: otherwise it would open
 //! tickets that the desk sold, and deleting the buyer would make it valid again.
 
+use std::cmp::Reverse;
+
 use api_base::problem::Problem;
 use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use api_domain::places::place_count;
@@ -64,6 +66,13 @@ pub(crate) fn token_of_version(app: &App, booking: BookingId, email: &str, versi
 /// `email` is empty.
 pub fn token(app: &App, booking: BookingId, email: &str) -> String {
     token_of_version(app, booking, email, 0)
+}
+
+/// Returns the token that a caller with a hold's link has once the hold has this address. The link of a renewal may have
+/// been replaced before.
+pub fn token_for(app: &App, caller: &Caller, booking: BookingId, email: &str) -> String {
+    let version = if caller.order == Some(booking) { caller.link_version } else { 0 };
+    token_of_version(app, booking, email, version)
 }
 
 /// Returns the token that is valid now, if the order has a buyer with an address.
@@ -207,16 +216,56 @@ pub async fn check_purchase_limit(
     Ok(())
 }
 
-/// Returns the newest paid bookings whose buyer has this address, at most `count_max`. Each listed booking is read,
-/// since the list keeps those whose address was corrected or deleted.
+/// Returns the newest paid bookings and open renewals whose buyer has this address, at most `count_max`.
 pub async fn bookings_of_address(
     app: &App,
     email: &str,
     count_max: usize,
 ) -> Result<Vec<(Listing, StoredOrder)>, Problem> {
+    let is_current = |order: &StoredOrder| order.state.was_paid() || order.state.owns_seats();
+    Box::pin(find_by_address(app, email, count_max, is_current)).await
+}
+
+/// Like [`bookings_of_address`], with the renewals that have ended unpaid, since they have personal data too.
+pub(crate) async fn all_bookings_of_address(
+    app: &App,
+    email: &str,
+    count_max: usize,
+) -> Result<Vec<(Listing, StoredOrder)>, Problem> {
+    Box::pin(find_by_address(app, email, count_max, |_| true)).await
+}
+
+/// Reads each listed booking, since the list keeps those whose address was corrected or deleted.
+async fn find_by_address(
+    app: &App,
+    email: &str,
+    count_max: usize,
+    wanted: fn(&StoredOrder) -> bool,
+) -> Result<Vec<(Listing, StoredOrder)>, Problem> {
     let Some(guest) = app.inventory.guest(email).await? else { return Ok(Vec::new()) };
     let has_address = |order: &StoredOrder| buyer_email(order) == Some(email);
-    listed_bookings(app, guest, count_max, has_address).await
+
+    // Renewals are read first, so that one that is paid meanwhile is in at least one of the two readings.
+    let mut found = Vec::new();
+    for listing in app.inventory.unpaid_listings(guest).await? {
+        if found.len() >= count_max {
+            break;
+        }
+        match app.inventory.order(listing.booking).await {
+            Ok(Answered { value: order, .. }) if has_address(&order) && wanted(&order) => {
+                let (state, places, total) = (order.state, place_count(&order), order.total);
+                found.push((Listing { state, places, total, ..listing }, order));
+            }
+            Ok(_) | Err(Error::Refused(_)) => {}
+            Err(error) => return Err(error.into()),
+        }
+    }
+
+    found.extend(listed_bookings(app, guest, count_max, has_address).await?);
+    found.sort_by_key(|(listing, _)| Reverse(listing.age()));
+    found.dedup_by_key(|(listing, _)| listing.booking);
+    found.truncate(count_max);
+    Ok(found)
 }
 
 /// Returns the newest bookings in a user's list that are `wanted` as they are now, at most `count_max`.

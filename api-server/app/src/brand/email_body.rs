@@ -19,6 +19,7 @@ const SMALL: &str = "margin:0 0 12px;font-size:13px;color:#5b5966";
 const AMOUNT: &str =
     "padding:6px 0 6px 12px;text-align:right;vertical-align:top;white-space:nowrap";
 const LOGO_ID: &str = "logo@rowlock";
+const POSTER_ID: &str = "poster@rowlock";
 
 #[derive(Debug)]
 pub(crate) enum Block {
@@ -34,6 +35,8 @@ pub(crate) enum Block {
         instead: Vec<String>,
     },
     List(Vec<String>),
+    /// The event's poster, which only the HTML has. An email has at most one.
+    Poster(Logo),
     /// Names and amounts: the items, their total, and the taxes that it includes.
     Bill {
         title: String,
@@ -57,7 +60,7 @@ impl Block {
         let list =
             |lines: &[String]| lines.iter().map(|it| format!("  {it}\n")).collect::<String>();
         let text = match self {
-            Self::Heading(_) => String::new(),
+            Self::Heading(_) | Self::Poster(_) => String::new(),
             Self::Text(text) | Self::Small(text) => text.clone(),
             Self::Event(name, lines) => format!("{name}\n{}", lines.join("\n")),
             Self::Codes { instead: lines, .. } | Self::List(lines) => list(lines),
@@ -92,6 +95,10 @@ impl Block {
                 Self::Codes { tickets, note, .. } => {
                     @for (index, ticket) in tickets.iter().enumerate() { (ticket_card(index, ticket)) }
                     p style=(PARAGRAPH) { (note) }
+                }
+                Self::Poster(poster) => {
+                    img src={ "cid:" (POSTER_ID) } alt="" width=(poster.fit(512, 320).0)
+                        style="display:block;max-width:100%;height:auto;margin:0 auto 24px;border:0;border-radius:8px";
                 }
                 Self::List(items) => {
                     ul style="margin:0 0 16px;padding-left:22px" { @for item in items { li { (item) } } }
@@ -226,6 +233,10 @@ pub(crate) fn write(
         email.attachments.push(picture(id, name, "image/jpeg", logo.jpeg.to_vec()));
     }
     for block in blocks {
+        if let Block::Poster(poster) = block {
+            let (id, name) = (POSTER_ID.to_owned(), "poster.jpg".to_owned());
+            email.attachments.push(picture(id, name, "image/jpeg", poster.jpeg.to_vec()));
+        }
         let Block::Codes { tickets: printed, .. } = block else { continue };
         for (index, ticket) in printed.iter().enumerate() {
             let name = format!("ticket-{}.png", index + 1);

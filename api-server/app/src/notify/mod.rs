@@ -41,6 +41,7 @@ mod people;
 pub(crate) mod purchases;
 mod queued;
 mod renamed_seats;
+pub(crate) mod renewals;
 mod resend;
 mod sending;
 mod sent_keys;

@@ -8,6 +8,8 @@ use futures_util::FutureExt as _;
 use rowlock_client::Error;
 use rowlock_client::people::UserKind;
 use rowlock_client::types::{BookingId, Event, EventId, UserId};
+use rowlock_facts::attributes::keys;
+use rowlock_facts::attributes::names::SeasonRecord;
 use serde::{Deserialize, Serialize};
 
 use super::combined::{dates_with_tickets, have_one_buyer};
@@ -17,7 +19,7 @@ use super::people::{Person, PersonsDate};
 use super::purchases::{DisputedDates, deduct_chargebacks};
 use super::templates::{Notification, combined_email, renewal_email, season_email};
 use super::ticket_change::{StoredUser, TicketChange};
-use super::trigger::{Reschedule, Trigger};
+use super::trigger::{News, Reschedule, Trigger};
 use super::{none_if_missing, unavailable};
 use crate::access::find;
 use crate::app::App;
@@ -47,6 +49,21 @@ pub enum Queued {
         #[serde(with = "StoredEvent")]
         event: EventId,
         reschedule: Reschedule,
+        after: u32,
+    },
+    Renewal {
+        #[serde(with = "StoredBooking")]
+        booking: BookingId,
+        news: News,
+        /// True once the seller's budget has allowed it.
+        is_admitted: bool,
+    },
+    /// A mailing to a season's open renewals, for all bookings of `event` after the number `after`.
+    Renewals {
+        #[serde(with = "StoredEvent")]
+        event: EventId,
+        season: String,
+        news: News,
         after: u32,
     },
 }
@@ -393,9 +410,14 @@ pub(super) async fn address_of(
     })
 }
 
-async fn read_printer(app: &App, order: &StoredOrder, event: Event) -> Result<Printer, Error> {
+pub(super) async fn read_printer(
+    app: &App,
+    order: &StoredOrder,
+    event: Event,
+) -> Result<Printer, Error> {
     let printer = Printer::read(app, event, order.booking.clone()).await;
-    printer.map_err(|problem| unavailable(problem.code().as_str()))
+    let printer = printer.map_err(|problem| unavailable(problem.code().as_str()))?;
+    Ok(Box::pin(printer.with_poster(app)).await)
 }
 
 /// Reads what the email of a move says about the order that `new` was moved from.
@@ -460,14 +482,11 @@ async fn write_season(
     to: String,
     linked: Vec<(StoredOrder, Event)>,
 ) -> Result<Written, Error> {
-    let printer = read_printer(app, order, event.clone()).await?;
-    let language = order_language(app, event, order, attributes_of(order)).await;
     let email = if order.ledger.season.is_some() && !order.state.was_sold() {
-        // The feed reports a renewal with its first date. Nobody is told of it before the others are held too.
-        let season = Box::pin(offered_season(app, order)).await;
-        let season = season.map_err(|problem| unavailable(problem.code().as_str()))?;
-        season.and_then(|it| language.sync_scope(|| renewal_email(app, to, &it, (order, &printer))))
+        Box::pin(write_offer(app, (order, event), to, None)).await?
     } else {
+        let printer = read_printer(app, order, event.clone()).await?;
+        let language = order_language(app, event, order, attributes_of(order)).await;
         let season = Box::pin(SeasonCards::of(app, order.clone())).await?;
         let own = app.clone();
         let write =
@@ -478,6 +497,25 @@ async fn write_season(
     };
     let dedup_key = Some(trigger.dedup_key(order, order.user));
     Ok(email.map_or(Written::Nothing, |it| Written::Email(Box::new(Email { dedup_key, ..it }))))
+}
+
+/// Writes the offer of a renewal as it is now: for the first time, or because of `news`.
+pub(super) async fn write_offer(
+    app: &App,
+    (lead, event): (&StoredOrder, &Event),
+    to: String,
+    news: Option<News>,
+) -> Result<Option<Email>, Error> {
+    // The feed reports a renewal with its first date. Nobody is told of it before the others are held too.
+    let season = Box::pin(offered_season(app, lead)).await;
+    let season = season.map_err(|problem| unavailable(problem.code().as_str()))?;
+    let Some(season) = season else { return Ok(None) };
+
+    let stored = app.fresh_attributes(SeasonRecord::of(&season.id)).await?;
+    let message = stored.get(keys::season::RENEWAL_MESSAGE)?;
+    let printer = read_printer(app, lead, event.clone()).await?;
+    let language = order_language(app, event, lead, attributes_of(lead)).await;
+    Ok(language.sync_scope(|| renewal_email(app, to, &season, (lead, &printer), (news, message))))
 }
 
 async fn write_combined(

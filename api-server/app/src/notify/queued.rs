@@ -7,7 +7,7 @@ use rowlock_client::types::ShardId;
 use tokio_util::sync::CancellationToken;
 
 use super::notice::{Queued, Written};
-use super::{Notifier, Transport};
+use super::{Notifier, Transport, renewals};
 use crate::app::App;
 use crate::delivery::email_queue::{Outcome, Place, Prepared, Priority, Role};
 
@@ -37,6 +37,29 @@ async fn prepare(app: App, json: String) -> (Prepared, Option<String>) {
             };
             let rest = next.map(|after| Queued::NewDate { event, reschedule, after }.json());
             (Prepared::Ended(outcome), rest)
+        }
+        Ok(Queued::Renewal { booking, news, mut is_admitted }) => {
+            let was_admitted = is_admitted;
+            let written = Box::pin(renewals::write(&app, (booking, news), &mut is_admitted)).await;
+            let prepared = match written {
+                Ok(Written::Email(email)) => Prepared::Email(email, None),
+                Ok(Written::Nothing) => Prepared::Ended(Outcome::Done),
+                Ok(Written::OverBudget) => Prepared::Ended(Outcome::OverBudget),
+                Err(_) => Prepared::Ended(Outcome::Outage),
+            };
+            let entry = Queued::Renewal { booking, news, is_admitted };
+            (prepared, (is_admitted != was_admitted).then(|| entry.json()))
+        }
+        Ok(Queued::Renewals { event, season, news, after }) => {
+            let page = Box::pin(renewals::queue_page(&app, (event, &season), news, after)).await;
+            match page {
+                Ok(Some(after)) => {
+                    let rest = Queued::Renewals { event, season, news, after };
+                    (Prepared::Ended(Outcome::Continued), Some(rest.json()))
+                }
+                Ok(None) => (Prepared::Ended(Outcome::Done), None),
+                Err(_) => (Prepared::Ended(Outcome::Outage), None),
+            }
         }
         Err(_) => (Prepared::Ended(Outcome::Unreadable), None),
     }

@@ -20,7 +20,7 @@ use rowlock_client::ledger::Ledger;
 use rowlock_client::types::{Booking, BookingState, Event, EventState, UserId};
 
 pub(super) use self::combined::combined_email;
-pub(super) use self::seasons::{renewal_email, season_email};
+pub(super) use self::seasons::{lapse_email, renewal_email, season_email};
 use self::words::{Words, card_sentence, date_of, review_sentence};
 use super::details::{Details, OtherOrder};
 use super::purchases::date_line;
@@ -340,7 +340,10 @@ impl<'a> Notification<'a> {
             let note = codes_note(valid.len(), has_pdf);
             // The codes alone would hide the tickets that are used or void.
             if listed.is_empty() || self.places().all(|it| !it.is_void() && !self.is_used(&it)) {
-                blocks.push(Block::Codes { tickets, note, instead: listed });
+                // The code of a single ticket follows the heading, so that a phone shows it without scrolling.
+                let is_first = valid.len() == 1 && listed.is_empty();
+                let position = if is_first { 1 } else { blocks.len() };
+                blocks.insert(position, Block::Codes { tickets, note, instead: listed });
             } else {
                 blocks.extend([
                     Block::List(listed),
@@ -360,6 +363,9 @@ impl<'a> Notification<'a> {
             blocks.push(Block::Text(review_sentence().to_owned()));
         }
         blocks.push(button);
+        if !valid.is_empty() {
+            blocks.extend(printer.poster.clone().map(Block::Poster));
+        }
         if self.has_bill() {
             blocks.push(self.bill(printer, bill));
         } else if self.is_buyer() && self.new_order().is_some() {

@@ -2,6 +2,7 @@
 //! does no I/O.
 
 use std::collections::{BTreeMap, BTreeSet};
+use std::fmt::Display;
 
 use api_domain::movements::{self, Refund, chargebacks, voids_tickets};
 use api_domain::moves::{RefundKind, moved_to, refund_kind};
@@ -51,6 +52,39 @@ pub enum Trigger {
     Disputed { revision: u64 },
     /// A chargeback was reversed.
     Reinstated { revision: u64, at_ms: u64 },
+}
+
+/// Reason for an email about a renewal after its offer. The queue of emails stores its names. `nonce` tells two emails of
+/// one kind apart.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Deserialize, Serialize)]
+pub enum News {
+    Reminder {
+        nonce: u64,
+    },
+    /// Staff have changed the renewal's places, prices or deadline.
+    Changed {
+        nonce: u64,
+    },
+    /// The season has other prices, which concerns the renewals that have none of their own.
+    Repriced {
+        nonce: u64,
+    },
+    Lapsed {
+        deadline_ms: u64,
+    },
+}
+
+impl News {
+    /// Returns a key that is unique to this email about a renewal, or to this mailing for a season.
+    pub(super) fn dedup_key(self, subject: impl Display) -> String {
+        let (kind, number) = match self {
+            Self::Reminder { nonce } => ("reminder", nonce),
+            Self::Changed { nonce } => ("changed", nonce),
+            Self::Repriced { nonce } => ("repriced", nonce),
+            Self::Lapsed { deadline_ms } => ("lapsed", deadline_ms),
+        };
+        format!("offer-{kind}-{subject}-{number:016x}")
+    }
 }
 
 /// Move of an event to another date.

@@ -17,7 +17,7 @@ use rowlock_client::{Answered, Error, Position};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 
-use super::buyer_details::{of_account, require_email, set_guest_buyer};
+use super::buyer_details::{check_subscriber_stays, of_account, require_email, set_guest_buyer};
 use super::buyer_notices::{Changed, ChangedDate};
 use super::corrections::Choice;
 use super::pending_changes::{self, current_purchase, decision};
@@ -47,8 +47,10 @@ pub async fn set(
 
     if caller.order.is_some() {
         require_email(&buyer)?;
+        Box::pin(check_subscriber_stays(app, before, &buyer)).await?;
         let updated = set_guest_buyer(app, before, buyer).await?;
-        let token = orders::token(app, before.id, buyer_email(&updated.value).unwrap_or(""));
+        let token =
+            orders::token_for(app, caller, before.id, buyer_email(&updated.value).unwrap_or(""));
         return Ok((updated, Some(token)));
     }
 

@@ -15,6 +15,8 @@ use crate::auth::person::{check_email, check_name, check_phone, plain_address};
 use crate::auth::{emails, orders};
 use crate::identity::caller::Caller;
 use crate::limits::rate_limit::{self, Policy};
+use crate::seasons::holds::{is_open_renewal, may_be_of_season};
+use crate::tickets::friends;
 use crate::{notify, purchase};
 
 const ADDRESS_CHARS_MAX: usize = 500;
@@ -106,6 +108,31 @@ pub(super) async fn set_on_new_hold(
     Ok(updated?)
 }
 
+/// Applies the rules of a sold order to a renewal's link: it can't change the email address, and it changes the name only
+/// while transfers are on. Otherwise, whoever reads the offer could take the subscription.
+pub(super) async fn check_subscriber_stays(
+    app: &App,
+    booking: &Booking,
+    new: &Buyer,
+) -> Result<(), Problem> {
+    let Some(old) = booking.extras.buyer.as_deref() else { return Ok(()) };
+    let has_other_email = !old.email.is_empty() && new.email != old.email;
+    let has_other_name = !old.name.is_empty() && new.name != old.name;
+    if !(has_other_email || has_other_name) || !may_be_of_season(booking) {
+        return Ok(());
+    }
+    if !is_open_renewal(&app.inventory.order(booking.id).await?.value) {
+        return Ok(());
+    }
+
+    if has_other_email {
+        let detail = "only the organiser can change the email address of a renewal";
+        return Err(Problem::new(ErrorCode::NotAllowed, detail));
+    }
+    friends::require_transfers(app, booking.event).await?;
+    Ok(())
+}
+
 /// Sets the buyer of a guest's hold.
 pub(super) async fn set_guest_buyer(
     app: &App,
@@ -177,6 +204,8 @@ pub async fn set_at_checkout(
     } else if email.is_some() {
         require_email(&buyer)?;
     }
+    Box::pin(check_subscriber_stays(app, booking, &buyer)).await?;
+
     let buyer = Some(buyer).filter(|buyer| *buyer != Buyer::default());
     if buyer.as_ref() == booking.extras.buyer.as_deref() {
         return Ok(None);

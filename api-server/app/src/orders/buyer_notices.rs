@@ -99,7 +99,10 @@ impl<'a> Changed<'a> {
                 app.inventory.list_again_for(booking.id, &date.recalled()).await?;
             }
             // Even an unchanged address is listed: this may be the repeat of a request that failed here.
-            if booking.state == BookingState::Confirmed && buyer_email(booking).is_some() {
+            let is_renewal =
+                self.named.is_some_and(|named| named.id == booking.id && is_open_renewal(named));
+            let is_listed = booking.state == BookingState::Confirmed || is_renewal;
+            if is_listed && buyer_email(booking).is_some() {
                 app.inventory.list_again(booking.id).await?;
             }
         }
@@ -210,7 +213,9 @@ impl<'a> Changed<'a> {
 
         if let Some((old, named)) = self.old_address.zip(self.named)
             && buyer_email(named) != Some(old)
-            && (named.state.was_paid() || self.action == ChangeAction::Erase)
+            && (named.state.was_paid()
+                || is_open_renewal(named)
+                || self.action == ChangeAction::Erase)
         {
             personal_data::forget_unused_address(app, old).await;
         }

@@ -9,8 +9,9 @@ use api_base::problem::Problem;
 use api_domain::order::Order;
 use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::purchase::{Code, CodeRenewal, Purchase, PurchaseChange, has_links, part_key};
-use rowlock_client::types::{BookingId, TicketId, UserId};
+use rowlock_client::types::{Booking, BookingId, BookingState, TicketId, UserId};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 
 use super::one_date::transfers::was_sent_by;
 use super::pending_changes;
@@ -21,6 +22,7 @@ use crate::app::{App, Call};
 use crate::auth::emails::Delivery;
 use crate::auth::orders;
 use crate::limits::rate_limit::{self, Policy};
+use crate::seasons::holds::{is_open_renewal, may_be_of_season};
 use crate::{notify, purchase};
 
 #[derive(Debug)]
@@ -40,7 +42,10 @@ pub async fn renew(call: &Call, holding: &Holding) -> Result<Renewed, Problem> {
     }
 
     let mut has_changed = false;
-    if Box::pin(needs_purchase(call, holding)).await? {
+    if let Some(renewal) = Box::pin(open_renewal(app, order)).await? {
+        Box::pin(replace_renewal_link(call, &renewal)).await?;
+        has_changed = true;
+    } else if Box::pin(needs_purchase(call, holding)).await? {
         has_changed = Box::pin(renew_purchase(call, holding)).await?;
     } else {
         Box::pin(renew_booking(call, holding)).await?;
@@ -55,6 +60,24 @@ pub async fn renew(call: &Call, holding: &Holding) -> Result<Renewed, Problem> {
         Ok(Renewed { order: VisibleOrder::of(app, found, caller).await?, order_token })
     };
     Box::pin(read).await.map_err(Problem::after_side_effect)
+}
+
+async fn open_renewal(app: &App, order: &Booking) -> Result<Option<StoredOrder>, Problem> {
+    if order.state != BookingState::Held || !may_be_of_season(order) {
+        return Ok(None);
+    }
+    Ok(Some(app.inventory.order(order.id).await?.value).filter(is_open_renewal))
+}
+
+/// Ends the link of an open renewal, and sends the offer again with a new one.
+async fn replace_renewal_link(call: &Call, lead: &StoredOrder) -> Result<(), Problem> {
+    let Call { app, caller, request } = call;
+    app.require_version(ClusterVersion::V4, "replacing the link of a renewal").await?;
+    let change = PurchaseChange::new_link_of_renewal(lead, caller.user).ok_or_else(no_tickets)?;
+    count_email(app, lead.id, lead.user).await?;
+
+    purchase::apply(app, change, request.key()).await.check()?;
+    notify::purchases::send_tickets(app, lead.id, request.key(), Delivery::Background).await
 }
 
 /// Refuses a caller whose secret link was ended by another request than this one. A link that was ended without a new code

@@ -12,6 +12,7 @@ use api_domain::owner::{Owner, StoredOrder, buyer_email};
 use api_domain::purchase::Purchase;
 use futures_util::FutureExt as _;
 use futures_util::future::BoxFuture;
+use rowlock_client::Error;
 use rowlock_client::types::{BookingId, Event, EventId, ShardId, UserId};
 use rowlock_facts::job_consumers::BUYER_EXPIRY;
 use tokio_util::sync::CancellationToken;
@@ -24,6 +25,7 @@ use crate::auth::orders;
 use crate::delivery::email_queue::Recipient;
 use crate::purchase;
 use crate::request::Request;
+use crate::seasons::holds::{self, SeasonTicket};
 use crate::tickets::friends;
 
 /// The shard of the consumer whose lease chooses the server for the daily run.
@@ -70,7 +72,7 @@ async fn forget_buyer(
 /// the address, and shows no booking whose buyer has another one.
 pub async fn forget_unused_address(app: &App, email: &str) {
     let forget = async {
-        if orders::bookings_of_address(app, email, 1).await?.is_empty()
+        if orders::all_bookings_of_address(app, email, 1).await?.is_empty()
             && let Some(guest) = app.inventory.guest(email).await?
         {
             app.email_queue.erase(&app.inventory, Recipient::Guest(email.to_owned())).await?;
@@ -88,20 +90,32 @@ pub async fn forget_unused_address(app: &App, email: &str) {
     }
 }
 
-/// Deletes the buyers of a user's bookings, and those with the user's verified email address.
+/// Releases all dates of a renewal, unless its payment has begun.
+async fn end_renewal(app: &App, lead: &StoredOrder) -> Result<(), Problem> {
+    let Some(ticket) = Box::pin(SeasonTicket::read(app, lead)).await? else { return Ok(()) };
+    match holds::release_dates(app, &Request::of_erasure(lead.id), &ticket).await {
+        Ok(_) | Err(Error::Refused(_)) => Ok(()),
+        Err(error) => Err(error.into()),
+    }
+}
+
+/// Deletes the buyers of a user's bookings, and those with the user's verified email address, whose open renewals end.
 pub(crate) async fn delete_buyers_of_account(app: &App, user: UserId) -> Result<(), Problem> {
     let is_named =
         |it: &StoredOrder| Owner::of(it).customer() == Some(user) && it.extras.buyer.is_some();
     let mut listed = orders::listed_bookings(app, user, usize::MAX, is_named).await?;
     let email = orders::verified_email(app, user).await?.value;
     if let Some(email) = &email {
-        listed.extend(orders::bookings_of_address(app, email, usize::MAX).await?);
+        listed.extend(orders::all_bookings_of_address(app, email, usize::MAX).await?);
     }
 
     let mut erased = HashSet::new();
     let mut addresses = BTreeSet::from_iter(email.clone());
     for (_, order) in listed {
         addresses.extend(buyer_email(&order).map(str::to_owned));
+        if holds::is_open_renewal(&order) {
+            Box::pin(end_renewal(app, &order)).await?;
+        }
         if !erased.contains(&order.id) {
             let purchase = Box::pin(current_purchase(app, order)).await?;
             erased.extend(Box::pin(forget_buyer(app, &purchase, Erasure::WithAccount)).await?);

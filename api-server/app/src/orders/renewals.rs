@@ -12,12 +12,13 @@
 
 pub mod changes;
 mod next_date;
+pub mod reminders;
 pub mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
-use api_domain::owner::StoredOrder;
+use api_domain::owner::{StoredOrder, buyer_email};
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::key::normal_email;
@@ -73,6 +74,12 @@ pub struct NewRenewals {
     #[serde(default)]
     #[schema(max_items = 500)]
     substitutes: Vec<SubstituteSeat>,
+    /// Your own words in the offer and its reminders. They apply to all renewals of the season; an empty text removes them.
+    #[schema(max_length = 2000)]
+    message: Option<String>,
+    /// Reminds all of the season's subscribers who have not answered, this many days before their deadline. 0 turns that off.
+    #[schema(maximum = 89)]
+    remind_days_before: Option<u32>,
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
@@ -320,10 +327,22 @@ fn has_ended(lead: &StoredOrder) -> bool {
     matches!(lead.state, BookingState::Released | BookingState::Expired)
 }
 
+/// Lets the subscriber find a renewal by its email address, and lets an export or an erasure reach it.
+async fn list_under_address(app: &App, lead: &StoredOrder) -> Result<(), Error> {
+    if buyer_email(lead).is_none() {
+        return Ok(());
+    }
+    // Subscribers who share an address may create its list at the same moment.
+    match app.inventory.list_again(lead.id).await {
+        Err(Error::Refused(_)) => app.inventory.list_again(lead.id).await,
+        listed => listed,
+    }
+}
+
 /// Ends a new renewal that one date has refused, and deletes its buyer.
 async fn take_back(call: &Call, lead: &StoredOrder) -> Result<(), Problem> {
     let ticket = SeasonTicket::read(&call.app, lead).await?.ok_or_else(Problem::internal)?;
-    holds::release(call, &ticket).await?;
+    holds::release_dates(&call.app, &call.request, &ticket).await?;
     call.app.inventory.set_buyer(lead.id, None, CLUSTER).await?;
     Ok(())
 }
@@ -403,6 +422,9 @@ impl Renewal {
             if !options.is_dry_run && upkeep::is_incomplete(lead) {
                 Box::pin(holds::complete(app, season, lead)).await?;
             }
+            if !options.is_dry_run && holds::is_open_renewal(lead) {
+                Box::pin(list_under_address(app, lead)).await?;
+            }
             return Ok(false);
         }
         if !options.again && !earlier.iter().all(holds::was_taken_back) {
@@ -447,6 +469,7 @@ impl Renewal {
             }
             return Err(problem);
         }
+        Box::pin(list_under_address(app, &lead)).await?;
         Ok(at.first_index == 0)
     }
 }
@@ -474,6 +497,7 @@ pub async fn offer(
         return Err(setup::no_longer_kept());
     }
     check_deadline(season, until_ms)?;
+    let email_settings = reminders::settings(new.message.as_deref(), new.remind_days_before)?;
 
     let plans = Plans::read(&call.app, season).await?;
     let substitutes = parse_substitutes(season, &plans.next, &new.substitutes)?;
@@ -490,6 +514,9 @@ pub async fn offer(
     let options = OfferOptions { is_dry_run, again: new.again };
     let mut renewals = Vec::from_iter(new.subscribers.into_iter().map(|it| batch.prepare(it)));
     if !is_dry_run && renewals.iter().any(Result::is_ok) {
+        let (record, key) = (SeasonRecord::of(&season.id), call.request.step_key());
+        call.app.set_attributes(record, email_settings, call.caller.user, key).await?;
+
         let lost = Box::pin(batch.keep(call)).await?;
         for renewal in renewals.iter_mut().flatten().filter(|it| it.obstacle.is_none()) {
             renewal.obstacle = renewal

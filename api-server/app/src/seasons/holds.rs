@@ -19,6 +19,8 @@ use rowlock_client::imports::{BarcodeHash, barcode_hash};
 use rowlock_client::seasons::{SeasonDate, SeasonHold, SeasonOptions};
 use rowlock_client::types::{Booking, BookingId, BookingState, Event, EventId, RequestKey};
 use rowlock_client::{Answered, CLUSTER, Error, Position, Principal};
+use rowlock_facts::attributes::names::RenewalRecord;
+use rowlock_facts::attributes::{Patch, keys};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 
@@ -447,7 +449,31 @@ async fn release_all(
 
 /// Releases all dates of an unpaid season ticket. The caller must have the right to one.
 pub async fn release(call: &Call, ticket: &SeasonTicket) -> Result<Position, Error> {
-    let (Call { app, request, .. }, lead) = (call, ticket.lead());
+    let (Call { app, caller, request }, lead) = (call, ticket.lead());
+    let at = Box::pin(release_dates(app, request, ticket)).await?;
+
+    if is_open_renewal(lead) && caller.order.is_none() {
+        // The mark only chooses the words of the renewal's page, so the release stands without it.
+        let patch = Patch::default().set_flag(keys::renewal::WITHDRAWN, true);
+        let record = RenewalRecord::of(lead.user);
+        drop(app.set_attributes(record, patch, CLUSTER, request.step_key()).await);
+    }
+    Ok(at)
+}
+
+/// True if staff have ended a released renewal, rather than its subscriber.
+pub async fn was_withdrawn(app: &App, renewal: &Booking) -> Result<bool, Error> {
+    let stored = app.fresh_attributes(RenewalRecord::of(renewal.user)).await?;
+    Ok(stored.has(keys::renewal::WITHDRAWN))
+}
+
+/// Like [`release`], without a caller.
+pub(crate) async fn release_dates(
+    app: &App,
+    request: &Request,
+    ticket: &SeasonTicket,
+) -> Result<Position, Error> {
+    let lead = ticket.lead();
     let mut parts = ticket.record.parts.clone();
     // If one date has refused, the others are held although the lead names none.
     if parts.is_empty()

@@ -26,6 +26,7 @@ use crate::brand::Brand;
 use crate::brand::seller::{Seller, one_line};
 use crate::events::refund_rule;
 use crate::layout::{Layout, SeatLabel};
+use crate::pictures::Poster;
 use crate::venues;
 
 /// Timeout for the street and the seller, which lie in other shards than the order. Tickets are printed without them
@@ -59,6 +60,8 @@ pub struct Printer {
     pub seller: Option<Seller>,
     pub brand: Brand,
     pub logo: Option<Logo>,
+    /// Only [`Self::with_poster`] reads it.
+    pub poster: Option<Logo>,
 }
 
 impl Printer {
@@ -87,7 +90,29 @@ impl Printer {
         .await;
         let street = one_line(&street);
         let (seller, logo) = (seller.ok().flatten(), logo(app, &brand).await);
-        Ok(Self { event, booking, layout, days, ticket_types, terms, street, seller, brand, logo })
+        Ok(Self {
+            event,
+            booking,
+            layout,
+            days,
+            ticket_types,
+            terms,
+            street,
+            seller,
+            brand,
+            logo,
+            poster: None,
+        })
+    }
+
+    /// Adds the event's poster, if it was uploaded. An email loads nothing from other servers.
+    pub(crate) async fn with_poster(mut self, app: &App) -> Self {
+        if let Some(Poster::Uploaded(picture)) = Poster::of(&self.event.spec.image_url) {
+            let found = app.pictures.logo_for_print(&Some(picture)).await;
+            self.poster =
+                found.map(|it| Logo { jpeg: it.jpeg, width: it.width, height: it.height });
+        }
+        self
     }
 
     /// Returns the organiser's name as visitors know it; empty if it is unknown.

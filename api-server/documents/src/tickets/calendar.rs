@@ -29,27 +29,35 @@ pub struct Entry<'a> {
 }
 
 pub fn ics(visit: &Entry<'_>) -> String {
+    ics_of_all(std::slice::from_ref(visit))
+}
+
+/// Returns one file for several visits.
+pub fn ics_of_all(visits: &[Entry<'_>]) -> String {
     let mut out = String::new();
     let mut line = |name: &str, value: &str| push_folded_line(&mut out, &format!("{name}:{value}"));
     line("BEGIN", "VCALENDAR");
     line("VERSION", "2.0");
     line("PRODID", "-//Rowlock//Tickets//EN");
-    for (number, &Attendance { starts_ms, duration_ms }) in (1..).zip(&visit.attendances) {
-        line("BEGIN", "VEVENT");
-        let prefix = if number == 1 { String::new() } else { format!("{number}-") };
-        line("UID", &escape_value(&format!("{prefix}{}", visit.uid)));
-        line("DTSTAMP", &format_utc(visit.created_ms));
-        // SEQUENCE is a signed 32-bit integer in RFC 5545, so only the low 31 bits are used.
-        line("SEQUENCE", &(visit.revision & 0x7fff_ffff).to_string());
-        line("DTSTART", &format_utc(starts_ms));
-        let duration_ms = if duration_ms == 0 { assumed_length::TYPICAL_MS } else { duration_ms };
-        line("DTEND", &format_utc(starts_ms.saturating_add(duration_ms)));
-        line("SUMMARY", &escape_value(visit.event));
-        line("LOCATION", &escape_value(visit.location));
-        line("DESCRIPTION", &escape_value(&visit.notes.join("\n")));
-        line("STATUS", if visit.cancelled { "CANCELLED" } else { "CONFIRMED" });
-        line("TRANSP", "OPAQUE");
-        line("END", "VEVENT");
+    for visit in visits {
+        for (number, &Attendance { starts_ms, duration_ms }) in (1..).zip(&visit.attendances) {
+            line("BEGIN", "VEVENT");
+            let prefix = if number == 1 { String::new() } else { format!("{number}-") };
+            line("UID", &escape_value(&format!("{prefix}{}", visit.uid)));
+            line("DTSTAMP", &format_utc(visit.created_ms));
+            // SEQUENCE is a signed 32-bit integer in RFC 5545, so only the low 31 bits are used.
+            line("SEQUENCE", &(visit.revision & 0x7fff_ffff).to_string());
+            line("DTSTART", &format_utc(starts_ms));
+            let duration_ms =
+                if duration_ms == 0 { assumed_length::TYPICAL_MS } else { duration_ms };
+            line("DTEND", &format_utc(starts_ms.saturating_add(duration_ms)));
+            line("SUMMARY", &escape_value(visit.event));
+            line("LOCATION", &escape_value(visit.location));
+            line("DESCRIPTION", &escape_value(&visit.notes.join("\n")));
+            line("STATUS", if visit.cancelled { "CANCELLED" } else { "CONFIRMED" });
+            line("TRANSP", "OPAQUE");
+            line("END", "VEVENT");
+        }
     }
     line("END", "VCALENDAR");
     out

@@ -120,15 +120,17 @@ impl Purchase {
     ) -> (Vec<BuyerChange>, PurchaseChange) {
         let named = request.before;
 
-        // The dates of an unpaid season ticket get a changed buyer when they are paid.
-        let reaches_others =
+        // The dates of an unpaid season ticket get a changed buyer when they are paid. A renewal may never be paid, so
+        // those of its dates that have the buyer change at once.
+        let reaches_all =
             named.state.was_sold() || (request.buyer.is_none() && named.ledger.season.is_some());
         // An interrupted attempt may have given a booking the new address already.
         let new_address = request.buyer.map(|buyer| buyer.email.as_str());
         let has_new_address = |order| new_address.is_some() && buyer_email(order) == new_address;
         let others = self
             .bookings()
-            .filter(|order| reaches_others && order.id != named.id)
+            .filter(|order| order.id != named.id)
+            .filter(|order| reaches_all || is_offered_with_buyer(order))
             .filter(|&order| self.have_same_buyer(order, named) || has_new_address(order))
             .filter(|order| self.is_open_to(actor, named, order));
 
@@ -194,6 +196,10 @@ impl Purchase {
     }
 
     fn have_same_buyer(&self, one: &StoredOrder, other: &StoredOrder) -> bool {
+        // Release 0.2.0 corrects only one date of a renewal.
+        if is_offered_with_buyer(one) && is_offered_with_buyer(other) {
+            return true;
+        }
         if buyer_email(one).is_some() || buyer_email(other).is_some() {
             return buyer_email(one) == buyer_email(other);
         }
@@ -271,6 +277,12 @@ impl Purchase {
             order.access.link_key.is_some_and(|key| is_ahead || !is_part_key(key))
         })
     }
+}
+
+/// True for a date of an unpaid renewal that stores its subscriber.
+fn is_offered_with_buyer(order: &StoredOrder) -> bool {
+    let is_renewal = order.ledger.season.as_ref().is_some_and(|date| date.renewal);
+    is_renewal && !order.state.was_paid() && order.extras.buyer.is_some()
 }
 
 /// Compares two buyers without an email address: by name, or by phone number if neither has a name.

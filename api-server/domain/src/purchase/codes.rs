@@ -81,6 +81,13 @@ impl Code {
 }
 
 impl PurchaseChange {
+    /// Ends the link of an open renewal, by a recall with the same buyer. Returns `None` if it has no buyer.
+    pub fn new_link_of_renewal(lead: &Booking, by: UserId) -> Option<Self> {
+        let buyer = lead.extras.buyer.as_deref()?.clone();
+        let recall = Command::CorrectBuyer(buyer, Correction::RecallTickets);
+        Some(Self::under_one_key(vec![Step::new(lead.id, Principal::seller(by), recall)]))
+    }
+
     /// Replaces codes of one booking: those of a friend, or of a buyer who has no other booking in the purchase.
     pub fn new_codes_of_holder(booking: &Booking, holder: UserId, codes: &[Code]) -> Self {
         Self::under_one_key(codes.iter().map(|code| code.renewal(booking.id, holder)).collect())

@@ -9,6 +9,7 @@ use std::collections::BTreeMap;
 use api_app::app::{App, Call};
 use api_app::identity::caller::Caller;
 use api_app::layout::Layout;
+use api_app::orders::renewals::reminders;
 use api_app::seasons::setup::{self, NewSeason, SeasonChange};
 use api_app::seasons::{self, Season, SeasonStatus, removal, stock};
 use api_base::money::Amount;
@@ -208,6 +209,7 @@ pub(crate) async fn update(
     body: Json<SeasonChange>,
 ) -> Result<Response, Problem> {
     let changed = setup::change(&call, &season.value, body.value).await?;
+    Box::pin(reminders::announce_prices(&call, &season.value, &changed.value)).await;
     let view = SeasonView::of(&call.app, &changed.value).await?;
     Ok(reply::json_at(StatusCode::OK, changed.at, &view))
 }

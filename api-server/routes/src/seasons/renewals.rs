@@ -2,6 +2,7 @@
 
 use api_app::app::Call;
 use api_app::orders::renewals::changes::{self, ExtendedRenewals, RenewalExtension};
+use api_app::orders::renewals::reminders::{self, NewReminders};
 use api_app::orders::renewals::{self, NewRenewals, RenewalResults};
 use api_app::seasons::Season;
 use api_app::seasons::subscribers::{self, SubscriberList, SubscriberTable};
@@ -9,7 +10,7 @@ use api_base::problem::Problem;
 use api_base::query::Query;
 use api_http::{Json, reply};
 use axum::http::StatusCode;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use rowlock_client::Answered;
 
 use crate::endpoint::endpoints;
@@ -19,6 +20,7 @@ endpoints! {
     read_table: SeasonManager, Scope(BookingsImport), MiB(16), Keyed, cards: Cards::Whole, on_repeat: ByHandler;
     offer: SeasonManager, Scope(BookingsImport), MiB(4), Keyed, on_repeat: ByHandler;
     extend: SeasonManager, Scope(BookingsImport), KiB(64), Keyed, on_repeat: ByHandler;
+    remind: SeasonSeller, Scope(BookingsWrite), KiB(64), Keyed;
 }
 
 /// List the subscribers of a season.
@@ -85,7 +87,7 @@ pub(crate) async fn offer(
 /// Extend the open renewals.
 ///
 /// Moves the deadline of up to 500 renewals, and that of the season. Repeat it with `nextCursor` until the answer has none.
-/// Nobody is emailed. Needs cluster version 4.
+/// Each subscriber whose deadline moves is emailed. Needs cluster version 4.
 #[utoipa::path(patch, path = "/seasons/{seasonId}/renewals", tag = "bookings", request_body = RenewalExtension,
     responses((status = 200, description = "The outcome of the page", body = ExtendedRenewals),
         (status = 409, description = "booking-expired, channel-closed, upgrade-not-finalized"),
@@ -97,4 +99,20 @@ pub(crate) async fn extend(
 ) -> Result<Response, Problem> {
     let results = Box::pin(changes::extend_all(&call, &season.value, body.value)).await?;
     Ok(reply::json(StatusCode::OK, &results))
+}
+
+/// Remind subscribers.
+///
+/// Emails the offer again, as a reminder: for one open renewal, or for all. The emails count against the organisation's budget.
+#[utoipa::path(post, path = "/seasons/{seasonId}/reminders", tag = "bookings", request_body = NewReminders,
+    responses((status = 202, description = "The reminders are queued"),
+        (status = 404, description = "booking-not-found, season-not-found"),
+        (status = 409, description = "booking-expired, booking-state-conflict")))]
+pub(crate) async fn remind(
+    call: Call,
+    season: Answered<Season>,
+    body: Json<NewReminders>,
+) -> Result<Response, Problem> {
+    Box::pin(reminders::send(&call, &season.value, body.value)).await?;
+    Ok(StatusCode::ACCEPTED.into_response())
 }

@@ -274,7 +274,7 @@ pub(crate) async fn release(call: Call, access: OrderAccess) -> Result<Response,
 /// Change a renewal.
 ///
 /// Changes all dates of an open renewal, which keeps its id and its link. The subscriber may drop places, or choose other
-/// free ones. Nobody is emailed. Needs cluster version 4.
+/// free ones. If staff change it, the subscriber is emailed. Needs cluster version 4.
 #[utoipa::path(patch, path = "/bookings/{bookingId}/renewal", tag = "bookings", request_body = RenewalChange,
     responses((status = 200, description = "The renewal as it is now", body = TicketView),
         (status = 403, description = "not-allowed"),

@@ -72,6 +72,6 @@ pub(crate) fn store_token(
     response: &mut Response,
 ) {
     if let Some(email) = buyer_email(booking).filter(|_| caller.order.is_some()) {
-        visitor.store_order_token(response, &orders::token(app, booking.id, email));
+        visitor.store_order_token(response, &orders::token_for(app, caller, booking.id, email));
     }
 }

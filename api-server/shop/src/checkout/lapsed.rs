@@ -5,6 +5,7 @@ use api_app::access::max_age::MaxAge;
 use api_app::app::App;
 use api_app::events::prices::PriceList;
 use api_app::events::seats;
+use api_app::seasons::holds::was_withdrawn;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::ticket_days::TicketDays;
@@ -39,11 +40,19 @@ pub(crate) async fn render(
     // A hold from a presale needs its access code again, which the event's page asks for.
     let can_hold = sale == EventStatus::OnSale && booking.extras.channel.is_empty();
     let gone = alternative::notice(visitor, &selection, (seats, &layout), &prices);
-    let has_lost_its_date = season.is_some_and(|it| it.renewal)
-        && event.state == EventState::Cancelled
-        && booking.expires_ms > now_ms;
+    let is_renewal = season.is_some_and(|date| date.renewal);
+    let has_lost_its_date =
+        is_renewal && event.state == EventState::Cancelled && booking.expires_ms > now_ms;
     let title = match booking.state {
         _ if has_lost_its_date => t!("The first date of your renewal is cancelled"),
+        BookingState::Released if is_renewal => {
+            if event.state == EventState::Cancelled || was_withdrawn(app, booking).await? {
+                t!("The box office has withdrawn this renewal")
+            } else {
+                t!("You have declined this renewal")
+            }
+        }
+        _ if is_renewal => t!("Your renewal has expired"),
         BookingState::Released => t!("Your order is cancelled"),
         _ => t!("Your reservation has expired"),
     };
@@ -58,6 +67,7 @@ pub(crate) async fn render(
         @if has_lost_its_date { p { (t!("If your renewal was still open, we will email you a new link for the other dates.")) } }
         @if season.is_some() { h2 { (booking.extras.channel) } } @else { (render_heading(event, &TicketDays::default(), None)) }
         ul.plain.lapsed { @for kind in selection.places() { li { (place_markup(&layout, kind)) } } }
+        @if is_renewal && !has_lost_its_date { p { (t!("If you still want these seats, contact the box office.")) } }
         @if can_hold {
             (gone.unwrap_or_else(|| selection.form(visitor, event.id, t!("Reserve these seats again"))))
         } @else if sale == EventStatus::SoldOut && season.is_none() {

@@ -70,6 +70,13 @@ export default async function renewals({ season: id, me, query, signal }) {
   const zone = season.timeZone || undefined;
   const earlier = (await seasonsOf(season.organisationId)).filter((it) => it.id !== id);
   const result = el("div.stack", { "aria-live": "polite" });
+  const message = el("textarea", { name: "message", rows: 4, maxlength: 2000 });
+  const remindDays = el("input", { name: "remindDaysBefore", type: "number", min: 0, max: 89, step: 1 });
+  // An empty field keeps what an earlier offer has set for the season.
+  const emailSettings = () => ({
+    message: message.value.trim() || undefined,
+    remindDaysBefore: remindDays.value ? Number(remindDays.value) : undefined,
+  });
 
   /**
    * @param {List} list
@@ -86,7 +93,7 @@ export default async function renewals({ season: id, me, query, signal }) {
     try {
       for (let at = 0; at < subscribers.length && !signal.aborted; at += BATCH) {
         const batch = subscribers.slice(at, at + BATCH);
-        const { kept, repeated, refused } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { renewUntil, subscribers: batch });
+        const { kept, repeated, refused } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { renewUntil, subscribers: batch, ...emailSettings() });
         sums.kept += kept;
         sums.repeated += repeated;
         for (const { index, detail } of refused) sums.problems.push(`${batch[index].name || batch[index].email || batch[index].reference}: ${detail}`);
@@ -123,6 +130,8 @@ export default async function renewals({ season: id, me, query, signal }) {
     field(t("Subscribers from"), { as: source }),
     file,
     field(t("Deadline"), { name: "renewUntil", type: "datetime-local", required: true, value: season.renewUntil && local(season.renewUntil, zone), hint: t("Within 90 days. Seats that are not renewed then go on sale.") }),
+    field(t("Reminder, in days before the deadline"), { as: remindDays, optional: true, hint: t("Those who have not answered by then get an email.") }),
+    field(t("Your message"), { as: message, optional: true, hint: t("It follows the greeting in the offer and its reminders.") }),
   );
   const changed = () => {
     file.hidden = source.value !== "";

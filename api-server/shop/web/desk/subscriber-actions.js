@@ -4,6 +4,7 @@ import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
 import { t } from "../shared/texts.js";
 import { ask, dialog, doing, field, form, say } from "../shared/ui.js";
+import { remind } from "./reminders.js";
 
 /**
  * @typedef {import("./subscription-parts.js").Subscription} Subscription
@@ -31,6 +32,7 @@ export function subscriberActions(subscription, changed) {
 
   return [
     status === "PAID" && [button(t("Set seats"), setPlaces), button(t("End subscription"), end)],
+    status === "OPEN" && Boolean(email) && button(t("Remind"), remind),
     status === "ENDED" && button(t("Resume subscription"), setPlaces),
   ];
 }

@@ -6,6 +6,7 @@ import { day, number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { dialog, doing, download, say } from "../shared/ui.js";
 import { separator } from "./orders.js";
+import { remindAllButton } from "./reminders.js";
 import { seasonHead, seasonsOf } from "./seasons.js";
 import { subscriberActions } from "./subscriber-actions.js";
 import { STATUSES, doubtWords, placeLines, statusBadge } from "./subscription-parts.js";
@@ -192,7 +193,7 @@ export default async function subscribers({ season: id, me, query }) {
   await turnTo(cursors, false);
   return el(
     "div.stack.wide",
-    seasonHead(season, me, "/subscribers", el("div.line.small", file, offer)),
+    seasonHead(season, me, "/subscribers", el("div.line.small", season.renewUntil && remindAllButton(id), file, offer)),
     el(
       "section.card.stack",
       el("div.subscriber-tools", search, filters),

@@ -10,6 +10,7 @@ mod pages;
 mod pending_changes;
 mod remaining_dates;
 mod renewal_changes;
+mod renewal_holders;
 mod renewals;
 mod sales;
 mod subscriptions;

@@ -217,12 +217,18 @@ table! {
     }
 
     mod renewal for names::RenewalRecord {
+        /// The time for which the latest automatic email was due: the reminder, or the news of the lapse.
+        NOTIFIED: Key<u64> = ("notified", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "notified=1500";
         /// The price of all dates in minor units, by category, if it is not the season's.
         PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
             vec![18_000, 0, 9_000] => "prices=18000 0 9000";
         /// Three numbers for each substitute: the date's position in the season, the subscriber's seat, and the substitute.
         SUBSTITUTES: Key<Vec<u32>> = ("substitutes", list()), Kept, NotCopied, Unchanged,
             vec![2, 0, 14] => "substitutes=2 0 14";
+        /// Staff have ended the renewal.
+        WITHDRAWN: Key<()> = ("withdrawn", TRUE), Kept, NotCopied, Unchanged,
+            () => "withdrawn=true";
         /// The date on which it is offered again, since the date of its lead was cancelled.
         NEXT_DATE: Key<EventId> = ("next-date", plain()), Kept, NotCopied, Unchanged,
             EventId(7) => "next-date=evt-00000000000000000000000007";
@@ -266,12 +272,21 @@ table! {
         /// The price of all dates in minor units, by category.
         PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
             vec![18_000, 0, 9_000] => "prices=18000 0 9000";
+        /// The number of days before a renewal's deadline at which its subscriber is reminded.
+        REMIND_DAYS: Key<u32> = ("remind-days", plain()), Kept, NotCopied, Unchanged,
+            3 => "remind-days=3";
         /// The latest deadline of the renewals.
         RENEW_UNTIL: Key<u64> = (shared::RENEW_UNTIL, plain()), Kept, NotCopied, Unchanged,
             1_500 => "renew-until=1500";
         /// The date that holds the renewals.
         RENEWAL_DATE: Key<EventId> = (shared::RENEWAL_DATE, plain()), Kept, NotCopied, Unchanged,
             EventId(7) => "renewal-date=evt-00000000000000000000000007";
+        /// The organiser's words in the offer of a renewal.
+        RENEWAL_MESSAGE: Key<String> = ("renewal-message", plain()), Kept, NotCopied, Unchanged,
+            "Welcome back".into() => "renewal-message=Welcome back";
+        /// All automatic emails about renewals that were due until this time are queued.
+        RENEWALS_NOTIFIED: Key<u64> = ("renewals-notified", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "renewals-notified=1500";
         /// The id of the request that created the season.
         REQUEST: Key<u128> = ("request", plain()), Kept, NotCopied, Unchanged,
             171 => "request=171";

@@ -70,7 +70,8 @@ impl Client {
         self.consume(shard, &consumer, &mut UserLists::new(self.clone()), stop).await;
     }
 
-    /// Lists a paid booking again after its buyer was changed, which is not in the feed. Safe to repeat.
+    /// Lists a paid booking again after its buyer was changed, which is not in the feed. It also lists an unpaid renewal
+    /// under its address. Safe to repeat.
     pub async fn list_again(&self, id: BookingId) -> Result<(), Error> {
         self.list_again_for(id, &[]).await
     }
@@ -108,6 +109,12 @@ fn buyer_email(order: &Order) -> Option<&str> {
     order.extras.buyer.as_deref().map(|it| it.email.as_str()).filter(|it| !it.is_empty())
 }
 
+/// True for a paid booking, and for the lead of a renewal, which belongs to its address from the offer on.
+fn is_listed(order: &Order) -> bool {
+    order.state.was_paid()
+        || order.ledger.season.as_ref().is_some_and(|date| date.renewal && date.lead.is_none())
+}
+
 /// Returns listings that hide the rows of those `ids` whose sale a restore has lost. Rows can't be deleted.
 fn lost_sales(
     ids: &[BookingId],
@@ -115,8 +122,8 @@ fn lost_sales(
     users: &BTreeMap<BookingId, BTreeSet<UserId>>,
 ) -> Vec<Listing> {
     let revision = found.at.revision;
-    let is_paid = |id| found.value.iter().any(|it| it.id == id && it.state.was_paid());
-    let lost = ids.iter().filter(|&&id| restores(revision) > 0 && !is_paid(id));
+    let stays = |id| found.value.iter().any(|it| it.id == id && is_listed(it));
+    let lost = ids.iter().filter(|&&id| restores(revision) > 0 && !stays(id));
     let rows = lost.flat_map(|id| users.get(id).into_iter().flatten().map(|&user| (user, *id)));
     let hidden = |(user, booking)| Listing {
         user,
@@ -162,18 +169,22 @@ impl UserLists {
     ) -> Result<(), Error> {
         let revision = found.at.revision;
         let mut by_shard: BTreeMap<ShardId, Vec<Listing>> = BTreeMap::new();
-        let paid = Vec::from_iter(found.value.iter().filter(|booking| booking.state.was_paid()));
+        let listed = Vec::from_iter(found.value.iter().filter(|booking| is_listed(booking)));
         // Guests, and buyers at the desk, find the booking by their email address.
-        let addresses: BTreeSet<&str> = paid.iter().copied().filter_map(buyer_email).collect();
+        let addresses: BTreeSet<&str> = listed.iter().copied().filter_map(buyer_email).collect();
         let calls = Vec::from_iter(addresses.iter().map(|it| self.client.guest_or_new(it).boxed()));
         let guests = in_window(calls).await?;
         let guests: BTreeMap<&str, Option<UserId>> = addresses.into_iter().zip(guests).collect();
-        for booking in paid {
+        for booking in listed {
             let others = others.get(&booking.id).cloned().unwrap_or_default();
             let mut told = listings(booking, revision, &others);
             if let Some(guest) = buyer_email(booking).and_then(|address| *guests.get(address)?) {
                 let bought = told.iter().find(|listing| listing.buyer).cloned();
                 told.extend(bought.map(|bought| Listing { user: guest, ..bought }));
+            }
+            // Only the address has a use for the row of an unpaid renewal.
+            if !booking.state.was_paid() {
+                told.retain(|listing| listing.user != booking.user);
             }
             // A desk sale is not the clerk's purchase. The row is hidden rather than left out, so that it replaces the
             // one that an earlier release wrote.

@@ -153,6 +153,20 @@ impl Client {
         }))
     }
 
+    /// Returns the listings of a user that were unpaid when they were written, the newest first. For the user of an
+    /// address, these are its renewals. Read each booking to learn its present state.
+    pub async fn unpaid_listings(&self, user: UserId) -> Result<Vec<Listing>, Error> {
+        let (mut unpaid, mut after) = (Vec::new(), None);
+        loop {
+            let rows = self.kept_rows(user, after).await?;
+            after = rows.items.last().map(Listing::age).filter(|_| rows.more);
+            unpaid.extend(rows.items.into_iter().filter(|row| !row.state.was_paid()));
+            if after.is_none() {
+                return Ok(unpaid);
+            }
+        }
+    }
+
     /// Returns a page of the rows in the user's own shard.
     async fn kept_rows(
         &self,

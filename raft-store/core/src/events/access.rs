@@ -5,7 +5,7 @@
 //! - One request renews several tickets, and its email leaves after the first: its key raises the version only once.
 //! - An address is changed and changed back: each change raises the version.
 //!
-//! Invariant: only bookings that were paid have a record, and none before version 3.
+//! Invariant: only renewals and bookings that were paid have a record, and none before version 3.
 
 use rowlock_proto::ids::{BookingId, RequestKey, UserId};
 use rowlock_proto::version::ClusterVersion;

@@ -111,6 +111,9 @@ impl Context<'_> {
         let booking = self.event.owned_booking(principal, id)?;
         let seq = booking.seq();
         let is_desk_sale = booking.terms.desk;
+        // Nobody has seen the cards of an unpaid renewal, and its subscriber needs them after the payment.
+        let keeps_cards =
+            !booking.state().was_sold() && booking.season().is_some_and(|date| date.renewal);
 
         let had_buyer = self.event.buyers.get(seq).is_some()
             || (self.outbox.version >= ClusterVersion::V3
@@ -123,7 +126,7 @@ impl Context<'_> {
             Some(Correction::RecallTickets) => Codes::Recall,
             Some(_) => Codes::Keep,
         };
-        if self.replace_buyer(id, BuyerChange { buyer, codes })? {
+        if self.replace_buyer(id, BuyerChange { buyer, codes })? && !keeps_cards {
             self.end_all_cards(seq);
         }
         Ok(())
@@ -138,6 +141,8 @@ impl Context<'_> {
         let booking = self.event.find_booking(id)?;
         let seq = booking.seq();
         let was_sold = booking.state().was_sold();
+        let is_renewal = self.outbox.version >= ClusterVersion::V4
+            && booking.season().is_some_and(|date| date.renewal);
 
         let email = buyer.map_or("", |buyer| &buyer.email);
         let old_email = self.event.buyers.get(seq).map_or("", |buyer| &buyer.email);
@@ -164,8 +169,8 @@ impl Context<'_> {
         }
 
         // Links are derived from the address, so an old link would otherwise work again if its address came back, and
-        // would outlast a recall that keeps the address.
-        if was_sold && (is_changed || renews) {
+        // would outlast a recall that keeps the address. The link of a renewal is emailed long before the sale.
+        if (was_sold && (is_changed || renews)) || (is_renewal && recalls) {
             self.end_links(seq, None);
         }
 

@@ -326,6 +326,14 @@ impl EmailQueue {
         Box::pin(self.store.add(inventory, job, time::now_ms() + LEASE_MS, fallback)).await
     }
 
+    /// Queues a job that is due at once. Fails only if the queue is full.
+    pub(crate) async fn enqueue(&self, inventory: &Client, job: Job) -> Result<(), Problem> {
+        if inventory.attempt().is_some_and(Attempt::is_replay) {
+            return Ok(());
+        }
+        self.add(inventory, job, Outcome::Continued).await
+    }
+
     /// Queues a job that may wait for days. Without room it is dropped, since everybody else would wait for it.
     pub(crate) async fn add_or_drop(&self, inventory: &Client, job: Job, outcome: Outcome) {
         if self.add(inventory, job, outcome).await.is_err() {

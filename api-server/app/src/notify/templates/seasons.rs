@@ -1,15 +1,17 @@
-//! The emails of a season ticket: the offer to renew it, and its cards.
+//! The emails of a season ticket: the offer to renew it, its lapse, and its cards.
 
 use std::collections::BTreeMap;
 
 use api_base::email::{Attachment, Email};
 use api_base::i18n::t;
+use api_base::ticket_days::TicketDays;
 use api_base::{money, time};
+use api_documents::tickets::calendar::{self, Entry};
 use api_documents::tickets::pdf::PageSize;
 use api_documents::tickets::printed::PrintedTicket;
 use api_domain::owner::StoredOrder;
 use api_domain::places::places;
-use rowlock_client::types::Event;
+use rowlock_client::types::{BookingState, Event, EventState};
 
 use super::words::Words;
 use super::{CODES_MAX, Notification, PDF};
@@ -19,8 +21,9 @@ use crate::brand::email_body::{self, Block};
 use crate::events::refund_rule;
 use crate::money::bill::tax_name;
 use crate::notify::purchases::date_line;
-use crate::notify::trigger::Trigger;
+use crate::notify::trigger::{News, Trigger};
 use crate::seasons::cards::{Card, SeasonCards};
+use crate::seasons::holds::SeasonTicket;
 use crate::seasons::{Season, concessions};
 use crate::tickets::printed::Printer;
 use crate::tickets::season_cards;
@@ -42,11 +45,18 @@ impl Notification<'_> {
     }
 }
 
+fn greeting(order: &StoredOrder) -> Block {
+    let name = order.extras.buyer.as_deref().map_or("", |buyer| buyer.name.as_str());
+    Block::Text(if name.is_empty() { t!("Hello,").to_owned() } else { t!("Hello {0},", name) })
+}
+
+/// Writes the offer of a renewal, with the organiser's `message`.
 pub(in crate::notify) fn renewal_email(
     app: &App,
     to: String,
     season: &Season,
     (order, printer): (&StoredOrder, &Printer),
+    (news, message): (Option<News>, Option<String>),
 ) -> Option<Email> {
     let Printer { event, layout, brand, .. } = printer;
     let (record, types) = (order.ledger.season.as_deref()?, concessions::of_order(season, order));
@@ -56,9 +66,19 @@ pub(in crate::notify) fn renewal_email(
     let price = money::display(shares.map(|share| share.price).sum::<u64>(), &order.currency);
     let (dates, has_added_tax) =
         (season.remaining().count(), order.total > places(order).map(|it| it.price).sum());
-    let heading = t!("Renew your season ticket");
-    let blocks = vec![
-        Block::Heading(heading.to_owned()),
+    let renew = t!("Renew your season ticket");
+    let (heading, intro) = match news {
+        Some(News::Changed { .. } | News::Repriced { .. }) => {
+            let intro = t!("We have changed your offer. These are its seats, price and deadline.");
+            (t!("Your renewal has changed"), Some(intro.to_owned()))
+        }
+        Some(News::Reminder { .. }) => (t!("Reminder: renew your season ticket"), message),
+        Some(News::Lapsed { .. }) | None => (renew, message),
+    };
+
+    let mut blocks = vec![Block::Heading(heading.to_owned()), greeting(order)];
+    blocks.extend(intro.map(Block::Text));
+    blocks.extend([
         Block::Text(t!(
             "We are keeping your seats until {0}. After that, they go on sale.",
             time::display(order.expires_ms, &event.spec.time_zone)
@@ -71,16 +91,72 @@ pub(in crate::notify) fn renewal_email(
             t!("{0} for {1} dates", price, dates)
         }),
         Block::Button(
-            heading,
+            renew,
             format!("{}/orders/{}", brand.base_url, orders::current_token(app, order)?),
         ),
         Block::List(season.remaining().map(|it| date_line(it)).collect()),
-    ];
+    ]);
+    blocks.extend(printer.poster.clone().map(Block::Poster));
+
     let email = Email { to, subject: format!("{heading}: {}", season.name), ..Email::default() };
     Some(
         Notification::new(app, Trigger::Offered, (order, event), order.user, &brand.base_url)
             .season_email(email, blocks, (order, printer)),
     )
+}
+
+pub(in crate::notify) fn lapse_email(
+    app: &App,
+    to: String,
+    (order, printer): (&StoredOrder, &Printer),
+) -> Email {
+    let Printer { event, brand, .. } = printer;
+    let (heading, season) = (t!("Your renewal has expired"), &order.extras.channel);
+    let mut blocks = vec![
+        Block::Heading(heading.to_owned()),
+        greeting(order),
+        Block::Text(t!(
+            "We kept your seats until {0}. If you still want them, contact the box office.",
+            time::display(order.expires_ms, &event.spec.time_zone)
+        )),
+        Block::Event(season.clone(), vec![printer.location()]),
+        Block::List(places(order).map(|it| printer.place(it)).collect()),
+    ];
+    let notification =
+        Notification::new(app, Trigger::Offered, (order, event), order.user, &brand.base_url);
+    blocks.extend(notification.small_print(printer, false, None));
+
+    let email = Email { to, subject: format!("{heading}: {season}"), ..Email::default() };
+    email_body::write(email, &blocks, (printer.organiser(), brand, printer.logo.as_ref()))
+}
+
+/// Returns a calendar file with all dates that have tickets. A later email about one date replaces that date's entry.
+fn calendar_file(ticket: &SeasonTicket, printer: &Printer) -> Option<Attachment> {
+    let dates = ticket.dates.iter().filter(|(order, _)| order.state == BookingState::Confirmed);
+    let locations = Vec::from_iter(dates.clone().map(|(_, date)| {
+        if date.spec.venue_name == printer.event.spec.venue_name {
+            printer.location()
+        } else {
+            format!("{}, {}", date.spec.venue_name, date.spec.city)
+        }
+    }));
+    let entries = Vec::from_iter(dates.zip(&locations).map(|((order, date), location)| Entry {
+        uid: format!("{}@rowlock", order.id.reference()),
+        revision: date.revision,
+        created_ms: time::now_ms(),
+        attendances: TicketDays::default().attendances(date),
+        event: &date.spec.name,
+        location,
+        notes: vec![ticket.name().to_owned(), t!("Order {0}", order.id.reference())],
+        cancelled: date.state == EventState::Cancelled,
+    }));
+
+    (!entries.is_empty()).then(|| Attachment {
+        name: format!("{}.ics", ticket.lead().id.reference()),
+        media_type: "text/calendar; charset=utf-8".to_owned(),
+        content_id: None,
+        bytes: calendar::ics_of_all(&entries).into_bytes(),
+    })
 }
 
 pub(in crate::notify) fn season_email(
@@ -139,6 +215,8 @@ pub(in crate::notify) fn season_email(
             Err(error) => tracing::error!(%error, "failed to render season cards"),
         }
     }
+    email.attachments.extend(calendar_file(ticket, printer));
+
     let dates = ticket.dates.iter().filter(|it| it.0.state.owns_seats());
     let mut taxes = BTreeMap::<String, i64>::new();
     for tax in dates.clone().flat_map(|(date, _)| &date.extras.taxes) {
@@ -160,6 +238,11 @@ pub(in crate::notify) fn season_email(
                 .collect(),
         },
     ]);
+    if !notification.receipts.is_empty() {
+        let url = format!("{}/bookings/{}/statement.pdf", printer.brand.base_url, order.id);
+        blocks.push(Block::Link(t!("Statement for all dates (PDF)"), url));
+    }
+    blocks.extend(printer.poster.clone().map(Block::Poster));
 
     // The order's page does not lead to every date: not to one whose link was ended alone.
     for (date, event) in linked {

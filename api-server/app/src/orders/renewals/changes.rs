@@ -16,6 +16,7 @@ use futures_util::{StreamExt as _, stream};
 use rowlock_client::Answered;
 use rowlock_client::types::{BookingState, SeatState};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::shard::hash64;
 use rowlock_proto::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -29,6 +30,7 @@ use crate::access::booking_pages::read_orders;
 use crate::access::order::OrderAccess;
 use crate::app::{App, Call};
 use crate::fields::parse_time;
+use crate::notify::renewals::{self, News};
 use crate::orders::season_sales;
 use crate::seasons::holds::{self, SeasonTicket};
 use crate::seasons::renewal_terms::RenewalTerms;
@@ -212,8 +214,21 @@ pub async fn change(
             Box::pin(undo(call, &season, lead, old, &new)).await?;
             Err(problem)
         }
-        outcome => outcome,
+        Err(problem) => Err(problem),
+        Ok(ticket) => {
+            // Subscribers see their own changes as they make them.
+            if is_staff && differ(&old, &new) {
+                let news = News::Changed { nonce: hash64(&call.request.key().to_bytes()) };
+                renewals::tell_of_change(app, lead, news).await;
+            }
+            Ok(ticket)
+        }
     }
+}
+
+fn differ(old: &RenewalTerms, new: &RenewalTerms) -> bool {
+    (&old.seats, &old.standing, &old.types, &old.exceptions, old.until_ms)
+        != (&new.seats, &new.standing, &new.types, &new.exceptions, new.until_ms)
 }
 
 /// Restores the earlier terms after a date has refused the new ones.
@@ -255,7 +270,12 @@ async fn extend_one(
     }
     let mut terms = Box::pin(RenewalTerms::read(app, season, lead)).await?.ok_or_else(not_open)?;
     terms.until_ms = terms.until_ms.max(until_ms);
-    Box::pin(holds::complete_with(app, season, lead, Some(&terms))).await.map(drop)
+    Box::pin(holds::complete_with(app, season, lead, Some(&terms))).await?;
+
+    if until_ms > lead.expires_ms {
+        renewals::tell_of_change(app, lead, News::Changed { nonce: until_ms }).await;
+    }
+    Ok(())
 }
 
 /// Extends one page of a season's open renewals.

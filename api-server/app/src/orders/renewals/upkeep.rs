@@ -15,7 +15,7 @@ use rowlock_client::types::{EventId, EventState, ShardId};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::{CONCURRENT_RENEWALS_MAX, next_date};
+use super::{CONCURRENT_RENEWALS_MAX, list_under_address, next_date, reminders};
 use crate::access::booking_pages::read_orders;
 use crate::app::App;
 use crate::app::supervisor::supervise;
@@ -58,7 +58,7 @@ pub fn run(app: &App, stop: &CancellationToken) -> BoxFuture<'static, ()> {
     })
 }
 
-/// Completes the renewals whose lead is in this shard.
+/// Completes the renewals whose lead is in this shard, and queues the automatic emails that are due for them.
 pub async fn complete_in_shard(app: &App, shard: ShardId) -> Result<(), Problem> {
     let mut sellers = BTreeSet::new();
     let mut after = None;
@@ -74,12 +74,25 @@ pub async fn complete_in_shard(app: &App, shard: ShardId) -> Result<(), Problem>
     for seller in sellers {
         for listed in seasons::of_seller(app, seller).await? {
             let Some((date, until_ms)) = listed.renewals else { continue };
-            if until_ms > listed.now_ms && app.inventory.shard_of(date.slot()) == shard {
+            if app.inventory.shard_of(date.slot()) != shard {
+                continue;
+            }
+            if until_ms > listed.now_ms {
                 Box::pin(complete_season(app, &listed.id, date)).await?;
+            }
+            if let Err(problem) = Box::pin(reminders::queue_due(app, &listed)).await {
+                let (season, code) = (listed.id.as_str(), problem.code().as_str());
+                tracing::warn!(season, code, "queueing emails about renewals failed");
             }
         }
     }
     Ok(())
+}
+
+/// The listing comes first, since a complete renewal is not visited again.
+async fn complete(app: &App, season: &Season, lead: &StoredOrder) -> Result<(), Problem> {
+    list_under_address(app, lead).await?;
+    Box::pin(holds::complete(app, season, lead)).await.map(drop)
 }
 
 async fn complete_season(app: &App, id: &str, date: EventId) -> Result<(), Problem> {
@@ -101,8 +114,7 @@ async fn complete_season(app: &App, id: &str, date: EventId) -> Result<(), Probl
             is_incomplete(lead) && lead.ledger.season.as_ref().is_some_and(|it| it.season == id)
         });
 
-        let work =
-            Vec::from_iter(leads.iter().map(|lead| Box::pin(holds::complete(app, &season, lead))));
+        let work = Vec::from_iter(leads.iter().map(|lead| Box::pin(complete(app, &season, lead))));
         let outcomes: Vec<_> = stream::iter(work).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
         refused += outcomes.iter().filter(|outcome| outcome.is_err()).count();
     }

@@ -121,6 +121,7 @@ fn printer((event_state, state): (EventState, BookingState)) -> Printer {
         api_domain::legacy::CANCELLED_REASON.clone_into(&mut booking.extras.refunds[0].reason);
     }
     Printer {
+        poster: None,
         event: event(event_state),
         booking,
         layout: Arc::new(layout()),

@@ -1,0 +1,127 @@
+//! Emails about a renewal that follow its offer: reminders, changes and the lapse.
+//!
+//! No change in the feed causes them, so they wait in the queue, and are written when they are sent. Their JSON is stored:
+//! names may be added, but never changed.
+
+use api_base::email::Email;
+use api_base::problem::Problem;
+use api_domain::owner::{StoredOrder, buyer_email};
+use rowlock_client::Error;
+use rowlock_client::types::{BookingId, BookingState, EventId};
+use rowlock_facts::attributes::keys;
+use rowlock_facts::attributes::names::RenewalRecord;
+
+use super::notice::{Queued, Written, attributes_of, read_order, read_printer, write_offer};
+use super::templates::lapse_email;
+pub(crate) use super::trigger::News;
+use crate::access::booking_pages::read_orders;
+use crate::access::sold_by;
+use crate::app::App;
+use crate::brand::language::order_language;
+use crate::delivery::email_budget::seller_of;
+use crate::delivery::email_queue::{Job, Priority};
+use crate::seasons::Season;
+use crate::seasons::holds::is_open_renewal;
+
+/// Bookings that one attempt of a mailing reads. Other entries of the queue wait meanwhile.
+const PAGE_BOOKINGS: u32 = 32;
+
+/// True for the lead of a renewal of this season, in any state.
+pub(crate) fn is_lead_in(order: &StoredOrder, season: &str) -> bool {
+    let record = order.ledger.season.as_deref();
+    record.is_some_and(|date| date.season == season && date.renewal && date.lead.is_none())
+}
+
+/// Queues an email to the subscriber, if they have an address.
+pub(crate) async fn queue(app: &App, lead: &StoredOrder, news: News) -> Result<(), Problem> {
+    if !app.mailer.is_configured() || buyer_email(lead).is_none() {
+        return Ok(());
+    }
+
+    // A change replaces an earlier one that still waits, since the email shows the offer as it is then.
+    let key = match news {
+        News::Changed { .. } => format!("offer-changed-{}", lead.id),
+        _ => news.dedup_key(lead.id),
+    };
+    let json = Queued::Renewal { booking: lead.id, news, is_admitted: false }.json();
+    let job = Job::notice(&key, Priority::Bulk, lead.event, json);
+    app.email_queue.enqueue(&app.inventory, job).await
+}
+
+/// Like [`queue`], for a change that stands even if its email is lost.
+pub(crate) async fn tell_of_change(app: &App, lead: &StoredOrder, news: News) {
+    if Box::pin(queue(app, lead, news)).await.is_err() {
+        app.email_queue.give_up("the queue is full");
+    }
+}
+
+/// Queues a mailing to all open renewals of a season.
+pub(crate) async fn queue_for_all(app: &App, season: &Season, news: News) -> Result<(), Problem> {
+    let Some((event, _)) = season.renewals.filter(|_| app.mailer.is_configured()) else {
+        return Ok(());
+    };
+
+    let json = Queued::Renewals { event, season: season.id.clone(), news, after: 0 }.json();
+    let job = Job::notice(&news.dedup_key(&season.id), Priority::Bulk, event, json);
+    app.email_queue.enqueue(&app.inventory, job).await
+}
+
+/// Queues the emails of one page of a mailing. Returns the start of the next page.
+pub(super) async fn queue_page(
+    app: &App,
+    (event, season): (EventId, &str),
+    news: News,
+    after: u32,
+) -> Result<Option<u32>, Problem> {
+    let (mut leads, next) = read_orders(app, event, after, PAGE_BOOKINGS).await?;
+    leads.retain(|lead| is_lead_in(lead, season) && is_open_renewal(lead));
+
+    for lead in &leads {
+        queue(app, lead, news).await?;
+    }
+    Ok(next)
+}
+
+async fn still_applies(app: &App, lead: &StoredOrder, news: News) -> Result<bool, Error> {
+    Ok(match news {
+        News::Reminder { .. } | News::Changed { .. } => is_open_renewal(lead),
+        News::Repriced { .. } => {
+            let stored = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
+            is_open_renewal(lead) && stored.get(keys::renewal::PRICES)?.is_none()
+        }
+        News::Lapsed { deadline_ms } => {
+            lead.expires_ms == deadline_ms
+                && matches!(lead.state, BookingState::Held | BookingState::Expired)
+        }
+    })
+}
+
+/// Charges the seller's budget unless `is_admitted`, and writes the email if it still applies.
+pub(super) async fn write(
+    app: &App,
+    (booking, news): (BookingId, News),
+    is_admitted: &mut bool,
+) -> Result<Written, Error> {
+    let Some((lead, event)) = read_order(app, booking).await? else { return Ok(Written::Nothing) };
+    let Some(to) = buyer_email(&lead).map(str::to_owned) else { return Ok(Written::Nothing) };
+    if !still_applies(app, &lead, news).await? || !sold_by::notifies(app, &lead).await? {
+        return Ok(Written::Nothing);
+    }
+
+    let name = news.dedup_key(booking);
+    *is_admitted =
+        *is_admitted || app.email_budget.admit(&app.inventory, seller_of(&event), &name).await;
+    if !*is_admitted {
+        return Ok(Written::OverBudget);
+    }
+
+    let email = if matches!(news, News::Lapsed { .. }) {
+        let printer = read_printer(app, &lead, event.clone()).await?;
+        let language = order_language(app, &event, &lead, attributes_of(&lead)).await;
+        Some(language.sync_scope(|| lapse_email(app, to, (&lead, &printer))))
+    } else {
+        Box::pin(write_offer(app, (&lead, &event), to, Some(news))).await?
+    };
+    let dedup_key = Some(name);
+    Ok(email.map_or(Written::Nothing, |it| Written::Email(Box::new(Email { dedup_key, ..it }))))
+}

@@ -1,0 +1,139 @@
+//! The subscriber of a renewal: their address, their link, and the emails that follow the offer.
+
+use std::time::Duration;
+
+use api_app::auth::orders::{booking_of_token, bookings_of_address};
+use api_app::notify::send_queued;
+use api_app::orders::renewals::upkeep;
+use api_testing::mime::Part;
+use rowlock_client::types::EventId;
+use rowlock_proto::version::ClusterVersion;
+use serde_json::json;
+
+use super::renewals::pay;
+use crate::cluster::Cluster;
+use crate::harness::Server;
+use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
+
+/// Returns Ann's token, and the path of her renewal.
+async fn offer_to_ann(season: &Season<'_>) -> (String, String) {
+    check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 1);
+    let token = renewal_tokens(season.server, "ann").await.remove(0);
+    let path = format!("/bookings/{}", booking_of_token(&token).unwrap());
+    (token, path)
+}
+
+/// Runs the periodic job and the queue, and returns the texts of all emails whose subject begins like this.
+async fn texts_after_upkeep(season: &Season<'_>, subject: &str) -> Vec<String> {
+    let app = &season.server.app;
+    let first: EventId = season.events[0].parse().unwrap();
+    upkeep::complete_in_shard(app, app.inventory.shard_of(first.slot())).await.unwrap();
+
+    // A mailing queues its emails in one round, and they are sent in the next.
+    for _ in 0..2 {
+        send_queued(app, Duration::from_secs(1)).await;
+    }
+    let emails = season.server.emails().into_iter().map(|email| Part::parse(&email));
+    let wanted = emails.filter(|email| email.header("Subject").starts_with(subject));
+    wanted.map(|email| email.text("text/plain")).collect()
+}
+
+#[tokio::test]
+async fn renewals_that_share_an_address_are_all_offered_and_listed_under_it() {
+    for version in [ClusterVersion::V3, ClusterVersion::V4] {
+        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
+        let season = Season::open(server).await;
+        let list = json!([1, 2, 3].map(|seat| subscriber("office", &[seat])));
+        check!(season.offer(&list).await => .kept == 3);
+
+        let found = bookings_of_address(&server.app, "office@example.org", 10).await.unwrap();
+        assert_eq!(found.len(), 3);
+    }
+}
+
+#[tokio::test]
+async fn correction_and_erasure_reach_all_dates_at_version_3() {
+    let server = &Server::of_cluster(&Cluster::at_version(ClusterVersion::V3), |_| {});
+    let season = Season::open(server).await;
+    let (_, path) = offer_to_ann(&season).await;
+    let ticket = http!(server, "organiser" GET "{path}/season" => 200);
+    let last = ticket.text_at("/dates/2/bookingId");
+
+    http!(server, "organiser" PUT "{path}/buyer" {"email": "anna@example.org"} => success);
+    http!(server, "organiser" GET "/bookings/{last}" => .buyer.email == "anna@example.org");
+    assert_eq!(bookings_of_address(&server.app, "anna@example.org", 10).await.unwrap().len(), 1);
+
+    http!(server, "organiser" DELETE "{path}/buyer" => success);
+    http!(server, "organiser" GET "/bookings/{last}" => .buyer.email == null);
+}
+
+#[tokio::test]
+async fn link_cannot_change_the_address_and_can_be_replaced() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (old, path) = offer_to_ann(&season).await;
+    http!(server, bearer(old) PUT "{path}/buyer" {"name": "ann", "email": "bo@example.org"} => 403 "not-allowed");
+
+    let replaced = http!(server, bearer(old) POST "{path}/new-codes" => 200);
+    http!(server, bearer(old) GET "{path}/season" => 401);
+    let new = replaced.text_at("/orderToken").to_owned();
+    check!(pay(server, &new, 100.0).await => 200);
+
+    let ticket = http!(server, bearer(new) GET "{path}/season" => .cards len 1);
+    http!(server, "organiser" POST "/tickets/redeem"
+        {"code": ticket.text_at("/cards/0/code"), "eventId": season.events[0], "door": "North"} => success);
+}
+
+#[tokio::test]
+async fn reminder_and_lapse_are_sent_once_to_those_who_have_not_answered() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let list = json!([subscriber("ann", &[1]), subscriber("bo", &[2])]);
+    http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+        {"renewUntil": in_days(server, 10), "subscribers": list, "remindDaysBefore": 3, "message": "Welcome back"} => .kept == 2);
+    check!(pay(server, &renewal_tokens(server, "bo").await[0], 100.0).await => 200);
+    assert!(texts_after_upkeep(&season, "Reminder").await.is_empty());
+
+    server.cluster.advance(7 * DAY_MS + 60_000);
+    for _ in 0..2 {
+        let reminders = texts_after_upkeep(&season, "Reminder").await;
+        assert_eq!(reminders.len(), 1);
+        assert!(reminders[0].contains("Hello ann,") && reminders[0].contains("Welcome back"));
+    }
+
+    server.cluster.advance(3 * DAY_MS);
+    for _ in 0..2 {
+        assert_eq!(texts_after_upkeep(&season, "Your renewal has expired").await.len(), 1);
+    }
+}
+
+#[tokio::test]
+async fn lapse_of_long_ago_is_not_announced() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_to_ann(&season).await;
+
+    server.cluster.advance(13 * DAY_MS);
+    assert!(texts_after_upkeep(&season, "Your renewal has expired").await.is_empty());
+}
+
+#[tokio::test]
+async fn staff_remind_one_or_all_and_their_change_is_announced_once() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, path) = offer_to_ann(&season).await;
+    season.offer(&json!([subscriber("bo", &[2])])).await;
+    let (reminders, lead) =
+        (format!("/seasons/{}/reminders", season.id), booking_of_token(&token).unwrap());
+
+    http!(server, "organiser" POST "{reminders}" {"bookingId": lead.to_string()} => 202);
+    assert_eq!(texts_after_upkeep(&season, "Reminder").await.len(), 1);
+    http!(server, "organiser" POST "{reminders}" with json!({}) => 202);
+    assert_eq!(texts_after_upkeep(&season, "Reminder").await.len(), 3);
+
+    let later = in_days(server, 12);
+    for _ in 0..2 {
+        http!(server, "organiser" PATCH "{path}/renewal" {"renewUntil": later} => 200);
+        assert_eq!(texts_after_upkeep(&season, "Your renewal has changed").await.len(), 1);
+    }
+}
