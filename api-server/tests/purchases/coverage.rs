@@ -34,7 +34,7 @@ const NOT_CALLED: &[(&str, &[&str])] = &[
         "it withdraws all offers as Decline does one, and leaves no season to observe",
         &["DELETE /seasons/{}"],
     ),
-    ("it changes no order", &["POST /seasons/{}/read-subscribers"]),
+    ("it changes no order", &["POST /seasons/{}/read-subscribers", "POST /seasons/{}/reminders"]),
     (
         "it changes an account's profile or how its owner signs in, and no order",
         &[

@@ -81,7 +81,7 @@ fn check_entry(cell: Cell) -> Result<(), Exclusion> {
 fn check_operation(cell: Cell) -> Result<(), Exclusion> {
     let is_open = cell.product == Product::OpenRenewal;
     match cell.operation {
-        RenewOneSeat if is_open => {
+        RenewOneSeat | NewCodes if is_open => {
             exclude_if(cell.version == Version::V3, "a renewal changes from version 4 on")?;
             require_link(cell)
         }
@@ -91,7 +91,7 @@ fn check_operation(cell: Cell) -> Result<(), Exclusion> {
         Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice | Extend | ExtendAll
         | OfferAgain | OfferLate | Decline => exclude_if(!is_open, "there is no open renewal"),
         CorrectAddress | Erase => Ok(()),
-        NewCodes | Resend if is_open => require_link(cell),
+        Resend if is_open => require_link(cell),
         _ if is_open => Err("an open renewal has neither tickets nor money"),
         Statement => {
             exclude_if(cell.channel == Channel::Import, "the other system has issued the receipt")

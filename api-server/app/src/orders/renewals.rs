@@ -12,17 +12,15 @@
 
 pub mod changes;
 mod next_date;
+pub mod reminders;
 pub mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
-use api_domain::owner::StoredOrder;
-<<<<<<< HEAD
+use api_domain::owner::{StoredOrder, buyer_email};
 use api_domain::places::PlaceKind;
-=======
 use api_domain::purchase::PurchaseChange;
->>>>>>> next
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::key::normal_email;
@@ -78,6 +76,12 @@ pub struct NewRenewals {
     #[serde(default)]
     #[schema(max_items = 500)]
     substitutes: Vec<SubstituteSeat>,
+    /// Your own words in the offer and its reminders. They apply to all renewals of the season; an empty text removes them.
+    #[schema(max_length = 2000)]
+    message: Option<String>,
+    /// Reminds all of the season's subscribers who have not answered, this many days before their deadline. 0 turns that off.
+    #[schema(maximum = 89)]
+    remind_days_before: Option<u32>,
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
@@ -299,7 +303,7 @@ impl Batch<'_> {
                 let is_free = date.states.get(seat as usize) == Some(&SeatState::Available)
                     && !self.claimed.contains(&(date.event.id, seat));
                 if !is_free {
-                    let own = SubscribedPlace::of(&self.plans.next, PlaceKind::Seat(own));
+                    let own = SubscribedPlace::of(&self.plans.next, PlaceKind::Seat(own), String::new());
                     return Err(holds::on_date(taken(&self.plans.next, seat), &date.event)
                         .with("takenOn", date.event.id.to_string().into())
                         .with("ownSeat", serde_json::json!(own)));
@@ -337,10 +341,22 @@ fn has_ended(lead: &StoredOrder) -> bool {
     matches!(lead.state, BookingState::Released | BookingState::Expired)
 }
 
+/// Lets the subscriber find a renewal by its email address, and lets an export or an erasure reach it.
+async fn list_under_address(app: &App, lead: &StoredOrder) -> Result<(), Error> {
+    if buyer_email(lead).is_none() {
+        return Ok(());
+    }
+    // Subscribers who share an address may create its list at the same moment.
+    match app.inventory.list_again(lead.id).await {
+        Err(Error::Refused(_)) => app.inventory.list_again(lead.id).await,
+        listed => listed,
+    }
+}
+
 /// Ends a new renewal that one date has refused, and deletes its buyer.
 async fn take_back(call: &Call, lead: &StoredOrder) -> Result<(), Problem> {
     let ticket = SeasonTicket::read(&call.app, lead).await?.ok_or_else(Problem::internal)?;
-    holds::release(call, &ticket).await?;
+    holds::release_dates(&call.app, &call.request, &ticket).await?;
 
     let change = PurchaseChange::forget_failed_offer(lead);
     crate::purchase::apply(&call.app, change, call.request.step_key()).await.check()
@@ -421,6 +437,9 @@ impl Renewal {
             if !options.is_dry_run && upkeep::is_incomplete(lead) {
                 Box::pin(holds::complete(app, season, lead)).await?;
             }
+            if !options.is_dry_run && holds::is_open_renewal(lead) {
+                Box::pin(list_under_address(app, lead)).await?;
+            }
             return Ok(false);
         }
         if !options.again && !earlier.iter().all(holds::was_taken_back) {
@@ -465,6 +484,7 @@ impl Renewal {
             }
             return Err(problem);
         }
+        Box::pin(list_under_address(app, &lead)).await?;
         Ok(at.first_index == 0)
     }
 }
@@ -492,6 +512,7 @@ pub async fn offer(
         return Err(setup::no_longer_kept());
     }
     check_deadline(season, until_ms)?;
+    let email_settings = reminders::settings(new.message.as_deref(), new.remind_days_before)?;
 
     let plans = Plans::read(&call.app, season).await?;
     let substitutes = parse_substitutes(season, &plans.next, &new.substitutes)?;
@@ -508,6 +529,9 @@ pub async fn offer(
     let options = OfferOptions { is_dry_run, again: new.again };
     let mut renewals = Vec::from_iter(new.subscribers.into_iter().map(|it| batch.prepare(it)));
     if !is_dry_run && renewals.iter().any(Result::is_ok) {
+        let (record, key) = (SeasonRecord::of(&season.id), call.request.step_key());
+        call.app.set_attributes(record, email_settings, call.caller.user, key).await?;
+
         let lost = Box::pin(batch.keep(call)).await?;
         for renewal in renewals.iter_mut().flatten().filter(|it| it.obstacle.is_none()) {
             renewal.obstacle = renewal

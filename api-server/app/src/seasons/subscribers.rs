@@ -53,11 +53,7 @@ pub struct SubscribedPlace {
 }
 
 impl SubscribedPlace {
-<<<<<<< HEAD
-    pub fn of(layout: &Layout, place: PlaceKind) -> Self {
-=======
-    fn of(layout: &Layout, place: PlaceKind, ticket_type: String) -> Self {
->>>>>>> next
+    pub fn of(layout: &Layout, place: PlaceKind, ticket_type: String) -> Self {
         let SeatLabel { section, row, seat_number, .. } = SeatLabel::of_place(layout, place);
         Self { section, row, seat_number, ticket_type }
     }

@@ -129,7 +129,9 @@ async fn save(
     places: &[PlaceKind],
 ) -> Result<(), Problem> {
     let layout = app.layout_of(season.next()).await?;
-    let places = Vec::from_iter(places.iter().map(|&place| SubscribedPlace::of(&layout, place)));
+    // A place without a ticket type keeps its concession.
+    let label = |&place: &PlaceKind| SubscribedPlace::of(&layout, place, String::new());
+    let places = Vec::from_iter(places.iter().map(label));
 
     let (call, id) = (order.call(app), order.booking.id.to_string());
     let access = Box::pin(OrderAccess::find(app, &id, &order.caller, Permission::Sell)).await?;
@@ -143,7 +145,7 @@ fn explain(problem: &Problem) -> Notice {
             t!("One of these seats is taken. You still have your own, so choose another.")
         }
         ErrorCode::NotAllowed => t!("For more seats than you were offered, ask the box office."),
-        ErrorCode::UpgradeNotFinalized => {
+        ErrorCode::UpgradeNotFinalized | ErrorCode::SalePaused => {
             t!("Your seats can't be changed online. Ask the box office before you renew.")
         }
         _ => return feedback::of_change(problem),

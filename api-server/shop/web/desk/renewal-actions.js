@@ -60,7 +60,7 @@ const extend = ({ bookingId, renewUntil }, season) =>
       say(t("Reserved until {0}.", when(until, season.timeZone || undefined)));
     },
     deadlineField(renewUntil, season),
-    el("p.small.soft", t("The link stays the same, and nobody is emailed.")),
+    el("p.small.soft", t("The link stays the same. Subscribers get an email with the new deadline.")),
   );
 
 /** @type {Action} */

@@ -71,7 +71,7 @@ export function deadlinesCard(season, signal) {
     form(
       { draft: undefined, cancel: undefined, main: false, action: t("Extend all deadlines"), send },
       deadlineField(season.renewUntil, season),
-      el("p.small.soft", t("The link stays the same, and nobody is emailed.")),
+      el("p.small.soft", t("The link stays the same. Subscribers get an email with the new deadline.")),
     ),
     result,
   );

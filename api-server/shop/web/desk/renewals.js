@@ -76,6 +76,13 @@ export default async function renewals({ season: id, me, query, signal }) {
   const zone = season.timeZone || undefined;
   const earlier = (await seasonsOf(season.organisationId)).filter((it) => it.id !== id);
   const result = el("div.stack", { "aria-live": "polite" });
+  const message = el("textarea", { name: "message", rows: 4, maxlength: 2000 });
+  const remindDays = el("input", { name: "remindDaysBefore", type: "number", min: 0, max: 89, step: 1 });
+  // An empty field keeps what an earlier offer has set for the season.
+  const emailSettings = () => ({
+    message: message.value.trim() || undefined,
+    remindDaysBefore: remindDays.value ? Number(remindDays.value) : undefined,
+  });
 
   /**
    * Returns the line of a refused subscriber. If a seat is taken on one date, its button chooses a substitute, and checks the list again.
@@ -118,7 +125,7 @@ export default async function renewals({ season: id, me, query, signal }) {
     try {
       for (let at = 0; at < subscribers.length && !signal.aborted; at += size) {
         const batch = subscribers.slice(at, at + size);
-        const { kept, repeated, refused } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { ...terms, subscribers: batch });
+        const { kept, repeated, refused } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { ...terms, subscribers: batch, ...emailSettings() });
         sums.kept += kept;
         sums.repeated += repeated;
         for (const refusal of refused) sums.problems.push(refusedLine({ list, terms }, batch[refusal.index], refusal));
@@ -156,6 +163,8 @@ export default async function renewals({ season: id, me, query, signal }) {
     field(t("Subscribers from"), { as: source }),
     file,
     field(t("Deadline"), { name: "renewUntil", type: "datetime-local", required: true, value: season.renewUntil && local(season.renewUntil, zone), hint: t("Within 90 days. Seats that are not renewed then go on sale.") }),
+    field(t("Reminder, in days before the deadline"), { as: remindDays, optional: true, hint: t("Those who have not answered by then get an email.") }),
+    field(t("Your message"), { as: message, optional: true, hint: t("It follows the greeting in the offer and its reminders.") }),
     el("label.check", el("input", { type: "checkbox", name: "again" }), t("Also offer to those whose renewal was declined or has lapsed")),
     el("label.check", el("input", { type: "checkbox", name: "late" }), t("Offer late, even if the seats are already on sale")),
   );
