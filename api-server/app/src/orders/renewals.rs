@@ -303,7 +303,8 @@ impl Batch<'_> {
                 let is_free = date.states.get(seat as usize) == Some(&SeatState::Available)
                     && !self.claimed.contains(&(date.event.id, seat));
                 if !is_free {
-                    let own = SubscribedPlace::of(&self.plans.next, PlaceKind::Seat(own), String::new());
+                    let own =
+                        SubscribedPlace::of(&self.plans.next, PlaceKind::Seat(own), String::new());
                     return Err(holds::on_date(taken(&self.plans.next, seat), &date.event)
                         .with("takenOn", date.event.id.to_string().into())
                         .with("ownSeat", serde_json::json!(own)));
