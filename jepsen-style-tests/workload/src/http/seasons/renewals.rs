@@ -59,9 +59,10 @@ async fn lead_with(caller: &Caller<Services>, first: EventId, seat: u32) -> Resu
 /// Returns the orders of a new season, once they have settled.
 pub(super) async fn renew(caller: &mut Caller<Services>) -> Result<Vec<ObservedOrder>, String> {
     caller.rest(1_000..4_000).await;
+    let name = caller.name();
     let caller = &*caller;
     let services = &caller.shared.state;
-    let organiser = Organiser::create(&services.web, &caller.name()).await?;
+    let organiser = Organiser::create(&services.web, &name).await?;
     let staff = |line: &str, body: Value| {
         Request::new(&organiser.staff, line.to_owned(), body).done(&services.web)
     };

@@ -296,7 +296,7 @@ macro_rules! golden {
     };
 }
 
-const GOLDENS: [Golden; 36] = [
+const GOLDENS: [Golden; 37] = [
     Golden { file: "v1.txt", commands, changes, world, kinds: &[0, 1, 2, 3, 4, 5, 6, 7] },
     Golden {
         file: "v1-places.txt",
