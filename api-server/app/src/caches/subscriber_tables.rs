@@ -72,7 +72,7 @@ pub struct Subscription {
     pub holder: Buyer,
     pub places: Vec<SeatLabel>,
     /// The concession of each place, or an empty name for the full price.
-    pub(crate) ticket_types: Vec<String>,
+    pub ticket_types: Vec<String>,
     pub doubts: Vec<SubscriptionDoubt>,
     /// The deadline of its hold.
     pub expires_ms: u64,

@@ -74,7 +74,7 @@ functions! { Client:
     async exchange_if_held(it: &Client, hold: &Booking, order: ExchangeOrder, key: RequestKey) -> Answer<Exchanged>;
     async set_buyer_if_held(it: &Client, hold: &Booking, buyer: Option<Buyer>) -> Answer<Booking>;
     async list_again_for(it: &Client, id: BookingId, former_holders: &[UserId]) -> Result<(), Error>;
-    async unpaid_listings(it: &Client, user: UserId) -> Result<Vec<rowlock_client::user_lists::Listing>, Error>;
+    async unpaid_listings(it: &Client, user: UserId) -> Result<Vec<user_lists::Listing>, Error>;
     async person(it: &Client, user: UserId) -> Answer<Person>;
     async add_friend(it: &Client, ticket: TicketId, version: u32, sender: UserId, address: &str) -> Result<UserId, Error>;
     async grants(it: &Client, organisation: OrganisationId) -> Result<Vec<Grant>, Error>;
