@@ -7,7 +7,7 @@ use api_base::email::Email;
 use api_base::problem::Problem;
 use api_domain::owner::{StoredOrder, buyer_email};
 use rowlock_client::Error;
-use rowlock_client::types::{BookingId, BookingState, EventId};
+use rowlock_client::types::{BookingId, BookingState, Event, EventId};
 use rowlock_facts::attributes::keys;
 use rowlock_facts::attributes::names::RenewalRecord;
 
@@ -20,8 +20,8 @@ use crate::app::App;
 use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
 use crate::delivery::email_queue::{Job, Priority};
-use crate::seasons::Season;
-use crate::seasons::holds::is_open_renewal;
+use crate::seasons::holds::{is_open_renewal, places};
+use crate::seasons::{Season, concessions};
 
 /// Bookings that one attempt of a mailing reads. Other entries of the queue wait meanwhile.
 const PAGE_BOOKINGS: u32 = 32;
@@ -82,12 +82,38 @@ pub(super) async fn queue_page(
     Ok(next)
 }
 
-async fn still_applies(app: &App, lead: &StoredOrder, news: News) -> Result<bool, Error> {
+/// True if the renewal has a place at the season's full price in one of these categories.
+async fn pays_price_of(
+    app: &App,
+    (lead, event): (&StoredOrder, &Event),
+    categories: u64,
+) -> Result<bool, Error> {
+    let Some(record) = lead.ledger.season.as_deref() else { return Ok(false) };
+    let stored = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
+    if stored.get(keys::renewal::PRICES)?.is_some() {
+        return Ok(false);
+    }
+
+    let Some(season) = Box::pin(Season::cached(app, &record.season)).await? else {
+        return Ok(false);
+    };
+    let layout = app.layout_of(event).await?;
+    Ok(places(record)
+        .zip(concessions::of_order(&season, lead))
+        .filter(|(_, concession)| concession.is_empty())
+        .filter_map(|(place, _)| layout.category_of(place))
+        .any(|category| categories & News::category_bit(category) != 0))
+}
+
+async fn still_applies(
+    app: &App,
+    (lead, event): (&StoredOrder, &Event),
+    news: News,
+) -> Result<bool, Error> {
     Ok(match news {
         News::Reminder { .. } | News::Changed { .. } => is_open_renewal(lead),
-        News::Repriced { .. } => {
-            let stored = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
-            is_open_renewal(lead) && stored.get(keys::renewal::PRICES)?.is_none()
+        News::Repriced { categories, .. } => {
+            is_open_renewal(lead) && pays_price_of(app, (lead, event), categories).await?
         }
         News::Lapsed { deadline_ms } => {
             lead.expires_ms == deadline_ms
@@ -104,7 +130,7 @@ pub(super) async fn write(
 ) -> Result<Written, Error> {
     let Some((lead, event)) = read_order(app, booking).await? else { return Ok(Written::Nothing) };
     let Some(to) = buyer_email(&lead).map(str::to_owned) else { return Ok(Written::Nothing) };
-    if !still_applies(app, &lead, news).await? || !sold_by::notifies(app, &lead).await? {
+    if !still_applies(app, (&lead, &event), news).await? || !sold_by::notifies(app, &lead).await? {
         return Ok(Written::Nothing);
     }
 

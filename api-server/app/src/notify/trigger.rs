@@ -68,6 +68,8 @@ pub enum News {
     /// The season has other prices, which concerns the renewals that have none of their own.
     Repriced {
         nonce: u64,
+        /// Has the [`News::category_bit`] of each category whose price has changed.
+        categories: u64,
     },
     Lapsed {
         deadline_ms: u64,
@@ -75,12 +77,17 @@ pub enum News {
 }
 
 impl News {
+    /// Categories from the 64th on share a bit.
+    pub(crate) fn category_bit(category: u32) -> u64 {
+        1 << category.min(u64::BITS - 1)
+    }
+
     /// Returns a key that is unique to this email about a renewal, or to this mailing for a season.
     pub(super) fn dedup_key(self, subject: impl Display) -> String {
         let (kind, number) = match self {
             Self::Reminder { nonce } => ("reminder", nonce),
             Self::Changed { nonce } => ("changed", nonce),
-            Self::Repriced { nonce } => ("repriced", nonce),
+            Self::Repriced { nonce, .. } => ("repriced", nonce),
             Self::Lapsed { deadline_ms } => ("lapsed", deadline_ms),
         };
         format!("offer-{kind}-{subject}-{number:016x}")

@@ -137,3 +137,17 @@ async fn staff_remind_one_or_all_and_their_change_is_announced_once() {
         assert_eq!(texts_after_upkeep(&season, "Your renewal has changed").await.len(), 1);
     }
 }
+
+#[tokio::test]
+async fn new_prices_are_announced_only_to_those_who_pay_them() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_to_ann(&season).await;
+
+    // Ann sits on the balcony.
+    for (balcony, owed) in [(100, 0), (80, 1)] {
+        http!(server, "organiser" PATCH ("/seasons/{}", season.id)
+            {"prices": {"Balcony": balcony, "Floor": 250}, "repriceRenewals": true} => 200);
+        assert_eq!(texts_after_upkeep(&season, "Your renewal has changed").await.len(), owed);
+    }
+}

@@ -166,7 +166,14 @@ pub async fn announce_prices(call: &Call, old: &Season, new: &Season) {
         return;
     }
 
-    let news = News::Repriced { nonce: hash64(&call.request.key().to_bytes()) };
+    let mut categories = 0;
+    for (category, (before, after)) in (0..).zip(old.prices.iter().zip(&new.prices)) {
+        if before != after {
+            categories |= News::category_bit(category);
+        }
+    }
+
+    let news = News::Repriced { nonce: hash64(&call.request.key().to_bytes()), categories };
     if renewals::queue_for_all(&call.app, new, news).await.is_err() {
         call.app.email_queue.give_up("the queue is full");
     }
