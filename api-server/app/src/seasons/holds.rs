@@ -19,7 +19,7 @@ use rowlock_client::imports::{BarcodeHash, barcode_hash};
 use rowlock_client::seasons::{SeasonDate, SeasonHold, SeasonOptions};
 use rowlock_client::types::{Booking, BookingId, BookingState, Event, EventId, RequestKey};
 use rowlock_client::{Answered, CLUSTER, Error, Position, Principal};
-use rowlock_facts::attributes::names::RenewalRecord;
+use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
 use rowlock_facts::attributes::{Patch, keys};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
@@ -461,10 +461,13 @@ pub async fn release(call: &Call, ticket: &SeasonTicket) -> Result<Position, Err
     Ok(at)
 }
 
-/// True if staff have ended a released renewal, rather than its subscriber.
-pub async fn was_withdrawn(app: &App, renewal: &Booking) -> Result<bool, Error> {
+/// True if staff have ended a released renewal, or have deleted its season.
+pub async fn was_withdrawn(app: &App, renewal: &Booking, season: &str) -> Result<bool, Error> {
     let stored = app.fresh_attributes(RenewalRecord::of(renewal.user)).await?;
-    Ok(stored.has(keys::renewal::WITHDRAWN))
+    if stored.has(keys::renewal::WITHDRAWN) {
+        return Ok(true);
+    }
+    Ok(app.fresh_attributes(SeasonRecord::of(season)).await?.is_empty())
 }
 
 /// Like [`release`], without a caller.

@@ -46,7 +46,8 @@ pub(crate) async fn render(
     let title = match booking.state {
         _ if has_lost_its_date => t!("The first date of your renewal is cancelled"),
         BookingState::Released if is_renewal => {
-            if event.state == EventState::Cancelled || was_withdrawn(app, booking).await? {
+            let id = season.map_or("", |date| date.season.as_str());
+            if event.state == EventState::Cancelled || was_withdrawn(app, booking, id).await? {
                 t!("The box office has withdrawn this renewal")
             } else {
                 t!("You have declined this renewal")
