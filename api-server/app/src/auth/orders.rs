@@ -308,15 +308,22 @@ pub async fn verified_email(app: &App, user: UserId) -> Result<Answered<Option<S
     }
 }
 
-/// Returns the guest bookings that were made with the caller's verified email address, each with its token.
+/// Returns the guest bookings that were made with the caller's verified email address, each with its token. They are all
+/// paid, unless `includes_renewals`.
 pub async fn guest_bookings_of_account(
     app: &App,
     caller: &Caller,
     count_max: u32,
+    includes_renewals: bool,
 ) -> Result<Answered<Vec<(Listing, String)>>, Problem> {
     let Answered { value: email, at } = verified_email(app, caller.user).await?;
     let Some(email) = email else { return Ok(Answered { value: Vec::new(), at }) };
-    let found = bookings_of_address(app, &email, count_max as usize).await?;
+    let found = if includes_renewals {
+        bookings_of_address(app, &email, count_max as usize).await?
+    } else {
+        let is_paid = |order: &StoredOrder| order.state.was_paid();
+        Box::pin(find_by_address(app, &email, count_max as usize, is_paid)).await?
+    };
     let with_token = |(listing, order)| Some((listing, current_token(app, &order)?));
     Ok(Answered { value: found.into_iter().filter_map(with_token).collect(), at })
 }

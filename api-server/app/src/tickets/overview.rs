@@ -82,7 +82,8 @@ impl Overview {
                 overview.add(app, it.booking, relation).await?;
             }
             if page == 1 {
-                let guest = orders::guest_bookings_of_account(app, caller, PAGE_BOOKINGS).await?;
+                let guest =
+                    orders::guest_bookings_of_account(app, caller, PAGE_BOOKINGS, true).await?;
                 for (listing, token) in guest.value {
                     // An order of the account may name its address too.
                     let is_own = |it: &Listed| matches!(it.relation, Relation::Buyer);

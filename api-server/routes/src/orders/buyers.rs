@@ -7,6 +7,7 @@ use api_app::auth::orders;
 use api_app::orders::corrections::Choice;
 use api_app::orders::{buyer_changes, buyer_details};
 use api_base::problem::Problem;
+use api_base::query::Query;
 use api_http::{Json, reply};
 use axum::http::StatusCode;
 use axum::response::Response;
@@ -176,12 +177,16 @@ struct GuestBookingView {
 ///
 /// Bookings with the email address of the caller's account. The list is empty until the address is verified.
 #[utoipa::path(get, path = "/users/me/guest-bookings", tag = "accounts",
+    params(("includeRenewals" = Option<bool>, Query, description = "true: also the open renewals of season tickets, which are not paid")),
     responses((status = 200, description = "The bookings", body = GuestBookingsView)))]
 pub(crate) async fn list_guest_bookings(
     Call { app, caller, .. }: Call,
+    query: Query,
 ) -> Result<Response, Problem> {
+    let includes_renewals = query.flag("includeRenewals")?;
     let Answered { value, at } =
-        orders::guest_bookings_of_account(&app, &caller, GUEST_BOOKINGS_MAX).await?;
+        orders::guest_bookings_of_account(&app, &caller, GUEST_BOOKINGS_MAX, includes_renewals)
+            .await?;
     let bookings = value.iter().map(|(listing, token)| GuestBookingView {
         booking: BookingSummaryView::of(listing),
         order_token: token.clone(),
