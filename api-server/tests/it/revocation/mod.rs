@@ -3,6 +3,7 @@
 mod accounts;
 mod orders;
 mod organisations;
+mod renewals;
 
 use crate::harness::{Reply, Server, wait_for};
 use crate::support::transfers::emails_to;
