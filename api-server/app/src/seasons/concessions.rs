@@ -68,6 +68,35 @@ pub(crate) fn of_places(season: &Season, order: &StoredOrder, places: &[PlaceKin
     places.iter().map(|place| name_of(season, type_of(place))).collect()
 }
 
+/// Gives the concessions of the `old` places that are given up to new `places` without a type. If fewer are added than
+/// given up, those with the full price are the first to be replaced.
+pub(crate) fn hand_on(
+    mut old: Vec<(PlaceKind, String)>,
+    places: &[PlaceKind],
+    types: &mut [String],
+) {
+    let mut added = Vec::new();
+    for (place, name) in places.iter().zip(types) {
+        if let Some(index) = old.iter().position(|(kind, _)| kind == place) {
+            old.remove(index);
+        } else {
+            added.push(name);
+        }
+    }
+
+    let mut freed = Vec::from_iter(old.into_iter().map(|(_, name)| name));
+    freed.sort_unstable();
+    for name in added.iter().map(|name| name.as_str()).filter(|name| !name.is_empty()) {
+        if let Some(index) = freed.iter().position(|other| other == name) {
+            freed.remove(index);
+        }
+    }
+
+    for (name, handed) in added.into_iter().filter(|name| name.is_empty()).zip(freed) {
+        *name = handed;
+    }
+}
+
 /// Returns each place's type with its share of one date.
 pub(crate) fn priced(
     season: &Season,

@@ -183,9 +183,15 @@ impl SeasonTicket {
 
         let season = Season::read(app, &ticket.record.season).await?.value;
         let terms = Box::pin(RenewalTerms::read(app, &season, ticket.lead())).await?;
-        let season = terms.map_or(season, |terms| terms.priced_season());
+        let season = terms.as_ref().map_or(season, RenewalTerms::priced_season);
         let known = |name: &String| season.concession(name).map(|it| it.name.clone());
         let types = Vec::from_iter(names.iter().map(|name| known(name).unwrap_or_default()));
+        if let Some(old) = &terms {
+            let mut new = old.clone();
+            new.types.clone_from(&types);
+            Box::pin(new.check_type_limits(app, old)).await?;
+        }
+
         Box::pin(ticket.give_types(app, &season, &types, request)).await?;
         Ok(ticket)
     }

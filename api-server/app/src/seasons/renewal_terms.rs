@@ -5,6 +5,7 @@
 
 use std::sync::Arc;
 
+use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use api_domain::places::{PlaceKind, places};
 use rowlock_client::imports::BarcodeHash;
@@ -16,6 +17,8 @@ use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::renewal as key;
 use rowlock_facts::attributes::names::RenewalRecord;
 use rowlock_proto::ErrorCode;
+use rowlock_proto::seat_map::flag;
+use serde_json::json;
 
 use super::{Season, concessions};
 use crate::app::{App, Call};
@@ -120,13 +123,73 @@ impl RenewalTerms {
         }))
     }
 
-    /// Returns the season with the prices of this renewal.
+    /// Returns the season with the prices of this renewal. No concession costs more than its own price.
     pub(crate) fn priced_season(&self) -> Season {
         let mut season = self.season.clone();
         if let Some(prices) = &self.exceptions.prices {
             season.prices.clone_from(prices);
+            for concession in &mut season.concessions {
+                for (price, &own) in concession.prices.iter_mut().zip(prices) {
+                    *price = own.min(*price);
+                }
+            }
         }
         season
+    }
+
+    /// Returns each place with its concession.
+    pub(crate) fn typed_places(&self) -> Vec<(PlaceKind, String)> {
+        let seats = self.seats.iter().copied().map(PlaceKind::Seat);
+        let places = seats.chain(self.standing.iter().copied().map(PlaceKind::Area));
+        places.zip(self.types.iter().cloned()).collect()
+    }
+
+    /// Counts the places that have this concession, and the wheelchair spaces among the others.
+    fn count_type(&self, name: &str) -> (usize, usize) {
+        let (mut count, mut wheelchairs) = (0, 0);
+        for (place, ticket_type) in self.typed_places() {
+            if ticket_type == name {
+                count += 1;
+            } else if let PlaceKind::Seat(seat) = place
+                && self.layout.place(seat).is_some_and(|it| it.has_flag(flag::WHEELCHAIR))
+            {
+                wheelchairs += 1;
+            }
+        }
+        (count, wheelchairs)
+    }
+
+    /// Refuses a subscriber's change that exceeds a ticket type's limit by more than `old` did. The cluster applies no such
+    /// limit to a renewal, so that staff can offer what a subscriber had.
+    pub(crate) async fn check_type_limits(&self, app: &App, old: &Self) -> Result<(), Problem> {
+        if self.types.iter().all(String::is_empty) {
+            return Ok(());
+        }
+        let refusal = |name: &str, limit: usize| {
+            let detail = format!("the renewal can have up to {limit} tickets of the type {name:?}");
+            Problem::new(ErrorCode::TicketTypeLimit, detail)
+                .with("name", json!(name))
+                .with("maxPerBooking", json!(limit))
+        };
+
+        for date in Vec::from_iter(self.season.remaining()) {
+            let offered = app.inventory.terms(date.id, 0, 0).await?.value.ticket_types;
+            for (ticket_type, _) in offered {
+                let name = ticket_type.name.as_str();
+                let (has, wheelchairs) = self.count_type(name);
+                let (had, old_wheelchairs) = old.count_type(name);
+
+                let most = ticket_type.per_booking_max as usize;
+                if most != 0 && has > most.max(had) {
+                    return Err(refusal(name, most));
+                }
+                let unaccompanied = has.saturating_sub(wheelchairs);
+                if ticket_type.companion && unaccompanied > had.saturating_sub(old_wheelchairs) {
+                    return Err(refusal(name, wheelchairs));
+                }
+            }
+        }
+        Ok(())
     }
 
     pub(crate) fn seats_on(&self, date: EventId) -> Vec<u32> {

@@ -302,7 +302,7 @@ pub async fn read(app: &App, booking: BookingId) -> Result<Subscription, Problem
 }
 
 /// Sets the places of a subscription, each by its section, row, seat number and ticket type. None end it. No ticket changes.
-/// A place without a ticket type keeps the one that it has.
+/// A place without a ticket type keeps the one that it has, or gets that of the place which it replaces.
 pub async fn set(
     Call { app, caller, request }: &Call,
     booking: BookingId,
@@ -331,6 +331,12 @@ pub async fn set(
     let current = Places::of(&season, root, &app.fresh_attributes(root.id).await?)?;
     let on_tickets = Box::pin(types_on_tickets(app, &season, &purchase, &places)).await?;
     let mut types = current.types_for(&labels, (labels.date, &places), on_tickets);
+    let renumbered = |(&place, name): (&PlaceKind, &String)| {
+        Some((labels.renumber(place, current.date, labels.date)?, name.clone()))
+    };
+    let old = current.kinds.iter().zip(&current.types).filter_map(renumbered).collect();
+    concessions::hand_on(old, &places, &mut types);
+
     for ((kept, name), [.., given]) in types.iter_mut().zip(named).zip(wanted) {
         if !given.is_empty() {
             *kept = name;

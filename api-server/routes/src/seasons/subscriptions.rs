@@ -222,8 +222,8 @@ pub(crate) async fn get(call: Call, booking: Answered<Booking>) -> Result<Respon
 #[derive(Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub(crate) struct SubscriptionPlaces {
-    /// An empty list ends the subscription. A place without `ticketType` keeps its own. For the full price, name
-    /// the first ticket type of the season's dates.
+    /// An empty list ends the subscription. A place without `ticketType` keeps its own, or gets that of the
+    /// place which it replaces. For the full price, name the first ticket type of the season's dates.
     #[schema(max_items = 100)]
     places: Vec<SubscribedPlace>,
 }

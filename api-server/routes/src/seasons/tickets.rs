@@ -280,7 +280,7 @@ pub(crate) async fn release(call: Call, access: OrderAccess) -> Result<Response,
         (status = 403, description = "not-allowed"),
         (status = 404, description = "booking-not-found, season-not-found"),
         (status = 409, description = "seat-taken, seat-kept, quota-kept, not-enough-seats, capacity-reached, sale-closed, \
-            waitlist-first, booking-expired, booking-state-conflict, payment-in-progress, upgrade-not-finalized"),
+            ticket-type-limit, waitlist-first, booking-expired, booking-state-conflict, payment-in-progress, upgrade-not-finalized"),
         (status = 422, description = "invalid, seat-unknown, no-seats, too-many-seats")))]
 pub(crate) async fn change_renewal(
     call: Call,

@@ -69,8 +69,40 @@ async fn changed_renewal_keeps_the_concession_of_a_kept_place() {
     let token = renewal_tokens(server, "ann").await.remove(0);
     let path = format!("/bookings/{}", api_app::auth::orders::booking_of_token(&token).unwrap());
     http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat("2", "")]} => 200, .totalMinor == 6_000);
-    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat("3", "")]} => 200, .totalMinor == 10_000);
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat("3", "")]} => 200, .totalMinor == 6_000);
+    http!(server, "organiser" PATCH "{path}/renewal" {"places": [seat("1", "")]} => 200, .totalMinor == 10_000);
     http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat("3", "Reduced")]} => 200, .totalMinor == 6_000);
+
+    http!(server, "organiser" PATCH "{path}/renewal" {"prices": {"Balcony": 50, "Floor": 300}} => 200, .totalMinor == 5_000);
+}
+
+#[tokio::test]
+async fn only_staff_give_a_renewal_types_beyond_their_limits() {
+    let server = &Server::new();
+    let events = dates(server, &server.venue().await, 3).await;
+    let types = json!({"ticketTypes": [{"name": "Adult", "percent": 100},
+        {"name": "Child", "percent": 50, "maxPerBooking": 1},
+        {"name": "Carer", "percent": 0, "companion": true}]});
+    for event in &events {
+        server.set(event, "ticket-types", types.clone()).await;
+    }
+    let prices = json!({"concessions": {"Child": {"Balcony": 50, "Floor": 150}, "Carer": {"Balcony": 0, "Floor": 0}}});
+    let season = Season::of(server, events, prices).await;
+
+    let seat = |number: &str, ticket_type: &str| json!({"section": "BALCONY", "row": "A", "seatNumber": number, "ticketType": ticket_type});
+    let both = |name: &str| json!({"places": [seat("1", name), seat("2", name)]});
+    let places = [seat("1", ""), seat("2", "")];
+    let list = json!([{"name": "ann", "email": "ann@example.org", "places": places}]);
+    check!(season.offer(&list).await => .kept == 1);
+    let token = renewal_tokens(server, "ann").await.remove(0);
+    let path = format!("/bookings/{}", api_app::auth::orders::booking_of_token(&token).unwrap());
+
+    for name in ["Child", "Carer"] {
+        http!(server, bearer(token) PATCH "{path}/renewal" with both(name) => 409 "ticket-type-limit");
+    }
+    http!(server, "organiser" PATCH "{path}/renewal" with both("Child") => 200, .totalMinor == 10_000);
+    http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat("2", ""), seat("3", "")]}
+        => 200, .totalMinor == 10_000);
 }
 
 #[tokio::test]
@@ -149,6 +181,9 @@ async fn subscription_keeps_its_concession_until_staff_change_it() {
     let places = |name: &str| json!({"places": [{"section": "BALCONY", "row": "A", "seatNumber": "2", "ticketType": name}]});
     http!(server, "organiser" PUT "/bookings/{held}/subscription" with places("Child") => 422 "ticket-type-unknown");
     http!(server, "organiser" PUT "/bookings/{held}/subscription" with places("") => 200);
+    http!(server, "organiser" GET "{list}" => has "Reduced");
+    http!(server, "organiser" PUT "/bookings/{held}/subscription"
+        {"places": [{"section": "BALCONY", "row": "A", "seatNumber": "3"}]} => 200);
     http!(server, "organiser" GET "{list}" => has "Reduced");
     http!(server, "organiser" PUT "/bookings/{held}/subscription" with places("Adult") => 200);
     http!(server, "organiser" GET "{list}" => lacks "Reduced");

@@ -43,7 +43,8 @@ use crate::seasons::{Season, SeasonStatus, concessions, setup};
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RenewalChange {
     /// All places that the renewal is to have. Only staff may give it more than it has. A place that it has already
-    /// keeps its concession, unless `ticketType` names another.
+    /// keeps its concession, unless `ticketType` names another. In a subscriber's own change, a new place gets the
+    /// concession of one that is given up.
     #[schema(min_items = 1, max_items = 100)]
     places: Option<Vec<SubscribedPlace>>,
     /// All substitutes that it is to have. For staff only.
@@ -234,9 +235,12 @@ pub async fn change(
     };
     let plans = Plans::read(app, &season).await?;
     let old = Box::pin(RenewalTerms::read(app, &season, lead)).await?.ok_or_else(not_open)?;
-    let new = change.applied_to((lead, &old), &season, &plans)?;
+    let mut new = change.applied_to((lead, &old), &season, &plans)?;
     if !is_staff {
         check_own_change(&season, &old, &new)?;
+        let places = Vec::from_iter(new.typed_places().into_iter().map(|(place, _)| place));
+        concessions::hand_on(old.typed_places(), &places, &mut new.types);
+        Box::pin(new.check_type_limits(app, &old)).await?;
     }
     check_free(app, (&season, &plans), &old, &new).await?;
 
