@@ -95,7 +95,7 @@ pub(crate) async fn seats_by_date(
 }
 
 /// Returns the channels of a date's other seasons, whose kept seats this one may sell too. A season shares none while its
-/// subscribers can still renew.
+/// subscribers can still renew, or while its sale is paused or has yet to open, since their offers may be to come.
 pub(super) async fn shared_channels(
     app: &App,
     season: &Season,
@@ -104,6 +104,8 @@ pub(super) async fn shared_channels(
     let mut others = Box::pin(super::others_of_event(app, date.id, season)).await?;
     others.retain(|other| {
         other.kept_until_ms > season.now_ms
+            && other.opens_ms <= season.now_ms
+            && !other.is_paused
             && other.renewals.is_none_or(|(_, until_ms)| until_ms <= season.now_ms)
     });
     if others.is_empty() || app.version_of(date.id).await? < ClusterVersion::V4 {

@@ -165,6 +165,22 @@ async fn half_season_sells_kept_seats_and_gives_unpaid_ones_back() {
 }
 
 #[tokio::test]
+async fn season_that_is_not_on_sale_shares_no_kept_seats() {
+    for is_paused in [true, false] {
+        let server = &Server::new();
+        let change = match is_paused {
+            true => json!({"paused": true}),
+            false => json!({"saleStartDate": in_days(server, 10)}),
+        };
+        let whole = Season::kept(server).await;
+        http!(server, "organiser" PATCH ("/seasons/{}", whole.id) with change => 200);
+
+        let half = Season::of(server, whole.events[1..].to_vec(), json!({"name": "Spring"})).await;
+        check!(half.free().await => .availableSeatIds len 2);
+    }
+}
+
+#[tokio::test]
 async fn season_with_unfit_dates_is_refused_and_changes_nothing() {
     let (server, venue) = &Server::with_venue().await;
     let events = dates(server, venue, 2).await;
