@@ -11,6 +11,7 @@
 //!   the renewals again.
 
 pub mod changes;
+pub mod details;
 mod next_date;
 pub mod reminders;
 pub mod upkeep;
@@ -84,7 +85,7 @@ pub struct NewRenewals {
     remind_days_before: Option<u32>,
 }
 
-#[derive(Debug, Deserialize, ToSchema)]
+#[derive(Debug, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct SubstituteSeat {
     /// A remaining date of the season.

@@ -1,22 +1,31 @@
 //! Subscribers, and the renewal of their season tickets.
 
+use std::collections::BTreeMap;
+
 use api_app::app::Call;
 use api_app::orders::renewals::changes::{self, ExtendedRenewals, RenewalExtension};
 use api_app::orders::renewals::reminders::{self, NewReminders};
-use api_app::orders::renewals::{self, NewRenewals, RenewalResults};
+use api_app::orders::renewals::{self, NewRenewals, RenewalResults, SubstituteSeat, details};
 use api_app::seasons::Season;
-use api_app::seasons::subscribers::{self, SubscriberList, SubscriberTable};
+use api_app::seasons::subscribers::{self, SubscribedPlace, SubscriberList, SubscriberTable};
+use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_base::query::Query;
+use api_base::time;
 use api_http::{Json, reply};
 use axum::http::StatusCode;
 use axum::response::{IntoResponse as _, Response};
 use rowlock_client::Answered;
+use rowlock_client::types::Booking;
+use serde::Serialize;
+use utoipa::ToSchema;
 
+use super::by_category;
 use crate::endpoint::endpoints;
 
 endpoints! {
     list: SeasonSeller, Scope(BookingsRead), NoBody, Safe;
+    get: BookingSeller, Scope(BookingsRead), NoBody, Safe;
     read_table: SeasonManager, Scope(BookingsImport), MiB(16), Keyed, cards: Cards::Whole, on_repeat: ByHandler;
     offer: SeasonManager, Scope(BookingsImport), MiB(4), Keyed, on_repeat: ByHandler;
     extend: SeasonManager, Scope(BookingsImport), KiB(64), Keyed, on_repeat: ByHandler;
@@ -115,4 +124,46 @@ pub(crate) async fn remind(
 ) -> Result<Response, Problem> {
     Box::pin(reminders::send(&call, &season.value, body.value)).await?;
     Ok(StatusCode::ACCEPTED.into_response())
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = Renewal)]
+struct RenewalView {
+    /// The booking of its first date.
+    booking_id: String,
+    places: Vec<SubscribedPlace>,
+    /// The substitutes of the remaining dates.
+    substitutes: Vec<SubstituteSeat>,
+    currency: String,
+    /// The full price of one place for all dates, by category.
+    #[schema(value_type = BTreeMap<String, f64>)]
+    prices: BTreeMap<String, Amount>,
+    prices_minor: BTreeMap<String, u64>,
+    /// False if the prices are those of the season.
+    has_own_prices: bool,
+    renew_until: String,
+}
+
+/// Get the terms of a renewal.
+///
+/// The booking may be that of any date of an unpaid renewal, also of one that has lapsed.
+#[utoipa::path(get, path = "/bookings/{bookingId}/renewal", tag = "bookings",
+    responses((status = 200, description = "Its places, substitutes, prices and deadline", body = RenewalView),
+        (status = 404, description = "booking-not-found, season-not-found"),
+        (status = 409, description = "booking-state-conflict")))]
+pub(crate) async fn get(call: Call, booking: Answered<Booking>) -> Result<Response, Problem> {
+    let found = Box::pin(details::read(&call.app, &booking.value)).await?;
+    let prices = by_category(&found.layout, &found.prices, |it| Amount::new(it, &found.currency));
+    let view = RenewalView {
+        booking_id: found.lead.to_string(),
+        places: found.places,
+        substitutes: found.substitutes,
+        currency: found.currency,
+        prices,
+        prices_minor: by_category(&found.layout, &found.prices, |it| it),
+        has_own_prices: found.has_own_prices,
+        renew_until: time::rfc3339(found.until_ms),
+    };
+    Ok(reply::private(reply::json(StatusCode::OK, &view)))
 }

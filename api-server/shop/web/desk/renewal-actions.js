@@ -5,14 +5,7 @@ import { el } from "../shared/dom.js";
 import { local, moment, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { ask, dialog, doing, field, form, say } from "../shared/ui.js";
-import {
-  changeRenewal,
-  changeSeats,
-  chooseSubstitute,
-  giveSubstitute,
-  labelOf,
-  withSubstitute,
-} from "./renewal-seats.js";
+import { changeRenewal, changeSeats, chooseSubstitute, giveSubstitute, withSubstitute } from "./renewal-seats.js";
 import { priceField, pricesOf } from "./seasons.js";
 import { placeLines } from "./subscription-parts.js";
 
@@ -64,17 +57,20 @@ const extend = ({ bookingId, renewUntil }, season) =>
   );
 
 /** @type {Action} */
-const correctPrice = ({ bookingId }, { prices, currency }) =>
-  formDialog(
+async function correctPrice({ bookingId }, { currency }) {
+  /** @type {{ prices: Season["prices"] }} */
+  const { prices } = await api.get(`/bookings/${bookingId}/renewal`);
+  return formDialog(
     t("Correct the price"),
     t("Save"),
     (values) => changeRenewal(bookingId, { prices: pricesOf(values) }),
-    el("p", t("Enter this subscriber's price of one seat for all dates. The fields start with the season's prices.")),
+    el("p", t("Enter this subscriber's price of one seat for all dates. A concession applies only if it is lower.")),
     el(
       "div.columns",
       Object.entries(prices).map(([name, value]) => priceField(name, currency, { value })),
     ),
   );
+}
 
 /** @param {{ bookingId: string }} renewal */
 async function withdraw({ bookingId }) {
@@ -86,24 +82,10 @@ async function withdraw({ bookingId }) {
   return true;
 }
 
-/**
- * Returns a renewal's places with their concessions, which only its booking has.
- * @param {Subscription} renewal
- * @param {Season} season
- */
-async function placesToOffer({ bookingId, places }, { concessions }) {
-  /** @type {{ seats: { ticketType?: string }[] }} */
-  const { seats } = await api.get(`/bookings/${bookingId}`);
-  return places.map((place, index) => {
-    const ticketType = concessions.find(({ name }) => name === seats[index]?.ticketType)?.name;
-    return { ...labelOf(place), ticketType };
-  });
-}
-
 /** @type {Action} */
 async function offerAgain(renewal, season) {
   const { name, email, phone, address } = renewal;
-  const places = await placesToOffer(renewal, season);
+  const { places } = await api.get(`/bookings/${renewal.bookingId}/renewal`);
   /** @type {import("./renewal-seats.js").Substitute[]} */
   let substitutes = [];
 

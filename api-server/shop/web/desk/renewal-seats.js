@@ -5,7 +5,7 @@ import { el, fill } from "../shared/dom.js";
 import { money, when } from "../shared/format.js";
 import { hall as readHall, seatName } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
-import { dialog, field, form, say, select } from "../shared/ui.js";
+import { dialog, doing, field, form, say, select } from "../shared/ui.js";
 import { chooser } from "./chooser.js";
 import { seasonHall } from "./season-places.js";
 
@@ -17,7 +17,7 @@ import { seasonHall } from "./season-places.js";
  */
 
 /** @param {Place} place */
-export const labelOf = ({ section, row, seatNumber }) => ({ section, row, seatNumber });
+const labelOf = ({ section, row, seatNumber }) => ({ section, row, seatNumber });
 
 /**
  * @param {Place} one
@@ -120,10 +120,11 @@ async function hallOfDate(eventId, freeOnAllDates) {
 /**
  * Asks for a date, one of `places`, and the seat that stands in for it. Resolves with true once `save` has succeeded.
  * @param {Season} season
- * @param {{ places: Place[], eventId?: string, seat?: Place, given?: Substitute[] }} start
+ * @param {{ places: Place[], eventId?: string, seat?: Place, given?: Substitute[],
+ *   remove?: (substitute: Substitute) => Promise<unknown> }} start
  * @param {(substitute: Substitute) => Promise<unknown>} save
  */
-export async function chooseSubstitute(season, { places, eventId, seat, given = [] }, save) {
+export async function chooseSubstitute(season, { places, eventId, seat, given = [], remove }, save) {
   const { free, hall } = await seasonHall(season.id);
   /** @type {{ index: number, state: string }[]} */
   const ofSeason = hall.seats;
@@ -195,7 +196,11 @@ export async function chooseSubstitute(season, { places, eventId, seat, given = 
       field(t("Instead of"), { as: own, hint: t("The price stays the same.") }),
       chosen,
       given.map((it) =>
-        el("p.small.soft", `${dates.get(it.eventId)}: ${seatName(it.seat)} → ${seatName(it.substitute)}`),
+        el(
+          "p.small.soft",
+          `${dates.get(it.eventId)}: ${seatName(it.seat)} → ${seatName(it.substitute)} `,
+          remove && doing(t("Remove"), () => remove(it).then(() => close(true)), "text"),
+        ),
       ),
     );
     return el("div.sides.renewal-map", plan, side);
@@ -203,49 +208,34 @@ export async function chooseSubstitute(season, { places, eventId, seat, given = 
 }
 
 /**
+ * @param {Substitute[]} substitutes
+ * @param {Substitute} removed
+ */
+const withoutSubstitute = (substitutes, removed) =>
+  substitutes.filter((it) => it.eventId !== removed.eventId || !isSamePlace(it.seat, removed.seat));
+
+/**
  * Returns the substitutes with `added`, which replaces an earlier one for the same date and seat.
  * @param {Substitute[]} substitutes
  * @param {Substitute} added
  */
-export const withSubstitute = (substitutes, added) => [
-  ...substitutes.filter((it) => it.eventId !== added.eventId || !isSamePlace(it.seat, added.seat)),
-  added,
-];
-
-/**
- * Finds a renewal's substitutes by comparing the seats of each date with its own.
- * @param {Subscription} renewal
- * @returns {Promise<Substitute[]>}
- */
-async function substitutesOf({ bookingId, places }) {
-  /** @type {{ dates: { bookingId: string, eventId: string, status: string }[] }} */
-  const { dates } = await api.get(`/bookings/${bookingId}/season`);
-  const own = places.filter((place) => place.seatNumber);
-
-  const found = dates
-    .filter((date) => date.status === "PENDING")
-    .map(async (date) => {
-      /** @type {{ seats: Place[] }} */
-      const { seats } = await api.get(`/bookings/${date.bookingId}`);
-      const missing = own.filter((place) => !seats.some((seat) => isSamePlace(seat, place)));
-      const others = seats.filter((seat) => seat.seatNumber && !own.some((place) => isSamePlace(seat, place)));
-      return missing
-        .slice(0, others.length)
-        .map((seat, index) => ({ eventId: date.eventId, seat: labelOf(seat), substitute: labelOf(others[index]) }));
-    });
-  return (await Promise.all(found)).flat();
-}
+export const withSubstitute = (substitutes, added) => [...withoutSubstitute(substitutes, added), added];
 
 /**
  * @param {Subscription} renewal
  * @param {Season} season
  */
-export async function giveSubstitute(renewal, season) {
-  if (!renewal.places.some((place) => place.seatNumber)) throw refusal(t("Standing places have no substitutes."));
+export async function giveSubstitute({ bookingId, places }, season) {
+  if (!places.some((place) => place.seatNumber)) throw refusal(t("Standing places have no substitutes."));
 
-  const given = await substitutesOf(renewal);
-  // The request replaces all substitutes, and a colleague may have given one meanwhile.
-  return chooseSubstitute(season, { places: renewal.places, given }, async (added) =>
-    changeRenewal(renewal.bookingId, { substitutes: withSubstitute(await substitutesOf(renewal), added) }),
+  // A request replaces all substitutes, and a colleague may have given one meanwhile.
+  /** @returns {Promise<Substitute[]>} */
+  const current = async () => (await api.get(`/bookings/${bookingId}/renewal`)).substitutes;
+  /** @param {Substitute} removed */
+  const remove = async (removed) =>
+    changeRenewal(bookingId, { substitutes: withoutSubstitute(await current(), removed) });
+
+  return chooseSubstitute(season, { places, given: await current(), remove }, async (added) =>
+    changeRenewal(bookingId, { substitutes: withSubstitute(await current(), added) }),
   );
 }

@@ -28,17 +28,23 @@ async function subscriptionOf(bookingId) {
 }
 
 /**
- * Returns the buttons of an unpaid renewal. Its row is read only on demand, since a large season takes seconds.
+ * Returns the buttons of an unpaid renewal.
  * @param {{ seasonId: string, bookingId: string, bookingReference: string }} ticket
  * @param {boolean} isOpen
  * @param {boolean} manages
  */
 function renewalButtons({ seasonId, bookingId, bookingReference }, isOpen, manages) {
+  const path = `/seasons/${seasonId}`;
+
+  // Only the season's table knows whether a newer offer has followed one that has ended. A large one takes seconds.
+  async function readRow() {
+    const { subscriptions } = await api.get(`${path}/subscriptions`, { q: bookingReference });
+    return subscriptions.find((/** @type {{ bookingId: string }} */ row) => row.bookingId === bookingId);
+  }
+
   /** @param {import("./renewal-actions.js").Action} action */
   async function run(action) {
-    const path = `/seasons/${seasonId}`;
-    const [season, { subscriptions }] = await Promise.all([api.get(path), api.get(`${path}/subscriptions`, { q: bookingReference })]);
-    const renewal = subscriptions.find((/** @type {{ bookingId: string }} */ row) => row.bookingId === bookingId);
+    const [season, renewal] = await Promise.all([api.get(path), isOpen ? api.get(`/bookings/${bookingId}/renewal`) : readRow()]);
     if (!renewal) throw new api.Problem(409, { detail: t("This subscriber already has a newer offer.") });
     if (!(await action(renewal, season))) return;
 

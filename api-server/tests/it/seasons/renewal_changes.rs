@@ -190,6 +190,23 @@ async fn substitute_for_a_blocked_seat_gives_a_normal_season_ticket() {
 }
 
 #[tokio::test]
+async fn staff_read_the_terms_of_a_renewal_and_remove_its_substitute() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (_, path) = offer_to_ann(&season, &[1]).await;
+    let substitutes =
+        json!([{"eventId": season.events[0], "seat": seat(1), "substitute": seat(3)}]);
+    http!(server, "organiser" PATCH "{path}/renewal"
+        {"substitutes": substitutes, "prices": {"Balcony": 50, "Floor": 300}} => 200);
+
+    http!(server, "organiser" GET "{path}/renewal" => 200, .places[0].seatNumber == "1",
+        .substitutes[0].substitute.seatNumber == "3", .pricesMinor.Balcony == 5_000, .hasOwnPrices == true);
+
+    http!(server, "organiser" PATCH "{path}/renewal" {"substitutes": []} => 200, .totalMinor == 5_000);
+    http!(server, "organiser" GET "{path}/renewal" => 200, .substitutes len 0);
+}
+
+#[tokio::test]
 async fn corrected_prices_reach_open_renewals_but_an_own_price_stays() {
     let server = &Server::new();
     let season = Season::open(server).await;
