@@ -400,6 +400,7 @@ class EventVenue(TypedDict):
     id: str
     name: str
     seatMapUrl: str
+    """The venue's map, or the event's own if it differs."""
 
 
 class HoldExpired(TypedDict):
@@ -967,6 +968,8 @@ class Venue(TypedDict):
     longitude: NotRequired[float | None]
     name: str
     organisationId: NotRequired[str | None]
+    seatMapHash: str
+    """Identifies the seating plan. Send it as `basedOn` when you change the plan."""
     seatMapUrl: str
     timeZone: str
 
@@ -1097,6 +1100,8 @@ class Event(TypedDict):
     pauseReason: NotRequired[str | None]
     """Why the sale is paused."""
     pendingCancellation: NotRequired[PendingCancellation | None]
+    removedSeats: NotRequired[int | None]
+    """Seats that a change of the plan has removed. They are in the seat map, but not in `totalSeats`. Missing if 0."""
     runId: NotRequired[str | None]
     """The run of dates that the event is in. `GET /events/{eventId}/dates` lists them."""
     saleEndDate: NotRequired[str | None]

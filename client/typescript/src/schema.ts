@@ -444,6 +444,11 @@ export interface components {
             /** @description Why the sale is paused. */
             pauseReason?: string | null;
             pendingCancellation?: components["schemas"]["PendingCancellation"] | null;
+            /**
+             * Format: uint32
+             * @description Seats that a change of the plan has removed. They are in the seat map, but not in `totalSeats`. Missing if 0.
+             */
+            removedSeats?: number | null;
             /** @description The run of dates that the event is in. `GET /events/{eventId}/dates` lists them. */
             runId?: string | null;
             /**
@@ -548,6 +553,7 @@ export interface components {
             capacity: number;
             id: string;
             name: string;
+            /** @description The venue's map, or the event's own if it differs. */
             seatMapUrl: string;
         };
         /** @description A hold has run out of time, and its places are free. */
@@ -1548,6 +1554,8 @@ export interface components {
             longitude?: number | null;
             name: string;
             organisationId?: string | null;
+            /** @description Identifies the seating plan. Send it as `basedOn` when you change the plan. */
+            seatMapHash: string;
             seatMapUrl: string;
             timeZone: string;
         };
