@@ -171,7 +171,7 @@ pub async fn can_combine(app: &App, hold: &Booking) -> bool {
 /// Checks the buyer of the caller's holds, and pays for them. `fingerprint` is the hash of the request's body.
 pub async fn pay(
     call: &Call,
-    hold: Box<Answered<Booking>>,
+    mut hold: Box<Answered<Booking>>,
     mut parts: Vec<(Booking, Caller)>,
     method: String,
     amount: Decimal,
@@ -183,7 +183,7 @@ pub async fn pay(
 
     buyers::before_purchase(call, &hold.value).await?;
     if parts.is_empty() {
-        let dates = Box::pin(seasons::holds::parts_to_pay(app, &hold.value)).await?;
+        let dates = Box::pin(seasons::holds::parts_to_pay(app, &mut hold.value)).await?;
         parts.extend(dates.into_iter().map(|it| (it, caller.clone())));
     }
     for (part, caller) in &parts {

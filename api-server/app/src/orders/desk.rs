@@ -79,7 +79,7 @@ pub async fn sell(
     let Call { app, caller, request } = call;
     let needs_staff = sale.tender != TenderKind::Free;
     let (found, is_staff) = access.resolve(needs_staff)?;
-    let booking = found.value.booking;
+    let mut booking = found.value.booking;
     if needs_staff && !is_staff {
         return Err(Permission::Sell.not_allowed());
     }
@@ -95,7 +95,7 @@ pub async fn sell(
         parts.push(found.value.booking);
     }
     if parts.is_empty() {
-        parts = Box::pin(seasons::holds::parts_to_pay(app, &booking)).await?;
+        parts = Box::pin(seasons::holds::parts_to_pay(app, &mut booking)).await?;
     }
     combined::check(app, &booking, &parts).await?;
     let sale = sale.validate(&booking)?;

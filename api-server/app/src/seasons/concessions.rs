@@ -44,26 +44,34 @@ pub async fn clear_full_price(app: &App, date: EventId, types: &mut [String]) ->
 }
 
 /// Returns the name if it is that of a concession, or else the empty one.
-fn name_of(season: &Season, ticket_type: Option<&String>) -> String {
-    ticket_type.filter(|name| season.concession(name).is_some()).cloned().unwrap_or_default()
+fn name_of(season: &Season, ticket_type: Option<&str>) -> String {
+    ticket_type.filter(|name| season.concession(name).is_some()).unwrap_or_default().to_owned()
 }
 
 /// Returns the types with which a date of a season ticket was held.
 pub(crate) fn of_order(season: &Season, order: &StoredOrder) -> Vec<String> {
     let count = order.ledger.season.as_ref().map_or(0, |record| record.place_count());
-    (0..count).map(|number| name_of(season, order.extras.types.get(number))).collect()
+    let type_of = |number: usize| order.extras.types.get(number).map(String::as_str);
+    (0..count).map(|number| name_of(season, type_of(number))).collect()
 }
 
 /// Returns the type of each of these places, which the order has or was sold with.
 pub(crate) fn of_places(season: &Season, order: &StoredOrder, places: &[PlaceKind]) -> Vec<String> {
-    let current = booked_places(order).map(|place| (place.number as usize, place.kind));
-    let sold = order.ledger.season.iter().flat_map(|record| places_of(record).enumerate());
-    let mut known = Vec::from_iter(current.chain(sold));
+    let current = Vec::from_iter(booked_places(order));
+    let sold = Vec::from_iter(order.ledger.season.as_deref().into_iter().flat_map(places_of));
+    let mut known = Vec::from_iter(current.iter().map(|place| (place.kind, place)));
+
+    // A sold place has the type of its substitute, which has its number, or of a place from an exchange.
+    let mut exchanged = current.iter().filter(|place| place.number as usize >= sold.len());
+    for (number, &kind) in sold.iter().enumerate() {
+        let same_number = current.iter().find(|place| place.number as usize == number);
+        known.extend(same_number.or_else(|| exchanged.next()).map(|place| (kind, place)));
+    }
 
     let mut type_of = |place: &PlaceKind| {
-        let (number, _) = *known.iter().find(|(_, kind)| kind == place)?;
-        known.retain(|(other, _)| *other != number);
-        order.extras.types.get(number)
+        let (_, found) = *known.iter().find(|(kind, _)| kind == place)?;
+        known.retain(|(_, other)| other.number != found.number);
+        Some(found.ticket_type)
     };
     places.iter().map(|place| name_of(season, type_of(place))).collect()
 }

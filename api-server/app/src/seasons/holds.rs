@@ -414,7 +414,8 @@ pub(crate) fn on_date(mut problem: Problem, event: &Event) -> Problem {
 }
 
 /// Returns the holds that must be paid with `lead`, each with its buyer; none unless it leads a season ticket.
-pub(crate) async fn parts_to_pay(app: &App, lead: &Booking) -> Result<Vec<Booking>, Problem> {
+/// If that amends a renewal, such as to the season's corrected prices, `lead` becomes the amended hold.
+pub(crate) async fn parts_to_pay(app: &App, lead: &mut Booking) -> Result<Vec<Booking>, Problem> {
     let ticket = SeasonTicket::open(app, lead).await?.filter(|it| it.lead().id == lead.id);
     // A renewal that was never completed has no parts, so its amount would look wrong.
     if ticket.is_some() && lead.state == BookingState::Expired {
@@ -423,6 +424,14 @@ pub(crate) async fn parts_to_pay(app: &App, lead: &Booking) -> Result<Vec<Bookin
             "the season ticket was not paid in time; nothing was charged",
         ));
     }
+
+    if let Some(opened) = ticket.as_ref().map(|it| &it.lead().booking)
+        && (lead.state, opened.state) == (BookingState::Held, BookingState::Held)
+        && (opened.total, &opened.seats) != (lead.total, &lead.seats)
+    {
+        lead.clone_from(opened);
+    }
+
     let mut parts =
         Vec::from_iter(ticket.iter().flat_map(SeasonTicket::parts).map(|it| it.0.booking.clone()));
     for part in &mut parts {

@@ -47,6 +47,12 @@ pub(crate) async fn render(
     let checkout = Checkout::read(app, booking, found.at, event).await?;
     let Checkout { event, seller, .. } = &checkout;
     let ticket = Box::pin(SeasonTicket::open(app, booking)).await?;
+
+    // Opening a renewal may have changed the price of its lead.
+    let opened = ticket.as_ref().map(|it| &it.lead().booking);
+    let booking =
+        opened.filter(|it| (it.id, it.state) == (booking.id, booking.state)).unwrap_or(booking);
+
     let is_renewal = ticket.as_ref().is_some_and(|it| it.record.renewal);
     let cart = &match &ticket {
         Some(ticket) => Cart::of_season(ticket, caller),

@@ -50,11 +50,17 @@ async fn subscriber_renews_one_other_seat_with_the_same_link() {
     http!(server, "organiser" PATCH "{path}/renewal" {"places": [seat(1)]} => 409 "booking-state-conflict");
 }
 
+async fn take_first_seat_of_last_date(season: &Season<'_>) {
+    let (server, event) = (season.server, &season.events[2]);
+    let seats = server.seats(event).await;
+    http!(server, "dee" POST "/bookings" {"eventId": event, "seatIds": [seats[0]]} => 201);
+}
+
 #[tokio::test]
 async fn seat_that_is_taken_on_one_date_changes_nothing() {
     let server = &Server::new();
     let season = Season::open(server).await;
-    server.book(&season.events[2], "dee").await;
+    take_first_seat_of_last_date(&season).await;
     let (token, path) = offer_to_ann(&season, &[2]).await;
     let before = season.states().await;
 
@@ -82,7 +88,7 @@ async fn seat_that_is_taken_in_the_middle_of_a_change_restores_the_offer() {
     };
     let rival = async {
         gate.stopped().await;
-        server.book(&season.events[2], "dee").await;
+        take_first_seat_of_last_date(&season).await;
         gate.open();
     };
     tokio::join!(Box::pin(change), Box::pin(rival));

@@ -138,7 +138,7 @@ async fn table_is_grouped_by_subscriber_and_one_without_email_renews_at_the_desk
     let list = http!(server, "organiser" POST "{path}/read-subscribers" {"table": table}
         => .subscribers len 2, .subscribers[0].name == "Ann Ek", .subscribers[0].places len 2, .problems len 1);
     http!(server, "organiser" POST "{path}/read-subscribers" {"table": "Row,Seat\nA,1"} => 422 "invalid");
-    let block = "Customer no,Name,Renew,Section,Row,Seat\rK7,Di Moe,no,BALCONY,A,4-5\r";
+    let block = "Customer no,Name,Renew,Section,Row,Seat\rK7,Di Moe,no,BALCONY,A,2-3\r";
     http!(server, "organiser" POST "{path}/read-subscribers" {"table": block}
         => .subscribers[0].name == "Di Moe", .subscribers[0].places len 2, .warnings len 1);
     check!(season.offer(list.at("/subscribers")).await => .kept == 2);

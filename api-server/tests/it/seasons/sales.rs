@@ -127,7 +127,8 @@ async fn desk_sells_the_date_whose_online_sale_has_ended_and_the_shop_sells_the_
     let server = &Server::new();
     let season = Season::open(server).await;
     let (first, path) = (&season.events[0], format!("/seasons/{}", season.id));
-    http!(server, "organiser" PATCH "/events/{first}" {"saleEndDate": in_days(server, 28)} => 200);
+    http!(server, "organiser" PUT "/events/{first}/sale-end"
+        {"saleEndDate": in_days(server, 28), "deskSaleEndDate": in_days(server, 30)} => 200);
     server.cluster.advance(29 * DAY_MS);
 
     check!(season.buy("alice", &[0]).await => .totalMinor == 6_666, .dates len 2);
