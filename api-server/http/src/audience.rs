@@ -89,7 +89,7 @@ resource_audiences! {
     /// Members and API keys of the organisation.
     OrganisationStaff(organisationId) -> access::EventScope = access::organisation_scope(app, caller, id);
     /// Managers of the venue.
-    VenueManager(venueId) -> Answered<VenueEntry> = access::venue(app, id, caller);
+    VenueManager(venueId) of value.venue.organisation -> Answered<VenueEntry> = access::venue(app, id, caller);
 
     // Orders.
     /// The owner of the booking.

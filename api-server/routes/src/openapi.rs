@@ -50,6 +50,7 @@ endpoints! {
         values::TableFormat,
         values::TableSeparator,
         values::TicketFormat,
+        values::WalletFormat,
     )),
     modifiers(&Bearer)
 )]

@@ -14,8 +14,9 @@ const HISTORIES_PER_SERVER: usize = 25;
 const FAILURES_MAX: usize = 20;
 
 /// Operations that concern only people who have no order yet, and the checkout, whose single steps are drawn.
-const NOT_DRAWN: [&str; 4] = [
+const NOT_DRAWN: [&str; 5] = [
     "/events/{}/queue",
+    "/events/{}/read-guests",
     "/events/{}/waitlist",
     "/bookings/{}/checkout",
     "/bookings/{}/subscription",

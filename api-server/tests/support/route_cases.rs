@@ -431,7 +431,7 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             &[409],
             |world| json!({"renewUntil": seasons::in_days(&world.server, 10)}),
         ),
-        case(POST, "/seasons/{seasonId}/reminders", Organiser, &[409], |_| json!({})),
+        case(POST, "/seasons/{seasonId}/reminders", Seller, &[409], |_| json!({})),
         case(GET, "/bookings/{bookingId}/renewal", Seller, &[409], none),
         case(PATCH, "/bookings/{bookingId}/renewal", OwnerOrOrganiser, &[409], |_| json!({})),
         case(DELETE, "/seasons/{seasonId}", Organiser, &[204, 409], none),

@@ -307,8 +307,8 @@ impl Batch<'_> {
                     let own =
                         SubscribedPlace::of(&self.plans.next, PlaceKind::Seat(own), String::new());
                     return Err(holds::on_date(taken(&self.plans.next, seat), &date.event)
-                        .with("takenOn", date.event.id.to_string().into())
-                        .with("ownSeat", serde_json::json!(own)));
+                        .with("conflictingEventId", date.event.id.to_string().into())
+                        .with("seat", serde_json::json!(own)));
                 }
                 wanted.push((date.event.id, seat));
             }
@@ -561,8 +561,8 @@ pub async fn offer(
             Err(problem) => results.refused.push(RefusedRenewal {
                 index,
                 code: problem.code().as_str(),
-                event_id: serde_json::from_str(&problem.extra("takenOn")).ok(),
-                seat: serde_json::from_str(&problem.extra("ownSeat")).ok(),
+                event_id: serde_json::from_str(&problem.extra("conflictingEventId")).ok(),
+                seat: serde_json::from_str(&problem.extra("seat")).ok(),
                 detail: problem.detail,
             }),
         }

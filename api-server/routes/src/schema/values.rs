@@ -109,6 +109,8 @@ values! {
     TicketFormat = ["html", "pdf", "svg", "png", "ics", "google-wallet", "apple-wallet"];
     /// Format of a booking's download: pdf has one page per ticket, and ics is a single calendar entry.
     BookingFormat = ["pdf", "ics"];
+    /// Format of a wallet pass: apple-wallet is a file, and google-wallet a JSON object with a `saveUrl`.
+    WalletFormat = ["apple-wallet", "google-wallet"];
     /// Size of a PDF's pages.
     Paper = ["a4", "phone"];
     /// Grouping of a sales report. The report has one row per group.

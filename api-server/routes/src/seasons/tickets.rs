@@ -309,7 +309,7 @@ pub(crate) async fn download(call: Call, access: OrderAccess) -> Result<Response
 ///
 /// Wallets only work where they are set up. Sellers get only cards that were paid at the desk.
 #[utoipa::path(get, path = "/bookings/{bookingId}/season-pass", tag = "bookings",
-    params(("format" = String, Query, description = "apple-wallet for a pass, or google-wallet for an object with a `saveUrl`"),
+    params(("format" = values::WalletFormat, Query, description = "apple-wallet for a pass, or google-wallet for an object with a `saveUrl`"),
         ("card" = Option<u32>, Query, description = "The card's `number`; 0 by default")),
     responses((status = 200, description = "The pass", content(
             (FileBytes = "application/vnd.apple.pkpass"), (serde_json::Value = "application/json"))),

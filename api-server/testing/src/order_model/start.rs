@@ -274,6 +274,10 @@ impl History<'_> {
             self.ask(&token, "DELETE /bookings/{}/season", &id, Value::Null).await;
         }
         let held = self.ask(&token, "POST /seasons/{}/bookings", &season, cart).await;
+        // A hold that is no renewal can't be changed like one, so it keeps its places and prices.
+        let change = json!({"places": [{"section": "BALCONY", "row": "A", "seatNumber": "1"}]});
+        self.attempt(&token, "PATCH /bookings/{}/renewal", &held.id(), change, false).await;
+
         let kinds = [false, true].map(|is_standing| Kind { is_standing, is_child: false });
         let order = |(date, id)| {
             let mut order = self.order(id, date, &kinds);

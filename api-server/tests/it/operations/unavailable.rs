@@ -8,8 +8,8 @@ use crate::harness::Server;
 use crate::route_cases::route_cases;
 use crate::world::World;
 
-/// More calls than any request makes.
-const CALLS_MAX: u64 = 50;
+/// More calls than any request makes. A change of a venue's plan makes the most, since it changes each of its events.
+const CALLS_MAX: u64 = 250;
 
 #[tokio::test]
 async fn p4_unavailable_response_means_nothing_was_done() {

@@ -150,6 +150,7 @@ implements! {
 }
 
 constants! {
+    seasons::AMEND_COMMAND: &str;
     seasons::HOLD_COMMAND: &str;
     seasons::HOLD_WITH_COMMAND: &str;
     seasons::RENEWAL_MS_MAX: u64;
