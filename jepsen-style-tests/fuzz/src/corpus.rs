@@ -55,6 +55,7 @@ const GOLDENS: &[&str] = &[
     include_str!("../../../raft-store/core/tests/goldens/v4-purchases.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v4-refund-reports.txt"),
     include_str!("../../../raft-store/core/tests/goldens/v4-removed-and-restored.txt"),
+    include_str!("../../../raft-store/core/tests/goldens/v4-renewals.txt"),
 ];
 
 /// Golden files without a state: a batch for every command, and a feed row for every kind of change.
