@@ -1,6 +1,6 @@
 //! The words with which tables say whether a line counts.
 
-use crate::table::{is_among, plain};
+use crate::names::{is_among, plain};
 use crate::words::{NO, YES};
 
 const SOLD: &str = "paid|sold|valid|confirmed|complete|completed|active|issued|booked|attending|ok|free|freeorder|\

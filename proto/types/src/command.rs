@@ -760,7 +760,7 @@ impl CommandKind {
             Self::ImportOrders { orders, .. } => check_batch(orders),
             Self::HoldForSeasonWith { hold, options, .. } => options.check(hold),
             Self::SetSeasonTypes { types, .. } => {
-                check_typed_prices(types, types.len().min(crate::SEATS_PER_HOLD_MAX))
+                check_typed_prices(types, types.len().min(crate::limits::SEATS_PER_HOLD_MAX))
             }
             Self::HoldForSeason { hold, .. } => hold.check(),
             Self::AmendSeasonHold { amendment, .. } => amendment.check(),

@@ -70,6 +70,10 @@ fn use_cases_take_their_keys_from_the_router() {
         "email_queue/",
         "notify/bookmarks.rs",
         "notify/renamed_seats.rs",
+        // The upkeep of renewals does too. An amendment names the places that it has seen, so it needs no stable key.
+        "renewals/next_date.rs",
+        "renewals/reminders.rs",
+        "seasons/renewal_terms.rs",
     ];
     check(
         &[APP, ROUTES, SHOP],

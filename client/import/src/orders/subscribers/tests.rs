@@ -53,7 +53,7 @@ fn unclear_block_is_refused() {
     for (cells, cause) in [
         ("D;1-2;", "neighbouring seats"),
         ("C;4-2;", "neighbouring seats"),
-        ("C;5-9;", "no seat '9'"),
+        ("C;5-9;", "the hall has no row 'C', seat '9'"),
         ("C;1-3;2", "the quantity is '2'"),
         ("C;1-3;\nInes;C;2;", "line 2 has the same seat"),
     ] {
