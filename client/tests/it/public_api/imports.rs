@@ -40,9 +40,9 @@ public_fields! {
     imports::Import { list: orders::OrderList, counts: imports::Counts }
     orders::Column { field: &'static str, letter: String, header: String }
     orders::Order {
-        number: String, line: u64, buyer: [String; 4], tickets: Vec<orders::Ticket>, has_problem: bool,
-        reference: String
+        number: String, line: u64, buyer: [String; 4], tickets: Vec<orders::Ticket>, has_problem: bool
     }
+    orders::Order { reference: String }
     orders::OrderList {
         columns: Vec<orders::Column>, unused: Vec<String>, orders: Vec<orders::Order>,
         cancelled: usize, problems: Vec<orders::Problem>, problem_count: usize, notes: Vec<String>

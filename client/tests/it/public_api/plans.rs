@@ -86,8 +86,9 @@ public_fields! {
     plan::table::Line { number: u64 }
     plan::change::PlanChange {
         map: seat_map::SeatMap, added: Range<u32>, removed: Vec<u32>, renamed: Vec<u32>,
-        moved: Vec<u32>, recategorised: Vec<u32>, remarked: Vec<u32>
+        moved: Vec<u32>, recategorised: Vec<u32>
     }
+    plan::change::PlanChange { remarked: Vec<u32> }
 }
 
 constants! {
@@ -327,12 +328,13 @@ constants! {
 }
 
 public_fields! {
-    plan_changes::AffectedSeat { seat: u32, effect: plan_changes::Effect, booking: BookingId, state: BookingState, is_renewal: bool }
+    plan_changes::AffectedSeat { seat: u32, effect: plan_changes::Effect, booking: BookingId, state: BookingState }
+    plan_changes::AffectedSeat { is_renewal: bool }
     plan_changes::WithheldSeats { is_channel: bool, name: String, seats: Vec<u32> }
     plan_changes::PlanPreview {
         event: EventId, from: SeatMapHash, change: plan::change::PlanChange, restored: Vec<u32>, affected: Vec<plan_changes::AffectedSeat>,
-        withheld: Vec<plan_changes::WithheldSeats>, refusals: Vec<Refusal>,
     }
+    plan_changes::PlanPreview { withheld: Vec<plan_changes::WithheldSeats>, refusals: Vec<Refusal> }
     seat_history::SeatEntry { seat: u32, booking: BookingId, state: BookingState, place: u32, price: u64, gone: bool }
     seat_history::SeatHistory { entries: Vec<seat_history::SeatEntry>, next: Option<u32> }
 }
