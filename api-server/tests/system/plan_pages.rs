@@ -33,6 +33,8 @@ async fn rows_are_renamed_shortened_and_lengthened_after_a_sale() {
     server.add_user("alice").await;
     let sold = server.buy(&event, "alice").await;
     page.run(&format!("location.hash = '#/events/{event}'")).await;
+    // The hall's page has a button with the same words.
+    page.see("Seats now").await;
 
     page.click("Change seating plan").await;
     page.click("Open in the editor").await;
