@@ -145,7 +145,7 @@ function ticketsPreview(dates, label, { currency, seasonId }, buyer) {
         "{0}: {1} back to {2}{3}. The tickets stop working.",
         count(tickets, "ticket"),
         money(total, currency),
-        personName(buyer),
+        personName(buyer, t("the buyer")),
         "",
       ),
     ),

@@ -110,7 +110,7 @@ export async function refundTickets(booking, event, buyer) {
       const rest = isAll ? "" : booking.discount || booking.fees ? t(", with their fees and less their discount") : "";
       const tickets = count(picked.reduce((all, { many }) => all + many, 0), "ticket");
       usedNotice.hidden = !places.some((place) => used.has(place));
-      const effect = isDisputed(booking) ? t("{0}: the tickets stop working.", tickets) : t("{0}: {1} back to {2}{3}. The tickets stop working.", tickets, money(announced, booking.currency), personName(buyer), rest);
+      const effect = isDisputed(booking) ? t("{0}: the tickets stop working.", tickets) : t("{0}: {1} back to {2}{3}. The tickets stop working.", tickets, money(announced, booking.currency), personName(buyer, t("the buyer")), rest);
       fill(paidBack, picked.length === 0 ? "" : effect);
     };
     fields.addEventListener("change", tell);

@@ -40,7 +40,7 @@ async function subscribersOf(season) {
 
 /** @param {(string | Node)[]} items */
 const shortList = (items) => [
-  el("ul.small", items.slice(0, LISTED_MAX).map((it) => el("li", it))),
+  items.length > 0 && el("ul.small", items.slice(0, LISTED_MAX).map((it) => el("li", it))),
   items.length > LISTED_MAX && el("p.soft", t("These are the first {0} of {1}.", LISTED_MAX, number(items.length))),
 ];
 

@@ -34,7 +34,7 @@ async function settings(season) {
   };
   return el(
     "section.card.stack",
-    el("div.line.apart", el("h2", t("Price of all dates")), doing(season.paused ? t("Resume the sale") : t("Pause the sale"), () => save({ paused: !season.paused }))),
+    el("h2", t("Price of all dates")),
     form(
       { draft: undefined, cancel: undefined, action: t("Save"), send },
       el("div.columns", Object.entries(season.prices).map(([name, value]) => priceField(name, season.currency, { value }))),
@@ -43,6 +43,7 @@ async function settings(season) {
       field(t("Online sale opens"), { name: "saleStartDate", type: "datetime-local", value: times.saleStartDate, required: Boolean(times.saleStartDate), optional: !times.saleStartDate }),
       times.keepUntil && field(t("Keep seats for subscribers until"), { name: "keepUntil", type: "datetime-local", value: times.keepUntil, required: true }),
     ),
+    doing(season.paused ? t("Resume the sale") : t("Pause the sale"), () => save({ paused: !season.paused })),
   );
 }
 

@@ -38,5 +38,5 @@ export async function who() {
   return known;
 }
 
-export const personName = (person) =>
-  person?.name || [person?.firstName, person?.lastName].filter(Boolean).join(" ") || person?.email || (person?.customer ? t("Customer {0}", person.customer) : t("No name"));
+export const personName = (person, unnamed = t("No name")) =>
+  person?.name || [person?.firstName, person?.lastName].filter(Boolean).join(" ") || person?.email || (person?.customer ? t("Customer {0}", person.customer) : unnamed);
