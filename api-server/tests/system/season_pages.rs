@@ -104,9 +104,10 @@ async fn subscriber_of_the_desk_renews_in_two_taps() {
     assert_eq!(new.states().await, ["SAAAA"; 3]);
 }
 
-/// Picks the seat with this number from the list below the map of the open dialog.
-async fn pick(desk: &mut Browser, number: u32) {
+/// Picks a seat of a section's first row from the list below the map of the open dialog.
+async fn pick(desk: &mut Browser, section: &str, number: u32) {
     desk.click("Choose from a list").await;
+    desk.fill("Section", section).await;
     desk.click(&format!("Seat {number},")).await;
 }
 
@@ -133,7 +134,7 @@ async fn renewal_is_changed_by_the_desk_and_by_its_subscriber() {
     desk.see("The renewal is offered").await;
 
     change_renewal(&mut desk, "Change seats").await;
-    pick(&mut desk, 3).await;
+    pick(&mut desk, "BALCONY", 3).await;
     desk.check("renewal-seats").await;
     desk.click("Save").await;
     desk.see("The renewal costs $300.00").await;
@@ -144,7 +145,7 @@ async fn renewal_is_changed_by_the_desk_and_by_its_subscriber() {
     desk.see("The renewal costs $270.00").await;
 
     change_renewal(&mut desk, "Substitute for one date").await;
-    pick(&mut desk, 5).await;
+    pick(&mut desk, "FLOOR", 2).await;
     desk.check("renewal-substitute").await;
     desk.click("Save").await;
     desk.see("Download as table").await;
@@ -159,6 +160,9 @@ async fn renewal_is_changed_by_the_desk_and_by_its_subscriber() {
     let token = renewal_tokens(&server, "ann").await.pop().unwrap();
     let mut phone = Browser::start(Screen::Phone).await;
     phone.open(&format!("{}/orders/{token}", server.serve().await)).await;
+    phone.see("instead of BALCONY · row A · seat 1").await;
+    let bill = phone.run("document.querySelector('#order .bill').innerText").await;
+    assert!(!bill.as_str().unwrap().contains("FLOOR"), "{bill}");
     phone.click("Renew fewer seats").await;
     phone.run("document.querySelector('[name=drop]').click()").await;
     phone.check("renewal-fewer").await;
@@ -169,13 +173,13 @@ async fn renewal_is_changed_by_the_desk_and_by_its_subscriber() {
     phone.see("· 2 tickets").await;
     phone.check("renewal-map").await;
     let map = phone.run("location.origin + location.pathname").await;
-    phone.open(&format!("{}?seats=3", map.as_str().unwrap())).await;
+    phone.open(&format!("{}?seats=0", map.as_str().unwrap())).await;
     phone.see("· 1 ticket").await;
     phone.click("Go to checkout").await;
     phone.click("Pay $90.00").await;
     phone.see("Season card").await;
     for date in season.states().await {
-        assert_eq!(Vec::from_iter(date.match_indices('S')), [(3, "S")]);
+        assert_eq!(Vec::from_iter(date.match_indices('S')), [(0, "S")]);
     }
 }
 

@@ -8,9 +8,9 @@ use api_app::seasons::{Season, concessions};
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::{money, time};
-use api_domain::places::places as booked_places;
+use api_domain::places::{PlaceKind, places as booked_places};
 use maud::{Markup, html};
-use rowlock_client::types::BookingState;
+use rowlock_client::types::{Booking, BookingState};
 
 use crate::checkout::{shown, ticket_types};
 use crate::layout::feedback::{Feedback, Part};
@@ -30,6 +30,13 @@ pub(super) async fn choices(
     Ok(prices.filter(|prices| ticket_types::has_choice(prices, ticket.lead())))
 }
 
+/// Returns each of a renewal's seats that has a substitute on this date, with that substitute.
+fn substitutes(ticket: &SeasonTicket, date: &Booking) -> Vec<(PlaceKind, PlaceKind)> {
+    let held = booked_places(date).map(|place| place.kind);
+    let pairs = holds::places(&ticket.record).zip(held);
+    pairs.filter(|(own, held)| ticket.record.renewal && own != held).collect()
+}
+
 /// Renders the places with their prices for all dates, and the dates.
 pub(super) fn order(
     visitor: &Visitor,
@@ -43,6 +50,11 @@ pub(super) fn order(
     let all = Vec::from_iter(ticket.dates.iter().flat_map(|it| booked_places(&it.0)));
     let added_tax = ticket.total().saturating_sub(all.iter().map(|it| it.price).sum());
     let types_path = format!("/bookings/{}/ticket-types", lead.id);
+
+    let replaced = substitutes(ticket, lead);
+    let own_place = |held: PlaceKind| {
+        replaced.iter().find(|(_, substitute)| *substitute == held).map_or(held, |&(own, _)| own)
+    };
     html! {
         section.card.order.stack #order data-changes data-types=(types_path) aria-label=(t!("Your order")) {
             div.stack.tight {
@@ -54,12 +66,13 @@ pub(super) fn order(
             table.bill {
                 tbody {
                     @for place in &sorted_places(lead) {
+                        @let kind = own_place(place.kind);
                         tr {
                             td {
-                                (place_markup(layout, place.kind))
+                                (place_markup(layout, kind))
                                 @if let Some(prices) = choices {
-                                    @let category = layout.category_of(place.kind).unwrap_or(0) as usize;
-                                    (ticket_types::select(prices, place, &place_label(layout, place.kind), |name| amount(prices.face_value(category, name))))
+                                    @let category = layout.category_of(kind).unwrap_or(0) as usize;
+                                    (ticket_types::select(prices, place, &place_label(layout, kind), |name| amount(prices.face_value(category, name))))
                                 }
                             }
                             td.number { (amount(all.iter().filter(|it| it.number == place.number).map(|it| it.price).sum())) }
@@ -70,6 +83,12 @@ pub(super) fn order(
                 tfoot { tr { td colspan="2" {
                     div.total { (t!("Total for {0} dates", ticket.dates.len())) span.number { (amount(ticket.total())) } }
                 } } }
+            }
+            @for (booking, date) in &ticket.dates {
+                @for (own, substitute) in substitutes(ticket, booking) {
+                    @let when = time::display_at_venue(date.spec.date_ms, &date.spec.time_zone);
+                    p.notice { (t!("On {0}, you have {1} instead of {2}.", when, place_label(layout, substitute), place_label(layout, own))) }
+                }
             }
             @if let Some(prices) = choices {
                 noscript { button type="submit" form="pay" formnovalidate formaction=(types_path) { (t!("Update the total")) } }

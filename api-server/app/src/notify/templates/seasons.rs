@@ -23,7 +23,7 @@ use crate::money::bill::tax_name;
 use crate::notify::purchases::date_line;
 use crate::notify::trigger::{News, Trigger};
 use crate::seasons::cards::{Card, SeasonCards};
-use crate::seasons::holds::SeasonTicket;
+use crate::seasons::holds::{self, SeasonTicket};
 use crate::seasons::{Season, concessions};
 use crate::tickets::printed::Printer;
 use crate::tickets::season_cards;
@@ -48,6 +48,12 @@ impl Notification<'_> {
 fn greeting(order: &StoredOrder) -> Block {
     let name = order.extras.buyer.as_deref().map_or("", |buyer| buyer.name.as_str());
     Block::Text(if name.is_empty() { t!("Hello,").to_owned() } else { t!("Hello {0},", name) })
+}
+
+/// Lists the subscriber's own places, even if the first date has a substitute for one.
+fn own_places(order: &StoredOrder, printer: &Printer) -> Block {
+    let own = order.ledger.season.as_deref().into_iter().flat_map(holds::places);
+    Block::List(own.map(|place| printer.place_of_kind(place)).collect())
 }
 
 /// Writes the offer of a renewal, with the organiser's `message`.
@@ -84,7 +90,7 @@ pub(in crate::notify) fn renewal_email(
             time::display(order.expires_ms, &event.spec.time_zone)
         )),
         Block::Event(season.name.clone(), vec![printer.location()]),
-        Block::List(places(order).map(|it| printer.place(it)).collect()),
+        own_places(order, printer),
         Block::Text(if has_added_tax {
             t!("{0} for {1} dates, plus tax", price, dates)
         } else {
@@ -120,7 +126,7 @@ pub(in crate::notify) fn lapse_email(
             time::display(order.expires_ms, &event.spec.time_zone)
         )),
         Block::Event(season.clone(), vec![printer.location()]),
-        Block::List(places(order).map(|it| printer.place(it)).collect()),
+        own_places(order, printer),
     ];
     let notification =
         Notification::new(app, Trigger::Offered, (order, event), order.user, &brand.base_url);
