@@ -21,12 +21,25 @@ export async function concessionFields({ eventId, currency, categories, saved = 
   const fieldName = (at, category) => `concession${at}.${category}`;
   const fieldsets = names.map((name, at) => {
     const prices = saved.find((it) => it.name === name)?.prices;
-    const fields = categories.map((category) => priceField(category, currency, { name: fieldName(at, category), value: prices?.[category], required: false, optional: true }));
+    const fields = categories.map((category) =>
+      priceField(category, currency, {
+        name: fieldName(at, category),
+        value: prices?.[category],
+        required: false,
+        optional: true,
+      }),
+    );
     return el("fieldset.stack.tight", el("legend", t("Price of all dates: {0}", name)), el("div.columns", fields));
   });
 
   return {
-    element: names.length > 0 && el("div.stack", fieldsets, el("p.small.soft", t("A ticket type without any price is not offered. An empty category has the full price."))),
+    element:
+      names.length > 0 &&
+      el(
+        "div.stack",
+        fieldsets,
+        el("p.small.soft", t("A ticket type without any price is not offered. An empty category has the full price.")),
+      ),
     /**
      * Returns the field `concessions` of the request, unless there is no type to choose.
      *
@@ -34,7 +47,9 @@ export async function concessionFields({ eventId, currency, categories, saved = 
      */
     body(values) {
       const concessions = names.flatMap((name, at) => {
-        const given = categories.filter((category) => values[fieldName(at, category)]).map((category) => [category, Number(values[fieldName(at, category)])]);
+        const given = categories
+          .filter((category) => values[fieldName(at, category)])
+          .map((category) => [category, Number(values[fieldName(at, category)])]);
         return given.length > 0 ? [[name, { ...pricesOf(values), ...Object.fromEntries(given) }]] : [];
       });
       return names.length > 0 ? { concessions: Object.fromEntries(concessions) } : {};

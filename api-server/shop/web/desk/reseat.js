@@ -31,7 +31,9 @@ export default async function reseat({ order: id, signal }) {
     "div.stack.wide",
     el("a.small", { href: `#/orders/${id}` }, `← ${booking.bookingReference}`),
     el("h1", t("Change seats on the remaining dates")),
-    shown ? await seatChoice(shown, dates, booking.seasonId, signal) : el("p", t("No remaining date has an unused ticket for a seat.")),
+    shown
+      ? await seatChoice(shown, dates, booking.seasonId, signal)
+      : el("p", t("No remaining date has an unused ticket for a seat.")),
   );
 }
 
