@@ -30,7 +30,11 @@ const NOT_CALLED: &[(&str, &[&str])] = &[
         "the oracle knows no fraud review; fraud_verdict_on_one_date_decides_all_and_the_card_waits_for_it approves and rejects a season ticket",
         &["POST /bookings/{}/judgement"],
     ),
-    ("it changes no order", &["PATCH /seasons/{}", "POST /seasons/{}/read-subscribers"]),
+    (
+        "it withdraws all offers as Decline does one, and leaves no season to observe",
+        &["DELETE /seasons/{}"],
+    ),
+    ("it changes no order", &["POST /seasons/{}/read-subscribers", "POST /seasons/{}/reminders"]),
     (
         "it changes an account's profile or how its owner signs in, and no order",
         &[

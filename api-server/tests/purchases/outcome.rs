@@ -81,16 +81,24 @@ fn check_entry(cell: Cell) -> Result<(), Exclusion> {
 fn check_operation(cell: Cell) -> Result<(), Exclusion> {
     let is_open = cell.product == Product::OpenRenewal;
     match cell.operation {
-        RenewOneSeat if is_open => require_link(cell),
-        Renew | RenewOneSeat | Decline => exclude_if(!is_open, "there is no open renewal"),
+        RenewOneSeat | NewCodes if is_open => {
+            exclude_if(cell.version == Version::V3, "a renewal changes from version 4 on")?;
+            require_link(cell)
+        }
+        Substitute | CorrectPrice | Reprice | Extend | ExtendAll if is_open => {
+            exclude_if(cell.version == Version::V3, "a renewal changes from version 4 on")
+        }
+        Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice | Extend | ExtendAll
+        | OfferAgain | OfferLate | Decline => exclude_if(!is_open, "there is no open renewal"),
         CorrectAddress | Erase => Ok(()),
-        NewCodes | Resend if is_open => require_link(cell),
+        Resend if is_open => require_link(cell),
         _ if is_open => Err("an open renewal has neither tickets nor money"),
         Statement => {
             exclude_if(cell.channel == Channel::Import, "the other system has issued the receipt")
         }
         NewCodes | Resend | List | RefundRemaining | GoodwillRemaining => Ok(()),
         Export => require_link(cell),
+        SetSubscription => exclude_if(!cell.is_season(), "only a season ticket is a subscription"),
         RetainMidway | RetainToEnd => {
             exclude_if(cell.entry != Entry::ViaFirst, "the job names no booking")
         }
@@ -134,12 +142,16 @@ fn check_recovery(cell: Cell) -> Result<(), Exclusion> {
         }
         CorrectWhileVoid => Err("its changes are interrupted in cells of their own"),
         Resend | Export | List | Statement => Err("it changes nothing"),
+        SetSubscription => Err("it sends one command"),
         RetainMidway | RetainToEnd => Err("the job runs again by itself"),
         RefundDate | Goodwill | Exchange | CancelDate | Send | Void => Err("it concerns one date"),
         Move => Err(
             "p4_move_that_stops_at_any_call_is_finished_by_another_server interrupts it after each call",
         ),
-        Renew | RenewOneSeat | Decline => Err("holds and payments have crash tests of their own"),
+        Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice | Extend | ExtendAll
+        | OfferAgain | OfferLate | Decline => {
+            Err("holds and payments have crash tests of their own")
+        }
     }
 }
 
@@ -165,8 +177,10 @@ fn is_refused(cell: Cell) -> bool {
         Goodwill | GoodwillRemaining | Exchange | ExchangeRemaining | Move => {
             matches!(cell.state, State::Disputed | State::HalfDisputed)
         }
+        SetSubscription => false,
         CorrectWhileVoid | NewCodes | Erase | Export | RetainMidway | RetainToEnd | List
         | Statement | RefundDate | RefundRemaining | RefundSeatRemaining | CancelDate
-        | Chargeback | Send | Void | Renew | RenewOneSeat | Decline => false,
+        | Chargeback | Send | Void | Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice
+        | Extend | ExtendAll | OfferAgain | OfferLate | Decline => false,
     }
 }

@@ -101,7 +101,8 @@ impl RouteCase {
             _ if ends("/new-codes") || ends("/return-quote") => &world.paid,
             _ if ends("/reverse") => &world.disputed,
             _ if ends("/season") => &world.season_held,
-            _ if ends("/season-cards.pdf") => &world.season_paid,
+            _ if ends("/season-cards.pdf") || ends("/season-pass") => &world.season_paid,
+            _ if ends("/subscription") => &world.season_paid,
             _ if ends("/settle") => &world.owed,
             _ if ends("/confirm-direct") => &world.free,
             _ => &world.held,
@@ -371,6 +372,11 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             |_| json!({"address": "2 Main Street"}),
         ),
         case(GET, "/venues/{venueId}/seat-map", All, &[200], none),
+        case(PUT, "/venues/{venueId}/seat-map", Organiser, &[200], |_| {
+            let mut hall = crate::world::hall();
+            hall["seatMap"]["categories"][0]["color"] = json!("#123456");
+            json!({"seatMap": hall["seatMap"], "seatMapCompanion": hall["seatMapCompanion"]})
+        }),
         case(GET, "/events/{eventId}/seat-map", All, &[200], none),
         case(PUT, "/events/{eventId}/seat-map", Organiser, &[204], |_| {
             let mut plan = crate::world::hall()["seatMap"].take();
@@ -400,6 +406,9 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             |world| json!({"seatIds": [world.season_seat]}),
         ),
         case(GET, "/seasons/{seasonId}/subscribers", Seller, &[200], none),
+        case(GET, "/seasons/{seasonId}/subscriptions", Seller, &[200], none),
+        case(GET, "/bookings/{bookingId}/subscription", Seller, &[200], none),
+        case(PUT, "/bookings/{bookingId}/subscription", Seller, &[200], |_| json!({"places": []})),
         case(
             POST,
             "/seasons/{seasonId}/read-subscribers",
@@ -414,9 +423,22 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
             &[200],
             |world| json!({"renewUntil": seasons::in_days(&world.server, 10), "subscribers": [seasons::subscriber("ann", &[1])]}),
         ),
+        // The world's season has no renewals. `seasons/renewal_changes.rs` has the changes that succeed.
+        case(
+            PATCH,
+            "/seasons/{seasonId}/renewals",
+            Organiser,
+            &[409],
+            |world| json!({"renewUntil": seasons::in_days(&world.server, 10)}),
+        ),
+        case(POST, "/seasons/{seasonId}/reminders", Seller, &[409], |_| json!({})),
+        case(GET, "/bookings/{bookingId}/renewal", Seller, &[409], none),
+        case(PATCH, "/bookings/{bookingId}/renewal", OwnerOrOrganiser, &[409], |_| json!({})),
+        case(DELETE, "/seasons/{seasonId}", Organiser, &[204, 409], none),
         case(GET, "/bookings/{bookingId}/season", OwnerOrOrganiser, &[200], none),
         case(DELETE, "/bookings/{bookingId}/season", OwnerOrOrganiser, &[204], none),
         case(GET, "/bookings/{bookingId}/season-cards.pdf", OwnerOrOrganiser, &[200], none),
+        case(GET, "/bookings/{bookingId}/season-pass", OwnerOrOrganiser, &[422], none),
         // Users who work with no events get an empty list.
         case(GET, "/events", SignedIn, &[200], none),
         case(POST, "/events", Organiser, &[201], World::event_body),
@@ -469,6 +491,13 @@ pub(crate) fn route_cases() -> Vec<RouteCase> {
         case(PUT, "/events/{eventId}/times", Organiser, &[200], |_| json!({"endDate": null})),
         case(GET, "/events/{eventId}/bookings", Seller, &[200], none),
         case(POST, "/events/{eventId}/bookings", Seller, &[201], free_seat),
+        case(
+            POST,
+            "/events/{eventId}/read-guests",
+            Seller,
+            &[200],
+            |_| json!({"table": "name\nAnn"}),
+        ),
         case(GET, "/events/{eventId}/seats/{seatId}/history", Seller, &[200], none),
         // The hall has no such seat, which only those learn who may import.
         case(

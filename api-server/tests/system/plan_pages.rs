@@ -33,9 +33,14 @@ async fn rows_are_renamed_shortened_and_lengthened_after_a_sale() {
     server.add_user("alice").await;
     let sold = server.buy(&event, "alice").await;
     page.run(&format!("location.hash = '#/events/{event}'")).await;
+    // The hall's page has a button with the same words.
+    page.see("Seats now").await;
 
     page.click("Change seating plan").await;
-    edit(&mut page, "First row", "B").await;
+    page.click("Open in the editor").await;
+    page.see("Small grey dots are sold or reserved seats").await;
+    page.fill("First row", "B").await;
+    page.click("Review changes").await;
     page.see("Becomes Stalls, row B, seat 1").await;
     page.check("plan-renamed").await;
     page.click("Save plan").await;
@@ -61,6 +66,15 @@ async fn rows_are_renamed_shortened_and_lengthened_after_a_sale() {
     page.check("seat-history").await;
     page.fill("Row", "C").await;
     page.see("Nobody has booked this seat.").await;
+
+    page.run(&format!("location.hash = '#/halls/{}/plan'", venue.as_str().unwrap())).await;
+    page.see("This changes the hall").await;
+    edit(&mut page, "Rows", "5").await;
+    page.see("Keeps its own plan").await;
+    page.check("hall-plan").await;
+    page.click("Save plan").await;
+    page.see("New event here").await;
+    http!(server, anyone GET ("/venues/{}", venue.as_str().unwrap()) => .capacity == 40);
 
     page.open(&format!("{}/events/{event}", server.serve().await)).await;
     page.see("Best seats").await;

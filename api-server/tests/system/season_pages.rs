@@ -5,7 +5,7 @@ use std::time::Duration;
 use serde_json::json;
 
 use crate::browser::{Browser, Screen};
-use crate::support::seasons::{Season, dates, in_days, renewal_tokens};
+use crate::support::seasons::{Season, dates, in_days, renewal_tokens, subscriber};
 use crate::support::seat_map::server;
 
 #[tokio::test]
@@ -23,7 +23,7 @@ async fn season_of_eight_dates_is_set_up_bought_and_refunds_a_cancelled_date() {
     desk.fill("Floor", "200").await;
     desk.check("season-new").await;
     desk.click("Create season").await;
-    desk.see("Seats that are free on all dates: 5").await;
+    desk.see("0 of 5 sold").await;
     desk.check("season-overview").await;
 
     let mut phone = Browser::start(Screen::Phone).await;
@@ -49,7 +49,7 @@ async fn season_of_eight_dates_is_set_up_bought_and_refunds_a_cancelled_date() {
     http!(server, "organiser" POST ("/events/{}/cancel", events[3]) => success);
     server.reconcile_until(Duration::from_secs(3_600), async || refunded().await > 0).await;
     assert_eq!(refunded().await, 5_000);
-    phone.run("document.querySelector('.season nav li:nth-child(4) a').click()").await;
+    phone.run("document.querySelector('.order-dates > ul > li:nth-child(4) > a').click()").await;
     phone.see("This event was cancelled").await;
     phone.see("$50.00").await;
     phone.check("season-cancelled-date").await;
@@ -83,8 +83,11 @@ async fn subscriber_of_the_desk_renews_in_two_taps() {
     desk.fill("Deadline", &in_days(&server, 10)[..16]).await;
     desk.click("Check the list").await;
     desk.click("Offer the renewals").await;
-    desk.see("ann@example.org").await;
+    desk.see("Show the subscribers").await;
     desk.check("season-renewals").await;
+    desk.click("Show the subscribers").await;
+    desk.see("ann@example.org").await;
+    desk.check("season-subscribers").await;
 
     let mut phone = Browser::start(Screen::Phone).await;
     phone
@@ -99,6 +102,85 @@ async fn subscriber_of_the_desk_renews_in_two_taps() {
     phone.click("Pay $100.00").await;
     phone.see("Season card").await;
     assert_eq!(new.states().await, ["SAAAA"; 3]);
+}
+
+/// Picks a seat of a section's first row from the list below the map of the open dialog.
+async fn pick(desk: &mut Browser, section: &str, number: u32) {
+    desk.click("Choose from a list").await;
+    desk.fill("Section", section).await;
+    desk.click(&format!("Seat {number},")).await;
+}
+
+async fn change_renewal(desk: &mut Browser, action: &str) {
+    desk.click("Change renewal").await;
+    desk.click(action).await;
+}
+
+#[tokio::test]
+async fn renewal_is_changed_by_the_desk_and_by_its_subscriber() {
+    let server = server();
+    let season = Season::open(&server).await;
+    check!(season.offer(&json!([subscriber("ann", &[1, 2])])).await => .kept == 1);
+    let mut desk = Browser::at_desk(&server, Screen::Desktop).await;
+    desk.see("Seasons").await;
+    desk.run(&format!("location.hash = '#/seasons/{}/subscribers'", season.id)).await;
+
+    change_renewal(&mut desk, "Withdraw").await;
+    desk.see("Withdraw this renewal?").await;
+    desk.click("Withdraw").await;
+    desk.click("Offer again").await;
+    desk.fill("New deadline", &in_days(&server, 11)[..16]).await;
+    desk.click("Offer again").await;
+    desk.see("The renewal is offered").await;
+
+    change_renewal(&mut desk, "Change seats").await;
+    pick(&mut desk, "BALCONY", 3).await;
+    desk.check("renewal-seats").await;
+    desk.click("Save").await;
+    desk.see("The renewal costs $300.00").await;
+
+    change_renewal(&mut desk, "Correct the price").await;
+    desk.fill("Balcony", "90").await;
+    desk.click("Save").await;
+    desk.see("The renewal costs $270.00").await;
+
+    change_renewal(&mut desk, "Substitute for one date").await;
+    pick(&mut desk, "FLOOR", 2).await;
+    desk.check("renewal-substitute").await;
+    desk.click("Save").await;
+    desk.see("Download as table").await;
+    assert!(season.states().await[0].ends_with('R'));
+
+    desk.click("Renewals").await;
+    desk.fill("New deadline", &in_days(&server, 14)[..16]).await;
+    desk.click("Extend all deadlines").await;
+    desk.see("Renewals that are open until").await;
+    desk.check("renewal-deadlines").await;
+
+    let token = renewal_tokens(&server, "ann").await.pop().unwrap();
+    let mut phone = Browser::start(Screen::Phone).await;
+    phone.open(&format!("{}/orders/{token}", server.serve().await)).await;
+    phone.see("instead of BALCONY · row A · seat 1").await;
+    let bill = phone.run("document.querySelector('#order .bill').innerText").await;
+    assert!(!bill.as_str().unwrap().contains("FLOOR"), "{bill}");
+    phone.click("Renew fewer seats").await;
+    phone.run("document.querySelector('[name=drop]').click()").await;
+    phone.check("renewal-fewer").await;
+    phone.click("Give up the ticked seats").await;
+    phone.see("Pay $180.00").await;
+
+    phone.click("Choose other seats").await;
+    phone.see("· 2 tickets").await;
+    phone.check("renewal-map").await;
+    let map = phone.run("location.origin + location.pathname").await;
+    phone.open(&format!("{}?seats=0", map.as_str().unwrap())).await;
+    phone.see("· 1 ticket").await;
+    phone.click("Go to checkout").await;
+    phone.click("Pay $90.00").await;
+    phone.see("Season card").await;
+    for date in season.states().await {
+        assert_eq!(Vec::from_iter(date.match_indices('S')), [(0, "S")]);
+    }
 }
 
 #[tokio::test]
@@ -126,6 +208,7 @@ async fn desk_refunds_one_date_and_then_reseats_and_refunds_those_that_remain() 
     desk.click("Change seats").await;
     desk.see("Refund an amount").await;
     assert_eq!(season.states().await, ["AAAAA", "ASAAA", "ASAAA"]);
+    desk.see("Next season: BALCONY, row A, seat 2").await;
 
     desk.click("Refund").await;
     desk.click("All 2 remaining dates").await;

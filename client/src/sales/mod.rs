@@ -17,10 +17,10 @@ pub mod moves;
 pub(crate) mod places;
 #[cfg(feature = "plan")]
 pub mod plan_changes;
+mod plan_refusals;
 pub mod purchases;
 pub mod queue;
 pub mod refunds;
-mod renewals;
 pub mod returns;
 pub mod risk;
 pub mod seasons;

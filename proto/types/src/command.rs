@@ -34,7 +34,9 @@ use crate::limits::{
 };
 use crate::money::MoneyCommand;
 use crate::money::purchases::PurchaseCommand;
-use crate::money::seasons::{SeasonHold, check_link};
+use crate::money::seasons::{
+    SeasonAmendment, SeasonHold, SeasonOptions, TypedPrice, check_link, check_typed_prices,
+};
 use crate::refusal::{Refusal, invalid};
 use crate::requests::{RequestId, StepOrigin, check_outcome};
 use crate::risk::RiskCommand;
@@ -173,6 +175,17 @@ pub enum CommandKind {
         #[wire(flatten)]
         change: Box<MapChange>,
     },
+    /// Holds one date of a season ticket with ticket types, or on seats that are kept for another season.
+    HoldForSeasonWith {
+        event: EventId,
+        hold: Box<SeasonHold>,
+        options: Box<SeasonOptions>,
+    },
+    /// Gives each place of an unpaid date of a season ticket a ticket type and a price.
+    SetSeasonTypes {
+        booking: BookingId,
+        types: Vec<TypedPrice>,
+    },
     /// Holds one date of a season ticket.
     HoldForSeason {
         event: EventId,
@@ -184,6 +197,12 @@ pub enum CommandKind {
         booking: BookingId,
         parts: Vec<BookingId>,
         cards: Vec<BarcodeHash>,
+    },
+    /// Changes the places, prices or deadline of one date of an unpaid renewal.
+    AmendSeasonHold {
+        booking: BookingId,
+        #[wire(flatten)]
+        amendment: Box<SeasonAmendment>,
     },
     /// Frees sold places and records a refund of their price. If no places are named, all remaining ones are refunded.
     RefundPlaces {
@@ -422,8 +441,11 @@ commands! {
     26 "unredeem-ticket" 25 => UnredeemTicket { booking, place }, Upkeep, of_booking(booking), [];
     27 "block-places" 38 => BlockPlaces { event, area, count, reason }, Upkeep, of_event(event), [];
     420 "replace-map" 96 => ReplaceMap { event, change } since V3, Grows, of_event(event), [Wanted::SeatMap(change.to)];
+    484 "hold-for-season-with" 110 => HoldForSeasonWith { event, hold, options } since V4, Grows, of_event(event), [];
+    485 "set-season-types" 111 => SetSeasonTypes { booking, types } since V4, Upkeep, of_booking(booking), [];
     440 "hold-for-season" 97 => HoldForSeason { event, hold } since V3, Grows, of_event(event), [];
     441 "link-season" 98 => LinkSeason { booking, parts, cards } since V3, Upkeep, of_booking(booking), [];
+    442 "amend-season-hold" 120 => AmendSeasonHold { booking, amendment } since V4, Grows, of_booking(booking), [];
     28 "set-buyer" 45 => SetBuyer { booking, buyer }, Upkeep, of_booking(booking), [];
     400 "correct-buyer" 94 => CorrectBuyer { booking, buyer, correction } since V3, Upkeep, of_booking(booking), [];
     // Guests and friends only finish a sale or a transfer.
@@ -736,7 +758,12 @@ impl CommandKind {
             }
             Self::HoldCart { cart, .. } => check_cart(cart),
             Self::ImportOrders { orders, .. } => check_batch(orders),
+            Self::HoldForSeasonWith { hold, options, .. } => options.check(hold),
+            Self::SetSeasonTypes { types, .. } => {
+                check_typed_prices(types, types.len().min(crate::limits::SEATS_PER_HOLD_MAX))
+            }
             Self::HoldForSeason { hold, .. } => hold.check(),
+            Self::AmendSeasonHold { amendment, .. } => amendment.check(),
             Self::LinkSeason { booking, parts, cards } => check_link(*booking, parts, cards),
             Self::Life(life) => life.check(),
             Self::ReleasePlaces { places, .. } => check_places(places),

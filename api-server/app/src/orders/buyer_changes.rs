@@ -17,7 +17,7 @@ use rowlock_client::{Answered, Error, Position};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 
-use super::buyer_details::{of_account, require_email, set_guest_buyer};
+use super::buyer_details::{check_subscriber_stays, of_account, require_email, set_guest_buyer};
 use super::buyer_notices::{Changed, ChangedDate};
 use super::corrections::Choice;
 use super::pending_changes::{self, current_purchase, decision};
@@ -47,8 +47,10 @@ pub async fn set(
 
     if caller.order.is_some() {
         require_email(&buyer)?;
+        Box::pin(check_subscriber_stays(app, before, &buyer)).await?;
         let updated = set_guest_buyer(app, before, buyer).await?;
-        let token = orders::token(app, before.id, buyer_email(&updated.value).unwrap_or(""));
+        let token =
+            orders::token_for(app, caller, before.id, buyer_email(&updated.value).unwrap_or(""));
         return Ok((updated, Some(token)));
     }
 
@@ -58,6 +60,17 @@ pub async fn set(
 
 /// Erases the buyer of a purchase that the caller owns or sells.
 pub async fn delete(call: &Call, access: OrderAccess) -> Result<Position, Problem> {
+    // The further dates of an unpaid renewal leave their buyer to the lead.
+    let named = &access.order.value;
+    let renewal = named.ledger.season.as_deref().filter(|date| date.renewal);
+    let lacks_buyer = named.extras.buyer.is_none() && !named.state.was_sold();
+    let access = match renewal.and_then(|date| date.lead).filter(|_| lacks_buyer) {
+        Some(lead) => {
+            OrderAccess::find(&call.app, &lead.to_string(), &call.caller, Permission::Sell).await?
+        }
+        None => access,
+    };
+
     let (found, is_staff) = access.resolve(false)?;
     if found.value.extras.buyer.is_none() {
         return Ok(found.at);

@@ -6,9 +6,11 @@ use api_base::problem::Problem;
 use api_domain::places::PlaceKind;
 use futures_util::future::try_join_all;
 use rowlock_client::seasons::SeasonDate;
+use rowlock_client::terms::{EventTerms, PriceRules};
 use rowlock_client::types::{Event, SeatState, Seats};
 use rowlock_client::{Answered, Error};
 use rowlock_proto::ErrorCode;
+use rowlock_proto::version::ClusterVersion;
 
 use super::Season;
 use super::holds::{ended, places};
@@ -56,12 +58,29 @@ impl Plans {
         Ok(())
     }
 
+    /// True if all dates have the seat, but not under one label.
+    fn is_renamed(&self, seat: u32) -> bool {
+        fn label(layout: &Layout, seat: u32) -> Option<[&str; 3]> {
+            let place = layout.place(seat)?;
+            Some([place.section.name.as_str(), place.row.label.as_str(), place.seat.label.as_str()])
+        }
+
+        is_common(self.common, PlaceKind::Seat(seat))
+            && self.others.iter().any(|other| label(other, seat) != label(&self.next, seat))
+    }
+
     /// True if the place is the same on all dates, and has one category.
     fn agree_on(&self, place: PlaceKind) -> bool {
         self.others.iter().all(|it| {
             is_common(self.common, place) && it.category_of(place) == self.next.category_of(place)
         })
     }
+}
+
+/// Counts the seats whose labels differ between the remaining dates of a season.
+pub async fn renamed_seat_count(app: &App, season: &Season) -> Result<usize, Error> {
+    let plans = Plans::read(app, season).await?;
+    Ok((0..season.common.0).filter(|&seat| plans.is_renamed(seat)).count())
 }
 
 /// Returns the seats of each remaining date, as a subscriber may have them.
@@ -75,10 +94,60 @@ pub(crate) async fn seats_by_date(
     try_join_all(reads).await
 }
 
+/// Returns the channels of a date's other seasons, whose kept seats this one may sell too. A season shares none while its
+/// subscribers can still renew, or while its sale is paused or has yet to open, since their offers may be to come.
+pub(super) async fn shared_channels(
+    app: &App,
+    season: &Season,
+    date: &Event,
+) -> Result<Vec<String>, Error> {
+    let mut others = Box::pin(super::others_of_event(app, date.id, season)).await?;
+    others.retain(|other| {
+        other.kept_until_ms > season.now_ms
+            && other.opens_ms <= season.now_ms
+            && !other.is_paused
+            && other.renewals.is_none_or(|(_, until_ms)| until_ms <= season.now_ms)
+    });
+    if others.is_empty() || app.version_of(date.id).await? < ClusterVersion::V4 {
+        return Ok(Vec::new());
+    }
+    Ok(others.into_iter().map(|other| other.name).collect())
+}
+
+/// Makes those seats of a date available that another season keeps and shares.
+async fn add_shared_seats(app: &App, season: &Season, date: &mut Seats) -> Result<(), Error> {
+    for channel in shared_channels(app, season, &date.event).await? {
+        let shared = app.replicas.channel_seats(date.event.id, &channel).await?.value;
+        for (state, other) in date.states.iter_mut().zip(shared.states) {
+            if other == SeatState::Available {
+                *state = other;
+            }
+        }
+    }
+    Ok(())
+}
+
 /// Returns the next date's seats, of which only those are available that are so on all dates. Its name and prices are
 /// those of a season ticket.
 pub async fn seats(app: &App, season: &Season) -> Result<SeatSnapshot, Problem> {
-    let mut dates = seats_by_date(app, season).await?.into_iter();
+    let mut dates = seats_by_date(app, season).await?;
+    let shared =
+        Vec::from_iter(dates.iter_mut().map(|date| add_shared_seats(app, season, &mut date.value)));
+    try_join_all(shared).await?;
+    free_on_all(app, season, dates).await
+}
+
+/// Like [`seats`], without those that other seasons keep. An exchange can't take them.
+pub async fn own_seats(app: &App, season: &Season) -> Result<SeatSnapshot, Problem> {
+    free_on_all(app, season, seats_by_date(app, season).await?).await
+}
+
+async fn free_on_all(
+    app: &App,
+    season: &Season,
+    dates: Vec<Answered<Seats>>,
+) -> Result<SeatSnapshot, Problem> {
+    let mut dates = dates.into_iter();
     let mut all = dates.next().ok_or_else(ended)?;
     let (Seats { states, event }, plans) = (&mut all.value, Plans::read(app, season).await?);
     for Answered { value: date, .. } in dates {
@@ -98,24 +167,42 @@ pub async fn seats(app: &App, season: &Season) -> Result<SeatSnapshot, Problem> 
     {
         area.blocked += area.available();
     }
-    (event.spec.name, event.spec.prices) = (season.name.clone(), prices(app, season).await?);
+    (event.spec.name, event.spec.prices) = (season.name.clone(), prices(app, season, "").await?);
     Ok(SeatSnapshot::new(all))
 }
 
-/// Returns the price of the remaining dates by category, with the taxes that each adds.
-async fn prices(app: &App, season: &Season) -> Result<Vec<u64>, Error> {
-    let reads = Vec::from_iter(season.remaining().map(|it| prices_of_date(app, season, it)));
+/// Returns the price of the remaining dates by category, with the taxes that each adds. An empty `concession` stands for
+/// the full price.
+pub async fn prices(app: &App, season: &Season, concession: &str) -> Result<Vec<u64>, Error> {
+    let reads =
+        Vec::from_iter(season.remaining().map(|it| prices_of_date(app, season, it, concession)));
     let dates = try_join_all(reads).await?;
     Ok((0..season.prices.len())
         .map(|category| dates.iter().map(|it| it.full(category)).sum())
         .collect())
 }
 
-async fn prices_of_date(app: &App, season: &Season, date: &Event) -> Result<PriceList, Error> {
-    let (mut terms, rules) = app.replicas.terms_with_price_rules(date.id, 0, 0).await?.value;
+async fn prices_of_date(
+    app: &App,
+    season: &Season,
+    date: &Event,
+    concession: &str,
+) -> Result<PriceList, Error> {
+    let (terms, rules) = app.replicas.terms_with_price_rules(date.id, 0, 0).await?.value;
+    Ok(share_prices(season, date, concession, (terms, &rules)))
+}
+
+/// Returns the prices of a date's share of the season. A subscriber pays the date's taxes, but neither its fees nor the
+/// prices of its ticket types.
+pub fn share_prices(
+    season: &Season,
+    date: &Event,
+    concession: &str,
+    (mut terms, rules): (EventTerms, &PriceRules),
+) -> PriceList {
     terms.fees.clear();
     terms.ticket_types.clear();
     let mut priced = date.clone();
-    priced.spec.prices = season.shares(date);
-    Ok(PriceList::of(&priced, &terms, &rules))
+    priced.spec.prices = season.shares_of(date, concession);
+    PriceList::of(&priced, &terms, rules)
 }

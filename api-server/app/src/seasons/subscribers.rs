@@ -1,23 +1,24 @@
 //! Lists of subscribers, from a season or from a table. They name places by their labels, which outlast a change of plan.
 
+use std::collections::BTreeMap;
+
 use api_base::problem::Problem;
-use api_domain::movements::standing_chargebacks;
-use api_domain::owner::{Contact, Owner, StoredOrder};
-use api_domain::places::{PlaceKind, places as booked_places};
+use api_domain::owner::StoredOrder;
+use api_domain::places::PlaceKind;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::Error;
 use rowlock_client::plan::orders::{Order, subscribers};
-use rowlock_client::plan::table::Mapping;
-use rowlock_client::types::{BookingState, Event, EventState};
-use rowlock_types::ledger::RefundKind;
+use rowlock_client::plan::table::{Mapping, likely_headers};
+use rowlock_client::types::{BookingId, BookingState, Buyer};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::Season;
-use super::holds::{SeasonTicket, places};
-use super::stock::is_common;
+use super::holds::places;
+use super::labels::Labels;
+use super::subscriptions::holder_of;
+use super::table::{self, Freshness, SubscriptionDoubt, SubscriptionStatus};
+use super::{Season, concessions};
 use crate::access::booking_pages::read_orders;
-use crate::access::find::optional;
 use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
 
@@ -27,7 +28,8 @@ const CONCURRENT_READS_MAX: usize = 16;
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Subscriber {
-    /// Tells apart the season tickets of one person. In a season's list, it is a booking's reference.
+    /// Tells apart the season tickets of one person. In a season's list, it is a booking's reference. From a table, it
+    /// is the customer number if nothing else tells two subscribers apart.
     pub reference: String,
     pub name: String,
     /// Without one, a renewal can only be paid at the desk.
@@ -45,12 +47,15 @@ pub struct SubscribedPlace {
     pub section: String,
     pub row: String,
     pub seat_number: String,
+    /// One of the season's concessions; omitted for the full price.
+    #[serde(skip_serializing_if = "String::is_empty")]
+    pub ticket_type: String,
 }
 
 impl SubscribedPlace {
-    fn of(layout: &Layout, place: PlaceKind) -> Self {
+    pub fn of(layout: &Layout, place: PlaceKind, ticket_type: String) -> Self {
         let SeatLabel { section, row, seat_number, .. } = SeatLabel::of_place(layout, place);
-        Self { section, row, seat_number }
+        Self { section, row, seat_number, ticket_type }
     }
 }
 
@@ -65,113 +70,165 @@ pub struct SubscriberList {
     problems: Vec<String>,
     /// Remarks on a table that leave no valid subscriber out.
     notes: Vec<String>,
+    /// The notes that may mean wrong subscribers or seats. Show them before you offer renewals.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    warnings: Vec<String>,
+    /// The columns of a table that were read, as `email=Contact`.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    columns: Vec<String>,
+    /// Headers of the table's other columns.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    unused_columns: Vec<String>,
+    /// The subscribers of this page whom staff should check before they offer renewals. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    doubts: Vec<DoubtfulSubscriber>,
 }
 
-fn is_refunded(order: &StoredOrder, place: u32) -> bool {
-    let is_given_up =
-        |kind| matches!(kind, RefundKind::Places | RefundKind::Rejection | RefundKind::Restored);
-    order.ledger.refund_details.iter().any(|it| is_given_up(it.kind) && it.places.contains(&place))
+#[derive(Debug, Serialize, ToSchema)]
+struct DoubtfulSubscriber {
+    reference: String,
+    reasons: Vec<SubscriptionDoubt>,
 }
 
-/// A refund or an exchange counts only if the last two dates have it: on one date it is a courtesy.
-async fn subscribed_places(app: &App, last: &StoredOrder) -> Result<Vec<PlaceKind>, Error> {
-    let current = |order: &StoredOrder| Vec::from_iter(booked_places(order).map(|it| it.kind));
-    let mut bought = Vec::from_iter((0..).zip(last.ledger.season.iter().flat_map(|it| places(it))));
-    let is_exchanged = booked_places(last).any(|it| !bought.contains(&(it.number, it.kind)));
-    if (is_exchanged || bought.iter().any(|it| is_refunded(last, it.0)))
-        && let Some(ticket) = Box::pin(SeasonTicket::read(app, last)).await?
-    {
-        let before = ticket
-            .dates
-            .iter()
-            .rfind(|it| it.0.id != last.id && it.1.state != EventState::Cancelled);
-        let (now, earlier) = (current(last), before.map(|it| current(&it.0)).unwrap_or_default());
-        if is_exchanged && now.len() == earlier.len() && now.iter().all(|it| earlier.contains(it)) {
-            return Ok(now);
-        }
-        bought.retain(|it| {
-            !is_refunded(last, it.0) || before.is_some_and(|date| !is_refunded(&date.0, it.0))
-        });
-    }
-    Ok(bought.into_iter().map(|it| it.1).collect())
-}
-
-async fn subscriber(
-    app: &App,
-    label: &(impl Fn(PlaceKind) -> SubscribedPlace + Sync),
-    last: StoredOrder,
-) -> Result<Subscriber, Error> {
-    let places = subscribed_places(app, &last).await?.into_iter().map(label).collect();
-    let mut buyer = last.extras.buyer.as_deref().cloned().unwrap_or_default();
-    if let Contact::User(user) = Owner::of(&last).contact(&last, last.user)
-        && let Some(found) = optional(app.inventory.user(user).await)?
-    {
-        let user = found.value.user;
-        buyer.email = user.email;
-        if buyer.name.is_empty() {
-            format!("{} {}", user.first_name, user.last_name).trim().clone_into(&mut buyer.name);
-        }
-    }
-    Ok(Subscriber {
-        reference: last
-            .ledger
-            .season
-            .as_ref()
-            .and_then(|it| it.lead)
-            .unwrap_or(last.id)
-            .reference()
-            .to_string(),
-        name: buyer.name,
-        email: buyer.email,
-        phone: buyer.phone,
-        address: buyer.address,
-        places,
-    })
-}
-
-/// Returns a page of those who have paid without a chargeback, or else of the renewals that are still open.
-pub async fn page(
-    app: &App,
-    season: &Season,
-    is_renewing: bool,
-    after: u32,
-) -> Result<SubscriberList, Problem> {
-    // Late buyers have the last date too.
-    let last = season.dates.iter().rfind(|it| it.state != EventState::Cancelled);
-    let date = last.filter(|_| !is_renewing).map_or_else(|| season.next(), AsRef::as_ref);
-    // Next season will have the labels of most dates, and not those of one that was rearranged.
-    let sharing =
-        |date: &Event| season.dates.iter().filter(|it| it.spec.map == date.spec.map).count();
-    let usual = season.dates.iter().max_by_key(|it| sharing(it)).map_or(date, AsRef::as_ref);
-    let (own, usual) = (app.layout_of(date).await?, app.layout_of(usual).await?);
-    let label = |place| {
-        SubscribedPlace::of(if is_common(season.common, place) { &usual } else { &own }, place)
-    };
-    let (mut orders, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
-    let next_cursor = next.map(|it| it.to_string());
-    orders.retain(|order| {
-        match order.ledger.season.as_deref().filter(|it| it.season == season.id) {
-            Some(it) if is_renewing => {
-                it.renewal && order.state.owns_seats() && order.state != BookingState::Confirmed
-            }
-            Some(_) => order.state.was_sold() && standing_chargebacks(order).next().is_none(),
-            None => false,
-        }
+fn subscriber(
+    root: BookingId,
+    holder: Buyer,
+    places: &[SeatLabel],
+    types: &[String],
+) -> Subscriber {
+    let Buyer { name, email, phone, address } = holder;
+    let places = places.iter().zip(types).map(|(place, ticket_type)| SubscribedPlace {
+        section: place.section.clone(),
+        row: place.row.clone(),
+        seat_number: place.seat_number.clone(),
+        ticket_type: ticket_type.clone(),
     });
-    let reads = Vec::from_iter(orders.into_iter().map(|it| subscriber(app, &label, it)));
-    let mut subscribers: Vec<Subscriber> =
+    let reference = root.reference().to_string();
+    Subscriber { reference, name, email, phone, address, places: places.collect() }
+}
+
+/// Returns a page of next year's list. The first page reads the season, and the others follow that reading if they can.
+pub async fn paid(app: &App, season: &Season, after: u64) -> Result<SubscriberList, Problem> {
+    let freshness = if after == 0 { Freshness::Current } else { Freshness::Recent };
+    let rows = Box::pin(table::read(app, season, freshness)).await?;
+    let mut listed = Vec::from_iter(
+        rows.iter().filter(|row| row.status == SubscriptionStatus::Paid && row.cursor > after),
+    );
+    listed.sort_by_key(|row| row.cursor);
+    let mut rest = listed.into_iter();
+
+    let mut list = SubscriberList::default();
+    let mut last = after;
+    for row in rest.by_ref().take(PAGE_BOOKINGS as usize) {
+        list.subscribers.push(subscriber(
+            row.root,
+            row.holder.clone(),
+            &row.places,
+            &row.ticket_types,
+        ));
+        if !row.doubts.is_empty() {
+            let reference = row.root.reference().to_string();
+            list.doubts.push(DoubtfulSubscriber { reference, reasons: row.doubts.clone() });
+        }
+        last = row.cursor;
+    }
+    list.next_cursor = rest.next().map(|_| last.to_string());
+    Ok(list)
+}
+
+async fn renewing_subscriber(
+    app: &App,
+    (season, labels): (&Season, &Labels),
+    order: StoredOrder,
+) -> Result<Subscriber, Error> {
+    let holder = Box::pin(holder_of(app, &order)).await?;
+
+    let record = order.ledger.season.as_deref();
+    let offered = Vec::from_iter(record.into_iter().flat_map(places));
+    let types = concessions::of_places(season, &order, &offered);
+    let offered: Vec<_> = offered.into_iter().map(|place| labels.of(order.event, place)).collect();
+    Ok(subscriber(
+        record.and_then(|record| record.lead).unwrap_or(order.id),
+        holder,
+        &offered,
+        &types,
+    ))
+}
+
+/// Returns a page of the renewals that are still open.
+pub async fn renewing(app: &App, season: &Season, after: u32) -> Result<SubscriberList, Problem> {
+    let labels = Box::pin(Labels::read(app, season)).await?;
+    let (mut orders, next) = read_orders(app, season.next().id, after, PAGE_BOOKINGS).await?;
+    orders.retain(|order| {
+        let record = order.ledger.season.as_deref();
+        record.is_some_and(|record| record.season == season.id && record.renewal)
+            && order.state.owns_seats()
+            && order.state != BookingState::Confirmed
+    });
+
+    let reads = Vec::from_iter(
+        orders.into_iter().map(|it| renewing_subscriber(app, (season, &labels), it)),
+    );
+    let subscribers: Vec<Subscriber> =
         stream::iter(reads).buffered(CONCURRENT_READS_MAX).try_collect().await?;
-    subscribers.retain(|it| !it.places.is_empty());
+    let next_cursor = next.map(|next| next.to_string());
     Ok(SubscriberList { subscribers, next_cursor, ..SubscriberList::default() })
 }
 
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(deny_unknown_fields)]
 pub struct SubscriberTable {
-    /// CSV with a line for each seat, 100,000 at most. Headers are recognised as in an import of orders.
+    /// CSV with a line for each seat or block of seats, 100,000 seats at most. Headers are recognised as in an import of orders.
     table: String,
-    /// Columns by hand, as `email=Contact,seat=#7`.
+    /// Columns by hand, as `email=Contact,seat=#7,paidstatus=Current`.
     columns: Option<String>,
+}
+
+/// Clears the customer numbers that an offer does not need to tell subscribers apart.
+///
+/// The reference is part of an offer's identity, and release 0.2.0 read none from a table. A table that was offered
+/// then must still count as offered before.
+fn clear_needless_references(subscribers: &mut [Subscriber]) {
+    let person = |it: &Subscriber| {
+        if it.email.is_empty() { it.name.clone() } else { it.email.to_lowercase() }
+    };
+    let only_stands = |it: &Subscriber| it.places.iter().all(|place| place.seat_number.is_empty());
+
+    let mut standing: BTreeMap<String, usize> = BTreeMap::new();
+    for subscriber in subscribers.iter().filter(|it| only_stands(it)) {
+        *standing.entry(person(subscriber)).or_default() += 1;
+    }
+    for subscriber in subscribers {
+        let person = person(subscriber);
+        let is_shared = standing.get(&person).is_some_and(|&count| count > 1);
+        let is_needed = person.is_empty() || (is_shared && only_stands(subscriber));
+        if !is_needed {
+            subscriber.reference.clear();
+        }
+    }
+}
+
+/// Returns the concession that a cell names, or the empty name of the full price.
+fn concession_named(concessions: &[String], cell: &str) -> String {
+    let found = concessions.iter().find(|name| name.to_lowercase() == cell.to_lowercase());
+    found.cloned().unwrap_or_default()
+}
+
+/// Warns of ticket types that would silently get the full price, if the season has concessions.
+fn unknown_types_warning(concessions: &[String], orders: &[Order]) -> Option<String> {
+    let mut tickets = orders.iter().flat_map(|order| &order.tickets);
+    let first = tickets.find(|ticket| {
+        !concessions.is_empty()
+            && !ticket.ticket_type.is_empty()
+            && concession_named(concessions, &ticket.ticket_type).is_empty()
+    })?;
+    Some(format!(
+        "Ticket types that are no concession of the season get the full price, such as '{}' in line {}.",
+        first.ticket_type, first.line
+    ))
 }
 
 pub async fn read_table(
@@ -184,20 +241,29 @@ pub async fn read_table(
         .map_err(|reason| Problem::field("columns", format!("is invalid: {reason}")))?
         .unwrap_or_default();
     let layout = app.layout_of(season.next()).await?;
+    let concessions = Vec::from_iter(season.concessions.iter().map(|it| it.name.clone()));
     app.parse_import(move || {
         let read = subscribers::read(&given.table, &mapping, &layout.map);
-        let list = read
-            .map_err(|errors| Problem::invalid(errors.to_string()).with("field", "table".into()))?;
-        let subscriber = |Order { buyer: [name, email, phone, address], tickets, .. }| {
-            let kinds = tickets.iter().map(|it| {
-                if it.place.standing {
+        let list = read.map_err(|errors| {
+            let headers = likely_headers(&given.table);
+            let problem = Problem::invalid(errors.to_string()).with("field", "table".into());
+            problem.with("headers", headers.iter().collect())
+        })?;
+        let subscriber = |Order {
+                              buyer: [name, email, phone, address],
+                              reference,
+                              tickets,
+                              ..
+                          }| {
+            let places = tickets.iter().map(|it| {
+                let kind = if it.place.standing {
                     PlaceKind::Area(it.place.index)
                 } else {
                     PlaceKind::Seat(it.place.index)
-                }
+                };
+                SubscribedPlace::of(&layout, kind, concession_named(&concessions, &it.ticket_type))
             });
-            let places = kinds.map(|it| SubscribedPlace::of(&layout, it)).collect();
-            Subscriber { reference: String::new(), name, email, phone, address, places }
+            Subscriber { reference, name, email, phone, address, places: places.collect() }
         };
         let mut notes = list.notes;
         notes.extend(
@@ -208,16 +274,21 @@ pub async fn read_table(
             (!list.unused.is_empty())
                 .then(|| format!("Columns that are not read: {}.", list.unused.join(", "))),
         );
+        let mut warnings = list.warnings;
+        warnings.extend(unknown_types_warning(&concessions, &list.orders));
+
+        let valid = list.orders.into_iter().filter(|it| !it.has_problem && !it.tickets.is_empty());
+        let mut subscribers = Vec::from_iter(valid.map(subscriber));
+        clear_needless_references(&mut subscribers);
         Ok(SubscriberList {
-            subscribers: list
-                .orders
-                .into_iter()
-                .filter(|it| !it.has_problem && !it.tickets.is_empty())
-                .map(subscriber)
-                .collect(),
+            subscribers,
             problems: list.problems.iter().map(ToString::to_string).collect(),
             notes,
+            warnings,
+            columns: list.columns.iter().map(|it| format!("{}={}", it.field, it.header)).collect(),
+            unused_columns: list.unused,
             next_cursor: None,
+            doubts: Vec::new(),
         })
     })
     .await

@@ -87,7 +87,6 @@ pub async fn allocate_seats(
     seats: &[u32],
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    guards::require_no_renewal(app, event, seats).await?;
     let changed = app.inventory.keep_seats(event, channel, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -98,7 +97,6 @@ pub async fn deallocate_seats(
     seats: &[u32],
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    guards::require_no_renewal(app, event, seats).await?;
     let changed = app.inventory.free_seats(event, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -176,18 +174,28 @@ pub async fn block_seats(
     reason: &str,
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    guards::require_no_renewal(app, event, seats).await?;
     let changed = app.inventory.block_seats(event, seats, reason, caller.user, request.key());
     position_of(event, changed.await)
 }
 
+/// Seats that a change of the plan has removed stay blocked unless `includes_removed`, since they may not exist any more.
 pub async fn unblock_seats(
     call: &Call,
     event: EventId,
     seats: &[u32],
+    includes_removed: bool,
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
-    let changed = app.inventory.unblock_seats(event, seats, caller.user, request.key());
+    let mut seats = seats.to_vec();
+    if !includes_removed && !seats.is_empty() {
+        let Answered { value: (_, removed), at } = blocked(app, event).await?;
+        seats.retain(|seat| !removed.contains(seat));
+        if seats.is_empty() {
+            return Ok(at);
+        }
+    }
+
+    let changed = app.inventory.unblock_seats(event, &seats, caller.user, request.key());
     position_of(event, changed.await)
 }
 

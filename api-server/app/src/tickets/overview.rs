@@ -5,8 +5,9 @@ use std::sync::Arc;
 use api_base::problem::Problem;
 use api_base::ticket_days::{DaysByType, TicketDays};
 use api_base::time;
+use api_domain::card;
 use api_domain::now::Now;
-use api_domain::owner::Owner;
+use api_domain::owner::{Owner, StoredOrder};
 use api_domain::status::BookingStatus;
 use api_domain::ticket::Ticket;
 use rowlock_client::types::{BookingId, Event, TicketId, UserId};
@@ -25,6 +26,8 @@ const PAGE_BOOKINGS: u32 = 20;
 pub struct Overview {
     pub orders: Vec<Listed>,
     pub has_more: bool,
+    /// The account's bookings on the page before. A season ticket that has one of them is shown there.
+    pub shown_before: Vec<BookingId>,
     /// True if some orders are known only by the visitor's own tokens.
     pub has_guest_orders: bool,
 }
@@ -50,6 +53,8 @@ pub struct Listed {
     pub days: TicketDays,
     pub new_dates: Vec<NewDate>,
     pub now: Now,
+    /// The order, if it is a date of the visitor's season ticket.
+    pub season_date: Option<Box<StoredOrder>>,
 }
 
 impl Overview {
@@ -66,13 +71,19 @@ impl Overview {
             let found =
                 app.inventory.user_list(caller.user, None, skip, PAGE_BOOKINGS).await?.value;
             overview.has_more = found.more;
+            if let Some(skip) = skip.checked_sub(PAGE_BOOKINGS) {
+                let before =
+                    app.inventory.user_list(caller.user, None, skip, PAGE_BOOKINGS).await?;
+                overview.shown_before = before.value.items.iter().map(|it| it.booking).collect();
+            }
             for it in &found.items {
                 let relation =
                     if it.buyer { Relation::Buyer } else { Relation::Holder(caller.user) };
                 overview.add(app, it.booking, relation).await?;
             }
             if page == 1 {
-                let guest = orders::guest_bookings_of_account(app, caller, PAGE_BOOKINGS).await?;
+                let guest =
+                    orders::guest_bookings_of_account(app, caller, PAGE_BOOKINGS, true).await?;
                 for (listing, token) in guest.value {
                     // An order of the account may name its address too.
                     let is_own = |it: &Listed| matches!(it.relation, Relation::Buyer);
@@ -129,6 +140,8 @@ impl Overview {
                     new_dates(app, (&booking, &booking.ledger, Owner::of(&booking)), true).await?
                 }
             };
+            let is_subscribers =
+                !matches!(relation, Relation::Holder(_)) && card::is_of_subscriber(&booking);
             self.orders.push(Listed {
                 id,
                 relation,
@@ -139,6 +152,7 @@ impl Overview {
                 days,
                 new_dates,
                 now: time::now(at),
+                season_date: is_subscribers.then(|| Box::new(booking.clone())),
             });
         }
         Ok(())

@@ -1,6 +1,7 @@
 //! Seasons: their dates, prices and free places.
 
 pub(crate) mod renewals;
+pub(crate) mod subscriptions;
 pub(crate) mod tickets;
 
 use std::collections::BTreeMap;
@@ -8,8 +9,9 @@ use std::collections::BTreeMap;
 use api_app::app::{App, Call};
 use api_app::identity::caller::Caller;
 use api_app::layout::Layout;
+use api_app::orders::renewals::reminders;
 use api_app::seasons::setup::{self, NewSeason, SeasonChange};
-use api_app::seasons::{self, Season, SeasonStatus, stock};
+use api_app::seasons::{self, Season, SeasonStatus, removal, stock};
 use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_base::query::Query;
@@ -31,6 +33,7 @@ endpoints! {
     list: Viewer, AnyKey, NoBody, Safe;
     get: Viewer, AnyKey, NoBody, Safe;
     update: SeasonManager, Scope(EventsEdit), KiB(64), Keyed;
+    delete: SeasonManager, Scope(EventsEdit), NoBody, Keyed, on_repeat: ByHandler;
     seats: Viewer, AnyKey, NoBody, Safe;
 }
 
@@ -52,6 +55,7 @@ struct SeasonView {
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Amount>,
     prices_minor: BTreeMap<String, u64>,
+    concessions: Vec<ConcessionView>,
     #[serde(skip_serializing_if = "Option::is_none")]
     sale_start_date: Option<String>,
     #[serde(skip_serializing_if = "Option::is_none")]
@@ -70,8 +74,29 @@ struct DateView {
     name: String,
     date: String,
     cancelled: bool,
-    /// False once it has begun or is cancelled: a new season ticket leaves it out, and costs its share less.
+    /// False once it has begun, is cancelled or its online sale has ended: a new season ticket leaves it out, and costs its share less.
     included: bool,
+}
+
+/// The prices of a ticket type, by category.
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = SeasonConcession)]
+struct ConcessionView {
+    name: String,
+    #[schema(value_type = BTreeMap<String, f64>)]
+    prices: BTreeMap<String, Amount>,
+    prices_minor: BTreeMap<String, u64>,
+}
+
+impl ConcessionView {
+    fn of(name: &str, prices: &[u64], layout: &Layout, currency: &str) -> Self {
+        Self {
+            name: name.to_owned(),
+            prices: by_category(layout, prices, |it| Amount::new(it, currency)),
+            prices_minor: by_category(layout, prices, |it| it),
+        }
+    }
 }
 
 fn by_category<T>(
@@ -107,6 +132,11 @@ impl SeasonView {
             currency: spec.currency.clone(),
             prices: by_category(&layout, &season.prices, |it| Amount::new(it, &spec.currency)),
             prices_minor: by_category(&layout, &season.prices, |it| it),
+            concessions: season
+                .concessions
+                .iter()
+                .map(|it| ConcessionView::of(&it.name, &it.prices, &layout, &spec.currency))
+                .collect(),
             sale_start_date: if_set(season.opens_ms),
             keep_until: if_set(season.kept_until_ms),
             renew_until: season.renewal_deadline_ms().map(time::rfc3339),
@@ -179,8 +209,21 @@ pub(crate) async fn update(
     body: Json<SeasonChange>,
 ) -> Result<Response, Problem> {
     let changed = setup::change(&call, &season.value, body.value).await?;
+    Box::pin(reminders::announce_prices(&call, &season.value, &changed.value)).await;
     let view = SeasonView::of(&call.app, &changed.value).await?;
     Ok(reply::json_at(StatusCode::OK, changed.at, &view))
+}
+
+/// Delete a season.
+///
+/// Works only while no season ticket is sold. Its renewals and other holds end without an email, and its kept seats go on
+/// sale. The dates stay, and can't have another season of this name.
+#[utoipa::path(delete, path = "/seasons/{seasonId}", tag = "events",
+    responses((status = 204, description = "The season is deleted"),
+        (status = 409, description = "booking-state-conflict")))]
+pub(crate) async fn delete(call: Call, season: Answered<Season>) -> Result<Response, Problem> {
+    Box::pin(removal::delete(&call, &season.value)).await?;
+    Ok(reply::no_content(season.at))
 }
 
 #[derive(Serialize, ToSchema)]
@@ -189,36 +232,59 @@ struct SeasonSeats<'a> {
     /// The next date. The ids are those of its seats and areas, and its seat map has their labels.
     event_id: String,
     available_seat_ids: Vec<String>,
+    /// The number of seats whose labels differ between the dates. Missing if there are none.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    renamed_seat_count: Option<usize>,
     areas: Vec<AreaView<'a>>,
     currency: &'a str,
     /// The price of the remaining dates by category, with all taxes.
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Amount>,
     prices_minor: BTreeMap<String, u64>,
+    /// The same prices for each concession.
+    concessions: Vec<ConcessionView>,
 }
 
 /// List the places of a season that are free.
 ///
 /// A place counts if it is free on all remaining dates.
 #[utoipa::path(get, path = "/seasons/{seasonId}/seats", tag = "events",
+    params(("atDesk" = Option<bool>, Query, description = "If true, dates remain while the desk still sells them"),
+        ("forExchange" = Option<bool>, Query, description = "If true, seats that other seasons keep are left out, since an exchange can't take them")),
     responses((status = 200, description = "The places and their prices", body = SeasonSeats<'_>),
         (status = 409, description = "sale-closed")))]
 pub(crate) async fn seats(
     call: Call<Option<Caller>>,
     Path(id): Path<String>,
+    query: Query,
 ) -> Result<Response, Problem> {
-    let season = Season::visible(&call.app, &id, call.caller.as_ref()).await?.value;
-    let Answered { value: Seats { states, event }, at } =
-        stock::seats(&call.app, &season).await?.seats;
+    let mut season = Season::visible(&call.app, &id, call.caller.as_ref()).await?.value;
+    if query.flag("atDesk")? {
+        season = season.at_desk(&call.app).await?;
+    }
+    let found = if query.flag("forExchange")? {
+        Box::pin(stock::own_seats(&call.app, &season)).await?
+    } else {
+        Box::pin(stock::seats(&call.app, &season)).await?
+    };
+    let Answered { value: Seats { states, event }, at } = found.seats;
     let (layout, spec) = (call.app.layout_of(&event).await?, &event.spec);
+    let mut concessions = Vec::new();
+    for concession in &season.concessions {
+        let prices = stock::prices(&call.app, &season, &concession.name).await?;
+        concessions.push(ConcessionView::of(&concession.name, &prices, &layout, &spec.currency));
+    }
+    let renamed = stock::renamed_seat_count(&call.app, &season).await?;
     let free = (0..).zip(states).filter(|it| it.1 == SeatState::Available);
     let view = SeasonSeats {
         event_id: event.id.to_string(),
         available_seat_ids: free.map(|it| SeatId::new(event.id, it.0).to_string()).collect(),
+        renamed_seat_count: (renamed > 0).then_some(renamed),
         areas: areas::of_event(&event, &layout),
         currency: &spec.currency,
         prices: by_category(&layout, &spec.prices, |it| Amount::new(it, &spec.currency)),
         prices_minor: by_category(&layout, &spec.prices, |it| it),
+        concessions,
     };
     Ok(reply::json_at(StatusCode::OK, at, &view))
 }

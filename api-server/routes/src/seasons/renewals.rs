@@ -1,27 +1,41 @@
 //! Subscribers, and the renewal of their season tickets.
 
+use std::collections::BTreeMap;
+
 use api_app::app::Call;
-use api_app::orders::renewals::{self, NewRenewals, RenewalResults};
+use api_app::orders::renewals::changes::{self, ExtendedRenewals, RenewalExtension};
+use api_app::orders::renewals::reminders::{self, NewReminders};
+use api_app::orders::renewals::{self, NewRenewals, RenewalResults, SubstituteSeat, details};
 use api_app::seasons::Season;
-use api_app::seasons::subscribers::{self, SubscriberList, SubscriberTable};
+use api_app::seasons::subscribers::{self, SubscribedPlace, SubscriberList, SubscriberTable};
+use api_base::money::Amount;
 use api_base::problem::Problem;
 use api_base::query::Query;
+use api_base::time;
 use api_http::{Json, reply};
 use axum::http::StatusCode;
-use axum::response::Response;
+use axum::response::{IntoResponse as _, Response};
 use rowlock_client::Answered;
+use rowlock_client::types::Booking;
+use serde::Serialize;
+use utoipa::ToSchema;
 
+use super::by_category;
 use crate::endpoint::endpoints;
 
 endpoints! {
     list: SeasonSeller, Scope(BookingsRead), NoBody, Safe;
+    get: BookingSeller, Scope(BookingsRead), NoBody, Safe;
     read_table: SeasonManager, Scope(BookingsImport), MiB(16), Keyed, cards: Cards::Whole, on_repeat: ByHandler;
     offer: SeasonManager, Scope(BookingsImport), MiB(4), Keyed, on_repeat: ByHandler;
+    extend: SeasonManager, Scope(BookingsImport), KiB(64), Keyed, on_repeat: ByHandler;
+    remind: SeasonSeller, Scope(BookingsWrite), KiB(64), Keyed;
 }
 
 /// List the subscribers of a season.
 ///
-/// Leaves out those with a chargeback, and places that were refunded on the last two dates.
+/// This is next year's list: each paid subscription with its holder and places. It leaves out those that staff have ended,
+/// and those that are wholly refunded or charged back. Pages after the first may be a minute old.
 #[utoipa::path(get, path = "/seasons/{seasonId}/subscribers", tag = "bookings",
     params(("renewing" = Option<bool>, Query, description = "true: instead, those whose renewal is still open"),
         ("cursor" = Option<String>, Query, description = "`nextCursor` of the page before")),
@@ -32,16 +46,18 @@ pub(crate) async fn list(
     season: Answered<Season>,
     query: Query,
 ) -> Result<Response, Problem> {
-    let (is_renewing, after) = (query.flag("renewing")?, query.number("cursor")?.unwrap_or(0));
-    Ok(reply::json(
-        StatusCode::OK,
-        &subscribers::page(&call.app, &season.value, is_renewing, after).await?,
-    ))
+    let (app, season) = (&call.app, &season.value);
+    let list = if query.flag("renewing")? {
+        Box::pin(subscribers::renewing(app, season, query.number("cursor")?.unwrap_or(0))).await?
+    } else {
+        Box::pin(subscribers::paid(app, season, query.number("cursor")?.unwrap_or(0))).await?
+    };
+    Ok(reply::json(StatusCode::OK, &list))
 }
 
 /// Read a table of subscribers.
 ///
-/// Matches its seats with the season's plan, and joins the lines of one email address. It changes nothing.
+/// Matches its seats with the season's plan, and joins the lines of one customer number or email address. It changes nothing.
 #[utoipa::path(post, path = "/seasons/{seasonId}/read-subscribers", tag = "bookings", request_body = SubscriberTable,
     responses((status = 200, description = "The subscribers, ready for their renewals", body = SubscriberList),
         (status = 422, description = "invalid")))]
@@ -58,14 +74,14 @@ pub(crate) async fn read_table(
 
 /// Offer renewals.
 ///
-/// Keeps each subscriber's places until the deadline, and emails them a link to pay. Nobody is charged automatically. Send
+/// Holds each subscriber's places on all dates until the deadline, and emails them a link to pay. Nobody is charged automatically. Send
 /// a longer list in batches; a subscriber who is sent again gets no second offer. The season's `keepUntil` is raised to
 /// the deadline.
 #[utoipa::path(post, path = "/seasons/{seasonId}/renewals", tag = "bookings", request_body = NewRenewals,
     params(("dryRun" = Option<bool>, Query, description = "true: only check the subscribers and their seats")),
     responses((status = 200, description = "The outcome of the batch", body = RenewalResults),
-        (status = 409, description = "sale-closed, channel-closed, seat-taken, event-state-conflict"),
-        (status = 422, description = "invalid, idempotency-key-reused")))]
+        (status = 409, description = "sale-closed, channel-closed, seat-taken, event-state-conflict, upgrade-not-finalized"),
+        (status = 422, description = "invalid, seat-unknown, idempotency-key-reused")))]
 pub(crate) async fn offer(
     call: Call,
     season: Answered<Season>,
@@ -75,4 +91,79 @@ pub(crate) async fn offer(
     let results =
         Box::pin(renewals::offer(&call, &season.value, body.value, query.flag("dryRun")?)).await?;
     Ok(reply::json(StatusCode::OK, &results))
+}
+
+/// Extend the open renewals.
+///
+/// Moves the deadline of up to 500 renewals, and that of the season. Repeat it with `nextCursor` until the answer has none.
+/// Each subscriber whose deadline moves is emailed. Needs cluster version 4.
+#[utoipa::path(patch, path = "/seasons/{seasonId}/renewals", tag = "bookings", request_body = RenewalExtension,
+    responses((status = 200, description = "The outcome of the page", body = ExtendedRenewals),
+        (status = 409, description = "booking-expired, channel-closed, upgrade-not-finalized"),
+        (status = 422, description = "invalid")))]
+pub(crate) async fn extend(
+    call: Call,
+    season: Answered<Season>,
+    body: Json<RenewalExtension>,
+) -> Result<Response, Problem> {
+    let results = Box::pin(changes::extend_all(&call, &season.value, body.value)).await?;
+    Ok(reply::json(StatusCode::OK, &results))
+}
+
+/// Remind subscribers.
+///
+/// Emails the offer again, as a reminder: for one open renewal, or for all. The emails count against the organisation's budget.
+#[utoipa::path(post, path = "/seasons/{seasonId}/reminders", tag = "bookings", request_body = NewReminders,
+    responses((status = 202, description = "The reminders are queued"),
+        (status = 404, description = "booking-not-found, season-not-found"),
+        (status = 409, description = "booking-expired, booking-state-conflict")))]
+pub(crate) async fn remind(
+    call: Call,
+    season: Answered<Season>,
+    body: Json<NewReminders>,
+) -> Result<Response, Problem> {
+    Box::pin(reminders::send(&call, &season.value, body.value)).await?;
+    Ok(StatusCode::ACCEPTED.into_response())
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = Renewal)]
+struct RenewalView {
+    /// The booking of its first date.
+    booking_id: String,
+    places: Vec<SubscribedPlace>,
+    /// The substitutes of the remaining dates.
+    substitutes: Vec<SubstituteSeat>,
+    currency: String,
+    /// The full price of one place for all dates, by category.
+    #[schema(value_type = BTreeMap<String, f64>)]
+    prices: BTreeMap<String, Amount>,
+    prices_minor: BTreeMap<String, u64>,
+    /// False if the prices are those of the season.
+    has_own_prices: bool,
+    renew_until: String,
+}
+
+/// Get the terms of a renewal.
+///
+/// The booking may be that of any date of an unpaid renewal, also of one that has lapsed.
+#[utoipa::path(get, path = "/bookings/{bookingId}/renewal", tag = "bookings",
+    responses((status = 200, description = "Its places, substitutes, prices and deadline", body = RenewalView),
+        (status = 404, description = "booking-not-found, season-not-found"),
+        (status = 409, description = "booking-state-conflict")))]
+pub(crate) async fn get(call: Call, booking: Answered<Booking>) -> Result<Response, Problem> {
+    let found = Box::pin(details::read(&call.app, &booking.value)).await?;
+    let prices = by_category(&found.layout, &found.prices, |it| Amount::new(it, &found.currency));
+    let view = RenewalView {
+        booking_id: found.lead.to_string(),
+        places: found.places,
+        substitutes: found.substitutes,
+        currency: found.currency,
+        prices,
+        prices_minor: by_category(&found.layout, &found.prices, |it| it),
+        has_own_prices: found.has_own_prices,
+        renew_until: time::rfc3339(found.until_ms),
+    };
+    Ok(reply::private(reply::json(StatusCode::OK, &view)))
 }

@@ -20,11 +20,13 @@ use api_base::i18n::{number, t};
 use api_base::problem::Problem;
 use api_base::query::encode;
 use api_base::{place_counts, time};
+use api_domain::places::place_count;
 use api_domain::status::EventStatus;
 use futures_util::future::join;
 use maud::{Markup, PreEscaped, html};
 use rowlock_client::types::{Event, Seats};
 
+use crate::browse::no_tickets::{Shortage, Stage};
 use crate::browse::{hall, offers, seat_picker};
 use crate::layout::template;
 use crate::selection::Selection;
@@ -57,6 +59,8 @@ pub(crate) struct Sale {
     pub(crate) own: Reservation,
     pub(crate) selection: Selection,
     status: EventStatus,
+    /// The reason for the status `SoldOut`.
+    shortage: Shortage,
     room: Option<WaitingRoom>,
     lack: Option<Lack>,
     /// False if no ticket is free, and the server takes no payments.
@@ -108,7 +112,8 @@ impl Sale {
         let status = EventStatus::of(event, place_counts::places_left(event, now_ms), now_ms);
         let is_payable = checkout::takes_payments(app)
             || prices.range(&layout).is_some_and(|(lowest, _)| lowest == 0);
-        Ok(Self { is_payable, found, layout, prices, own, selection, status, room, lack })
+        let shortage = shortage_of(app, event, status, now_ms).await;
+        Ok(Self { is_payable, found, layout, prices, own, selection, status, shortage, room, lack })
     }
 
     /// Returns the sale of a season that is open, as that of its next date.
@@ -118,14 +123,25 @@ impl Sale {
         season: &Season,
         selection: &Selection,
     ) -> Result<Self, Problem> {
+        let own = Reservation::of_season(app, visitor, season).await;
+        Box::pin(Self::of_season_with(app, season, own, selection)).await
+    }
+
+    /// Like [`Self::of_season`], for a visitor who holds `own`. It ignores whether the season's sale is open.
+    pub(crate) async fn of_season_with(
+        app: &App,
+        season: &Season,
+        own: Reservation,
+        selection: &Selection,
+    ) -> Result<Self, Problem> {
         let found = Arc::new(stock::seats(app, season).await?);
-        let (event, own) =
-            (&found.seats.value.event, Reservation::of_season(app, visitor, season).await);
+        let event = &found.seats.value.event;
         Ok(Self {
             layout: app.layout_of(event).await?,
             prices: PriceList::plain(event),
             selection: own.preselect(selection),
             status: EventStatus::OnSale,
+            shortage: Shortage::SoldOut,
             room: None,
             lack: None,
             is_payable: checkout::takes_payments(app),
@@ -140,10 +156,12 @@ impl Sale {
         let found = seats::find(reads, None).await?;
         let event = &found.seats.value.event;
         let now_ms = time::now(found.seats.at).ms();
+        let status = EventStatus::of(event, place_counts::places_left(event, now_ms), now_ms);
         Ok(Self {
             layout: reads.app.layout_of(event).await?,
             prices: PriceList::read(reads, event).await?,
-            status: EventStatus::of(event, place_counts::places_left(event, now_ms), now_ms),
+            status,
+            shortage: shortage_of(reads.app, event, status, now_ms).await,
             own: Reservation::NONE,
             selection: Selection::default(),
             room: None,
@@ -155,6 +173,11 @@ impl Sale {
 
     pub(crate) const fn status(&self) -> EventStatus {
         self.status
+    }
+
+    /// Returns the words for the case that no place is on public sale.
+    pub(crate) fn shortage_label(&self) -> String {
+        self.shortage.label(&self.event().spec.time_zone)
     }
 
     pub(crate) fn event(&self) -> &Event {
@@ -186,10 +209,10 @@ impl Sale {
     /// Renders the number of tickets left, if it is less than a quarter.
     pub(crate) fn scarcity(&self) -> Markup {
         let places = place_counts::count_places(self.event());
-        let left = places.on_public_sale();
+        let (left, total) = (places.on_public_sale(), places.total_without_allocated());
         html! {
-            @if self.status == EventStatus::OnSale && left.saturating_mul(4) < places.total {
-                p { span.badge.warn { (t!("{0} of {1} tickets left", number(left), number(places.total))) } }
+            @if self.status == EventStatus::OnSale && left.saturating_mul(4) < total {
+                p { span.badge.warn { (t!("{0} of {1} tickets left", number(left), number(total))) } }
             }
         }
     }
@@ -205,10 +228,15 @@ impl Sale {
                     p.notice { strong { (t!("The sale opens on {0}.", time::display(event.spec.sale_start_ms, &event.spec.time_zone))) } }
                 }
                 EventStatus::SoldOut => {
-                    @if self.own.is_empty() {
+                    @if let Shortage::ForSubscribersUntil(until_ms) = self.shortage {
+                        p.notice {
+                            span { strong { (self.shortage_label()) } " · "
+                                (t!("Subscribers have the first choice until {0}.", time::display(until_ms, &event.spec.time_zone))) }
+                        }
+                    } @else if self.own.is_empty() {
                         div.notice.warn {
                             div.line.apart {
-                                span { strong { (t!("Sold out")) } " · " (t!("We can offer you tickets that come back.")) }
+                                span { strong { (self.shortage_label()) } " · " (t!("We can offer you tickets that come back.")) }
                                 a.button.main href={ "/events/" (event.id) "/waitlist" } { (t!("Join the waitlist")) }
                             }
                         }
@@ -222,7 +250,9 @@ impl Sale {
                 }
                 EventStatus::Cancelled => { p.notice.danger { strong { (t!("Cancelled")) } } }
                 EventStatus::Draft => { p.notice.warn { (t!("Draft: only organisers see this.")) } }
-                EventStatus::Ended => { p.notice { (t!("This event is over.")) } }
+                EventStatus::Ended => {
+                    p.notice { (Stage::of(event, time::now(self.found.seats.at).ms()).sentence(event)) }
+                }
             }
             @if !self.is_payable && self.is_ahead() {
                 p.notice { (t!("This shop takes no online payments. Ask the organiser for tickets.")) }
@@ -308,7 +338,7 @@ impl Sale {
                             @if needs_account { (t!("Sign in to reserve")) } @else { (t!("Go to checkout")) }
                         }
                     }
-                    @if shown == Shown::InShop && !needs_account && visitor.caller.is_none() {
+                    @if shown == Shown::InShop && !needs_account && visitor.caller.is_none() && selection.renewal.is_none() {
                         noscript { button.text type="submit" name="account" value="1" { (t!("Sign in first")) } }
                     }
                 }
@@ -356,7 +386,10 @@ impl Sale {
             _ => t!("Stage"),
         };
         let chosen: &[u32] = if self.may_hold() { &self.selection.seats } else { &[] };
-        let limit = Some(spec.max_seats_per_user as usize).filter(|limit| *limit != 0);
+        let limit = match self.own.get().filter(|_| self.selection.renewal.is_some()) {
+            Some((renewal, _)) => Some(place_count(renewal) as usize),
+            None => Some(spec.max_seats_per_user as usize).filter(|limit| *limit != 0),
+        };
         let (live, when) = match self.selection.season {
             Some(_) => (None, t!("Season ticket").to_owned()),
             None => (
@@ -375,6 +408,13 @@ impl Sale {
                 data-when=(when) {}
         }
     }
+}
+
+async fn shortage_of(app: &App, event: &Event, status: EventStatus, now_ms: u64) -> Shortage {
+    if status != EventStatus::SoldOut {
+        return Shortage::SoldOut;
+    }
+    Box::pin(Shortage::read(app, event, now_ms)).await
 }
 
 fn dotted(numbers: &[impl ToString]) -> String {

@@ -1,23 +1,62 @@
 //! The parts of the checkout that differ for a season ticket.
 
+use api_app::app::App;
+use api_app::events::prices::PriceList;
 use api_app::layout::Layout;
-use api_app::seasons::holds::{SeasonTicket, places};
+use api_app::seasons::holds::{self, SeasonTicket};
+use api_app::seasons::{Season, concessions};
 use api_base::i18n::t;
+use api_base::problem::Problem;
 use api_base::{money, time};
-use api_domain::places::places as booked_places;
+use api_domain::places::{PlaceKind, places as booked_places};
 use maud::{Markup, html};
+use rowlock_client::types::{Booking, BookingState};
 
+use crate::checkout::{shown, ticket_types};
 use crate::layout::feedback::{Feedback, Part};
-use crate::layout::order_summary::place_markup;
+use crate::layout::order_summary::{place_label, place_markup};
+use crate::layout::template;
+use crate::selection::sorted_places;
+use crate::session::visitor::Visitor;
+
+/// Returns the ticket types that the buyer can choose from, with their prices for all dates.
+pub(super) async fn choices(
+    app: &App,
+    ticket: &SeasonTicket,
+) -> Result<Option<PriceList>, Problem> {
+    let season = Season::read(app, &ticket.record.season).await?.value;
+    let dates = Vec::from_iter(ticket.dates.iter().map(|(_, event)| &**event));
+    let prices = concessions::choices(app, &season, ticket.lead(), &dates).await?;
+    Ok(prices.filter(|prices| ticket_types::has_choice(prices, ticket.lead())))
+}
+
+/// Returns each of a renewal's seats that has a substitute on this date, with that substitute.
+fn substitutes(ticket: &SeasonTicket, date: &Booking) -> Vec<(PlaceKind, PlaceKind)> {
+    let held = booked_places(date).map(|place| place.kind);
+    let pairs = holds::places(&ticket.record).zip(held);
+    pairs.filter(|(own, held)| ticket.record.renewal && own != held).collect()
+}
 
 /// Renders the places with their prices for all dates, and the dates.
-pub(super) fn order(ticket: &SeasonTicket, layout: &Layout, feedback: Feedback<'_>) -> Markup {
+pub(super) fn order(
+    visitor: &Visitor,
+    ticket: &SeasonTicket,
+    layout: &Layout,
+    choices: Option<&PriceList>,
+    feedback: Feedback<'_>,
+) -> Markup {
     let (lead, event) = &ticket.dates[0];
     let amount = |minor: u64| money::display(minor, &lead.currency);
     let all = Vec::from_iter(ticket.dates.iter().flat_map(|it| booked_places(&it.0)));
     let added_tax = ticket.total().saturating_sub(all.iter().map(|it| it.price).sum());
+    let types_path = format!("/bookings/{}/ticket-types", lead.id);
+
+    let replaced = substitutes(ticket, lead);
+    let own_place = |held: PlaceKind| {
+        replaced.iter().find(|(_, substitute)| *substitute == held).map_or(held, |&(own, _)| own)
+    };
     html! {
-        section.card.order.stack #order data-changes aria-label=(t!("Your order")) {
+        section.card.order.stack #order data-changes data-types=(types_path) aria-label=(t!("Your order")) {
             div.stack.tight {
                 h2 { (ticket.name()) }
                 p.soft { (event.spec.venue_name) ", " (event.spec.city) }
@@ -26,10 +65,17 @@ pub(super) fn order(ticket: &SeasonTicket, layout: &Layout, feedback: Feedback<'
             (feedback.render(Part::ChangedOrder))
             table.bill {
                 tbody {
-                    @for (number, place) in (0..).zip(places(&ticket.record)) {
+                    @for place in &sorted_places(lead) {
+                        @let kind = own_place(place.kind);
                         tr {
-                            td { (place_markup(layout, place)) }
-                            td.number { (amount(all.iter().filter(|it| it.number == number).map(|it| it.price).sum())) }
+                            td {
+                                (place_markup(layout, kind))
+                                @if let Some(prices) = choices {
+                                    @let category = layout.category_of(kind).unwrap_or(0) as usize;
+                                    (ticket_types::select(prices, place, &place_label(layout, kind), |name| amount(prices.face_value(category, name))))
+                                }
+                            }
+                            td.number { (amount(all.iter().filter(|it| it.number == place.number).map(|it| it.price).sum())) }
                         }
                     }
                     @if added_tax > 0 { tr { td { (t!("Tax")) } td.number { (amount(added_tax)) } } }
@@ -37,6 +83,16 @@ pub(super) fn order(ticket: &SeasonTicket, layout: &Layout, feedback: Feedback<'
                 tfoot { tr { td colspan="2" {
                     div.total { (t!("Total for {0} dates", ticket.dates.len())) span.number { (amount(ticket.total())) } }
                 } } }
+            }
+            @for (booking, date) in &ticket.dates {
+                @for (own, substitute) in substitutes(ticket, booking) {
+                    @let when = time::display_at_venue(date.spec.date_ms, &date.spec.time_zone);
+                    p.notice { (t!("On {0}, you have {1} instead of {2}.", when, place_label(layout, substitute), place_label(layout, own))) }
+                }
+            }
+            @if let Some(prices) = choices {
+                noscript { button type="submit" form="pay" formnovalidate formaction=(types_path) { (t!("Update the total")) } }
+                (ticket_types::conditions(prices))
             }
             details {
                 summary { (t!("Dates of this season")) }
@@ -46,7 +102,40 @@ pub(super) fn order(ticket: &SeasonTicket, layout: &Layout, feedback: Feedback<'
                     }
                 }
             }
-            @if !ticket.record.renewal { p { a href={ "/seasons/" (ticket.record.season) } { (t!("Change seats")) } } }
+            (change_seats(visitor, ticket, layout))
+        }
+    }
+}
+
+/// Renders the ways to other seats, and to fewer. A renewal has its own map, since the season's would not replace it.
+fn change_seats(visitor: &Visitor, ticket: &SeasonTicket, layout: &Layout) -> Markup {
+    let lead = ticket.lead();
+    let path = format!("/bookings/{}/renewal", lead.id);
+    let places = Vec::from_iter(holds::places(&ticket.record));
+    html! {
+        @if !ticket.record.renewal {
+            p { a href={ "/seasons/" (ticket.record.season) } { (t!("Change seats")) } }
+        } @else if lead.state == BookingState::Held {
+            div.stack.tight #change-seats {
+                @if places.len() > 1 {
+                    details {
+                        summary { (t!("Renew fewer seats")) }
+                        form.stack.tight method="post" action={ (path) "/hold" } {
+                            (template::form_token_field(visitor))
+                            (shown::places(lead))
+                            input type="hidden" name="dropping" value="1";
+                            fieldset.stack.tight {
+                                legend.small { (t!("Tick the seats that you give up. Only the box office can add them again.")) }
+                                @for (position, &place) in places.iter().enumerate() {
+                                    label.check { input type="checkbox" name="drop" value=(position); (place_label(layout, place)) }
+                                }
+                            }
+                            div { button type="submit" { (t!("Give up the ticked seats")) } }
+                        }
+                    }
+                }
+                p { a href=(path) { (t!("Choose other seats")) } }
+            }
         }
     }
 }

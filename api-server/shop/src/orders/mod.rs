@@ -2,6 +2,7 @@
 
 pub(crate) mod booking;
 pub(crate) mod booking_page;
+mod dates;
 pub(crate) mod extractors;
 pub(crate) mod guest;
 mod history;
@@ -12,6 +13,7 @@ pub(crate) mod payment;
 pub(crate) mod payment_return;
 pub(crate) mod returns;
 pub(crate) mod season_cards;
+pub(crate) mod season_passes;
 pub(crate) mod ticket_audience;
 pub(crate) mod ticket_cards;
 pub(crate) mod ticket_files;

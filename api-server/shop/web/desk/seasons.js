@@ -10,7 +10,7 @@ import { eventBadge } from "./parts.js";
 /** @typedef {{ eventId: string, name: string, date: string, cancelled: boolean, included: boolean }} SeasonEvent */
 /**
  * @typedef {{ id: string, name: string, status: string, paused: boolean, organisationId?: string, venueName: string, timeZone: string, currency: string,
- *   prices: Record<string, number>, saleStartDate?: string, keepUntil?: string, renewUntil?: string, dates: SeasonEvent[] }} Season
+ *   prices: Record<string, number>, concessions: { name: string, prices: Record<string, number> }[], saleStartDate?: string, keepUntil?: string, renewUntil?: string, dates: SeasonEvent[] }} Season
  */
 /** @typedef {{ tills: { id: string }[], managed: object[], isOrganiser: boolean, manages: (it: object) => boolean }} Staff */
 
@@ -28,15 +28,17 @@ export const seasonsOf = async (organisationId) => (await api.get("/seasons", { 
  * @param {Season} season
  * @param {Staff} me
  * @param {string} current
+ * @param {Node} [aside]
  */
-export function seasonHead(season, me, current) {
-  const tabs = [["", t("Overview")], ["/sell", t("Sell")], ...(me.manages(season) ? [["/renewals", t("Renewals")]] : [])];
-  return [
-    el("div.stack.tight", el("h1", season.name), facts(season)),
+export function seasonHead(season, me, current, aside) {
+  const tabs = [["", t("Overview")], ["/sell", t("Sell")], ["/subscribers", t("Subscribers")], ...(me.manages(season) ? [["/renewals", t("Renewals")]] : [])];
+  return el(
+    "div.stack.event-head",
+    el("div.line.apart", el("div.stack.tight.grow", el("h1", season.name), facts(season)), aside),
     el("nav.tabs", { "aria-label": t("Season") }, tabs.map(([path, words]) => el("a", { href: `#/seasons/${season.id}${path}`, "aria-current": path === current && "page" }, words))),
     season.status === "INTERRUPTED" && el("p.notice.danger", t("The date that held the renewals is gone. Offer them again, and then resume the sale.")),
     season.status === "DRAFT" && el("p.notice.warn", t("Publish all its dates to sell this season.")),
-  ];
+  );
 }
 
 /**

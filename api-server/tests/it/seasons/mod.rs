@@ -2,10 +2,15 @@
 
 mod cards;
 mod chargebacks;
+pub(crate) mod concessions;
 mod new_codes;
 mod operations;
 mod other_buyers;
+mod pages;
 mod pending_changes;
 mod remaining_dates;
+mod renewal_changes;
+mod renewal_holders;
 mod renewals;
 mod sales;
+mod subscriptions;

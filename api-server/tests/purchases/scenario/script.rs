@@ -3,7 +3,7 @@
 use api_oracle::{Night, Person, Seat};
 use serde_json::json;
 
-use super::calendar::{END_DAY, MIDWAY_DAY, RENEWAL_DEADLINE_DAY, SPARE_NIGHT};
+use super::calendar::{END_DAY, MIDWAY_DAY, SPARE_NIGHT};
 use super::sale::SEAT_NUMBERS;
 use super::{PRICE, Scenario, Step};
 use crate::cell::{MOVED_NIGHT, Operation, Product, State};
@@ -22,7 +22,7 @@ impl Scenario<'_> {
             Operation::Decline | Operation::Erase | Operation::RenewOneSeat
         );
         if self.cell.product == Product::OpenRenewal && keeps_offer {
-            self.advance_to(RENEWAL_DEADLINE_DAY - 1);
+            self.advance_to(self.deadline_day() - 1);
             self.pay(&SEAT_NUMBERS).await?;
         }
         Ok(())
@@ -94,6 +94,10 @@ impl Scenario<'_> {
             Operation::ExchangeRemaining => {
                 self.exchange_remaining(Seat { night, number: 1 }, 4).await
             }
+            Operation::SetSubscription => {
+                self.keep_subscribed(night, 1).await?;
+                self.keep_subscribed(night, 0).await
+            }
             Operation::Move => self.move_seats(&own_seats, SPARE_NIGHT).await,
             Operation::CancelDate => self.cancel(night).await,
             Operation::Chargeback => {
@@ -108,10 +112,20 @@ impl Scenario<'_> {
             // The payment follows, as after other operations on an offer.
             Operation::Renew => Ok(()),
             Operation::RenewOneSeat => {
-                let release = self.buyer_on(night, "POST /bookings/{}/release")?;
-                self.change(release.with(json!({"places": [1]}))).await?;
+                let change = self.buyer_on(night, "PATCH /bookings/{}/renewal")?;
+                let place = json!({"section": "BALCONY", "row": "A", "seatNumber": "1"});
+                self.change(change.with(json!({"places": [place]}))).await?;
                 self.pay(&[1]).await
             }
+            Operation::Substitute => self.substitute().await,
+            Operation::CorrectPrice => self.correct_price().await,
+            Operation::Reprice => self.reprice().await,
+            Operation::Extend => self.extend(self.staff_on(0, "PATCH /bookings/{}/renewal")).await,
+            Operation::ExtendAll => {
+                self.extend(self.staff("PATCH /seasons/{}/renewals", &[&self.season])).await
+            }
+            Operation::OfferAgain => self.offer_again().await,
+            Operation::OfferLate => self.offer_late().await,
             Operation::Decline => {
                 self.change(self.staff_on(night, "DELETE /bookings/{}/season")).await?;
                 self.finish_step().await;

@@ -15,14 +15,14 @@ use rowlock_proto::{BookingId, BookingReference, EventId, OrganisationId, SeatMa
 use serde_json::{Map, Value};
 
 use super::encoding::{
-    HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM, OFF, ONE, PADDED_HEX,
-    PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER, REFUND_REFUSAL, REFUSAL_PREFIX, RGB,
-    SHARD_BACKLOG, TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
+    CONCESSIONS_JSON, HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM, OFF, ONE,
+    PADDED_HEX, PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER, REFUND_REFUSAL, REFUSAL_PREFIX,
+    RGB, SHARD_BACKLOG, TEXTS_JSON, TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
 };
 use super::key::{Family, Key};
 use super::names;
 use super::row::{Copying, Erasure, Restoring, Row, table};
-use super::values::{Identity, NameClaim, RefundRefusal, ShardBacklog};
+use super::values::{Concession, Identity, NameClaim, RefundRefusal, ShardBacklog};
 #[cfg(test)]
 use super::values::{RefusalKind, UnresolvedPayment};
 
@@ -109,6 +109,18 @@ table! {
         /// An own shop's id of the order.
         REFERENCE: Key<String> = ("shop.reference", plain()), Kept, NotCopied, Reconciled,
             "o-42".into() => "shop.reference=o-42";
+        /// The area of each standing place of a subscription.
+        SUBSCRIPTION_AREAS: Key<Vec<u32>> = ("subscription.areas", list()), Kept, NotCopied, Unchanged,
+            vec![0, 0] => "subscription.areas=0 0";
+        /// Set in the root of a season ticket once staff have changed its subscription: the date whose plan numbers the
+        /// seats and areas. With neither, the subscription has ended.
+        SUBSCRIPTION_DATE: Key<EventId> = ("subscription.date", plain()), Kept, NotCopied, Unchanged,
+            EventId(7) => "subscription.date=evt-00000000000000000000000007";
+        SUBSCRIPTION_SEATS: Key<Vec<u32>> = ("subscription.seats", list()), Kept, NotCopied, Unchanged,
+            vec![4, 5] => "subscription.seats=4 5";
+        /// The concession of each of those places, seats first. Missing if all have the full price.
+        SUBSCRIPTION_TYPES: Key<Vec<String>> = ("subscription.types", TEXTS_JSON), Kept, NotCopied, Unchanged,
+            vec![String::new(), "Child".into()] => r#"subscription.types=["","Child"]"#;
     }
 
     mod brand_name for names::BrandName {
@@ -207,6 +219,24 @@ table! {
             }) => "12=3 2 bkg-00000000000000000000000007 1 1500";
     }
 
+    mod renewal for names::RenewalRecord {
+        /// The time for which the latest automatic email was due: the reminder, or the news of the lapse.
+        NOTIFIED: Key<u64> = ("notified", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "notified=1500";
+        /// The price of all dates in minor units, by category, if it is not the season's.
+        PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
+            vec![18_000, 0, 9_000] => "prices=18000 0 9000";
+        /// Three numbers for each substitute: the date's position in the season, the subscriber's seat, and the substitute.
+        SUBSTITUTES: Key<Vec<u32>> = ("substitutes", list()), Kept, NotCopied, Unchanged,
+            vec![2, 0, 14] => "substitutes=2 0 14";
+        /// Staff have ended the renewal.
+        WITHDRAWN: Key<()> = ("withdrawn", TRUE), Kept, NotCopied, Unchanged,
+            () => "withdrawn=true";
+        /// The date on which it is offered again, since the date of its lead was cancelled.
+        NEXT_DATE: Key<EventId> = ("next-date", plain()), Kept, NotCopied, Unchanged,
+            EventId(7) => "next-date=evt-00000000000000000000000007";
+    }
+
     mod restores for names::Restores {
         /// The time at which API servers first saw each restore, by its number.
         FIRST_SEEN: Family<u64, u64> = ("", plain(), plain()), Kept, NotCopied, Updated,
@@ -227,6 +257,9 @@ table! {
         /// The number of areas in the plan that all dates had.
         AREAS: Key<u32> = ("areas", plain()), Kept, NotCopied, Unchanged,
             0 => "areas=0";
+        /// The ticket types that have prices of their own.
+        CONCESSIONS: Key<Vec<Concession>> = ("concessions", CONCESSIONS_JSON), Kept, NotCopied, Unchanged,
+            vec![Concession { name: "Child".into(), prices: vec![900] }] => r#"concessions=[{"name":"Child","prices":[900]}]"#;
         DATES: Key<Vec<EventId>> = ("dates", list()), Kept, NotCopied, Unchanged,
             vec![EventId(7), EventId(2)] => "dates=evt-00000000000000000000000007 evt-00000000000000000000000002";
         /// The time until which seats are kept for subscribers, or 0.
@@ -242,12 +275,21 @@ table! {
         /// The price of all dates in minor units, by category.
         PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
             vec![18_000, 0, 9_000] => "prices=18000 0 9000";
-        /// The latest deadline of the renewals. The client crate reads it too.
+        /// The number of days before a renewal's deadline at which its subscriber is reminded.
+        REMIND_DAYS: Key<u32> = ("remind-days", plain()), Kept, NotCopied, Unchanged,
+            3 => "remind-days=3";
+        /// The latest deadline of the renewals.
         RENEW_UNTIL: Key<u64> = (shared::RENEW_UNTIL, plain()), Kept, NotCopied, Unchanged,
             1_500 => "renew-until=1500";
-        /// The date that holds the renewals. The client crate reads it too.
+        /// The date that holds the renewals.
         RENEWAL_DATE: Key<EventId> = (shared::RENEWAL_DATE, plain()), Kept, NotCopied, Unchanged,
             EventId(7) => "renewal-date=evt-00000000000000000000000007";
+        /// The organiser's words in the offer of a renewal.
+        RENEWAL_MESSAGE: Key<String> = ("renewal-message", plain()), Kept, NotCopied, Unchanged,
+            "Welcome back".into() => "renewal-message=Welcome back";
+        /// All automatic emails about renewals that were due until this time are queued.
+        RENEWALS_NOTIFIED: Key<u64> = ("renewals-notified", plain()), Kept, NotCopied, Unchanged,
+            1_500 => "renewals-notified=1500";
         /// The id of the request that created the season.
         REQUEST: Key<u128> = ("request", plain()), Kept, NotCopied, Unchanged,
             171 => "request=171";

@@ -8,6 +8,8 @@ use crate::unread::mentions;
 const NOT_GIVEN: &str = "info requested";
 const SEVERAL_PEOPLE: &str =
     "Some orders name several people. The first is taken as the buyer, and gets all their tickets.";
+const SEVERAL_SUBSCRIBERS: &str = "An earlier line of the same subscriber has other details, and that person gets all the \
+    seats. If these are different subscribers, give each a customer number.";
 
 impl OrderList {
     /// Returns the columns of which a field is made: several for a name or an address.
@@ -26,6 +28,20 @@ impl OrderList {
     }
 }
 
+/// Joins the cells of a name. German lists have `Vorname` and `Name`, where the second is the last name.
+pub(super) fn full_name(name: &str, first: &str, last: &str) -> String {
+    let has_first =
+        name.strip_prefix(first).is_some_and(|rest| rest.is_empty() || rest.starts_with(' '));
+    let parts = if name.is_empty() {
+        [first, last]
+    } else if last.is_empty() && !has_first {
+        [first, name]
+    } else {
+        [name, ""]
+    };
+    parts.join(" ").trim().to_owned()
+}
+
 impl Reader<'_> {
     /// Joins the cells that are not empty.
     fn joined(&self, line: &Line, fields: &[&str], separator: &str) -> String {
@@ -35,18 +51,10 @@ impl Reader<'_> {
 
     /// Returns the values of [`BUYER_FIELDS`] on a line.
     pub(super) fn person(&self, line: &Line) -> [String; 4] {
-        // German lists have `Vorname` and `Name`, where the second is the last name.
-        let name = match (self.list.column("firstname"), self.list.column("lastname")) {
-            (Some(_), None)
-                if !self.cell(line, "name").starts_with(&*self.cell(line, "firstname")) =>
-            {
-                self.joined(line, &["firstname", "name"], " ")
-            }
-            _ if self.cell(line, "name").is_empty() => {
-                self.joined(line, &["firstname", "lastname"], " ")
-            }
-            _ => self.cell(line, "name").into_owned(),
-        };
+        let [name, first, last] = ["name", "firstname", "lastname"].map(|it| self.cell(line, it));
+        // Beside columns for both parts, a name is complete.
+        let is_complete = !name.is_empty() && self.list.column("lastname").is_some();
+        let name = if is_complete { name.into_owned() } else { full_name(&name, &first, &last) };
         let street = self.cell(line, "address").replace('\r', "");
         let rest = [
             self.joined(line, &["postcode", "city"], " "),
@@ -78,6 +86,10 @@ impl Reader<'_> {
             };
             match cells::buyer(field, text) {
                 Ok(()) if known.is_empty() => continue,
+                Ok(()) if self.has_subscribers => {
+                    is_another = true;
+                    self.warn_of(line, column.index, text, SEVERAL_SUBSCRIBERS);
+                }
                 Ok(()) if is_buyers() => {
                     let reason = format!(
                         "an earlier line of this order has another buyer, '{}'; correct the buyer or the order number",
@@ -86,6 +98,12 @@ impl Reader<'_> {
                     self.refuse(line, field, reason);
                 }
                 Ok(()) => is_another = true,
+                // A contact detail that can't be used must not cost a subscriber the seat.
+                Err(_) if self.has_subscribers && field != "name" => {
+                    let effect =
+                        format!("This is no valid {field}, so the subscriber is read without it.");
+                    self.warn_of(line, column.index, text, &effect);
+                }
                 Err(_) if self.list.is_inferred(field) => {
                     self.warn_of(
                         line,
@@ -101,7 +119,7 @@ impl Reader<'_> {
         if !is_another {
             let buyer = self.list.orders[at].buyer.iter_mut();
             buyer.zip(person).filter(|it| !it.1.is_empty()).for_each(|(known, text)| *known = text);
-        } else if !self.list.notes.iter().any(|it| it == SEVERAL_PEOPLE) {
+        } else if !self.has_subscribers && !self.list.notes.iter().any(|it| it == SEVERAL_PEOPLE) {
             self.list.notes.push(SEVERAL_PEOPLE.to_owned());
         }
     }

@@ -20,6 +20,15 @@ pub(super) fn is_status_header(word: &str) -> bool {
     [WORDED, CANCELLED, VALID, PAID, ADD_ON].iter().any(|words| is_among(words, word))
 }
 
+/// Reads the words that only Rowlock's own table of subscriptions has.
+fn exported_status(cell: &str) -> Option<Status> {
+    match cell {
+        "OPEN" => Some(Status::Unpaid),
+        "LAPSED" | "ENDED" => Some(Status::Cancelled),
+        _ => None,
+    }
+}
+
 /// The way in which a status column is read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(super) enum Form {
@@ -40,7 +49,7 @@ impl Form {
         }
     }
 
-    fn parse(self, cell: &str, is_one_ticket: bool) -> Option<Status> {
+    pub(super) fn parse(self, cell: &str, is_one_ticket: bool) -> Option<Status> {
         // Otherwise the cell is an amount or a count, such as the price of a free ticket, or one refund among three.
         let is_word = cell.starts_with(char::is_alphabetic);
         match self {
@@ -61,7 +70,10 @@ impl Reader<'_> {
     pub(super) fn is_valid_ticket(&mut self, line: &Line) -> bool {
         let is_one_ticket = matches!(&*self.cell(line, "quantity"), "" | "1");
         let read = |&(index, form): &(usize, Form)| {
-            (index, form, form.parse(&line.cell(index), is_one_ticket))
+            let cell = line.cell(index);
+            let mapped = self.mapping.status(&cell).filter(|_| form == Form::Worded);
+            let exported = exported_status(&cell).filter(|_| self.has_subscribers);
+            (index, form, mapped.or(exported).or_else(|| form.parse(&cell, is_one_ticket)))
         };
         let all: Vec<_> = self.statuses.iter().map(read).collect();
         let saying = |status| all.iter().find(|it| it.2 == Some(status)).map(|it| it.0);
@@ -87,7 +99,8 @@ impl Reader<'_> {
                 self.warn(line, index, "Scans are not imported, so such tickets admit once more.");
             } else if status.is_none() && strict == Some(index) {
                 let reason = format!(
-                    "the status '{}' is unknown; replace it by 'paid' or 'cancelled'",
+                    "the status '{}' is unknown; replace it by 'paid' or 'cancelled', or say what it means with the column \
+                     mapping paidstatus=WORD, unpaidstatus=WORD or cancelledstatus=WORD",
                     shown(&line.cell(index))
                 );
                 self.refuse(line, "status", reason);

@@ -144,10 +144,15 @@ functions! { Client:
 implements! {
     seasons::SeasonDate: [Data, Default];
     seasons::SeasonHold: [Data];
+    seasons::SeasonOptions: [Data, Default];
+    seasons::TypedPrice: [Data, Default];
+    seasons::SeasonAmendment: [Data, Default];
 }
 
 constants! {
+    seasons::AMEND_COMMAND: &str;
     seasons::HOLD_COMMAND: &str;
+    seasons::HOLD_WITH_COMMAND: &str;
     seasons::RENEWAL_MS_MAX: u64;
 }
 
@@ -157,9 +162,19 @@ public_fields! {
         season: String, lead: Option<BookingId>, parts: Vec<BookingId>, renewal: bool, seats: Vec<u32>, standing: Vec<u32>,
         cards: Vec<[u8; 16]>,
     }
+    seasons::TypedPrice { ticket_type: String, price: u64 }
+    seasons::SeasonOptions { types: Vec<seasons::TypedPrice>, shared_channels: Vec<String> }
+    seasons::SeasonAmendment {
+        seen_seats: Vec<u32>, seen_standing: Vec<u32>, seats: Vec<u32>, standing: Vec<u32>, held_seats: Vec<u32>,
+        prices: Vec<u64>, until_ms: u64, cards: Vec<[u8; 16]>, types: Vec<seasons::TypedPrice>,
+    }
     seasons::SeasonHold {
         user: UserId, desk: bool, channel: String, prices: Vec<u64>, until_ms: u64, buyer: Option<Buyer>, date: seasons::SeasonDate,
     }
+}
+
+functions! { seasons::TypedPrice:
+    fn new(ticket_type: String, price: u64) -> seasons::TypedPrice;
 }
 
 functions! { seasons::SeasonDate:
@@ -171,13 +186,16 @@ functions! { seasons::SeasonHold:
 }
 
 functions! { Client:
+    async hold_for_season_with(
+        it: &Client, event: EventId, hold: seasons::SeasonHold, options: seasons::SeasonOptions, by: Principal, key: RequestKey
+    ) -> Answer<Order>;
+    async set_season_types(it: &Client, id: BookingId, types: Vec<seasons::TypedPrice>, by: Principal, key: RequestKey) -> Answer<Order>;
     async hold_for_season(it: &Client, event: EventId, hold: seasons::SeasonHold, by: Principal, key: RequestKey) -> Answer<Order>;
     async link_season(
         it: &Client, lead: BookingId, parts: Vec<BookingId>, cards: Vec<[u8; 16]>, by: Principal, key: RequestKey
     ) -> Answer<Order>;
+    async amend_season_hold(
+        it: &Client, id: BookingId, amendment: seasons::SeasonAmendment, by: Principal, key: RequestKey
+    ) -> Answer<Order>;
     async channel_seats(it: &Client, event: EventId, channel: &str) -> Answer<Seats>;
-}
-
-functions! { Client:
-    async require_no_renewal(it: &Client, event: EventId, seats: &[u32]) -> Result<(), Error>;
 }

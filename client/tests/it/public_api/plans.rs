@@ -88,6 +88,7 @@ public_fields! {
         map: seat_map::SeatMap, added: Range<u32>, removed: Vec<u32>, renamed: Vec<u32>,
         moved: Vec<u32>, recategorised: Vec<u32>
     }
+    plan::change::PlanChange { remarked: Vec<u32> }
 }
 
 constants! {
@@ -315,6 +316,7 @@ implements! {
     plan_changes::AffectedSeat: [Data, Copy];
     plan_changes::Effect: [Data, Copy];
     plan_changes::PlanPreview: [Data];
+    plan_changes::WithheldSeats: [Data];
     seat_history::SeatEntry: [Data, Copy];
     seat_history::SeatHistory: [Data, Default];
 }
@@ -327,15 +329,23 @@ constants! {
 
 public_fields! {
     plan_changes::AffectedSeat { seat: u32, effect: plan_changes::Effect, booking: BookingId, state: BookingState }
+    plan_changes::AffectedSeat { is_renewal: bool }
+    plan_changes::WithheldSeats { is_channel: bool, name: String, seats: Vec<u32> }
     plan_changes::PlanPreview {
         event: EventId, from: SeatMapHash, change: plan::change::PlanChange, restored: Vec<u32>, affected: Vec<plan_changes::AffectedSeat>,
     }
+    plan_changes::PlanPreview { withheld: Vec<plan_changes::WithheldSeats>, refusals: Vec<Refusal> }
     seat_history::SeatEntry { seat: u32, booking: BookingId, state: BookingState, place: u32, price: u64, gone: bool }
     seat_history::SeatHistory { entries: Vec<seat_history::SeatEntry>, next: Option<u32> }
 }
 
 functions! { plan_changes:
     fn renamed_seats(before: &seat_map::SeatMap, after: &seat_map::SeatMap) -> BTreeSet<u32>;
+}
+
+functions! { plan_changes::PlanPreview:
+    fn check(it: &plan_changes::PlanPreview) -> Result<(), Error>;
+    fn conflicts(it: &plan_changes::PlanPreview) -> usize;
 }
 
 functions! { plan_changes::Effect:

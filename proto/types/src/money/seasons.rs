@@ -10,7 +10,7 @@ use super::moves::check_owner;
 use crate::booking::Buyer;
 use crate::cart::{Cart, check_cart};
 use crate::imports::BarcodeHash;
-use crate::limits::{SEATS_PER_HOLD_MAX, prices, required};
+use crate::limits::{SEATS_PER_HOLD_MAX, TYPE_BYTES_MAX, prices, required, text};
 use crate::refusal::{Refusal, invalid};
 use crate::wire::{FromWire, IntoWire};
 
@@ -91,6 +91,114 @@ impl SeasonHold {
             return Err(invalid("a season hold must have sorted areas and no parts"));
         }
         check_cards(&date.cards, date.place_count())
+    }
+}
+
+/// The ticket type of one place of a season ticket, and its price on one date.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = TypedPrice)]
+#[non_exhaustive]
+pub struct TypedPrice {
+    /// An empty name stands for the event's first type, if it has any.
+    pub ticket_type: String,
+    pub price: u64,
+}
+
+impl TypedPrice {
+    pub const fn new(ticket_type: String, price: u64) -> Self {
+        Self { ticket_type, price }
+    }
+}
+
+/// The parts of a season hold that need cluster version 4.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, FromWire, IntoWire)]
+#[wire(message = SeasonOptions)]
+#[non_exhaustive]
+pub struct SeasonOptions {
+    /// One for each place, seats first, or none. They replace the hold's prices by category.
+    pub types: Vec<TypedPrice>,
+    /// Channels of other seasons, whose kept seats the hold may take too.
+    pub shared_channels: Vec<String>,
+}
+
+impl SeasonOptions {
+    pub(crate) fn check(&self, hold: &SeasonHold) -> Result<(), Refusal> {
+        hold.check()?;
+        if !self.types.is_empty() {
+            check_typed_prices(&self.types, hold.date.place_count())?;
+        }
+        if self.shared_channels.len() > usize::from(u8::MAX) {
+            return Err(invalid("a season hold can share at most 255 channels"));
+        }
+        self.shared_channels.iter().try_for_each(|name| required("channel", name))
+    }
+}
+
+/// Refuses unless each place has a valid type and price.
+pub fn check_typed_prices(types: &[TypedPrice], places: usize) -> Result<(), Refusal> {
+    if types.len() != places {
+        return Err(invalid(format!("{} ticket types are named for {places} places", types.len())));
+    }
+    types.iter().try_for_each(|place| {
+        text("ticket type", &place.ticket_type, TYPE_BYTES_MAX)?;
+        prices(&[place.price])
+    })
+}
+
+/// The new contents of one date of an unpaid renewal.
+#[derive(Clone, Debug, Default, PartialEq, Eq, Encode, Decode, FromWire)]
+#[wire(message = AmendSeasonHold, except(booking))]
+#[non_exhaustive]
+pub struct SeasonAmendment {
+    /// The seats that the sender saw in the booking's [`SeasonDate`].
+    pub seen_seats: Vec<u32>,
+    /// The standing places that the sender saw there.
+    pub seen_standing: Vec<u32>,
+    /// The seats of the season ticket. Their categories decide the price.
+    pub seats: Vec<u32>,
+    /// The area of each standing place, in order.
+    pub standing: Vec<u32>,
+    /// For each of `seats`, that seat or its substitute on this date.
+    pub held_seats: Vec<u32>,
+    /// This date's share of the season's price, by category.
+    pub prices: Vec<u64>,
+    /// The hold's expiry, unless it has a later one.
+    pub until_ms: u64,
+    /// The barcode of each place's card, or none.
+    pub cards: Vec<BarcodeHash>,
+    /// One for each place, seats first, or none. They replace the prices by category.
+    pub types: Vec<TypedPrice>,
+}
+
+impl SeasonAmendment {
+    /// Returns the places that the booking will own.
+    #[doc(hidden)]
+    pub fn cart(&self) -> Cart {
+        let (seats, standing) = (self.held_seats.clone(), self.standing.clone());
+        SeasonDate { seats, standing, ..SeasonDate::default() }.cart()
+    }
+
+    #[doc(hidden)]
+    pub fn check(&self) -> Result<(), Refusal> {
+        prices(&self.prices)?;
+        check_cart(&self.cart())?;
+
+        let is_paired = self.seats.len() == self.held_seats.len()
+            && BTreeSet::from_iter(&self.seats).len() == self.seats.len();
+        if !is_paired || !self.standing.is_sorted() {
+            return Err(invalid(
+                "an amendment must have sorted areas, and one held seat for each different seat",
+            ));
+        }
+        if self.seen_seats.len() + self.seen_standing.len() > SEATS_PER_HOLD_MAX {
+            return Err(invalid(format!("a hold has at most {SEATS_PER_HOLD_MAX} places")));
+        }
+
+        let places = self.seats.len() + self.standing.len();
+        if !self.types.is_empty() {
+            check_typed_prices(&self.types, places)?;
+        }
+        check_cards(&self.cards, places)
     }
 }
 

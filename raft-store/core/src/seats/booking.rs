@@ -23,7 +23,7 @@ pub struct Booking {
     pub user: UserId,
     /// Only `Seats::transition` changes it.
     pub(super) state: BookingState,
-    /// The seats that were granted. The list never changes, even when seats are given back.
+    /// The seats that were granted. Only the amendment of a renewal changes the list; seats that are given back stay.
     seats: PricedSeats,
     /// Key of the request that made the booking, to recognise retries (P4).
     pub key: RequestKey,
@@ -272,6 +272,16 @@ impl Booking {
         self.money_mut().added.extend_from_slice(added);
     }
 
+    /// Replaces all places, as if the hold had been granted with these. They are numbered from 0.
+    pub(super) fn regrant(&mut self, seats: PricedSeats, areas: Vec<AreaLine>, types: Vec<u8>) {
+        self.seats = seats;
+        if self.extras.is_some() || !areas.is_empty() || !types.is_empty() {
+            let extras = self.extras_mut();
+            extras.areas = areas;
+            extras.types = types;
+        }
+    }
+
     /// Returns a copy as it would be after an exchange, for pricing.
     pub(crate) fn after_exchange(
         &self,
@@ -310,6 +320,12 @@ impl Booking {
         let places =
             places.filter(|(number, ..)| !self.is_gone(*number) && !numbers.contains(number));
         places.map(|(number, place, _)| (place, self.type_of(number))).collect()
+    }
+
+    /// Gives the granted seats other prices.
+    pub(crate) fn set_prices(&mut self, seats: PricedSeats) {
+        assert_eq!(seats.seats(), self.seats.seats(), "the granted seats never change");
+        self.seats = seats;
     }
 
     /// Clears the intent of the last payment attempt, because the booking has a new price or was sold another way. If

@@ -9,7 +9,9 @@ use rowlock_types::doors::{DoorCommand, Scan};
 use rowlock_types::email_queue::{EmailCommand, QueuedEmail};
 use rowlock_types::lifecycle::DayMove;
 use rowlock_types::money::combined::{OrderPayment, OrderShare};
-use rowlock_types::money::seasons::{SeasonDate, SeasonHold};
+use rowlock_types::money::seasons::{
+    SeasonAmendment, SeasonDate, SeasonHold, SeasonOptions, TypedPrice,
+};
 use rowlock_types::money::{
     BookingRefund, ChargebackOrder, ChargebackShift, DeskPayment, DirectSale, ExchangeOrder,
     LostRefund, Paper, RefundReport, ReturnOrder,
@@ -113,8 +115,11 @@ fn kinds(f: Fill) -> Named<CommandKind> {
         UnblockSeats { event: f.at(1), seats: f.at(2) },
         BlockPlaces { event: f.at(1), area: f.at(2), count: f.at(3), reason: f.at(4) },
         ReplaceMap { event: f.at(1), change: Box::new(MapChange { from: f.at(2), to: f.at(3), removed: f.at(4) }) },
+        HoldForSeasonWith { event: f.at(1), hold: season_hold(f), options: season_options(f) },
+        SetSeasonTypes { booking: f.at(1), types: vec![TypedPrice::new(f.at(2), f.at(3))] },
         HoldForSeason { event: f.at(1), hold: season_hold(f) },
         LinkSeason { booking: f.at(1), parts: vec![f.at(2)], cards: vec![[3; 16]] },
+        AmendSeasonHold { booking: f.at(1), amendment: season_amendment(f) },
         RefundPlaces { booking: f.at(1), refund: Box::new(refund(seats)) } for seats in seats(f),
         SettleRefund { booking: f.at(1), refund: f.at(2), reference: f.at(3) },
         TransferTicket { booking: f.at(1), place: f.at(2), version: f.at(3), to: f.at(4) },
@@ -316,6 +321,22 @@ fn door(f: Fill) -> Named<DoorCommand> {
         Merge { event: f.at(1), scans: f.list([scan(10), scan(20)]) },
         CheckOut { booking: f.at(1), place: f.at(2), seen_ms: f.at(3) },
     }
+}
+
+fn season_options(f: Fill) -> Box<SeasonOptions> {
+    let mut options = SeasonOptions::default();
+    options.types = vec![TypedPrice::new(f.at(15), f.at(16))];
+    options.shared_channels = vec![f.at(17)];
+    Box::new(options)
+}
+
+fn season_amendment(f: Fill) -> Box<SeasonAmendment> {
+    let mut amendment = SeasonAmendment::default();
+    (amendment.seen_seats, amendment.seen_standing) = (f.at(2), f.at(3));
+    (amendment.seats, amendment.standing, amendment.held_seats) = (f.at(4), f.at(5), f.at(6));
+    (amendment.prices, amendment.until_ms, amendment.cards) = (f.at(7), f.at(8), vec![[9; 16]]);
+    amendment.types = vec![TypedPrice::new(f.at(10), f.at(11))];
+    Box::new(amendment)
 }
 
 fn season_hold(f: Fill) -> Box<SeasonHold> {

@@ -1,0 +1,172 @@
+//! Concessions: a season's prices for ticket types of its dates, such as "Reduced".
+//!
+//! Each date's booking has the ticket type, so tickets, doors and reports treat it like that of a single ticket. A list of
+//! types has a name for each place of a season ticket, by number. An empty name stands for the full price.
+//!
+//! The lead's types count. The code handles these failures:
+//! - A date refuses a type, or the server crashes: the lead changes last, so it still has the old types.
+//! - The dates have different types then: each opening of the season ticket, also for a payment, gives them the lead's.
+
+use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
+use api_domain::places::{PlaceKind, places as booked_places};
+use rowlock_client::seasons::{SeasonDate, TypedPrice};
+use rowlock_client::types::{Event, EventId, RequestKey};
+use rowlock_client::{CLUSTER, Error};
+use rowlock_proto::ErrorCode;
+
+use super::Season;
+use super::holds::places as places_of;
+use super::renewal_terms::RenewalTerms;
+use crate::app::App;
+use crate::events::prices::PriceList;
+use crate::layout::Layout;
+
+/// Refuses a name that is neither empty nor one of the season's concessions.
+pub(crate) fn check(season: &Season, types: &[String]) -> Result<(), Problem> {
+    match types.iter().find(|name| !name.is_empty() && season.concession(name).is_none()) {
+        Some(name) => Err(Problem::new(
+            ErrorCode::TicketTypeUnknown,
+            format!("the season has no concession {name:.64}"),
+        )),
+        None => Ok(()),
+    }
+}
+
+/// Empties the names of a date's first ticket type, by which requests ask for the full price.
+pub async fn clear_full_price(app: &App, date: EventId, types: &mut [String]) -> Result<(), Error> {
+    let offered = app.inventory.terms(date, 0, 0).await?.value.ticket_types;
+    let full = offered.first().map(|(it, _)| &it.name);
+    for name in types.iter_mut().filter(|name| Some(&**name) == full) {
+        name.clear();
+    }
+    Ok(())
+}
+
+/// Returns the name if it is that of a concession, or else the empty one.
+fn name_of(season: &Season, ticket_type: Option<&str>) -> String {
+    ticket_type.filter(|name| season.concession(name).is_some()).unwrap_or_default().to_owned()
+}
+
+/// Returns the types with which a date of a season ticket was held.
+pub(crate) fn of_order(season: &Season, order: &StoredOrder) -> Vec<String> {
+    let count = order.ledger.season.as_ref().map_or(0, |record| record.place_count());
+    let type_of = |number: usize| order.extras.types.get(number).map(String::as_str);
+    (0..count).map(|number| name_of(season, type_of(number))).collect()
+}
+
+/// Returns the type of each of these places, which the order has or was sold with.
+pub(crate) fn of_places(season: &Season, order: &StoredOrder, places: &[PlaceKind]) -> Vec<String> {
+    let current = Vec::from_iter(booked_places(order));
+    let sold = Vec::from_iter(order.ledger.season.as_deref().into_iter().flat_map(places_of));
+    let mut known = Vec::from_iter(current.iter().map(|place| (place.kind, place)));
+
+    // A sold place has the type of its substitute, which has its number, or of a place from an exchange.
+    let mut exchanged = current.iter().filter(|place| place.number as usize >= sold.len());
+    for (number, &kind) in sold.iter().enumerate() {
+        let same_number = current.iter().find(|place| place.number as usize == number);
+        known.extend(same_number.or_else(|| exchanged.next()).map(|place| (kind, place)));
+    }
+
+    let mut type_of = |place: &PlaceKind| {
+        let (_, found) = *known.iter().find(|(kind, _)| kind == place)?;
+        known.retain(|(_, other)| other.number != found.number);
+        Some(found.ticket_type)
+    };
+    places.iter().map(|place| name_of(season, type_of(place))).collect()
+}
+
+/// Gives the concessions of the `old` places that are given up to new `places` without a type. If fewer are added than
+/// given up, those with the full price are the first to be replaced.
+pub(crate) fn hand_on(
+    mut old: Vec<(PlaceKind, String)>,
+    places: &[PlaceKind],
+    types: &mut [String],
+) {
+    let mut added = Vec::new();
+    for (place, name) in places.iter().zip(types) {
+        if let Some(index) = old.iter().position(|(kind, _)| kind == place) {
+            old.remove(index);
+        } else {
+            added.push(name);
+        }
+    }
+
+    let mut freed = Vec::from_iter(old.into_iter().map(|(_, name)| name));
+    freed.sort_unstable();
+    for name in added.iter().map(|name| name.as_str()).filter(|name| !name.is_empty()) {
+        if let Some(index) = freed.iter().position(|other| other == name) {
+            freed.remove(index);
+        }
+    }
+
+    for (name, handed) in added.into_iter().filter(|name| name.is_empty()).zip(freed) {
+        *name = handed;
+    }
+}
+
+/// Returns each place's type with its share of one date.
+pub(crate) fn priced(
+    season: &Season,
+    (date, layout): (&Event, &Layout),
+    record: &SeasonDate,
+    types: &[String],
+) -> Vec<TypedPrice> {
+    let priced = |(place, name): (PlaceKind, &String)| {
+        let shares = season.shares_of(date, name);
+        let share = layout.category_of(place).and_then(|category| shares.get(category as usize));
+        TypedPrice::new(name.clone(), share.copied().unwrap_or(0))
+    };
+    places_of(record).zip(types).map(priced).collect()
+}
+
+/// Gives one unpaid date these types, unless it has them.
+pub(super) async fn set_on_date(
+    app: &App,
+    season: &Season,
+    (order, date): (&mut StoredOrder, &Event),
+    types: &[String],
+    key: RequestKey,
+) -> Result<(), Problem> {
+    if of_order(season, order) == types {
+        return Ok(());
+    }
+
+    let record = order.ledger.season.as_deref().ok_or_else(Problem::internal)?;
+    let layout = app.layout_of(date).await?;
+    let priced = priced(season, (date, &layout), record, types);
+    let changed = app.inventory.set_season_types(order.id, priced, CLUSTER, key).await;
+    *order = changed.map_err(|error| Problem::of_booking(error, order))?.value;
+    Ok(())
+}
+
+/// Returns the ticket types that the buyer of a hold can choose from. Their prices are those of all `dates` together,
+/// before added taxes. The first type has the full price.
+pub async fn choices(
+    app: &App,
+    season: &Season,
+    lead: &StoredOrder,
+    dates: &[&Event],
+) -> Result<Option<PriceList>, Error> {
+    let Some(first) = dates.first().filter(|_| !season.concessions.is_empty()) else {
+        return Ok(None);
+    };
+    let renewal = Box::pin(RenewalTerms::read(app, season, lead)).await?;
+    let season = &renewal.map_or_else(|| season.clone(), |terms| terms.priced_season());
+
+    let (mut terms, rules) = app.replicas.terms_with_price_rules(first.id, 0, 0).await?.value;
+    let full = terms.ticket_types.first().map(|(it, _)| it.name.clone());
+    terms
+        .ticket_types
+        .retain(|(it, _)| full.as_ref() == Some(&it.name) || season.concession(&it.name).is_some());
+
+    for (ticket_type, prices) in &mut terms.ticket_types {
+        *prices = vec![0; season.prices.len()];
+        for date in dates {
+            for (price, share) in prices.iter_mut().zip(season.shares_of(date, &ticket_type.name)) {
+                *price += share;
+            }
+        }
+    }
+    Ok(Some(PriceList::of(first, &terms, &rules)))
+}
