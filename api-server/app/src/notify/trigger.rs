@@ -68,7 +68,7 @@ pub enum News {
     /// The season has other prices, which concerns the renewals that have none of their own.
     Repriced {
         nonce: u64,
-        /// Has the [`News::category_bit`] of each category whose price has changed.
+        /// Has the `News::category_bit` of each category whose price has changed.
         categories: u64,
     },
     Lapsed {

@@ -60,7 +60,7 @@ pub struct Printer {
     pub seller: Option<Seller>,
     pub brand: Brand,
     pub logo: Option<Logo>,
-    /// Only [`Self::with_poster`] reads it.
+    /// Only `with_poster` reads it.
     pub poster: Option<Logo>,
 }
 
