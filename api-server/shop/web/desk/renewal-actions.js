@@ -1,4 +1,4 @@
-// What staff can do with one renewal, in the table of subscribers and on its order.
+// Builds the actions for one renewal, in the table of subscribers and on its order.
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";

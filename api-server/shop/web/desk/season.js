@@ -1,4 +1,4 @@
-// How a season sells: its figures, its money, its map, its dates, and the settings of its sale.
+// Shows the overview of a season: its figures, its money, its map, its dates, and the settings of its sale.
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";

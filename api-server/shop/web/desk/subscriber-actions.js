@@ -1,4 +1,4 @@
-// What staff can do with one subscriber, in the table and on an order.
+// Builds the actions for one subscriber, in the table and on an order.
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
