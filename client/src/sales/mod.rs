@@ -17,6 +17,7 @@ pub mod moves;
 pub(crate) mod places;
 #[cfg(feature = "plan")]
 pub mod plan_changes;
+#[cfg(feature = "plan")]
 mod plan_refusals;
 pub mod purchases;
 pub mod queue;
