@@ -59,19 +59,24 @@ pub(crate) fn of_order(season: &Season, order: &StoredOrder) -> Vec<String> {
 pub(crate) fn of_places(season: &Season, order: &StoredOrder, places: &[PlaceKind]) -> Vec<String> {
     let current = Vec::from_iter(booked_places(order));
     let sold = Vec::from_iter(order.ledger.season.as_deref().into_iter().flat_map(places_of));
-    let mut known = Vec::from_iter(current.iter().map(|place| (place.kind, place)));
+    let mut known =
+        Vec::from_iter(current.iter().map(|place| (place.kind, (place.number, place.ticket_type))));
 
-    // A sold place has the type of its substitute, which has its number, or of a place from an exchange.
-    let mut exchanged = current.iter().filter(|place| place.number as usize >= sold.len());
-    for (number, &kind) in sold.iter().enumerate() {
-        let same_number = current.iter().find(|place| place.number as usize == number);
-        known.extend(same_number.or_else(|| exchanged.next()).map(|place| (kind, place)));
+    // A sold place has the type of its substitute, which has its number. The ledger lists the places that are gone only
+    // after a refund. Without one, a place from an exchange stands in.
+    let numbered = Vec::from_iter(current.iter().map(|place| (place.number, place.ticket_type)));
+    let former = order.ledger.former_places.iter();
+    let former = Vec::from_iter(former.map(|place| (place.number, place.ticket_type.as_str())));
+    let mut exchanged = numbered.iter().filter(|(number, _)| *number as usize >= sold.len());
+    for (number, &kind) in (0_u32..).zip(&sold) {
+        let same_number = numbered.iter().chain(&former).find(|(other, _)| *other == number);
+        known.extend(same_number.or_else(|| exchanged.next()).map(|&found| (kind, found)));
     }
 
     let mut type_of = |place: &PlaceKind| {
-        let (_, found) = *known.iter().find(|(kind, _)| kind == place)?;
-        known.retain(|(_, other)| other.number != found.number);
-        Some(found.ticket_type)
+        let (_, (number, ticket_type)) = *known.iter().find(|(kind, _)| kind == place)?;
+        known.retain(|(_, (other, _))| *other != number);
+        Some(ticket_type)
     };
     places.iter().map(|place| name_of(season, type_of(place))).collect()
 }

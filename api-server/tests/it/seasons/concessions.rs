@@ -188,3 +188,22 @@ async fn subscription_keeps_its_concession_until_staff_change_it() {
     http!(server, "organiser" PUT "/bookings/{held}/subscription" with places("Adult") => 200);
     http!(server, "organiser" GET "{list}" => lacks "Reduced");
 }
+
+#[tokio::test]
+async fn refund_of_one_place_on_the_first_date_changes_no_concession() {
+    for refunded in 0..2 {
+        let server = &Server::new();
+        let season = season_with_concession(server).await;
+        let seats = server.seats(&season.events[0]).await;
+        let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id)
+            {"seatIds": [seats[0], seats[1]], "ticketTypes": ["Adult", "Reduced"]} => 201);
+        http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(160) => 200);
+
+        for seat in [refunded, 1 - refunded] {
+            http!(server, "organiser" POST "/bookings/{held}/refund" {"seatIds": [seats[seat]], "reason": "ill"} => 200);
+            http!(server, "organiser" GET ("/seasons/{}/subscribers", season.id)
+                => .subscribers[0].places[*].seatNumber == ["1", "2"],
+                .subscribers[0].places[1].ticketType == "Reduced", text counts {"Reduced": 1});
+        }
+    }
+}
