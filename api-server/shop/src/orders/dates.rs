@@ -22,6 +22,7 @@ use rowlock_client::types::{BookingId, BookingState, Event, EventState};
 
 use crate::layout::date_icon::date_icon;
 use crate::layout::order_summary::place_label;
+use crate::orders::date_bill::DateBill;
 use crate::session::visitor::Visitor;
 
 /// A date without an end time stays the next one for this long after its start, for latecomers.
@@ -264,31 +265,29 @@ impl OrderDates {
         states
     }
 
-    /// Renders the price of each date, and the total of those that the buyer still has.
+    /// Renders the payments and refunds of each date, and what the buyer has paid in the end.
     pub(super) fn render_bill(&self, currency: &str) -> Markup {
-        let dates = Vec::from_iter(self.dates.iter().filter(|date| date.is_buyers));
-        let kept = Vec::from_iter(dates.iter().filter(|date| is_kept(date.order.state)));
-        let total: u64 = kept.iter().map(|date| date.order.total).sum();
+        let dates = self.dates.iter().filter(|date| date.is_buyers);
+        let dates = Vec::from_iter(dates.map(|date| (date, DateBill::of(&date.order))));
+        let kept = dates.iter().filter(|(date, _)| is_kept(date.order.state)).count();
+        let total: i128 = dates.iter().map(|(_, bill)| bill.total()).sum();
         html! {
             table.bill {
                 tbody {
-                    @for date in &dates {
+                    @for (date, bill) in &dates {
                         @let spec = &date.event.spec;
                         tr {
                             td { (spec.name) " " span.soft.nowrap { (time::short_day(spec.date_ms, &spec.time_zone)) } }
-                            @if is_kept(date.order.state) {
-                                td.number { (money::display(date.order.total, currency)) }
-                            } @else if date.new_dates.is_empty() {
-                                td.number.soft { (t!("Refunded")) }
-                            } @else {
-                                td.number.soft { (t!("Moved")) }
-                            }
+                            td.number { (money::display(bill.price, currency)) }
+                        }
+                        @for (name, amount) in &bill.later {
+                            tr.small.soft { td { (name) } td.number { (money::display(*amount, currency)) } }
                         }
                     }
                 }
                 tfoot { tr { td colspan="2" {
                     div.total {
-                        @if kept.len() > 1 { (t!("Total for {0} dates", kept.len())) } @else { (t!("Total")) }
+                        @if kept > 1 { (t!("Total for {0} dates", kept)) } @else { (t!("Total")) }
                         span.number { (money::display(total, currency)) }
                     }
                 } } }

@@ -2,6 +2,7 @@
 
 pub(crate) mod booking;
 pub(crate) mod booking_page;
+mod date_bill;
 mod dates;
 pub(crate) mod extractors;
 pub(crate) mod guest;

@@ -98,6 +98,21 @@ async fn subscribers_page_has_one_bill_and_marks_the_next_date() {
 }
 
 #[tokio::test]
+async fn subscribers_bill_has_the_price_paid_and_each_refund() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let guest = Guest::new(&season).await;
+
+    let [second, third] =
+        [1, 2].map(|date| guest.ticket.text_at(&format!("/dates/{date}/bookingId")));
+    http!(server, "organiser" POST "/bookings/{second}/refund" {"amount": 5, "reason": "noise"} => 200);
+    check!(guest.order().await => has ["-$5.00", "Total for 3 dates", "$95.00"], lacks "$28.33");
+
+    http!(server, "organiser" POST "/bookings/{third}/refund" {"reason": "ill"} => 200);
+    check!(guest.order().await => has ["-$5.00", "-$33.33", "Total for 2 dates", "$61.67"]);
+}
+
+#[tokio::test]
 async fn my_tickets_lists_a_season_once_by_its_name() {
     let server = &Server::new();
     let season = Season::open(server).await;
