@@ -76,6 +76,8 @@ pub struct Subscription {
     pub doubts: Vec<SubscriptionDoubt>,
     /// The deadline of its hold.
     pub expires_ms: u64,
+    /// The booking of its latest date that was sold and is not cancelled.
+    pub(crate) last_booking: Option<BookingId>,
     pub(crate) created_ms: u64,
     /// Orders a season's subscriptions by their first date, and then by their sale. It is never 0.
     pub(crate) position: u64,

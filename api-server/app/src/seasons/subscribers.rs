@@ -16,7 +16,7 @@ use utoipa::ToSchema;
 use super::holds::places;
 use super::labels::Labels;
 use super::subscriptions::holder_of;
-use super::table::{self, Freshness, SubscriptionDoubt, SubscriptionStatus};
+use super::table::{self, Freshness, Page, SubscriptionDoubt};
 use super::{Season, concessions};
 use crate::access::booking_pages::read_orders;
 use crate::app::App;
@@ -112,13 +112,11 @@ fn subscriber(
 
 /// Returns a page of next year's list. The first page reads the season, and the others follow that reading if they can.
 pub async fn paid(app: &App, season: &Season, after: u64) -> Result<SubscriberList, Problem> {
-    let freshness = if after == 0 { Freshness::Current } else { Freshness::Recent };
+    // One more row tells whether there is another page.
+    let page = Page::NextYear { after, limit: PAGE_BOOKINGS as usize + 1 };
+    let freshness = if after == 0 { Freshness::Current } else { Freshness::Recent(page) };
     let rows = Box::pin(table::read(app, season, freshness)).await?;
-    let mut listed = Vec::from_iter(
-        rows.iter().filter(|row| row.status == SubscriptionStatus::Paid && row.cursor > after),
-    );
-    listed.sort_by_key(|row| row.cursor);
-    let mut rest = listed.into_iter();
+    let mut rest = page.of(&rows).into_iter();
 
     let mut list = SubscriberList::default();
     let mut last = after;

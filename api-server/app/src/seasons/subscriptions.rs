@@ -214,6 +214,7 @@ pub(super) async fn describe(
         ticket_types: places.types,
         doubts,
         expires_ms: root.expires_ms,
+        last_booking: last.map(|last| last.booking),
         created_ms: root.created_ms,
         position,
         cursor: last.and_then(|last| released_cursor(season, last)).unwrap_or(position),

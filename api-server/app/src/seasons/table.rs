@@ -22,26 +22,61 @@ use crate::layout::SeatLabel;
 const PAGE_BOOKINGS: u32 = 1_000;
 const CONCURRENT_READS_MAX: usize = 64;
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Freshness {
+#[derive(Clone, Copy, Debug)]
+pub enum Freshness<'a> {
     Current,
-    /// The table may be the one that this server has read within the last minute.
-    Recent,
+    /// The table may be the one that this server has read within the last minute, if no row of this page has changed.
+    Recent(Page<'a>),
+}
+
+/// The rows of a table that one response shows.
+#[derive(Clone, Copy, Debug)]
+pub enum Page<'a> {
+    Filtered {
+        filter: &'a Filter<'a>,
+        skipped: usize,
+        limit: usize,
+    },
+    /// Paid subscriptions, in the order of next year's list.
+    NextYear {
+        after: u64,
+        limit: usize,
+    },
+}
+
+impl Page<'_> {
+    pub(super) fn of(self, rows: &[Subscription]) -> Vec<&Subscription> {
+        match self {
+            Self::Filtered { filter, skipped, limit } => {
+                filter.apply(rows).into_iter().skip(skipped).take(limit).collect()
+            }
+            Self::NextYear { after, limit } => {
+                let paid = rows.iter().filter(|row| row.status == SubscriptionStatus::Paid);
+                let mut listed = Vec::from_iter(paid.filter(|row| row.cursor > after));
+                listed.sort_by_key(|row| row.cursor);
+                listed.truncate(limit);
+                listed
+            }
+        }
+    }
 }
 
 /// Returns all subscriptions of a season, by their first date and then in the order of their sale.
 pub async fn read(
     app: &App,
     season: &Season,
-    freshness: Freshness,
+    freshness: Freshness<'_>,
 ) -> Result<Arc<[Subscription]>, Error> {
-    if freshness == Freshness::Recent
+    let labels = Box::pin(Labels::read(app, season)).await?;
+    if let Freshness::Recent(page) = freshness
         && let Some(rows) = app.subscriber_tables.get(&season.id)
     {
-        return Ok(rows);
+        let shown = page.of(&rows);
+        if Box::pin(are_current(app, (season, &labels), &shown)).await? {
+            return Ok(rows);
+        }
     }
 
-    let labels = Box::pin(Labels::read(app, season)).await?;
     let mut found = Found::default();
     for date in dates_to_read(season) {
         Box::pin(found.read_date(app, season, date)).await?;
@@ -65,6 +100,73 @@ pub async fn read(
     let rows: Arc<[Subscription]> = rows.into();
     app.subscriber_tables.put(&season.id, Arc::clone(&rows));
     Ok(rows)
+}
+
+/// Reads these rows again, and returns true if none has changed. Any server may have erased or corrected a holder, so
+/// dropping the table on a change would not be enough.
+async fn are_current(
+    app: &App,
+    (season, labels): (&Season, &Labels),
+    rows: &[&Subscription],
+) -> Result<bool, Error> {
+    let mut ids = BTreeSet::new();
+    for row in rows {
+        ids.insert(row.root);
+        ids.extend(row.last_booking);
+    }
+    let orders = Box::pin(orders_by_id(app, ids)).await?;
+
+    let mut lasts = BTreeMap::new();
+    for order in orders.values() {
+        let date = season.dates.iter().find(|date| date.id == order.event);
+        lasts.extend(date.and_then(|date| LastDate::of(order, date)).map(|last| (order.id, last)));
+    }
+
+    for batch in rows.chunks(CONCURRENT_READS_MAX) {
+        let mut reads = Vec::new();
+        for row in batch {
+            let Some(root) = orders.get(&row.root) else { return Ok(false) };
+            let last = row.last_booking.and_then(|id| lasts.get(&id));
+            reads.push(Box::pin(describe(app, (season, labels), root, last)));
+        }
+
+        let current = try_join_all(reads).await?;
+        if !batch.iter().zip(&current).all(|(old, new)| is_unchanged(old, new)) {
+            return Ok(false);
+        }
+    }
+    Ok(true)
+}
+
+/// Ignores double claims, which only a whole table shows.
+fn is_unchanged(old: &Subscription, new: &Subscription) -> bool {
+    let old_doubts = old.doubts.iter().filter(|&&doubt| doubt != SubscriptionDoubt::DoubleClaim);
+    (old.status, old.expires_ms) == (new.status, new.expires_ms)
+        && old.holder == new.holder
+        && old.places.iter().map(names_of).eq(new.places.iter().map(names_of))
+        && old.ticket_types == new.ticket_types
+        && old_doubts.eq(&new.doubts)
+}
+
+/// Returns those of the bookings that exist. A query may name only bookings of one event, and events can share a slot.
+async fn orders_by_id(
+    app: &App,
+    ids: BTreeSet<BookingId>,
+) -> Result<BTreeMap<BookingId, StoredOrder>, Error> {
+    let mut by_event = BTreeMap::<_, Vec<BookingId>>::new();
+    for id in ids {
+        by_event.entry((id.slot(), id.locator().event_no())).or_default().push(id);
+    }
+
+    let mut orders = BTreeMap::new();
+    for ids in by_event.values() {
+        for batch in ids.chunks(LISTINGS_MAX) {
+            for order in app.inventory.orders_by_id(batch).await?.value {
+                orders.insert(order.id, order);
+            }
+        }
+    }
+    Ok(orders)
 }
 
 /// Returns a few dates on which all subscribers are found, since reading every date takes as many times longer.
@@ -132,21 +234,10 @@ impl Found {
 
     /// Reads the roots of those who bought in mid-season.
     async fn read_missing_roots(&mut self, app: &App) -> Result<(), Error> {
-        let mut by_slot = BTreeMap::<_, Vec<BookingId>>::new();
-        for &lead in &self.sold {
-            if !self.roots.contains_key(&lead) {
-                by_slot.entry(lead.slot()).or_default().push(lead);
-            }
-        }
-        for leads in by_slot.values() {
-            for batch in leads.chunks(LISTINGS_MAX) {
-                for root in app.inventory.orders_by_id(batch).await?.value {
-                    if root.state.was_sold() {
-                        self.roots.insert(root.id, root);
-                    }
-                }
-            }
-        }
+        let mut missing = self.sold.clone();
+        missing.retain(|lead| !self.roots.contains_key(lead));
+        let found = Box::pin(orders_by_id(app, missing)).await?;
+        self.roots.extend(found.into_iter().filter(|(_, root)| root.state.was_sold()));
 
         // If a restore has lost a lead or its sale, the last date stands in.
         for (&lead, last) in &self.last {

@@ -5,7 +5,7 @@ use api_app::layout::SeatLabel;
 use api_app::money::csv::Csv;
 use api_app::seasons::subscribers::SubscribedPlace;
 use api_app::seasons::table::{
-    self, Filter, Freshness, Subscription, SubscriptionDoubt, SubscriptionStatus,
+    self, Filter, Freshness, Page, Subscription, SubscriptionDoubt, SubscriptionStatus,
 };
 use api_app::seasons::{Season, subscriptions};
 use api_base::problem::Problem;
@@ -167,7 +167,7 @@ fn csv_of(csv: Csv, rows: &[&Subscription]) -> String {
     params(("status" = Option<SubscriptionStatus>, Query, description = "Only rows in this state"),
         ("doubtful" = Option<bool>, Query, description = "true: only rows that have a doubt"),
         ("q" = Option<String>, Query, description = "Only rows that have each of these words in their holder's details or their reference"),
-        ("cached" = Option<bool>, Query, description = "true: accept a table that was read within the last minute, which is much faster. Pages after the first always do"),
+        ("cached" = Option<bool>, Query, description = "true: accept a table that was read within the last minute, which is much faster. Pages after the first always do. The rows that are returned are always current"),
         ("cursor" = Option<String>, Query, description = "`nextCursor` of the page before"),
         ("limit" = Option<usize>, Query, minimum = 1, maximum = 500, description = "How many rows a page has; 100 by default"),
         TableParams),
@@ -187,9 +187,11 @@ pub(crate) async fn list(
     let csv = Csv::from_query(&query)?;
     let limit = query.limit(LIMIT, LIMIT_MAX)?;
     let skipped: usize = query.number("cursor")?.unwrap_or(0);
-    let is_cached = query.flag("cached")? || skipped > 0;
+    // A download shows all rows, and reading the season is the fastest way to check them.
+    let is_cached = (query.flag("cached")? || skipped > 0) && csv.is_none();
 
-    let freshness = if is_cached { Freshness::Recent } else { Freshness::Current };
+    let shown = Page::Filtered { filter: &filter, skipped, limit };
+    let freshness = if is_cached { Freshness::Recent(shown) } else { Freshness::Current };
     let rows = Box::pin(table::read(&call.app, &season.value, freshness)).await?;
     let found = filter.apply(&rows);
     if let Some(csv) = csv {

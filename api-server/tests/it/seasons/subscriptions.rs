@@ -186,3 +186,40 @@ async fn table_that_was_offered_without_its_customer_numbers_was_offered_before(
     let read = http!(server, "organiser" POST ("/seasons/{}/read-subscribers", season.id) {"table": table} => 200);
     check!(season.offer(read.at("/subscribers")).await => .repeated == 1, .refused len 0);
 }
+
+#[tokio::test]
+async fn cached_table_shows_a_changed_subscription_at_once() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let alice = Subscriber::new(&season, &[0]).await;
+    let table = format!("/seasons/{}/subscriptions?cached=true", season.id);
+    let path = format!("/bookings/{}/subscription", alice.booking(0));
+    http!(server, "organiser" GET "{table}" => .counts.paid == 1, .counts.doubtful == 0);
+
+    alice.refund(2).await;
+    http!(server, "organiser" GET "{table}" => .subscriptions[0].doubts == ["REFUNDED"]);
+    http!(server, "organiser" PUT path with places(&[2]) => 200);
+    http!(server, "organiser" GET "{table}" => .subscriptions[0].places[0].seatNumber == "2");
+
+    http!(server, "organiser" PUT path with places(&[]) => 200);
+    http!(server, "organiser" GET "{table}" => .subscriptions[0].status == "ENDED", .counts.paid == 0);
+}
+
+#[tokio::test]
+async fn cached_table_neither_shows_nor_finds_an_erased_holder() {
+    for query in ["", "&q=ann@example.org", "&format=csv"] {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let account = json!({"email": "ann@example.org", "password": "correct horse"});
+        let session = http!(server, anyone POST "/auth/register" with account => 201);
+        season.buy(session.text_at("/user/id"), &[0]).await;
+        let table = format!("/seasons/{}/subscriptions?cached=true{query}", season.id);
+        http!(server, "organiser" GET "{table}" => 200, has "ann@example.org");
+
+        http!(server, token_in(session) DELETE "/users/me" {"password": "correct horse"} => 204);
+        let after = http!(server, "organiser" GET "{table}" => 200, lacks "ann@example.org");
+        if query.starts_with("&q=") {
+            check!(after => .total == 0);
+        }
+    }
+}
