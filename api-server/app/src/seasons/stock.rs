@@ -3,6 +3,7 @@
 use std::sync::Arc;
 
 use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
 use futures_util::future::try_join_all;
 use rowlock_client::seasons::SeasonDate;
@@ -12,8 +13,9 @@ use rowlock_client::{Answered, Error};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 
-use super::Season;
 use super::holds::{ended, places};
+use super::renewal_terms::RenewalTerms;
+use super::{Season, concessions};
 use crate::app::App;
 use crate::caches::seats::SeatSnapshot;
 use crate::events::prices::PriceList;
@@ -134,18 +136,40 @@ pub async fn seats(app: &App, season: &Season) -> Result<SeatSnapshot, Problem> 
     let shared =
         Vec::from_iter(dates.iter_mut().map(|date| add_shared_seats(app, season, &mut date.value)));
     try_join_all(shared).await?;
-    free_on_all(app, season, dates).await
+    free_on_all(app, season, dates, "").await
 }
 
-/// Like [`seats`], without those that other seasons keep. An exchange can't take them.
-pub async fn own_seats(app: &App, season: &Season) -> Result<SeatSnapshot, Problem> {
-    free_on_all(app, season, seats_by_date(app, season).await?).await
+/// The seats that a renewal can get, at its own prices.
+#[derive(Debug)]
+pub struct RenewalSeats {
+    pub seats: SeatSnapshot,
+    /// True if its places have different concessions. The prices are then the full ones.
+    pub has_mixed_types: bool,
+}
+
+/// Like [`seats`], for a change of the renewal that `lead` leads. It can't take seats that other seasons keep.
+pub async fn seats_for_renewal(
+    app: &App,
+    season: &Season,
+    lead: &StoredOrder,
+) -> Result<RenewalSeats, Problem> {
+    let terms = Box::pin(RenewalTerms::read(app, season, lead)).await?;
+    let priced = terms.map_or_else(|| season.clone(), |terms| terms.priced_season());
+
+    let types = concessions::of_order(season, lead);
+    let has_mixed_types = types.iter().any(|name| Some(name) != types.first());
+    let concession = types.first().filter(|_| !has_mixed_types).map_or("", String::as_str);
+
+    let dates = seats_by_date(app, season).await?;
+    let seats = free_on_all(app, &priced, dates, concession).await?;
+    Ok(RenewalSeats { seats, has_mixed_types })
 }
 
 async fn free_on_all(
     app: &App,
     season: &Season,
     dates: Vec<Answered<Seats>>,
+    concession: &str,
 ) -> Result<SeatSnapshot, Problem> {
     let mut dates = dates.into_iter();
     let mut all = dates.next().ok_or_else(ended)?;
@@ -167,7 +191,8 @@ async fn free_on_all(
     {
         area.blocked += area.available();
     }
-    (event.spec.name, event.spec.prices) = (season.name.clone(), prices(app, season, "").await?);
+    (event.spec.name, event.spec.prices) =
+        (season.name.clone(), prices(app, season, concession).await?);
     Ok(SeatSnapshot::new(all))
 }
 

@@ -249,8 +249,7 @@ struct SeasonSeats<'a> {
 ///
 /// A place counts if it is free on all remaining dates.
 #[utoipa::path(get, path = "/seasons/{seasonId}/seats", tag = "events",
-    params(("atDesk" = Option<bool>, Query, description = "If true, dates remain while the desk still sells them"),
-        ("forExchange" = Option<bool>, Query, description = "If true, seats that other seasons keep are left out, since an exchange can't take them")),
+    params(("atDesk" = Option<bool>, Query, description = "If true, dates remain while the desk still sells them")),
     responses((status = 200, description = "The places and their prices", body = SeasonSeats<'_>),
         (status = 409, description = "sale-closed")))]
 pub(crate) async fn seats(
@@ -262,11 +261,7 @@ pub(crate) async fn seats(
     if query.flag("atDesk")? {
         season = season.at_desk(&call.app).await?;
     }
-    let found = if query.flag("forExchange")? {
-        Box::pin(stock::own_seats(&call.app, &season)).await?
-    } else {
-        Box::pin(stock::seats(&call.app, &season)).await?
-    };
+    let found = Box::pin(stock::seats(&call.app, &season)).await?;
     let Answered { value: Seats { states, event }, at } = found.seats;
     let (layout, spec) = (call.app.layout_of(&event).await?, &event.spec);
     let mut concessions = Vec::new();

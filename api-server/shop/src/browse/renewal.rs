@@ -6,6 +6,7 @@ use api_app::app::App;
 use api_app::orders::renewals::changes::{self, RenewalChange};
 use api_app::seasons::Season;
 use api_app::seasons::holds::{self, SeasonTicket};
+use api_app::seasons::stock::{self, RenewalSeats};
 use api_app::seasons::subscribers::SubscribedPlace;
 use api_base::i18n::t;
 use api_base::problem::Problem;
@@ -53,7 +54,9 @@ pub(crate) async fn show(app: App, own: OwnOrder, query: Query) -> Result<Respon
         ..Selection::of_query(&query)
     };
     let reservation = Reservation::of_renewal(&ticket, caller);
-    let sale = Box::pin(Sale::of_season_with(&app, &season, reservation, &selection)).await?;
+    let RenewalSeats { seats, has_mixed_types } =
+        Box::pin(stock::seats_for_renewal(&app, &season, ticket.lead())).await?;
+    let sale = Box::pin(Sale::of_season_with(&app, seats, reservation, &selection)).await?;
 
     let title = t!("Choose other seats");
     let content = html! {
@@ -62,6 +65,7 @@ pub(crate) async fn show(app: App, own: OwnOrder, query: Query) -> Result<Respon
             p.small { a href=(checkout) { (t!("← Back to your renewal")) } }
             h1 { (title) }
             p { (t!("Your seats are marked. Deselect one, and choose another that is free on all dates. You see the new total before you pay.")) }
+            @if has_mixed_types { p.small.soft { (t!("The map shows full prices. You keep your concessions.")) } }
         }
         (sale.obstacles(&visitor))
         (sale.picker(&visitor, Shown::InShop))

@@ -124,17 +124,18 @@ impl Sale {
         selection: &Selection,
     ) -> Result<Self, Problem> {
         let own = Reservation::of_season(app, visitor, season).await;
-        Box::pin(Self::of_season_with(app, season, own, selection)).await
+        let seats = Box::pin(stock::seats(app, season)).await?;
+        Box::pin(Self::of_season_with(app, seats, own, selection)).await
     }
 
-    /// Like [`Self::of_season`], for a visitor who holds `own`. It ignores whether the season's sale is open.
+    /// Like [`Self::of_season`], with these seats, for a visitor who holds `own`. It ignores whether the season's sale is open.
     pub(crate) async fn of_season_with(
         app: &App,
-        season: &Season,
+        seats: SeatSnapshot,
         own: Reservation,
         selection: &Selection,
     ) -> Result<Self, Problem> {
-        let found = Arc::new(stock::seats(app, season).await?);
+        let found = Arc::new(seats);
         let event = &found.seats.value.event;
         Ok(Self {
             layout: app.layout_of(event).await?,

@@ -11,7 +11,7 @@ import { hall as readHall } from "../shared/hall.js";
  */
 export async function offerKeptSeats(hall, seasonId) {
   // A season without a remaining date has no seats to offer.
-  const free = await api.get(`/seasons/${seasonId}/seats`, { atDesk: true, forExchange: true }).catch(() => undefined);
+  const free = await api.get(`/seasons/${seasonId}/seats`, { atDesk: true }).catch(() => undefined);
   if (!free) return;
 
   // The ids are those of the season's next date, and each seat has the same position on all dates.

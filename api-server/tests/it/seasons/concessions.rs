@@ -207,3 +207,36 @@ async fn refund_of_one_place_on_the_first_date_changes_no_concession() {
         }
     }
 }
+
+#[tokio::test]
+async fn map_of_a_renewal_has_its_concession_and_its_own_prices() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let seat = |number: &str, ticket_type: &str| json!({"section": "BALCONY", "row": "A", "seatNumber": number, "ticketType": ticket_type});
+    let places = [seat("1", ""), seat("2", "Reduced")];
+    let list = json!([{"name": "ann", "email": "ann@example.org", "places": places}]);
+    check!(season.offer(&list).await => .kept == 1);
+
+    let token = renewal_tokens(server, "ann").await.remove(0);
+    let booking = api_app::auth::orders::booking_of_token(&token).unwrap();
+    let path = format!("/bookings/{booking}/renewal");
+    let cookie = format!("__Host-rowlock_order={token}; rowlock_order={token}");
+    let prices_of = |page: &str| {
+        let listed = page.split_once("data-prices=\"").unwrap().1.split_once('"').unwrap().0;
+        let mut prices =
+            Vec::from_iter(listed.split('.').map(|price| price.parse::<u64>().unwrap()));
+        prices.sort_unstable();
+        prices
+    };
+
+    let page = http!(server, anyone GET root "{path}" ["cookie": cookie] => 200, has "You keep your concessions");
+    assert_eq!(prices_of(&page.text), [10_000, 30_000]);
+
+    http!(server, "organiser" PATCH "{path}" {"places": [seat("2", "")]} => 200);
+    let page = http!(server, anyone GET root "{path}" ["cookie": cookie] => 200, lacks "You keep your concessions");
+    assert_eq!(prices_of(&page.text), [6_000, 15_000]);
+
+    http!(server, "organiser" PATCH "{path}" {"prices": {"Balcony": 50, "Floor": 300}} => 200);
+    let page = http!(server, anyone GET root "{path}" ["cookie": cookie] => 200);
+    assert_eq!(prices_of(&page.text), [5_000, 15_000]);
+}

@@ -155,7 +155,6 @@ async fn half_season_sells_kept_seats_and_gives_unpaid_ones_back() {
     let whole = Season::kept(server).await;
     let half = Season::of(server, whole.events[1..].to_vec(), json!({"name": "Spring"})).await;
     check!(half.free().await => .availableSeatIds len 5);
-    http!(server, "organiser" GET ("/seasons/{}/seats?forExchange=true", half.id) => .availableSeatIds len 2);
 
     half.buy("alice", &[0]).await;
     let held = check!(half.hold("bob", &[1]).await => 201);
