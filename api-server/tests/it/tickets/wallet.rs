@@ -1,8 +1,10 @@
-//! Tickets in Google Wallet, with a fake of Google's API.
+//! Tickets and season cards in wallets, with a fake of Google's API.
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex};
+use std::time::Duration;
 
+use api_documents::tickets::apple::{AppleWallet, MEDIA_TYPE};
 use api_documents::tickets::wallet::Wallet;
 use axum::extract::{Form, Path, State};
 use axum::http::{HeaderMap, StatusCode, header};
@@ -15,6 +17,8 @@ use crate::harness::{Server, listen};
 
 const KEY: &str = include_str!("../../fixtures/wallet-test-key.pem");
 const PUBLIC: &str = include_str!("../../fixtures/wallet-test-key.pub.pem");
+/// Two self-signed certificates for `KEY`. The second stands for Apple's intermediate one.
+const CERTIFICATES: &str = include_str!("../../fixtures/wallet-test-certificates.pem");
 const ISSUER: &str = "3388000000012345678";
 const ORIGIN: &str = "https://shop.example";
 /// Google calls this the safe length of a link's token.
@@ -139,4 +143,33 @@ async fn season_card_has_a_pass_for_whoever_may_see_the_card() {
     let made = made.lock().unwrap();
     let (_, object) = made.iter().find(|(id, _)| id.starts_with("eventTicketObject/")).unwrap();
     check!(object => .barcode.value == ticket.at("/cards/1/code"));
+}
+
+/// Returns `pass.json`, which the archive stores uncompressed right after its name.
+fn pass_json(archive: &str) -> Value {
+    let (_, entry) = archive.split_once("pass.json").unwrap();
+    let text = &entry[entry.find("{\"").unwrap()..];
+    serde_json::Deserializer::from_str(text).into_iter::<Value>().next().unwrap().unwrap()
+}
+
+#[tokio::test]
+async fn apple_pass_of_a_season_card_has_its_seat_and_its_current_code() {
+    let wallet = AppleWallet::new(CERTIFICATES, KEY, Duration::ZERO).unwrap();
+    let server = Server::with(|options| options.apple_wallet = Some(wallet));
+    let season = crate::support::seasons::Season::open(&server).await;
+    let alice = crate::support::seasons::Subscriber::new(&season, &[0, 1]).await;
+    let path = format!("/bookings/{}/season-pass?format=apple-wallet&card=1", alice.booking(0));
+
+    http!(server, "organiser" GET "{path}" => 409);
+    http!(server, "bob" GET "{path}" => 404 "booking-not-found");
+    let file = http!(server, "alice" GET "{path}"
+        => 200, header["content-type"] == MEDIA_TYPE, has ["manifest.json", "signature"]);
+    let first = pass_json(&file.text);
+    check!(&first => .barcodes[0].message == alice.ticket.at("/cards/1/code"),
+        .eventTicket.auxiliaryFields[*].value == ["BALCONY", "A", "2"]);
+
+    let codes = alice.report_loss(0).await;
+    let second = pass_json(&http!(server, "alice" GET "{path}" => 200).text);
+    assert_eq!(second["barcodes"][0]["message"], codes[1]);
+    assert_ne!(second["serialNumber"], first["serialNumber"]);
 }
