@@ -117,6 +117,7 @@ fn innermost(kind: &v1::command::Kind) -> &v1::command::Kind {
     let inner = match kind {
         v1::command::Kind::RequestStep(step) => step.command.as_deref(),
         v1::command::Kind::IfHeld(condition) => condition.command.as_deref(),
+        v1::command::Kind::WithSharedSeats(shared) => shared.command.as_deref(),
         _ => None,
     };
     inner.and_then(|it| it.kind.as_ref()).map_or(kind, innermost)

@@ -149,8 +149,14 @@ async fn send(
                 .await
                 .map(with_refund);
         }
-        Command::Date(DateCommand::Exchange(event, order)) => {
-            let done = client.exchange_places(id, event, *order, by, key).await?;
+        Command::Date(DateCommand::Exchange { event, order, shared_channels }) => {
+            let done = if shared_channels.is_empty() {
+                client.exchange_places(id, event, *order, by, key).await?
+            } else {
+                client
+                    .exchange_with_shared_seats(id, event, *order, shared_channels, by, key)
+                    .await?
+            };
             return Ok(Outcome {
                 refund: done.value.refund,
                 booking: done.map(|done| done.booking),

@@ -26,6 +26,16 @@ impl Client {
         pub async fn exchange_places(id: BookingId, event: EventId, order: ExchangeOrder) -> Exchanged {
             exchange(id, event, order)
         } => exchanged;
+
+        /// Like [`Self::exchange_places`]. A date of a paid season ticket may also take seats that these channels of
+        /// other seasons keep. Needs cluster version 4.
+        ///
+        /// Rights: the cluster accepts only `CLUSTER`; the caller checks who is asking.
+        pub async fn exchange_with_shared_seats(id: BookingId, event: EventId, order: ExchangeOrder, channels: Vec<String>) -> Exchanged {
+            let command = v1::Command { kind: Some(exchange(id, event, order)), ..v1::Command::default() };
+            let command = Some(Box::new(command));
+            v1::command::Kind::WithSharedSeats(Box::new(v1::WithSharedSeats { channels, command }))
+        } => exchanged;
     }
 }
 

@@ -17,7 +17,9 @@ use crate::booking::{Buyer, BuyerRules, HoldContents};
 use crate::cart::{
     Cart, check_cart, check_places, check_places_and_seats, check_seat_list, check_seats,
 };
-use crate::command_code::{CommandCode, Growth, IF_HELD_TAG, Raw, STEP_TAG, commands, since};
+use crate::command_code::{
+    CommandCode, Growth, IF_HELD_TAG, Raw, SHARED_SEATS_TAG, STEP_TAG, commands, since,
+};
 use crate::consumers::ConsumerCommand;
 use crate::directory::accounts::AccountCommand;
 use crate::directory::email_queue::EmailCommand;
@@ -333,6 +335,12 @@ pub enum CommandKind {
         contents: Option<Box<HoldContents>>,
         kind: Box<Self>,
     },
+    /// Applies the exchange `kind`, which may give a date of a paid season ticket seats that these channels keep.
+    #[wire(from = with_shared_seats_from_wire)]
+    WithSharedSeats {
+        channels: Vec<String>,
+        kind: Box<Self>,
+    },
     /// Stores the outcome of a request, and refuses its further steps.
     FinishRequest {
         request: RequestId,
@@ -376,6 +384,26 @@ fn if_held_from_wire(
     let rowlock_proto::v1::IfHeld { contents, command } = *wire;
     let kind = field("command", command.and_then(|it| it.kind))?;
     Ok(CommandKind::IfHeld { contents: field("contents", contents)?, kind })
+}
+
+#[allow(clippy::allow_attributes, clippy::boxed_local, reason = "prost boxes a recursive message")]
+fn with_shared_seats_from_wire(
+    wire: Box<rowlock_proto::v1::WithSharedSeats>,
+) -> Result<CommandKind, crate::wire::Error> {
+    let rowlock_proto::v1::WithSharedSeats { channels, command } = *wire;
+    let kind = crate::wire::field("command", command.and_then(|it| it.kind))?;
+    Ok(CommandKind::WithSharedSeats { channels, kind })
+}
+
+fn check_with_shared_seats(channels: &[String], kind: &CommandKind) -> Result<(), Refusal> {
+    if !matches!(kind, CommandKind::Money(MoneyCommand::Exchange { .. })) {
+        return Err(invalid("with_shared_seats takes only exchange-places"));
+    }
+    if channels.len() > usize::from(u8::MAX) {
+        return Err(invalid("an exchange can share at most 255 channels"));
+    }
+    channels.iter().try_for_each(|name| required("channel", name))?;
+    kind.check()
 }
 
 fn check_if_held(contents: Option<&HoldContents>, kind: &CommandKind) -> Result<(), Refusal> {
@@ -731,6 +759,7 @@ impl CommandKind {
             }
             Self::RequestStep { kind, .. } => kind.check(),
             Self::IfHeld { contents, kind } => check_if_held(contents.as_deref(), kind),
+            Self::WithSharedSeats { channels, kind } => check_with_shared_seats(channels, kind),
             Self::FinishRequest { outcome, .. } => check_outcome(outcome),
             Self::HoldSeats { seats, .. } => check_seats(seats),
             Self::AttachIntent { intent, .. } | Self::ConfirmPayment { intent, .. } => {

@@ -17,8 +17,8 @@
 //! The log has the tag, then the fields. A command of a group has the group's tag first. Codes, names, tags and the
 //! order of fields are formats: they never change, and no number is used twice.
 //!
-//! `RequestStep` and `IfHeld` have no line, since they take their columns from the command inside them. Their
-//! tags, `STEP_TAG` and `IF_HELD_TAG`, are reserved.
+//! `RequestStep`, `IfHeld` and `WithSharedSeats` have no line, since they take their columns from the command inside
+//! them. Their tags, `STEP_TAG`, `IF_HELD_TAG` and `SHARED_SEATS_TAG`, are reserved.
 
 use bincode::de::Decoder;
 use bincode::enc::Encoder;
@@ -44,6 +44,8 @@ pub enum Growth {
 pub(crate) const STEP_TAG: u32 = 81;
 /// Tag of `IfHeld`, which the contents and the command inside it follow. A step may contain it.
 pub(crate) const IF_HELD_TAG: u32 = 83;
+/// Tag of `WithSharedSeats`, which the channels and the command inside it follow. A step may contain it.
+pub(crate) const SHARED_SEATS_TAG: u32 = 137;
 
 macro_rules! since {
     () => {
@@ -88,7 +90,8 @@ macro_rules! commands {
                     $(Self::$variant { .. } => $code,)*
                     $($(Self::$group($enum::$g_variant { .. }) => $g_code,)*)*
                     $($l_variant => $l_code,)*
-                    Self::RequestStep { kind, .. } | Self::IfHeld { kind, .. } => kind.code().0,
+                    Self::RequestStep { kind, .. } | Self::IfHeld { kind, .. }
+                    | Self::WithSharedSeats { kind, .. } => kind.code().0,
                 })
             }
 
@@ -102,6 +105,7 @@ macro_rules! commands {
                         later if later.number() > ClusterVersion::V3.number() => later,
                         _ => ClusterVersion::V3,
                     },
+                    Self::WithSharedSeats { .. } => ClusterVersion::V4,
                 }
             }
 
@@ -110,7 +114,8 @@ macro_rules! commands {
                     $(Self::$variant { .. } => Growth::$growth,)*
                     $($(Self::$group($enum::$g_variant { .. }) => Growth::$g_growth,)*)*
                     $($l_variant => Growth::$l_growth,)*
-                    Self::RequestStep { kind, .. } | Self::IfHeld { kind, .. } => kind.growth(),
+                    Self::RequestStep { kind, .. } | Self::IfHeld { kind, .. }
+                    | Self::WithSharedSeats { kind, .. } => kind.growth(),
                 }
             }
 
@@ -121,7 +126,8 @@ macro_rules! commands {
                     $(Self::$variant { $($field),* } => $subject,)*
                     $($(Self::$group($enum::$g_variant { $($g_field),* }) => $g_subject,)*)*
                     $($l_variant => $l_subject,)*
-                    Self::RequestStep { kind, .. } | Self::IfHeld { kind, .. } => kind.subject(),
+                    Self::RequestStep { kind, .. } | Self::IfHeld { kind, .. }
+                    | Self::WithSharedSeats { kind, .. } => kind.subject(),
                 }
             }
 
@@ -135,7 +141,7 @@ macro_rules! commands {
                         want(Wanted::Journal(origin.request));
                         kind.for_each_row(want);
                     }
-                    Self::IfHeld { kind, .. } => kind.for_each_row(want),
+                    Self::IfHeld { kind, .. } | Self::WithSharedSeats { kind, .. } => kind.for_each_row(want),
                 }
             }
 
@@ -161,6 +167,10 @@ macro_rules! commands {
                     }
                     Self::IfHeld { contents, kind } => {
                         (IF_HELD_TAG, contents).encode(encoder)?;
+                        kind.encode_with(encoder, legacy)?;
+                    }
+                    Self::WithSharedSeats { channels, kind } => {
+                        (SHARED_SEATS_TAG, channels).encode(encoder)?;
                         kind.encode_with(encoder, legacy)?;
                     }
                 }
@@ -196,6 +206,12 @@ macro_rules! commands {
                         (_, IF_HELD_TAG) => Err(DecodeError::Other("a condition contains another condition")),
                         (contents, tag) => {
                             Ok(Self::IfHeld { contents, kind: Box::new(Self::decode_after(tag, decoder, legacy)?) })
+                        }
+                    },
+                    (SHARED_SEATS_TAG, _) => match Decode::decode(decoder)? {
+                        (_, IF_HELD_TAG | SHARED_SEATS_TAG) => Err(DecodeError::Other("shared seats contain no exchange")),
+                        (channels, tag) => {
+                            Ok(Self::WithSharedSeats { channels, kind: Box::new(Self::decode_after(tag, decoder, legacy)?) })
                         }
                     },
                     $($l_tags)|* => legacy(tags, decoder),

@@ -29,7 +29,7 @@ use crate::notify::holders::{self, DateChange};
 use crate::notify::purchases::{self as notices, RefundedDate};
 use crate::purchase::{self, Applied, Outcome};
 use crate::seasons::holds::on_date;
-use crate::seasons::subscriptions;
+use crate::seasons::{stock, subscriptions};
 
 /// Refunds the unused tickets of the remaining dates, or an amount. Returns the named booking.
 pub async fn refund(
@@ -232,19 +232,28 @@ async fn reseating(
         Some(channel) => app.inventory.channel_seats(date.order.event, channel).await?,
         None => app.inventory.seats(date.order.event).await?,
     };
-    let states = seats.value.states;
+    let mut states_by_channel = vec![seats.value.states];
+    let shared_channels = Box::pin(stock::shared_with(app, &date.order.booking)).await?;
+    for channel in &shared_channels {
+        let shared = app.inventory.channel_seats(date.order.event, channel).await?;
+        states_by_channel.push(shared.value.states);
+    }
 
     let new_seats: Option<Vec<u32>> =
         wanted.iter().map(|&seat| layout.same_seat(named_layout, seat)).collect();
     let new = || new_seats.iter().flatten().copied();
 
-    let free =
-        new().filter(|&seat| states.get(seat as usize) == Some(&SeatState::Available)).collect();
+    let is_free = |&seat: &u32| {
+        states_by_channel
+            .iter()
+            .any(|states| states.get(seat as usize) == Some(&SeatState::Available))
+    };
+    let free = new().filter(is_free).collect();
     let categories = new()
         .chain(date.order.seats.iter().copied())
         .filter_map(|seat| Some((seat, layout.category_of(PlaceKind::Seat(seat))?)))
         .collect();
-    Ok(Reseating { date, new_seats, free, categories })
+    Ok(Reseating { date, new_seats, free, shared_channels, categories })
 }
 
 /// Pays the refunds as parts of the change, so that they cause no emails of their own. One that stays owed gets its email

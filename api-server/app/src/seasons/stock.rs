@@ -8,12 +8,13 @@ use api_domain::places::PlaceKind;
 use futures_util::future::try_join_all;
 use rowlock_client::seasons::SeasonDate;
 use rowlock_client::terms::{EventTerms, PriceRules};
-use rowlock_client::types::{Event, SeatState, Seats};
+use rowlock_client::types::{Booking, BookingState, Event, SeatState, Seats};
 use rowlock_client::{Answered, Error};
+use rowlock_facts::attributes::keys;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 
-use super::holds::{ended, places};
+use super::holds::{ended, may_be_of_season, places};
 use super::renewal_terms::RenewalTerms;
 use super::{Season, concessions};
 use crate::app::App;
@@ -114,6 +115,22 @@ pub(super) async fn shared_channels(
         return Ok(Vec::new());
     }
     Ok(others.into_iter().map(|other| other.name).collect())
+}
+
+/// Returns the channels of other seasons onto whose kept seats staff may reseat this booking.
+pub(crate) async fn shared_with(app: &App, booking: &Booking) -> Result<Vec<String>, Problem> {
+    if booking.state != BookingState::Confirmed
+        || !may_be_of_season(booking)
+        || app.attributes(booking.event).await?.ids(keys::event::SEASONS)?.len() < 2
+    {
+        return Ok(Vec::new());
+    }
+
+    let order = app.inventory.order(booking.id).await?.value;
+    let Some(record) = order.ledger.season.as_deref() else { return Ok(Vec::new()) };
+    let season = Box::pin(Season::read(app, &record.season)).await?.value;
+    let date = app.cached_event(booking.event).await?;
+    Ok(shared_channels(app, &season, &date).await?)
 }
 
 /// Makes those seats of a date available that another season keeps and shares.

@@ -50,7 +50,12 @@ pub enum DateCommand {
         reference: String,
         tender: Option<Tender>,
     },
-    Exchange(EventId, Box<ExchangeOrder>),
+    Exchange {
+        event: EventId,
+        order: Box<ExchangeOrder>,
+        /// Channels of other seasons, whose kept seats the booking may take too.
+        shared_channels: Vec<String>,
+    },
     /// Commits a move, before its cards are read.
     MoveOut(Box<MovePlan>),
     /// Gives season cards to the hold of a committed move.

@@ -73,8 +73,10 @@ pub struct Reseating {
     pub date: RemainingDate,
     /// `None` if the date's plan lacks one of them.
     pub new_seats: Option<Vec<u32>>,
-    /// The new seats that are on sale, or kept for [`RemainingDate::channel_for_exchange`].
+    /// The new seats that are on sale, or kept for [`RemainingDate::channel_for_exchange`] or a shared channel.
     pub free: BTreeSet<u32>,
+    /// Channels of other seasons, whose kept seats the date may take too.
+    pub shared_channels: Vec<String>,
     /// The price category of each old and new seat.
     pub categories: BTreeMap<u32, u32>,
 }
@@ -146,8 +148,11 @@ impl Purchase {
             let old: Vec<_> =
                 reseating.date.chosen_tickets().filter(|ticket| !ticket.is_used()).collect();
             if !old.is_empty() && reseated.insert(order.event) {
-                let exchange =
-                    DateCommand::Exchange(order.event, Box::new(reseating.exchange_of(old)?));
+                let exchange = DateCommand::Exchange {
+                    event: order.event,
+                    order: Box::new(reseating.exchange_of(old)?),
+                    shared_channels: reseating.shared_channels.clone(),
+                };
                 steps.push(Step::new(order.id, by, Command::Date(exchange)));
             }
         }

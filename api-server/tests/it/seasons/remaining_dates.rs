@@ -107,6 +107,41 @@ async fn staff_reseat_a_subscriber_onto_kept_seats() {
 }
 
 #[tokio::test]
+async fn staff_reseat_a_subscriber_onto_seats_that_another_season_shares() {
+    let server = &Server::new();
+    let whole = Season::kept(server).await;
+    let half = Season::of(server, whole.events[1..].to_vec(), json!({"name": "Spring"})).await;
+    keep_seat(server, &half.events, "Press", 3).await;
+    let seats = server.seats(&half.events[0]).await;
+    let ticket = half.buy("alice", &[0]).await;
+    let exchange = format!("/bookings/{ticket}/exchange");
+
+    http!(server, "alice" POST exchange {"seatIds": [seats[1]]} => 409 "seat-kept");
+    http!(server, "organiser" POST exchange {"seatIds": [seats[3]]} => 409 "seat-kept");
+
+    // The old seat goes back to the season that keeps it.
+    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[1]]} => 200);
+    assert_eq!(whole.states().await, ["BBBAA", "BSBBA", "BSBBA"]);
+    http!(server, "organiser" POST exchange {"seatIds": [seats[2]]} => 200);
+    assert_eq!(whole.states().await, ["BBBAA", "BBSBA", "BSBBA"]);
+    check!(whole.hold("bob", &[0]).await => 201);
+}
+
+#[tokio::test]
+async fn subscriber_is_not_reseated_onto_the_kept_seats_of_a_paused_season() {
+    let server = &Server::new();
+    let whole = Season::kept(server).await;
+    let half = Season::of(server, whole.events[1..].to_vec(), json!({"name": "Spring"})).await;
+    let seats = server.seats(&half.events[0]).await;
+    let ticket = half.buy("alice", &[0]).await;
+    http!(server, "organiser" PATCH ("/seasons/{}", whole.id) {"paused": true} => 200);
+
+    let exchange = format!("/bookings/{ticket}/exchange");
+    http!(server, "organiser" POST exchange {"seatIds": [seats[1]]} => 409 "seat-kept");
+    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[1]]} => 409 "seat-taken");
+}
+
+#[tokio::test]
 async fn p4_goodwill_is_paid_once_although_a_date_begins_before_the_repeat() {
     let server = &Server::new();
     let season = Season::open(server).await;

@@ -211,6 +211,7 @@ fn innermost(command: &v1::Command) -> Option<&Command> {
     match command.kind.as_ref()? {
         Command::RequestStep(step) => innermost(step.command.as_ref()?),
         Command::IfHeld(condition) => innermost(condition.command.as_ref()?),
+        Command::WithSharedSeats(shared) => innermost(shared.command.as_ref()?),
         kind => Some(kind),
     }
 }

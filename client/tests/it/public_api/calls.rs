@@ -194,6 +194,10 @@ functions! { Client:
         it: &Client, id: BookingId, event: EventId, order: exchange::ExchangeOrder,
         principal: impl Into<Principal> + Send, key: RequestKey,
     ) -> Answer<exchange::Exchanged>;
+    async exchange_with_shared_seats(
+        it: &Client, id: BookingId, event: EventId, order: exchange::ExchangeOrder, channels: Vec<String>,
+        principal: impl Into<Principal> + Send, key: RequestKey,
+    ) -> Answer<exchange::Exchanged>;
     async guest(it: &Client, email: &str) -> Result<Option<UserId>, Error>;
     async pause_sales(
         it: &Client, event: EventId, reason: &str, principal: UserId, key: RequestKey,

@@ -111,12 +111,14 @@ struct Found {
 }
 
 impl Context<'_> {
+    /// Staff may give a date of a paid season ticket seats that the `shared` channels keep.
     pub(crate) fn exchange(
         &mut self,
         principal: UserId,
         key: RequestKey,
         id: BookingId,
         order: &ExchangeOrder,
+        shared: &[String],
     ) -> Answer {
         let booking = self.event.owned_booking(principal, id)?;
         let print = order_fingerprint(order);
@@ -130,12 +132,14 @@ impl Context<'_> {
         }
         order.check()?;
         let swap = self.check_swap(principal, booking, order)?;
+        let may_share = booking.season().is_some() && swap.terms.channel != 0;
+        let shared = if may_share { shared } else { &[] };
         let places = swap.stays.places.saturating_add(order.take.count());
         self.check_address_limits(booking, Step::Exchange(places))?;
         self.serve_waitlist_first()?;
         let going = self.event.begin_exchange(swap.seq, &swap.given);
         let found = self
-            .find_new_places(&swap, order)
+            .find_new_places(&swap, order, shared)
             .and_then(|choice| self.check_price(&swap, key, order, choice));
         match found {
             Ok(found) => {
@@ -236,10 +240,15 @@ impl Context<'_> {
     }
 
     /// Finds the new places, after the old ones were returned.
-    fn find_new_places(&mut self, swap: &Swap, order: &ExchangeOrder) -> Result<Choice, Refusal> {
+    fn find_new_places(
+        &mut self,
+        swap: &Swap,
+        order: &ExchangeOrder,
+        shared: &[String],
+    ) -> Result<Choice, Refusal> {
         let (user, under) = (swap.user, swap.terms);
         let buyer = Buyer::Owner { user, under, stays: swap.stays, when: swap.when };
-        self.choose_places(buyer, &order.take)
+        self.choose_with_shared_seats(buyer, &order.take, under, shared)
     }
 
     /// Prices the exchange. Refuses if a shortfall is not paid exactly, or if the terms forbid the change.

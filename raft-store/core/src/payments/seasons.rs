@@ -112,7 +112,7 @@ impl Context<'_> {
 
     /// Chooses places as if the cart's seats that the `shared` channels keep were kept for the buyer's own. They stay
     /// allocated as they are, so a hold that ends gives them back to their season.
-    fn choose_with_shared_seats(
+    pub(super) fn choose_with_shared_seats(
         &mut self,
         buyer: Buyer<'_>,
         cart: &Cart,

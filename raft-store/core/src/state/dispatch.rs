@@ -125,6 +125,15 @@ impl State {
                 self.booking_context(found)?.check_held_for(&inner, contents.as_deref())?;
                 self.dispatch(found, &inner)
             }
+            CommandKind::WithSharedSeats { channels, kind } => {
+                check_seller(principal)?;
+                let CommandKind::Money(MoneyCommand::Exchange { booking, order }) = &**kind else {
+                    return Err(rowlock_types::invalid(
+                        "with_shared_seats takes only exchange-places",
+                    ));
+                };
+                self.booking_context(found)?.exchange(principal, key, *booking, order, channels)
+            }
             CommandKind::FinishRequest { request, outcome } => {
                 self.finish_request(command, *request, outcome)
             }
@@ -395,7 +404,7 @@ impl State {
                 context.confirm_direct(principal, key, *booking, sale)
             }
             MoneyCommand::Exchange { booking, order } => {
-                context.exchange(principal, key, *booking, order)
+                context.exchange(principal, key, *booking, order, &[])
             }
             MoneyCommand::ReturnPlaces { booking, order } => {
                 context.return_places(principal, key, *booking, order)

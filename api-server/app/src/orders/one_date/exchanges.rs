@@ -18,6 +18,7 @@ use crate::money::tender::NewSale;
 use crate::orders::buyers::{GuestPlaces, cart_size};
 use crate::orders::pending_changes::current_order;
 use crate::purchase::{Outcome, apply_to_date};
+use crate::seasons::stock;
 
 /// Returns the number of places that the booking has after the exchange.
 fn places_after(booking: &Booking, order: &ExchangeOrder) -> u32 {
@@ -88,9 +89,12 @@ async fn submit(
     key: RequestKey,
 ) -> Result<Answered<Booking>, Problem> {
     let Booking { id, event, .. } = *booking;
-    if principal.is_none_or(|it| it.rights_of != rowlock_client::CLUSTER) {
+    let shared_channels = if principal.is_some_and(|it| it.rights_of == rowlock_client::CLUSTER) {
+        Box::pin(stock::shared_with(app, booking)).await?
+    } else {
         sold_by::require_open_to(app, caller, event).await?;
-    }
+        Vec::new()
+    };
     let held = if matches!(booking.state, BookingState::Held | BookingState::Paying) {
         places_after(booking, &order)
     } else {
@@ -99,8 +103,8 @@ async fn submit(
     let reserved = GuestPlaces::reserve(app, caller, (event, Some(id)), key, held).await?;
     let done = match principal {
         Some(principal) => {
-            apply_to_date(app, id, DateCommand::Exchange(event, Box::new(order)), principal, key)
-                .await
+            let command = DateCommand::Exchange { event, order: Box::new(order), shared_channels };
+            apply_to_date(app, id, command, principal, key).await
         }
         None => {
             let done = app.inventory.exchange_if_held(booking, order, key).await;

@@ -141,6 +141,10 @@ fn kinds(f: Fill) -> Named<CommandKind> {
             contents: Some(Box::new(rowlock_types::HoldContents { gone: vec![1, 2], buyer: Some(Box::new(buyer)) })),
             kind: Box::new(CommandKind::SetBuyer { booking: f.at(3), buyer: None }),
         },
+        "shared seats" => WithSharedSeats {
+            channels: vec![f.at(1)],
+            kind: Box::new(CommandKind::Money(MoneyCommand::Exchange { booking: f.at(3), order: Box::default() })),
+        },
         CollectAccounts { users: f.list([f.at(1), f.at(2)]) },
         SetClusterRecord { epoch: f.at(1), record: f.at(2) },
         RaiseVersion { version: f.at(1) },
