@@ -146,6 +146,16 @@ async fn hall_is_traced_in_the_whole_window_copied_and_uploaded() {
     page.fill("Categories", "One for all").await;
     page.see(": 120").await;
 
+    // Unknown headers get their meanings by hand.
+    let unknown = "Qq1,Qq2,Qq3,Qq4\nEast,A,1,Gold\nWest,A,1,Gold\nWest,A,2,Tin\n";
+    choose_file(&mut page, "main", "unknown.csv", "text/csv", unknown).await;
+    for (header, meaning) in [("Qq1", "Section"), ("Qq2", "Row"), ("Qq3", "Seat")] {
+        page.fill(header, meaning).await;
+    }
+    page.see("East: 1 · West: 2").await;
+    page.fill("Qq4", "Category").await;
+    page.see("Gold: 2 · Tin: 1").await;
+
     // A refused file takes the previous drawing away.
     let mut twice = plan();
     let seats = &mut twice["zones"][0]["rows"][0]["seats"];

@@ -27,9 +27,9 @@ pub(crate) struct PlanFile {
     companion: Option<PathBuf>,
     /// CSV: column mapping, as section=HEADER,row=HEADER,seat=HEADER and further last-seat,
     /// grid-row, grid-column, x, y, category, kind, capacity, wheelchair, companion, restricted-view;
-    /// seats instead of seat for runs such as 1-12. Known headers need not be named.
+    /// seats instead of seat for runs such as 1-12. Known headers need not be named, and ignore=HEADER leaves a column out.
     #[arg(long)]
-    columns: Option<csv::ColumnMapping>,
+    columns: Option<csv::ColumnRules>,
     /// CSV: price categories by section, prefix:N (of the section's name), column:HEADER, or single.
     #[arg(long)]
     category_by: Option<csv::CategoryRule>,
@@ -56,18 +56,18 @@ pub(super) fn read(args: &PlanFile) -> anyhow::Result<(Plan, Vec<csv::KnownColum
             if args.companion.is_some() {
                 bail!("--companion applies only to a pretix plan");
             }
-            let mut mapping = args.columns.clone().unwrap_or_default();
+            let mut rules = args.columns.clone().unwrap_or_default();
             if let Some(rule) = &args.category_by {
-                mapping.categories = rule.clone();
+                rules.mapping.categories = rule.clone();
             }
-            mapping.arrangement = args.arrange;
+            rules.mapping.arrangement = args.arrange;
             let list = text::read_table(
                 &args.file,
                 csv::CSV_BYTES_MAX,
                 args.encoding,
                 args.sheet.as_deref(),
             )?;
-            let (plan, known) = csv::parse_text(&list, &mapping).map_err(refused)?;
+            let (plan, known) = rules.parse_text(&list).map_err(refused)?;
             columns = known;
             plan
         }

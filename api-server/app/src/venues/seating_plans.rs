@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use api_base::problem::Problem;
 use rowlock_client::plan::companion::Companion;
+use rowlock_client::plan::table::likely_headers;
 use rowlock_client::plan::{self, PlanErrors, csv, text};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::SeatMap;
@@ -41,13 +42,13 @@ pub struct ParsedPlan {
 impl Source {
     /// Parses the plan. Call it on a blocking thread, because a plan of 200,000 seats would stall the async runtime.
     pub fn parse(self) -> Result<ParsedPlan, Problem> {
-        let mapping = self.mapping()?;
+        let rules = self.rules()?;
         let (plan, columns) = match (self.map, self.list) {
             (Some(plan), None) => {
                 (parse_pretix(&plan, self.companion.as_deref())?, BTreeMap::new())
             }
             (None, Some(list)) if self.companion.is_none() => {
-                parse_seat_list(list, &mapping, self.is_verbatim)?
+                parse_seat_list(list, &rules, self.is_verbatim)?
             }
             (None, None) => {
                 let detail = "seatMap is missing; send either seatMap or seatList";
@@ -62,22 +63,22 @@ impl Source {
         Ok(ParsedPlan { map: plan.map, bytes, notes: plan.notes, columns })
     }
 
-    fn mapping(&self) -> Result<csv::ColumnMapping, Problem> {
-        let mut mapping = csv::ColumnMapping::default();
+    fn rules(&self) -> Result<csv::ColumnRules, Problem> {
+        let mut rules = csv::ColumnRules::default();
         if self.list.is_none() {
-            return Ok(mapping);
+            return Ok(rules);
         }
         let wrong =
             |field: &str, error: String| Problem::field(field, format!("is invalid: {error}"));
         if let Some(columns) = self.columns.as_deref().filter(|it| !it.is_empty()) {
             fields::check_text("columns", columns, MAPPING_BYTES_MAX)?;
-            mapping = columns.parse().map_err(|error| wrong("columns", error))?;
+            rules = columns.parse().map_err(|error| wrong("columns", error))?;
         }
         if let Some(rule) = self.category_by.as_deref().filter(|it| !it.is_empty()) {
             fields::check_text("categoryBy", rule, MAPPING_BYTES_MAX)?;
-            mapping.categories = rule.parse().map_err(|error| wrong("categoryBy", error))?;
+            rules.mapping.categories = rule.parse().map_err(|error| wrong("categoryBy", error))?;
         }
-        Ok(mapping)
+        Ok(rules)
     }
 }
 
@@ -95,14 +96,19 @@ fn parse_pretix(plan: &RawValue, companion: Option<&RawValue>) -> Result<plan::P
 /// Returns the plan, and the headers of the columns that it was read from.
 fn parse_seat_list(
     list: String,
-    mapping: &csv::ColumnMapping,
+    rules: &csv::ColumnRules,
     is_verbatim: bool,
 ) -> Result<(plan::Plan, BTreeMap<String, String>), Problem> {
-    let refused = |errors| invalid_plan("seatList", &errors);
+    let refused = |errors: PlanErrors| invalid_plan("seatList", &errors);
     let decoded = text::decode(list.as_bytes(), None).map_err(refused)?;
     drop(list);
-    let parse = if is_verbatim { csv::parse_verbatim } else { csv::parse_text };
-    let (plan, columns) = parse(&decoded, mapping).map_err(refused)?;
+
+    let parsed =
+        if is_verbatim { rules.parse_verbatim(&decoded) } else { rules.parse_text(&decoded) };
+    let (plan, columns) = parsed.map_err(|errors| {
+        let headers = likely_headers(&decoded);
+        refused(errors).with("headers", headers.iter().collect())
+    })?;
     let named = columns.into_iter().map(|column| (column.meaning.to_owned(), column.header));
     Ok((plan, named.collect()))
 }

@@ -75,9 +75,10 @@ const shortened = (text) => (text.length > SAMPLE_CHARS_MAX ? `${text.slice(0, S
 
 /**
  * A part of a form that is hidden until `show` is called. Its fields have no names, so they add nothing to the form's values.
- * @param {{ statuses?: boolean, tickets?: boolean }} [asks] Also asks what statuses mean, and about missing prices and barcodes.
+ * @param {{ statuses?: boolean, tickets?: boolean, seatList?: boolean }} [asks] Also asks what statuses mean, and about
+ *   missing prices and barcodes. `seatList` is for the seats of a hall.
  */
-export function columnMapper({ statuses = false, tickets = false } = {}) {
+export function columnMapper({ statuses = false, tickets = false, seatList = false } = {}) {
   const columns = el("div.columns.thirds");
   const price = el("input", { type: "number", inputmode: "decimal", min: 0, step: "any" });
   const noBarcodes = el("input", { type: "checkbox" });
@@ -127,7 +128,10 @@ export function columnMapper({ statuses = false, tickets = false } = {}) {
         input.addEventListener("change", () => (input.value ? chosen.set(name, input.value) : chosen.delete(name)));
         return field(header, { as: input, hint: samples.map(shortened).join(" · ") });
       });
+      // A table may be read again at each choice, and the keyboard must keep its place.
+      const focused = [...columns.querySelectorAll("select")].findIndex((it) => it === document.activeElement);
       fill(columns, fields);
+      columns.querySelectorAll("select")[focused]?.focus();
       element.hidden = false;
       element.open ||= open;
     },
@@ -135,6 +139,8 @@ export function columnMapper({ statuses = false, tickets = false } = {}) {
     /** Returns the choices as the API's `columns`. It is empty if nothing was chosen. */
     rules() {
       const rules = [...chosen].map(([name, meaning]) => `${meaning}=${name}`);
+      // In a seat list, a named column also keeps the meaning of its header, unless it is ignored.
+      for (const [name, meaning] of chosen) if (seatList && meaning !== "ignore") rules.push(`ignore=${name}`);
       for (const { rule, input } of words) {
         for (const word of input.value.split(",").map(tidy).filter(Boolean)) rules.push(`${rule}=${word}`);
       }

@@ -85,3 +85,15 @@ async fn p4_venue_that_is_repeated_as_verbatim_stays_the_first_one() {
     http!(server, "organiser" POST "/venues?verbatim=true" key "k" with body => 201, .id == made.id());
     http!(server, anyone GET "/venues/{made}/seat-map" => .sections[*].name == ["Stalls", "1"]);
 }
+
+#[tokio::test]
+async fn refused_seat_list_names_its_headers_and_is_read_with_the_desks_rules() {
+    let server = Server::new();
+    let list = "Wing,Tier,Chair,Wheelchair\nEast,A,1,ask\n";
+    http!(server, "organiser" POST "/venues?dryRun=true" with venue(json!({"seatList": list}))
+        => 422 "seat-map-invalid", .headers == ["Wing", "Tier", "Chair", "Wheelchair"]);
+
+    let columns = r#""section=Wing","row=Tier","seat=Chair","ignore=Tier","ignore=Wheelchair""#;
+    http!(server, "organiser" POST "/venues?dryRun=true" with venue(json!({"seatList": list, "columns": columns}))
+        => 200, .columns.row == "Tier", .columns.wheelchair == null);
+}

@@ -6,6 +6,7 @@ use rowlock_proto::seat_map::{TEXT_MAX, flag};
 
 use crate::PlanErrors;
 use crate::layout::Arrangement;
+use crate::mapping::IGNORE;
 use crate::table::{is_among, list_headers, plain};
 use crate::words::{self, Headers};
 
@@ -69,36 +70,85 @@ impl FromStr for CategoryRule {
     }
 }
 
+/// A [`ColumnMapping`] with the columns that are left out.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+#[non_exhaustive]
+pub struct ColumnRules {
+    pub mapping: ColumnMapping,
+    /// No meaning is guessed for these columns. They are read only if `mapping` names them.
+    pub ignored: Vec<String>,
+}
+
 impl FromStr for ColumnMapping {
     type Err = String;
     /// Parses a mapping such as `section=zone,row=rowNumber,seat=colNumber`.
     fn from_str(text: &str) -> Result<Self, String> {
         let mut mapping = Self::default();
-        for rule in text.split(',') {
-            let (meaning, header) = rule
-                .split_once('=')
-                .map(|(meaning, header)| (meaning.trim(), header.trim()))
-                .filter(|(_, header)| !header.is_empty())
-                .ok_or_else(|| format!("'{rule}' is not of the form MEANING=HEADER"))?;
-            if meaning == "category" {
-                mapping.categories = CategoryRule::Column(header.to_owned());
-                continue;
-            }
-            let known = mapping.header_fields();
-            let meanings: Vec<_> = known.iter().map(|slot| slot.0).collect();
-            let slot = known.into_iter().find(|slot| slot.0 == meaning).map(|slot| slot.1);
-            let slot = slot.ok_or_else(|| {
-                format!("'{meaning}' is not one of {}, category", meanings.join(", "))
-            })?;
-            if slot.replace(header.to_owned()).is_some() {
-                return Err(format!("'{meaning}' is given twice"));
-            }
+        for (meaning, header) in split_rules(text)? {
+            mapping.set(&meaning, header)?;
         }
         Ok(mapping)
     }
 }
 
+impl FromStr for ColumnRules {
+    type Err = String;
+    /// Parses a mapping that may also have any number of rules `ignore=HEADER`.
+    fn from_str(text: &str) -> Result<Self, String> {
+        let mut rules = Self::default();
+        for (meaning, header) in split_rules(text)? {
+            if meaning == IGNORE {
+                rules.ignored.push(header);
+            } else {
+                rules.mapping.set(&meaning, header)?;
+            }
+        }
+        Ok(rules)
+    }
+}
+
+/// Returns the meaning and the header of each rule. A rule with a comma is put in double quotes.
+fn split_rules(text: &str) -> Result<Vec<(String, String)>, String> {
+    let mut rules: csv::StringRecord = text.split(',').collect();
+    if rules.iter().any(|rule| rule.starts_with('"')) {
+        let mut reader = csv::ReaderBuilder::new().has_headers(false).from_reader(text.as_bytes());
+        let mut lines = reader.records();
+        let (Some(Ok(line)), None) = (lines.next(), lines.next()) else {
+            return Err(
+                "the column mapping must be one line of the form MEANING=HEADER,…".to_owned()
+            );
+        };
+        rules = line;
+    }
+
+    let split = |rule: &str| {
+        rule.split_once('=')
+            .map(|(meaning, header)| (meaning.trim().to_owned(), header.trim().to_owned()))
+            .filter(|(_, header)| !header.is_empty())
+            .ok_or_else(|| format!("'{rule}' is not of the form MEANING=HEADER"))
+    };
+    rules.iter().map(split).collect()
+}
+
 impl ColumnMapping {
+    fn set(&mut self, meaning: &str, header: String) -> Result<(), String> {
+        if meaning == "category" {
+            self.categories = CategoryRule::Column(header);
+            return Ok(());
+        }
+
+        let known = self.header_fields();
+        let meanings: Vec<_> = known.iter().map(|slot| slot.0).collect();
+        let slot = known.into_iter().find(|slot| slot.0 == meaning).map(|slot| slot.1);
+        let slot = slot.ok_or_else(|| {
+            format!("'{meaning}' is not one of {}, category", meanings.join(", "))
+        })?;
+        if slot.replace(header).is_some() {
+            return Err(format!("'{meaning}' is given twice"));
+        }
+        Ok(())
+    }
+
     fn header_fields(&mut self) -> [(&'static str, &mut Option<String>); 14] {
         [
             ("section", &mut self.section),
@@ -136,6 +186,8 @@ pub(super) struct Columns {
     pub(super) capacity: Option<usize>,
     /// The yes/no columns, each with the seat flag that it sets.
     pub(super) marks: Vec<(usize, u8)>,
+    /// The columns that the user has left out.
+    pub(super) ignored: Vec<usize>,
 }
 
 /// The meaning of a cell such as `1-12`, which may be one seat's label or a run of seats.
@@ -151,8 +203,14 @@ impl Columns {
     pub(super) fn from_headers(
         headers: &csv::StringRecord,
         mapping: &ColumnMapping,
+        ignored: &[String],
     ) -> Result<Self, PlanErrors> {
-        let mut search = Search { headers, errors: PlanErrors::default() };
+        let mut search = Search { headers, ignored: Vec::new(), errors: PlanErrors::default() };
+        for header in ignored {
+            let column = search.find_by_header(IGNORE, header);
+            search.ignored.extend(column);
+        }
+
         let section = search.find_required("section", mapping.section.as_deref(), &words::SECTION);
         let row = search.find_required("row", mapping.row.as_deref(), &words::ROW);
         let (seat, seat_cells) = match (&mapping.seat, &mapping.seats) {
@@ -217,6 +275,7 @@ impl Columns {
             kind,
             capacity,
             marks,
+            ignored: search.ignored,
         })
     }
 
@@ -264,6 +323,7 @@ impl Columns {
 
 struct Search<'a> {
     headers: &'a csv::StringRecord,
+    ignored: Vec<usize>,
     errors: PlanErrors,
 }
 
@@ -275,7 +335,11 @@ impl Search<'_> {
             return self.find_by_header(meaning, header);
         }
         let is_known = |words: &str, word: &str| !word.is_empty() && is_among(words, word);
-        let among = |words: &str| self.matching_columns(|found| is_known(words, &plain(found)));
+        let among = |words: &str| {
+            let mut columns = self.matching_columns(|found| is_known(words, &plain(found)));
+            columns.retain(|column| !self.ignored.contains(column));
+            columns
+        };
         let matches = match among(known.first) {
             none if none.is_empty() => among(known.others),
             first => first,
@@ -283,9 +347,17 @@ impl Search<'_> {
         self.require_single_match(meaning, &matches)
     }
 
-    /// Returns the index of the column named `header`, and reports an error unless there is exactly one.
+    /// Returns the index of the column named `header`, and reports an error unless there is exactly one. `#3` is the
+    /// third column, unless that is a header.
     fn find_by_header(&mut self, meaning: &str, header: &str) -> Option<usize> {
-        let matches = self.matching_columns(|found| found == header);
+        let mut matches = self.matching_columns(|found| found == header);
+        if matches.is_empty() {
+            let number = header.strip_prefix('#').and_then(|number| number.parse::<usize>().ok());
+            let column = number.and_then(|number| number.checked_sub(1));
+            let has_header =
+                |&column: &usize| self.headers.get(column).is_some_and(|it| !it.is_empty());
+            matches.extend(column.filter(has_header));
+        }
         if matches.is_empty() {
             let what = format!("there is no column '{header}' for {meaning}");
             self.errors.push("", self.message_with_headers(&what));

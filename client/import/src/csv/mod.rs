@@ -22,7 +22,7 @@ use super::unread::Unread;
 use super::{Plan, PlanErrors, focus, text};
 use line::{LabelMode, Reading};
 use mapping::Columns;
-pub use mapping::{CategoryRule, ColumnMapping};
+pub use mapping::{CategoryRule, ColumnMapping, ColumnRules};
 
 /// Maximum size of a seat list, in bytes.
 pub const CSV_BYTES_MAX: u64 = 64 << 20;
@@ -46,7 +46,7 @@ pub fn parse_text(
     text: &str,
     mapping: &ColumnMapping,
 ) -> Result<(Plan, Vec<KnownColumn>), PlanErrors> {
-    parse_list(text, mapping, LabelMode::Cleaned)
+    parse_list(text, mapping, &[], LabelMode::Cleaned)
 }
 
 /// Like [`parse_text`], but takes names and labels as they are written, such as `1-2`, `1.0` or `None`. Only white space
@@ -55,22 +55,36 @@ pub fn parse_verbatim(
     text: &str,
     mapping: &ColumnMapping,
 ) -> Result<(Plan, Vec<KnownColumn>), PlanErrors> {
-    parse_list(text, mapping, LabelMode::Verbatim)
+    parse_list(text, mapping, &[], LabelMode::Verbatim)
+}
+
+impl ColumnRules {
+    /// Like the function [`parse_text`], without the ignored columns.
+    pub fn parse_text(&self, text: &str) -> Result<(Plan, Vec<KnownColumn>), PlanErrors> {
+        parse_list(text, &self.mapping, &self.ignored, LabelMode::Cleaned)
+    }
+
+    /// Like the function [`parse_verbatim`], without the ignored columns.
+    pub fn parse_verbatim(&self, text: &str) -> Result<(Plan, Vec<KnownColumn>), PlanErrors> {
+        parse_list(text, &self.mapping, &self.ignored, LabelMode::Verbatim)
+    }
 }
 
 fn parse_list(
     text: &str,
     mapping: &ColumnMapping,
+    ignored: &[String],
     mode: LabelMode,
 ) -> Result<(Plan, Vec<KnownColumn>), PlanErrors> {
     check_length(text.len())?;
-    let (table, columns) = Table::find(text, |headers| Columns::from_headers(headers, mapping))?;
+    let (table, columns) =
+        Table::find(text, |headers| Columns::from_headers(headers, mapping, ignored))?;
     let mut reading = Reading::new(&table, &columns, mapping, mode);
     let mut list = seats::SeatList::new(&table, &columns, mode);
     let mut errors = PlanErrors::default();
     let used = columns.meanings();
-    let mut unread =
-        Unread::new((0..table.headers().len()).filter(|at| used.iter().all(|it| it.1 != *at)));
+    let is_unread = |at: &usize| used.iter().all(|it| it.1 != *at) && !columns.ignored.contains(at);
+    let mut unread = Unread::new((0..table.headers().len()).filter(is_unread));
     for line in table.lines() {
         match line {
             Ok(line) => {
@@ -123,7 +137,8 @@ pub fn known_columns(
     mapping: &ColumnMapping,
 ) -> Result<Vec<KnownColumn>, PlanErrors> {
     let text = read_text(reader)?;
-    let (table, columns) = Table::find(&text, |headers| Columns::from_headers(headers, mapping))?;
+    let (table, columns) =
+        Table::find(&text, |headers| Columns::from_headers(headers, mapping, &[]))?;
     Ok(name_columns(&table, &columns))
 }
 

@@ -334,3 +334,18 @@ fn unused_column_that_may_change_a_line_gets_its_own_note() {
     assert!(notes.contains("column D (For sale) is not read, but may say whether"), "{notes}");
     assert!(notes.contains("column E (Number of seats)") && !notes.contains("column F"), "{notes}");
 }
+
+#[test]
+fn rules_name_columns_in_quotes_or_by_number_and_leave_others_out() {
+    let list = "Part, left;No;No;Wheelchair\nStalls;A;1;ask\nStalls;A;2;ask\n";
+    let named = r#""section=Part, left","row=#2",seat=#3"#;
+    let parse = |rules: &str| rules.parse::<ColumnRules>().expect("good rules").parse_text(list);
+
+    let error = parse(named).expect_err("a bad mark").to_string();
+    assert!(error.contains("neither yes nor no"), "{error}");
+
+    let (plan, _) = parse(&format!("{named},ignore=Wheelchair")).expect("a good list");
+    let seats = plan.map.seats();
+    let labels = seats.map(|(_, it, row, seat)| format!("{} {}{}", it.name, row.label, seat.label));
+    assert_eq!(Vec::from_iter(labels), ["Stalls A1", "Stalls A2"]);
+}
