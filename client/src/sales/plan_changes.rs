@@ -8,11 +8,12 @@ use rowlock_plan::change::PlanChange;
 use rowlock_proto::seat_map::SeatMap;
 use rowlock_proto::{BookingId, BookingState, ErrorCode, EventId, RequestKey, UserId};
 
+use super::buyers::Order;
 use super::plan_refusals::{Conflict, Sales, needs_bookings, refusal};
 use crate::inventory::shared_attributes;
 use crate::model::error::{Error, Refusal};
 use crate::model::key::request_key;
-use crate::model::types::{Answered, Booking, ClusterVersion, Event, SeatMapHash};
+use crate::model::types::{Answered, ClusterVersion, Event, SeatMapHash};
 use crate::transport::client::Client;
 
 /// Name in the feed of the command that changes a plan.
@@ -116,6 +117,10 @@ pub fn renamed_seats(before: &SeatMap, after: &SeatMap) -> BTreeSet<u32> {
     renamed.map(|((index, ..), _)| index).collect()
 }
 
+fn is_open_renewal(order: &Order) -> bool {
+    order.state == BookingState::Held && order.ledger.season.as_ref().is_some_and(|it| it.renewal)
+}
+
 impl Client {
     /// Returns the seats that changes of the plan have removed. They are still in the map, and blocked.
     pub async fn removed_seats(&self, event: EventId) -> Result<BTreeSet<u32>, Error> {
@@ -139,16 +144,25 @@ impl Client {
 
         // Only its booking tells a renewal from another hold.
         let has_holds = affected.iter().any(|it| it.state == BookingState::Held);
-        let (bookings, renewals) = if has_holds || needs_bookings(&map, &terms, &change) {
-            Box::pin(self.bookings_and_renewals(event.id)).await?
+        let orders = if has_holds || needs_bookings(&map, &terms, &change) {
+            Box::pin(self.all_orders(event.id)).await?
         } else {
-            (Vec::new(), BTreeSet::new())
+            Vec::new()
         };
+        let renewals: BTreeSet<BookingId> =
+            orders.iter().filter(|it| is_open_renewal(it)).map(|it| it.id).collect();
         for it in &mut affected {
             it.is_renewal = renewals.contains(&it.booking);
         }
 
         let mut refusals = Vec::new();
+        if change.removed.len() > SEATS_MAX {
+            let detail = format!(
+                "the plan lacks more than {SEATS_MAX} seats; remove them in several changes"
+            );
+            let limit = SEATS_MAX as u64;
+            refusals.push(Refusal { limit, ..refusal(ErrorCode::TooManySeats, detail) });
+        }
         if self.cluster_version(self.shard_of(event.id.slot())).await? < ClusterVersion::V3 {
             let detail = "a change of plan needs cluster version 3; finalize the upgrade first";
             refusals.push(refusal(ErrorCode::UpgradeNotFinalized, detail));
@@ -166,9 +180,10 @@ impl Client {
         let sales = Sales {
             details: &details,
             map: &map,
+            from: event.spec.map,
             terms: &terms,
             blocked: &all_blocked,
-            bookings: &bookings,
+            orders: &orders,
         };
         refusals.extend(sales.refusals(&change, &removed, &recategorised));
 
@@ -185,26 +200,15 @@ impl Client {
         Ok(PlanPreview { event: event.id, from, change, restored, affected, withheld, refusals })
     }
 
-    /// Returns all bookings of an event, and the ids of those that are open renewals.
-    async fn bookings_and_renewals(
-        &self,
-        event: EventId,
-    ) -> Result<(Vec<Booking>, BTreeSet<BookingId>), Error> {
-        let (mut bookings, mut renewals) = (Vec::new(), BTreeSet::new());
-        let mut after = 0;
+    async fn all_orders(&self, event: EventId) -> Result<Vec<Order>, Error> {
+        let mut orders = Vec::<Order>::new();
         loop {
+            let after = orders.last().map_or(0, |it| it.id.locator().seq());
             let page = self.orders(event, after, PAGE_BOOKINGS).await?.value;
             let is_last = !page.more || page.items.is_empty();
-            for order in page.items {
-                after = order.id.locator().seq();
-                let is_renewal = order.ledger.season.as_ref().is_some_and(|it| it.renewal);
-                if is_renewal && order.state == BookingState::Held {
-                    renewals.insert(order.id);
-                }
-                bookings.push(order.booking);
-            }
+            orders.extend(page.items);
             if is_last {
-                return Ok((bookings, renewals));
+                return Ok(orders);
             }
         }
     }

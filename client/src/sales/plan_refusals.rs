@@ -8,9 +8,10 @@ use std::iter::repeat_n;
 
 use rowlock_plan::change::PlanChange;
 use rowlock_proto::seat_map::SeatMap;
-use rowlock_proto::{BookingId, ErrorCode};
+use rowlock_proto::{BookingId, ErrorCode, SeatMapHash};
 use rowlock_types::SEATS_PER_HOLD_MAX;
 
+use super::buyers::Order;
 use crate::inventory::life::EventDetails;
 use crate::inventory::terms::{Day, EventTerms};
 use crate::model::error::Refusal;
@@ -19,11 +20,13 @@ use crate::model::types::{Booking, EventState};
 /// The state of an event that a change of its plan must fit.
 pub(super) struct Sales<'a> {
     pub(super) details: &'a EventDetails,
+    /// The map that the change was computed from, and its hash.
     pub(super) map: &'a SeatMap,
+    pub(super) from: SeatMapHash,
     pub(super) terms: &'a EventTerms,
     pub(super) blocked: &'a BTreeSet<u32>,
     /// May be empty unless [`needs_bookings`] is true.
-    pub(super) bookings: &'a [Booking],
+    pub(super) orders: &'a [Order],
 }
 
 /// A booked seat that prevents a change.
@@ -67,6 +70,13 @@ impl Sales<'_> {
         recategorised: &[Conflict],
     ) -> Vec<Refusal> {
         let mut all = Vec::from_iter(self.check_state());
+        if self.details.event.spec.map != self.from {
+            // The other rules would compare the change with the counts of another map.
+            let detail = "the event's plan has changed meanwhile; read it, and edit it again";
+            all.push(refusal(ErrorCode::SeatMapChanged, detail));
+            return all;
+        }
+
         all.extend(self.check_removed(removed));
         all.extend(recategorised.first().map(|first| {
             let label = self.label(first.seat);
@@ -107,8 +117,11 @@ impl Sales<'_> {
     }
 
     fn check_area_categories(&self, new: &SeatMap) -> Vec<Refusal> {
-        let lines = self.bookings.iter().flat_map(|it| &it.extras.areas);
-        let booked: BTreeSet<u32> = lines.map(|line| line.area).collect();
+        let lines = self.orders.iter().flat_map(|it| &it.booking.extras.areas);
+        let mut booked: BTreeSet<u32> = lines.map(|line| line.area).collect();
+        // A booking's lines lack the places that were refunded while it kept others.
+        let former = self.orders.iter().flat_map(|it| &it.ledger.former_places);
+        booked.extend(former.filter(|it| !it.is_seat).map(|it| it.index));
 
         let areas = (0_u32..).zip(self.map.areas.iter().zip(&new.areas));
         areas
@@ -238,7 +251,7 @@ impl Sales<'_> {
     }
 
     fn live_bookings(&self) -> impl Iterator<Item = &Booking> {
-        self.bookings.iter().filter(|it| it.state.owns_seats())
+        self.orders.iter().map(|it| &it.booking).filter(|it| it.state.owns_seats())
     }
 
     fn label(&self, index: u32) -> String {

@@ -6,6 +6,7 @@ mod catalogue;
 pub(crate) mod live;
 mod multi_day;
 pub(crate) mod plan_changes;
+mod plan_previews;
 pub(crate) mod run_changes;
 mod runs;
 pub(crate) mod search;
