@@ -394,6 +394,19 @@ impl Index {
         Ok(found)
     }
 
+    /// Counts the places of an event that was just read. The total leaves out the seats that were removed from its plan,
+    /// as far as the index knows them.
+    pub fn places_of(&self, event: &Event) -> PlaceCounts {
+        let places = count_places(event);
+        let live = self.live();
+        let entry = live.number(event.id).and_then(|number| live.get(number));
+        let indexed = entry.map_or(places.total, |it| it.counts.total);
+
+        // The index may be behind, and only blocked seats can be removed ones.
+        let lowest = places.total.saturating_sub(event.counts.blocked);
+        PlaceCounts { total: indexed.clamp(lowest, places.total), ..places }
+    }
+
     /// Returns whether only an organiser's own shop sells the event; `None` if the index does not know it.
     pub fn is_sold_by_api(&self, event: EventId) -> Option<bool> {
         let live = self.live();

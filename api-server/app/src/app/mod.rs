@@ -12,6 +12,7 @@ pub(crate) mod job_leftovers;
 pub mod payment_quota;
 pub(crate) mod payment_state;
 pub(crate) mod quorum;
+pub(crate) mod removed_seats;
 pub mod restores;
 pub mod supervisor;
 mod version;

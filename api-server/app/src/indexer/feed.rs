@@ -19,6 +19,7 @@ use tokio_util::sync::CancellationToken;
 
 use super::pending::Pending;
 use crate::app::App;
+use crate::app::removed_seats::without_removed_seats;
 
 const PAGE_EVENTS: u32 = 200;
 /// Limit of changes from before this server's start that are replayed into the idempotency cache.
@@ -78,6 +79,7 @@ async fn load_shard(app: &App, shard: ShardId) -> Result<u64, rowlock_client::Er
         let attributes = try_join_all(reads.collect::<Vec<_>>()).await?;
         for (event, attributes) in page.value.items.into_iter().zip(attributes) {
             app.events.refresh(&event);
+            let event = without_removed_seats(&app.replicas, event, &attributes).await?;
             app.index.put(event, &attributes, page.at.revision);
         }
         if !page.value.more || after.is_none() {
@@ -289,13 +291,17 @@ fn seat_count(seats: &[u32]) -> u32 {
     u32::try_from(seats.len()).unwrap_or(u32::MAX)
 }
 
-/// Reads an event, and then its attributes.
+/// Reads an event, and then its attributes. The event is cached as it is, and returned as the index counts it.
 async fn read_event(
     app: &App,
     event: EventId,
 ) -> Result<(Answered<Event>, AttributesOf<EventId>), rowlock_client::Error> {
-    let found = app.replicas.event(event).await?;
-    Ok((found, attributes::read(&app.replicas, event).await?))
+    let Answered { value: found, at } = app.replicas.event(event).await?;
+    let attributes = attributes::read(&app.replicas, event).await?;
+    app.events.refresh(&found);
+
+    let value = without_removed_seats(&app.replicas, found, &attributes).await?;
+    Ok((Answered { value, at }, attributes))
 }
 
 /// Reads the events at once, so that the reads share messages, and the feed waits for only two round trips.
@@ -304,7 +310,6 @@ async fn reload_events(app: &App, events: &[EventId], pending: &mut Pending) {
     for (&event, read) in events.iter().zip(join_all(reads).await) {
         match read {
             Ok((found, attributes)) => {
-                app.events.refresh(&found.value);
                 if pending.is_edited(event) {
                     app.index.put(found.value, &attributes, found.at.revision);
                 } else {

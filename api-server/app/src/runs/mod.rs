@@ -12,7 +12,6 @@ mod shift;
 
 use std::collections::BTreeSet;
 
-use api_base::place_counts::count_places;
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::now::Now;
@@ -44,7 +43,7 @@ fn dates_of(app: &App, event: &Event, now: Now) -> Vec<RunDate> {
     let mut dates = app.index.dates_of_run(event.id);
     // The event was just read, and the index may be behind.
     dates.retain(|it| it.id != event.id);
-    let (places, now_ms) = (count_places(event), now.ms());
+    let (places, now_ms) = (app.index.places_of(event), now.ms());
     let available = places.left(event.spec.sale_start_ms, now_ms);
     dates.push(RunDate {
         id: event.id,

@@ -19,7 +19,7 @@ use rowlock_client::terms::{
 use rowlock_client::types::{EventId, EventPatch, EventSpec, RequestKey, UserId};
 use rowlock_client::waitlist::WaitlistRules;
 use rowlock_client::{Client, Error};
-use rowlock_facts::attributes::keys::event::{RUN, SEASONS};
+use rowlock_facts::attributes::keys::event::{ANNOUNCED_MAP, RUN, SEASONS};
 use rowlock_facts::attributes::{self, AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
@@ -524,6 +524,12 @@ impl Copying<'_> {
 
     async fn blocked(&self) -> Result<(), Problem> {
         let Self { app, from, to, id, user, .. } = *self;
+        if !from.removed.is_empty() && !to.attributes.has(ANNOUNCED_MAP) {
+            // The search index asks for removed seats only if an event has this attribute.
+            let patch = Patch::default().set(ANNOUNCED_MAP, to.spec().map);
+            app.set_attributes(id, patch, user, self.key()).await?;
+        }
+
         for it in &from.blocked.seats {
             if to.blocked.seats.contains(it) {
                 continue;

@@ -231,7 +231,7 @@ async fn sale_badge(
             let shortage = Shortage::read(app, event, now.ms()).await;
             return (shortage.label(&event.spec.time_zone), "");
         }
-        _ => match without_allocated(availability, event) {
+        _ => match without_allocated(app, availability, event) {
             Availability::High => ("", ""),
             Availability::Medium => (t!("Selling fast"), "warn"),
             Availability::Low => (t!("Few left"), "danger"),
@@ -242,8 +242,8 @@ async fn sale_badge(
 }
 
 /// Corrects a level that counts the places which are kept for channels as taken.
-fn without_allocated(indexed: Availability, event: Option<&Event>) -> Availability {
-    let places = event.map(api_base::place_counts::count_places);
+fn without_allocated(app: &App, indexed: Availability, event: Option<&Event>) -> Availability {
+    let places = event.map(|event| app.index.places_of(event));
     match places.filter(|it| it.allocated.is_some() && it.on_public_sale() > 0) {
         Some(places) if indexed != Availability::SoldOut => {
             Availability::of(places.on_public_sale(), places.total_without_allocated())

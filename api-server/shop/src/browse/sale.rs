@@ -58,6 +58,7 @@ pub(crate) struct Sale {
     pub(crate) prices: PriceList,
     pub(crate) own: Reservation,
     pub(crate) selection: Selection,
+    places: place_counts::PlaceCounts,
     status: EventStatus,
     /// The reason for the status `SoldOut`.
     shortage: Shortage,
@@ -113,7 +114,20 @@ impl Sale {
         let is_payable = checkout::takes_payments(app)
             || prices.range(&layout).is_some_and(|(lowest, _)| lowest == 0);
         let shortage = shortage_of(app, event, status, now_ms).await;
-        Ok(Self { is_payable, found, layout, prices, own, selection, status, shortage, room, lack })
+        let places = app.index.places_of(event);
+        Ok(Self {
+            is_payable,
+            places,
+            found,
+            layout,
+            prices,
+            own,
+            selection,
+            status,
+            shortage,
+            room,
+            lack,
+        })
     }
 
     /// Returns the sale of a season that is open, as that of its next date.
@@ -140,6 +154,7 @@ impl Sale {
             layout: app.layout_of(event).await?,
             prices: PriceList::plain(event),
             selection: own.preselect(selection),
+            places: app.index.places_of(event),
             status: EventStatus::OnSale,
             shortage: Shortage::SoldOut,
             room: None,
@@ -160,6 +175,7 @@ impl Sale {
         Ok(Self {
             layout: reads.app.layout_of(event).await?,
             prices: PriceList::read(reads, event).await?,
+            places: reads.app.index.places_of(event),
             status,
             shortage: shortage_of(reads.app, event, status, now_ms).await,
             own: Reservation::NONE,
@@ -208,8 +224,7 @@ impl Sale {
 
     /// Renders the number of tickets left, if it is less than a quarter.
     pub(crate) fn scarcity(&self) -> Markup {
-        let places = place_counts::count_places(self.event());
-        let (left, total) = (places.on_public_sale(), places.total_without_allocated());
+        let (left, total) = (self.places.on_public_sale(), self.places.total_without_allocated());
         html! {
             @if self.status == EventStatus::OnSale && left.saturating_mul(4) < total {
                 p { span.badge.warn { (t!("{0} of {1} tickets left", number(left), number(total))) } }

@@ -221,6 +221,23 @@ async fn removed_seat_is_not_counted_and_is_unblocked_only_on_request() {
     http!(server, "organiser" GET "/events/{event}" => .totalSeats == 5, .availableSeats == 5);
 }
 
+#[tokio::test]
+async fn search_counts_no_removed_seat_of_an_event_or_of_its_new_date() {
+    let (server, event) = Server::with_event().await;
+    let list = "section,row,seat,last-seat,category\nFLOOR,B,1,2,Floor";
+    change(&server, &event, json!({"seatList": list})).await;
+    http!(server, "organiser" POST "/events/{event}/dates" {"dates": ["2099-12-16T19:00:00Z"], "publish": true} => success);
+
+    // Two free seats out of five would be MEDIUM.
+    let dates = || server.app.index.dates_of_run(event.parse().unwrap());
+    server
+        .until(&format!("/events/{event}/dates"), |_| {
+            dates().iter().map(|it| it.places.total).eq([2, 2])
+        })
+        .await;
+    server.until("/events/search", |it| it.texts("/events/*/availability") == ["HIGH"; 2]).await;
+}
+
 /// Returns a server, the id of a hall, and three dates in it.
 async fn hall_with_dates() -> (Server, String, Vec<String>) {
     let (server, event) = Server::with_event().await;
