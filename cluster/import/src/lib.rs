@@ -17,6 +17,7 @@ pub mod currency;
 pub mod draft;
 pub mod events;
 pub mod hall;
+pub mod hall_plans;
 pub mod load;
 pub mod nyphil;
 pub mod orders;

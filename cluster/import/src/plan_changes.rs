@@ -17,7 +17,13 @@ pub struct ChangeArgs {
     /// The event's id.
     event: EventId,
     #[command(flatten)]
-    plan: PlanFile,
+    edit: EditArgs,
+}
+
+#[derive(Clone, Debug, clap::Args)]
+pub(crate) struct EditArgs {
+    #[command(flatten)]
+    pub(crate) plan: PlanFile,
     /// A new label, as SECTION, SECTION/ROW or SECTION/ROW/SEAT. Write \/ for a slash in a name. Can be repeated.
     #[arg(long, num_args = 2, value_names = ["OLD", "NEW"])]
     rename: Vec<String>,
@@ -26,7 +32,7 @@ pub struct ChangeArgs {
     rename_area: Vec<String>,
     /// List the booked seats that would be affected, and change nothing.
     #[arg(long)]
-    dry_run: bool,
+    pub(crate) dry_run: bool,
     /// Don't ask before booked seats, marks or withheld seats are affected.
     #[arg(long)]
     yes: bool,
@@ -95,8 +101,8 @@ fn label_parts(label: &str) -> Vec<String> {
     label.replace("\\/", "\0").split('/').map(|it| it.replace('\0', "/")).collect()
 }
 
-impl ChangeArgs {
-    fn renames(&self) -> anyhow::Result<Renames> {
+impl EditArgs {
+    pub(crate) fn renames(&self) -> anyhow::Result<Renames> {
         let areas = self.rename_area.as_chunks().0.iter();
         let renames = areas.fold(Renames::default(), |all, [from, to]| all.area(from, to));
         self.rename.as_chunks().0.iter().try_fold(renames, |all, [from, to]| {
@@ -108,7 +114,7 @@ impl ChangeArgs {
 }
 
 pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Report> {
-    let (renames, (plan, _)) = (args.renames()?, plan_file::read(&args.plan)?);
+    let (renames, (plan, _)) = (args.edit.renames()?, plan_file::read(&args.edit.plan)?);
     let client = context.connect().await?;
     let event = client.event(args.event).await.context("find the event")?.value;
     let current = client.seat_map_of(&event).await.context("fetch the seat map")?;
@@ -117,27 +123,11 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
     let preview =
         client.preview_plan(&event, change).await.context("check the plan against the bookings")?;
     let report = report(&current, &preview, plan.notes);
-    if args.dry_run || report.conflicts > 0 {
+    if args.edit.dry_run || report.conflicts > 0 {
         return Ok(report);
     }
 
-    let booked = preview.affected.iter().filter(|it| it.effect != Effect::Remarked).count();
-    let risks = [
-        (booked, "booked seats are renamed or moved", "; the holders of renamed ones get an email"),
-        (report.remarked, "seats gain or lose a mark, such as wheelchair space", ""),
-        (
-            report.withheld.len(),
-            "blocked seats or seats of channels are removed",
-            "; added seats are on public sale",
-        ),
-    ];
-    let risks = risks.iter().filter(|(count, ..)| *count > 0);
-    let warnings =
-        Vec::from_iter(risks.map(|(count, what, more)| format!("{what} ({count}){more}")));
-    if !warnings.is_empty() {
-        context.reporter.confirm(&warnings.join("\nwarning: "), "Change the plan?", args.yes)?;
-    }
-
+    confirm_risks(&[&report], &args.edit, context)?;
     match Box::pin(client.change_plan(&preview, CLUSTER, request_key())).await {
         Ok(_) => Ok(Report { changed: true, ..report }),
         Err(Error::Unknown) => Err(anyhow!(
@@ -147,7 +137,36 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
     }
 }
 
-fn report(current: &SeatMap, preview: &PlanPreview, notes: Vec<String>) -> Report {
+/// Asks before changes that affect booked seats, marks or withheld seats.
+pub(crate) fn confirm_risks(
+    reports: &[&Report],
+    args: &EditArgs,
+    context: &Context,
+) -> anyhow::Result<()> {
+    let affected = reports.iter().flat_map(|it| &it.affected);
+    let booked = affected.filter(|it| it.effect != Effect::Remarked.as_str()).count();
+    let remarked: usize = reports.iter().map(|it| it.remarked).sum();
+    let withheld: usize = reports.iter().map(|it| it.withheld.len()).sum();
+
+    let risks = [
+        (booked, "booked seats are renamed or moved", "; the holders of renamed ones get an email"),
+        (remarked, "seats gain or lose a mark, such as wheelchair space", ""),
+        (
+            withheld,
+            "blocked seats or seats of channels are removed",
+            "; added seats are on public sale",
+        ),
+    ];
+    let risks = risks.iter().filter(|(count, ..)| *count > 0);
+    let warnings =
+        Vec::from_iter(risks.map(|(count, what, more)| format!("{what} ({count}){more}")));
+    if warnings.is_empty() {
+        return Ok(());
+    }
+    context.reporter.confirm(&warnings.join("\nwarning: "), "Change the plan?", args.yes)
+}
+
+pub(crate) fn report(current: &SeatMap, preview: &PlanPreview, notes: Vec<String>) -> Report {
     let change = &preview.change;
     let maps = [current, &change.map];
     let seats = maps.map(|map| Vec::from_iter(map.seats()));

@@ -98,7 +98,11 @@ fn write_import(report: &Report, f: &mut fmt::Formatter<'_>) -> fmt::Result {
     )
 }
 
-fn write_plan_change(report: &plan_changes::Report, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+/// Writes the effects of a change, and the reasons that prevent it.
+pub(super) fn write_plan_effects(
+    report: &plan_changes::Report,
+    f: &mut fmt::Formatter<'_>,
+) -> fmt::Result {
     let plan_changes::Report {
         added,
         removed,
@@ -140,6 +144,11 @@ fn write_plan_change(report: &plan_changes::Report, f: &mut fmt::Formatter<'_>) 
     for it in &report.refusals {
         writeln!(f, "refused: {}", it.detail)?;
     }
+    Ok(())
+}
+
+fn write_plan_change(report: &plan_changes::Report, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+    write_plan_effects(report, f)?;
 
     let has_booked_conflict =
         report.affected.iter().any(|it| matches!(it.effect, "removed" | "recategorised"));

@@ -98,3 +98,43 @@ async fn plan_is_changed_from_a_file_unless_it_removes_a_booked_seat() {
         assert_eq!(engine.event(show.id).await.unwrap().map.seat_count(), seats);
     }
 }
+
+#[tokio::test]
+async fn hall_changes_with_all_its_dates_or_with_none_and_a_repeat_changes_nothing() {
+    let (ground, dir) = (Playground::start("--shards 1"), tempfile::tempdir().unwrap());
+    let client = ground.client().await;
+    let engine = Engine::from(client.clone());
+    let hall = NewVenue::new("Odeon", "UTC").row("Stalls", "A", 1..=3);
+    let hall = engine.create_venue(Key::of("hall"), hall).await.unwrap();
+    let mut shows = Vec::new();
+    for (name, hours) in [("Hamlet", 48), ("Macbeth", 72)] {
+        let begins = SystemTime::now() + Duration::from_hours(hours);
+        let show = NewEvent::new(name, begins, "EUR").price("Stalls", 100);
+        shows.push(engine.create_event(hall, Key::of(name), show).await.unwrap());
+    }
+    let hold = shows[1].hold(Customer::new("shop", "ann"), Key::of("1"));
+    hold.seat("Stalls", "A", "1").await.unwrap();
+
+    let change = |seats: &str, flags: &str| {
+        let file = dir.path().join("hall.csv");
+        let list = format!("section,row,seat,last-seat,category\nStalls,B,{seats},Stalls\n");
+        std::fs::write(&file, list).unwrap();
+        ground.run(&format!(
+            "venue change-plan {hall} {} --rename Stalls/A Stalls/B {flags}",
+            file.display()
+        ))
+    };
+    for (seats, flags, code, said, total) in [
+        ("2,4", "--yes", 1, "(Macbeth): prevents the change", 3),
+        ("1,4", "--dry-run", 0, "(Macbeth): would change", 3),
+        ("1,4", "--yes", 0, "(Macbeth): changed", 4),
+        ("1,4", "--yes", 0, "(Macbeth): has the plan already", 4),
+    ] {
+        let printed = change(seats, flags).exits(code).stdout.clone();
+        assert!(printed.contains(said), "{printed}");
+        assert_eq!(client.venue(hall).await.unwrap().value.venue.capacity, total);
+        for show in &shows {
+            assert_eq!(client.event(show.id).await.unwrap().value.counts.total, total);
+        }
+    }
+}

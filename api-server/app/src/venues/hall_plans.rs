@@ -7,16 +7,14 @@
 //! - A date has the edited plan already: it is compared without the renames, so no row is renamed twice.
 //! - A date has a plan of its own: it stays as it is, since the hall's plan would undo that date's changes.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api_base::problem::{Problem, is_outage};
 use api_base::time;
 use rowlock_client::Answered;
-use rowlock_client::plan::change::{PlanChange, Renames};
+use rowlock_client::plan::change::{DateComparison, PlanChange, Renames};
 use rowlock_client::plan_changes::PlanPreview;
 use rowlock_client::types::{Event, EventState, Venue, VenueEntry};
-use rowlock_proto::seat_map::SeatMap;
 use rowlock_proto::{ErrorCode, SeatMapHash};
 use serde_json::json;
 
@@ -69,60 +67,7 @@ impl<T> HallPreview<T> {
 struct Comparison {
     map: SeatMapHash,
     current: Arc<Layout>,
-    /// The seats that the hall lacks, if the maps differ in nothing else.
-    beyond_hall: Option<BTreeSet<u32>>,
-    /// The seats that the hall lacks; `None` if it has none of them.
-    not_in_hall: Option<BTreeSet<u32>>,
-    /// The change without renames, if the date has all the edited plan's seats, alike.
-    same_seats: Option<PlanChange>,
-    with_renames: Result<PlanChange, Problem>,
-}
-
-/// True if the change can only remove seats, or alter details such as colours.
-fn keeps_places(change: &PlanChange, current: &SeatMap) -> bool {
-    let areas = |map: &SeatMap| {
-        Vec::from_iter(map.areas.iter().map(|it| (it.name.clone(), it.category, it.capacity)))
-    };
-    let lists = [&change.renamed, &change.moved, &change.recategorised, &change.remarked];
-    change.added.is_empty()
-        && lists.iter().all(|it| it.is_empty())
-        && areas(&change.map) == areas(current)
-}
-
-fn removed_by(change: &PlanChange) -> BTreeSet<u32> {
-    change.removed.iter().copied().collect()
-}
-
-impl Comparison {
-    fn new(map: SeatMapHash, current: Arc<Layout>, hall: &SeatMap, edit: &Edit) -> Self {
-        let to = |plan: &SeatMap| PlanChange::between(&current.map, plan, &Renames::default()).ok();
-        let is_alike = |change: &PlanChange| keeps_places(change, &current.map);
-
-        let to_hall = to(hall);
-        let not_in_hall = to_hall.as_ref().map(removed_by);
-        let beyond_hall = to_hall.filter(is_alike).as_ref().map(removed_by);
-        let same_seats = to(&edit.plan.map).filter(is_alike);
-        let with_renames = edit.compare(&current.map);
-        Self { map, current, beyond_hall, not_in_hall, same_seats, with_renames }
-    }
-
-    /// Returns the change for a date with these removed seats, or `None` if it has a plan of its own.
-    fn choose(&self, removed: &BTreeSet<u32>) -> Option<Result<PlanChange, Problem>> {
-        if let Some(change) = self.same_seats.as_ref().filter(|it| removed_by(it) == *removed) {
-            return Some(Ok(change.clone()));
-        }
-        if self.beyond_hall.as_ref() == Some(removed) {
-            return Some(self.with_renames.clone());
-        }
-
-        // A change that was interrupted before its last step has yet to put some seats back on sale.
-        let change = self.same_seats.as_ref()?;
-        let unwanted = removed_by(change);
-        let is_new = |seat: &u32| self.not_in_hall.as_ref().is_none_or(|it| it.contains(seat));
-        let is_interrupted =
-            unwanted.is_subset(removed) && removed.difference(&unwanted).all(is_new);
-        is_interrupted.then(|| Ok(change.clone()))
-    }
+    changes: DateComparison,
 }
 
 /// Returns the hall's coming events that the caller manages. Any organisation can use a hall that has no owner.
@@ -181,13 +126,17 @@ async fn survey<T: Send>(
         } else {
             let current = app.layout_of(&event).await?;
             let (old, new) = (Arc::clone(&layout), Arc::clone(edit));
-            app.parse_import(move || Ok(Comparison::new(map, current, &old.map, &new))).await?
+            let compare = move || {
+                let changes = new.compare_date(&current.map, &old.map);
+                Ok(Comparison { map, current, changes })
+            };
+            app.parse_import(compare).await?
         };
 
         let removed = app.inventory.removed_seats(event.id).await?;
-        let checked = match comparison.choose(&removed) {
+        let checked = match comparison.changes.choose(&removed) {
             Some(Ok(change)) => Some(Box::pin(edit.check(app, &event, change)).await),
-            Some(Err(problem)) => Some(Err(problem)),
+            Some(Err(errors)) => Some(Err(edit.refusal(&errors))),
             None => None,
         };
         let outcome = match checked {

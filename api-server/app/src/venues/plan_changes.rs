@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use api_base::problem::Problem;
 use rowlock_client::Answered;
-use rowlock_client::plan::change::{PlanChange, Renames};
+use rowlock_client::plan::PlanErrors;
+use rowlock_client::plan::change::{DateComparison, PlanChange, Renames};
 use rowlock_client::plan_changes::{PlanPreview, SEATS_MAX};
 use rowlock_client::types::{Event, EventState, Position};
 use rowlock_proto::ErrorCode;
@@ -116,7 +117,16 @@ impl Edit {
         renames: &Renames,
     ) -> Result<PlanChange, Problem> {
         PlanChange::between(current, &self.plan.map, renames)
-            .map_err(|errors| invalid_plan(self.field, &errors))
+            .map_err(|errors| self.refusal(&errors))
+    }
+
+    /// Matches the edited plan of a hall with the map of one of its dates. Call it on a blocking thread.
+    pub(super) fn compare_date(&self, current: &SeatMap, hall: &SeatMap) -> DateComparison {
+        DateComparison::new(current, hall, &self.plan.map, &self.renames)
+    }
+
+    pub(super) fn refusal(&self, errors: &PlanErrors) -> Problem {
+        invalid_plan(self.field, errors)
     }
 
     /// Compares a change with the event's sales. Every dry run and every change passes through here.

@@ -6,6 +6,7 @@
 //! - A removed seat is still in it, and a removed area has a capacity of 0.
 //! - Seats on sale follow each other in a row only if they do so in the edited plan.
 
+mod dates;
 mod renames;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -13,6 +14,7 @@ use std::ops::Range;
 
 use rowlock_proto::seat_map::{Area, Row, Seat, SeatMap, Section, Shape};
 
+pub use self::dates::DateComparison;
 pub use self::renames::Renames;
 use self::renames::{Label, Match};
 use crate::PlanErrors;

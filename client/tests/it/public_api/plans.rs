@@ -253,6 +253,19 @@ functions! { plan::csv:
     ) -> Result<(plan::Plan, Vec<plan::csv::KnownColumn>), plan::PlanErrors>;
 }
 
+implements! {
+    plan::csv::ColumnRules: [Data, Default, FromStr<Err = String>];
+}
+
+public_fields! {
+    plan::csv::ColumnRules { mapping: plan::csv::ColumnMapping, ignored: Vec<String> }
+}
+
+functions! { plan::csv::ColumnRules:
+    fn parse_text(it: &plan::csv::ColumnRules, text: &str) -> Result<(plan::Plan, Vec<plan::csv::KnownColumn>), plan::PlanErrors>;
+    fn parse_verbatim(it: &plan::csv::ColumnRules, text: &str) -> Result<(plan::Plan, Vec<plan::csv::KnownColumn>), plan::PlanErrors>;
+}
+
 functions! { plan::dates:
     fn parse_date(text: &str, order: plan::dates::Order) -> Result<jiff::civil::Date, String>;
     fn parse_time(text: &str) -> Result<jiff::civil::Time, String>;
@@ -355,6 +368,19 @@ functions! { plan_changes::Effect:
 
 functions! { seat_history::SeatEntry:
     fn is_owned(it: &seat_history::SeatEntry) -> bool;
+}
+
+implements! {
+    plan::change::DateComparison: [Data];
+}
+
+functions! { plan::change::DateComparison:
+    fn new(
+        current: &seat_map::SeatMap, hall: &seat_map::SeatMap, edited: &seat_map::SeatMap, renames: &plan::change::Renames,
+    ) -> plan::change::DateComparison;
+    fn choose(
+        it: &plan::change::DateComparison, removed: &BTreeSet<u32>,
+    ) -> Option<Result<plan::change::PlanChange, plan::PlanErrors>>;
 }
 
 functions! { plan::change::Renames:
