@@ -14,6 +14,7 @@ pub(crate) mod guards;
 pub mod holds;
 mod labels;
 pub mod removal;
+pub(crate) mod renewal_payment;
 pub(crate) mod renewal_terms;
 pub mod setup;
 pub mod stock;

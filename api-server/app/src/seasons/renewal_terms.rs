@@ -204,12 +204,16 @@ impl RenewalTerms {
     }
 
     pub(crate) fn are_met_by(&self, order: &StoredOrder, date: &Event) -> bool {
+        order.expires_ms >= self.until_ms && self.match_places_of(order, date)
+    }
+
+    /// True if the date has these places, concessions and prices, whatever its deadline.
+    pub(super) fn match_places_of(&self, order: &StoredOrder, date: &Event) -> bool {
         let seats = self.seats_on(date.id).into_iter().map(PlaceKind::Seat);
         let held = seats.chain(self.standing.iter().copied().map(PlaceKind::Area));
         let prices = self.priced(date).into_iter().map(|it| it.price);
 
-        order.expires_ms >= self.until_ms
-            && order.ledger.season.as_ref().is_some_and(|it| it.seats == self.seats)
+        order.ledger.season.as_ref().is_some_and(|it| it.seats == self.seats)
             && places(order).map(|it| (it.kind, it.price)).eq(held.zip(prices))
             && concessions::of_order(&self.season, order) == self.types
     }

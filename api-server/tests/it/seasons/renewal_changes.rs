@@ -4,15 +4,16 @@ use std::sync::Arc;
 
 use api_app::auth::orders::booking_of_token;
 use rowlock_client::CLUSTER;
+use rowlock_client::combined::OrderShare;
 use rowlock_client::seasons::SeasonAmendment;
-use rowlock_client::types::RequestKey;
+use rowlock_client::types::{BookingId, RequestKey};
 use rowlock_proto::version::ClusterVersion;
 use serde_json::{Value, json};
 
 use super::renewals::pay;
 use crate::cluster::Cluster;
 use crate::crash_points::CrashPoint;
-use crate::harness::Server;
+use crate::harness::{Server, cash};
 use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
 
 fn seat(number: u32) -> Value {
@@ -115,6 +116,70 @@ async fn overtaken_change_leaves_the_same_seat_on_all_dates() {
     tokio::join!(Box::pin(slow), Box::pin(fast));
 
     assert_eq!(season.states().await, ["BARAA"; 2]);
+}
+
+/// Sends two commands of overlapping changes: one moves the lead from the first seat to the third, and the other links it
+/// to parts that still have the first. Returns the parts.
+async fn link_differing_dates(season: &Season<'_>, lead: BookingId) -> Vec<BookingId> {
+    let app = &season.server.app;
+    let stored = api_app::seasons::Season::read(app, &season.id).await.unwrap().value;
+    let before = app.inventory.order(lead).await.unwrap().value;
+    let parts = before.ledger.season.as_deref().unwrap().parts.clone();
+
+    let mut amendment = SeasonAmendment::default();
+    (amendment.seen_seats, amendment.seats, amendment.held_seats) = (vec![0], vec![2], vec![2]);
+    amendment.prices = stored.shares(stored.next());
+    app.inventory.amend_season_hold(lead, amendment, CLUSTER, RequestKey(7)).await.unwrap();
+    app.inventory
+        .link_season(lead, parts.clone(), Vec::new(), CLUSTER, RequestKey(8))
+        .await
+        .unwrap();
+    parts
+}
+
+#[tokio::test]
+async fn p11_payment_during_overlapping_changes_is_refused_and_then_buys_one_seat() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, _) = offer_to_ann(&season, &[1]).await;
+
+    // The payment stops after it has read the renewal, and before it begins.
+    let gate = CrashPoint::new(0);
+    *server.cluster.faults.before_order_change.lock().unwrap() = Some(Arc::clone(&gate));
+    let payment = async {
+        check!(pay(server, &token, 100.0).await => 409 "booking-state-conflict");
+    };
+    let changes = async {
+        gate.stopped().await;
+        link_differing_dates(&season, booking_of_token(&token).unwrap()).await;
+        gate.open();
+    };
+    tokio::join!(Box::pin(payment), Box::pin(changes));
+    assert_eq!(season.states().await, ["BARAA", "RAAAA", "RAAAA"]);
+
+    check!(pay(server, &token, 100.0).await => 200);
+    assert_eq!(season.states().await, ["BASAA"; 3]);
+}
+
+#[tokio::test]
+async fn p11_desk_does_not_finish_a_prepared_payment_whose_dates_differ() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, path) = offer_to_ann(&season, &[1]).await;
+    let (inventory, lead) = (&server.app.inventory, booking_of_token(&token).unwrap());
+    let parts = link_differing_dates(&season, lead).await;
+
+    // A server crashes once all dates have joined its payment.
+    let mut shares = Vec::new();
+    for id in [lead].into_iter().chain(parts) {
+        shares.push(OrderShare::new(id, inventory.order(id).await.unwrap().value.total));
+    }
+    let begun = inventory.begin_order(lead, &shares, CLUSTER, RequestKey(9)).await.unwrap().value;
+    inventory.join_parts(begun.as_lead().unwrap()).await.unwrap();
+
+    http!(server, "organiser" POST "{path}/confirm-direct" with cash(100) => 409 "booking-state-conflict");
+    http!(server, "organiser" POST "{path}/confirm-direct" with cash(100) => success);
+    assert_eq!(season.states().await, ["BASAA"; 3]);
 }
 
 #[tokio::test]

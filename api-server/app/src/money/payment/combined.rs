@@ -16,6 +16,7 @@ use serde_json::json;
 
 use crate::access::find;
 use crate::app::App;
+use crate::seasons::renewal_payment;
 
 /// The field of a request that names the other bookings.
 pub const FIELD: &str = "withBookingIds";
@@ -121,7 +122,22 @@ pub(super) async fn join(
     let mut pairs =
         joined.iter().filter_map(|now| Some((shown.iter().find(|part| part.id == now.id)?, now)));
     let unchanged = pairs.try_for_each(|(shown, now)| check_unchanged(shown, now));
-    abort_unless(app, order, unchanged).await
+    abort_unless(app, order, unchanged).await?;
+
+    match joined.first() {
+        Some(part) => check_renewal(app, order, part).await,
+        None => Ok(()),
+    }
+}
+
+/// Fails the attempt if it is for a renewal whose dates differ. All parts must have joined.
+async fn check_renewal(
+    app: &App,
+    order: &CombinedOrder,
+    any_date: &StoredOrder,
+) -> Result<(), Problem> {
+    let checked = Box::pin(renewal_payment::check(app, order, any_date)).await;
+    abort_unless(app, order, checked).await
 }
 
 /// Counts the collisions of one request. Two requests collide if they pay for the same holds at once with different leads:
@@ -229,6 +245,10 @@ pub(crate) async fn sell(
 
         let order = found.as_lead().cloned().ok_or(Error::Unknown)?;
         if order.prepared {
+            // The request that prepared it may have stopped before its check.
+            if order.payment.is_none() {
+                Box::pin(check_renewal(app, &order, &found)).await?;
+            }
             break order;
         }
         abort_unless(app, &order, check_unchanged(lead, &found)).await?;

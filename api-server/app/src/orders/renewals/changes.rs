@@ -6,7 +6,8 @@
 //! - A seat is taken after that check: the earlier places and prices are restored. A later deadline stays.
 //! - The server crashes: whoever opens or pays the renewal next finishes what was stored, and so does `upkeep.rs`.
 //! - Two changes overlap: the one that ends last gives all dates the places that the lead has then.
-//! - A payment begins first: the lead refuses the change. Otherwise the payment is refused until all dates agree.
+//! - A payment begins first: the lead refuses the change. Otherwise the payment is refused until all dates agree
+//!   (`seasons/renewal_payment.rs`).
 
 use std::collections::BTreeMap;
 
