@@ -31,8 +31,9 @@ use rowlock_client::types::{
 };
 use rowlock_client::{Answered, CLUSTER, Error, subject};
 use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::renewal::REFERENCE;
 use rowlock_facts::attributes::keys::season as key;
-use rowlock_facts::attributes::names::SeasonRecord;
+use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
@@ -126,6 +127,7 @@ struct Renewal {
     types: Vec<String>,
     /// Tells this renewal from all others of the season.
     identity: String,
+    reference: String,
     exceptions: Exceptions,
     /// Why the places are not free. That may be the same renewal from an earlier batch.
     obstacle: Option<Problem>,
@@ -291,7 +293,7 @@ impl Batch<'_> {
         let mut hold =
             SeasonHold::new(UserId(0), season.name.clone(), season.shares(season.next()), record);
         (hold.until_ms, hold.buyer) = (self.until_ms, Some(buyer));
-        Ok(Renewal { hold, types, identity, exceptions, obstacle })
+        Ok(Renewal { hold, types, identity, reference, exceptions, obstacle })
     }
 
     /// Sets a subscriber's seats aside on all dates, or on none.
@@ -464,6 +466,21 @@ impl Renewal {
         Box::pin(self.hold_all_dates(call, season, generation)).await
     }
 
+    /// Stores the reference, which a second offer needs in order to have the same identity.
+    async fn store_reference(&self, call: &Call, guest: UserId) -> Result<(), Error> {
+        if self.reference.is_empty() {
+            return Ok(());
+        }
+
+        let patch = Patch::default().set(REFERENCE, self.reference.clone());
+        let (record, key) = (RenewalRecord::of(guest), call.request.step_key());
+        match call.app.set_attributes(record, patch, CLUSTER, key).await {
+            // A list may have any reference, also one that is too long for an attribute.
+            Err(error) if error.code() == Some(ErrorCode::Invalid) => Ok(()),
+            written => written,
+        }
+    }
+
     /// Returns true unless another request has made this offer at the same moment.
     async fn hold_all_dates(
         &self,
@@ -476,6 +493,7 @@ impl Renewal {
         if !self.exceptions.substitutes.is_empty() {
             self.exceptions.write(call, season, hold.user).await?;
         }
+        Box::pin(self.store_reference(call, hold.user)).await?;
 
         let (date, hold) = ((season, season.next()), (hold, &self.types[..]));
         let held = Box::pin(holds::hold_date(app, date, hold, caller.principal(true), key));

@@ -132,6 +132,9 @@ pub(crate) async fn remind(
 struct RenewalView {
     /// The booking of its first date.
     booking_id: String,
+    /// The subscriber's `reference` in the list that was offered, or an empty text. Send it with a second offer, so that
+    /// the list still recognises the subscriber.
+    reference: String,
     places: Vec<SubscribedPlace>,
     /// The substitutes of the remaining dates.
     substitutes: Vec<SubstituteSeat>,
@@ -157,6 +160,7 @@ pub(crate) async fn get(call: Call, booking: Answered<Booking>) -> Result<Respon
     let prices = by_category(&found.layout, &found.prices, |it| Amount::new(it, &found.currency));
     let view = RenewalView {
         booking_id: found.lead.to_string(),
+        reference: found.reference,
         places: found.places,
         substitutes: found.substitutes,
         currency: found.currency,

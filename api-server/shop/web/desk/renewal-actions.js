@@ -85,14 +85,14 @@ async function withdraw({ bookingId }) {
 /** @type {Action} */
 async function offerAgain(renewal, season) {
   const { name, email, phone, address } = renewal;
-  const { places } = await api.get(`/bookings/${renewal.bookingId}/renewal`);
+  const { reference, places } = await api.get(`/bookings/${renewal.bookingId}/renewal`);
   /** @type {import("./renewal-seats.js").Substitute[]} */
   let substitutes = [];
 
   /** @param {Record<string, string>} values */
   async function offer(values) {
     const renewUntil = moment(values.renewUntil, season.timeZone || undefined);
-    const subscribers = [{ name, email, phone, address, places }];
+    const subscribers = [{ reference, name, email, phone, address, places }];
     const { kept, refused } = await api.post(`/seasons/${season.id}/renewals`, {
       renewUntil,
       subscribers,

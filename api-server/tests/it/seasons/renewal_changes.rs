@@ -333,6 +333,27 @@ async fn lapsed_and_forgotten_subscribers_get_a_late_offer_also_at_version_3() {
 }
 
 #[tokio::test]
+async fn second_offer_with_the_stored_reference_is_recognised_by_the_list() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let mut ann = subscriber("ann", &[1]);
+    ann["reference"] = json!("c-17");
+    let list = json!([ann]);
+    check!(season.offer(&list).await => .kept == 1);
+    let token = renewal_tokens(server, "ann").await.remove(0);
+    let path = format!("/bookings/{}", booking_of_token(&token).unwrap());
+    http!(server, bearer(token) DELETE "{path}/season" => 204);
+
+    let declined = http!(server, "organiser" GET "{path}/renewal" => .reference == "c-17");
+    let mut again = subscriber("ann", &[1]);
+    again["reference"] = json!(declined.text_at("/reference"));
+    http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+        {"renewUntil": in_days(server, 10), "subscribers": [again], "again": true} => .kept == 1);
+
+    check!(season.offer(&list).await => .kept == 0, .repeated == 1, .refused len 0);
+}
+
+#[tokio::test]
 async fn season_is_deleted_with_its_offers_unless_one_is_sold() {
     let server = &Server::new();
     let season = Season::kept(server).await;

@@ -229,6 +229,9 @@ table! {
         /// Three numbers for each substitute: the date's position in the season, the subscriber's seat, and the substitute.
         SUBSTITUTES: Key<Vec<u32>> = ("substitutes", list()), Kept, NotCopied, Unchanged,
             vec![2, 0, 14] => "substitutes=2 0 14";
+        /// The subscriber's `reference` in the list that was offered.
+        REFERENCE: Key<String> = ("reference", plain()), Kept, NotCopied, Unchanged,
+            "c-17".into() => "reference=c-17";
         /// Staff have ended the renewal.
         WITHDRAWN: Key<()> = ("withdrawn", TRUE), Kept, NotCopied, Unchanged,
             () => "withdrawn=true";

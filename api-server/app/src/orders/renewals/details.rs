@@ -5,6 +5,8 @@ use std::sync::Arc;
 use api_base::problem::Problem;
 use api_domain::places::PlaceKind;
 use rowlock_client::types::{Booking, BookingId};
+use rowlock_facts::attributes::keys::renewal::REFERENCE;
+use rowlock_facts::attributes::names::RenewalRecord;
 use rowlock_proto::ErrorCode;
 
 use super::SubstituteSeat;
@@ -18,6 +20,8 @@ use crate::seasons::subscribers::SubscribedPlace;
 #[derive(Debug)]
 pub struct RenewalDetails {
     pub lead: BookingId,
+    /// The subscriber's reference in the list that was offered; empty if it had none.
+    pub reference: String,
     pub places: Vec<SubscribedPlace>,
     /// The substitutes of the remaining dates.
     pub substitutes: Vec<SubstituteSeat>,
@@ -41,6 +45,7 @@ pub async fn read(app: &App, booking: &Booking) -> Result<RenewalDetails, Proble
     let terms = Box::pin(RenewalTerms::read(app, &season, ticket.lead())).await?;
     let terms = terms.ok_or_else(no_renewal)?;
     let layout = app.layout_of(season.next()).await?;
+    let stored = app.fresh_attributes(RenewalRecord::of(ticket.lead().user)).await?;
 
     let label = |seat: u32| SubscribedPlace::of(&layout, PlaceKind::Seat(seat), String::new());
     let mut substitutes = Vec::new();
@@ -59,6 +64,7 @@ pub async fn read(app: &App, booking: &Booking) -> Result<RenewalDetails, Proble
     let places = typed.map(|(place, name)| SubscribedPlace::of(&layout, place, name)).collect();
     Ok(RenewalDetails {
         lead: ticket.lead().id,
+        reference: stored.get(REFERENCE)?.unwrap_or_default(),
         places,
         substitutes,
         prices: terms.priced_season().prices,
