@@ -22,6 +22,7 @@ use rowlock_client::types::{Booking, Event, EventId, OrganisationId, VenueEntry}
 use rowlock_client::{Answered, subject};
 use rowlock_proto::ErrorCode;
 
+use crate::bearer::act_as_subscriber;
 use crate::incoming::Incoming;
 use crate::input::Input as _;
 
@@ -56,13 +57,20 @@ macro_rules! resource_audiences {
             -> $found:ty = $check:expr;
     )*) => {$(
         audience!(#[doc = $doc] pub $name: Required, |incoming| -> Result<(Call, $found), Problem> {
-            let $order = incoming.read_order.take();
-            let $app = &incoming.app;
-            let $caller = incoming.credentials.require()?;
-            let $id = incoming.parameter(stringify!($parameter));
-            // Only some resources are orders.
-            _ = &$order;
-            let found = $check.await?;
+            // This runs twice at most, since a subscriber is no signed-in user the second time.
+            let found = loop {
+                let $order = incoming.read_order.take();
+                let $app = &incoming.app;
+                let $caller = incoming.credentials.require()?;
+                let $id = incoming.parameter(stringify!($parameter));
+                // Only some resources are orders.
+                _ = &$order;
+                let denial: Problem = match $check.await {
+                    Ok(found) => break found,
+                    Err(denial) => denial,
+                };
+                Box::pin(act_as_subscriber(incoming, denial)).await?;
+            };
             $(incoming.resolve_booking(found.$($field).+);)?
             $(incoming.charge_body_to(found.$($owner).+);)?
             Ok((signed_in_call(incoming)?, found))

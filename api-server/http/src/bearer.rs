@@ -2,6 +2,7 @@
 //!
 //! The futures that ask the cluster or an issuer are boxed, so that they don't enlarge the future of every request.
 
+use api_app::access::find;
 use api_app::accounts::api_keys;
 use api_app::auth::orders::{self, GuestAccess};
 use api_app::auth::secrets::{is_api_key, is_order_token};
@@ -13,7 +14,7 @@ use api_app::tokens::Invalid;
 use api_base::problem::Problem;
 use axum::http::request::Parts;
 use axum::http::{HeaderMap, header};
-use rowlock_proto::BookingId;
+use rowlock_proto::{BookingId, ErrorCode};
 
 use crate::incoming::{Credentials, Incoming, origin};
 use crate::path::BASE;
@@ -90,6 +91,28 @@ pub async fn check_session(incoming: &mut Incoming) -> Result<(), Problem> {
     Ok(())
 }
 
+/// Gives a user the credentials of their renewal's link, after the path's booking was hidden from them. A renewal belongs
+/// to a guest, so the audience must then be asked again. Returns the `denial` to everybody else.
+pub(crate) async fn act_as_subscriber(
+    incoming: &mut Incoming,
+    denial: Problem,
+) -> Result<(), Problem> {
+    let Incoming { app, parts, route, credentials, parameters, .. } = incoming;
+    let user = credentials.valid().filter(|caller| caller.is_signed_in());
+    let named = parameters.iter().find(|(name, _)| name == "bookingId");
+    let (Some(user), Some((_, id)), ErrorCode::BookingNotFound) = (user, named, denial.code())
+    else {
+        return Err(denial);
+    };
+
+    let order = find::order(app, id).await?;
+    let Some(access) = orders::access_of_subscriber(app, user, order).await? else {
+        return Err(denial);
+    };
+    *credentials = check_order_change(&access, parts, &route.rules);
+    Ok(())
+}
+
 /// True if the link of this order counts for the request's path.
 pub fn is_about_order(order: BookingId, parts: &Parts, rules: &Rules) -> bool {
     let path = parts.uri.path();
@@ -99,9 +122,16 @@ pub fn is_about_order(order: BookingId, parts: &Parts, rules: &Rules) -> bool {
 
 /// Returns the credentials that a valid link of an order gives on a route of the API or the shop.
 pub fn check_order_token(access: &GuestAccess, parts: &Parts, rules: &Rules) -> Credentials {
-    if !access.caller.order.is_some_and(|order| is_about_order(order, parts, rules)) {
+    if access.caller.order.is_some_and(|order| is_about_order(order, parts, rules)) {
+        check_order_change(access, parts, rules)
+    } else {
         Credentials::OutOfScope("this token is for one booking only".to_owned())
-    } else if !access.is_read_only
+    }
+}
+
+/// Returns the credentials that a link gives on a route about its own order.
+fn check_order_change(access: &GuestAccess, parts: &Parts, rules: &Rules) -> Credentials {
+    if !access.is_read_only
         || parts.method.is_safe()
         || matches!(rules.order_links, OrderLinks::AlsoDesk | OrderLinks::Renewal)
     {

@@ -131,6 +131,35 @@ pub async fn authenticate_for(
     Ok(Some(GuestAccess { caller, is_read_only, order }))
 }
 
+/// Returns the access of a renewal's current link, if the caller is signed in to an account that has verified its address.
+///
+/// This grants nothing new, since such an account can list the token. An API key can't, and so gets no access.
+pub async fn access_of_subscriber(
+    app: &App,
+    caller: &Caller,
+    order: Answered<StoredOrder>,
+) -> Result<Option<GuestAccess>, Problem> {
+    let booking = &order.value;
+    // Until the payment, only the lead has a link, and only its address counts.
+    let has_link = booking
+        .ledger
+        .season
+        .as_deref()
+        .is_some_and(|date| date.renewal && (date.lead.is_none() || booking.state.was_paid()));
+    if !has_link || !caller.is_signed_in() {
+        return Ok(None);
+    }
+
+    let email = verified_email(app, caller.user).await?.value;
+    if email.is_none() || email.as_deref() != buyer_email(booking) {
+        return Ok(None);
+    }
+
+    let is_read_only = Owner::of(booking).is_changed_at_desk(booking);
+    let caller = Caller::of_order(booking.id, booking.user, booking.access.link_version);
+    Ok(Some(GuestAccess { caller, is_read_only, order: Box::new(order) }))
+}
+
 /// Returns the refusal of a request whose secret link was ended after it had been checked.
 pub(crate) fn link_replaced() -> Problem {
     Problem::new(

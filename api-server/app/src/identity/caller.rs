@@ -72,6 +72,11 @@ impl Caller {
         self.token_issued_s.is_none() && self.scopes.is_none() && self.profile.is_none()
     }
 
+    /// True if the caller is a user with an access token, rather than a guest, an API key or a shop's customer.
+    pub const fn is_signed_in(&self) -> bool {
+        !self.is_guest() && self.scopes.is_none() && self.shop.is_none()
+    }
+
     pub const fn is_organisation_key(&self) -> bool {
         self.organisation_role.is_some()
     }

@@ -61,6 +61,39 @@ async fn verified_account_finds_and_exports_its_open_renewal() {
 }
 
 #[tokio::test]
+async fn verified_account_reads_changes_and_pays_its_renewal_and_no_other_account_does() {
+    let server = &Server::new();
+    let Offer { season, path, .. } = Offer::to_ann(server).await;
+    let (ann, bo) = (account(server, ANN).await, account(server, "bo@example.org").await);
+    let places = json!([{"section": "BALCONY", "row": "A", "seatNumber": "2"}]);
+
+    http!(server, token_in(bo) GET "{path}" => 404 "booking-not-found");
+    http!(server, token_in(bo) PATCH "{path}/renewal" {"places": places} => 404 "booking-not-found");
+    http!(server, token_in(bo) POST "{path}/payment" with visa(100.0) => 404 "booking-not-found");
+    http!(server, token_in(bo) DELETE "{path}/season" => 404 "booking-not-found");
+
+    http!(server, token_in(ann) GET "{path}" => 200);
+    http!(server, token_in(ann) PATCH "{path}/renewal" {"substitutes": []} => 403 "not-allowed");
+    http!(server, token_in(ann) PATCH "{path}/renewal" {"places": places} => 200);
+    http!(server, token_in(ann) POST "{path}/payment" with visa(100.0) => 200);
+    http!(server, token_in(ann) GET "{path}/season" => .cards len 1);
+    assert_eq!(season.states().await, ["BSAAA"; 3]);
+}
+
+#[tokio::test]
+async fn only_the_account_of_the_corrected_address_declines_a_renewal() {
+    let server = &Server::new();
+    let offer = Offer::to_ann(server).await;
+    let path = &offer.path;
+    let (ann, bo) = (account(server, ANN).await, account(server, "bo@example.org").await);
+    http!(server, "organiser" PUT "{path}/buyer" {"email": "bo@example.org"} => success);
+
+    http!(server, token_in(ann) DELETE "{path}/season" => 404 "booking-not-found");
+    http!(server, token_in(bo) DELETE "{path}/season" => 204);
+    assert_eq!(offer.held_date_count().await, 0);
+}
+
+#[tokio::test]
 async fn unverified_account_neither_finds_nor_erases_a_renewal() {
     let server = &Server::new();
     let offer = Offer::to_ann(server).await;
