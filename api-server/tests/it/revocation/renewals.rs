@@ -1,6 +1,6 @@
 //! A renewal belongs to its email address: who finds it, who erases it, and what its link shows once it has ended.
 
-use api_app::auth::orders::booking_of_token;
+use api_app::auth::orders::{booking_of_token, current_token};
 use serde_json::json;
 
 use super::{account, email_with};
@@ -124,6 +124,22 @@ async fn deleted_account_ends_and_erases_its_open_renewal() {
     http!(server, "organiser" GET "{path}" => 200, lacks ANN);
     http!(server, "organiser" GET ("/seasons/{}/subscriptions", season.id) => 200, lacks ANN);
     assert_eq!(server.app.inventory.guest(ANN).await, Ok(None));
+}
+
+#[tokio::test]
+async fn link_of_a_renewal_stays_ended_when_its_address_comes_back() {
+    let server = &Server::new();
+    let Offer { token, path, .. } = Offer::to_ann(server).await;
+    for email in ["bo@example.org", ANN] {
+        http!(server, "organiser" PUT "{path}/buyer" {"name": "ann", "email": email} => success);
+        http!(server, bearer(token) GET "{path}" => 401);
+    }
+
+    let lead = server.app.inventory.order(booking_of_token(&token).unwrap()).await.unwrap().value;
+    let current = current_token(&server.app, &lead).unwrap();
+    http!(server, bearer(current) POST "{path}/payment" with visa(100.0) => 200);
+    http!(server, bearer(current) GET "{path}/season" => .cards len 1);
+    http!(server, bearer(token) GET "{path}" => 401);
 }
 
 #[tokio::test]

@@ -147,6 +147,10 @@ impl Context<'_> {
         let email = buyer.map_or("", |buyer| &buyer.email);
         let old_email = self.event.buyers.get(seq).map_or("", |buyer| &buyer.email);
         let is_changed = old_email != email;
+        // Of an unpaid renewal, only the lead's link is emailed.
+        let leaves_offered_address = is_changed
+            && !old_email.is_empty()
+            && booking.season().is_some_and(|date| date.lead.is_none());
         let is_replaced = is_changed
             && self.outbox.version >= ClusterVersion::V2
             && self.change_address(id, email)?;
@@ -170,7 +174,9 @@ impl Context<'_> {
 
         // Links are derived from the address, so an old link would otherwise work again if its address came back, and
         // would outlast a recall that keeps the address. The link of a renewal is emailed long before the sale.
-        if (was_sold && (is_changed || renews)) || (is_renewal && recalls) {
+        if (was_sold && (is_changed || renews))
+            || (is_renewal && (recalls || leaves_offered_address))
+        {
             self.end_links(seq, None);
         }
 
