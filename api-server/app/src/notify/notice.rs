@@ -30,7 +30,7 @@ use crate::delivery::email_queue::{Job, Priority, Recheck};
 use crate::money::bill::Bill;
 use crate::seasons::cards;
 use crate::seasons::cards::SeasonCards;
-use crate::seasons::holds::{is_open_renewal, offered_season};
+use crate::seasons::holds::{is_open_renewal, offered_terms};
 use crate::tickets::printed::Printer;
 
 #[derive(Deserialize, Serialize)]
@@ -507,15 +507,15 @@ pub(super) async fn write_offer(
     news: Option<News>,
 ) -> Result<Option<Email>, Error> {
     // The feed reports a renewal with its first date. Nobody is told of it before the others are held too.
-    let season = Box::pin(offered_season(app, lead)).await;
-    let season = season.map_err(|problem| unavailable(problem.code().as_str()))?;
-    let Some(season) = season else { return Ok(None) };
+    let terms = Box::pin(offered_terms(app, lead)).await;
+    let terms = terms.map_err(|problem| unavailable(problem.code().as_str()))?;
+    let Some(terms) = terms else { return Ok(None) };
 
-    let stored = app.fresh_attributes(SeasonRecord::of(&season.id)).await?;
+    let stored = app.fresh_attributes(SeasonRecord::of(terms.season_id())).await?;
     let message = stored.get(keys::season::RENEWAL_MESSAGE)?;
     let printer = read_printer(app, lead, event.clone()).await?;
     let language = order_language(app, event, lead, attributes_of(lead)).await;
-    Ok(language.sync_scope(|| renewal_email(app, to, &season, (lead, &printer), (news, message))))
+    Ok(language.sync_scope(|| renewal_email(app, to, &terms, (lead, &printer), (news, message))))
 }
 
 async fn write_combined(

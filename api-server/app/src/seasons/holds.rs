@@ -69,6 +69,12 @@ pub(super) fn own_places(order: &StoredOrder) -> Vec<PlaceKind> {
         .collect()
 }
 
+/// Returns each seat of a renewal that has a substitute on the date of this booking, with that substitute.
+pub(crate) fn substitutes_of(order: &StoredOrder) -> Vec<(PlaceKind, PlaceKind)> {
+    let held = booked_places(order).map(|place| place.kind);
+    own_places(order).into_iter().zip(held).filter(|(own, held)| own != held).collect()
+}
+
 pub(crate) fn ended() -> Problem {
     Problem::new(
         ErrorCode::SaleClosed,
@@ -385,16 +391,15 @@ pub(crate) async fn complete_with(
     Ok(SeasonTicket { record, dates: parts })
 }
 
-/// Returns the season at a renewal's prices, once all its dates are held. Returns `None` if a date refuses.
-pub(crate) async fn offered_season(
+/// Returns the terms of a renewal, once all its dates are held. Returns `None` if a date refuses.
+pub(crate) async fn offered_terms(
     app: &App,
     lead: &StoredOrder,
-) -> Result<Option<Season>, Problem> {
+) -> Result<Option<RenewalTerms>, Problem> {
     // A lead names its parts only once all are held, so the emails of a large offer need not read them.
     if let Some(record) = lead.ledger.season.as_deref().filter(|it| !it.parts.is_empty()) {
         let season = Season::read(app, &record.season).await?.value;
-        let terms = Box::pin(RenewalTerms::read(app, &season, lead)).await?;
-        return Ok(Some(terms.map_or(season, |terms| terms.priced_season())));
+        return Ok(Box::pin(RenewalTerms::read(app, &season, lead)).await?);
     }
 
     let ticket = match Box::pin(SeasonTicket::open(app, lead)).await {
@@ -403,8 +408,7 @@ pub(crate) async fn offered_season(
         Ok(None) | Err(_) => return Ok(None),
     };
     let season = Season::read(app, &ticket.record.season).await?.value;
-    let terms = Box::pin(RenewalTerms::read(app, &season, ticket.lead())).await?;
-    Ok(Some(terms.map_or(season, |terms| terms.priced_season())))
+    Ok(Box::pin(RenewalTerms::read(app, &season, ticket.lead())).await?)
 }
 
 pub(crate) fn on_date(mut problem: Problem, event: &Event) -> Problem {

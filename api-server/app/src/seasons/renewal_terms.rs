@@ -123,6 +123,10 @@ impl RenewalTerms {
         }))
     }
 
+    pub(crate) fn season_id(&self) -> &str {
+        &self.season.id
+    }
+
     /// Returns the season with the prices of this renewal. No concession costs more than its own price.
     pub(crate) fn priced_season(&self) -> Season {
         let mut season = self.season.clone();
@@ -197,7 +201,7 @@ impl RenewalTerms {
     }
 
     /// Returns each place's type with its share of one date. A substitute costs as much as the seat that it stands for.
-    fn priced(&self, date: &Event) -> Vec<TypedPrice> {
+    pub(crate) fn priced(&self, date: &Event) -> Vec<TypedPrice> {
         let mut record = SeasonDate::default();
         (record.seats, record.standing) = (self.seats.clone(), self.standing.clone());
         concessions::priced(&self.priced_season(), (date, &*self.layout), &record, &self.types)

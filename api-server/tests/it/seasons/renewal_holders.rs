@@ -139,6 +139,36 @@ async fn staff_remind_one_or_all_and_their_change_is_announced_once() {
 }
 
 #[tokio::test]
+async fn offer_and_season_ticket_name_each_substitute_with_its_date() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let seat = |number: &str| json!({"section": "BALCONY", "row": "A", "seatNumber": number});
+    let substitutes = json!([
+        {"eventId": season.events[0], "seat": seat("1"), "substitute": seat("2")},
+        {"eventId": season.events[2], "seat": seat("1"), "substitute": seat("3")},
+    ]);
+    http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+        {"renewUntil": in_days(server, 10), "subscribers": [subscriber("ann", &[1])], "substitutes": substitutes}
+        => .kept == 1);
+    check!(pay(server, &renewal_tokens(server, "ann").await[0], 100.0).await => 200);
+    server.send_emails().await;
+
+    let stored = api_app::seasons::Season::read(&server.app, &season.id).await.unwrap().value;
+    let in_one_line = |text: &str| Vec::from_iter(text.split_whitespace()).join(" ");
+    for subject in ["Renew", "Your season ticket"] {
+        let text = in_one_line(&texts_after_upkeep(&season, subject).await[0]);
+        assert_eq!(text.matches("instead of BALCONY, row A, seat 1").count(), 2, "{text}");
+
+        for (date, seat) in [(0, 2), (2, 3)] {
+            let spec = &stored.dates[date].spec;
+            let when = api_base::time::display_at_venue(spec.date_ms, &spec.time_zone);
+            let owed = format!("On {when}, you have BALCONY, row A, seat {seat}");
+            assert!(text.contains(&in_one_line(&owed)), "{text}");
+        }
+    }
+}
+
+#[tokio::test]
 async fn new_prices_are_announced_only_to_those_who_pay_them() {
     let server = &Server::new();
     let season = Season::open(server).await;

@@ -10,7 +10,7 @@ use api_documents::tickets::calendar::{self, Entry};
 use api_documents::tickets::pdf::PageSize;
 use api_documents::tickets::printed::PrintedTicket;
 use api_domain::owner::StoredOrder;
-use api_domain::places::places;
+use api_domain::places::{PlaceKind, places};
 use rowlock_client::types::{BookingState, Event, EventState};
 
 use super::words::Words;
@@ -24,7 +24,7 @@ use crate::notify::purchases::date_line;
 use crate::notify::trigger::{News, Trigger};
 use crate::seasons::cards::{Card, SeasonCards};
 use crate::seasons::holds::{self, SeasonTicket};
-use crate::seasons::{Season, concessions};
+use crate::seasons::renewal_terms::RenewalTerms;
 use crate::tickets::printed::Printer;
 use crate::tickets::season_cards;
 
@@ -56,19 +56,44 @@ fn own_places(order: &StoredOrder, printer: &Printer) -> Block {
     Block::List(own.map(|place| printer.place_of_kind(place)).collect())
 }
 
+fn substitute_note(
+    printer: &Printer,
+    date: &Event,
+    (own, substitute): (PlaceKind, PlaceKind),
+) -> Block {
+    let when = time::display_at_venue(date.spec.date_ms, &date.spec.time_zone);
+    let (own, substitute) = (printer.place_of_kind(own), printer.place_of_kind(substitute));
+    Block::Text(t!("On {0}, you have {1} instead of {2}.", when, substitute, own))
+}
+
+/// Lists the places that a renewal offers, and then each substitute with its date.
+fn offered_places(terms: &RenewalTerms, printer: &Printer) -> Vec<Block> {
+    let own = terms.typed_places().into_iter().map(|(place, _)| printer.place_of_kind(place));
+    let mut blocks = vec![Block::List(own.collect())];
+
+    let season = terms.priced_season();
+    for date in season.remaining() {
+        for (&own, held) in terms.seats.iter().zip(terms.seats_on(date.id)) {
+            if own != held {
+                let seats = (PlaceKind::Seat(own), PlaceKind::Seat(held));
+                blocks.push(substitute_note(printer, date, seats));
+            }
+        }
+    }
+    blocks
+}
+
 /// Writes the offer of a renewal, with the organiser's `message`.
 pub(in crate::notify) fn renewal_email(
     app: &App,
     to: String,
-    season: &Season,
+    terms: &RenewalTerms,
     (order, printer): (&StoredOrder, &Printer),
     (news, message): (Option<News>, Option<String>),
 ) -> Option<Email> {
-    let Printer { event, layout, brand, .. } = printer;
-    let (record, types) = (order.ledger.season.as_deref()?, concessions::of_order(season, order));
-    let shares = season
-        .remaining()
-        .flat_map(|date| concessions::priced(season, (date, layout), record, &types));
+    let Printer { event, brand, .. } = printer;
+    let season = terms.priced_season();
+    let shares = season.remaining().flat_map(|date| terms.priced(date));
     let price = money::display(shares.map(|share| share.price).sum::<u64>(), &order.currency);
     let (dates, has_added_tax) =
         (season.remaining().count(), order.total > places(order).map(|it| it.price).sum());
@@ -90,7 +115,9 @@ pub(in crate::notify) fn renewal_email(
             time::display(order.expires_ms, &event.spec.time_zone)
         )),
         Block::Event(season.name.clone(), vec![printer.location()]),
-        own_places(order, printer),
+    ]);
+    blocks.extend(offered_places(terms, printer));
+    blocks.extend([
         Block::Text(if has_added_tax {
             t!("{0} for {1} dates, plus tax", price, dates)
         } else {
@@ -220,6 +247,10 @@ pub(in crate::notify) fn season_email(
             }),
             Err(error) => tracing::error!(%error, "failed to render season cards"),
         }
+    }
+    for (booking, date) in ticket.dates.iter().filter(|it| it.0.state == BookingState::Confirmed) {
+        let substitutes = holds::substitutes_of(booking).into_iter();
+        blocks.extend(substitutes.map(|seats| substitute_note(printer, date, seats)));
     }
     email.attachments.extend(calendar_file(ticket, printer));
 
