@@ -123,6 +123,10 @@ impl RenewalTerms {
         }))
     }
 
+    pub(crate) fn season_id(&self) -> &str {
+        &self.season.id
+    }
+
     /// Returns the season with the prices of this renewal. No concession costs more than its own price.
     pub(crate) fn priced_season(&self) -> Season {
         let mut season = self.season.clone();
@@ -197,19 +201,23 @@ impl RenewalTerms {
     }
 
     /// Returns each place's type with its share of one date. A substitute costs as much as the seat that it stands for.
-    fn priced(&self, date: &Event) -> Vec<TypedPrice> {
+    pub(crate) fn priced(&self, date: &Event) -> Vec<TypedPrice> {
         let mut record = SeasonDate::default();
         (record.seats, record.standing) = (self.seats.clone(), self.standing.clone());
         concessions::priced(&self.priced_season(), (date, &*self.layout), &record, &self.types)
     }
 
     pub(crate) fn are_met_by(&self, order: &StoredOrder, date: &Event) -> bool {
+        order.expires_ms >= self.until_ms && self.match_places_of(order, date)
+    }
+
+    /// True if the date has these places, concessions and prices, whatever its deadline.
+    pub(super) fn match_places_of(&self, order: &StoredOrder, date: &Event) -> bool {
         let seats = self.seats_on(date.id).into_iter().map(PlaceKind::Seat);
         let held = seats.chain(self.standing.iter().copied().map(PlaceKind::Area));
         let prices = self.priced(date).into_iter().map(|it| it.price);
 
-        order.expires_ms >= self.until_ms
-            && order.ledger.season.as_ref().is_some_and(|it| it.seats == self.seats)
+        order.ledger.season.as_ref().is_some_and(|it| it.seats == self.seats)
             && places(order).map(|it| (it.kind, it.price)).eq(held.zip(prices))
             && concessions::of_order(&self.season, order) == self.types
     }
