@@ -209,7 +209,7 @@ pub struct Command {
     pub by: ::prost::bytes::Bytes,
     #[prost(
         oneof = "command::Kind",
-        tags = "10, 11, 12, 13, 14, 15, 280, 281, 20, 21, 22, 23, 24, 25, 26, 27, 28, 50, 51, 52, 53, 54, 55, 301, 302, 170, 171, 330, 350, 60, 61, 62, 172, 173, 174, 484, 485, 175, 220, 221, 321, 30, 31, 240, 320, 300, 340, 360, 363, 400, 420, 460, 200, 201, 202, 203, 205, 290, 291, 204, 260, 180, 40, 41, 150, 151, 152"
+        tags = "10, 11, 12, 13, 14, 15, 280, 281, 20, 21, 22, 23, 24, 25, 26, 27, 28, 50, 51, 52, 53, 54, 55, 301, 302, 170, 171, 330, 350, 60, 61, 62, 172, 173, 174, 484, 485, 175, 220, 221, 321, 30, 31, 240, 320, 300, 340, 360, 363, 400, 420, 460, 200, 201, 202, 203, 205, 290, 291, 204, 260, 180, 40, 41, 150, 151, 152, 493"
     )]
     pub kind: ::core::option::Option<command::Kind>,
 }
@@ -363,6 +363,8 @@ pub mod command {
         FinishRequest(super::FinishRequest),
         #[prost(message, tag = "152")]
         IfHeld(::prost::alloc::boxed::Box<super::IfHeld>),
+        #[prost(message, tag = "493")]
+        WithSharedSeats(::prost::alloc::boxed::Box<super::WithSharedSeats>),
     }
 }
 /// A command of a request that may arrive several times. It is skipped if another attempt has applied one with the same
@@ -390,6 +392,17 @@ pub struct IfHeld {
     #[prost(message, optional, tag = "1")]
     pub contents: ::core::option::Option<HoldContents>,
     /// Only its `kind` is read: `set_buyer`, or `money` with `confirm_direct` or `exchange`.
+    #[prost(message, optional, boxed, tag = "2")]
+    pub command: ::core::option::Option<::prost::alloc::boxed::Box<Command>>,
+}
+/// An exchange that may give a date of a paid season ticket seats that other seasons keep. Sellers only. Needs cluster
+/// version 4.
+#[derive(Clone, PartialEq, ::prost::Message)]
+pub struct WithSharedSeats {
+    /// The channels of those seasons.
+    #[prost(string, repeated, tag = "1")]
+    pub channels: ::prost::alloc::vec::Vec<::prost::alloc::string::String>,
+    /// Only its `kind` is read: `money` with `exchange`.
     #[prost(message, optional, boxed, tag = "2")]
     pub command: ::core::option::Option<::prost::alloc::boxed::Box<Command>>,
 }
