@@ -3,7 +3,6 @@
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::path::{Path, PathBuf};
-use std::sync::atomic::{AtomicU64, Ordering};
 use std::sync::{Mutex, PoisonError};
 
 use anyhow::Context as _;
@@ -152,16 +151,33 @@ pub fn sweep(sweep: &Sweep) -> anyhow::Result<Swept> {
     sweep_while(sweep, || true, |_, _| {})
 }
 
+/// Like [`sweep`], but runs only these seeds. The command that repeats a failure of all seeds together names a range.
+pub fn sweep_listed(sweep: &Sweep, seeds: &[u64]) -> anyhow::Result<Swept> {
+    let sweep = Sweep { seeds: seeds.len() as u64, ..sweep.clone() };
+    run_seeds(&sweep, seeds.iter().copied(), || true, |_, _| {})
+}
+
 /// Like [`sweep`], but starts seeds only while `goes_on`. `examine` may add checks of its own to each outcome.
 pub fn sweep_while(
     sweep: &Sweep,
     goes_on: impl Fn() -> bool + Sync,
     examine: impl Fn(u64, &mut Outcome) + Sync,
 ) -> anyhow::Result<Swept> {
+    let first = sweep.first;
+    let seeds = (0..sweep.seeds).map(move |number| first.wrapping_add(number));
+    run_seeds(sweep, seeds, goes_on, examine)
+}
+
+fn run_seeds(
+    sweep: &Sweep,
+    seeds: impl Iterator<Item = u64> + Send,
+    goes_on: impl Fn() -> bool + Sync,
+    examine: impl Fn(u64, &mut Outcome) + Sync,
+) -> anyhow::Result<Swept> {
     sweep.check_steps()?;
     std::fs::create_dir_all(&sweep.dir)
         .with_context(|| format!("create {}", sweep.dir.display()))?;
-    let next = AtomicU64::new(0);
+    let seeds = Mutex::new(seeds);
     let sum = Mutex::new(Sum::default());
     let style = if sweep.seeds == u64::MAX {
         "{pos} seeds, {elapsed} elapsed {msg}"
@@ -173,11 +189,8 @@ pub fn sweep_while(
         for _ in 0..sweep.jobs {
             scope.spawn(|| {
                 while goes_on() {
-                    let number = next.fetch_add(1, Ordering::Relaxed);
-                    if number >= sweep.seeds {
-                        return;
-                    }
-                    one(sweep, sweep.first.wrapping_add(number), &examine, &sum, &bar);
+                    let Some(seed) = lock(&seeds).next() else { return };
+                    one(sweep, seed, &examine, &sum, &bar);
                     bar.inc(1);
                 }
             });

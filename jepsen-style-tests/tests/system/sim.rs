@@ -1,25 +1,37 @@
 //! Simulated clusters keep their promises over many seeds.
 
 use rowlock_jepsen_sim::parts::Part;
+use rowlock_jepsen_sim::sweep::sweep_listed;
 use rowlock_jepsen_sim::{Plan, Sweep, simulate, sweep};
 
 use crate::machine;
 
 /// Enough seeds for every kind of fault. `make jepsen` sweeps more.
 const SEEDS: u64 = 30;
+/// Without `LONG=1`, only these run. They have every kind of fault, and every variant of the others. To choose again, read
+/// the plans with `rowlock-jepsen sim --seed N --plan`.
+const USUAL_SEEDS: [u64; 11] = [1, 3, 10, 13, 14, 15, 17, 19, 22, 23, 29];
 const OFFICE_SEEDS: u64 = 12;
 const SHOP_SEEDS: u64 = 6;
 const TINY_CACHE_SEEDS: u64 = 6;
 
-/// Returns the number of seeds to run: all with `LONG=1`, and otherwise a third.
-fn seed_count(all: u64) -> u64 {
-    if std::env::var_os("LONG").is_some() { all } else { all / 3 }
+fn is_long() -> bool {
+    std::env::var_os("LONG").is_some()
+}
+
+/// Returns the seeds to run: all with `LONG=1`, and otherwise the first third.
+fn selected(all: impl IntoIterator<Item = u64>) -> Vec<u64> {
+    let mut seeds = Vec::from_iter(all);
+    if !is_long() {
+        seeds.truncate(seeds.len().div_ceil(3));
+    }
+    seeds
 }
 
 /// The general sweep runs each part in some seeds only.
 #[test]
 fn what_staff_and_customers_of_a_box_office_change_stays_so() {
-    for seed in 1..=seed_count(OFFICE_SEEDS) {
+    for seed in selected(1..=OFFICE_SEEDS) {
         let plan = Plan { parts: vec![Part::Office], ..Plan::of(seed) };
         assert_eq!(simulate(seed, &plan).violations, [], "seed {seed}");
     }
@@ -41,18 +53,19 @@ fn p3_rows_of_users_survive_faults_while_they_are_evicted_all_the_time() {
 fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
     let _machine = machine::beside_others();
     let folder = tempfile::tempdir().unwrap();
-    let seeds = Sweep { jobs: 2, ..Sweep::new(1, SEEDS, folder.path().to_owned()) };
-    let swept = sweep(&seeds).unwrap();
+    let seeds = if is_long() { Vec::from_iter(1..=SEEDS) } else { USUAL_SEEDS.to_vec() };
+    let options = Sweep { jobs: 2, ..Sweep::new(1, SEEDS, folder.path().to_owned()) };
+    let swept = sweep_listed(&options, &seeds).unwrap();
     assert_eq!(swept.verdict.failures, []);
     assert_eq!(swept.verdict.not_run, Vec::<String>::new(), "every kind of fault happened");
     assert!(swept.verdict.faults.contains_key("rolling-upgrade"));
     let variants: Vec<&str> = swept.verdict.variants.keys().copied().collect();
     assert_eq!(variants, ["lasting-fault", "lost-writes", "skip-days", "small-limits", "zones"]);
-    let count = usize::try_from(SEEDS).unwrap();
+    let count = seeds.len();
     assert_eq!(swept.traces.len(), count);
     let operations = swept.verdict.operations;
     assert!(operations > 500 * count, "{operations} operations");
-    assert!(swept.charges > 5 * SEEDS / 2, "{} charges", swept.charges);
+    assert!(swept.charges > 5 * count as u64 / 2, "{} charges", swept.charges);
     let undecided: usize = swept.verdict.checkers.counts().values().map(|it| it.undecided).sum();
     assert!(undecided < count / 10, "{:?}", swept.verdict.checkers);
 }
@@ -60,7 +73,7 @@ fn p1_p2_p3_p4_p5_p6_hold_over_simulated_faults() {
 #[test]
 fn p6_date_changes_under_faults_keep_owners_and_shares() {
     let _machine = machine::beside_others();
-    for seed in [1, 2, 3, 4, 5, 7] {
+    for seed in selected([1, 2, 3, 4, 5, 7]) {
         let plan = Plan { parts: vec![Part::Dates], workers: 0, shoppers: 0, ..Plan::of(seed) };
         let outcome = simulate(seed, &plan);
         assert!(outcome.violations.is_empty(), "seed {seed}: {:#?}", outcome.violations);
@@ -70,7 +83,7 @@ fn p6_date_changes_under_faults_keep_owners_and_shares() {
 #[test]
 fn changes_of_purchases_under_faults_reach_all_dates() {
     let _machine = machine::beside_others();
-    for seed in [1, 2, 3, 4] {
+    for seed in selected([1, 2, 3, 4]) {
         let plan = Plan { parts: vec![Part::Purchases], workers: 0, shoppers: 0, ..Plan::of(seed) };
         let outcome = simulate(seed, &plan);
         assert!(outcome.violations.is_empty(), "seed {seed}: {:#?}", outcome.violations);
@@ -90,7 +103,7 @@ fn renewals_under_faults_stay_payable() {
 #[test]
 fn p6_shops_on_the_engine_under_faults_keep_charges_and_seats_together() {
     let _machine = machine::beside_others();
-    for seed in 1..=seed_count(SHOP_SEEDS) {
+    for seed in selected(1..=SHOP_SEEDS) {
         let plan = Plan { parts: vec![Part::Shops], workers: 0, shoppers: 0, ..Plan::of(seed) };
         let outcome = simulate(seed, &plan);
         assert!(outcome.violations.is_empty(), "seed {seed}: {:#?}", outcome.violations);
