@@ -6,8 +6,12 @@ use rowlock_testing::run;
 
 use crate::support::playground::Playground;
 
-/// Calls every operation. Only `LONG=1` also tries each boundary value and chains of calls.
-const SHORT: &[&str] = &["--max-examples", "2", "--phases", "examples,fuzzing"];
+/// The roles, with their options unless `LONG=1` is set. The administrator may call every operation, so only that role
+/// sends random requests. `LONG=1` sends them as both, and also tries each boundary value and chains of calls.
+const ROLES: [(&str, &[&str]); 2] = [
+    ("admin", &["--max-examples", "2", "--phases", "examples,fuzzing"]),
+    ("customer", &["--phases", "examples"]),
+];
 
 #[test]
 fn a_server_answers_as_its_document_says_and_outlives_all_that_is_wrong() {
@@ -16,9 +20,10 @@ fn a_server_answers_as_its_document_says_and_outlives_all_that_is_wrong() {
     let token = cluster.token("admin", "schema");
 
     let url = format!("http://127.0.0.1:{}", cluster.http);
-    let options = if std::env::var_os("LONG").is_some() { &[] } else { SHORT };
+    let is_long = std::env::var_os("LONG").is_some();
     // Each role has an event, bookings and tickets of its own.
-    for role in ["admin", "customer"] {
+    for (role, short_options) in ROLES {
+        let options = if is_long { &[] } else { short_options };
         run(Command::new("../.ci/schemathesis").args([&url, &token, role]).args(options))
             .exits(0)
             .says("Tested:");

@@ -10,7 +10,9 @@ use crate::machine;
 
 const CUTS: u64 = 5;
 const FLIPS: u64 = 80;
-const INPUTS: u64 = 4_000;
+const INPUTS: u64 = 1_000;
+/// With `LONG=1`.
+const INPUTS_LONG: u64 = 4_000;
 
 const PROGRAM: &str = env!("CARGO_BIN_EXE_rowlock-jepsen");
 
@@ -48,7 +50,8 @@ fn power_cuts_without_the_right_to_mount_are_reported_as_not_run() {
 
 #[test]
 fn no_decoder_falls_over_what_it_is_fed() {
-    let args = ["fuzz", "--seconds", "20", "--inputs", &INPUTS.to_string()];
+    let inputs = if std::env::var_os("LONG").is_some() { INPUTS_LONG } else { INPUTS };
+    let args = ["fuzz", "--seconds", "20", "--inputs", &inputs.to_string()];
     let report = report(Command::new(PROGRAM), &args);
     let targets = report["targets"].as_object().unwrap();
     assert!(targets.len() > 12, "{report:#}");

@@ -60,13 +60,16 @@ async fn p6_localstripe_ledger_is_correct_after_crash_at_any_point() {
     let local = start();
     let all = [
         Scenario::Pays,
-        Scenario::Declines,
         Scenario::Challenged(true),
+        Scenario::Declines,
         Scenario::Challenged(false),
         Scenario::IgnoresChallenge,
     ];
-    let combinations = over_all(&local, &all, FaultCount::OneCrash).await;
-    assert!(combinations > 250, "only {combinations} combinations");
+    // Only the first two end in a charge. `saga::` always runs all five, with our own double.
+    let scenarios = if std::env::var_os("LONG").is_some() { &all[..] } else { &all[..2] };
+
+    let combinations = over_all(&local, scenarios, FaultCount::OneCrash).await;
+    assert!(combinations as usize > 50 * scenarios.len(), "only {combinations} combinations");
 }
 
 #[tokio::test]

@@ -284,16 +284,28 @@ fn check_row_eviction(history: &BoxedStrategy<Vec<(i64, Op)>>) {
     assert!(evicted.get() > 1_000, "{} were evicted", evicted.get());
 }
 
+/// Runs all `cases` with `LONG=1`. Otherwise it runs a fifth at a time, until enough events were evicted and reloaded.
 pub(super) fn check_eviction(cases: u32, history: &BoxedStrategy<Vec<(i64, Op)>>) {
+    let is_long = std::env::var_os("LONG").is_some();
+    let (cases, rounds_max) = if is_long { (cases, 1) } else { (cases / 5, 10) };
+
     let counted = Cell::new((0, 0));
-    let outcome = runner(cases, 0x0051_ee9f).run(history, |history| {
-        let (evicting, (evicted, reloaded)) =
-            (run(history, Some(EvictingReplica::new())).1, counted.get());
-        let evicting = evicting.expect("it was given one");
-        counted.set((evicted + evicting.evicted, reloaded + evicting.reloaded));
-        Ok(())
-    });
-    outcome.unwrap();
+    for round in 0..rounds_max {
+        let outcome = runner(cases, 0x0051_ee9f + round).run(history, |history| {
+            let (evicting, (evicted, reloaded)) =
+                (run(history, Some(EvictingReplica::new())).1, counted.get());
+            let evicting = evicting.expect("it was given one");
+            counted.set((evicted + evicting.evicted, reloaded + evicting.reloaded));
+            Ok(())
+        });
+        outcome.unwrap();
+
+        let (evicted, reloaded) = counted.get();
+        if evicted > 1_000 && reloaded > 1_000 {
+            return;
+        }
+    }
+
     let (evicted, reloaded) = counted.get();
-    assert!(evicted > 1_000 && reloaded > 1_000, "{evicted} were evicted, {reloaded} reloaded");
+    panic!("only {evicted} were evicted, and {reloaded} reloaded");
 }
