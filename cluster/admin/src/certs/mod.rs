@@ -28,7 +28,7 @@ use std::path::{Path, PathBuf};
 use anyhow::{Context as _, bail, ensure};
 use rcgen::{
     BasicConstraints, CertificateParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose, IsCa,
-    Issuer, KeyPair, KeyUsagePurpose, SanType,
+    Issuer, KeyPair, KeyUsagePurpose, PKCS_ECDSA_P256_SHA256, SanType,
 };
 use rowlock_tls::{Certificate, Identity, Role, Scope};
 use rustls::pki_types::PrivateKeyDer;
@@ -94,6 +94,11 @@ fn params(common_name: &str, from_s: i64, to_s: i64) -> anyhow::Result<Certifica
     Ok(params)
 }
 
+/// Returns a P-256 key. rcgen's default is P-384, for which ring has no fast code, so that each handshake costs far more.
+fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
+}
+
 /// Parameters of the CA, for making it and for signing.
 fn authority_params(common_name: &str, to_s: i64) -> anyhow::Result<CertificateParams> {
     let mut params = params(common_name, now_s() - BACKDATED_S, to_s)?;
@@ -125,7 +130,7 @@ impl Authority {
             return Ok((there, false));
         }
         files::make_dir(dir)?;
-        let key = KeyPair::generate()?;
+        let key = new_key()?;
         let name = format!("{SUBJECT}{cluster} {:08x}", rand::random::<u32>());
         let params = authority_params(&name, now_s() + i64::from(days) * DAY_S)?;
         let certificate = params.self_signed(&key)?;
@@ -315,7 +320,7 @@ impl Authority {
         if identity.role() == Role::Node {
             params.extended_key_usages.push(ExtendedKeyUsagePurpose::ServerAuth);
         }
-        let pair = KeyPair::generate()?;
+        let pair = new_key()?;
         let made = params.signed_by(&pair, &self.issuer)?;
         let (cert, key) = self.paths(identity);
         let (certificate, pem) =
