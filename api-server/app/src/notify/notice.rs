@@ -3,7 +3,7 @@
 
 use api_base::email::Email;
 use api_domain::moves::{RefundKind, moved_from};
-use api_domain::owner::{Contact, Owner, StoredOrder};
+use api_domain::owner::{Contact, Owner, StoredOrder, buyer_email};
 use futures_util::FutureExt as _;
 use rowlock_client::Error;
 use rowlock_client::people::UserKind;
@@ -509,7 +509,13 @@ pub(super) async fn write_offer(
     // The feed reports a renewal with its first date. Nobody is told of it before the others are held too.
     let terms = Box::pin(offered_terms(app, lead)).await;
     let terms = terms.map_err(|problem| unavailable(problem.code().as_str()))?;
-    let Some(terms) = terms else { return Ok(None) };
+    let Some((completed, terms)) = terms else { return Ok(None) };
+
+    // A lead that was corrected meanwhile has a link that the earlier address must not get.
+    if buyer_email(&completed) != buyer_email(lead) {
+        return Ok(None);
+    }
+    let lead = &completed;
 
     let stored = app.fresh_attributes(SeasonRecord::of(terms.season_id())).await?;
     let message = stored.get(keys::season::RENEWAL_MESSAGE)?;

@@ -12,7 +12,7 @@ use rowlock_facts::attributes::keys;
 use rowlock_facts::attributes::names::RenewalRecord;
 
 use super::notice::{Queued, Written, attributes_of, read_order, read_printer, write_offer};
-use super::templates::lapse_email;
+use super::templates::{lapse_email, too_few_dates_email};
 pub(crate) use super::trigger::News;
 use crate::access::booking_pages::read_orders;
 use crate::access::sold_by;
@@ -119,6 +119,7 @@ async fn still_applies(
             lead.expires_ms == deadline_ms
                 && matches!(lead.state, BookingState::Held | BookingState::Expired)
         }
+        News::TooFewDates => !lead.state.was_sold(),
     })
 }
 
@@ -141,10 +142,11 @@ pub(super) async fn write(
         return Ok(Written::OverBudget);
     }
 
-    let email = if matches!(news, News::Lapsed { .. }) {
+    let email = if matches!(news, News::Lapsed { .. } | News::TooFewDates) {
+        let write = if news == News::TooFewDates { too_few_dates_email } else { lapse_email };
         let printer = read_printer(app, &lead, event.clone()).await?;
         let language = order_language(app, &event, &lead, attributes_of(&lead)).await;
-        Some(language.sync_scope(|| lapse_email(app, to, (&lead, &printer))))
+        Some(language.sync_scope(|| write(app, to, (&lead, &printer))))
     } else {
         Box::pin(write_offer(app, (&lead, &event), to, Some(news))).await?
     };

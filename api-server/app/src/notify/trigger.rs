@@ -74,6 +74,8 @@ pub enum News {
     Lapsed {
         deadline_ms: u64,
     },
+    /// The renewal has ended, since cancellations have left its season fewer than two dates.
+    TooFewDates,
 }
 
 impl News {
@@ -89,6 +91,7 @@ impl News {
             Self::Changed { nonce } => ("changed", nonce),
             Self::Repriced { nonce, .. } => ("repriced", nonce),
             Self::Lapsed { deadline_ms } => ("lapsed", deadline_ms),
+            Self::TooFewDates => ("ended", 0),
         };
         format!("offer-{kind}-{subject}-{number:016x}")
     }

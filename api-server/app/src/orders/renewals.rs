@@ -7,13 +7,15 @@
 //! - The server crashes between two dates: a repeat, the offer's email or `upkeep.rs` holds the others, whichever is first.
 //! - A label is unknown, or a seat is taken on one date: that subscriber is listed, and gets none of their places.
 //! - A seat is taken after that check: the renewal is taken back, and the same list can offer it again.
-//! - The next date is cancelled, and its holds end: the season sells nothing until `next_date.rs` or staff have offered
-//!   the renewals again.
+//! - The next date is cancelled, and its holds end: the season sells nothing until `next_date.rs` has offered the open
+//!   renewals again. An offer meanwhile moves those that it names, and leaves the others waiting.
 
 pub mod changes;
 pub mod details;
 mod next_date;
+mod other_tickets;
 pub mod reminders;
+mod season_end;
 pub mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -39,6 +41,7 @@ use rowlock_proto::version::ClusterVersion;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use self::other_tickets::OtherTickets;
 use super::{buyer_details, season_sales};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
@@ -49,6 +52,7 @@ use crate::layout::{Layout, SeatLabel};
 use crate::places::SEATS_MAX;
 use crate::request::Request;
 use crate::seasons::holds::SeasonTicket;
+use crate::seasons::renewal_fate::Fate;
 use crate::seasons::renewal_terms::{Exceptions, Substitute};
 use crate::seasons::stock::{Plans, seats_by_date};
 use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber};
@@ -100,9 +104,22 @@ pub struct SubstituteSeat {
 pub struct RenewalResults {
     /// Subscribers whose places are kept from now on; in a dry run, would be.
     kept: usize,
-    /// Subscribers who were offered these places before.
+    /// Subscribers who were offered these places before, and have an open renewal or a season ticket.
     repeated: usize,
     refused: Vec<RefusedRenewal>,
+    /// Those of the kept subscribers who already have another renewal or season ticket. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    duplicates: Vec<DuplicateRenewal>,
+}
+
+#[derive(Debug, Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+struct DuplicateRenewal {
+    /// Position in `subscribers`, from 0.
+    index: usize,
+    /// The renewal or season ticket that has the same email address, or without one the same name.
+    booking_id: String,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -240,7 +257,7 @@ fn are_seats_on_sale(season: &Season) -> bool {
 async fn record_deadline(call: &Call, season: &Season, until_ms: u64) -> Result<(), Problem> {
     let Call { app, caller, request } = call;
     let until_ms = until_ms.max(season.renewal_deadline_ms().unwrap_or(0));
-    let mut patch = Patch::default().set(key::RENEWAL_DATE, season.next().id);
+    let mut patch = Patch::default().set(key::RENEWAL_DATE, next_date::date_to_record(season));
     patch = patch.set(key::RENEW_UNTIL, until_ms);
 
     if !are_seats_on_sale(season) {
@@ -249,7 +266,7 @@ async fn record_deadline(call: &Call, season: &Season, until_ms: u64) -> Result<
         patch = patch.set(key::KEPT_UNTIL, kept_until_ms);
     }
     // Later batches have yet to get their seats back, so the organiser resumes the sale.
-    if season.status() == SeasonStatus::Interrupted {
+    if season.status() == SeasonStatus::Interrupted && !next_date::is_due(season) {
         patch = patch.set_flag(key::PAUSED, true);
     }
     Ok(app
@@ -380,74 +397,111 @@ impl Renewal {
         (hold, request.key())
     }
 
-    /// Returns the leads of the offers that a date has held, by generation.
-    async fn earlier_leads(&self, app: &App, date: EventId) -> Result<Vec<StoredOrder>, Error> {
+    /// Returns the latest lead of each earlier offer, by generation. An offer may have been made on a date that is gone,
+    /// and may have moved from there.
+    async fn earlier_leads(&self, app: &App, season: &Season) -> Result<Vec<StoredOrder>, Error> {
+        let gone = season.dates.iter().take_while(|it| !season.includes(it)).map(|it| it.id);
+        let dates = Vec::from_iter(gone.chain([season.next().id]));
+
         let mut leads = Vec::new();
-        for generation in 0..GENERATIONS_MAX {
-            let found = holds::earlier_booking(app, date, self.lead_hold(generation)).await?;
-            let Some(lead) = found else { break };
-            let is_last = !has_ended(&lead);
-            leads.push(lead);
-            if is_last {
+        while leads.last().is_none_or(has_ended) {
+            let generation = u32::try_from(leads.len()).unwrap_or(GENERATIONS_MAX);
+            if generation == GENERATIONS_MAX {
                 break;
             }
+            let Some(lead) = Box::pin(self.latest_lead(app, season, &dates, generation)).await?
+            else {
+                break;
+            };
+            leads.push(lead);
         }
         Ok(leads)
     }
 
-    /// True if an offer on an earlier date was paid, or has moved to the next date and is still open.
-    async fn has_earlier_offer(&self, app: &App, season: &Season) -> Result<bool, Problem> {
-        let gone = Vec::from_iter(season.dates.iter().take_while(|it| !season.includes(it)));
-        let mut guests = BTreeSet::new();
-        for date in &gone {
-            let leads = self.earlier_leads(app, date.id).await?;
-            if leads.iter().any(|it| it.state.was_sold()) {
-                return Ok(true);
+    async fn latest_lead(
+        &self,
+        app: &App,
+        season: &Season,
+        dates: &[EventId],
+        generation: u32,
+    ) -> Result<Option<StoredOrder>, Error> {
+        let (hold, key) = self.lead_hold(generation);
+        let mut latest = None;
+        for &date in dates {
+            let mut found = holds::earlier_booking(app, date, (hold.clone(), key)).await?;
+            if found.is_none() && latest.is_some() {
+                let moved = (hold.clone(), next_date::lead_key(season, hold.user));
+                found = holds::earlier_booking(app, date, moved).await?;
             }
-            guests.extend(leads.last().map(|it| it.user));
-        }
 
-        let next = season.next().id;
-        let later = Vec::from_iter(gone.iter().skip(1).map(|it| it.id).chain([next]));
-        for guest in guests {
-            for &date in &later {
-                let mut hold = self.hold.clone();
-                hold.user = guest;
-                let hold = (hold, next_date::lead_key(season, guest));
-                let moved = holds::earlier_booking(app, date, hold).await?;
-                if moved.is_some_and(|it| it.state.was_sold() || (date == next && !has_ended(&it)))
-                {
-                    return Ok(true);
-                }
+            latest = found.or(latest);
+            if latest.as_ref().is_some_and(|lead| !has_ended(lead)) {
+                break;
             }
         }
-        Ok(false)
+        Ok(latest)
     }
 
-    /// Returns true if it is new.
+    /// Answers for a subscriber whose latest offer has `ended`, as [`Self::offer`] does. Returns `None` if they are to
+    /// get a new offer.
+    async fn follow_ended(
+        &self,
+        app: &App,
+        (season, others): (&Season, &OtherTickets),
+        ended: &StoredOrder,
+        options: OfferOptions,
+    ) -> Result<Option<bool>, Problem> {
+        let record = ended.ledger.season.as_deref().ok_or_else(Problem::internal)?;
+        let fate = Box::pin(Fate::of(app, season, ended, record)).await?;
+        let was_open = fate.expects_new_link()
+            && ended.expires_ms > season.now_ms
+            && ended.extras.buyer.is_some();
+
+        // It keeps its own seats, prices and deadline, whatever the list says.
+        if was_open && fate == Fate::Waiting {
+            if !options.is_dry_run {
+                Box::pin(next_date::offer_one(app, season, ended)).await?;
+            }
+            return Ok(Some(true));
+        }
+        if fate == Fate::Current || others.replace(self, ended) {
+            return Ok(Some(false));
+        }
+        // The move may be under way, or its obstacle may have gone. Only if it is refused does the list decide the places.
+        if was_open && fate == Fate::Moved && !options.is_dry_run {
+            match Box::pin(next_date::offer_one(app, season, ended)).await {
+                Ok(true) => return Ok(Some(true)),
+                Err(problem) if problem.status().is_server_error() => return Err(problem),
+                Ok(false) | Err(_) => {}
+            }
+        }
+        if was_open || options.again { Ok(None) } else { Err(lapsed()) }
+    }
+
+    /// Returns true if it is new, or has got a new link.
     async fn offer(
         mut self,
         call: &Call,
-        season: &Season,
+        (season, others): (&Season, &OtherTickets),
         options: OfferOptions,
     ) -> Result<bool, Problem> {
         let app = &call.app;
-        if Box::pin(self.has_earlier_offer(app, season)).await? {
-            return Ok(false);
-        }
-
-        let earlier = Box::pin(self.earlier_leads(app, season.next().id)).await?;
+        let earlier = Box::pin(self.earlier_leads(app, season)).await?;
         if let Some(lead) = earlier.last().filter(|it| !has_ended(it)) {
-            if !options.is_dry_run && upkeep::is_incomplete(lead) {
+            let may_repair = !options.is_dry_run && lead.event == season.next().id;
+            if may_repair && upkeep::is_incomplete(lead) {
                 Box::pin(holds::complete(app, season, lead)).await?;
             }
-            if !options.is_dry_run && holds::is_open_renewal(lead) {
+            if may_repair && holds::is_open_renewal(lead) {
                 Box::pin(list_under_address(app, lead)).await?;
             }
             return Ok(false);
         }
-        if !options.again && !earlier.iter().all(holds::was_taken_back) {
-            return Err(lapsed());
+        if let Some(ended) = earlier.iter().rfind(|it| !holds::was_taken_back(it)) {
+            let followed = self.follow_ended(app, (season, others), ended, options);
+            if let Some(is_new) = Box::pin(followed).await? {
+                return Ok(is_new);
+            }
         }
 
         let generation = u32::try_from(earlier.len()).unwrap_or(GENERATIONS_MAX);
@@ -539,7 +593,10 @@ pub async fn offer(
     if !substitutes.is_empty() {
         call.app.require_version(ClusterVersion::V4, "a substitute seat").await?;
     }
-    if !is_dry_run && season.status() == SeasonStatus::Interrupted {
+    if !is_dry_run
+        && season.status() == SeasonStatus::Interrupted
+        && !Box::pin(next_date::is_any_waiting(&call.app, season)).await?
+    {
         Box::pin(release_orphans(call, season)).await?;
     }
 
@@ -548,7 +605,10 @@ pub async fn offer(
     let mut batch = Batch { season, plans, dates, until_ms, substitutes, claimed, to_keep };
     let options = OfferOptions { is_dry_run, again: new.again };
     let mut renewals = Vec::from_iter(new.subscribers.into_iter().map(|it| batch.prepare(it)));
-    if !is_dry_run && renewals.iter().any(Result::is_ok) {
+    let others = &Box::pin(OtherTickets::read(&call.app, season)).await?;
+    let duplicates = others.unexplained(&renewals);
+    let offers_any = !is_dry_run && renewals.iter().any(Result::is_ok);
+    if offers_any {
         let (record, key) = (SeasonRecord::of(&season.id), call.request.step_key());
         call.app.set_attributes(record, email_settings, call.caller.user, key).await?;
 
@@ -564,17 +624,25 @@ pub async fn offer(
         }
     }
     let offers = Vec::from_iter(renewals.into_iter().map(|renewal| async move {
-        match async { Box::pin(renewal?.offer(call, season, options)).await }.await {
+        match async { Box::pin(renewal?.offer(call, (season, others), options)).await }.await {
             Err(problem) if problem.status().is_server_error() => Err(problem),
             outcome => Ok(outcome),
         }
     }));
     let outcomes: Vec<_> =
         stream::iter(offers).buffered(CONCURRENT_RENEWALS_MAX).try_collect().await?;
+    if offers_any && next_date::is_due(season) {
+        Box::pin(leave_cancelled_date(call, &season.id)).await?;
+    }
+
     let mut results = RenewalResults::default();
-    for (index, outcome) in outcomes.into_iter().enumerate() {
+    for (index, (outcome, duplicate)) in outcomes.into_iter().zip(duplicates).enumerate() {
         match outcome {
-            Ok(true) => results.kept += 1,
+            Ok(true) => {
+                results.kept += 1;
+                let named = |id: BookingId| DuplicateRenewal { index, booking_id: id.to_string() };
+                results.duplicates.extend(duplicate.map(named));
+            }
             Ok(false) => results.repeated += 1,
             Err(problem) => results.refused.push(RefusedRenewal {
                 index,
@@ -586,6 +654,21 @@ pub async fn offer(
         }
     }
     Ok(results)
+}
+
+/// Ends the interruption after an offer, unless renewals still wait for their move. Later batches may have yet to get
+/// their seats back, so the organiser resumes the sale.
+async fn leave_cancelled_date(call: &Call, id: &str) -> Result<(), Problem> {
+    let Call { app, caller, request } = call;
+    let season = Season::read(app, id).await?.value;
+    if !next_date::is_due(&season) || Box::pin(next_date::is_any_waiting(app, &season)).await? {
+        return Ok(());
+    }
+
+    Box::pin(release_orphans(call, &season)).await?;
+    let patch = Patch::default().set(key::RENEWAL_DATE, season.next().id);
+    let patch = patch.set_flag(key::PAUSED, true);
+    Ok(app.set_attributes(SeasonRecord::of(id), patch, caller.user, request.step_key()).await?)
 }
 
 /// Releases the further dates of unpaid renewals whose first date is gone, so that they can be offered again.

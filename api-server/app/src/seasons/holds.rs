@@ -26,7 +26,7 @@ use rowlock_proto::version::ClusterVersion;
 
 use super::renewal_terms::RenewalTerms;
 use super::stock::{Plans, shared_channels};
-use super::{Season, concessions, no_season_ticket};
+use super::{Season, SeasonStatus, concessions, no_season_ticket};
 use crate::access::find::{event_with, optional};
 use crate::access::purchases;
 use crate::app::{App, Call};
@@ -391,24 +391,31 @@ pub(crate) async fn complete_with(
     Ok(SeasonTicket { record, dates: parts })
 }
 
-/// Returns the terms of a renewal, once all its dates are held. Returns `None` if a date refuses.
+/// Returns the lead and the terms of a renewal, as they are once all its dates are held. Returns `None` if a date refuses,
+/// or if it can't be paid any more.
 pub(crate) async fn offered_terms(
     app: &App,
     lead: &StoredOrder,
-) -> Result<Option<RenewalTerms>, Problem> {
+) -> Result<Option<(StoredOrder, RenewalTerms)>, Problem> {
+    let Some(record) = lead.ledger.season.as_deref() else { return Ok(None) };
+
     // A lead names its parts only once all are held, so the emails of a large offer need not read them.
-    if let Some(record) = lead.ledger.season.as_deref().filter(|it| !it.parts.is_empty()) {
-        let season = Season::read(app, &record.season).await?.value;
-        return Ok(Box::pin(RenewalTerms::read(app, &season, lead)).await?);
+    let mut lead = lead.clone();
+    if record.parts.is_empty() {
+        let opened = Box::pin(SeasonTicket::open(app, &lead)).await;
+        lead = match opened {
+            Ok(Some(_)) => app.inventory.order_with_event(lead.id).await?.value,
+            Err(problem) if problem.status().is_server_error() => return Err(problem),
+            Ok(None) | Err(_) => return Ok(None),
+        };
     }
 
-    let ticket = match Box::pin(SeasonTicket::open(app, lead)).await {
-        Ok(Some(ticket)) => ticket,
-        Err(problem) if problem.status().is_server_error() => return Err(problem),
-        Ok(None) | Err(_) => return Ok(None),
-    };
-    let season = Season::read(app, &ticket.record.season).await?.value;
-    Ok(Box::pin(RenewalTerms::read(app, &season, ticket.lead())).await?)
+    let season = Season::read(app, &record.season).await?.value;
+    if !is_open_renewal(&lead) || season.status() == SeasonStatus::Ended {
+        return Ok(None);
+    }
+    let terms = Box::pin(RenewalTerms::read(app, &season, &lead)).await?;
+    Ok(terms.map(|terms| (lead, terms)))
 }
 
 pub(crate) fn on_date(mut problem: Problem, event: &Event) -> Problem {
@@ -471,7 +478,9 @@ pub async fn release(call: &Call, ticket: &SeasonTicket) -> Result<Position, Err
     let (Call { app, caller, request }, lead) = (call, ticket.lead());
     let at = Box::pin(release_dates(app, request, ticket)).await?;
 
-    if is_open_renewal(lead) && caller.order.is_none() {
+    // A renewal whose first date is cancelled holds only its other dates.
+    let was_open = ticket.dates.iter().any(|(date, _)| date.state == BookingState::Held);
+    if ticket.record.renewal && was_open && caller.order.is_none() {
         // The mark only chooses the words of the renewal's page, so the release stands without it.
         let patch = Patch::default().set_flag(keys::renewal::WITHDRAWN, true);
         let record = RenewalRecord::of(lead.user);

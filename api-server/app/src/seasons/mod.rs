@@ -14,6 +14,7 @@ pub(crate) mod guards;
 pub mod holds;
 mod labels;
 pub mod removal;
+pub mod renewal_fate;
 pub(crate) mod renewal_payment;
 pub(crate) mod renewal_terms;
 pub mod setup;
@@ -52,7 +53,7 @@ pub fn no_season_ticket() -> Problem {
     Problem::new(ErrorCode::SeasonNotFound, "the booking is not a date of a season ticket")
 }
 
-/// `DRAFT`: a date is not published. `INTERRUPTED`: the date that held the renewals is gone, so offer them again.
+/// `DRAFT`: a date is not published. `INTERRUPTED`: the date that held the renewals is gone, and they have yet to move.
 /// `PAUSED`: the season or one of its dates is not on sale. `ENDED`: fewer than two dates remain.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]

@@ -19,6 +19,7 @@ use super::subscriptions::holder_of;
 use super::table::{self, Freshness, Page, SubscriptionDoubt};
 use super::{Season, concessions};
 use crate::access::booking_pages::read_orders;
+use crate::access::find::optional;
 use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
 
@@ -142,9 +143,14 @@ async fn renewing_subscriber(
     (season, labels): (&Season, &Labels),
     order: StoredOrder,
 ) -> Result<Subscriber, Error> {
-    let holder = Box::pin(holder_of(app, &order)).await?;
-
+    // Only the lead has the buyer, and a renewal that waits for its move has its lead on a cancelled date.
     let record = order.ledger.season.as_deref();
+    let lead = match record.and_then(|record| record.lead) {
+        Some(lead) => optional(app.inventory.order(lead).await)?.map(|found| found.value),
+        None => None,
+    };
+    let holder = Box::pin(holder_of(app, lead.as_ref().unwrap_or(&order))).await?;
+
     let offered = Vec::from_iter(record.into_iter().flat_map(places));
     let types = concessions::of_places(season, &order, &offered);
     let offered: Vec<_> = offered.into_iter().map(|place| labels.of(order.event, place)).collect();

@@ -26,6 +26,7 @@ use rowlock_proto::ErrorCode;
 
 use super::holds::{own_places, places as bought_places};
 use super::labels::Labels;
+use super::renewal_fate::Fate;
 use super::{Season, concessions, no_season_ticket};
 use crate::access::find::{self, optional};
 use crate::access::purchases;
@@ -193,7 +194,7 @@ pub(super) async fn describe(
         };
         (places, status)
     } else {
-        (Places::bought(season, root), status_of_renewal(root, &season.dates[date_index]))
+        (Places::bought(season, root), Box::pin(status_of_renewal(app, season, root)).await?)
     };
     let holder = Box::pin(holder_of(app, root)).await?;
 
@@ -227,14 +228,19 @@ fn released_cursor(season: &Season, last: &LastDate) -> Option<u64> {
     (date.id == last.event).then(|| u64::from(last.booking.locator().seq()))
 }
 
-fn status_of_renewal(lead: &StoredOrder, date: &Event) -> SubscriptionStatus {
-    if lead.state.owns_seats() {
-        SubscriptionStatus::Open
-    } else if lead.state == BookingState::Released && date.state != EventState::Cancelled {
-        SubscriptionStatus::Declined
-    } else {
-        SubscriptionStatus::Lapsed
-    }
+async fn status_of_renewal(
+    app: &App,
+    season: &Season,
+    lead: &StoredOrder,
+) -> Result<SubscriptionStatus, Error> {
+    let Some(record) = lead.ledger.season.as_deref() else { return Ok(SubscriptionStatus::Lapsed) };
+    Ok(match Fate::of(app, season, lead, record).await? {
+        Fate::Current | Fate::Waiting => SubscriptionStatus::Open,
+        Fate::Declined => SubscriptionStatus::Declined,
+        Fate::Moved | Fate::Unknown | Fate::Lapsed | Fate::TooFewDates => {
+            SubscriptionStatus::Lapsed
+        }
+    })
 }
 
 /// Reads the whole purchase only if its first and last dates show that it may have been undone.
@@ -262,7 +268,7 @@ async fn has_ended(
     Ok(purchase.is_charged_back() || (may_be_refunded && !has_tickets))
 }
 
-pub(super) async fn holder_of(app: &App, root: &StoredOrder) -> Result<Buyer, Error> {
+pub(crate) async fn holder_of(app: &App, root: &StoredOrder) -> Result<Buyer, Error> {
     let mut buyer = root.extras.buyer.as_deref().cloned().unwrap_or_default();
     if let Contact::User(user) = Owner::of(root).contact(root, root.user)
         && let Some(found) = optional(app.inventory.user(user).await)?

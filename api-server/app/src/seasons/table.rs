@@ -10,10 +10,10 @@ use rowlock_client::Error;
 use rowlock_client::types::{BookingId, Buyer, Event, EventState};
 use rowlock_client::user_lists::LISTINGS_MAX;
 
-use super::Season;
 use super::holds::was_taken_back;
 use super::labels::Labels;
 use super::subscriptions::{LastDate, describe};
+use super::{Season, SeasonStatus};
 use crate::access::booking_pages::read_orders;
 use crate::app::App;
 pub use crate::caches::subscriber_tables::{Subscription, SubscriptionDoubt, SubscriptionStatus};
@@ -82,6 +82,7 @@ pub async fn read(
         Box::pin(found.read_date(app, season, date)).await?;
     }
     Box::pin(found.read_missing_roots(app)).await?;
+    found.drop_moved_leads(season);
 
     let roots: Vec<_> = found.roots.iter().collect();
     let mut rows = Vec::with_capacity(roots.len());
@@ -188,6 +189,11 @@ fn dates_to_read(season: &Season) -> Vec<&Event> {
 
     let renewals = season.renewals.and_then(|(id, _)| all().position(|date| date.id == id));
     wanted.extend(all().take(renewals.unwrap_or(0) + 1).map(|date| date.id));
+    // Renewals reach the next date before the season records it.
+    if season.status() == SeasonStatus::Interrupted {
+        let next = all().position(|date| date.id == season.next().id);
+        wanted.extend(all().take(next.unwrap_or(0) + 1).map(|date| date.id));
+    }
     all().filter(|date| wanted.contains(&date.id)).collect()
 }
 
@@ -230,6 +236,22 @@ impl Found {
         if lead == order.id && (was_offered || order.state.was_sold()) {
             self.roots.insert(lead, order);
         }
+    }
+
+    /// Drops the lead that a renewal has left on a cancelled date. Its new lead has the same user, but by now perhaps
+    /// another address and other seats.
+    fn drop_moved_leads(&mut self, season: &Season) {
+        let position = |root: &StoredOrder| season.dates.iter().position(|it| it.id == root.event);
+        let mut latest = BTreeMap::new();
+        for root in self.roots.values() {
+            let known = latest.entry(root.user).or_insert(None);
+            *known = position(root).max(*known);
+        }
+        self.roots.retain(|_, root| {
+            root.state.was_sold()
+                || root.state.owns_seats()
+                || latest.get(&root.user) == Some(&position(root))
+        });
     }
 
     /// Reads the roots of those who bought in mid-season.

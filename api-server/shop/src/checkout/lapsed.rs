@@ -6,6 +6,7 @@ use api_app::app::App;
 use api_app::events::prices::PriceList;
 use api_app::events::seats;
 use api_app::seasons::holds::was_withdrawn;
+use api_app::seasons::renewal_fate::Fate;
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::ticket_days::TicketDays;
@@ -15,7 +16,7 @@ use axum::http::StatusCode;
 use axum::response::Response;
 use maud::html;
 use rowlock_client::seasons::SeasonDate;
-use rowlock_client::types::{Booking, BookingState, EventState};
+use rowlock_client::types::{Booking, BookingState};
 
 use crate::layout::order_summary::{place_markup, render_heading};
 use crate::layout::template::{self, Notice, Page};
@@ -41,13 +42,15 @@ pub(crate) async fn render(
     let can_hold = sale == EventStatus::OnSale && booking.extras.channel.is_empty();
     let gone = alternative::notice(visitor, &selection, (seats, &layout), &prices);
     let is_renewal = season.is_some_and(|date| date.renewal);
-    let has_lost_its_date =
-        is_renewal && event.state == EventState::Cancelled && booking.expires_ms > now_ms;
+    let fate = Box::pin(Fate::for_subscriber(app, booking, season)).await?;
+    let has_lost_its_date = fate.is_some_and(Fate::expects_new_link);
+    let has_too_few_dates = fate == Some(Fate::TooFewDates);
     let title = match booking.state {
         _ if has_lost_its_date => t!("The first date of your renewal is cancelled"),
-        BookingState::Released if is_renewal => {
+        _ if has_too_few_dates => t!("Your renewal has ended"),
+        BookingState::Released if is_renewal && fate != Some(Fate::Lapsed) => {
             let id = season.map_or("", |date| date.season.as_str());
-            if event.state == EventState::Cancelled || was_withdrawn(app, booking, id).await? {
+            if was_withdrawn(app, booking, id).await? {
                 t!("The box office has withdrawn this renewal")
             } else {
                 t!("You have declined this renewal")
@@ -66,9 +69,10 @@ pub(crate) async fn render(
             None => { p { (t!("You haven't been charged.")) } }
         }
         @if has_lost_its_date { p { (t!("If your renewal was still open, we will email you a new link for the other dates.")) } }
+        @if has_too_few_dates { p { (t!("After a cancellation, too few dates remain for a season ticket. If a date still takes place, you can buy single tickets for it.")) } }
         @if season.is_some() { h2 { (booking.extras.channel) } } @else { (render_heading(event, &TicketDays::default(), None)) }
         ul.plain.lapsed { @for kind in selection.places() { li { (place_markup(&layout, kind)) } } }
-        @if is_renewal && !has_lost_its_date { p { (t!("If you still want these seats, contact the box office.")) } }
+        @if is_renewal && !has_lost_its_date && !has_too_few_dates { p { (t!("If you still want these seats, contact the box office.")) } }
         @if can_hold {
             (gone.unwrap_or_else(|| selection.form(visitor, event.id, t!("Reserve these seats again"))))
         } @else if sale == EventStatus::SoldOut && season.is_none() {

@@ -122,13 +122,16 @@ export default async function renewals({ season: id, me, query, signal }) {
     guardUnsaved(bar, () => !dryRun);
     /** @type {{ kept: number, repeated: number, problems: (string | Node)[] }} */
     const sums = { kept: 0, repeated: 0, problems: [...list.problems] };
+    /** @type {string[]} */
+    const holdersOfTwo = [];
     try {
       for (let at = 0; at < subscribers.length && !signal.aborted; at += size) {
         const batch = subscribers.slice(at, at + size);
-        const { kept, repeated, refused } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { ...terms, subscribers: batch, ...emailSettings() });
+        const { kept, repeated, refused, duplicates = [] } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { ...terms, subscribers: batch, ...emailSettings() });
         sums.kept += kept;
         sums.repeated += repeated;
         for (const refusal of refused) sums.problems.push(refusedLine({ list, terms }, batch[refusal.index], refusal));
+        for (const { index } of duplicates) holdersOfTwo.push(batch[index].name || batch[index].email);
         bar.value = at + batch.length;
         done.textContent = t("{0} of {1}", number(bar.value), number(subscribers.length));
       }
@@ -142,6 +145,7 @@ export default async function renewals({ season: id, me, query, signal }) {
       dryRun && list.isTable && tableSummary(list),
       figures([[number(sums.kept), dryRun ? t("can be offered") : t("offered")], [number(sums.repeated), t("offered before")], [number(sums.problems.length), t("left out")]]),
       shortList(sums.problems),
+      holdersOfTwo.length > 0 && [el("p.notice.warn", t("These subscribers already have another renewal or season ticket. An offer gives them a second one:")), shortList(holdersOfTwo)],
       terms.substitutes.length > 0 && el("p.small.soft", t("Substitute seats: {0}", number(terms.substitutes.length))),
       list.notes.map((note) => el("p.small.soft", note)),
       withoutEmail > 0 && el("p.notice.warn", t("Without an email address: {0}. They can renew only at the desk.", number(withoutEmail))),

@@ -36,7 +36,7 @@ export function seasonHead(season, me, current, aside) {
     "div.stack.event-head",
     el("div.line.apart", el("div.stack.tight.grow", el("h1", season.name), facts(season)), aside),
     el("nav.tabs", { "aria-label": t("Season") }, tabs.map(([path, words]) => el("a", { href: `#/seasons/${season.id}${path}`, "aria-current": path === current && "page" }, words))),
-    season.status === "INTERRUPTED" && el("p.notice.danger", t("The date that held the renewals is gone. Offer them again, and then resume the sale.")),
+    season.status === "INTERRUPTED" && el("p.notice.danger", t("The date that held the renewals is gone. After a cancellation, open renewals move to the next date within minutes. If this notice stays, offer the list again, and then resume the sale.")),
     season.status === "DRAFT" && el("p.notice.warn", t("Publish all its dates to sell this season.")),
   );
 }

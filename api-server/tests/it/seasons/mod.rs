@@ -1,5 +1,6 @@
 //! Seasons: their sale, their cards, their renewals, and how they meet the other operations.
 
+mod cancelled_dates;
 mod cards;
 mod chargebacks;
 pub(crate) mod concessions;
@@ -13,4 +14,5 @@ mod renewal_changes;
 mod renewal_holders;
 mod renewals;
 mod sales;
+mod second_offers;
 mod subscriptions;

@@ -21,7 +21,7 @@ pub(super) async fn pay(server: &Server, token: &str, amount: f64) -> Reply {
 }
 
 /// Holds the first seat for Ann on the first date alone, as release 0.2.0 does, and as a crash leaves an offer.
-async fn hold_first_date(season: &Season<'_>) -> BookingId {
+pub(super) async fn hold_first_date(season: &Season<'_>) -> BookingId {
     let server = season.server;
     check!(season.offer(&json!([subscriber("bo", &[3])])).await => .kept == 1);
     let stored = api_app::seasons::Season::read(&server.app, &season.id).await.unwrap().value;

@@ -1,6 +1,7 @@
 //! The emails of a season ticket: the offer to renew it, its lapse, and its cards.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use api_base::email::{Attachment, Email};
 use api_base::i18n::t;
@@ -11,7 +12,7 @@ use api_documents::tickets::pdf::PageSize;
 use api_documents::tickets::printed::PrintedTicket;
 use api_domain::owner::StoredOrder;
 use api_domain::places::{PlaceKind, places};
-use rowlock_client::types::{BookingState, Event, EventState};
+use rowlock_client::types::{Event, EventState};
 
 use super::words::Words;
 use super::{CODES_MAX, Notification, PDF};
@@ -104,7 +105,7 @@ pub(in crate::notify) fn renewal_email(
             (t!("Your renewal has changed"), Some(intro.to_owned()))
         }
         Some(News::Reminder { .. }) => (t!("Reminder: renew your season ticket"), message),
-        Some(News::Lapsed { .. }) | None => (renew, message),
+        Some(News::Lapsed { .. } | News::TooFewDates) | None => (renew, message),
     };
 
     let mut blocks = vec![Block::Heading(heading.to_owned()), greeting(order)];
@@ -163,9 +164,40 @@ pub(in crate::notify) fn lapse_email(
     email_body::write(email, &blocks, (printer.organiser(), brand, printer.logo.as_ref()))
 }
 
+pub(in crate::notify) fn too_few_dates_email(
+    app: &App,
+    to: String,
+    (order, printer): (&StoredOrder, &Printer),
+) -> Email {
+    let Printer { event, brand, .. } = printer;
+    let (heading, season) = (t!("Your renewal has ended"), &order.extras.channel);
+    let reason = t!(
+        "After a cancellation, too few dates remain for a season ticket. If a date still takes place, you can buy single tickets for it."
+    );
+    let mut blocks = vec![
+        Block::Heading(heading.to_owned()),
+        greeting(order),
+        Block::Text(reason.to_owned()),
+        Block::Text(t!("You haven't been charged.").to_owned()),
+        Block::Event(season.clone(), vec![printer.location()]),
+        own_places(order, printer),
+    ];
+    let notification =
+        Notification::new(app, Trigger::Offered, (order, event), order.user, &brand.base_url);
+    blocks.extend(notification.small_print(printer, false, None));
+
+    let email = Email { to, subject: format!("{heading}: {season}"), ..Email::default() };
+    email_body::write(email, &blocks, (printer.organiser(), brand, printer.logo.as_ref()))
+}
+
+/// Returns the dates that have tickets, or are about to: the further dates are confirmed a moment after the lead.
+fn sold_dates(ticket: &SeasonTicket) -> impl Iterator<Item = &(StoredOrder, Arc<Event>)> + Clone {
+    ticket.dates.iter().filter(|(order, _)| order.state.owns_seats())
+}
+
 /// Returns a calendar file with all dates that have tickets. A later email about one date replaces that date's entry.
 fn calendar_file(ticket: &SeasonTicket, printer: &Printer) -> Option<Attachment> {
-    let dates = ticket.dates.iter().filter(|(order, _)| order.state == BookingState::Confirmed);
+    let dates = sold_dates(ticket);
     let locations = Vec::from_iter(dates.clone().map(|(_, date)| {
         if date.spec.venue_name == printer.event.spec.venue_name {
             printer.location()
@@ -248,7 +280,7 @@ pub(in crate::notify) fn season_email(
             Err(error) => tracing::error!(%error, "failed to render season cards"),
         }
     }
-    for (booking, date) in ticket.dates.iter().filter(|it| it.0.state == BookingState::Confirmed) {
+    for (booking, date) in sold_dates(ticket) {
         let substitutes = holds::substitutes_of(booking).into_iter();
         blocks.extend(substitutes.map(|seats| substitute_note(printer, date, seats)));
     }

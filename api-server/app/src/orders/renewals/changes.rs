@@ -92,6 +92,12 @@ fn check_open(ticket: &SeasonTicket) -> Result<(), Problem> {
         let detail = "the renewal has expired; the box office can offer it again";
         return Err(Problem::new(ErrorCode::BookingExpired, detail));
     }
+    let is_waiting = lead.state == BookingState::Released
+        && ticket.parts().iter().any(|(part, _)| part.state == BookingState::Held);
+    if ticket.record.renewal && is_waiting {
+        let detail = "the renewal's first date is cancelled; change it once it has moved to the next, in a few minutes";
+        return Err(Problem::new(ErrorCode::BookingStateConflict, detail));
+    }
     if holds::is_open_renewal(lead) { Ok(()) } else { Err(not_open()) }
 }
 

@@ -7,16 +7,17 @@
 //! - The server crashes after it has released the parts: the renewal's attributes already name the new date.
 //! - Two servers do the same, or one does it again: the new lead's key follows from its user.
 //! - A seat is taken meanwhile, or a lead names no parts: the season stays interrupted, and so sells nothing.
+//! - The new date is cancelled too before all have moved: the leads of both dates move, each renewal's latest one.
 //! - The buyer was erased: the parts are released, and no offer follows.
 
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use futures_util::future::join_all;
-use futures_util::{StreamExt as _, stream};
+use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::seasons::{SeasonDate, SeasonHold};
-use rowlock_client::types::{BookingId, BookingState, EventId, RequestKey, UserId};
+use rowlock_client::types::{Event, EventId, EventState, RequestKey, UserId};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::{renewal, season as key};
 use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
@@ -25,31 +26,90 @@ use super::{CONCURRENT_RENEWALS_MAX, list_under_address, upkeep};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 use crate::app::App;
+use crate::notify::renewals::is_lead_in;
 use crate::request::Request;
+use crate::seasons::renewal_fate::Fate;
 use crate::seasons::renewal_terms::RenewalTerms;
 use crate::seasons::subscribers::PAGE_BOOKINGS;
-use crate::seasons::{Season, holds};
+use crate::seasons::{Season, SeasonStatus, holds};
 
 /// Returns the key of the lead that replaces a cancelled one. It is stored, so it must not change.
 pub(super) fn lead_key(season: &Season, guest: UserId) -> RequestKey {
     Request::of_season(&season.id, format!("next date of {guest}")).key()
 }
 
-/// Offers the renewals of the `cancelled` date again. The season sells again once none is left.
-pub(super) async fn offer_all(
-    app: &App,
-    season: &Season,
-    cancelled: EventId,
-) -> Result<(), Problem> {
-    let mut left = 0_usize;
-    let mut next = Some(0);
-    while let Some(after) = next {
-        let leads;
-        (leads, next) = read_orders(app, cancelled, after, PAGE_BOOKINGS).await?;
+/// Returns the dates that may have the lead of an open renewal: from the recorded one to the first that remains.
+pub(super) fn dates_with_leads(season: &Season) -> Vec<&Event> {
+    let recorded = season.renewals.map(|(date, _)| date);
+    let mut dates = Vec::new();
+    for date in season.dates.iter().skip_while(|date| Some(date.id) != recorded) {
+        dates.push(&**date);
+        if season.includes(date) {
+            break;
+        }
+    }
+    dates
+}
 
-        let work = Vec::from_iter(leads.iter().map(|lead| Box::pin(offer_one(app, season, lead))));
-        let outcomes: Vec<_> = stream::iter(work).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
-        left += outcomes.iter().filter(|outcome| !matches!(outcome, Ok(true))).count();
+/// Returns those of [`dates_with_leads`] that are cancelled, the latest first.
+fn cancelled_dates(season: &Season) -> Vec<EventId> {
+    let dates = dates_with_leads(season).into_iter().rev();
+    dates.filter(|date| date.state == EventState::Cancelled).map(|date| date.id).collect()
+}
+
+/// True while the season's renewals have yet to leave a cancelled date.
+pub(super) fn is_due(season: &Season) -> bool {
+    season.status() == SeasonStatus::Interrupted && !cancelled_dates(season).is_empty()
+}
+
+/// Returns the date that the season is to record with a deadline. A cancelled one stays, since only it starts the move.
+pub(super) fn date_to_record(season: &Season) -> EventId {
+    season.renewals.filter(|_| is_due(season)).map_or_else(|| season.next().id, |(date, _)| date)
+}
+
+async fn is_waiting(app: &App, season: &Season, lead: &StoredOrder) -> Result<bool, Problem> {
+    let Some(record) = lead.ledger.season.as_deref() else { return Ok(false) };
+    let fate = Box::pin(Fate::of(app, season, lead, record)).await?;
+
+    // The cancellation has yet to end a lead that owns its seats.
+    Ok(fate == Fate::Waiting || (lead.state.owns_seats() && !lead.state.was_sold()))
+}
+
+/// True if an open renewal of a cancelled date still holds its other dates.
+pub(super) async fn is_any_waiting(app: &App, season: &Season) -> Result<bool, Problem> {
+    for date in cancelled_dates(season) {
+        let mut next = Some(0);
+        while let Some(after) = next {
+            let mut leads;
+            (leads, next) = read_orders(app, date, after, PAGE_BOOKINGS).await?;
+            leads.retain(|lead| is_lead_in(lead, &season.id));
+
+            let reads = Vec::from_iter(leads.iter().map(|lead| is_waiting(app, season, lead)));
+            let answers: Vec<bool> =
+                stream::iter(reads).buffered(CONCURRENT_RENEWALS_MAX).try_collect().await?;
+            if answers.contains(&true) {
+                return Ok(true);
+            }
+        }
+    }
+    Ok(false)
+}
+
+/// Offers the renewals of the cancelled dates again. The season sells again once none is left.
+pub(super) async fn offer_all(app: &App, season: &Season) -> Result<(), Problem> {
+    let mut left = 0_usize;
+    for date in cancelled_dates(season) {
+        let mut next = Some(0);
+        while let Some(after) = next {
+            let leads;
+            (leads, next) = read_orders(app, date, after, PAGE_BOOKINGS).await?;
+
+            let work =
+                Vec::from_iter(leads.iter().map(|lead| Box::pin(offer_one(app, season, lead))));
+            let outcomes: Vec<_> =
+                stream::iter(work).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
+            left += outcomes.iter().filter(|outcome| !matches!(outcome, Ok(true))).count();
+        }
     }
 
     if left > 0 {
@@ -62,7 +122,11 @@ pub(super) async fn offer_all(
 }
 
 /// Returns true if nothing is left to do for this booking.
-async fn offer_one(app: &App, season: &Season, old: &StoredOrder) -> Result<bool, Problem> {
+pub(super) async fn offer_one(
+    app: &App,
+    season: &Season,
+    old: &StoredOrder,
+) -> Result<bool, Problem> {
     let Some(record) = old.ledger.season.as_deref() else { return Ok(true) };
     let is_lead = record.season == season.id && record.renewal && record.lead.is_none();
     let is_over = old.state.was_sold() || old.expires_ms <= season.now_ms;
@@ -74,24 +138,26 @@ async fn offer_one(app: &App, season: &Season, old: &StoredOrder) -> Result<bool
         return Ok(false);
     }
 
-    let stored = app.fresh_attributes(RenewalRecord::of(old.user)).await?;
-    let date = season.next().id;
-    match stored.get(renewal::NEXT_DATE)?.filter(|&noted| noted != old.event) {
-        Some(noted) if noted == date => {}
-        // The date to which it has moved is gone too.
-        Some(_) => return Ok(false),
-        None => {
-            if !is_any_held(app, &record.parts).await? {
-                // It was declined, unless another server has just released the parts.
-                let stored = app.fresh_attributes(RenewalRecord::of(old.user)).await?;
-                return Ok(stored.get(renewal::NEXT_DATE)? != Some(date));
-            }
-            let patch = Patch::default().set(renewal::NEXT_DATE, date);
-            app.set_attributes(RenewalRecord::of(old.user), patch, CLUSTER, request_key()).await?;
+    match Box::pin(Fate::of(app, season, old, record)).await? {
+        Fate::Waiting | Fate::Moved => {}
+        Fate::Unknown => return Ok(false),
+        Fate::Current | Fate::Declined | Fate::Lapsed | Fate::TooFewDates => return Ok(true),
+    }
+
+    // If it has moved to a date that is gone too, its lead there has the terms.
+    let (date, moved_key) = (season.next().id, lead_key(season, old.user));
+    let later = season.dates.iter().map(|it| it.id).skip_while(|&id| id != old.event).skip(1);
+    let between = Vec::from_iter(later.take_while(|&id| id != date));
+    for gone in between {
+        if app.inventory.has_hold(gone, old.user, moved_key).await?.value {
+            return Ok(true);
         }
     }
 
-    if !app.inventory.has_hold(date, old.user, lead_key(season, old.user)).await?.value {
+    if !app.inventory.has_hold(date, old.user, moved_key).await?.value {
+        let patch = Patch::default().set(renewal::NEXT_DATE, date);
+        app.set_attributes(RenewalRecord::of(old.user), patch, CLUSTER, request_key()).await?;
+
         let releases = Vec::from_iter(
             record.parts.iter().map(|&part| app.inventory.release(part, CLUSTER, request_key())),
         );
@@ -109,16 +175,6 @@ async fn offer_one(app: &App, season: &Season, old: &StoredOrder) -> Result<bool
         Box::pin(holds::complete(app, season, &lead)).await?;
     }
     Ok(true)
-}
-
-async fn is_any_held(app: &App, parts: &[BookingId]) -> Result<bool, Problem> {
-    for &part in parts {
-        let found = optional(app.inventory.booking(part).await)?;
-        if found.is_some_and(|it| it.value.state == BookingState::Held) {
-            return Ok(true);
-        }
-    }
-    Ok(false)
 }
 
 async fn hold_lead(app: &App, season: &Season, old: &StoredOrder) -> Result<StoredOrder, Problem> {

@@ -1,4 +1,4 @@
-//! Holds the further dates of renewals that lack them, and starts `next_date.rs` once their first date is cancelled.
+//! Holds the further dates of renewals that lack them, and starts `next_date.rs` or `season_end.rs` after a cancellation.
 //!
 //! API servers of release 0.2.0 hold only a renewal's first date, also while newer ones run beside them. An offer or a
 //! change that was interrupted leaves the lead without parts too. The server that reconciles the lead's shard looks for
@@ -15,12 +15,12 @@ use rowlock_client::types::{EventId, EventState, ShardId};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::{CONCURRENT_RENEWALS_MAX, list_under_address, next_date, reminders};
+use super::{CONCURRENT_RENEWALS_MAX, list_under_address, next_date, reminders, season_end};
 use crate::access::booking_pages::read_orders;
 use crate::app::App;
 use crate::app::supervisor::supervise;
 use crate::seasons::subscribers::PAGE_BOOKINGS;
-use crate::seasons::{self, Season, SeasonStatus, holds};
+use crate::seasons::{self, Season, holds};
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(60);
 /// A round reads every lead. After a long one, the pause is this multiple of its duration, up to a limit.
@@ -97,10 +97,13 @@ async fn complete(app: &App, season: &Season, lead: &StoredOrder) -> Result<(), 
 
 async fn complete_season(app: &App, id: &str, date: EventId) -> Result<(), Problem> {
     let season = Season::read(app, id).await?.value;
+    if season_end::is_due(&season) {
+        return Box::pin(season_end::end_all(app, &season)).await;
+    }
     if season.dates.iter().any(|it| it.id == date && it.state == EventState::Cancelled) {
         let is_current = season.renewals.is_some_and(|(stored, _)| stored == date);
-        if is_current && season.status() == SeasonStatus::Interrupted {
-            Box::pin(next_date::offer_all(app, &season, date)).await?;
+        if is_current && next_date::is_due(&season) {
+            Box::pin(next_date::offer_all(app, &season)).await?;
         }
         return Ok(());
     }

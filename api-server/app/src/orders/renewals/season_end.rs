@@ -1,0 +1,97 @@
+//! Ends the open renewals of a season once cancellations have left it fewer than two dates, and frees its kept seats.
+//!
+//! The code handles these failures:
+//! - The server crashes, or the queue of emails is full: the season keeps its deadline until all is done, so the next round
+//!   goes on. An email that was queued but not recorded is repeated with the same Message-ID.
+//! - A renewal is being paid: it is left alone, and visited again in the next round.
+
+use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
+use futures_util::{StreamExt as _, stream};
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
+use rowlock_client::types::{BookingState, EventState};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::{renewal, season as key};
+use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
+
+use super::{CONCURRENT_RENEWALS_MAX, next_date};
+use crate::access::booking_pages::read_orders;
+use crate::access::find::optional;
+use crate::app::App;
+use crate::notify::renewals::{self, News, is_lead_in};
+use crate::request::Request;
+use crate::seasons::holds::{self, SeasonTicket};
+use crate::seasons::renewal_fate::Fate;
+use crate::seasons::subscribers::PAGE_BOOKINGS;
+use crate::seasons::{Season, SeasonStatus};
+
+pub(super) fn is_due(season: &Season) -> bool {
+    season.status() == SeasonStatus::Ended
+        && season.renewal_deadline_ms().is_some()
+        && season.dates.iter().any(|date| date.state == EventState::Cancelled)
+}
+
+pub(super) async fn end_all(app: &App, season: &Season) -> Result<(), Problem> {
+    let mut left = 0_usize;
+    for date in next_date::dates_with_leads(season) {
+        let mut next = Some(0);
+        while let Some(after) = next {
+            let mut leads;
+            (leads, next) = read_orders(app, date.id, after, PAGE_BOOKINGS).await?;
+            leads.retain(|lead| is_lead_in(lead, &season.id));
+
+            let work =
+                Vec::from_iter(leads.iter().map(|lead| Box::pin(end_one(app, season, lead))));
+            let outcomes: Vec<_> =
+                stream::iter(work).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
+            left += outcomes.iter().filter(|outcome| !matches!(outcome, Ok(true))).count();
+        }
+    }
+    if left > 0 {
+        let season = season.id.as_str();
+        tracing::warn!(season, left, "some renewals of a season with too few dates are still open");
+        return Ok(());
+    }
+
+    // No season ticket can take the kept seats any more, and the subscribers are told to buy single tickets.
+    for date in Vec::from_iter(season.remaining()) {
+        let released = app.inventory.release_channel(date.id, &season.name, CLUSTER, request_key());
+        optional(released.await)?;
+    }
+    let patch = Patch::default()
+        .set(key::RENEW_UNTIL, season.now_ms)
+        .set(key::KEPT_UNTIL, season.kept_until_ms.min(season.now_ms));
+    Ok(app.set_attributes(SeasonRecord::of(&season.id), patch, CLUSTER, request_key()).await?)
+}
+
+/// Returns true if nothing is left to do for this lead.
+async fn end_one(app: &App, season: &Season, lead: &StoredOrder) -> Result<bool, Problem> {
+    let Some(record) = lead.ledger.season.as_deref() else { return Ok(true) };
+    match Box::pin(Fate::of(app, season, lead, record)).await? {
+        Fate::Current if lead.state != BookingState::Held => {
+            return Ok(!matches!(lead.state, BookingState::Paying | BookingState::Capturing));
+        }
+        Fate::Current | Fate::Waiting => Box::pin(tell_once(app, lead)).await?,
+        // An earlier round may have released only some of its dates.
+        Fate::TooFewDates => {}
+        Fate::Moved | Fate::Unknown | Fate::Declined | Fate::Lapsed => return Ok(true),
+    }
+
+    let ticket = Box::pin(SeasonTicket::read(app, lead)).await?.ok_or_else(Problem::internal)?;
+    let request = Request::of_season(&season.id, lead.id.to_string());
+    Box::pin(holds::release_dates(app, &request, &ticket)).await?;
+    Ok(true)
+}
+
+/// Queues the email that takes the place of the one at the deadline. Its record tells this renewal from a declined one.
+async fn tell_once(app: &App, lead: &StoredOrder) -> Result<(), Problem> {
+    let stored = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
+    if stored.get(renewal::NOTIFIED)?.unwrap_or(0) >= lead.expires_ms {
+        return Ok(());
+    }
+
+    renewals::queue(app, lead, News::TooFewDates).await?;
+    let patch = Patch::default().set(renewal::NOTIFIED, lead.expires_ms);
+    Ok(app.set_attributes(RenewalRecord::of(lead.user), patch, CLUSTER, request_key()).await?)
+}

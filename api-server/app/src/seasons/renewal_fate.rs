@@ -1,0 +1,133 @@
+//! Tells what has become of a renewal.
+//!
+//! The cancellation of a date releases its leads, just as a refusal does. So a released lead alone does not say whether
+//! its subscriber has declined: the other dates and the renewal's attributes do.
+
+use api_base::problem::Problem;
+use rowlock_client::Error;
+use rowlock_client::seasons::SeasonDate;
+use rowlock_client::types::{Booking, BookingId, BookingState, EventId, EventState};
+use rowlock_facts::attributes::keys::renewal as key;
+use rowlock_facts::attributes::names::RenewalRecord;
+use rowlock_proto::ErrorCode;
+
+use super::{Season, SeasonStatus};
+use crate::access::find::optional;
+use crate::app::App;
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Fate {
+    /// It is open, in payment or paid.
+    Current,
+    /// Its first date is cancelled, and it still holds the others. It is about to be offered on the next date.
+    Waiting,
+    /// Its first date is cancelled, and it has given up the others for a new lead, which a taken seat may have prevented.
+    Moved,
+    /// Its first date is cancelled, and it has no other that could tell whether it was open.
+    Unknown,
+    /// The subscriber has declined it, or staff have withdrawn it.
+    Declined,
+    Lapsed,
+    /// It was open when a cancellation left fewer than two dates.
+    TooFewDates,
+}
+
+fn is_cancelled(season: &Season, date: EventId) -> bool {
+    season.dates.iter().any(|it| it.id == date && it.state == EventState::Cancelled)
+}
+
+/// Returns the state of the first part whose date is not cancelled. A part that the cluster has deleted counts as released.
+async fn state_of_parts(
+    app: &App,
+    season: &Season,
+    parts: &[BookingId],
+) -> Result<Option<BookingState>, Error> {
+    for &part in parts {
+        let Some(found) = optional(app.inventory.booking(part).await)? else {
+            return Ok(Some(BookingState::Released));
+        };
+        if !is_cancelled(season, found.value.event) {
+            return Ok(Some(found.value.state));
+        }
+    }
+    Ok(None)
+}
+
+impl Fate {
+    pub(crate) async fn of(
+        app: &App,
+        season: &Season,
+        lead: &Booking,
+        record: &SeasonDate,
+    ) -> Result<Self, Error> {
+        let has_lost_its_date = is_cancelled(season, lead.event);
+        if lead.state.was_sold() || lead.state.owns_seats() {
+            return Ok(Self::Current);
+        }
+        let was_released = lead.state == BookingState::Released;
+        if lead.state == BookingState::Expired || (!was_released && !has_lost_its_date) {
+            return Ok(Self::Lapsed);
+        }
+        if !has_lost_its_date && season.status() != SeasonStatus::Ended {
+            return Ok(Self::Declined);
+        }
+
+        // The parts are read first, since the attributes are written before the parts are released.
+        let parts = match has_lost_its_date {
+            true => Box::pin(state_of_parts(app, season, &record.parts)).await?,
+            false => Some(BookingState::Released),
+        };
+        let is_due = lead.expires_ms <= season.now_ms;
+        let unmarked = match parts {
+            Some(BookingState::Held) if !is_due => return Ok(Self::Waiting),
+            Some(BookingState::Held | BookingState::Expired) => return Ok(Self::Lapsed),
+            Some(BookingState::Released) => Self::Declined,
+            Some(
+                BookingState::Paying
+                | BookingState::Capturing
+                | BookingState::Confirmed
+                | BookingState::RefundDue
+                | BookingState::Refunded,
+            ) => return Ok(Self::Current),
+            None if is_due => Self::Lapsed,
+            None => Self::Unknown,
+        };
+
+        let stored = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
+        let has_moved = stored.get(key::NEXT_DATE)?.is_some_and(|date| date != lead.event);
+        Ok(if has_lost_its_date && has_moved {
+            Self::Moved
+        } else if stored.get(key::NOTIFIED)?.is_some_and(|due_ms| due_ms >= lead.expires_ms) {
+            // Only the end of its season gives a released renewal the news that is otherwise due at its deadline.
+            Self::TooFewDates
+        } else if stored.has(key::WITHDRAWN) {
+            Self::Declined
+        } else {
+            unmarked
+        })
+    }
+
+    /// Returns what the subscriber is told. Returns `None` unless the booking is a renewal of a season that exists.
+    pub async fn for_subscriber(
+        app: &App,
+        lead: &Booking,
+        record: Option<&SeasonDate>,
+    ) -> Result<Option<Self>, Problem> {
+        let Some(record) = record.filter(|it| it.renewal) else { return Ok(None) };
+        let season = match Box::pin(Season::read(app, &record.season)).await {
+            Err(problem) if problem.code() == ErrorCode::SeasonNotFound => return Ok(None),
+            read => read?.value,
+        };
+
+        let fate = Box::pin(Self::of(app, &season, lead, record)).await?;
+        let gets_no_link = season.status() == SeasonStatus::Ended
+            && lead.expires_ms > season.now_ms
+            && fate.expects_new_link();
+        Ok(Some(if gets_no_link { Self::TooFewDates } else { fate }))
+    }
+
+    /// True if it was, or may have been, open when its first date was cancelled.
+    pub const fn expects_new_link(self) -> bool {
+        matches!(self, Self::Waiting | Self::Moved | Self::Unknown)
+    }
+}

@@ -1,0 +1,194 @@
+//! Open, declined and lapsed renewals, when dates of their season are cancelled.
+
+use api_app::auth::orders::booking_of_token;
+use api_app::orders::renewals::upkeep;
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
+use rowlock_client::types::{EventId, UserId};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::renewal::SUBSTITUTES;
+use rowlock_facts::attributes::names::RenewalRecord;
+use serde_json::{Value, json};
+
+use super::renewal_holders::texts_after_upkeep;
+use super::renewals::{hold_first_date, pay};
+use crate::harness::{Reply, Server};
+use crate::shop::pages::Browser;
+use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
+
+async fn run_upkeep(season: &Season<'_>) {
+    let app = &season.server.app;
+    for event in &season.events {
+        let event: EventId = event.parse().unwrap();
+        upkeep::complete_in_shard(app, app.inventory.shard_of(event.slot())).await.unwrap();
+    }
+}
+
+/// Returns the statuses of the table's rows, which are ordered by name.
+async fn statuses(season: &Season<'_>) -> Vec<String> {
+    http!(season.server, "organiser" GET ("/seasons/{}/subscriptions", season.id) => 200)
+        .texts("/subscriptions/*/status")
+}
+
+/// Returns the path of the renewal in somebody's row of the table.
+async fn path_of(season: &Season<'_>, name: &str) -> String {
+    let table =
+        http!(season.server, "organiser" GET ("/seasons/{}/subscriptions", season.id) => 200);
+    let row = table.list("/subscriptions").iter().find(|row| row["name"] == name).unwrap();
+    format!("/bookings/{}", row["bookingId"].as_str().unwrap())
+}
+
+async fn page_of(server: &Server, token: &str) -> Reply {
+    let mut browser = Browser::new(server);
+    browser.open(&format!("/orders/{token}")).await;
+    browser.open(&format!("/bookings/{}", booking_of_token(token).unwrap())).await
+}
+
+async fn offer_again(season: &Season<'_>, subscriber: &Value) -> Reply {
+    http!(season.server, "organiser" POST ("/seasons/{}/renewals", season.id)
+        {"renewUntil": in_days(season.server, 10), "subscribers": [subscriber], "again": true})
+}
+
+/// Offers seats to Ann, Bo and Cy, of whom Cy declines. Returns the list, and the tokens of Ann and Cy.
+async fn offer_to_three(season: &Season<'_>) -> (Value, String, String) {
+    let server = season.server;
+    let list = json!([subscriber("ann", &[1]), subscriber("bo", &[2]), subscriber("cy", &[3])]);
+    check!(season.offer(&list).await => .kept == 3);
+
+    let ann = renewal_tokens(server, "ann").await.remove(0);
+    let cy = renewal_tokens(server, "cy").await.remove(0);
+    http!(server, bearer(cy) DELETE ("/bookings/{}/season", booking_of_token(&cy).unwrap()) => 204);
+    (list, ann, cy)
+}
+
+#[tokio::test]
+async fn offer_to_one_subscriber_leaves_the_others_to_their_move() {
+    let server = &Server::new();
+    let season = Season::of_dates(server, 4).await;
+    let (list, old, _) = offer_to_three(&season).await;
+    season.cancel(0).await;
+    assert_eq!(statuses(&season).await, ["OPEN", "OPEN", "DECLINED"]);
+
+    check!(offer_again(&season, &list[2]).await => .kept == 1);
+    check!(offer_again(&season, &list[1]).await => .kept == 1);
+    assert_eq!(season.states().await[1..], ["RRRAA"; 3]);
+    assert_eq!(statuses(&season).await, ["OPEN"; 3]);
+
+    // A later deadline for a renewal that has moved does not stop the others either.
+    let bo = path_of(&season, "bo").await;
+    http!(server, "organiser" PATCH "{bo}/renewal" {"renewUntil": in_days(server, 12)} => 200);
+    run_upkeep(&season).await;
+    http!(server, anyone GET ("/seasons/{}", season.id) => .status == "ON_SALE");
+
+    let new = renewal_tokens(server, "ann").await.into_iter().find(|it| *it != old).unwrap();
+    check!(pay(server, &new, 75.0).await => 200);
+    assert_eq!(statuses(&season).await, ["PAID", "OPEN", "OPEN"]);
+}
+
+#[tokio::test]
+async fn renewal_that_a_list_moves_keeps_its_changes_and_has_one_row() {
+    let server = &Server::new();
+    let season = Season::of_dates(server, 4).await;
+    let list = json!([subscriber("ann", &[1])]);
+    check!(season.offer(&list).await => .kept == 1);
+    let places = subscriber("ann", &[3])["places"].take();
+    let old = path_of(&season, "ann").await;
+    http!(server, "organiser" PATCH "{old}/renewal" {"places": places} => 200);
+
+    season.cancel(0).await;
+    check!(season.offer(&list).await => .kept == 1, .refused len 0);
+    assert_eq!(season.states().await[1..], ["AARAA"; 3]);
+
+    let new = path_of(&season, "ann").await;
+    http!(server, "organiser" PUT "{new}/buyer" {"email": "berg@example.org"} => success);
+    assert_eq!(statuses(&season).await, ["OPEN"]);
+}
+
+#[tokio::test]
+async fn declined_and_withdrawn_renewals_stay_so_through_two_cancellations() {
+    let server = &Server::new();
+    let season = Season::of_dates(server, 4).await;
+    let (list, _, cy) = offer_to_three(&season).await;
+    season.cancel(0).await;
+    let bo = path_of(&season, "bo").await;
+    http!(server, "organiser" DELETE "{bo}/season" => 204);
+
+    for date in [None, Some(1)] {
+        if let Some(date) = date {
+            season.cancel(date).await;
+        }
+        run_upkeep(&season).await;
+        assert_eq!(statuses(&season).await, ["OPEN", "DECLINED", "DECLINED"]);
+        check!(season.offer(&list).await => .kept == 0, .repeated == 1, .refused len 2);
+    }
+    check!(page_of(server, &cy).await => has "You have declined this renewal", lacks "new link");
+    check!(offer_again(&season, &list[2]).await => .kept == 1);
+}
+
+#[tokio::test]
+async fn lapsed_renewal_of_a_cancelled_date_is_offered_again_only_on_request() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let list = json!([subscriber("ann", &[1])]);
+    check!(season.offer(&list).await => .kept == 1);
+    server.cluster.advance(10 * DAY_MS + 60_000);
+    season.cancel(0).await;
+
+    assert_eq!(statuses(&season).await, ["LAPSED"]);
+    http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+        {"renewUntil": in_days(server, 2), "subscribers": list, "late": true}
+        => .kept == 0, .refused[0].code == "booking-expired");
+}
+
+#[tokio::test]
+async fn renewals_of_two_cancelled_dates_move_together() {
+    let server = &Server::new();
+    let season = Season::of_dates(server, 4).await;
+    let (list, ..) = offer_to_three(&season).await;
+    season.cancel(0).await;
+    check!(season.offer(&json!([list[1]])).await => .kept == 1);
+
+    season.cancel(1).await;
+    run_upkeep(&season).await;
+    assert_eq!(season.states().await[2..], ["RRAAA"; 2]);
+    assert_eq!(statuses(&season).await, ["OPEN", "OPEN", "DECLINED"]);
+    http!(server, anyone GET ("/seasons/{}", season.id) => .status == "ON_SALE");
+}
+
+#[tokio::test]
+async fn cancellation_that_leaves_one_date_ends_the_renewals_and_frees_their_seats() {
+    for cancelled in [0, 1] {
+        let server = &Server::new();
+        let season = Season::of_dates(server, 2).await;
+        let (_, ann, _) = offer_to_three(&season).await;
+        season.cancel(cancelled).await;
+
+        for _ in 0..2 {
+            assert_eq!(texts_after_upkeep(&season, "Your renewal has ended").await.len(), 2);
+        }
+        assert_eq!(statuses(&season).await, ["LAPSED", "LAPSED", "DECLINED"]);
+        check!(page_of(server, &ann).await => has "too few dates remain", lacks "new link");
+
+        let left = &season.events[1 - cancelled];
+        http!(server, "dee" POST "/bookings" {"eventId": left, "seatIds": [server.seats(left).await[0]]} => 201);
+    }
+}
+
+#[tokio::test]
+async fn offer_that_its_email_completes_has_the_own_seat_and_its_price() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+
+    // The balcony seat that the lead holds stands for the first seat on the floor.
+    let patch = Patch::default().set(SUBSTITUTES, vec![0, 3, 0]);
+    let record = RenewalRecord::of(UserId(77));
+    server.app.set_attributes(record, patch, CLUSTER, request_key()).await.unwrap();
+    hold_first_date(&season).await;
+
+    let token = renewal_tokens(server, "ann").await.remove(0);
+    let texts = texts_after_upkeep(&season, "Renew").await;
+    let offer = texts.iter().find(|text| text.contains(&token)).unwrap();
+    let offer = Vec::from_iter(offer.split_whitespace()).join(" ");
+    assert!(offer.contains("instead of FLOOR") && offer.contains("300.00"), "{offer}");
+    check!(pay(server, &token, 300.0).await => 200);
+}

@@ -1,0 +1,73 @@
+//! A list that names somebody who already has another renewal or season ticket.
+
+use api_app::auth::orders::booking_of_token;
+use serde_json::json;
+
+use crate::harness::{Server, cash};
+use crate::support::seasons::{Season, in_days, renewal_tokens, subscriber};
+
+/// Returns the path of the renewal.
+async fn offer_first_seat(season: &Season<'_>, name: &str) -> String {
+    check!(season.offer(&json!([subscriber(name, &[1])])).await => .kept == 1);
+    let token = renewal_tokens(season.server, name).await.remove(0);
+    format!("/bookings/{}", booking_of_token(&token).unwrap())
+}
+
+#[tokio::test]
+async fn subscriber_who_declined_and_then_bought_gets_no_second_offer() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let renewal = offer_first_seat(&season, "ann").await;
+    http!(server, "organiser" DELETE "{renewal}/season" => 204);
+
+    let seats = server.seats(&season.events[0]).await;
+    let ticket = http!(server, anyone POST ("/seasons/{}/bookings", season.id)
+        {"seatIds": [seats[1]], "buyer": {"email": "ann@example.org"}} => 201);
+    server.pay_as(&ticket, ticket.token()).await;
+
+    http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+        {"renewUntil": in_days(server, 10), "subscribers": [subscriber("ann", &[1])], "again": true}
+        => .kept == 0, .repeated == 1);
+    assert_eq!(season.states().await, ["ASAAA"; 3]);
+}
+
+#[tokio::test]
+async fn list_recognises_an_offer_that_was_made_again_with_changed_seats() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let renewal = offer_first_seat(&season, "ann").await;
+    let changed = subscriber("ann", &[2]);
+    http!(server, "organiser" PATCH "{renewal}/renewal" {"places": changed["places"]} => 200);
+    http!(server, "organiser" DELETE "{renewal}/season" => 204);
+
+    for (entry, kept) in [(changed, 1), (subscriber("ann", &[1]), 0)] {
+        http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+            {"renewUntil": in_days(server, 10), "subscribers": [entry], "again": true}
+            => .kept == kept, .refused len 0);
+    }
+}
+
+#[tokio::test]
+async fn check_names_a_subscriber_who_has_paid_under_a_corrected_address() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let renewal = offer_first_seat(&season, "typo").await;
+    let places = subscriber("ann", &[2])["places"].take();
+    http!(server, "organiser" PUT "{renewal}/buyer" {"email": "ann@example.org"} => success);
+    http!(server, "organiser" PATCH "{renewal}/renewal" {"places": places} => 200);
+    http!(server, "organiser" POST "{renewal}/confirm-direct" with cash(100) => 200);
+
+    http!(server, "organiser" POST ("/seasons/{}/renewals?dryRun=true", season.id)
+        {"renewUntil": in_days(server, 10), "subscribers": [subscriber("bo", &[3]), subscriber("ann", &[1])]}
+        => .kept == 2, .duplicates len 1, .duplicates[0].index == 1);
+}
+
+#[tokio::test]
+async fn list_that_gives_one_person_several_renewals_has_no_duplicates() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_first_seat(&season, "office").await;
+
+    let list = json!([subscriber("office", &[1]), subscriber("office", &[2])]);
+    check!(season.offer(&list).await => .kept == 1, .repeated == 1, lacks "duplicates");
+}
