@@ -27,6 +27,8 @@ dimension! {
         LateSeason,
         OpenRenewal,
         PaidRenewal,
+        /// An open renewal as release 0.2.0 offered it, which holds only its first date.
+        OldRenewal,
     }
 }
 
@@ -85,6 +87,10 @@ dimension! {
         /// Makes an offer again after it has lapsed.
         OfferLate,
         Decline,
+        /// Changes the hall's plan in seats that nobody has.
+        ChangePlan,
+        /// Tries to remove a sold or offered seat from the plan of the hall, and from that of one date.
+        RemoveSeat,
     }
 }
 
@@ -115,6 +121,10 @@ dimension! {
         /// One night's price was charged back, and the tickets stay valid.
         Disputed,
         HalfDisputed,
+        /// Seat 1 of a season was bought or offered with a concession.
+        Concession,
+        /// The background work has held the other dates of a [`Product::OldRenewal`].
+        Completed,
     }
 }
 
@@ -171,7 +181,19 @@ impl Cell {
     }
 
     pub(crate) fn is_renewal(self) -> bool {
-        matches!(self.product, Product::OpenRenewal | Product::PaidRenewal)
+        self.is_open_renewal() || self.product == Product::PaidRenewal
+    }
+
+    pub(crate) fn is_open_renewal(self) -> bool {
+        matches!(self.product, Product::OpenRenewal | Product::OldRenewal)
+    }
+
+    pub(crate) fn has_concession(self) -> bool {
+        self.state == State::Concession
+    }
+
+    pub(crate) fn changes_plan(self) -> bool {
+        matches!(self.operation, Operation::ChangePlan | Operation::RemoveSeat)
     }
 
     pub(crate) fn is_paid_online(self) -> bool {

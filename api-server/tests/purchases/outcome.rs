@@ -46,7 +46,21 @@ fn check_state(cell: Cell) -> Result<(), Exclusion> {
         State::Challenged => {
             exclude_if(!cell.is_paid_online(), "only online payments are challenged")
         }
-        _ if cell.product == Product::OpenRenewal => Err("an open renewal has no tickets yet"),
+        State::Concession => {
+            exclude_if(!cell.is_season(), "the order model checks ticket types of single tickets")?;
+            exclude_if(
+                cell.version == Version::V3 || cell.product == Product::OldRenewal,
+                "a season has concessions from version 4 on",
+            )
+        }
+        State::Completed => {
+            exclude_if(cell.product != Product::OldRenewal, "all dates are held from the start")?;
+            exclude_if(
+                !matches!(cell.operation, Renew | RemoveSeat),
+                "it is like any open renewal from then on",
+            )
+        }
+        _ if cell.is_open_renewal() => Err("an open renewal has no tickets yet"),
         State::Archived | State::AllSent if cell.is_single() => {
             Err("the buyer would have no ticket left")
         }
@@ -71,7 +85,7 @@ fn check_entry(cell: Cell) -> Result<(), Exclusion> {
     match cell.entry {
         Entry::ViaFirst => Ok(()),
         Entry::ViaLater => exclude_if(
-            cell.is_single() || cell.product == Product::OpenRenewal,
+            cell.is_single() || cell.is_open_renewal(),
             "the buyer knows only one booking",
         ),
         Entry::ViaMoved => exclude_if(cell.state != State::Moved, "nothing was moved"),
@@ -79,7 +93,7 @@ fn check_entry(cell: Cell) -> Result<(), Exclusion> {
 }
 
 fn check_operation(cell: Cell) -> Result<(), Exclusion> {
-    let is_open = cell.product == Product::OpenRenewal;
+    let is_open = cell.is_open_renewal();
     match cell.operation {
         RenewOneSeat | NewCodes if is_open => {
             exclude_if(cell.version == Version::V3, "a renewal changes from version 4 on")?;
@@ -91,6 +105,13 @@ fn check_operation(cell: Cell) -> Result<(), Exclusion> {
         Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice | Extend | ExtendAll
         | OfferAgain | OfferLate | Decline => exclude_if(!is_open, "there is no open renewal"),
         CorrectAddress | Erase => Ok(()),
+        ChangePlan | RemoveSeat => {
+            exclude_if(cell.entry != Entry::ViaFirst, "the request names no booking")?;
+            exclude_if(
+                cell.state == State::Archived,
+                "only the node's clock advances, so the server would take the archived date for a coming one",
+            )
+        }
         Resend if is_open => require_link(cell),
         _ if is_open => Err("an open renewal has neither tickets nor money"),
         Statement => {
@@ -143,6 +164,7 @@ fn check_recovery(cell: Cell) -> Result<(), Exclusion> {
         CorrectWhileVoid => Err("its changes are interrupted in cells of their own"),
         Resend | Export | List | Statement => Err("it changes nothing"),
         SetSubscription => Err("it sends one command"),
+        ChangePlan | RemoveSeat => Err("it changes no booking"),
         RetainMidway | RetainToEnd => Err("the job runs again by itself"),
         RefundDate | Goodwill | Exchange | CancelDate | Send | Void => Err("it concerns one date"),
         Move => Err(
@@ -177,7 +199,8 @@ fn is_refused(cell: Cell) -> bool {
         Goodwill | GoodwillRemaining | Exchange | ExchangeRemaining | Move => {
             matches!(cell.state, State::Disputed | State::HalfDisputed)
         }
-        SetSubscription => false,
+        RemoveSeat => true,
+        SetSubscription | ChangePlan => false,
         CorrectWhileVoid | NewCodes | Erase | Export | RetainMidway | RetainToEnd | List
         | Statement | RefundDate | RefundRemaining | RefundSeatRemaining | CancelDate
         | Chargeback | Send | Void | Renew | RenewOneSeat | Substitute | CorrectPrice | Reprice

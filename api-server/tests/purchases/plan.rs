@@ -34,6 +34,14 @@ const PINNED: &[&str] = &[
     "Single/Guest/NewCodes/SteppedOut/ViaFirst/Newest",
     "Single/Guest/NewCodes/SteppedOut/ViaFirst/V3",
     "ThreeDates/Guest/NewCodes/SteppedOut/ViaFirst/V3",
+    "Single/Desk/CorrectWhileVoid/TakenBack/ViaFirst/V3",
+    "Season/Desk/Exchange/Fresh/ViaLater/V3",
+    "Season/Guest/RefundSeatRemaining/Concession/ViaFirst/Newest",
+    "OldRenewal/Guest/RemoveSeat/Fresh/ViaFirst/Newest",
+    "OldRenewal/Desk/RemoveSeat/Completed/ViaFirst/V3",
+    "OldRenewal/DeskNoEmail/RemoveSeat/Completed/ViaFirst/Newest",
+    "OldRenewal/Guest/Renew/Fresh/ViaFirst/V3",
+    "OldRenewal/Desk/Renew/Fresh/ViaFirst/Newest",
 ];
 
 /// Each interrupted cell runs once for each of its commands, so there are few of them.

@@ -13,7 +13,7 @@ use api_base::email::{Email, Failure, Mailer};
 use api_documents::tickets::Signer;
 use api_payments::sandbox::Sandbox;
 use api_search::{Identity, Index};
-use api_testing::bodies::venue_body;
+use api_testing::bodies::{plan, venue_body};
 use api_testing::transcript::{Call, Reply};
 use argon2::{Argon2, Params, PasswordHasher as _};
 use axum::Router;
@@ -35,9 +35,21 @@ use crate::cell::Version;
 use crate::interruption::FailingTransport;
 
 pub(crate) const PASSWORD: &str = "correct horse";
-const SEAT_COUNT: u32 = 4;
+const BALCONY_SEATS: [u32; 4] = [1, 2, 3, 4];
 /// With a longer timeout, the client would wait and retry a failed command.
 const CALL_TIMEOUT: Duration = Duration::from_secs(2);
+
+/// Returns the plan of a hall whose balcony has the seats with these numbers.
+pub(crate) fn seat_map(numbers: &[u32]) -> Value {
+    let seat = |number: u32| {
+        json!({"seat_number": number.to_string(), "seat_guid": format!("b{number}"),
+            "position": {"x": number * 50, "y": 0}, "category": "Balcony"})
+    };
+
+    let mut map = plan();
+    map["zones"][0]["rows"][0]["seats"] = numbers.iter().copied().map(seat).collect();
+    map
+}
 
 /// A request to the API. Sending it again is a repeat, since it keeps its key.
 pub(crate) struct Request {
@@ -142,6 +154,7 @@ impl Server {
             _folder: folder,
         };
         server.theatre = server.create_theatre().await;
+        server.theatre.venue = server.create_hall().await;
         server
     }
 
@@ -158,17 +171,16 @@ impl Server {
             Request::new(&admin_token, "POST /organisations/{}/api-keys", &[&organisation]);
         let shop_key = self.require(create.with(key)).await.token().to_owned();
 
-        let seat = |number: u32| {
-            json!({"seat_number": number.to_string(), "seat_guid": format!("b{number}"),
-                "position": {"x": number * 50, "y": 0}, "category": "Balcony"})
-        };
-        let mut hall = venue_body();
-        hall["organisationId"] = json!(organisation);
-        hall["seatMap"]["zones"][0]["rows"][0]["seats"] = (1..=SEAT_COUNT).map(seat).collect();
-        let venue =
-            self.require(Request::new(&staff_token, "POST /venues", &[]).with(hall)).await.id();
+        Theatre { organisation, venue: String::new(), staff_token, shop_key }
+    }
 
-        Theatre { organisation, venue, staff_token, shop_key }
+    pub(crate) async fn create_hall(&self) -> String {
+        let mut hall = venue_body();
+        hall["organisationId"] = json!(self.theatre.organisation);
+        hall["seatMap"] = seat_map(&BALCONY_SEATS);
+
+        let create = Request::new(&self.theatre.staff_token, "POST /venues", &[]);
+        self.require(create.with(hall)).await.id()
     }
 
     /// Creates an account, and returns its access token.
@@ -230,14 +242,19 @@ impl Server {
             drop(self.app.email_permits.acquire_many(self.email_permits).await.unwrap());
 
             let before = self.revisions.clone();
-            self.consume_feeds().await;
+            self.consume_feeds(true).await;
             if self.revisions == before {
                 return std::mem::take(&mut self.inbox.0.lock().unwrap());
             }
         }
     }
 
-    async fn consume_feeds(&mut self) {
+    /// Passes over the changes since the last call, as if another server had sent their emails.
+    pub(crate) async fn skip_emails(&mut self) {
+        self.consume_feeds(false).await;
+    }
+
+    async fn consume_feeds(&mut self, sends_emails: bool) {
         let mut notifier = Notifier::new(self.app.clone(), notify::Transport::Email);
         let mut lists = UserLists::new(self.app.inventory.clone());
 
@@ -246,7 +263,9 @@ impl Server {
             let mut feed = self.app.inventory.watch(shard, *revision);
             while feed.after() < newest {
                 let changes = feed.next().await.unwrap().changes;
-                Box::pin(notifier.changes(shard, &changes)).await.unwrap();
+                if sends_emails {
+                    Box::pin(notifier.changes(shard, &changes)).await.unwrap();
+                }
                 Box::pin(lists.changes(shard, &changes)).await.unwrap();
             }
             *revision = feed.after();

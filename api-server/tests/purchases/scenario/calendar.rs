@@ -1,10 +1,11 @@
 //! A scenario's events and its clock. Days count from the scenario's start.
 
-use api_oracle::{Night, Seat};
+use api_oracle::{Cents, Night, Seat};
 use api_testing::bodies::{changed, event_body};
 use rowlock_client::types::EventId;
 use serde_json::json;
 
+use super::concession::{CONCESSION, CONCESSION_PRICE};
 use super::{PRICE, Scenario, Step, dollars};
 use crate::cell::Product;
 
@@ -26,8 +27,12 @@ pub(super) struct Event {
 }
 
 impl Scenario<'_> {
+    pub(super) fn time_ms(&self, day: u64) -> u64 {
+        self.start_ms / 60_000 * 60_000 + day * DAY_MS
+    }
+
     pub(super) fn date(&self, day: u64) -> String {
-        api_base::time::rfc3339(self.start_ms / 60_000 * 60_000 + day * DAY_MS)
+        api_base::time::rfc3339(self.time_ms(day))
     }
 
     pub(super) fn advance_to(&mut self, day: u64) {
@@ -52,6 +57,7 @@ impl Scenario<'_> {
 
     pub(super) async fn create_night(&mut self, night: Night) {
         let id = self.create_event(NIGHT_DAYS[night], night.try_into().unwrap()).await;
+        self.offer_concession_on(&id, night).await;
         let hall = self.server.require(self.staff("GET /events/{}/seats", &[&id])).await;
         self.events.insert(night, Event { id, seats: hall.texts("/seats/*/id") });
     }
@@ -61,7 +67,7 @@ impl Scenario<'_> {
         let theatre = &self.server.theatre;
         let prices = json!({"Balcony": dollars(PRICE), "Floor": 1});
         let details = json!({"name": "Play", "date": self.date(day), "organisationId": theatre.organisation, "prices": prices});
-        let body = changed(event_body(&theatre.venue), &details);
+        let body = changed(event_body(&self.venue), &details);
 
         let inventory = &self.server.app.inventory;
         loop {
@@ -80,12 +86,17 @@ impl Scenario<'_> {
         let mut events: Vec<String> = self.events.values().map(|event| event.id.clone()).collect();
         if is_late {
             let missed = self.create_event(1, 0).await;
+            self.offer_concession_on(&missed, 0).await;
             self.server.old_events.insert(missed.parse().unwrap());
             events.insert(0, missed);
         }
 
-        let price = dollars(PRICE * u32::try_from(events.len()).unwrap());
-        let season = json!({"name": "Sundays", "eventIds": events, "prices": {"Balcony": price, "Floor": 4}});
+        let count = u32::try_from(events.len()).unwrap();
+        let prices = |each: Cents| json!({"Balcony": dollars(each * count), "Floor": 4});
+        let mut season = json!({"name": "Sundays", "eventIds": events, "prices": prices(PRICE)});
+        if self.cell.has_concession() {
+            season["concessions"] = json!({CONCESSION: prices(CONCESSION_PRICE)});
+        }
         self.season = self.accept(self.staff("POST /seasons", &[]).with(season)).await?.id();
 
         if is_late {

@@ -5,8 +5,10 @@
 
 mod calendar;
 mod collecting;
+mod concession;
 mod observing;
 mod offers;
+mod old_offer;
 mod sale;
 mod script;
 mod steps;
@@ -49,6 +51,7 @@ pub(crate) struct Scenario<'a> {
     start_ms: u64,
     /// The domain of all its email addresses.
     domain: String,
+    venue: String,
     events: BTreeMap<Night, Event>,
     season: String,
     bookings: BTreeMap<Night, String>,
@@ -73,6 +76,7 @@ impl<'a> Scenario<'a> {
         let mut scenario = Self {
             start_ms: server.node.clock_ms(),
             domain: format!("cell{}.example.org", server.unique_number()),
+            venue: server.theatre.venue.clone(),
             server,
             cell,
             interruption,

@@ -4,7 +4,6 @@ use api_oracle::{Cents, Seat};
 use serde_json::{Value, json};
 
 use super::calendar::{LATER_DEADLINE_DAY, RENEWAL_DEADLINE_DAY};
-use super::sale::SEAT_NUMBERS;
 use super::{PRICE, Scenario, Step, dollars, text};
 use crate::cell::Operation;
 use crate::server::Request;
@@ -17,7 +16,7 @@ pub(super) fn place(number: usize) -> Value {
 }
 
 impl Scenario<'_> {
-    /// Returns the price of a seat for one night.
+    /// Returns the full price of a seat for one night.
     pub(super) fn agreed_price(&self) -> Cents {
         let is_halved =
             [Operation::CorrectPrice, Operation::Reprice].contains(&self.cell.operation);
@@ -85,7 +84,7 @@ impl Scenario<'_> {
 
     async fn repeat_offer(&mut self, is_late: bool) -> Step {
         let mut subscriber = self.create_buyer().await;
-        subscriber["places"] = json!(SEAT_NUMBERS.map(place));
+        subscriber["places"] = self.offered_places();
         let offer = json!({
             "renewUntil": self.date(self.deadline_day()),
             "subscribers": [subscriber],

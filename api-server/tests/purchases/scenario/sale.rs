@@ -6,7 +6,6 @@ use api_testing::transcript::Reply;
 use serde_json::{Value, json};
 
 use super::calendar::RENEWAL_DEADLINE_DAY;
-use super::offers::place;
 use super::{BUYER_NAME, PRICE, Scenario, Step, dollars, text};
 use crate::cell::{Channel, Product, State};
 use crate::server::Request;
@@ -15,6 +14,11 @@ pub(super) const SEAT_NUMBERS: [usize; 2] = [1, 2];
 
 impl Scenario<'_> {
     pub(super) async fn buy(&mut self) -> Step {
+        // A change of the shared hall would reach the dates of other scenarios.
+        if self.cell.changes_plan() {
+            self.venue = self.server.create_hall().await;
+        }
+
         let nights = if self.cell.is_single() { 0..1 } else { 0..3 };
         for night in nights.clone() {
             self.create_night(night).await;
@@ -33,6 +37,10 @@ impl Scenario<'_> {
             Product::Season | Product::LateSeason => self.hold_season(&buyer).await?,
             Product::PaidRenewal => self.offer_renewal(buyer).await?,
             Product::OpenRenewal => return self.offer_renewal(buyer).await,
+            Product::OldRenewal => {
+                Box::pin(self.offer_first_date(&buyer)).await;
+                return Ok(());
+            }
         }
         self.pay(&SEAT_NUMBERS).await
     }
@@ -56,7 +64,7 @@ impl Scenario<'_> {
 
     fn cart(&self, night: Night, buyer: &Value) -> Value {
         let seats = SEAT_NUMBERS.map(|number| Seat { night, number });
-        json!({"seatIds": self.seat_ids(&seats), "buyer": buyer})
+        self.with_ticket_types(json!({"seatIds": self.seat_ids(&seats), "buyer": buyer}), &seats)
     }
 
     fn visitor(&self, route: &'static str, ids: &[&str]) -> Request {
@@ -134,7 +142,7 @@ impl Scenario<'_> {
     }
 
     async fn offer_renewal(&mut self, mut subscriber: Value) -> Step {
-        subscriber["places"] = json!(SEAT_NUMBERS.map(place));
+        subscriber["places"] = self.offered_places();
         let offer =
             json!({"renewUntil": self.date(RENEWAL_DEADLINE_DAY), "subscribers": [subscriber]});
         self.accept(self.staff("POST /seasons/{}/renewals", &[&self.season]).with(offer)).await?;
@@ -156,10 +164,11 @@ impl Scenario<'_> {
 
     /// Pays for the seats with these numbers on all nights.
     pub(super) async fn pay(&mut self, numbers: &[usize]) -> Step {
-        let (mut sum, price) = (0, self.agreed_price());
+        let mut sum = 0;
         for &night in self.events.keys() {
             for &number in numbers {
                 let seat = self.seat_or_substitute(Seat { night, number });
+                let price = self.price_of(number);
                 self.oracle.buy(seat, price);
                 sum += price;
             }

@@ -6,7 +6,7 @@ use serde_json::json;
 use super::calendar::{END_DAY, MIDWAY_DAY, SPARE_NIGHT};
 use super::sale::SEAT_NUMBERS;
 use super::{PRICE, Scenario, Step};
-use crate::cell::{MOVED_NIGHT, Operation, Product, State};
+use crate::cell::{MOVED_NIGHT, Operation, State};
 
 impl Scenario<'_> {
     pub(super) async fn play(&mut self) -> Step {
@@ -21,7 +21,7 @@ impl Scenario<'_> {
             self.cell.operation,
             Operation::Decline | Operation::Erase | Operation::RenewOneSeat
         );
-        if self.cell.product == Product::OpenRenewal && keeps_offer {
+        if self.cell.is_open_renewal() && keeps_offer {
             self.advance_to(self.deadline_day() - 1);
             self.pay(&SEAT_NUMBERS).await?;
         }
@@ -34,7 +34,11 @@ impl Scenario<'_> {
         let is_single = self.cell.is_single();
 
         match self.cell.state {
-            State::Fresh | State::Challenged => Ok(()),
+            State::Fresh | State::Challenged | State::Concession => Ok(()),
+            State::Completed => {
+                self.complete_offer().await;
+                Ok(())
+            }
             State::Used if is_single => self.admit(&[seat]).await,
             State::Used => self.admit(&self.oracle.seats_on(0)).await,
             State::SteppedOut => self.step_out(seat).await,
@@ -126,6 +130,8 @@ impl Scenario<'_> {
             }
             Operation::OfferAgain => self.offer_again().await,
             Operation::OfferLate => self.offer_late().await,
+            Operation::ChangePlan => self.change_plan().await,
+            Operation::RemoveSeat => self.remove_seat().await,
             Operation::Decline => {
                 self.change(self.staff_on(night, "DELETE /bookings/{}/season")).await?;
                 self.finish_step().await;

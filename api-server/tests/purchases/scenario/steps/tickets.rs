@@ -68,7 +68,8 @@ impl Scenario<'_> {
     }
 
     pub(crate) async fn exchange(&mut self, old: Seat, number: usize) -> Step {
-        self.request_exchange(old, number, json!({})).await?;
+        let body = self.with_ticket_types(json!({}), &[old]);
+        self.request_exchange(old, number, body).await?;
 
         self.oracle.reseat(old, Seat { number, ..old });
         self.finish_step_with_payouts().await
@@ -109,8 +110,8 @@ impl Scenario<'_> {
         self.create_night(night).await;
         let targets: Vec<Seat> = seats.iter().map(|seat| Seat { night, ..*seat }).collect();
         let hold = self.staff("POST /events/{}/bookings", &[&self.events[&night].id]);
-        let booking =
-            self.accept(hold.with(json!({"seatIds": self.seat_ids(&targets)}))).await?.id();
+        let cart = self.with_ticket_types(json!({"seatIds": self.seat_ids(&targets)}), seats);
+        let booking = self.accept(hold.with(cart)).await?.id();
 
         let mut places = Vec::new();
         for &seat in seats {
