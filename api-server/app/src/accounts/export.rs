@@ -17,6 +17,7 @@ use crate::auth::identities::{self, Identity};
 use crate::auth::orders;
 use crate::identity::caller::Caller;
 use crate::layout::Layout;
+use crate::seasons::renewal_reference;
 use crate::tickets::friends;
 
 /// Limit of a user's own bookings in an export, and of those with their address.
@@ -42,6 +43,7 @@ pub struct ExportedBooking {
     pub role: BookingRole,
     pub event: Arc<Event>,
     pub layout: Arc<Layout>,
+    pub subscriber_reference: Option<String>,
 }
 
 impl PersonalData {
@@ -110,7 +112,12 @@ impl PersonalData {
     ) -> Result<(), Problem> {
         let event = app.cached_event(booking.event).await?;
         let layout = app.layout_of(&event).await?;
-        self.bookings.push(ExportedBooking { booking, role, event, layout });
+        let subscriber_reference = if matches!(role, BookingRole::Buyer) {
+            Box::pin(renewal_reference::read(app, &booking)).await?
+        } else {
+            None
+        };
+        self.bookings.push(ExportedBooking { booking, role, event, layout, subscriber_reference });
         Ok(())
     }
 }

@@ -8,6 +8,7 @@ pub(crate) mod late_sales;
 pub mod lifecycle;
 pub mod live;
 pub mod managed;
+pub(crate) mod open_renewals;
 pub mod prices;
 pub mod refund_rule;
 mod reschedule;

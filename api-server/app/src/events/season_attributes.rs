@@ -8,6 +8,7 @@ use rowlock_facts::attributes::keys;
 use rowlock_facts::attributes::names::SeasonRecord;
 use rowlock_proto::ErrorCode;
 
+use super::open_renewals::OpenRenewals;
 use crate::app::App;
 
 /// Returns the time from which no season ticket can include this date: its start, or an earlier end of its sale.
@@ -30,10 +31,33 @@ pub(crate) async fn require_sale_until_deadline(
         let deadline_ms = season.get(keys::season::RENEW_UNTIL)?.unwrap_or(0);
         let found = app.inventory.event(event).await?;
         let (date, now_ms) = (found.value.spec, time::now(found.at).ms());
-        if date.date_ms > now_ms && deadline_ms > ends_ms.max(now_ms) {
+        if date.date_ms <= now_ms || deadline_ms <= ends_ms.max(now_ms) {
+            continue;
+        }
+
+        let deadline_ms = Box::pin(OpenRenewals::read(app, &id)).await?.until_ms;
+        if deadline_ms > ends_ms {
             let deadline = time::display(deadline_ms, &date.time_zone);
             let detail = format!(
                 "{name} can be renewed until {deadline}; this date can't take place or end its sale before that"
+            );
+            return Err(Problem::new(ErrorCode::EventStateConflict, detail));
+        }
+    }
+    Ok(())
+}
+
+/// Refuses to hand a date to an own shop while renewals are open, since that stops their emails and their checkout.
+pub(crate) async fn require_none_to_renew(app: &App, event: EventId) -> Result<(), Problem> {
+    let attributes = app.fresh_attributes(event).await?;
+    if attributes.has(keys::event::SOLD_BY_API) {
+        return Ok(());
+    }
+
+    for (id, name) in attributes.entries(keys::event::SEASONS)? {
+        if Box::pin(OpenRenewals::read(app, &id)).await?.exist() {
+            let detail = format!(
+                "{name} has open renewals, which an own shop can't sell; wait for their deadline"
             );
             return Err(Problem::new(ErrorCode::EventStateConflict, detail));
         }

@@ -82,27 +82,29 @@ pub(super) async fn queue_page(
     Ok(next)
 }
 
-/// True if the renewal has a place at the season's full price in one of these categories.
+/// True if the renewal has a place whose price has changed: see [`News::Repriced`].
 async fn pays_price_of(
     app: &App,
     (lead, event): (&StoredOrder, &Event),
     categories: u64,
+    of_concessions: &[u64],
 ) -> Result<bool, Error> {
     let Some(record) = lead.ledger.season.as_deref() else { return Ok(false) };
     let stored = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
-    if stored.get(keys::renewal::PRICES)?.is_some() {
-        return Ok(false);
-    }
+    let of_full_price = if stored.has(keys::renewal::PRICES) { 0 } else { categories };
 
     let Some(season) = Box::pin(Season::cached(app, &record.season)).await? else {
         return Ok(false);
     };
     let layout = app.layout_of(event).await?;
-    Ok(places(record)
-        .zip(concessions::of_order(&season, lead))
-        .filter(|(_, concession)| concession.is_empty())
-        .filter_map(|(place, _)| layout.category_of(place))
-        .any(|category| categories & News::category_bit(category) != 0))
+    let changed_for = |name: &str| {
+        let position = season.concessions.iter().position(|it| it.name == name);
+        position.map_or(of_full_price, |at| of_concessions.get(at).copied().unwrap_or(0))
+    };
+    Ok(places(record).zip(concessions::of_order(&season, lead)).any(|(place, name)| {
+        let bit = layout.category_of(place).map_or(0, News::category_bit);
+        changed_for(&name) & bit != 0
+    }))
 }
 
 async fn still_applies(
@@ -112,8 +114,9 @@ async fn still_applies(
 ) -> Result<bool, Error> {
     Ok(match news {
         News::Reminder { .. } | News::Changed { .. } => is_open_renewal(lead),
-        News::Repriced { categories, .. } => {
-            is_open_renewal(lead) && pays_price_of(app, (lead, event), categories).await?
+        News::Repriced { categories, concessions, .. } => {
+            is_open_renewal(lead)
+                && pays_price_of(app, (lead, event), categories, &concessions).await?
         }
         News::Lapsed { deadline_ms } => {
             lead.expires_ms == deadline_ms

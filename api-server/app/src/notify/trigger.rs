@@ -70,6 +70,9 @@ pub enum News {
         nonce: u64,
         /// Has the `News::category_bit` of each category whose price has changed.
         categories: u64,
+        /// The same for each of the season's concessions, by position.
+        #[serde(default)]
+        concessions: [u64; 8],
     },
     Lapsed {
         deadline_ms: u64,

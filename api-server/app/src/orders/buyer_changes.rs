@@ -31,6 +31,7 @@ use crate::delivery::email_queue::Recipient;
 use crate::limits::rate_limit::{self, Policy};
 use crate::money::payment::unfinished::settled_purchase;
 use crate::purchase;
+use crate::seasons::renewal_reference;
 use crate::tickets::friends;
 
 /// Sets the buyer of a purchase. A guest also gets a new token, since it depends on the email address.
@@ -73,6 +74,8 @@ pub async fn delete(call: &Call, access: OrderAccess) -> Result<Position, Proble
 
     let (found, is_staff) = access.resolve(false)?;
     if found.value.extras.buyer.is_none() {
+        // A server of release 0.2.0 erases only the buyer.
+        Box::pin(renewal_reference::erase(&call.app, &found.value)).await?;
         return Ok(found.at);
     }
 
@@ -127,6 +130,7 @@ async fn prepare(call: &Call, parts: &[BuyerChange], is_first: bool) -> Result<(
         match &part.buyer {
             Some(buyer) => Box::pin(check(call, part, buyer)).await?,
             None => {
+                Box::pin(renewal_reference::erase(&call.app, &part.before)).await?;
                 call.app
                     .email_queue
                     .erase(&call.app.inventory, Recipient::Buyer(part.before.id))

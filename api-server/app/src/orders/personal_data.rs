@@ -26,6 +26,7 @@ use crate::delivery::email_queue::Recipient;
 use crate::purchase;
 use crate::request::Request;
 use crate::seasons::holds::{self, SeasonTicket};
+use crate::seasons::renewal_reference;
 use crate::tickets::friends;
 
 /// The shard of the consumer whose lease chooses the server for the daily run.
@@ -55,6 +56,10 @@ async fn forget_buyer(
     let bookings: Vec<_> = purchase.buyers_bookings().map(|order| order.id).collect();
     for &id in &bookings {
         app.email_queue.erase(&app.inventory, Recipient::Buyer(id)).await?;
+    }
+
+    for order in Vec::from_iter(purchase.buyers_bookings()) {
+        Box::pin(renewal_reference::erase(app, order)).await?;
     }
 
     let key = Request::of_erasure(purchase.named().id).key();

@@ -52,7 +52,7 @@ use crate::seasons::holds::SeasonTicket;
 use crate::seasons::renewal_terms::{Exceptions, Substitute};
 use crate::seasons::stock::{Plans, seats_by_date};
 use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber};
-use crate::seasons::{Season, SeasonStatus, holds, setup};
+use crate::seasons::{Season, SeasonStatus, deadline, holds, renewal_reference, setup};
 
 const BATCH_MAX: usize = 500;
 /// Each renewal sends the holds of all its dates at once. Other buyers wait behind these.
@@ -236,15 +236,21 @@ fn are_seats_on_sale(season: &Season) -> bool {
     (1..=season.now_ms).contains(&season.kept_until_ms)
 }
 
-/// Raises the season's deadline, and the time until which it keeps seats. It must precede the holds that have it.
-async fn record_deadline(call: &Call, season: &Season, until_ms: u64) -> Result<(), Problem> {
+/// Raises the season's deadline, which must precede the holds that have it. Unless `keep_until_ms` is 0, the season keeps
+/// its seats at least that long. That concerns the whole house, so it is never the deadline of single subscribers.
+async fn record_deadline(
+    call: &Call,
+    season: &Season,
+    until_ms: u64,
+    keep_until_ms: u64,
+) -> Result<(), Problem> {
     let Call { app, caller, request } = call;
     let until_ms = until_ms.max(season.renewal_deadline_ms().unwrap_or(0));
     let mut patch = Patch::default().set(key::RENEWAL_DATE, season.next().id);
     patch = patch.set(key::RENEW_UNTIL, until_ms);
 
-    if !are_seats_on_sale(season) {
-        let kept_until_ms = until_ms.max(season.kept_until_ms);
+    if keep_until_ms > 0 && !are_seats_on_sale(season) {
+        let kept_until_ms = keep_until_ms.max(season.kept_until_ms);
         setup::put_channels(call, season, kept_until_ms).await?;
         patch = patch.set(key::KEPT_UNTIL, kept_until_ms);
     }
@@ -326,11 +332,32 @@ impl Batch<'_> {
     /// Records the deadline, and keeps the claimed seats for the season, so that those which are declined go to other
     /// subscribers first. Returns the seats that were sold meanwhile.
     async fn keep(&self, call: &Call) -> Result<BTreeSet<u32>, Problem> {
-        record_deadline(call, self.season, self.until_ms).await?;
+        // The first offer sets the deadline for all. A later one may be for a single subscriber.
+        let is_first = self.season.renewals.is_none();
+        let keep_until_ms = if is_first { self.until_ms } else { self.season.kept_until_ms };
+        record_deadline(call, self.season, self.until_ms, keep_until_ms).await?;
         if are_seats_on_sale(self.season) {
             return Ok(BTreeSet::new());
         }
+        Box::pin(self.keep_substituted(call)).await?;
         setup::keep(call, self.season, &Vec::from_iter(self.to_keep.iter().copied())).await
+    }
+
+    /// Keeps the own seats that have a substitute, on the dates on which they are free.
+    async fn keep_substituted(&self, call: &Call) -> Result<(), Problem> {
+        let mut own_seats = BTreeSet::new();
+        for substitute in &self.substitutes {
+            if self.claimed.contains(&(substitute.date, substitute.seat)) {
+                own_seats.insert(substitute.own_seat);
+            }
+        }
+
+        for Answered { value: date, .. } in &self.dates {
+            let mut free = Vec::from_iter(own_seats.iter().copied());
+            free.retain(|&seat| date.states.get(seat as usize) == Some(&SeatState::Available));
+            setup::keep_on(call, date.event.id, &self.season.name, &free).await?;
+        }
+        Ok(())
     }
 }
 
@@ -362,6 +389,7 @@ async fn take_back(call: &Call, lead: &StoredOrder) -> Result<(), Problem> {
     let ticket = SeasonTicket::read(&call.app, lead).await?.ok_or_else(Problem::internal)?;
     holds::release_dates(&call.app, &call.request, &ticket).await?;
 
+    renewal_reference::erase(&call.app, lead).await?;
     let change = PurchaseChange::forget_failed_offer(lead);
     crate::purchase::apply(&call.app, change, call.request.step_key()).await.check()
 }
@@ -584,6 +612,9 @@ pub async fn offer(
                 detail: problem.detail,
             }),
         }
+    }
+    if !is_dry_run && results.kept > 0 {
+        Box::pin(deadline::cover(&call.app, &season.id, until_ms)).await?;
     }
     Ok(results)
 }

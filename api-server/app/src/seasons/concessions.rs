@@ -7,6 +7,8 @@
 //! - A date refuses a type, or the server crashes: the lead changes last, so it still has the old types.
 //! - The dates have different types then: each opening of the season ticket, also for a payment, gives them the lead's.
 
+use std::collections::BTreeSet;
+
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use api_domain::places::{PlaceKind, places as booked_places};
@@ -31,6 +33,34 @@ pub(crate) fn check(season: &Season, types: &[String]) -> Result<(), Problem> {
         )),
         None => Ok(()),
     }
+}
+
+/// Returns the concessions that a remaining date doesn't sell. Programs that call the cluster can remove any ticket type.
+pub(crate) async fn unsold(app: &App, season: &Season) -> Result<BTreeSet<String>, Error> {
+    let mut unsold = BTreeSet::new();
+    if season.concessions.is_empty() {
+        return Ok(unsold);
+    }
+
+    for date in Vec::from_iter(season.remaining()) {
+        let offered = app.inventory.terms(date.id, 0, 0).await?.value.ticket_types;
+        for concession in &season.concessions {
+            if offered.iter().all(|(it, _)| it.name != concession.name) {
+                unsold.insert(concession.name.clone());
+            }
+        }
+    }
+    Ok(unsold)
+}
+
+/// Refuses a change of renewals with an [`unsold`] concession, which would stop at the date that lacks it.
+pub(crate) fn check_sold(
+    unsold: &BTreeSet<String>,
+    is_used: impl Fn(&String) -> bool,
+) -> Result<(), Problem> {
+    let Some(name) = unsold.iter().find(|&name| is_used(name)) else { return Ok(()) };
+    let detail = format!("a date of the season lacks the ticket type {name:?}; add it there first");
+    Err(Problem::new(ErrorCode::TicketTypeUnknown, detail))
 }
 
 /// Empties the names of a date's first ticket type, by which requests ask for the full price.

@@ -10,11 +10,14 @@
 
 pub mod cards;
 pub mod concessions;
+pub(crate) mod deadline;
 pub(crate) mod guards;
 pub mod holds;
 mod labels;
+mod leftovers;
 pub mod removal;
 pub(crate) mod renewal_payment;
+pub(crate) mod renewal_reference;
 pub(crate) mod renewal_terms;
 pub mod setup;
 pub mod stock;

@@ -15,8 +15,8 @@ use rowlock_facts::attributes::names::{SeasonList, SeasonRecord};
 use rowlock_facts::attributes::{AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 
-use super::Season;
 use super::subscribers::PAGE_BOOKINGS;
+use super::{Season, leftovers};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 use crate::app::{App, Call};
@@ -72,10 +72,7 @@ pub async fn delete(call: &Call, season: &Season) -> Result<(), Problem> {
     }
 
     for date in &season.dates {
-        // A date that is over or cancelled refuses, and sells nothing any more.
-        let released =
-            app.inventory.release_channel(date.id, &season.name, caller.user, request.step_key());
-        optional(released.await)?;
+        Box::pin(leftovers::leave(call, date.id, &season.name)).await?;
         let unmark = Patch::default().remove(SEASONS.of(&season.id));
         app.set_attributes(date.id, unmark, caller.user, request.step_key()).await?;
     }

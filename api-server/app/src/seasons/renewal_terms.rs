@@ -11,7 +11,7 @@ use api_domain::places::{PlaceKind, places};
 use rowlock_client::imports::BarcodeHash;
 use rowlock_client::key::request_key;
 use rowlock_client::seasons::{SeasonAmendment, SeasonDate, TypedPrice};
-use rowlock_client::types::{Event, EventId, UserId};
+use rowlock_client::types::{BookingState, Event, EventId, UserId};
 use rowlock_client::{CLUSTER, Error};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::renewal as key;
@@ -90,6 +90,8 @@ pub(crate) struct RenewalTerms {
     /// The concession of each place, seats first.
     pub(crate) types: Vec<String>,
     pub(crate) until_ms: u64,
+    /// True if staff are extending the deadline. Otherwise a date that refuses it can still be paid until its own.
+    pub(crate) is_extension: bool,
 }
 
 impl RenewalTerms {
@@ -120,6 +122,7 @@ impl RenewalTerms {
             standing: record.standing.clone(),
             types: concessions::of_order(season, lead),
             until_ms: lead.expires_ms,
+            is_extension: false,
         }))
     }
 
@@ -249,6 +252,13 @@ impl RenewalTerms {
             Ok(amended) => Ok(amended.value),
             // Before version 4 no renewal changes. Its dates differ only by the moment at which a checkout extended them.
             Err(error) if error.code() == Some(ErrorCode::UpgradeNotFinalized) => Ok(order),
+            Err(Error::Refused(_))
+                if !self.is_extension
+                    && order.state == BookingState::Held
+                    && self.match_places_of(&order, date) =>
+            {
+                Ok(order)
+            }
             Err(error) => Err(error),
         }
     }

@@ -3,7 +3,7 @@
 //! The code handles these failures:
 //! - A seat is taken on one date: it is kept on none.
 //! - A seat is sold while the others are being kept: the rest is kept without it.
-//! - The server crashes: there is no season yet. Its id follows from its name and first date, so any retry completes it.
+//! - The server crashes: there is no season yet. Its first date has its id, so any retry completes it.
 //!   Without one, the kept seats go on sale at their time.
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -33,10 +33,11 @@ use serde::Deserialize;
 use sha2::{Digest, Sha256};
 use utoipa::ToSchema;
 
-use super::{Season, stock};
+use super::{Season, concessions, deadline, leftovers, stock};
 use crate::access::{self, Permission};
 use crate::app::{App, Call};
 use crate::events::details::parse_prices_in;
+use crate::events::open_renewals::OpenRenewals;
 use crate::fields::{CODE_BYTES_MAX, check_id, parse_time, parse_time_or_zero};
 use crate::layout::{Layout, SeatLabel, indexes_of_sections};
 
@@ -60,7 +61,7 @@ pub struct NewSeason {
     #[schema(value_type = BTreeMap<String, f64>)]
     prices: BTreeMap<String, Decimal>,
     /// Prices like `prices` for up to 8 ticket types, by name. Every date must have these types, and none as its first.
-    /// Needs cluster version 4.
+    /// None may exceed `prices`. Needs cluster version 4.
     #[schema(value_type = Option<BTreeMap<String, BTreeMap<String, f64>>>)]
     concessions: Option<ConcessionPrices>,
     /// Start of the online sale; at once if omitted. The dates' own starts don't apply.
@@ -77,10 +78,10 @@ pub struct SeasonChange {
     /// For new season tickets. Refused while renewals are open, unless `repriceRenewals` is true.
     #[schema(value_type = Option<BTreeMap<String, f64>>)]
     prices: Option<BTreeMap<String, Decimal>>,
-    /// Replaces all concessions. While renewals are open, they can only be added.
+    /// Replaces all concessions. One that an open renewal has can't be removed, and its price needs `repriceRenewals`.
     #[schema(value_type = Option<BTreeMap<String, BTreeMap<String, f64>>>)]
     concessions: Option<ConcessionPrices>,
-    /// If true, open renewals cost the new `prices` too, unless they have their own. Needs cluster version 4.
+    /// If true, open renewals cost the new `prices` and `concessions` too, unless they have their own. Needs cluster version 4.
     reprice_renewals: Option<bool>,
     sale_start_date: Option<String>,
     /// A time that has passed gives the kept seats to the sale of single tickets, for good.
@@ -182,10 +183,51 @@ fn are_labelled_alike(first: &Layout, other: &Layout, (seats, areas): (u32, u32)
         && places.all(|it| label(first, it) == label(other, it))
 }
 
+async fn is_name_taken(app: &App, season: &Season, date: EventId) -> Result<bool, Problem> {
+    let Some(channel) = leftovers::channel_of(app, date, &season.name).await? else {
+        return Ok(false);
+    };
+    let mut namesakes = app.fresh_attributes(date).await?.entries(SEASONS)?;
+    namesakes.retain(|(_, name)| *name == season.name);
+    if namesakes.is_empty() {
+        return Ok(!leftovers::is_leftover(&channel));
+    }
+    Ok(namesakes.iter().all(|(id, _)| *id != season.id))
+}
+
+/// Returns the id of the season that has this name and first date, or is to have them. The successor of a deleted season
+/// gets another id, since the keys of renewals follow from it.
+async fn id_of(call: &Call, first: EventId, name: &str) -> Result<String, Problem> {
+    let Call { app, request, .. } = call;
+    for (id, known) in app.fresh_attributes(first).await?.entries(SEASONS)? {
+        if known == name {
+            let dates = app.fresh_attributes(SeasonRecord::of(&id)).await?.get(key::DATES)?;
+            if dates.is_none_or(|dates| dates.first() == Some(&first)) {
+                return Ok(id);
+            }
+        }
+    }
+
+    let mut hash = Sha256::new().chain_update(first.to_bytes()).chain_update(name);
+    if leftovers::channel_of(app, first, name).await?.is_some() {
+        hash = hash.chain_update(request.id().to_be_bytes());
+    }
+    Ok(format!("{SEASON_ID_PREFIX}{}", hex::encode(&hash.finalize()[..12])))
+}
+
+/// True if a date has a channel of this name that can keep no seats any more.
+async fn has_released_channel(app: &App, season: &Season) -> Result<bool, Problem> {
+    for date in &season.dates {
+        if leftovers::channel_of(app, date.id, &season.name).await?.is_some_and(|it| it.released) {
+            return Ok(true);
+        }
+    }
+    Ok(false)
+}
+
 async fn check_dates(app: &App, season: &Season, layouts: &[Arc<Layout>]) -> Result<(), Problem> {
     let first = &season.dates[0].spec;
     for (at, date) in season.dates.iter().enumerate() {
-        let channels = app.inventory.terms(date.id, 0, 0).await?.value.channels;
         let fault = if season.dates[..at].iter().any(|it| it.id == date.id) {
             "is listed twice"
         } else if !season.includes(date) {
@@ -202,9 +244,7 @@ async fn check_dates(app: &App, season: &Season, layouts: &[Arc<Layout>]) -> Res
             "has other names for its seats or categories than the first date"
         } else if app.fresh_attributes(date.id).await?.has(SOLD_BY_API) {
             "is sold by an own shop, which can't sell season tickets"
-        } else if channels.iter().any(|it| it.0.name == season.name)
-            && !app.fresh_attributes(date.id).await?.has(SEASONS.of(&season.id))
-        {
+        } else if Box::pin(is_name_taken(app, season, date.id)).await? {
             "has a season or channel of this name; choose another name"
         } else {
             continue;
@@ -223,9 +263,7 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
     let (dates, now_ms) = find_dates(call, &new.event_ids).await?;
     check_id("name", &new.name, CODE_BYTES_MAX)?;
     app.require_version_3("a season").await?;
-    let hash =
-        Sha256::new().chain_update(dates[0].id.to_bytes()).chain_update(&new.name).finalize();
-    let id = format!("{SEASON_ID_PREFIX}{}", hex::encode(&hash[..12]));
+    let id = Box::pin(id_of(call, dates[0].id, &new.name)).await?;
     match app.fresh_attributes(SeasonRecord::of(&id)).await?.get(key::REQUEST)? {
         None => {}
         Some(known) if known == request.id() => return Season::read(app, &id).await,
@@ -254,10 +292,21 @@ pub async fn create(call: &Call, new: NewSeason) -> Result<Answered<Season>, Pro
         .with(key::OPENS, parse_time_or_zero("saleStartDate", new.sale_start_date.as_deref())?)
         .with(key::KEPT_UNTIL, parse_time_or_zero("keepUntil", new.keep_until.as_deref())?)
         .with(key::REQUEST, request.id());
-    let season = Season::of(&id, &stored, dates, now_ms)?;
+    let mut season = Season::of(&id, &stored, dates, now_ms)?;
     check_dates(app, &season, &layouts).await?;
+    if Box::pin(has_released_channel(app, &season)).await? {
+        if new.keep_until.is_some() || new.keep_sections.is_some() {
+            let fault = "can't be set, since the seats that were kept under this name have gone on sale; \
+                         omit it, or choose another name";
+            return Err(Problem::field("keepUntil", fault));
+        }
+        season.kept_until_ms = now_ms;
+        stored = stored.with(key::KEPT_UNTIL, now_ms);
+    }
     if let Some(given) = new.concessions.as_ref().filter(|it| !it.is_empty()) {
-        stored = stored.with(key::CONCESSIONS, stored_concessions(app, &season, given).await?);
+        let concessions = stored_concessions(app, &season, given).await?;
+        check_below_full_price(&season.prices, &concessions)?;
+        stored = stored.with(key::CONCESSIONS, concessions);
     }
     let mut seats = Vec::new();
     if new.keep_until.is_some() || new.keep_sections.is_some() {
@@ -340,7 +389,10 @@ pub(crate) async fn put_channels(
         match app.inventory.put_channel(date.id, channel, caller.user, request.step_key()).await {
             Ok(_) => {}
             Err(error) if error.code() == Some(ErrorCode::ChannelExists) => {
-                return Err(no_longer_kept());
+                // The channel has closed for good, which is all that a past time asks for.
+                if !(1..=season.now_ms).contains(&until_ms) {
+                    return Err(no_longer_kept());
+                }
             }
             Err(error) => return Err(Problem::of_event(error, date.id)),
         }
@@ -363,7 +415,7 @@ pub(crate) async fn keep(
     Ok(lost)
 }
 
-async fn keep_on(
+pub(crate) async fn keep_on(
     call: &Call,
     date: EventId,
     channel: &str,
@@ -394,31 +446,22 @@ pub async fn change(
     change: SeasonChange,
 ) -> Result<Answered<Season>, Problem> {
     let (Call { app, caller, request }, next) = (call, season.next());
-    let (mut patch, deadline_ms) = (Patch::default(), season.renewal_deadline_ms());
+    let mut patch = Patch::default();
+    let mut priced = season.clone();
     if let Some(given) = &change.prices {
-        let prices =
+        priced.prices =
             stored_prices("prices", given, &*app.layout_of(next).await?, &next.spec.currency)?;
-        if change.reprice_renewals == Some(true) {
-            app.require_version(ClusterVersion::V4, "changing a renewal").await?;
-        } else if deadline_ms.is_some() && prices != season.prices {
-            return Err(Problem::field(
-                "prices",
-                "can't change before the deadline of the renewals, which were offered at them; \
-                 send repriceRenewals to change those too",
-            ));
-        }
-        patch = patch.set(key::PRICES, prices);
+        patch = patch.set(key::PRICES, priced.prices.clone());
     }
     if let Some(given) = &change.concessions {
-        let concessions = stored_concessions(app, season, given).await?;
-        if deadline_ms.is_some() && season.concessions.iter().any(|it| !concessions.contains(it)) {
-            return Err(Problem::field(
-                "concessions",
-                "can only be added before the deadline of the renewals, which were offered at them",
-            ));
-        }
-        patch =
-            patch.set_or_remove(key::CONCESSIONS, (!concessions.is_empty()).then_some(concessions));
+        priced.concessions = stored_concessions(app, season, given).await?;
+        let stored = Some(priced.concessions.clone()).filter(|it| !it.is_empty());
+        patch = patch.set_or_remove(key::CONCESSIONS, stored);
+    }
+    if !patch.is_empty() {
+        check_below_full_price(&priced.prices, &priced.concessions)?;
+        let reprices = change.reprice_renewals == Some(true);
+        Box::pin(check_repricing(app, season, &priced, reprices)).await?;
     }
     if let Some(text) = &change.sale_start_date {
         patch = patch.set(key::OPENS, parse_time("saleStartDate", text)?);
@@ -428,15 +471,67 @@ pub async fn change(
     }
     if let Some(text) = &change.keep_until {
         let until_ms = parse_time("keepUntil", text)?.max(1);
-        if deadline_ms.is_some_and(|it| until_ms < it) {
+        // Other renewals hold their seats themselves.
+        if until_ms < season.kept_until_ms
+            && until_ms < Box::pin(OpenRenewals::read(app, &season.id)).await?.incomplete_until_ms
+        {
             return Err(Problem::field(
                 "keepUntil",
-                "must not be before the deadline of the renewals",
+                "must not be before the deadline of renewals that don't hold all their dates yet; \
+                 try again in five minutes, or offer them again",
             ));
         }
         put_channels(call, season, until_ms).await?;
         patch = patch.set(key::KEPT_UNTIL, until_ms);
     }
     app.set_attributes(SeasonRecord::of(&season.id), patch, caller.user, request.key()).await?;
+
+    let changed = Season::read(app, &season.id).await?;
+    if change.keep_until.is_none() {
+        return Ok(changed);
+    }
+    Box::pin(deadline::settle(app, &changed.value)).await?;
     Season::read(app, &season.id).await
+}
+
+fn check_below_full_price(prices: &[u64], concessions: &[Concession]) -> Result<(), Problem> {
+    let is_dearer = |it: &&Concession| it.prices.iter().zip(prices).any(|(own, full)| own > full);
+    let Some(dearer) = concessions.iter().find(is_dearer) else { return Ok(()) };
+    let fault = format!("has {:.64}, which would cost more than the full price", dearer.name);
+    Err(Problem::field("concessions", fault))
+}
+
+/// Refuses new prices that would reach open renewals unasked, or that these could not be given.
+async fn check_repricing(
+    app: &App,
+    old: &Season,
+    new: &Season,
+    reprices: bool,
+) -> Result<(), Problem> {
+    if reprices {
+        app.require_version(ClusterVersion::V4, "changing a renewal").await?;
+    }
+    let changed = Vec::from_iter(old.concessions.iter().filter(|it| !new.concessions.contains(it)));
+    if old.prices == new.prices && changed.is_empty() {
+        return Ok(());
+    }
+
+    let open = Box::pin(OpenRenewals::read(app, &old.id)).await?;
+    let unasked = "can't change before the deadline of the renewals, which were offered at them; \
+                   send repriceRenewals to change those too";
+    if open.exist() && old.prices != new.prices && !reprices {
+        return Err(Problem::field("prices", unasked));
+    }
+    for concession in changed.into_iter().filter(|it| open.may_have_type(&it.name)) {
+        if new.concession(&concession.name).is_none() {
+            let fault = format!("must keep {:.64}, which an open renewal has", concession.name);
+            return Err(Problem::field("concessions", fault));
+        }
+        if !reprices {
+            return Err(Problem::field("concessions", unasked));
+        }
+    }
+
+    let unsold = Box::pin(concessions::unsold(app, new)).await?;
+    concessions::check_sold(&unsold, |name| open.may_have_type(name))
 }

@@ -83,6 +83,9 @@ struct ExportedBookingView {
     /// Name and addresses that are stored with the booking.
     #[serde(skip_serializing_if = "Option::is_none")]
     buyer: Option<PersonView>,
+    /// On the first date of a renewal: the subscriber's `reference` in the organiser's list, such as a customer number.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    subscriber_reference: Option<String>,
     seats: Vec<BookedSeatView>,
     areas: Vec<BookedAreaView>,
     #[schema(value_type = f64)]
@@ -107,7 +110,8 @@ struct ExportedTicketView {
 }
 
 impl ExportedBookingView {
-    fn of(ExportedBooking { booking, role, event, layout }: &ExportedBooking) -> Self {
+    fn of(exported: &ExportedBooking) -> Self {
+        let ExportedBooking { booking, role, event, layout, subscriber_reference } = exported;
         let tickets = Ticket::as_stored(booking).filter(Ticket::is_issued).map(|ticket| {
             // The visit of somebody who was given the ticket is not the buyer's data.
             let own = ticket.admission().filter(|_| ticket.is_with_buyer());
@@ -127,6 +131,7 @@ impl ExportedBookingView {
             role: *role,
             created_at: time::rfc3339(booking.created_ms),
             buyer: PersonView::of_buyer(booking),
+            subscriber_reference: subscriber_reference.clone(),
             seats: BookedSeatView::list_of_booking(booking, layout),
             areas: areas::of_booking(booking, layout),
             total_amount: Amount::new(booking.total, &booking.currency),

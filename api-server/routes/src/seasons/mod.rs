@@ -202,7 +202,7 @@ pub(crate) async fn get(
 #[utoipa::path(patch, path = "/seasons/{seasonId}", tag = "events", request_body = SeasonChange,
     responses((status = 200, description = "The season", body = SeasonView),
         (status = 409, description = "channel-closed, event-state-conflict"),
-        (status = 422, description = "invalid, idempotency-key-reused")))]
+        (status = 422, description = "invalid, idempotency-key-reused, ticket-type-unknown")))]
 pub(crate) async fn update(
     call: Call,
     season: Answered<Season>,
@@ -217,7 +217,7 @@ pub(crate) async fn update(
 /// Delete a season.
 ///
 /// Works only while no season ticket is sold. Its renewals and other holds end without an email, and its kept seats go on
-/// sale. The dates stay, and can't have another season of this name.
+/// sale. The dates stay, and can have a new season of the same name.
 #[utoipa::path(delete, path = "/seasons/{seasonId}", tag = "events",
     responses((status = 204, description = "The season is deleted"),
         (status = 409, description = "booking-state-conflict")))]

@@ -184,10 +184,10 @@ pub(crate) struct TicketTypesView {
 /// Set the ticket types of an event.
 ///
 /// Typical types are adult, child and carer. The request replaces all types for new bookings. Existing bookings keep
-/// their types and prices. An empty list removes all types.
+/// their types and prices. An empty list removes all types. A date of a season must keep the season's concessions.
 #[utoipa::path(put, path = "/events/{eventId}/ticket-types", tag = "terms", request_body = NewTicketTypes,
     responses((status = 200, description = "The ticket types", body = TicketTypesView),
-        (status = 409, description = "event-state-conflict, terms-full")))]
+        (status = 409, description = "event-state-conflict, season-indivisible, terms-full")))]
 pub(crate) async fn set(
     call: Call,
     managed: ManagedEvent,

@@ -96,7 +96,9 @@ impl Shortage {
         let release_ms = |season: &Season| {
             let renewals_ms = season.renewal_deadline_ms();
             let has_places = places.free > 0 || renewals_ms.is_some();
-            let until_ms = season.kept_until_ms.max(renewals_ms.unwrap_or(0));
+            // A subscriber who has more time doesn't delay the other seats.
+            let is_kept = places.free > 0 && now_ms < season.kept_until_ms;
+            let until_ms = season.kept_until_ms.max(renewals_ms.filter(|_| !is_kept).unwrap_or(0));
             (has_places && now_ms < until_ms && until_ms < event.spec.date_ms).then_some(until_ms)
         };
         match seasons.iter().filter_map(release_ms).min() {

@@ -14,3 +14,4 @@ mod renewal_holders;
 mod renewals;
 mod sales;
 mod subscriptions;
+mod terms;

@@ -71,7 +71,7 @@ async fn seat_that_is_taken_on_one_date_changes_nothing() {
 }
 
 /// Stops one of the commands that hold or amend a date, after `passing` others.
-fn stop_after(server: &Server, passing: u32) -> Arc<CrashPoint> {
+pub(super) fn stop_after(server: &Server, passing: u32) -> Arc<CrashPoint> {
     let gate = CrashPoint::new(passing);
     *server.cluster.faults.before_season_hold.lock().unwrap() = Some(Arc::clone(&gate));
     gate
@@ -309,7 +309,7 @@ async fn p5_extended_deadlines_hold_on_all_dates_and_the_season_shows_the_latest
     assert_eq!(season.states().await, ["RRAAA"; 3]);
     server.cluster.advance(2 * DAY_MS);
     check!(pay(server, &ann, 100.0).await => 200);
-    assert_eq!(season.states().await, ["SBAAA"; 3]);
+    assert_eq!(season.states().await, ["SAAAA"; 3]);
 }
 
 #[tokio::test]

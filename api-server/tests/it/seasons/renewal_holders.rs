@@ -24,7 +24,7 @@ async fn offer_to_ann(season: &Season<'_>) -> (String, String) {
 }
 
 /// Runs the periodic job and the queue, and returns the texts of all emails whose subject begins like this.
-async fn texts_after_upkeep(season: &Season<'_>, subject: &str) -> Vec<String> {
+pub(super) async fn texts_after_upkeep(season: &Season<'_>, subject: &str) -> Vec<String> {
     let app = &season.server.app;
     let first: EventId = season.events[0].parse().unwrap();
     upkeep::complete_in_shard(app, app.inventory.shard_of(first.slot())).await.unwrap();

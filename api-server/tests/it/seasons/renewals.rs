@@ -42,6 +42,9 @@ async fn renewal_that_holds_only_its_first_date_can_be_changed() {
     let season = Season::open(server).await;
     let lead = hold_first_date(&season).await;
 
+    // Only the season's channel keeps her seat on the other dates.
+    http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"keepUntil": in_days(server, 1)} => 422 "invalid");
+
     let places = subscriber("ann", &[2])["places"].take();
     http!(server, "organiser" PATCH "/bookings/{lead}/renewal"
         {"places": places, "prices": {"Balcony": 50, "Floor": 300}, "renewUntil": in_days(server, 12)} => 200);
@@ -61,11 +64,7 @@ async fn p5_seats_are_kept_until_the_deadline_and_then_go_on_sale() {
     check!(season.offer(&list).await => .kept == 2);
     assert_eq!(season.states().await, ["RRRAA"; 3]);
     check!(season.hold("cy", &[2]).await => 409 "seat-taken");
-    for change in
-        [json!({"prices": {"Balcony": 1, "Floor": 1}}), json!({"keepUntil": in_days(server, 1)})]
-    {
-        http!(server, "organiser" PATCH ("/seasons/{}", season.id) with change => 422 "invalid");
-    }
+    http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"prices": {"Balcony": 1, "Floor": 1}} => 422 "invalid");
     let (ann, bo) = (renewal_tokens(server, "ann").await, renewal_tokens(server, "bo").await);
     server.cluster.advance(9 * DAY_MS);
     check!(pay(server, &ann[0], 200.0).await => 200);

@@ -3,13 +3,14 @@
 //! A change stores the renewal's exceptions, amends the lead, amends the other dates, and links them again. The code
 //! handles these failures:
 //! - A new seat is not free on one date: the change is refused before it begins.
-//! - A seat is taken after that check: the earlier places and prices are restored. A later deadline stays.
+//! - A seat is taken after that check: the earlier places and prices are restored. A later deadline stays, and a date
+//!   that has refused it can be paid until its own.
 //! - The server crashes: whoever opens or pays the renewal next finishes what was stored, and so does `upkeep.rs`.
 //! - Two changes overlap: the one that ends last gives all dates the places that the lead has then.
 //! - A payment begins first: the lead refuses the change. Otherwise the payment is refused until all dates agree
 //!   (`seasons/renewal_payment.rs`).
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::money::Decimal;
 use api_base::problem::Problem;
@@ -38,7 +39,7 @@ use crate::seasons::holds::{self, SeasonTicket};
 use crate::seasons::renewal_terms::{Exceptions, RenewalTerms};
 use crate::seasons::stock::{Plans, seats_by_date};
 use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace};
-use crate::seasons::{Season, SeasonStatus, concessions, setup};
+use crate::seasons::{Season, SeasonStatus, concessions, deadline, setup};
 
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
@@ -150,6 +151,7 @@ impl RenewalChange {
 
         if let Some(text) = &self.renew_until {
             new.until_ms = parse_time("renewUntil", text)?;
+            new.is_extension = true;
             check_deadline(season, new.until_ms)?;
             if new.until_ms < old.until_ms {
                 return Err(Problem::field(
@@ -244,9 +246,11 @@ pub async fn change(
         Box::pin(new.check_type_limits(app, &old)).await?;
     }
     check_free(app, (&season, &plans), &old, &new).await?;
+    let unsold = Box::pin(concessions::unsold(app, &season)).await?;
+    concessions::check_sold(&unsold, |name| new.types.contains(name))?;
 
     if new.until_ms > old.until_ms {
-        Box::pin(record_deadline(call, &season, new.until_ms)).await?;
+        Box::pin(record_deadline(call, &season, new.until_ms, 0)).await?;
     }
     let meanwhile = exceptions_meanwhile(&old, &new);
     if meanwhile != old.exceptions {
@@ -259,6 +263,9 @@ pub async fn change(
         }
         outcome => outcome?,
     };
+    if new.is_extension {
+        Box::pin(deadline::cover(app, &season.id, new.until_ms)).await?;
+    }
 
     // Another change has overtaken this one, which may have put its own places on some dates afterwards.
     if changed.record.seats != new.seats || changed.record.standing != new.standing {
@@ -319,12 +326,14 @@ async fn extend_one(
     season: &Season,
     lead: &StoredOrder,
     until_ms: u64,
+    unsold: &BTreeSet<String>,
 ) -> Result<(), Problem> {
     if !holds::is_open_renewal(lead) {
         return Err(not_open());
     }
     let mut terms = Box::pin(RenewalTerms::read(app, season, lead)).await?.ok_or_else(not_open)?;
-    terms.until_ms = terms.until_ms.max(until_ms);
+    concessions::check_sold(unsold, |name| terms.types.contains(name))?;
+    (terms.until_ms, terms.is_extension) = (terms.until_ms.max(until_ms), true);
     Box::pin(holds::complete_with(app, season, lead, Some(&terms))).await?;
 
     if until_ms > lead.expires_ms {
@@ -350,7 +359,8 @@ pub async fn extend_all(
         return Err(Problem::new(ErrorCode::BookingExpired, detail));
     }
     app.require_version(ClusterVersion::V4, "changing a renewal").await?;
-    Box::pin(record_deadline(call, season, until_ms)).await?;
+    Box::pin(record_deadline(call, season, until_ms, until_ms)).await?;
+    let unsold = &Box::pin(concessions::unsold(app, season)).await?;
 
     let (mut leads, next) = read_orders(app, season.next().id, after, PAGE_BOOKINGS).await?;
     leads.retain(|order| {
@@ -359,9 +369,11 @@ pub async fn extend_all(
             && order.state.owns_seats()
             && order.state != BookingState::Confirmed
     });
-    let work =
-        Vec::from_iter(leads.iter().map(|it| Box::pin(extend_one(app, season, it, until_ms))));
+    let work = Vec::from_iter(
+        leads.iter().map(|it| Box::pin(extend_one(app, season, it, until_ms, unsold))),
+    );
     let outcomes: Vec<_> = stream::iter(work).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
+    Box::pin(deadline::cover(app, &season.id, until_ms)).await?;
 
     let next_cursor = next.map(|it| it.to_string());
     let mut results = ExtendedRenewals { next_cursor, ..ExtendedRenewals::default() };

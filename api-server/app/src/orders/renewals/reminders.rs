@@ -162,19 +162,29 @@ async fn queue_once(app: &App, lead: &StoredOrder, news: News, due_ms: u64) -> R
 
 /// Tells subscribers of new prices, after a change of the season. The change stands even if the queue is full.
 pub async fn announce_prices(call: &Call, old: &Season, new: &Season) {
-    if old.prices == new.prices || new.renewal_deadline_ms().is_none() {
+    let categories = changed_categories(&old.prices, &new.prices);
+    let concessions: [u64; 8] = std::array::from_fn(|at| {
+        let Some(after) = new.concessions.get(at) else { return 0 };
+        let before = old.concession(&after.name);
+        before.map_or(0, |before| changed_categories(&before.prices, &after.prices))
+    });
+    if (categories == 0 && concessions == [0; 8]) || new.renewal_deadline_ms().is_none() {
         return;
     }
 
+    let nonce = hash64(&call.request.key().to_bytes());
+    let news = News::Repriced { nonce, categories, concessions };
+    if renewals::queue_for_all(&call.app, new, news).await.is_err() {
+        call.app.email_queue.give_up("the queue is full");
+    }
+}
+
+fn changed_categories(old: &[u64], new: &[u64]) -> u64 {
     let mut categories = 0;
-    for (category, (before, after)) in (0..).zip(old.prices.iter().zip(&new.prices)) {
+    for (category, (before, after)) in (0..).zip(old.iter().zip(new)) {
         if before != after {
             categories |= News::category_bit(category);
         }
     }
-
-    let news = News::Repriced { nonce: hash64(&call.request.key().to_bytes()), categories };
-    if renewals::queue_for_all(&call.app, new, news).await.is_err() {
-        call.app.email_queue.give_up("the queue is full");
-    }
+    categories
 }

@@ -84,6 +84,7 @@ pub async fn complete_in_shard(app: &App, shard: ShardId) -> Result<(), Problem>
                 let (season, code) = (listed.id.as_str(), problem.code().as_str());
                 tracing::warn!(season, code, "queueing emails about renewals failed");
             }
+            Box::pin(seasons::deadline::settle(app, &listed)).await?;
         }
     }
     Ok(())

@@ -1,0 +1,48 @@
+//! The channel that a deleted season leaves on each date, and its reuse by a new season of the same name.
+//!
+//! The cluster neither removes a channel nor opens a released one again. So a deletion empties the channel, and gives it a
+//! closing time that has long passed. An empty channel is not released at its closing time.
+
+use api_base::problem::Problem;
+use rowlock_client::terms::Channel;
+use rowlock_client::types::EventId;
+use rowlock_types::SEATS_PER_BLOCKING_MAX;
+
+use crate::access::find::optional;
+use crate::app::{App, Call};
+
+/// The closing time that tells a deleted season's channel from an organiser's own. It is stored, so it must not change.
+const CLOSED_MS: u64 = 1;
+
+/// Gives the seats of a season's channel to the sale of single tickets. A date that is over or cancelled refuses, and
+/// sells nothing any more.
+pub(super) async fn leave(call: &Call, date: EventId, name: &str) -> Result<(), Problem> {
+    let Call { app, caller, request } = call;
+    let channels = app.inventory.terms(date, 0, 0).await?.value.channels;
+    let Some((_, _, kept)) = channels.into_iter().find(|it| it.0.name == name) else {
+        return Ok(());
+    };
+
+    for seats in kept.chunks(SEATS_PER_BLOCKING_MAX) {
+        optional(app.inventory.free_seats(date, seats, caller.user, request.step_key()).await)?;
+    }
+    let channel = Channel { name: name.to_owned(), closes_ms: CLOSED_MS, ..Channel::default() };
+    optional(app.inventory.put_channel(date, channel, caller.user, request.step_key()).await)?;
+    Ok(())
+}
+
+/// True if a deleted season may have left this channel. A released one has lost its seats before the deletion.
+pub(super) fn is_leftover(channel: &Channel) -> bool {
+    let has_no_rules =
+        channel.opens_ms == 0 && channel.places_max == 0 && channel.quotas.is_empty();
+    has_no_rules && (channel.released || channel.closes_ms == CLOSED_MS)
+}
+
+pub(super) async fn channel_of(
+    app: &App,
+    date: EventId,
+    name: &str,
+) -> Result<Option<Channel>, Problem> {
+    let channels = app.inventory.terms(date, 0, 0).await?.value.channels;
+    Ok(channels.into_iter().map(|(channel, ..)| channel).find(|it| it.name == name))
+}
