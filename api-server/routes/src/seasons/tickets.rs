@@ -281,7 +281,7 @@ pub(crate) async fn release(call: Call, access: OrderAccess) -> Result<Response,
         (status = 404, description = "booking-not-found, season-not-found"),
         (status = 409, description = "seat-taken, seat-kept, quota-kept, not-enough-seats, capacity-reached, sale-closed, \
             ticket-type-limit, waitlist-first, booking-expired, booking-state-conflict, payment-in-progress, upgrade-not-finalized"),
-        (status = 422, description = "invalid, seat-unknown, no-seats, too-many-seats")))]
+        (status = 422, description = "invalid, seat-unknown, no-seats, too-many-seats, ticket-type-unknown")))]
 pub(crate) async fn change_renewal(
     call: Call,
     access: OrderAccess,
