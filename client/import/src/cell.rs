@@ -87,7 +87,7 @@ pub fn corruption_reason(text: &str) -> Option<&'static str> {
 }
 
 /// Returns true for a number in scientific notation, such as `1e+05` or `1,2e+05`.
-fn is_scientific(small: &str) -> bool {
+pub(super) fn is_scientific(small: &str) -> bool {
     let Some((number, power)) = small.split_once("e+").or_else(|| small.split_once("e-")) else {
         return false;
     };

@@ -6,7 +6,7 @@ use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::SeatMap;
 
 use super::{Fault, ORDER_TICKETS_MAX, Place};
-use crate::cell::{clean, is_digits, strip_zero_fraction};
+use crate::cell::{clean, corruption_reason, is_digits, strip_zero_fraction};
 use crate::table::{list, shown};
 
 /// The places of a map by their labels. Capital and small letters count only where they tell two places apart.
@@ -87,6 +87,13 @@ impl<'a> Places<'a> {
                 "the row is missing; fill it in, or map its column with row=HEADER".to_owned(),
             ));
         }
+
+        // A label that a spreadsheet has corrupted is the likelier cause than a wrong seat.
+        let corrupted = [("row", row), ("seat", seat)].into_iter().find_map(|(field, label)| {
+            let reason = corruption_reason(label)?;
+            Some(unknown(field, format!("the {field} '{}' {reason}", shown(label))))
+        });
+        let not_found = |field, reason| corrupted.unwrap_or_else(|| unknown(field, reason));
         let (row, seat) = (shown(row), shown(seat));
         if section.is_empty() {
             let same =
@@ -99,7 +106,7 @@ impl<'a> Places<'a> {
                     format!("several sections have row '{row}', seat '{seat}'; name the section"),
                 )),
                 (None, _) => {
-                    Err(unknown("seat", format!("the hall has no row '{row}', seat '{seat}'")))
+                    Err(not_found("seat", format!("the hall has no row '{row}', seat '{seat}'")))
                 }
             };
         }
@@ -113,10 +120,10 @@ impl<'a> Places<'a> {
                 unknown("section", format!("the hall has no section '{section}'; it has {known}"))
             }
             Some(rows) if rows.binary_search(&wanted[0]).is_err() => {
-                unknown("row", format!("section '{section}' has no row '{row}'"))
+                not_found("row", format!("section '{section}' has no row '{row}'"))
             }
             Some(_) => {
-                unknown("seat", format!("section '{section}', row '{row}' has no seat '{seat}'"))
+                not_found("seat", format!("section '{section}', row '{row}' has no seat '{seat}'"))
             }
         })
     }

@@ -10,7 +10,7 @@ use super::{
     cells, columns, read_table,
 };
 use crate::PlanErrors;
-use crate::cell::cut;
+use crate::cell::{corruption_reason, cut};
 use crate::mapping::missing;
 use crate::table::{Line, Mapping, Table, shown};
 
@@ -99,7 +99,9 @@ impl Reader<'_> {
 
         // Without a row, the signs may separate the parts of one seat's name.
         let is_several = !row.is_empty() && seat.contains(['-', '–', ',', ';', '+', '&']);
-        if !is_several || self.places.seat(&section, &row, &seat).is_ok() {
+        // The sign in `1E+00` belongs to a spreadsheet's number.
+        let is_corrupted = corruption_reason(&seat).is_some();
+        if !is_several || is_corrupted || self.places.seat(&section, &row, &seat).is_ok() {
             return None;
         }
         let blocks = seat.split([',', ';', '+', '&']).take(ORDER_TICKETS_MAX + 1).map(|part| {

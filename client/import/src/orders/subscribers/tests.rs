@@ -64,6 +64,20 @@ fn unclear_block_is_refused() {
 }
 
 #[test]
+fn label_in_exponent_form_is_quoted_whole_with_its_cause() {
+    for (cells, label) in [
+        ("Front;C;1E+00", "the seat '1E+00'"),
+        (";C;1,00E+00", "the seat '1,00E+00'"),
+        ("Front;3E+00;1", "the row '3E+00'"),
+    ] {
+        let list = read_mapped(&format!("Name;Section;Row;Seat\nInes;{cells}\n"), "");
+        assert_eq!(holders(&list), [""; 0], "{cells}");
+        let cause = format!("{label} is a number that a spreadsheet has shortened");
+        assert!(list.problems[0].reason.contains(&cause), "{:?}", list.problems);
+    }
+}
+
+#[test]
 fn unread_column_that_may_matter_gets_a_warning() {
     for (header, first, second, topic) in [
         ("Renew", "no", "no", "whether a line counts"),
