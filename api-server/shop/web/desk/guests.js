@@ -10,7 +10,7 @@ import { columnMapper } from "./columns.js";
 import { eventHead, placesOf, reload, ticketCount } from "./parts.js";
 
 const PAGE = 500;
-const MEANINGS = [["name", t("Name")], ["firstname", t("First name")], ["lastname", t("Last name")], ["email", t("Email")], ["quantity", t("Quantity")], ["status", t("Status")]];
+const MEANINGS = [["name", t("Name")], ["firstname", t("First name")], ["lastname", t("Last name")], ["email", t("Email")], ["quantity", t("Quantity")], ["plusones", t("Plus-ones")], ["status", t("Status")]];
 
 /** Returns all sold orders that cost nothing, except imported ones. */
 async function guestsOf(id) {
