@@ -78,11 +78,4 @@ pub(crate) const KNOWN_FAILURES: &[KnownFailure] = &[
         rules: &[Card],
         detail: "",
     },
-    // The cluster does not know that a channel's seat is offered until the background work has held it.
-    KnownFailure {
-        cause: "a later date can lose a seat that 0.2.0 has offered, until the renewal holds that date",
-        cells: &["OldRenewal/RemoveSeat/!Completed"],
-        rules: &[Answer],
-        detail: "PUT /events/{}/seat-map => 204",
-    },
 ];

@@ -289,6 +289,8 @@ pub struct Parts {
     /// The key has the event's map and its number of blocked seats, so a change of the plan needs no eviction.
     pub(crate) removed_seat_counts: ValueCache<(EventId, SeatMapHash, u32), u32>,
     pub(crate) subscriber_tables: SubscriberTables,
+    /// For the first date of renewals, the sequence number up to which they hold their further dates.
+    pub(crate) complete_renewals: ValueCache<EventId, u32>,
     pub verified_buyers: bool,
     pub proof_of_work: ProofOfWork,
     pub risk: Risk,
@@ -416,6 +418,7 @@ impl App {
             venue_maps: ValueCache::default(),
             removed_seat_counts: ValueCache::default(),
             subscriber_tables: SubscriberTables::default(),
+            complete_renewals: ValueCache::default(),
             verified_buyers: options.verified_buyers,
             proof_of_work: ProofOfWork::new(options.proof_of_work_from),
             risk: Risk::default(),

@@ -159,7 +159,7 @@ impl RunTime<'_> {
                 let when = Language::English
                     .sync_scope(|| time::display_long(self.date_ms, &found.value.spec.time_zone));
                 let detail = format!(
-                    "this run already has a date on {when}; choose another time, or move the orders to that date"
+                    "this run already has a date on {when}; choose another time, or move the orders to that date. To postpone several dates, move the last one first"
                 );
                 return Err(conflict(other, detail));
             }

@@ -19,7 +19,7 @@ pub mod upkeep;
 use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
-use api_domain::owner::{StoredOrder, buyer_email};
+use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
 use api_domain::purchase::PurchaseChange;
 use futures_util::future::join_all;
@@ -49,14 +49,15 @@ use crate::layout::{Layout, SeatLabel};
 use crate::places::SEATS_MAX;
 use crate::request::Request;
 use crate::seasons::holds::SeasonTicket;
+use crate::seasons::incomplete_renewals::{
+    CONCURRENT_RENEWALS_MAX, is_incomplete, list_under_address,
+};
 use crate::seasons::renewal_terms::{Exceptions, Substitute};
 use crate::seasons::stock::{Plans, seats_by_date};
 use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber};
 use crate::seasons::{Season, SeasonStatus, holds, setup};
 
 const BATCH_MAX: usize = 500;
-/// Each renewal sends the holds of all its dates at once. Other buyers wait behind these.
-const CONCURRENT_RENEWALS_MAX: usize = 16;
 /// Limit of the offers of the same places to one subscriber.
 const GENERATIONS_MAX: u32 = 16;
 const SUBSTITUTES_MAX: usize = 500;
@@ -345,18 +346,6 @@ fn has_ended(lead: &StoredOrder) -> bool {
     matches!(lead.state, BookingState::Released | BookingState::Expired)
 }
 
-/// Lets the subscriber find a renewal by its email address, and lets an export or an erasure reach it.
-async fn list_under_address(app: &App, lead: &StoredOrder) -> Result<(), Error> {
-    if buyer_email(lead).is_none() {
-        return Ok(());
-    }
-    // Subscribers who share an address may create its list at the same moment.
-    match app.inventory.list_again(lead.id).await {
-        Err(Error::Refused(_)) => app.inventory.list_again(lead.id).await,
-        listed => listed,
-    }
-}
-
 /// Ends a new renewal that one date has refused, and deletes its buyer.
 async fn take_back(call: &Call, lead: &StoredOrder) -> Result<(), Problem> {
     let ticket = SeasonTicket::read(&call.app, lead).await?.ok_or_else(Problem::internal)?;
@@ -438,7 +427,7 @@ impl Renewal {
 
         let earlier = Box::pin(self.earlier_leads(app, season.next().id)).await?;
         if let Some(lead) = earlier.last().filter(|it| !has_ended(it)) {
-            if !options.is_dry_run && upkeep::is_incomplete(lead) {
+            if !options.is_dry_run && is_incomplete(lead) {
                 Box::pin(holds::complete(app, season, lead)).await?;
             }
             if !options.is_dry_run && holds::is_open_renewal(lead) {

@@ -31,7 +31,7 @@ use crate::app::{App, Call};
 use crate::events::code_dates::{self, CodeKind, MovedEnd};
 use crate::events::late_sales;
 use crate::events::season_attributes::require_sale_until_deadline;
-use crate::seasons::guards;
+use crate::seasons::{guards, incomplete_renewals};
 use crate::terms::codes::{self, ExistingCodes};
 use crate::terms::pricing::removed_taxed_fee;
 
@@ -483,6 +483,9 @@ impl Copying<'_> {
             let Some((opens_ms, closes_ms)) = period else { continue };
 
             Box::pin(guards::require_ordinary_channel(app, id, &it.name)).await?;
+            if !seats.is_empty() {
+                self.complete_renewals().await?;
+            }
 
             let channel = Channel { opens_ms, closes_ms, ..it.clone() };
             app.inventory.put_channel(id, channel, user, self.key()).await?;
@@ -493,6 +496,14 @@ impl Copying<'_> {
             self.access_codes(&it.name).await?;
         }
         Ok(())
+    }
+
+    /// Lets the cluster refuse the seats of renewals. The date's attributes are at hand, so other dates cost no call.
+    async fn complete_renewals(&self) -> Result<(), Problem> {
+        if self.to.attributes.ids(SEASONS)?.is_empty() {
+            return Ok(());
+        }
+        Box::pin(incomplete_renewals::complete_for(self.app, self.id)).await
     }
 
     async fn access_codes(&self, channel: &str) -> Result<(), Problem> {
@@ -534,6 +545,7 @@ impl Copying<'_> {
             if to.blocked.seats.contains(it) {
                 continue;
             }
+            self.complete_renewals().await?;
             for seats in it.seats.chunks(SEATS_PER_COMMAND_MAX) {
                 let set = app.inventory.block_seats(id, seats, &it.reason, user, self.key()).await;
                 set.map_err(|error| Problem::of_event(error, id))?;

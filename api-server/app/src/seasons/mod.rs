@@ -12,6 +12,7 @@ pub mod cards;
 pub mod concessions;
 pub(crate) mod guards;
 pub mod holds;
+pub(crate) mod incomplete_renewals;
 mod labels;
 pub mod removal;
 pub(crate) mod renewal_payment;

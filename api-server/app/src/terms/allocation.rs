@@ -15,7 +15,7 @@ use super::reading;
 use crate::app::{App, Call};
 use crate::events::managed::position_of;
 use crate::fields::{CODE_BYTES_MAX, check_text, check_unique};
-use crate::seasons::guards;
+use crate::seasons::{guards, incomplete_renewals};
 use crate::terms::codes::{self, ExistingCodes};
 
 /// Maximum access codes added or revoked per request; the core has the same limit.
@@ -87,6 +87,7 @@ pub async fn allocate_seats(
     seats: &[u32],
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
+    Box::pin(incomplete_renewals::complete_for(app, event)).await?;
     let changed = app.inventory.keep_seats(event, channel, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -97,6 +98,7 @@ pub async fn deallocate_seats(
     seats: &[u32],
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
+    Box::pin(incomplete_renewals::complete_for(app, event)).await?;
     let changed = app.inventory.free_seats(event, seats, caller.user, request.key());
     position_of(event, changed.await)
 }
@@ -174,6 +176,7 @@ pub async fn block_seats(
     reason: &str,
 ) -> Result<Position, Problem> {
     let Call { app, caller, request } = call;
+    Box::pin(incomplete_renewals::complete_for(app, event)).await?;
     let changed = app.inventory.block_seats(event, seats, reason, caller.user, request.key());
     position_of(event, changed.await)
 }

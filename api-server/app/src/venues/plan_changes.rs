@@ -17,6 +17,7 @@ use utoipa::ToSchema;
 use super::seating_plans::{ParsedPlan, Source, invalid_plan};
 use crate::app::{App, Call};
 use crate::layout::Layout;
+use crate::seasons::incomplete_renewals;
 
 const CLOSED: &str = "the event is cancelled or over, so its plan can't change";
 
@@ -136,6 +137,8 @@ impl Edit {
         event: &Event,
         change: PlanChange,
     ) -> Result<PlanPreview, Problem> {
+        Box::pin(incomplete_renewals::complete_for(app, event.id)).await?;
+
         let plan = Box::pin(app.inventory.preview_plan(event, change)).await?;
         if plan.change.removed.len() > SEATS_MAX {
             let detail =

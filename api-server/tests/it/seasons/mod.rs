@@ -3,6 +3,7 @@
 mod cards;
 mod chargebacks;
 pub(crate) mod concessions;
+mod incomplete_renewals;
 mod new_codes;
 mod operations;
 mod other_buyers;

@@ -21,7 +21,7 @@ pub(super) async fn pay(server: &Server, token: &str, amount: f64) -> Reply {
 }
 
 /// Holds the first seat for Ann on the first date alone, as release 0.2.0 does, and as a crash leaves an offer.
-async fn hold_first_date(season: &Season<'_>) -> BookingId {
+pub(super) async fn hold_first_date(season: &Season<'_>) -> BookingId {
     let server = season.server;
     check!(season.offer(&json!([subscriber("bo", &[3])])).await => .kept == 1);
     let stored = api_app::seasons::Season::read(&server.app, &season.id).await.unwrap().value;
@@ -222,9 +222,10 @@ async fn renewal_on_one_date_is_completed_without_anybody_opening_it() {
 async fn incomplete_renewal_sends_no_email_and_outlasts_a_date_that_refuses() {
     let server = &Server::new();
     let season = Season::open(server).await;
-    let (lead, last) = (hold_first_date(&season).await, &season.events[2]);
+    let last = &season.events[2];
     let seats = &server.seats(last).await[..1];
     http!(server, "organiser" POST "/events/{last}/block-seats" {"seatIds": seats, "reason": "camera"} => success);
+    let lead = hold_first_date(&season).await;
     assert!(renewal_tokens(server, "ann").await.is_empty());
     http!(server, "organiser" GET "/bookings/{lead}/season" => 409 "seat-taken");
 
@@ -363,9 +364,10 @@ async fn corrected_address_gets_the_link_and_can_get_it_again() {
 async fn renewal_that_one_date_refused_is_released_on_the_others() {
     let server = &Server::new();
     let season = Season::open(server).await;
-    let (lead, last) = (hold_first_date(&season).await, &season.events[2]);
+    let last = &season.events[2];
     let seats = &server.seats(last).await[..1];
     http!(server, "organiser" POST "/events/{last}/block-seats" {"seatIds": seats, "reason": "camera"} => success);
+    let lead = hold_first_date(&season).await;
     http!(server, "organiser" GET "/bookings/{lead}/season" => 409 "seat-taken");
     assert_eq!(season.states().await, ["RARAA", "RARAA", "BARAA"]);
 

@@ -21,7 +21,7 @@ use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::{renewal, season as key};
 use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
 
-use super::{CONCURRENT_RENEWALS_MAX, list_under_address, upkeep};
+use super::{CONCURRENT_RENEWALS_MAX, is_incomplete, list_under_address};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 use crate::app::App;
@@ -105,7 +105,7 @@ async fn offer_one(app: &App, season: &Season, old: &StoredOrder) -> Result<bool
 
     let lead = Box::pin(hold_lead(app, season, old)).await?;
     Box::pin(list_under_address(app, &lead)).await?;
-    if upkeep::is_incomplete(&lead) {
+    if is_incomplete(&lead) {
         Box::pin(holds::complete(app, season, &lead)).await?;
     }
     Ok(true)

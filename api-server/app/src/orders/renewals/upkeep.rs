@@ -8,19 +8,19 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api_base::problem::Problem;
-use api_domain::owner::StoredOrder;
-use futures_util::future::BoxFuture;
+use futures_util::future::{BoxFuture, join_all};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
 use rowlock_client::types::{EventId, EventState, ShardId};
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
-use super::{CONCURRENT_RENEWALS_MAX, list_under_address, next_date, reminders};
+use super::{CONCURRENT_RENEWALS_MAX, next_date, reminders};
 use crate::access::booking_pages::read_orders;
 use crate::app::App;
 use crate::app::supervisor::supervise;
+use crate::seasons::incomplete_renewals::{complete, is_incomplete};
 use crate::seasons::subscribers::PAGE_BOOKINGS;
-use crate::seasons::{self, Season, SeasonStatus, holds};
+use crate::seasons::{self, Season, SeasonStatus};
 
 const ROUND_INTERVAL: Duration = Duration::from_secs(60);
 /// A round reads every lead. After a long one, the pause is this multiple of its duration, up to a limit.
@@ -28,34 +28,33 @@ const PAUSE_FACTOR: u32 = 50;
 const PAUSE_MAX: Duration = Duration::from_secs(5 * 60);
 const PAGE_EVENTS: u32 = 100;
 
-/// True for the lead of an open renewal that names no further dates.
-pub(super) fn is_incomplete(lead: &StoredOrder) -> bool {
-    holds::is_open_renewal(lead)
-        && lead.ledger.season.as_ref().is_some_and(|it| it.parts.is_empty())
-}
-
 pub fn run(app: &App, stop: &CancellationToken) -> BoxFuture<'static, ()> {
     let (own, stop) = (app.clone(), stop.clone());
     supervise(app.clone(), "renewals", move |_| {
         let (app, stop) = (own.clone(), stop.clone());
         let work = async move {
-            let mut pause = ROUND_INTERVAL;
-            loop {
-                tokio::time::sleep(pause).await;
-                let began = Instant::now();
-                let shards = (0..app.inventory.shard_count()).map(ShardId);
-                for shard in Vec::from_iter(shards.filter(|it| app.reconciled_shards.contains(*it)))
-                {
-                    if let Err(problem) = complete_in_shard(&app, shard).boxed().await {
-                        let code = problem.code().as_str();
-                        tracing::warn!(shard = shard.0, code, "completing renewals failed");
-                    }
-                }
-                pause = (began.elapsed() * PAUSE_FACTOR).clamp(ROUND_INTERVAL, PAUSE_MAX);
-            }
+            let shards = (0..app.inventory.shard_count()).map(ShardId);
+            let rounds = Vec::from_iter(shards.map(|shard| run_rounds(&app, shard).boxed()));
+            join_all(rounds).await;
         };
         stop.run_until_cancelled_owned(work).map(drop).boxed()
     })
+}
+
+/// The first round begins as soon as this server reconciles the shard, since a server of 0.2.0 may have had it before.
+async fn run_rounds(app: &App, shard: ShardId) {
+    loop {
+        app.reconciled_shards.until_on_duty(shard).await;
+
+        let began = Instant::now();
+        if let Err(problem) = complete_in_shard(app, shard).boxed().await {
+            let code = problem.code().as_str();
+            tracing::warn!(shard = shard.0, code, "completing renewals failed");
+        }
+
+        let pause = (began.elapsed() * PAUSE_FACTOR).clamp(ROUND_INTERVAL, PAUSE_MAX);
+        tokio::time::sleep(pause).await;
+    }
 }
 
 /// Completes the renewals whose lead is in this shard, and queues the automatic emails that are due for them.
@@ -87,12 +86,6 @@ pub async fn complete_in_shard(app: &App, shard: ShardId) -> Result<(), Problem>
         }
     }
     Ok(())
-}
-
-/// The listing comes first, since a complete renewal is not visited again.
-async fn complete(app: &App, season: &Season, lead: &StoredOrder) -> Result<(), Problem> {
-    list_under_address(app, lead).await?;
-    Box::pin(holds::complete(app, season, lead)).await.map(drop)
 }
 
 async fn complete_season(app: &App, id: &str, date: EventId) -> Result<(), Problem> {
