@@ -42,6 +42,7 @@ async fn rows_are_renamed_shortened_and_lengthened_after_a_sale() {
     page.fill("First row", "B").await;
     page.click("Review changes").await;
     page.see("Becomes Stalls, row B, seat 1").await;
+    page.see("Highlighted seats are new").await;
     page.check("plan-renamed").await;
     page.click("Save plan").await;
     page.see("Seats now").await;

@@ -21,9 +21,12 @@ async fn season_of_eight_dates_is_set_up_bought_and_refunds_a_cancelled_date() {
     desk.click("All or none").await;
     desk.fill("Balcony", "200").await;
     desk.fill("Floor", "200").await;
+    desk.see("8 chosen").await;
+    desk.see("Single tickets: $").await;
     desk.check("season-new").await;
     desk.click("Create season").await;
     desk.see("0 of 5 sold").await;
+    desk.see("Reserved and sold seats include single tickets").await;
     desk.check("season-overview").await;
 
     let mut phone = Browser::start(Screen::Phone).await;
@@ -74,12 +77,17 @@ async fn subscriber_of_the_desk_renews_in_two_taps() {
     desk.run("document.querySelector('.seat-list button').click()").await;
     desk.check("season-sell").await;
     desk.click("Reserve on all dates").await;
-    desk.see("Paid $100.00").await;
+    desk.see("To pay $100.00").await;
+    desk.see("BALCONY, row A, seat 1").await;
+    assert_eq!(desk.run("/Total|No name/.test(document.body.innerText)").await, false);
     desk.run("document.querySelector('[name=email]').value = 'ann@example.org'").await;
     desk.check("season-desk-payment").await;
     desk.click("Paid $100.00").await;
     desk.see("Print season cards").await;
+    desk.see("Share of this date").await;
     desk.run(&format!("location.hash = '#/seasons/{}/renewals'", new.id)).await;
+    desk.see("Subscribers from").await;
+    desk.click("Next").await;
     desk.fill("Deadline", &in_days(&server, 10)[..16]).await;
     desk.click("Check the list").await;
     desk.click("Offer the renewals").await;
@@ -102,6 +110,57 @@ async fn subscriber_of_the_desk_renews_in_two_taps() {
     phone.click("Pay $100.00").await;
     phone.see("Season card").await;
     assert_eq!(new.states().await, ["SAAAA"; 3]);
+}
+
+#[tokio::test]
+async fn phone_offers_renewals_from_a_spreadsheet_and_says_who_gets_no_email() {
+    let server = server();
+    let season = Season::open(&server).await;
+    let mut desk = Browser::at_desk(&server, Screen::Phone).await;
+    desk.see("Seasons").await;
+    desk.run(&format!("location.hash = '#/seasons/{}/renewals'", season.id)).await;
+    desk.see("CSV file").await;
+
+    let table = "Name,Email,Section,Row,Chair\nAnn Berg,ann@example.org,BALCONY,A,1\n\
+                 Jo Wu,,BALCONY,A,2\nMax Lost,max@example.org,BALCONY,Z,1\n";
+    let choose = format!(
+        "{{ const files = new DataTransfer(); files.items.add(new File([{}], 'table.csv')); \
+         const input = document.querySelector('[type=file]'); input.files = files.files; \
+         input.dispatchEvent(new Event('change', {{bubbles: true}})); }}",
+        json!(table)
+    );
+    desk.run(&choose).await;
+    desk.fill("Which column has the seat?", "Chair").await;
+    desk.see("Max Lost: line 4").await;
+    desk.click("Next").await;
+    desk.fill("Deadline", &in_days(&server, 10)[..16]).await;
+    desk.click("Check the list").await;
+    desk.see("Those with an email address get a link to pay").await;
+    desk.see("Without an email address: Jo Wu.").await;
+    desk.check("renewals-checked").await;
+    desk.click("Offer the renewals").await;
+    desk.see("Renewals offered: 2").await;
+
+    desk.click("Show the subscribers").await;
+    desk.see("No email address").await;
+    desk.click("Actions").await;
+    desk.click("Remind all").await;
+    desk.see("with their link: 1 of 2.").await;
+    desk.click("Cancel").await;
+
+    // The head has a range of dates, and not the time of the first.
+    let facts = desk.run("document.querySelector('.season-head p').innerText").await;
+    let facts = facts.as_str().unwrap();
+    assert!(facts.starts_with("3 dates") && !facts.contains(':'), "{facts}");
+
+    desk.click("Sell").await;
+    desk.fill("How many?", "1").await;
+    desk.click("Reserve the best seats").await;
+    desk.see("To pay").await;
+    desk.click("← Sundays").await;
+    desk.click("← All seasons").await;
+    desk.see("0 of 5 sold, 2 reserved").await;
+    desk.check("season-list-phone").await;
 }
 
 /// Picks a seat of a section's first row from the list below the map of the open dialog.

@@ -52,7 +52,7 @@ function firstLines(text, delimiter) {
  * Returns the columns in the table's order, each with some of its values.
  * @param {string} text
  * @param {string[]} headers The headers that the server has found, in any order.
- * @returns {{ header: string, samples: string[] }[]}
+ * @returns {{ header: string, samples: string[], delimiter?: string }[]}
  */
 function columnsOf(text, headers) {
   const wanted = headers.map(tidy).filter(Boolean);
@@ -64,7 +64,7 @@ function columnsOf(text, headers) {
     const below = lines.slice(at + 1);
     return lines[at].map((header, column) => {
       const values = new Set(below.map((line) => line[column]).filter(Boolean));
-      return { header, samples: [...values].slice(0, SAMPLES_MAX) };
+      return { header, samples: [...values].slice(0, SAMPLES_MAX), delimiter };
     });
   }
   return headers.map((header) => ({ header, samples: [] }));
@@ -88,6 +88,10 @@ export function columnMapper({ statuses = false, tickets = false, seatList = fal
     { rule: "cancelledstatus", label: t("Statuses that mean cancelled"), input: el("input") },
   ];
   const hint = t("Only for words that are not recognised. Separate them by commas.");
+  const statusFields = el(
+    "div.columns.thirds",
+    words.map(({ label, input }) => field(label, { as: input, optional: true, hint })),
+  );
   const element = el(
     "details",
     { hidden: true },
@@ -95,17 +99,17 @@ export function columnMapper({ statuses = false, tickets = false, seatList = fal
     el(
       "div.stack",
       columns,
-      statuses &&
-        el(
-          "div.columns.thirds",
-          words.map(({ label, input }) => field(label, { as: input, optional: true, hint })),
-        ),
+      statuses && statusFields,
       tickets && field(t("Price of every ticket, if the file has none"), { as: price, optional: true }),
       tickets && el("label.check", noBarcodes, t("The file has no barcodes, and the old tickets need not admit")),
     ),
   );
   /** @type {Map<string, string>} The meanings that were chosen by hand, by the column's name in a rule. */
   const chosen = new Map();
+  /** @type {{ name: string, header: string, samples: string[], delimiter?: string }[]} */
+  let shown = [];
+  /** @type {string[]} */
+  let lines = [];
 
   return {
     element,
@@ -117,11 +121,23 @@ export function columnMapper({ statuses = false, tickets = false, seatList = fal
      */
     show(text, { headers, meanings, read = [], open = false }) {
       const all = columnsOf(text, headers);
-      const fields = all.map(({ header, samples }, at) => {
-        if (!header) return null;
-        const isClear = all.filter((it) => it.header === header).length === 1 && header !== "-";
-        const name = isClear ? header : `#${at + 1}`;
+      shown = all.map((column, at) => {
+        const isClear = all.filter((it) => it.header === column.header).length === 1 && column.header !== "-";
+        return { ...column, name: isClear ? column.header : `#${at + 1}` };
+      });
+      // A cell with a line break would make the numbers of the lines below it uncertain.
+      lines = text.split(/\r\n?|\n/);
+      const broken = lines.findIndex((line) => line.split('"').length % 2 === 0);
+      if (broken >= 0) lines.length = broken;
 
+      // A table that could not be read may still have a status column.
+      const hasStatus = () =>
+        read.length === 0 || read.some((it) => it.startsWith("status=")) || [...chosen.values()].includes("status");
+      statusFields.hidden = !hasStatus();
+      columns.onchange = () => (statusFields.hidden = !hasStatus());
+
+      const fields = shown.map(({ name, header, samples }) => {
+        if (!header) return null;
         const found = !chosen.has(name) && meanings.find(([meaning]) => read.includes(`${meaning}=${header}`));
         const automatic = found ? t("Found: {0}", found[1]) : t("Automatic");
         const input = select({}, [["", automatic], ...meanings, ["ignore", t("Leave out")]], chosen.get(name));
@@ -134,6 +150,31 @@ export function columnMapper({ statuses = false, tickets = false, seatList = fal
       columns.querySelectorAll("select")[focused]?.focus();
       element.hidden = false;
       element.open ||= open;
+    },
+
+    /** Returns the columns as the options of a select, for `choose`. */
+    choices: () =>
+      shown
+        .filter((it) => it.header)
+        .map(({ name, header, samples }) => [name, `${header} (${samples.map(shortened).join(", ")})`]),
+
+    /**
+     * @param {string} name
+     * @param {string} meaning
+     */
+    choose(name, meaning) {
+      if (name) chosen.set(name, meaning);
+    },
+
+    /**
+     * Returns some cells of a line, or empty texts where they are not known.
+     * @param {number} line The first is 1.
+     * @param {string[]} headers
+     */
+    cells(line, headers) {
+      const delimiter = shown[0]?.delimiter;
+      const [cells] = delimiter ? firstLines(lines[line - 1] ?? "", delimiter) : [[]];
+      return headers.map((header) => cells[shown.findIndex((it) => it.header === tidy(header))] ?? "");
     },
 
     /** Returns the choices as the API's `columns`. It is empty if nothing was chosen. */

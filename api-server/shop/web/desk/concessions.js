@@ -29,16 +29,28 @@ export async function concessionFields({ eventId, currency, categories, saved = 
         optional: true,
       }),
     );
-    return el("fieldset.stack.tight", el("legend", t("Price of all dates: {0}", name)), el("div.columns", fields));
+    return el(
+      "fieldset.stack.tight",
+      el("legend", t("Price of all dates: {0}", name)),
+      el("div.columns.thirds", fields),
+    );
   });
 
   return {
     element:
       names.length > 0 &&
       el(
-        "div.stack",
-        fieldsets,
-        el("p.small.soft", t("A ticket type without any price is not offered. An empty category has the full price.")),
+        "details",
+        { open: saved.length > 0 },
+        el("summary", t("Concessions")),
+        el(
+          "div.stack",
+          fieldsets,
+          el(
+            "p.small.soft",
+            t("A ticket type without any price is not offered. An empty category has the full price."),
+          ),
+        ),
       ),
     /**
      * Returns the field `concessions` of the request, unless there is no type to choose.

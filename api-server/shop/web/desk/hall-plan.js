@@ -6,7 +6,7 @@ import { number, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { badge } from "../shared/ui.js";
 import { drawingOfEvent } from "./plan-edits.js";
-import { changeCounts, effectsOnSales, refusalNotice } from "./plan-preview.js";
+import { changeCounts, effectsOnDates, effectsOnSales, refusalNotice, renamedSections } from "./plan-preview.js";
 import { planReview } from "./plan-review.js";
 
 /** @typedef {import("./plan-preview.js").Preview} Preview */
@@ -26,7 +26,7 @@ const OUTCOMES = {
  * @param {string} timeZone
  */
 function dateLine({ eventId, name, date, outcome, refusal, change }, timeZone) {
-  const link = el("a", { href: `#/events/${eventId}/plan` }, `${name} · ${when(date, timeZone)}`);
+  const link = el("a.small", { href: `#/events/${eventId}/plan` }, `${name} · ${when(date, timeZone)}`);
   const head = el("div.line.apart", link, OUTCOMES[outcome]?.() ?? outcome);
   if (refusal) return el("li.stack.tight", head, change ? effectsOnSales(change) : refusalNotice(refusal));
   if (!change || change.affectedCount + change.withheld.length === 0) return el("li", head);
@@ -34,6 +34,36 @@ function dateLine({ eventId, name, date, outcome, refusal, change }, timeZone) {
   const summary = el("summary", t("Booked seats that are affected: {0}", number(change.affectedCount)));
   const details = el("details", { open: change.withheld.length > 0 }, summary, el("div.stack", effectsOnSales(change)));
   return el("li.stack.tight", head, details);
+}
+
+/** @param {HallDate} date */
+const isUneventful = ({ outcome, refusal, change }) =>
+  outcome === "pending" && !refusal && (!change || change.affectedCount + change.withheld.length === 0);
+
+/**
+ * Lists the dates that prevent the change first, and folds those that need no attention.
+ * @param {HallDate[]} dates
+ * @param {string} timeZone
+ */
+function dateList(dates, timeZone) {
+  if (dates.length === 0) return el("p", t("This hall has no coming dates."));
+
+  /** @param {HallDate[]} some */
+  const list = (some) =>
+    some.length > 0 &&
+    el(
+      "ul.plain.stack.tight.plan-dates",
+      some.map((date) => dateLine(date, timeZone)),
+    );
+  const quiet = dates.filter(isUneventful);
+  const others = dates
+    .filter((date) => !isUneventful(date))
+    .sort((one, other) => Number(!one.refusal) - Number(!other.refusal));
+  const summary = el(
+    "summary",
+    t("Dates that get the new plan with no booked seat affected: {0}", number(quiet.length)),
+  );
+  return [list(others), quiet.length > 0 && el("details.small", summary, list(quiet))];
 }
 
 /** @param {{ hall: string }} route */
@@ -44,15 +74,16 @@ export default async function hallPlan({ hall: id }) {
   const bar = el("progress", { hidden: true, max: 1, value: 0, "aria-label": t("Dates") });
   let total = 0;
 
-  /** @param {object} body */
+  /** @param {import("./plan-review.js").Change} body */
   async function check(body) {
     const { remaining, preview } = await api.put(`${path}?dryRun=true`, body);
     total = remaining;
     /** @type {HallDate[]} */
     const dates = preview.dates;
-    const lines = dates.map((date) => dateLine(date, venue.timeZone));
-    const list = lines.length > 0 ? el("ul.plain.stack", lines) : el("p", t("This hall has no coming dates."));
-    return { conflicts: preview.conflicts, content: [changeCounts(preview), list, bar] };
+    const effects =
+      preview.conflicts === 0 && dates.length > 0 && effectsOnDates(dates.flatMap((date) => date.change ?? []));
+    const content = [renamedSections(body), changeCounts(preview), effects, dateList(dates, venue.timeZone), bar];
+    return { conflicts: preview.conflicts, content };
   }
 
   /** @param {object} body */
@@ -80,5 +111,9 @@ export default async function hallPlan({ hall: id }) {
     save,
     next: `#/halls/${id}`,
   });
-  return el("div.stack.wide", el("a.small", { href: `#/halls/${id}` }, t("← Hall")), el("h1", venue.name), review);
+  return el(
+    "div.stack.wide",
+    el("div.stack.tight", el("a.small", { href: `#/halls/${id}` }, t("← Hall")), el("h1", venue.name)),
+    review,
+  );
 }

@@ -13,7 +13,7 @@ import { openPdf, printTickets } from "./print.js";
 import { chooseDates, hasLinks, hasOtherDates, purchaseOf, purchaseWarning } from "./purchase.js";
 import { refundRemainingAmount, refundRemainingTickets } from "./refund-dates.js";
 import { refundAmount, refundList, refundTickets } from "./refund.js";
-import { seasonOfOrder } from "./season-ticket.js";
+import { backToSeason, seasonOfOrder, seasonPayment, seasonTicketOf } from "./season-ticket.js";
 import { areAllRefused, refusedNotice, stateBadges } from "./ticket-states.js";
 import { personName } from "./who.js";
 
@@ -21,13 +21,15 @@ const TENDERS = { cash: t("Cash"), card: t("Card at the desk"), invoice: t("Invo
 
 export default async function order({ order: id, me }) {
   const booking = await api.get(`/bookings/${id}`);
-  const [event, purchase] = await Promise.all([api.get(`/events/${booking.eventId}`), purchaseOf(booking)]);
+  const [event, purchase, ticket] = await Promise.all([api.get(`/events/${booking.eventId}`), purchaseOf(booking), booking.seasonId && seasonTicketOf(booking)]);
   // There are no receipts if nothing was paid, or no seller is named.
   const { receipts: papers = [] } = booking.confirmedAt ? await api.get(`/bookings/${booking.bookingId}/receipts`).catch(() => ({})) : {};
   const buyer = booking.buyer ?? (booking.userId === me.id && !booking.atDesk ? me : null);
   const isSold = booking.status === "CONFIRMED";
   const hasOthers = hasOtherDates(booking, purchase);
-  const opened = { booking, event, purchase };
+  const opened = { booking, event, purchase, ticket };
+  if (ticket?.seasonId && booking.status === "PENDING") return seasonPayment(opened, me.manages(event), contact(opened, buyer, me));
+
   const amount = (value) => money(value, booking.currency);
   const origin = booking.movedFrom && t("Moved from {0}", booking.movedFrom.bookingReference);
   const row = ({ words, price, places }) => el("tr", el("td", words, stateBadges(booking, places)), el("td.number", amount(price)));
@@ -35,12 +37,12 @@ export default async function order({ order: id, me }) {
   const extra = (words, value) => value !== undefined && el("tr", el("td", words), el("td.number", amount(value)));
   return el(
     "div.stack.wide",
-    el("a.small", { href: `#/events/${event.id}/orders` }, t("← Orders of {0}", event.name)),
-    el("div.stack.tight", el("h1", personName(buyer)), el("p.line.soft", bookingBadge(booking.status, booking.movedTo), isDisputed(booking) && badge(t("Charged back"), "danger"), el("span.code", booking.bookingReference), when(booking.createdAt, event.timeZone))),
+    ticket?.seasonId ? backToSeason(ticket) : el("a.small", { href: `#/events/${event.id}/orders` }, t("← Orders of {0}", event.name)),
+    el("div.stack.tight", el("h1", personName(buyer, booking.seasonId && t("Season ticket"))), el("p.line.soft", bookingBadge(booking.status, booking.movedTo), isDisputed(booking) && badge(t("Charged back"), "danger"), el("span.code", booking.bookingReference), when(booking.createdAt, event.timeZone))),
     unfinishedMove(booking),
     purchaseWarning(purchase),
     await moveLinks(booking),
-    booking.seasonId ? await seasonOfOrder(booking, event, me.manages(event)) : booking.combined && (await paidTogether(booking)),
+    booking.seasonId ? await seasonOfOrder(opened, me.manages(event)) : booking.combined && (await paidTogether(booking)),
     el(
       "div.sides",
       el(
@@ -93,7 +95,7 @@ function totalsOf(booking) {
   // `remainingAmount` ignores chargebacks, so it would look like money that can still be refunded.
   if (isDisputed(booking)) return [paid, [t("Charged back"), -sum(standingChargebacks(booking).map(({ amount }) => amount), booking.currency)]];
 
-  if (!booking.refunds || !booking.paidAmount) return [[t("Total"), booking.totalAmount]];
+  if (!booking.refunds || !booking.paidAmount) return [[booking.seasonId ? t("Share of this date") : t("Total"), booking.totalAmount]];
   return [paid, [booking.movedTo ? t("Left on this order") : t("Left after refunds"), booking.remainingAmount]];
 }
 

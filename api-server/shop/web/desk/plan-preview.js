@@ -73,13 +73,44 @@ export function refusalNotice({ code, detail }) {
   return el("div.notice.danger", advice[code] && el("p", advice[code]), el("p", { lang: "en" }, detail));
 }
 
+/** @param {{ renames: { old: string[], new: string[] }[] }} body */
+export function renamedSections({ renames }) {
+  const sentences = renames
+    .filter((it) => it.old.length === 1)
+    .map((it) => t("{0} becomes {1}.", it.old[0], it.new[0]));
+  return sentences.length > 0 && el("p.strong", [...new Set(sentences)].join(" "));
+}
+
+/**
+ * Sums up what the change does to the sales of all dates.
+ * @param {Preview[]} changes
+ */
+export function effectsOnDates(changes) {
+  const booked = changes.reduce((all, it) => all + it.affectedCount, 0);
+  if (booked === 0) return el("p", t("No booked seat is affected."));
+
+  // A renewal has its seat on several dates. Its seats can be counted only if the lists are complete.
+  const isComplete = changes.every((it) => it.affected.length === it.affectedCount);
+  const renewed = new Set(
+    changes.flatMap((it) => it.affected.filter((seat) => seat.renewal).map((seat) => seatName(seat.before))),
+  );
+  return el(
+    "div.notice.warn.small",
+    el("p.strong", t("Booked seats that are affected, on all dates together: {0}", number(booked))),
+    el("p", t("Tickets keep their codes and prices. Holders of renamed seats get an email.")),
+    isComplete &&
+      renewed.size > 0 &&
+      el("p", t("Seats of open renewals that change with the plan: {0}", number(renewed.size))),
+  );
+}
+
 /** @param {Counts} found */
 export function changeCounts(found) {
   const standing = found.standingAfter - found.standingBefore;
   const counts = [
     [found.added, t("added")],
     [found.removed, t("removed")],
-    [found.renamed, t("renamed")],
+    [found.renamed, t("seats renamed")],
     [found.moved, t("in another position")],
     [found.recategorised, t("in another category")],
     [found.remarked, t("with other marks")],

@@ -1,7 +1,7 @@
 // The steps that the plans of a date and of a hall share: edit the drawing, review its effects, and save it.
 
 import { el, fill } from "../shared/dom.js";
-import { hall } from "../shared/hall.js";
+import { hall, seatKind, seatName } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { doing, say } from "../shared/ui.js";
 import { mapOf, planOf } from "./blocks.js";
@@ -9,6 +9,8 @@ import { hallEditor, keptDrawing } from "./draw-hall.js";
 import { hallMap } from "./hall-map.js";
 import { reload } from "./parts.js";
 import { renamesOf } from "./plan-edits.js";
+
+/** @typedef {{ renames: { old: string[], new: string[] }[] }} Change */
 
 /**
  * @typedef {object} Subject
@@ -18,17 +20,32 @@ import { renamesOf } from "./plan-edits.js";
  * @property {string} source Names the drawing that this browser keeps. It fits only the plan that it was made from.
  * @property {unknown} about
  * @property {ReturnType<typeof import("./plan-edits.js").bookedSeats>} [isBooked]
- * @property {(body: object) => Promise<{ conflicts: number, content: unknown }>} check
+ * @property {(body: Change) => Promise<{ conflicts: number, content: unknown }>} check
  * @property {(body: object) => Promise<unknown>} save
  * @property {string} next The page to show after saving.
  */
+
+/**
+ * Returns the indexes of the seats that are new, or have another label, category or mark.
+ * @param {ReturnType<typeof hall>} before
+ * @param {ReturnType<typeof hall>} after
+ */
+function changedSeats(before, after) {
+  /** @param {{ category: string }} seat */
+  const describe = (seat) => JSON.stringify([seatName(seat), seat.category, seatKind(seat)]);
+  const known = new Set(before.seats.map(describe));
+  /** @type {{ category: string, index: number }[]} */
+  const seats = after.seats;
+  return seats.filter((seat) => !known.has(describe(seat))).map((seat) => seat.index);
+}
 
 /** @param {Subject} subject */
 export async function planReview({ name, original, basedOn, source, about, isBooked, check, save, next }) {
   const category = original.blocks[0]?.category;
   const options = { closed: review, save() {}, action: t("Review changes"), category, isBooked };
   const editor = hallEditor(keptDrawing(source) ?? structuredClone(original), source, options);
-  const [picture, result] = [el("div"), el("div.stack", { "aria-live": "polite" })];
+  const [picture, result] = [el("div.stack.tight.plan-picture"), el("div.stack", { "aria-live": "polite" })];
+  const saved = hall(mapOf(planOf(name, original)));
   let turn = 0;
 
   /** @param {{ message: string }} problem */
@@ -37,9 +54,20 @@ export async function planReview({ name, original, basedOn, source, about, isBoo
   async function review() {
     const own = (turn += 1);
     const edited = planOf(name, editor.drawing());
-    fill(picture, hallMap(hall(mapOf(edited)), { label: t("Seat map of {0}", name) }).element);
+    const drawn = hall(mapOf(edited));
+    const map = hallMap(drawn, { label: t("Seat map of {0}", name) });
+    const changed = changedSeats(saved, drawn);
+    fill(
+      picture,
+      map.element,
+      changed.length > 0 &&
+        el("p.small.soft", t("Highlighted seats are new, or have another label, category or mark.")),
+    );
+    if (changed.length > 0) map.choose(changed);
+
     const edit = el("button", { type: "button", onclick: () => editor.open() }, t("Open in the editor"));
-    if (JSON.stringify(editor.drawing()) === JSON.stringify(original)) return fill(result, el("div.line", edit));
+    if (JSON.stringify(editor.drawing()) === JSON.stringify(original))
+      return fill(result, el("p.soft", about), el("div.line", edit));
 
     const body = { ...edited, renames: renamesOf(original, editor.drawing()), basedOn };
     const discard = () => {
@@ -58,10 +86,16 @@ export async function planReview({ name, original, basedOn, source, about, isBoo
     // The answer about an earlier drawing may come last.
     if (own !== turn) return;
     const saving = found.conflicts === 0 && doing(t("Save plan"), finish, "main");
-    fill(result, found.content, el("div.line", saving, edit, doing(t("Discard changes"), discard, "text")));
+    fill(
+      result,
+      found.content,
+      el("p.small.soft", about),
+      el("div", doing(t("Discard changes"), discard, "text")),
+      el("div.save-bar.line", saving, edit),
+    );
   }
 
   await review();
-  const card = el("section.card.stack", el("h2", t("Change seating plan")), el("p.soft", about), result);
+  const card = el("section.card.stack.flat-bar", el("h2", t("Change seating plan")), result);
   return [el("div.sides.even", card, picture), editor.element];
 }

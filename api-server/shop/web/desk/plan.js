@@ -5,7 +5,7 @@ import { el } from "../shared/dom.js";
 import { t } from "../shared/texts.js";
 import { eventHead } from "./parts.js";
 import { bookedSeats, drawingOfEvent } from "./plan-edits.js";
-import { changeCounts, effectsOnSales } from "./plan-preview.js";
+import { changeCounts, effectsOnSales, renamedSections } from "./plan-preview.js";
 import { planReview } from "./plan-review.js";
 
 /** @param {{ event: string, me: { manages(it: object): boolean } }} route */
@@ -24,10 +24,13 @@ export default async function plan({ event: id, me }) {
   );
   const booked = seats.filter(({ status }) => status !== "AVAILABLE" && status !== "BLOCKED");
 
-  /** @param {object} body */
+  /** @param {import("./plan-review.js").Change} body */
   async function check(body) {
     const found = await api.put(`${path}?dryRun=true`, body);
-    return { conflicts: found.conflicts, content: [changeCounts(found), ...effectsOnSales(found)] };
+    return {
+      conflicts: found.conflicts,
+      content: [renamedSections(body), changeCounts(found), ...effectsOnSales(found)],
+    };
   }
 
   const review = await planReview({

@@ -1,8 +1,11 @@
 // Reminds subscribers whose renewal is open.
 
 import * as api from "../shared/api.js";
+import { number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
-import { ask, doing, say } from "../shared/ui.js";
+import { ask, say } from "../shared/ui.js";
+import { openRenewals } from "./season-figures.js";
+import { holderNames } from "./subscription-parts.js";
 
 /**
  * Returns false, since the subscription stays as it is.
@@ -16,12 +19,21 @@ export async function remind({ bookingId }) {
 }
 
 /** @param {string} seasonId */
-export function remindAllButton(seasonId) {
-  return doing(t("Remind all"), async () => {
-    const text = t("Everybody whose renewal is open gets an email with their link.");
-    if (!(await ask(t("Remind all subscribers?"), text, { action: t("Remind all") }))) return;
+export async function remindAll(seasonId) {
+  const open = await openRenewals(seasonId, { cached: false });
+  const reached = open.filter(({ email }) => email).length;
+  if (reached === 0) return say(t("No open renewal has an email address."));
 
-    await api.post(`/seasons/${seasonId}/reminders`, {});
-    say(t("The reminders are on their way."));
-  });
+  const text = [
+    t("Subscribers who get an email with their link: {0} of {1}.", number(reached), number(open.length)),
+    reached < open.length &&
+      t(
+        "Without an email address: {0}. They can renew only at the desk.",
+        holderNames(open.filter(({ email }) => !email)),
+      ),
+  ];
+  if (!(await ask(t("Remind all subscribers?"), text.filter(Boolean), { action: t("Remind all") }))) return undefined;
+
+  await api.post(`/seasons/${seasonId}/reminders`, {});
+  return say(t("The reminders are on their way."));
 }

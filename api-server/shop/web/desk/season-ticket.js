@@ -3,16 +3,21 @@
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
 import { count, money, when } from "../shared/format.js";
+import { seatName } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { ask, doing } from "../shared/ui.js";
-import { bookingBadge, reload } from "./parts.js";
+import { bookingBadge, placesOf, reload } from "./parts.js";
 import { openPdf } from "./print.js";
 import { renewalActions } from "./renewal-actions.js";
+import { period } from "./seasons.js";
 import { payment } from "./sell.js";
 import { subscriberActions } from "./subscriber-actions.js";
 import { doubtWords, placeLines } from "./subscription-parts.js";
+import { personName } from "./who.js";
 
 /** @typedef {{ bookingId: string, name: string, date: string, status: string }} SeasonBooking */
+
+const OPEN_DATES_MAX = 4;
 
 /** @param {string} bookingId */
 async function subscriptionOf(bookingId) {
@@ -58,28 +63,84 @@ function renewalButtons({ seasonId, bookingId, bookingReference }, isOpen, manag
 }
 
 /**
- * @param {{ bookingId: string, status: string, buyer?: object }} booking
- * @param {{ timeZone?: string, currency: string }} event
- * @param {boolean} manages
+ * @typedef {{ seasonId: string, bookingId: string, bookingReference: string, name: string, renewal?: boolean, expiresAt: string,
+ *   totalAmount: number, currency: string, dates: SeasonBooking[], cards: object[], problem?: Error }} Ticket
+ * @typedef {{ timeZone?: string, currency: string }} Event
  */
-export async function seasonOfOrder({ bookingId, status, buyer }, event, manages) {
-  const path = `/bookings/${bookingId}/season`;
-  const release = status === "PENDING" && doing(t("Cancel order"), async () => {
+
+/**
+ * @param {{ bookingId: string }} booking
+ * @returns {Promise<Ticket>}
+ */
+export const seasonTicketOf = ({ bookingId }) => api.get(`/bookings/${bookingId}/season`).catch((problem) => ({ problem }));
+
+/** @param {Ticket} ticket */
+export const backToSeason = ({ seasonId, name }) => el("a.small", { href: `#/seasons/${seasonId}/subscribers` }, `← ${name}`);
+
+/** @param {string} bookingId */
+function cancelButton(bookingId) {
+  return doing(t("Cancel order"), async () => {
     if (!(await ask(t("Give up these seats?"), t("They become free on all dates."), { action: t("Give up the seats"), danger: true }))) return;
-    await api.remove(path);
+    await api.remove(`/bookings/${bookingId}/season`);
     reload();
   }, "text");
-  const ticket = await api.get(path).catch((problem) => ({ problem }));
-  if (ticket.problem) return el("p.notice.danger", ticket.problem.message, release);
-  /** @param {SeasonBooking} it */
-  const date = (it) => el("li.line", el("a", { href: `#/orders/${it.bookingId}` }, `${when(it.date, event.timeZone)} · ${it.name}`), bookingBadge(it.status));
+}
+
+/**
+ * @param {Ticket} ticket
+ * @param {Event} event
+ */
+const dateList = ({ dates }, { timeZone }) =>
+  el("ul.plain.stack.tight", dates.map((it) => el("li.line", el("a", { href: `#/orders/${it.bookingId}` }, `${when(it.date, timeZone)} · ${it.name}`), bookingBadge(it.status))));
+
+/**
+ * Returns the page of a season ticket that is reserved and not paid. It has one total, and no date's share.
+ * @param {{ booking: any, event: Event, ticket: Ticket }} order
+ * @param {boolean} manages
+ * @param {Node} buyerCard
+ */
+export async function seasonPayment({ booking, event, ticket }, manages, buyerCard) {
+  const { bookingId, buyer } = booking;
+  // On this date, a renewal may have a substitute in place of the subscriber's own seat.
+  const renewal = ticket.renewal && (await api.get(`/bookings/${bookingId}/renewal`).catch(() => undefined));
+  /** @param {import("./subscription-parts.js").Place & { ticketType?: string }} place */
+  const placeWords = (place) => [place.seatNumber ? seatName(place) : place.section, place.ticketType].filter(Boolean).join(" · ");
+  /** @type {string[]} */
+  const places = renewal ? renewal.places.map(placeWords) : placesOf(booking).map(({ words }) => words);
+  const dates = ticket.dates.map((it) => el("li", el("strong", it.name), el("div.soft", when(it.date, event.timeZone))));
+
+  const summary = el(
+    "section.card.stack",
+    el("ul.plain.strong", places.map((words) => el("li", words))),
+    el("details.small", { open: dates.length <= OPEN_DATES_MAX && matchMedia("(min-width: 62rem)").matches }, el("summary", period(ticket.dates, event.timeZone)), el("ul.plain.stack.tight", dates)),
+    el("div.total", el("span", t("To pay")), el("span.number", money(ticket.totalAmount, ticket.currency))),
+    el("div.line.apart.small", el("span.soft", t("Reserved until {0}.", when(ticket.expiresAt, event.timeZone))), !ticket.renewal && cancelButton(bookingId)),
+    ticket.renewal && ticket.cards.length === 0 && el("details.small", el("summary", t("Change renewal")), renewalButtons(ticket, true, manages)),
+  );
+  const pay = el("section.card.stack.flat-bar", el("h2", t("Payment")), payment(event, [{ ...ticket, buyer }], ticket.totalAmount, undefined, reload));
+
+  return el(
+    "div.stack.wide.season-payment",
+    backToSeason(ticket),
+    el("div.line", el("h1", personName(buyer, t("Season ticket"))), bookingBadge(booking.status), el("span.code.small.soft", ticket.bookingReference)),
+    el("div.sides", summary, pay),
+    (ticket.renewal || buyer?.name || buyer?.email) ? buyerCard : null,
+  );
+}
+
+/**
+ * @param {{ booking: { bookingId: string, status: string }, event: Event, ticket: Ticket }} order
+ * @param {boolean} manages
+ */
+export async function seasonOfOrder({ booking: { bookingId, status }, event, ticket }, manages) {
+  if (ticket.problem) return el("p.notice.danger", ticket.problem.message, status === "PENDING" && cancelButton(bookingId));
+
   return el(
     "section.card.stack",
     el("div.line.apart", el("h2", `${t("Season ticket")}: `, el("a", { href: `#/seasons/${ticket.seasonId}` }, ticket.name)), el("strong.number", money(ticket.totalAmount, ticket.currency))),
-    el("details", el("summary", count(ticket.dates.length, "date")), el("ul.plain.stack.tight", ticket.dates.map(date))),
-    ticket.renewal && ["PENDING", "EXPIRED", "CANCELLED"].includes(status) && ticket.cards.length === 0 && renewalButtons(ticket, status === "PENDING", manages),
-    release && [el("p.soft", t("Reserved until {0}.", when(ticket.expiresAt, event.timeZone))), payment(event, [{ ...ticket, buyer }], ticket.totalAmount, undefined, reload), !ticket.renewal && el("div", release)],
+    el("details", el("summary", count(ticket.dates.length, "date")), dateList(ticket, event)),
+    ticket.renewal && ["EXPIRED", "CANCELLED"].includes(status) && ticket.cards.length === 0 && renewalButtons(ticket, false, manages),
     ["CONFIRMED", "REFUNDED"].includes(status) && (await subscriptionOf(bookingId)),
-    ticket.cards.length > 0 && el("div", doing(t("Print season cards"), () => openPdf(`${path}-cards.pdf`), "main")),
+    ticket.cards.length > 0 && el("div", doing(t("Print season cards"), () => openPdf(`/bookings/${bookingId}/season-cards.pdf`), "main")),
   );
 }

@@ -3,18 +3,20 @@
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
 import { local, moment, money, number, sum, when } from "../shared/format.js";
-import { hall as readHall } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { ask, badge, doing, field, figures, form, say } from "../shared/ui.js";
 import { concessionFields } from "./concessions.js";
 import { hallMap } from "./hall-map.js";
 import { fullness, key, reload } from "./parts.js";
+import { openRenewals, takingsOf } from "./season-figures.js";
+import { seasonHall } from "./season-places.js";
 import { priceField, pricesOf, seasonHead } from "./seasons.js";
 
 /** @param {import("./seasons.js").Season} season */
 async function settings(season) {
   const { eventId } = season.dates.find((it) => it.included) ?? season.dates[0];
-  const concessions = await concessionFields({ eventId, currency: season.currency, categories: Object.keys(season.prices), saved: season.concessions });
+  const prices = Object.entries(season.prices).sort(([, one], [, other]) => other - one);
+  const concessions = await concessionFields({ eventId, currency: season.currency, categories: prices.map(([name]) => name), saved: season.concessions });
   const zone = season.timeZone || undefined;
   const times = { saleStartDate: season.saleStartDate && local(season.saleStartDate, zone), keepUntil: season.keepUntil && local(season.keepUntil, zone) };
   /** @param {object} change */
@@ -37,7 +39,7 @@ async function settings(season) {
     el("h2", t("Price of all dates")),
     form(
       { draft: undefined, cancel: undefined, action: t("Save"), send },
-      el("div.columns", Object.entries(season.prices).map(([name, value]) => priceField(name, season.currency, { value }))),
+      el("div.columns.season-prices", prices.map(([name, value]) => priceField(name, season.currency, { value }))),
       season.renewUntil && el("label.check", el("input", { type: "checkbox", name: "repriceRenewals" }), t("Change the price of open renewals too")),
       concessions.element,
       field(t("Online sale opens"), { name: "saleStartDate", type: "datetime-local", value: times.saleStartDate, required: Boolean(times.saleStartDate), optional: !times.saleStartDate }),
@@ -50,6 +52,7 @@ async function settings(season) {
 /**
  * @typedef {import("./seasons.js").Season} Season
  * @typedef {{ eventId: string, availableSeatIds: string[], areas: { available: number }[], renamedSeatCount?: number }} FreePlaces
+ * @typedef {Awaited<ReturnType<typeof seasonHall>>["hall"]} Hall
  */
 
 /**
@@ -57,7 +60,7 @@ async function settings(season) {
  * @param {Promise<unknown>} content
  */
 function laterCard(content) {
-  const card = el("section.card.stack", el("p.waits", { role: "status" }, t("Loading")));
+  const card = el("section.card.stack.season-figures", el("p.waits", { role: "status" }, t("Loading")));
   content.then(
     (children) => fill(card, children),
     (problem) => fill(card, el("p.notice.danger", problem.message)),
@@ -68,12 +71,14 @@ function laterCard(content) {
 /**
  * @param {Season} season
  * @param {FreePlaces | undefined} free
+ * @param {Promise<{ counts: Record<string, number> }>} table
  */
-async function sales({ id }, free) {
+async function sales({ id }, free, table) {
   const path = `#/seasons/${id}/subscribers`;
-  const { counts } = await api.get(`/seasons/${id}/subscriptions`, { limit: 1 });
+  const [{ counts }, event] = await Promise.all([table, free && api.get(`/events/${free.eventId}`)]);
   const { paid, paidPlaces, open, openPlaces, declined, lapsed, doubtful } = counts;
   const available = free ? free.areas.reduce((all, area) => all + area.available, free.availableSeatIds.length) : 0;
+  const others = free ? Math.max(event.totalSeats - paidPlaces - openPlaces - available, 0) : 0;
 
   /**
    * @param {number} many
@@ -82,54 +87,67 @@ async function sales({ id }, free) {
   const link = (many, status) => el("a", { href: `${path}?status=${status}` }, number(many));
   return [
     figures([
-      [link(paid, "PAID"), t("subscribers")],
+      [link(paid, "PAID"), paid === 1 ? t("subscriber") : t("subscribers")],
       [number(paidPlaces), t("places sold")],
       open > 0 && [link(open, "OPEN"), t("have yet to renew")],
       declined > 0 && [link(declined, "DECLINED"), t("declined")],
       lapsed > 0 && [link(lapsed, "LAPSED"), t("lapsed")],
       free && [number(available), t("free on all dates")],
     ]),
-    free && fullness({ total: paidPlaces + openPlaces + available, sold: paidPlaces, held: openPlaces }),
+    free && fullness({ total: event.totalSeats, sold: paidPlaces, held: openPlaces, back: others }),
+    others > 0 && el("p.small.soft", t("Otherwise taken or held back, on at least one date: {0}", number(others))),
     doubtful > 0 && el("p.small", el("a", { href: `${path}?status=DOUBTFUL` }, t("Subscribers to check before the next renewals: {0}", number(doubtful)))),
   ];
 }
 
-/** @param {Season} season */
-async function takings({ name, dates, currency }) {
-  /** @type {{ events: { rows: Record<string, any>[] }[] }} */
-  const { events } = await api.get("/reports/sales", { events: dates.map(({ eventId }) => eventId).join(","), by: "channel" });
-  const rows = events.flatMap((event) => event.rows.filter((row) => row.name === name));
-  const title = el("h2", t("Money"));
-  if (rows.length === 0) return [title, el("p.soft", t("Nothing is sold yet."))];
+/**
+ * Returns what the open renewals cost at the season's full prices.
+ * @param {Season} season
+ * @param {Hall} hall
+ */
+async function openValue({ id, prices, currency }, hall) {
+  /** @param {{ section: string, row?: string, seatNumber?: string }} place */
+  const label = ({ section, row, seatNumber }) => JSON.stringify([section, row ?? "", seatNumber ?? ""]);
+  const categories = new Map();
+  for (const seat of hall.seats) categories.set(label(seat), seat.category);
+  for (const area of hall.areas) categories.set(label({ section: area.name }), area.category);
 
-  /** @param {string} column */
-  const total = (column) => sum(rows.map((row) => row[column] ?? 0), currency);
+  const places = (await openRenewals(id, { cached: true })).flatMap((renewal) => renewal.places);
+  return sum(places.map((place) => prices[categories.get(label(place))] ?? 0), currency);
+}
+
+/**
+ * @param {Season} season
+ * @param {Hall | undefined} hall
+ * @param {Promise<unknown>} table Reading the table renews the server's copy, from which the open renewals come.
+ */
+async function takings(season, hall, table) {
+  const { currency } = season;
+  const [sums, open] = await Promise.all([takingsOf(season), hall && season.renewUntil ? table.then(() => openValue(season, hall)) : 0]);
+  const title = el("h2", t("Money"));
+  if (!sums && open === 0) return [title, el("p.soft", t("Nothing is sold yet."))];
+
+  const { gross = 0, refunded = 0, chargedBack = 0, net = 0 } = sums ?? {};
   /**
    * @param {string} words
    * @param {number} value
    */
   const line = (words, value) => value !== 0 && el("tr", el("td", words), el("td.number", money(value, currency)));
-  const net = el("tr.sum", el("th", { scope: "row" }, t("Total")), el("td.number", money(total("net"), currency)));
-  const lines = [line(t("Sales"), total("gross")), line(t("Refunds"), -total("refunded")), line(t("Chargebacks"), -total("chargedBack")), net];
-  return [title, el("table.bill", el("tbody", lines)), el("p.small.soft", t("Season tickets on all dates, without single tickets."))];
+  const steps = net !== gross && [line(t("Sales"), gross), line(t("Refunds"), -refunded), line(t("Chargebacks"), -chargedBack)];
+  const total = el("tr.strong", el("th", { scope: "row" }, steps ? t("Total") : t("Sales")), el("td.number", money(net, currency)));
+  return [title, el("table.bill", el("tbody", steps, total, line(t("Open renewals, at full price"), open))), el("p.small.soft", t("Season tickets on all dates, without single tickets."))];
 }
 
 /**
- * Shows the next date's plan, in which a seat is available only if it is so on all dates.
  * @param {Season} season
- * @param {FreePlaces} free
+ * @param {Hall} hall
  */
-async function mapCard(season, free) {
-  const seats = await api.get(`/events/${free.eventId}/seats`);
-  const hall = readHall(await api.get(`/events/${free.eventId}/seat-map`, { map: seats.seatMapHash }), { ...seats, areas: free.areas });
-  const available = new Set(free.availableSeatIds);
-  for (const seat of hall.seats) seat.state = available.has(seat.id) ? "A" : seat.state.replace("A", "S");
-
+function mapCard(season, hall) {
   return el(
     "section.card.stack",
     el("div.line.apart", el("h2", t("Seats now")), key()),
     hallMap(hall, /** @type {any} */ ({ label: t("Seats of {0} as they sell", season.name) })).element,
-    el("p.small.soft", t("A seat that is taken on any remaining date is shown as sold.")),
+    el("p.small.soft", t("Available seats are free on all remaining dates. Reserved and sold seats include single tickets.")),
   );
 }
 
@@ -159,13 +177,13 @@ async function deleteSeason({ id, name }) {
 export default async function overview({ season: id, me }) {
   /** @type {Season} */
   const season = await api.get(`/seasons/${id}`);
-  /** @type {FreePlaces | undefined} */
-  const free = season.status === "ENDED" ? undefined : await api.get(`/seasons/${id}/seats`);
+  const { free, hall } = season.status === "ENDED" ? { free: undefined, hall: undefined } : await seasonHall(id);
+  const table = api.get(`/seasons/${id}/subscriptions`, { limit: 1 });
   const manages = me.manages(season);
   const isPublic = season.status !== "DRAFT";
 
   const renamed =
-    free?.renamedSeatCount &&
+    free?.renamedSeatCount > 0 &&
     t("Seats that have other labels on some dates: {0}. A season card shows only one label, so give all dates the same seating plan.", number(free.renamedSeatCount));
   const shop = el("a", { href: `/seasons/${id}`, target: "_blank", rel: "noopener" }, t("Its page in the shop"));
 
@@ -175,8 +193,8 @@ export default async function overview({ season: id, me }) {
     renamed && el("p.notice.warn", renamed),
     el(
       "div.sides.overview",
-      el("div.stack", laterCard(sales(season, free)), free && (await mapCard(season, free)), datesCard(season)),
-      el("div.stack", manages && isPublic && laterCard(takings(season)), free && manages && (await settings(season)), el("div.line.apart", free && isPublic && shop, manages && doing(t("Delete season"), () => deleteSeason(season), "text"))),
+      el("div.stack", laterCard(sales(season, free, table)), hall && mapCard(season, hall), datesCard(season)),
+      el("div.stack", manages && isPublic && laterCard(takings(season, hall, table)), free && manages && (await settings(season)), el("div.line.apart", free && isPublic && shop, manages && doing(t("Delete season"), () => deleteSeason(season), "text"))),
     ),
   );
 }

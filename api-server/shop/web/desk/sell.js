@@ -144,7 +144,7 @@ export default async function sell({ event: id, me, signal }) {
 }
 
 /** Form for seats together, chosen by the server. */
-function best(event, hall, types, hold, feeChoice) {
+export function best(event, hall, types, hold, feeChoice) {
   const kinds = categories(hall).filter(({ name }) => hall.seats.some((seat) => seat.category === name));
   if (kinds.length === 0) return null;
   const any = kinds.length > 1 ? [["", t("Any category")]] : [];

@@ -2,11 +2,11 @@
 
 import * as api from "../shared/api.js";
 import { el, fill } from "../shared/dom.js";
-import { day, number } from "../shared/format.js";
+import { day, money, number } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { dialog, doing, download, say } from "../shared/ui.js";
 import { separator } from "./orders.js";
-import { remindAllButton } from "./reminders.js";
+import { remindAll } from "./reminders.js";
 import { renewalButton } from "./renewal-actions.js";
 import { seasonHead, seasonsOf } from "./seasons.js";
 import { subscriberActions } from "./subscriber-actions.js";
@@ -23,13 +23,29 @@ const PAGE = 50;
 const TYPING_MS = 250;
 
 /**
+ * Returns the cell of a ticket's amount. The table's rows lack it, so it is read once the cell comes into view.
+ * @param {Subscription} subscription
+ */
+function amountCell({ bookingId, status }) {
+  const cell = el("td.number.amount");
+  const observer = new IntersectionObserver(async (entries) => {
+    if (!entries.some((entry) => entry.isIntersecting)) return;
+    observer.disconnect();
+    const ticket = await api.get(`/bookings/${bookingId}/season`).catch(() => undefined);
+    cell.textContent = ticket ? money(ticket.totalAmount, ticket.currency) : "–";
+  });
+  if (["PAID", "OPEN"].includes(status)) observer.observe(cell);
+  return cell;
+}
+
+/**
  * @param {Subscription} subscription
  * @param {{ season: Season, manages: boolean }} context
  * @param {() => unknown} changed
  */
 function row(subscription, { season, manages }, changed) {
   const { name, email, phone, bookingReference, status, renewUntil, places, doubts } = subscription;
-  const contact = [name && email, phone].filter(Boolean).join(" · ");
+  const contact = [email ? name && email : t("No email address"), phone].filter(Boolean).join(" · ");
   const deadline = status === "OPEN" && t("until {0}", day(renewUntil, season.timeZone || undefined));
 
   return el(
@@ -45,6 +61,7 @@ function row(subscription, { season, manages }, changed) {
       placeLines(places).map((line) => el("div", line)),
       doubts.length > 0 && el("div.small.doubt", doubtWords(subscription)),
     ),
+    amountCell(subscription),
     el("td", statusBadge(subscription), deadline && el("div.small.soft", deadline)),
     el(
       "td",
@@ -177,6 +194,7 @@ export default async function subscribers({ season: id, me, query }) {
       "tr",
       el("th", t("Name")),
       el("th", t("Seats")),
+      el("th.amount", t("Price")),
       el("th", t("Status")),
       el("th", el("span.unseen", t("Actions"))),
     );
@@ -192,21 +210,45 @@ export default async function subscribers({ season: id, me, query }) {
     typing = window.setTimeout(() => turnTo([undefined]).catch((problem) => say(problem.message)), TYPING_MS);
   });
 
-  const file = doing(t("Download as table"), async () => {
+  async function saveTable() {
     download(
       await api.file(path, { ...filter(), format: "csv", separator: separator() }),
       `${season.name}, subscribers.csv`,
     );
-  });
-  const offer = me.manages(season) && doing(t("Offer the next season"), () => offerNextSeason(season));
+  }
+
+  /** @type {[string, () => unknown][]} */
+  const actions = [[t("Download as table"), saveTable]];
+  if (season.renewUntil) actions.unshift([t("Remind all"), () => remindAll(id)]);
+  if (me.manages(season)) actions.push([t("Offer the next season"), () => offerNextSeason(season)]);
+
+  // A phone has no room for the buttons.
+  async function openMenu() {
+    const action = await dialog(t("Subscribers"), (/** @type {(action?: () => unknown) => void} */ close) => [
+      el(
+        "div.stack.tight",
+        actions.map(([name, act]) => el("button", { type: "button", onclick: () => close(act) }, name)),
+      ),
+      el("div.line.end", el("button.text", { type: "button", onclick: () => close() }, t("Close"))),
+    ]);
+    await action?.();
+  }
 
   await turnTo(cursors, false);
   return el(
     "div.stack.wide",
-    seasonHead(season, me, "/subscribers", el("div.line.small", season.renewUntil && remindAllButton(id), file, offer)),
+    seasonHead(
+      season,
+      me,
+      "/subscribers",
+      el(
+        "div.line.small.season-actions",
+        actions.map(([name, act]) => doing(name, act)),
+      ),
+    ),
     el(
       "section.card.stack",
-      el("div.subscriber-tools", search, filters),
+      el("div.subscriber-tools", search, doing(t("Actions"), openMenu, "subscriber-menu"), filters),
       list,
       el("div.line.apart", range, el("div.line", previous, next)),
     ),

@@ -43,6 +43,14 @@ export const statusBadge = ({ status }) => badge(...(STATUSES[status] ?? [status
 /** @param {Subscription} subscription */
 export const doubtWords = ({ doubts }) => doubts.map((doubt) => DOUBTS[doubt] ?? doubt).join(" ");
 
+const NAMED_MAX = 10;
+
+/** @param {{ name: string, reference?: string, bookingReference?: string }[]} holders */
+export function holderNames(holders) {
+  const names = holders.slice(0, NAMED_MAX).map((it) => it.name || it.reference || it.bookingReference || t("No name"));
+  return names.join("; ") + (holders.length > NAMED_MAX ? t("; and {0} more", holders.length - NAMED_MAX) : "");
+}
+
 /**
  * Returns a line for each row and each area.
  * @param {Place[]} places
