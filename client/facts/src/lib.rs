@@ -1,9 +1,10 @@
 //! The facts that API servers and `rowctl` share, and that the cluster does not interpret.
 //!
-//! Owns: the names, types and encodings of [`attributes`], the [`assumed_length`] of an event without an end, and the
-//! names of [`job_consumers`].
+//! Owns: the names, types and encodings of [`attributes`], the [`assumed_length`] of an event without an end, the record of
+//! [`hall_changes`], and the names of [`job_consumers`].
 //! Must not: check rights, cache, or know HTTP.
 
 pub mod assumed_length;
 pub mod attributes;
+pub mod hall_changes;
 pub mod job_consumers;

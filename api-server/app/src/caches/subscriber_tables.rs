@@ -42,7 +42,8 @@ impl SubscriptionStatus {
 
 /// A reason for staff to check a subscription. `EXCHANGED` and `REFUNDED`: the last date has other places or fewer, and
 /// staff have not set the subscription's. `NO_HOLDER`: it has neither a name nor an email address, as after an erasure.
-/// `DOUBLE_CLAIM`: another paid subscription has one of its seats.
+/// `DOUBLE_CLAIM`: another paid subscription has one of its seats. `HALL_CHANGED`: the hall's plan lacks one of its places,
+/// or has changed in a way that is no longer known.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, Serialize, ToSchema)]
 #[serde(rename_all = "SCREAMING_SNAKE_CASE")]
 pub enum SubscriptionDoubt {
@@ -50,6 +51,7 @@ pub enum SubscriptionDoubt {
     Refunded,
     NoHolder,
     DoubleClaim,
+    HallChanged,
 }
 
 impl SubscriptionDoubt {
@@ -59,6 +61,7 @@ impl SubscriptionDoubt {
             Self::Refunded => "REFUNDED",
             Self::NoHolder => "NO_HOLDER",
             Self::DoubleClaim => "DOUBLE_CLAIM",
+            Self::HallChanged => "HALL_CHANGED",
         }
     }
 }

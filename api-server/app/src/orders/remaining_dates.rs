@@ -29,6 +29,7 @@ use crate::notify::holders::{self, DateChange};
 use crate::notify::purchases::{self as notices, RefundedDate};
 use crate::purchase::{self, Applied, Outcome};
 use crate::seasons::holds::on_date;
+use crate::seasons::same_seats::{SameSeats, substituted_seats};
 use crate::seasons::{stock, subscriptions};
 
 /// Refunds the unused tickets of the remaining dates, or an amount. Returns the named booking.
@@ -41,7 +42,8 @@ pub async fn refund(
     if !order.places.is_empty() {
         return Err(Problem::field("places", "differ from date to date; send seatIds instead"));
     }
-    let (purchase, dates) = Box::pin(read(call, access, Permission::Manage, &order.seats)).await?;
+    let Remaining { purchase, dates, given, .. } =
+        Box::pin(read(call, access, Permission::Manage, &order.seats)).await?;
     if order.paid.is_some() {
         for date in &dates {
             refunds::require_undisputed(&purchase, date.order.id)?;
@@ -80,7 +82,7 @@ pub async fn refund(
     let keeps_tickets = order.amount != 0;
     if !keeps_tickets {
         holders::send(app, refunds_of(&applied), caller.user, request.step_key());
-        change_subscription(call, &purchase, &applied, &order.seats, &[]).await?;
+        change_subscription(call, &purchase, &applied, &given, &[]).await?;
     }
 
     if is_final(&applied) {
@@ -97,21 +99,22 @@ pub async fn refund(
     Box::pin(finish(app, &purchase, applied)).await
 }
 
-/// Gives the buyer the seats with the same labels on each remaining date. Returns the named booking.
+/// Gives the buyer the same seats on each remaining date. Returns the named booking.
 pub async fn reseat(
     call: &Call,
     access: OrderAccess,
     order: ExchangeOrder,
 ) -> Result<Answered<Booking>, Problem> {
     let Call { app, caller, request } = call;
-    let (purchase, dates) =
+    let Remaining { purchase, dates, given, same_seats } =
         Box::pin(read(call, access, Permission::Sell, &order.give_seats)).await?;
     let layout = find::layout_for(app, purchase.named()).await?;
     require_known(&layout, &order.take.seats)?;
 
     let mut reseatings = Vec::new();
     for date in dates {
-        reseatings.push(Box::pin(reseating(app, date, &layout, &order.take.seats)).await?);
+        let found = Box::pin(same_seats.on(app, date.order.event, &order.take.seats)).await?;
+        reseatings.push(Box::pin(reseating(app, date, found.into_iter().collect())).await?);
     }
     let change = match Purchase::reseat_remaining(&reseatings, Principal::seller(caller.user)) {
         Ok(change) => change,
@@ -123,7 +126,7 @@ pub async fn reseat(
 
     let reseated = reseated_dates(&reseatings, &applied, app.is_resumed());
     holders::send(app, reseated, caller.user, request.step_key());
-    change_subscription(call, &purchase, &applied, &order.give_seats, &order.take.seats).await?;
+    change_subscription(call, &purchase, &applied, &given, &order.take.seats).await?;
 
     // A repeat may have found all dates changed, by an attempt that died before its email.
     if is_final(&applied)
@@ -149,13 +152,21 @@ async fn change_subscription(
     changed.await.map_err(Problem::after_side_effect)
 }
 
+struct Remaining {
+    purchase: Purchase,
+    dates: Vec<RemainingDate>,
+    /// The seats that are given up, in the plan of the named booking. A substitute counts as the seat that it stands for.
+    given: Vec<u32>,
+    same_seats: SameSeats,
+}
+
 /// Reads the purchase and its remaining dates. `seats` are of the named booking's event; none stand for all places.
 async fn read(
     Call { app, caller, .. }: &Call,
     access: OrderAccess,
     permission: Permission,
     seats: &[u32],
-) -> Result<(Purchase, Vec<RemainingDate>), Problem> {
+) -> Result<Remaining, Problem> {
     let (found, is_staff) = access.resolve(true)?;
     if !is_staff {
         return Err(permission.not_allowed());
@@ -168,6 +179,9 @@ async fn read(
     let purchase = Box::pin(current_purchase(app, found.value)).await?;
     let actor = purchases::actor(app, caller, &purchase, (permission, true)).await?;
 
+    let same_seats = Box::pin(SameSeats::read(app, &purchase)).await?;
+    let given = Box::pin(same_seats.own_seats(app, purchase.named(), seats)).await?;
+
     let mut dates = Vec::new();
     for member in purchase.buyers_dates().collect::<Vec<_>>() {
         let Some(order) = Box::pin(read_if_upcoming(app, member)).await? else { continue };
@@ -177,15 +191,21 @@ async fn read(
 
         let cash_step = cash_step_of(app, order.event).await?;
 
-        let own_layout = find::layout_for(app, &order).await?;
-        let own_seats = seats.iter().filter_map(|&seat| own_layout.same_seat(&layout, seat));
+        let found = Box::pin(same_seats.on(app, order.event, &given)).await?;
+        let mut own_seats = Vec::from_iter(found.into_iter().flatten());
+        for (own, substitute) in substituted_seats(member) {
+            if own_seats.contains(&own) {
+                own_seats.push(substitute);
+            }
+        }
+
         dates.push(RemainingDate {
             order,
             cash_step,
-            seats: (!seats.is_empty()).then(|| own_seats.collect()),
+            seats: (!seats.is_empty()).then_some(own_seats),
         });
     }
-    Ok((purchase, dates))
+    Ok(Remaining { purchase, dates, given, same_seats })
 }
 
 async fn cash_step_of(app: &App, event: EventId) -> Result<u64, Problem> {
@@ -224,8 +244,7 @@ fn require_known(layout: &Layout, seats: &[u32]) -> Result<(), Problem> {
 async fn reseating(
     app: &App,
     date: RemainingDate,
-    named_layout: &Layout,
-    wanted: &[u32],
+    new_seats: Option<Vec<u32>>,
 ) -> Result<Reseating, Problem> {
     let layout = find::layout_for(app, &date.order).await?;
     let seats = match date.channel_for_exchange(app.version_of(date.order.event).await?) {
@@ -239,8 +258,6 @@ async fn reseating(
         states_by_channel.push(shared.value.states);
     }
 
-    let new_seats: Option<Vec<u32>> =
-        wanted.iter().map(|&seat| layout.same_seat(named_layout, seat)).collect();
     let new = || new_seats.iter().flatten().copied();
 
     let is_free = |&seat: &u32| {

@@ -25,7 +25,7 @@ use api_domain::purchase::PurchaseChange;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::key::normal_email;
-use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonDate, SeasonHold};
+use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonHold};
 use rowlock_client::types::{
     BookingId, BookingState, Buyer, Cart, EventId, RequestKey, SeatState, Seats, UserId,
 };
@@ -54,7 +54,7 @@ use crate::seasons::incomplete_renewals::{
 };
 use crate::seasons::renewal_terms::{Exceptions, Substitute};
 use crate::seasons::stock::{Plans, seats_by_date};
-use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber};
+use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber, rename_warnings};
 use crate::seasons::{Season, SeasonStatus, holds, setup};
 
 const BATCH_MAX: usize = 500;
@@ -94,6 +94,7 @@ pub struct SubstituteSeat {
     event_id: String,
     /// The subscriber's own seat, which decides the price.
     seat: SubscribedPlace,
+    /// A seat in the plan of that date.
     substitute: SubscribedPlace,
 }
 
@@ -104,6 +105,10 @@ pub struct RenewalResults {
     /// Subscribers who were offered these places before.
     repeated: usize,
     refused: Vec<RefusedRenewal>,
+    /// Renames that may have given the list's labels to other seats. Show them after a dry run. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    warnings: Vec<String>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -178,14 +183,14 @@ fn lapsed() -> Problem {
 
 fn parse_substitutes(
     season: &Season,
-    layout: &Layout,
+    plans: &Plans,
     given: &[SubstituteSeat],
 ) -> Result<Vec<Substitute>, Problem> {
     let invalid = |fault: &str| Problem::field("substitutes", fault);
     if given.len() > SUBSTITUTES_MAX {
         return Err(invalid(&format!("must have at most {SUBSTITUTES_MAX} items")));
     }
-    let index_of = |place: &SubscribedPlace| -> Result<u32, Problem> {
+    let index_of = |layout: &Layout, place: &SubscribedPlace| -> Result<u32, Problem> {
         let cart = cart_of(layout, std::slice::from_ref(place))?;
         cart.seats.first().copied().ok_or_else(|| invalid("must name seats, not standing places"))
     };
@@ -196,7 +201,8 @@ fn parse_substitutes(
         let date = event_id.parse::<EventId>().ok();
         let date = date.filter(|&id| season.remaining().any(|it| it.id == id));
         let date = date.ok_or_else(|| invalid("must name remaining dates of the season"))?;
-        let (own_seat, seat) = (index_of(seat)?, index_of(substitute)?);
+        let (own_seat, seat) =
+            (index_of(&plans.next, seat)?, index_of(plans.of(date), substitute)?);
         if !named.insert((date, own_seat)) || !named.insert((date, seat)) {
             return Err(invalid("must name each seat only once for a date"));
         }
@@ -205,14 +211,12 @@ fn parse_substitutes(
     Ok(substitutes)
 }
 
-/// Refuses substitutes that are a subscriber's own seats, or that another plan of the season has elsewhere.
-fn check_substitutes(plans: &Plans, own: &[u32], exceptions: &Exceptions) -> Result<(), Problem> {
-    let mut record = SeasonDate::default();
-    record.seats = exceptions.substitutes.iter().map(|it| it.seat).collect();
-    if record.seats.iter().any(|seat| own.contains(seat)) {
+/// Refuses substitutes that are a subscriber's own seats.
+fn check_substitutes(own: &[u32], exceptions: &Exceptions) -> Result<(), Problem> {
+    if exceptions.substitutes.iter().any(|it| own.contains(&it.seat)) {
         return Err(Problem::field("substitutes", "must not be the subscriber's own seats"));
     }
-    plans.check(&record)
+    Ok(())
 }
 
 /// Refuses a deadline until which a subscriber could not pay.
@@ -280,14 +284,14 @@ impl Batch<'_> {
         let mut record = season_sales::record_of(season, &cart)?;
         let types = season_sales::types_of(season, &cart)?;
         record.renewal = true;
-        self.plans.check(&record)?;
         let person = if buyer.email.is_empty() { &buyer.name } else { &buyer.email };
         let identity =
             serde_json::json!([reference, person, record.seats, record.standing]).to_string();
 
         let substitutes = self.substitutes.iter().filter(|it| record.seats.contains(&it.own_seat));
         let exceptions = Exceptions { prices: None, substitutes: substitutes.copied().collect() };
-        check_substitutes(&self.plans, &record.seats, &exceptions)?;
+        self.plans.check_places(holds::places(&record), &exceptions.substitutes)?;
+        check_substitutes(&record.seats, &exceptions)?;
         let obstacle = self.claim(&record.seats, &exceptions).err();
 
         record.seats = exceptions.seats_on(season.next().id, &record.seats);
@@ -309,9 +313,12 @@ impl Batch<'_> {
                 if !is_free {
                     let own =
                         SubscribedPlace::of(&self.plans.next, PlaceKind::Seat(own), String::new());
-                    return Err(holds::on_date(taken(&self.plans.next, seat), &date.event)
-                        .with("conflictingEventId", date.event.id.to_string().into())
-                        .with("seat", serde_json::json!(own)));
+                    return Err(holds::on_date(
+                        taken(self.plans.of(date.event.id), seat),
+                        &date.event,
+                    )
+                    .with("conflictingEventId", date.event.id.to_string().into())
+                    .with("seat", serde_json::json!(own)));
                 }
                 wanted.push((date.event.id, seat));
             }
@@ -523,8 +530,9 @@ pub async fn offer(
     check_deadline(season, until_ms)?;
     let email_settings = reminders::settings(new.message.as_deref(), new.remind_days_before)?;
 
+    let warnings = Box::pin(rename_warnings(&call.app, season, &new.subscribers)).await?;
     let plans = Plans::read(&call.app, season).await?;
-    let substitutes = parse_substitutes(season, &plans.next, &new.substitutes)?;
+    let substitutes = parse_substitutes(season, &plans, &new.substitutes)?;
     if !substitutes.is_empty() {
         call.app.require_version(ClusterVersion::V4, "a substitute seat").await?;
     }
@@ -560,7 +568,7 @@ pub async fn offer(
     }));
     let outcomes: Vec<_> =
         stream::iter(offers).buffered(CONCURRENT_RENEWALS_MAX).try_collect().await?;
-    let mut results = RenewalResults::default();
+    let mut results = RenewalResults { warnings, ..RenewalResults::default() };
     for (index, outcome) in outcomes.into_iter().enumerate() {
         match outcome {
             Ok(true) => results.kept += 1,

@@ -162,7 +162,10 @@ impl SeasonTicket {
         let mut ticket = if is_complete && !ticket.parts().is_empty() && meets_terms {
             ticket
         } else {
-            Plans::read(app, &season).await?.check(&ticket.record)?;
+            match &terms {
+                Some(terms) => terms.check_plans()?,
+                None => Plans::read(app, &season).await?.check(&ticket.record)?,
+            }
             Box::pin(complete_with(app, &season, lead, terms.as_ref())).await?
         };
         // The terms of a renewal include its types.

@@ -1,4 +1,6 @@
 //! Names the places of subscriptions, although the dates of a season may have different plans.
+//!
+//! Next year's list has the labels that the hall has today, even if no date of the season has got them.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -10,9 +12,10 @@ use rowlock_client::types::{Event, EventId, EventState};
 use rowlock_proto::ErrorCode;
 
 use super::Season;
-use super::stock::is_common;
+use super::stock::{is_common, is_same_place};
 use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
+use crate::venues::hall_history::HallHistory;
 
 #[derive(Debug)]
 pub(super) struct Labels {
@@ -21,24 +24,69 @@ pub(super) struct Labels {
     usual: Arc<Layout>,
     by_date: BTreeMap<EventId, Arc<Layout>>,
     common: (u32, u32),
+    /// The plan of the next date, with the labels that it really has.
+    next: Arc<Layout>,
+    hall: Option<Arc<Layout>>,
+    /// True if a change of the hall could not be applied to the usual plan.
+    is_outdated: bool,
 }
 
 impl Labels {
     pub(super) async fn read(app: &App, season: &Season) -> Result<Self, Error> {
-        let mut by_date = BTreeMap::new();
+        let usual = usual_date(season);
+        let hall = Box::pin(HallHistory::read(app, usual.spec.venue)).await?;
+
+        // Most dates have the same plan, and have missed the same changes.
+        let mut known = BTreeMap::<_, Option<Arc<Layout>>>::new();
+        let (mut by_date, mut is_outdated) = (BTreeMap::new(), false);
         for date in &season.dates {
-            by_date.insert(date.id, app.layout_of(date).await?);
+            let key = (date.spec.map, hall.missed_by(date).len());
+            let today = match known.get(&key).cloned() {
+                Some(today) => today,
+                None => Box::pin(hall.layout_today(app, date)).await?,
+            };
+            known.insert(key, today.clone());
+
+            is_outdated |= date.id == usual.id && today.is_none();
+            let layout = match today {
+                Some(today) => today,
+                None => app.layout_of(date).await?,
+            };
+            by_date.insert(date.id, layout);
         }
 
-        let date = usual_date(season);
-        let usual = app.layout_of(date).await?;
-        Ok(Self { date: date.id, usual, by_date, common: season.common })
+        let next = app.layout_of(season.next()).await?;
+        Ok(Self {
+            date: usual.id,
+            usual: Arc::clone(by_date.get(&usual.id).unwrap_or(&next)),
+            by_date,
+            common: season.common,
+            next,
+            hall: hall.plan,
+            is_outdated,
+        })
     }
 
     /// Returns the label of a place that the plan of `date` numbers.
     pub(super) fn of(&self, date: EventId, place: PlaceKind) -> SeatLabel {
         let own = self.by_date.get(&date).filter(|_| !is_common(self.common, place));
         SeatLabel::of_place(own.unwrap_or(&self.usual), place)
+    }
+
+    /// Like [`Self::of`], for an unpaid renewal. Offers and changes name its places as the season's next date does.
+    pub(super) fn of_offer(&self, date: EventId, place: PlaceKind) -> SeatLabel {
+        match self.next.category_of(place) {
+            Some(_) => SeatLabel::of_place(&self.next, place),
+            None => self.of(date, place),
+        }
+    }
+
+    /// True unless the hall is known to have this place under this label.
+    pub(super) fn is_doubtful(&self, label: &SeatLabel) -> bool {
+        let lacks = |hall: &Arc<Layout>| {
+            find(hall, &label.section, &label.row, &label.seat_number).is_none()
+        };
+        self.is_outdated || self.hall.as_ref().is_some_and(lacks)
     }
 
     /// Returns the place of [`Self::date`] that has these labels. An area has no seat number.
@@ -61,7 +109,9 @@ impl Labels {
         from: EventId,
         to: EventId,
     ) -> Option<PlaceKind> {
-        if from == to || is_common(self.common, place) {
+        let plans = self.by_date.get(&from).zip(self.by_date.get(&to));
+        let is_same = plans.is_some_and(|(from, to)| is_same_place(from, to, place));
+        if from == to || is_common(self.common, place) || is_same {
             return Some(place);
         }
         let label = self.of(from, place);

@@ -17,6 +17,7 @@ mod labels;
 pub mod removal;
 pub(crate) mod renewal_payment;
 pub(crate) mod renewal_terms;
+pub(crate) mod same_seats;
 pub mod setup;
 pub mod stock;
 pub mod subscribers;

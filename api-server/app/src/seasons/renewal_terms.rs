@@ -3,14 +3,12 @@
 //! They follow from stored facts alone: the lead has the places, concessions and deadline, the season has the prices, and
 //! the renewal's attributes have its substitutes and its own prices. So any server can finish an interrupted change.
 
-use std::sync::Arc;
-
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use api_domain::places::{PlaceKind, places};
 use rowlock_client::imports::BarcodeHash;
 use rowlock_client::key::request_key;
-use rowlock_client::seasons::{SeasonAmendment, SeasonDate, TypedPrice};
+use rowlock_client::seasons::{SeasonAmendment, TypedPrice};
 use rowlock_client::types::{Event, EventId, UserId};
 use rowlock_client::{CLUSTER, Error};
 use rowlock_facts::attributes::Patch;
@@ -20,9 +18,9 @@ use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::flag;
 use serde_json::json;
 
+use super::stock::Plans;
 use super::{Season, concessions};
 use crate::app::{App, Call};
-use crate::layout::Layout;
 
 /// A seat that stands in for a subscriber's own on one date.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -40,7 +38,7 @@ pub(crate) struct Exceptions {
 }
 
 impl Exceptions {
-    async fn read(app: &App, season: &Season, guest: UserId) -> Result<Self, Error> {
+    pub(super) async fn read(app: &App, season: &Season, guest: UserId) -> Result<Self, Error> {
         let stored = app.fresh_attributes(RenewalRecord::of(guest)).await?;
         let numbers = stored.get(key::SUBSTITUTES)?.unwrap_or_default();
         let substitutes = numbers.chunks(3).filter_map(|numbers| {
@@ -83,7 +81,7 @@ impl Exceptions {
 #[derive(Clone, Debug)]
 pub(crate) struct RenewalTerms {
     season: Season,
-    layout: Arc<Layout>,
+    plans: Plans,
     pub(crate) exceptions: Exceptions,
     pub(crate) seats: Vec<u32>,
     pub(crate) standing: Vec<u32>,
@@ -114,7 +112,7 @@ impl RenewalTerms {
 
         Ok(Some(Self {
             season: season.clone(),
-            layout: app.layout_of(season.next()).await?,
+            plans: Box::pin(Plans::read(app, season)).await?,
             exceptions,
             seats,
             standing: record.standing.clone(),
@@ -155,7 +153,7 @@ impl RenewalTerms {
             if ticket_type == name {
                 count += 1;
             } else if let PlaceKind::Seat(seat) = place
-                && self.layout.place(seat).is_some_and(|it| it.has_flag(flag::WHEELCHAIR))
+                && self.plans.next.place(seat).is_some_and(|it| it.has_flag(flag::WHEELCHAIR))
             {
                 wheelchairs += 1;
             }
@@ -202,9 +200,28 @@ impl RenewalTerms {
 
     /// Returns each place's type with its share of one date. A substitute costs as much as the seat that it stands for.
     pub(crate) fn priced(&self, date: &Event) -> Vec<TypedPrice> {
-        let mut record = SeasonDate::default();
-        (record.seats, record.standing) = (self.seats.clone(), self.standing.clone());
-        concessions::priced(&self.priced_season(), (date, &*self.layout), &record, &self.types)
+        let season = self.priced_season();
+        let priced = |(place, name): (PlaceKind, String)| {
+            let shares = season.shares_of(date, &name);
+            let category = self.plans.category_of(place, &self.exceptions.substitutes);
+            let share = category.and_then(|category| shares.get(category as usize));
+            TypedPrice::new(name, share.copied().unwrap_or(0))
+        };
+        self.typed_places().into_iter().map(priced).collect()
+    }
+
+    /// True if a seat has another category on this date than the one that decides its price.
+    fn has_other_category_on(&self, date: EventId) -> bool {
+        self.seats.iter().copied().map(PlaceKind::Seat).any(|seat| {
+            let usual = self.plans.category_of(seat, &self.exceptions.substitutes);
+            self.plans.of(date).category_of(seat) != usual
+        })
+    }
+
+    /// Refuses places that the plans of the remaining dates don't agree on.
+    pub(crate) fn check_plans(&self) -> Result<(), Problem> {
+        let places = self.typed_places().into_iter().map(|(place, _)| place);
+        self.plans.check_places(places, &self.exceptions.substitutes)
     }
 
     pub(crate) fn are_met_by(&self, order: &StoredOrder, date: &Event) -> bool {
@@ -240,7 +257,8 @@ impl RenewalTerms {
         amendment.held_seats = self.seats_on(date.id);
         amendment.prices = self.priced_season().shares(date);
         (amendment.until_ms, amendment.cards) = (self.until_ms, cards);
-        if self.types.iter().any(|name| !name.is_empty()) {
+        // Without types, the cluster would price the places by the categories of this date.
+        if self.types.iter().any(|name| !name.is_empty()) || self.has_other_category_on(date.id) {
             amendment.types = self.priced(date);
         }
 

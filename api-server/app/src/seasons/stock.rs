@@ -1,5 +1,6 @@
 //! The places that are free on all remaining dates of a season, and their prices.
 
+use std::cmp::Reverse;
 use std::sync::Arc;
 
 use api_base::problem::Problem;
@@ -8,19 +9,21 @@ use api_domain::places::PlaceKind;
 use futures_util::future::try_join_all;
 use rowlock_client::seasons::SeasonDate;
 use rowlock_client::terms::{EventTerms, PriceRules};
-use rowlock_client::types::{Booking, BookingState, Event, SeatState, Seats};
+use rowlock_client::types::{Booking, BookingState, Event, EventId, SeatState, Seats};
 use rowlock_client::{Answered, Error};
 use rowlock_facts::attributes::keys;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
+use serde_json::json;
 
-use super::holds::{ended, may_be_of_season, places};
-use super::renewal_terms::RenewalTerms;
+use super::holds::{ended, may_be_of_season, on_date, places};
+use super::renewal_terms::{RenewalTerms, Substitute};
+use super::subscribers::SubscribedPlace;
 use super::{Season, concessions};
 use crate::app::App;
 use crate::caches::seats::SeatSnapshot;
 use crate::events::prices::PriceList;
-use crate::layout::Layout;
+use crate::layout::{Layout, SeatLabel};
 
 /// True if the place is among the first `seats` seats or `areas` areas, which all dates began with.
 pub(super) const fn is_common((seats, areas): (u32, u32), place: PlaceKind) -> bool {
@@ -30,35 +33,125 @@ pub(super) const fn is_common((seats, areas): (u32, u32), place: PlaceKind) -> b
     }
 }
 
+/// True if two dates of a season have gained the same place under this index. One of them may have renamed or moved it.
+pub(super) fn is_same_place(one: &Layout, other: &Layout, place: PlaceKind) -> bool {
+    match place {
+        PlaceKind::Seat(seat) => {
+            one.place(seat).zip(other.place(seat)).is_some_and(|(one, other)| {
+                let has_same_label = one.section.name == other.section.name
+                    && one.row.label == other.row.label
+                    && one.seat.label == other.seat.label;
+                has_same_label
+                    || (one.seat.x_mm, one.seat.y_mm) == (other.seat.x_mm, other.seat.y_mm)
+            })
+        }
+        PlaceKind::Area(area) => {
+            !one.area_name(area).is_empty() && one.area_name(area) == other.area_name(area)
+        }
+    }
+}
+
 /// The plans of the remaining dates, which may have been changed one by one.
-#[derive(Debug)]
+#[derive(Clone, Debug)]
 pub(crate) struct Plans {
     pub(crate) next: Arc<Layout>,
     /// This list omits plans that are equal to `next`.
     others: Vec<Arc<Layout>>,
+    dates: Vec<(Arc<Event>, Arc<Layout>)>,
     common: (u32, u32),
 }
 
 impl Plans {
     pub(crate) async fn read(app: &App, season: &Season) -> Result<Self, Error> {
         let next = season.next();
-        let others = season.remaining().filter(|it| it.spec.map != next.spec.map);
-        let others = Vec::from_iter(others.map(|it| app.layout_of(it)));
-        Ok(Self {
-            next: app.layout_of(next).await?,
-            others: try_join_all(others).await?,
-            common: season.common,
-        })
+        let reads = Vec::from_iter(season.remaining().map(|it| app.layout_of(it)));
+        let layouts = try_join_all(reads).await?;
+        let dates = Vec::from_iter(season.remaining().cloned().zip(layouts));
+
+        let others = dates.iter().filter(|(date, _)| date.spec.map != next.spec.map);
+        let others = Vec::from_iter(others.map(|(_, layout)| Arc::clone(layout)));
+        Ok(Self { next: app.layout_of(next).await?, others, dates, common: season.common })
+    }
+
+    /// Returns the plan of a remaining date, or else that of the next one.
+    pub(crate) fn of(&self, date: EventId) -> &Layout {
+        let found = self.dates.iter().find(|(event, _)| event.id == date);
+        found.map_or(&*self.next, |(_, layout)| &**layout)
     }
 
     pub(crate) fn check(&self, record: &SeasonDate) -> Result<(), Problem> {
-        if !places(record).all(|it| self.agree_on(it)) {
-            return Err(Problem::new(
-                ErrorCode::SeatTaken,
-                "a place is not the same in the seating plans of all dates",
-            ));
+        self.check_places(places(record), &[])
+    }
+
+    /// Refuses a place that a date lacks, or has in another category unless a substitute stands in for it there.
+    pub(crate) fn check_places(
+        &self,
+        places: impl Iterator<Item = PlaceKind>,
+        substitutes: &[Substitute],
+    ) -> Result<(), Problem> {
+        for place in places.filter(|&place| !self.agree_on(place)) {
+            let refusal = |date: &Event, fault: &str| {
+                let label = SeatLabel::of_place(&self.next, place);
+                let name = match place {
+                    PlaceKind::Seat(_) => {
+                        format!("{}, row {}, seat {}", label.section, label.row, label.seat_number)
+                    }
+                    PlaceKind::Area(_) => label.section,
+                };
+                on_date(Problem::new(ErrorCode::SeatTaken, format!("{name} {fault}")), date)
+            };
+            if let Some((date, _)) = self.dates.iter().find(|(_, plan)| !self.has(plan, place)) {
+                return Err(refusal(
+                    date,
+                    "was not added to this date's plan as it was to the others",
+                ));
+            }
+
+            let category = self.category_of(place, substitutes);
+            let mut dates = self.dates_on(place, substitutes);
+            if let Some((date, _)) = dates.find(|(_, plan)| plan.category_of(place) != category) {
+                let problem = refusal(date, "has another category than on the other dates");
+                let own = SubscribedPlace::of(&self.next, place, String::new());
+                return Err(match place {
+                    PlaceKind::Seat(_) => problem
+                        .with("conflictingEventId", json!(date.id.to_string()))
+                        .with("seat", json!(own)),
+                    PlaceKind::Area(_) => problem,
+                });
+            }
         }
         Ok(())
+    }
+
+    /// Returns the dates on which no substitute stands in for the place.
+    fn dates_on<'a>(
+        &'a self,
+        place: PlaceKind,
+        substitutes: &'a [Substitute],
+    ) -> impl Iterator<Item = &'a (Arc<Event>, Arc<Layout>)> {
+        self.dates.iter().filter(move |(date, _)| {
+            !substitutes
+                .iter()
+                .any(|it| it.date == date.id && PlaceKind::Seat(it.own_seat) == place)
+        })
+    }
+
+    /// Returns the category that decides a place's price: the one that it has on most dates without a substitute.
+    pub(super) fn category_of(&self, place: PlaceKind, substitutes: &[Substitute]) -> Option<u32> {
+        if self.others.is_empty() {
+            return self.next.category_of(place);
+        }
+
+        let dates = self.dates_on(place, substitutes);
+        let categories = Vec::from_iter(dates.filter_map(|(_, plan)| plan.category_of(place)));
+        let count = |category: u32| categories.iter().filter(|&&other| other == category).count();
+        let usual = categories.iter().copied().min_by_key(|&category| Reverse(count(category)));
+        usual.or_else(|| self.next.category_of(place))
+    }
+
+    /// True if this plan has the place of the next date.
+    fn has(&self, plan: &Layout, place: PlaceKind) -> bool {
+        is_common(self.common, place) || is_same_place(&self.next, plan, place)
     }
 
     /// True if all dates have the seat, but not under one label.
@@ -68,22 +161,22 @@ impl Plans {
             Some([place.section.name.as_str(), place.row.label.as_str(), place.seat.label.as_str()])
         }
 
-        is_common(self.common, PlaceKind::Seat(seat))
+        self.others.iter().all(|other| self.has(other, PlaceKind::Seat(seat)))
             && self.others.iter().any(|other| label(other, seat) != label(&self.next, seat))
     }
 
     /// True if the place is the same on all dates, and has one category.
     fn agree_on(&self, place: PlaceKind) -> bool {
-        self.others.iter().all(|it| {
-            is_common(self.common, place) && it.category_of(place) == self.next.category_of(place)
-        })
+        self.others
+            .iter()
+            .all(|it| self.has(it, place) && it.category_of(place) == self.next.category_of(place))
     }
 }
 
 /// Counts the seats whose labels differ between the remaining dates of a season.
 pub async fn renamed_seat_count(app: &App, season: &Season) -> Result<usize, Error> {
     let plans = Plans::read(app, season).await?;
-    Ok((0..season.common.0).filter(|&seat| plans.is_renamed(seat)).count())
+    Ok(plans.next.seats().filter(|&(seat, _)| plans.is_renamed(seat)).count())
 }
 
 /// Returns the seats of each remaining date, as a subscriber may have them.

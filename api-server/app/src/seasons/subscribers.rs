@@ -1,6 +1,6 @@
 //! Lists of subscribers, from a season or from a table. They name places by their labels, which outlast a change of plan.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
@@ -21,9 +21,13 @@ use super::{Season, concessions};
 use crate::access::booking_pages::read_orders;
 use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
+use crate::venues::hall_history::HallHistory;
 
 pub(crate) const PAGE_BOOKINGS: u32 = 500;
 const CONCURRENT_READS_MAX: usize = 16;
+/// Signs that begin a formula in spreadsheets, and their full-width forms.
+const FORMULA_SIGNS: [char; 8] =
+    ['=', '+', '-', '@', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}'];
 
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
@@ -137,6 +141,21 @@ pub async fn paid(app: &App, season: &Season, after: u64) -> Result<SubscriberLi
     Ok(list)
 }
 
+/// Warns of renames after which a list's labels may mean other seats in this season.
+pub(crate) async fn rename_warnings(
+    app: &App,
+    season: &Season,
+    subscribers: &[Subscriber],
+) -> Result<Vec<String>, Error> {
+    let mut listed = BTreeSet::new();
+    for place in subscribers.iter().flat_map(|subscriber| &subscriber.places) {
+        listed.insert([place.section.as_str(), place.row.as_str(), place.seat_number.as_str()]);
+    }
+
+    let hall = Box::pin(HallHistory::read(app, season.next().spec.venue)).await?;
+    Box::pin(hall.warnings(app, season.next(), &listed)).await
+}
+
 async fn renewing_subscriber(
     app: &App,
     (season, labels): (&Season, &Labels),
@@ -147,7 +166,8 @@ async fn renewing_subscriber(
     let record = order.ledger.season.as_deref();
     let offered = Vec::from_iter(record.into_iter().flat_map(places));
     let types = concessions::of_places(season, &order, &offered);
-    let offered: Vec<_> = offered.into_iter().map(|place| labels.of(order.event, place)).collect();
+    let offered: Vec<_> =
+        offered.into_iter().map(|place| labels.of_offer(order.event, place)).collect();
     Ok(subscriber(
         record.and_then(|record| record.lead).unwrap_or(order.id),
         holder,
@@ -229,6 +249,20 @@ fn unknown_types_warning(concessions: &[String], orders: &[Order]) -> Option<Str
     ))
 }
 
+/// Removes the apostrophes that a download has put before cells which a spreadsheet would take for formulas.
+fn without_formula_escapes(table: &str) -> String {
+    let mut text = String::with_capacity(table.len());
+    let mut characters = table.chars().peekable();
+    while let Some(character) = characters.next() {
+        let begins_cell = text.is_empty() || text.ends_with([',', ';', '\t', '\n', '\r', '"']);
+        let precedes_formula = characters.peek().is_some_and(|next| FORMULA_SIGNS.contains(next));
+        if !(character == '\'' && begins_cell && precedes_formula) {
+            text.push(character);
+        }
+    }
+    text
+}
+
 pub async fn read_table(
     app: &App,
     season: &Season,
@@ -241,7 +275,7 @@ pub async fn read_table(
     let layout = app.layout_of(season.next()).await?;
     let concessions = Vec::from_iter(season.concessions.iter().map(|it| it.name.clone()));
     app.parse_import(move || {
-        let read = subscribers::read(&given.table, &mapping, &layout.map);
+        let read = subscribers::read(&without_formula_escapes(&given.table), &mapping, &layout.map);
         let list = read.map_err(|errors| {
             let headers = likely_headers(&given.table);
             let problem = Problem::invalid(errors.to_string()).with("field", "table".into());

@@ -26,8 +26,9 @@ use rowlock_proto::ErrorCode;
 
 use super::holds::{own_places, places as bought_places};
 use super::labels::Labels;
+use super::same_seats::SameSeats;
 use super::{Season, concessions, no_season_ticket};
-use crate::access::find::{self, optional};
+use crate::access::find::optional;
 use crate::access::purchases;
 use crate::app::{App, Call};
 use crate::caches::subscriber_tables::{Subscription, SubscriptionDoubt, SubscriptionStatus};
@@ -197,11 +198,20 @@ pub(super) async fn describe(
     };
     let holder = Box::pin(holder_of(app, root)).await?;
 
+    let label_of = |&place: &PlaceKind| match root.state.was_sold() {
+        true => labels.of(places.date, place),
+        false => labels.of_offer(places.date, place),
+    };
+    let named = Vec::from_iter(places.kinds.iter().map(label_of));
+
     let mut doubts = Vec::new();
     if status == SubscriptionStatus::Paid {
         doubts.extend(last.and_then(|last| last.doubt_about(&places)));
         if holder.name.is_empty() && holder.email.is_empty() {
             doubts.push(SubscriptionDoubt::NoHolder);
+        }
+        if named.iter().any(|label| labels.is_doubtful(label)) {
+            doubts.push(SubscriptionDoubt::HallChanged);
         }
     }
 
@@ -210,7 +220,7 @@ pub(super) async fn describe(
         root: root.id,
         status,
         holder,
-        places: places.kinds.iter().map(|&place| labels.of(places.date, place)).collect(),
+        places: named,
         ticket_types: places.types,
         doubts,
         expires_ms: root.expires_ms,
@@ -367,12 +377,11 @@ pub(crate) async fn follow_remaining_dates(
     let season = Box::pin(Season::read(app, &record.season)).await?.value;
     let labels = Box::pin(Labels::read(app, &season)).await?;
     let next = season.next();
-    let next_layout = app.layout_of(next).await?;
-    let named_layout = find::layout_for(app, purchase.named()).await?;
-    let on_next_date = |seats: &[u32]| -> Vec<PlaceKind> {
-        let same = seats.iter().filter_map(|&seat| next_layout.same_seat(&named_layout, seat));
-        same.map(PlaceKind::Seat).collect()
-    };
+    let same_seats = Box::pin(SameSeats::read(app, purchase)).await?;
+    let as_places =
+        |seats: Vec<Option<u32>>| Vec::from_iter(seats.into_iter().flatten().map(PlaceKind::Seat));
+    let given_places = as_places(Box::pin(same_seats.on(app, next.id, given)).await?);
+    let taken_places = as_places(Box::pin(same_seats.on(app, next.id, taken)).await?);
 
     let mut attempts = 0;
     loop {
@@ -384,8 +393,8 @@ pub(crate) async fn follow_remaining_dates(
             .filter_map(|&place| labels.renumber(place, current.date, next.id))
             .collect();
 
-        let given_up = if given.is_empty() { old.clone() } else { on_next_date(given) };
-        let Some(new) = replaced(&old, &given_up, &on_next_date(taken)) else { return Ok(()) };
+        let given_up = if given.is_empty() { &old } else { &given_places };
+        let Some(new) = replaced(&old, given_up, &taken_places) else { return Ok(()) };
 
         let on_tickets = Box::pin(types_on_tickets(app, &season, purchase, &new)).await?;
         let types = current.types_for(&labels, (next.id, &new), on_tickets);

@@ -7,6 +7,7 @@
 //! - A date has the edited plan already: it is compared without the renames, so no row is renamed twice.
 //! - A date has a plan of its own: it stays as it is, since the hall's plan would undo that date's changes.
 
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api_base::problem::{Problem, is_outage};
@@ -14,15 +15,18 @@ use api_base::time;
 use rowlock_client::Answered;
 use rowlock_client::plan::change::{DateComparison, PlanChange, Renames};
 use rowlock_client::plan_changes::PlanPreview;
-use rowlock_client::types::{Event, EventState, Venue, VenueEntry};
+use rowlock_client::types::{Event, EventId, EventState, Venue, VenueEntry};
+use rowlock_facts::attributes::values::HallChange;
+use rowlock_facts::hall_changes;
 use rowlock_proto::{ErrorCode, SeatMapHash};
 use serde_json::json;
 
 use super::plan_changes::{Edit, EditedPlan, Preview};
+use crate::access::find::optional;
 use crate::access::{self, Permission};
 use crate::app::Call;
 use crate::caches::idempotency::venue_edit_key;
-use crate::layout::Layout;
+use crate::layout::{Layout, encode_map};
 
 /// Dates that one request changes, so that it ends in time and callers can show progress.
 const DATES_PER_REQUEST_MAX: usize = 20;
@@ -190,6 +194,36 @@ pub async fn preview<T: Send>(
     Box::pin(survey(call, hall, &edit, describe)).await
 }
 
+/// Records the change, so that the lists of subscribers follow it also for the dates that it has left out.
+async fn record_change(
+    Call { app, caller, request }: &Call,
+    hall: &VenueEntry,
+    change: &PlanChange,
+    following: &BTreeSet<EventId>,
+) -> Result<(), Problem> {
+    let at_ms = time::now_ms();
+    let coming = app.index.events_at_venue(hall.id, at_ms..u64::MAX).map_err(|error| {
+        tracing::error!(%error, "failed to search for a venue's events");
+        Problem::internal()
+    })?;
+
+    let left_out = Vec::from_iter(coming.into_keys().filter(|id| !following.contains(id)));
+    let mut skipped = Vec::new();
+    for id in left_out {
+        if let Some(found) = optional(app.inventory.event(id).await)?
+            && found.value.state != EventState::Cancelled
+        {
+            skipped.push(found.value.spec.map);
+        }
+    }
+
+    let bytes = encode_map(&change.map)?;
+    let after = app.inventory.put_seat_map(hall.id.slot(), &bytes, caller.user).await?;
+    let change = HallChange { at_ms, before: hall.venue.map, after, skipped };
+    let (principal, key) = (caller.user.into(), request.step_key());
+    Ok(hall_changes::record(&app.inventory, hall.id, change, principal, key).await?)
+}
+
 /// Changes the next dates, and after the last one the hall. Returns the number of dates that remain.
 pub async fn change(
     call: &Call,
@@ -211,9 +245,16 @@ pub async fn change(
 
     let found = found?;
     let remaining = found.count_remaining() - found.next.len();
+    let mut following = BTreeSet::new();
     for (event, outcome) in found.dates {
-        if let DateOutcome::Refused(problem, _) = outcome {
-            return Err(problem.with("conflictingEventId", json!(event.id.to_string())));
+        match outcome {
+            DateOutcome::Refused(problem, _) => {
+                return Err(problem.with("conflictingEventId", json!(event.id.to_string())));
+            }
+            DateOutcome::Pending(()) | DateOutcome::Done => {
+                following.insert(event.id);
+            }
+            DateOutcome::OwnPlan | DateOutcome::Closed => {}
         }
     }
 
@@ -232,6 +273,8 @@ pub async fn change(
     if remaining > 0 || found.current.map == edit.plan.map {
         return Ok(Answered { value: remaining, at });
     }
+
+    Box::pin(record_change(call, &hall, &found.change, &following)).await?;
 
     // The hall gets the plan as it was edited, without the removed seats that the maps of its dates keep.
     let map = app.inventory.put_seat_map(hall.id.slot(), &edit.plan.bytes, caller.user).await?;

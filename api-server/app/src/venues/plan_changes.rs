@@ -8,6 +8,8 @@ use rowlock_client::plan::PlanErrors;
 use rowlock_client::plan::change::{DateComparison, PlanChange, Renames};
 use rowlock_client::plan_changes::{PlanPreview, SEATS_MAX};
 use rowlock_client::types::{Event, EventState, Position};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::event::RENAMED_FROM;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Deserialize;
@@ -185,6 +187,12 @@ pub async fn change(
     }
     let plan = preview(app, &event, edited).await?.plan;
     plan.check().map_err(|error| Problem::of_event(error, event.id))?;
+
+    // An offer of renewals warns of the old labels.
+    if !plan.change.renamed.is_empty() && !app.fresh_attributes(event.id).await?.has(RENAMED_FROM) {
+        let patch = Patch::default().set(RENAMED_FROM, event.spec.map);
+        Box::pin(app.set_attributes(event.id, patch, caller.user, request.step_key())).await?;
+    }
 
     // The cluster can still refuse it, if a sale has come between.
     let changed = Box::pin(app.inventory.change_plan(&plan, caller.user, request.key())).await;

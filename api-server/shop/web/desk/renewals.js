@@ -14,7 +14,7 @@ import { holderNames } from "./subscription-parts.js";
 
 /** @typedef {import("./renewal-list.js").Subscriber} Subscriber */
 /** @typedef {import("./renewal-list.js").List} List */
-/** @typedef {{ kept: number, repeated: number, problems: (string | Node)[], withoutEmail: Subscriber[] }} Outcome */
+/** @typedef {{ kept: number, repeated: number, problems: (string | Node)[], withoutEmail: Subscriber[], warnings: string[] }} Outcome */
 /** @typedef {{ renewUntil: string, late: boolean, again: boolean, substitutes: import("./renewal-seats.js").Substitute[] }} Terms */
 
 /** Subscribers in one request. A check takes the most that the API allows; an offer takes fewer, so that its progress shows. */
@@ -115,13 +115,14 @@ export default async function renewals({ season: id, me, query, signal }) {
     goTo(2);
     guardUnsaved(bar, () => !dryRun);
     /** @type {Outcome} */
-    const sums = { kept: 0, repeated: 0, problems: [...list.problems], withoutEmail: [] };
+    const sums = { kept: 0, repeated: 0, problems: [...list.problems], withoutEmail: [], warnings: [] };
     try {
       for (let at = 0; at < subscribers.length && !signal.aborted; at += size) {
         const batch = subscribers.slice(at, at + size);
-        const { kept, repeated, refused } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { ...terms, subscribers: batch, ...emailSettings() });
+        const { kept, repeated, refused, warnings = [] } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { ...terms, subscribers: batch, ...emailSettings() });
         sums.kept += kept;
         sums.repeated += repeated;
+        if (sums.warnings.length === 0) sums.warnings = warnings;
         for (const refusal of refused) sums.problems.push(refusedLine({ list, terms, isCheck: dryRun }, batch[refusal.index], refusal));
         const leftOut = new Set(refused.map((/** @type {{ index: number }} */ it) => it.index));
         sums.withoutEmail.push(...batch.filter((it, index) => !it.email && !leftOut.has(index)));
@@ -147,6 +148,7 @@ export default async function renewals({ season: id, me, query, signal }) {
     fill(
       result,
       figures([[number(kept), t("can be offered")], repeated > 0 && [number(repeated), t("offered before")], problems.length > 0 && [number(problems.length), t("left out")]]),
+      outcome.warnings.map((warning) => el("p.notice.warn", warning)),
       kept > 0 && el("p", t("Their seats are kept until {0}. Those with an email address get a link to pay.", when(terms.renewUntil, zone))),
       exceptions(outcome),
       terms.substitutes.length > 0 && el("p.small.soft", t("Substitute seats: {0}", number(terms.substitutes.length))),

@@ -35,6 +35,7 @@ const DOUBTS = {
   REFUNDED: t("Has a refund on the last date."),
   NO_HOLDER: t("Has no name or email address, so can't be offered a renewal."),
   DOUBLE_CLAIM: t("Another subscriber has the same seat."),
+  HALL_CHANGED: t("The hall's plan may lack these seats."),
 };
 
 /** @param {Subscription} subscription */

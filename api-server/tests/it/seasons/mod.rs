@@ -3,6 +3,7 @@
 mod cards;
 mod chargebacks;
 pub(crate) mod concessions;
+mod hall_changes;
 mod incomplete_renewals;
 mod new_codes;
 mod operations;
@@ -15,3 +16,4 @@ mod renewal_holders;
 mod renewals;
 mod sales;
 mod subscriptions;
+mod substitutes;

@@ -9,7 +9,8 @@ use rowlock_proto::SeatMapHash;
 use serde_json::{Map, Value, json};
 
 use super::values::{
-    Concession, Identity, NameClaim, RefundRefusal, RefusalKind, ShardBacklog, UnresolvedPayment,
+    Concession, HallChange, Identity, NameClaim, RefundRefusal, RefusalKind, ShardBacklog,
+    UnresolvedPayment,
 };
 
 #[derive(Clone, Debug)]
@@ -79,6 +80,23 @@ pub(super) const RGB: Encoding<[u8; 3]> = Encoding {
 pub(super) const MAP_HASH: Encoding<SeatMapHash> = Encoding {
     encode: SeatMapHash::to_string,
     decode: |text| FromHex::from_hex(text).ok().map(SeatMapHash),
+};
+
+pub(super) const HALL_CHANGE: Encoding<HallChange> = Encoding {
+    encode: |change| {
+        let maps = [&change.before, &change.after].into_iter().chain(&change.skipped);
+        format!("{} {}", change.at_ms, join(maps.map(MAP_HASH.encode)))
+    },
+    decode: |text| {
+        let (at_ms, maps) = text.split_once(' ')?;
+        let mut maps = maps.split(' ').map(MAP_HASH.decode);
+        Some(HallChange {
+            at_ms: at_ms.parse().ok()?,
+            before: maps.next()??,
+            after: maps.next()??,
+            skipped: maps.collect::<Option<_>>()?,
+        })
+    },
 };
 
 pub(super) const JSON_OBJECT: Encoding<Map<String, Value>> =

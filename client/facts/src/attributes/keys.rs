@@ -15,14 +15,14 @@ use rowlock_proto::{BookingId, BookingReference, EventId, OrganisationId, SeatMa
 use serde_json::{Map, Value};
 
 use super::encoding::{
-    CONCESSIONS_JSON, HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM, OFF, ONE,
-    PADDED_HEX, PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER, REFUND_REFUSAL, REFUSAL_PREFIX,
-    RGB, SHARD_BACKLOG, TEXTS_JSON, TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
+    CONCESSIONS_JSON, HALL_CHANGE, HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM,
+    OFF, ONE, PADDED_HEX, PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER, REFUND_REFUSAL,
+    REFUSAL_PREFIX, RGB, SHARD_BACKLOG, TEXTS_JSON, TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
 };
 use super::key::{Family, Key};
 use super::names;
 use super::row::{Copying, Erasure, Restoring, Row, table};
-use super::values::{Concession, Identity, NameClaim, RefundRefusal, ShardBacklog};
+use super::values::{Concession, HallChange, Identity, NameClaim, RefundRefusal, ShardBacklog};
 #[cfg(test)]
 use super::values::{RefusalKind, UnresolvedPayment};
 
@@ -77,6 +77,9 @@ table! {
         /// The access code of that channel.
         LATE_SALE_CODE: Key<String> = ("late-sale.code", plain()), Kept, NotCopied, Unchanged,
             "late-sale-0a1b2c3d".into() => "late-sale.code=late-sale-0a1b2c3d";
+        /// The map that the event had before its seats were first renamed without those of its hall.
+        RENAMED_FROM: Key<SeatMapHash> = ("renamed-from", MAP_HASH), Kept, NotCopied, Unchanged,
+            SeatMapHash([0x0a; 32]) => &format!("renamed-from={}", "0a".repeat(32));
         /// The event's run, which has the id of the event that was copied first.
         RUN: Key<EventId> = ("run", plain()), Kept, NotCopied, Reconciled,
             EventId(7) => "run=evt-00000000000000000000000007";
@@ -140,6 +143,17 @@ table! {
     mod friend_index for names::FriendIndex {
         FRIENDS: Family<UserId, ()> = ("", plain(), ONE), WithUser, NotCopied, Unchanged,
             (UserId(7), ()) => "usr-00000000000000000000000007=1";
+    }
+
+    mod hall for names::HallRecord {
+        /// The latest changes of the hall's plan, by their numbers.
+        CHANGES: Family<u32, HallChange> = ("", plain(), HALL_CHANGE), Kept, NotCopied, Unchanged,
+            (12, HallChange {
+                at_ms: 1_500,
+                before: SeatMapHash([0x0a; 32]),
+                after: SeatMapHash([0x0b; 32]),
+                skipped: vec![SeatMapHash([0x0c; 32])],
+            }) => &format!("12=1500 {} {} {}", "0a".repeat(32), "0b".repeat(32), "0c".repeat(32));
     }
 
     mod identity_link for names::IdentityLink {

@@ -2,7 +2,7 @@
 
 use rowlock_client::attributes as stored;
 use rowlock_client::shared_attributes as shared;
-use rowlock_client::types::ShardId;
+use rowlock_client::types::{ShardId, VenueId};
 use rowlock_proto::{EventId, OrganisationId, Slot, UserId};
 
 use super::key::Holder;
@@ -30,6 +30,8 @@ names! {
     EmailBacklog = "email-backlog";
     /// A part of the index from an email address to the friends who have it.
     FriendIndex = "friends";
+    /// The latest changes of a hall's seating plan.
+    HallRecord = "hall";
     /// The link from a user of an OpenID Connect issuer to an account.
     IdentityLink = "oidc";
     /// The list of such links that an account has.
@@ -88,6 +90,12 @@ impl FriendIndex {
 
     fn part(address: &str, part: u128) -> Self {
         Self(hash(Self::KIND, format!("{part} {address}")))
+    }
+}
+
+impl HallRecord {
+    pub fn of(hall: VenueId) -> Self {
+        Self(hash(Self::KIND, hall))
     }
 }
 

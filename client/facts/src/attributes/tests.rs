@@ -3,7 +3,7 @@ use std::fmt::Debug;
 
 use rowlock_client::attributes::{self as stored, AttributePatch, Attributes};
 use rowlock_client::shared_attributes as shared;
-use rowlock_client::types::ShardId;
+use rowlock_client::types::{ShardId, VenueId};
 use rowlock_proto::{EventId, OrganisationId, SeatMapHash, UserId};
 
 use super::values::Identity;
@@ -72,6 +72,7 @@ fn names_have_their_golden_kinds_and_texts() {
     check(names::BrandName::host("example.org"), "host", "example.org");
     check(names::EmailBacklog::of(0xab), "email-backlog", "ab");
     check(names::FriendIndex::of("a@example.org", UserId(27)), "friends", "11 a@example.org");
+    check(names::HallRecord::of(VenueId(7)), "hall", "ven-00000000000000000000000007");
     check(names::IdentityLink::of(names::IdentityLink::id_of(subject)), "oidc", subject);
     check(names::IdentityList::of(UserId(7)), "oidc-links", user);
     check(names::KeyQuotas::of_user(UserId(7)), "key-quotas", user);

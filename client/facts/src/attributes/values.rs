@@ -1,6 +1,6 @@
 //! Values of attributes that have several fields.
 
-use rowlock_proto::{BookingId, OrganisationId};
+use rowlock_proto::{BookingId, OrganisationId, SeatMapHash};
 use serde::{Deserialize, Serialize};
 
 /// An organisation's claim of a short name or a host name.
@@ -59,6 +59,18 @@ pub struct UnresolvedPayment {
     pub booking: BookingId,
     pub attempt: u32,
     pub noticed_ms: u64,
+}
+
+/// A change of a hall's seating plan. Both maps are stored in the hall's slot.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct HallChange {
+    /// Dates that had begun by then did not change.
+    pub at_ms: u64,
+    pub before: SeatMapHash,
+    /// The new plan, in which each place has the index that it has in `before`. So it still has the removed seats.
+    pub after: SeatMapHash,
+    /// The maps of the coming dates that did not change.
+    pub skipped: Vec<SeatMapHash>,
 }
 
 /// A season's prices for a ticket type of its dates.

@@ -120,7 +120,6 @@ impl RenewalChange {
         if let Some(places) = &self.places {
             let cart = cart_of(&plans.next, places)?;
             let record = season_sales::record_of(season, &cart)?;
-            plans.check(&record)?;
 
             let kinds = Vec::from_iter(holds::places(&record));
             let kept = concessions::of_places(season, lead, &kinds);
@@ -135,11 +134,14 @@ impl RenewalChange {
         }
 
         if let Some(given) = &self.substitutes {
-            new.exceptions.substitutes = parse_substitutes(season, &plans.next, given)?;
+            new.exceptions.substitutes = parse_substitutes(season, plans, given)?;
             if new.exceptions.substitutes.iter().any(|it| !new.seats.contains(&it.own_seat)) {
                 return Err(Problem::field("substitutes", "must stand for seats of this renewal"));
             }
-            check_substitutes(plans, &new.seats, &new.exceptions)?;
+            check_substitutes(&new.seats, &new.exceptions)?;
+        }
+        if self.places.is_some() || self.substitutes.is_some() {
+            new.check_plans()?;
         }
 
         if let Some(given) = &self.prices {
@@ -207,7 +209,7 @@ async fn check_free(
             !own.contains(seat) && date.states.get(*seat as usize) != Some(&SeatState::Available)
         };
         if let Some(seat) = new.seats_on(date.event.id).into_iter().find(is_taken) {
-            return Err(holds::on_date(taken(&plans.next, seat), &date.event));
+            return Err(holds::on_date(taken(plans.of(date.event.id), seat), &date.event));
         }
     }
     Ok(())

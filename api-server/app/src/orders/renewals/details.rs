@@ -50,12 +50,19 @@ pub async fn read(app: &App, booking: &Booking) -> Result<RenewalDetails, Proble
     let label = |seat: u32| SubscribedPlace::of(&layout, PlaceKind::Seat(seat), String::new());
     let mut substitutes = Vec::new();
     for substitute in &terms.exceptions.substitutes {
-        let is_remaining = season.remaining().any(|date| date.id == substitute.date);
-        if is_remaining && terms.seats.contains(&substitute.own_seat) {
+        let date = season.remaining().find(|date| date.id == substitute.date);
+        if let Some(date) = date
+            && terms.seats.contains(&substitute.own_seat)
+        {
+            let plan = app.layout_of(date).await?;
             substitutes.push(SubstituteSeat {
                 event_id: substitute.date.to_string(),
                 seat: label(substitute.own_seat),
-                substitute: label(substitute.seat),
+                substitute: SubscribedPlace::of(
+                    &plan,
+                    PlaceKind::Seat(substitute.seat),
+                    String::new(),
+                ),
             });
         }
     }

@@ -1,0 +1,178 @@
+//! Names the seats of a date as its hall names them today, although the date has missed changes of the hall's plan.
+//!
+//! A change misses the dates that are over, closed, or have a plan of their own. Their seats keep their indexes here.
+
+use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
+
+use api_base::time;
+use rowlock_client::Error;
+use rowlock_client::plan::change::{PlanChange, Renames};
+use rowlock_client::types::{Event, VenueId};
+use rowlock_facts::attributes::keys::event::RENAMED_FROM;
+use rowlock_facts::attributes::values::HallChange;
+use rowlock_facts::hall_changes::{self, CHANGES_MAX};
+use rowlock_proto::seat_map::SeatMap;
+
+use crate::access::find::optional;
+use crate::app::App;
+use crate::layout::Layout;
+
+/// A list of subscribers is taken to be at most this old.
+const LIST_AGE_MS_MAX: u64 = 366 * 86_400_000;
+
+/// Section, row and number of a seat. An area has only the first.
+pub(crate) type Label<'a> = [&'a str; 3];
+
+#[derive(Debug)]
+pub(crate) struct HallHistory {
+    hall: VenueId,
+    /// The plan that the hall has today, unless a restore has lost the hall.
+    pub(crate) plan: Option<Arc<Layout>>,
+    /// The oldest comes first.
+    changes: Vec<HallChange>,
+}
+
+impl HallHistory {
+    pub(crate) async fn read(app: &App, hall: VenueId) -> Result<Self, Error> {
+        let Some(found) = optional(app.inventory.venue(hall).await)? else {
+            return Ok(Self { hall, plan: None, changes: Vec::new() });
+        };
+
+        let map = found.value.venue.map;
+        let plan = optional(app.layout(hall.slot(), map).await)?;
+        let changes = Box::pin(hall_changes::read(&app.inventory, hall, map)).await?;
+        Ok(Self { hall, plan, changes })
+    }
+
+    /// Returns the changes since the last one that the date has followed.
+    pub(crate) fn missed_by(&self, date: &Event) -> &[HallChange] {
+        let map = date.spec.map;
+        let has_followed = |change: &HallChange| {
+            map == change.after
+                || (date.spec.date_ms >= change.at_ms && !change.skipped.contains(&map))
+        };
+        let first = self.changes.iter().rposition(has_followed).map_or(0, |last| last + 1);
+        &self.changes[first..]
+    }
+
+    /// Returns the date's plan as it would be after the changes that it has missed. Returns `None` if one of them is no
+    /// longer known, or does not fit.
+    pub(crate) async fn layout_today(
+        &self,
+        app: &App,
+        date: &Event,
+    ) -> Result<Option<Arc<Layout>>, Error> {
+        let missed = self.missed_by(date);
+        if missed.len() >= CHANGES_MAX {
+            return Ok(None);
+        }
+
+        let mut layout = app.layout_of(date).await?;
+        for change in missed {
+            let Some([before, after]) = self.plans_of(app, change).await? else { return Ok(None) };
+            let current = layout;
+            let apply = move || Ok(follow(&current.map, &before.map, &after.map).map(Layout::new));
+            let changed = app.parse_import(apply).await;
+            match changed.map_err(|problem| Error::Unavailable { reason: problem.detail })? {
+                Some(changed) => layout = Arc::new(changed),
+                None => return Ok(None),
+            }
+        }
+        Ok(Some(layout))
+    }
+
+    /// A restore that divides a cluster leaves these maps behind, since nothing uses them.
+    async fn plans_of(
+        &self,
+        app: &App,
+        change: &HallChange,
+    ) -> Result<Option<[Arc<Layout>; 2]>, Error> {
+        let before = optional(app.layout(self.hall.slot(), change.before).await)?;
+        let after = optional(app.layout(self.hall.slot(), change.after).await)?;
+        Ok(before.zip(after).map(|(before, after)| [before, after]))
+    }
+
+    /// Warns of the `listed` labels that may mean other seats on this date than they did when the list was made.
+    pub(crate) async fn warnings(
+        &self,
+        app: &App,
+        date: &Event,
+        listed: &BTreeSet<Label<'_>>,
+    ) -> Result<Vec<String>, Error> {
+        let layout = app.layout_of(date).await?;
+        let first_listed = |before: &Layout, after: &Layout| {
+            let mut old = renamed(&before.map, &after.map).into_keys();
+            old.find(|label| listed.contains(label)).map(|label| label.join(" ").trim().to_owned())
+        };
+        let mut warnings = Vec::new();
+
+        let oldest_ms = time::now_ms().saturating_sub(LIST_AGE_MS_MAX);
+        let followed = &self.changes[..self.changes.len() - self.missed_by(date).len()];
+        for change in Vec::from_iter(followed.iter().filter(|change| change.at_ms >= oldest_ms)) {
+            if let Some([before, after]) = self.plans_of(app, change).await?
+                && let Some(seat) = first_listed(&before, &after)
+            {
+                let day = time::display_date(change.at_ms, &date.spec.time_zone);
+                warnings.push(format!(
+                    "The hall's seats were renamed on {day}, and {seat} was another seat before. \
+                     If this list is older, get it again."
+                ));
+            }
+        }
+
+        if let Some(map) = app.fresh_attributes(date.id).await?.get(RENAMED_FROM)?
+            && let Some(before) = optional(app.layout(date.id.slot(), map).await)?
+            && let Some(seat) = first_listed(&before, &layout)
+        {
+            warnings.push(format!(
+                "Seats of this season's next date were renamed, and {seat} was another seat before. \
+                 Check that this list has the new names."
+            ));
+        }
+
+        if let Some(today) = Box::pin(self.layout_today(app, date)).await?
+            && let Some(seat) = first_listed(&layout, &today)
+        {
+            warnings.push(format!(
+                "The hall's seats were renamed, but not those of this season's next date, such as {seat}. \
+                 Check that this list has the names of that date."
+            ));
+        }
+        Ok(warnings)
+    }
+}
+
+/// Returns the labels of all seats, and then those of all areas.
+fn labels(map: &SeatMap) -> [Vec<Label<'_>>; 2] {
+    let seats = map.seats().map(|(_, section, row, seat)| {
+        [section.name.as_str(), row.label.as_str(), seat.label.as_str()]
+    });
+    let areas = map.areas.iter().map(|area| [area.name.as_str(), "", ""]);
+    [seats.collect(), areas.collect()]
+}
+
+/// Returns the new label for each old one that differs. Both maps must give each place the same index.
+fn renamed<'a>(before: &'a SeatMap, after: &'a SeatMap) -> BTreeMap<Label<'a>, Label<'a>> {
+    let kinds = labels(before).into_iter().zip(labels(after));
+    kinds.flat_map(|(old, new)| old.into_iter().zip(new)).filter(|(old, new)| old != new).collect()
+}
+
+/// Applies a change of the hall to the map of a date.
+fn follow(current: &SeatMap, before: &SeatMap, after: &SeatMap) -> Option<SeatMap> {
+    let known = BTreeSet::from_iter(labels(current).into_iter().flatten());
+    let mut changed = renamed(before, after);
+
+    // The date may have been renamed by itself, before the hall was.
+    let lacks_old_labels = changed.keys().any(|old| !known.contains(old));
+    if lacks_old_labels && changed.values().all(|new| known.contains(new)) {
+        changed.clear();
+    }
+
+    let mut renames = Renames::default();
+    for (old, new) in changed.into_iter().filter(|(old, _)| known.contains(old)) {
+        let is_area = old[2].is_empty();
+        renames = if is_area { renames.area(old[0], new[0]) } else { renames.seat(old, new) };
+    }
+    PlanChange::between(current, after, &renames).ok().map(|change| change.map)
+}

@@ -1,0 +1,202 @@
+//! Subscribers keep their chairs when plans change, whatever the labels say.
+
+use serde_json::{Value, json};
+
+use super::renewals::pay;
+use crate::harness::{Reply, Server, wait_for};
+use crate::support::seasons::{Season, Subscriber, dates, in_days, renewal_tokens, subscriber};
+
+/// Returns a plan with two seats in each of these rows of the balcony, and two on the floor.
+fn seat_list(rows: &[&str]) -> String {
+    let rows = Vec::from_iter(rows.iter().map(|row| format!("BALCONY,{row},1,2,Balcony\n")));
+    format!("section,row,seat,last-seat,category\n{}FLOOR,F,1,2,Floor", rows.concat())
+}
+
+fn plan(rows: &[&str], renames: &[(&str, &str)]) -> Value {
+    let renames =
+        renames.iter().map(|(old, new)| json!({"old": ["BALCONY", old], "new": ["BALCONY", new]}));
+    json!({"seatList": seat_list(rows), "renames": Vec::from_iter(renames)})
+}
+
+fn new_front_row() -> Value {
+    plan(&["A", "B", "C"], &[("A", "B"), ("B", "C")])
+}
+
+fn place(row: &str, number: u32) -> Value {
+    json!({"section": "BALCONY", "row": row, "seatNumber": number.to_string()})
+}
+
+/// Returns a hall with the rows A and B, and a season of three dates in it.
+async fn hall_with_season(server: &Server) -> (String, Season<'_>) {
+    let body = json!({"name": "Hall", "city": "Cork", "country": "IE", "seatList": seat_list(&["A", "B"])});
+    let hall = http!(server, "organiser" POST "/venues" with body => 201).id();
+    let season = season_in(server, &hall).await;
+    (hall, season)
+}
+
+async fn season_in<'a>(server: &'a Server, hall: &str) -> Season<'a> {
+    let season = Season::of(server, dates(server, hall, 3).await, json!({})).await;
+
+    // A hall's change finds its dates in the search index.
+    http!(server, anyone GET "/events" => 200);
+    wait_for("the dates in the index", async || {
+        let found = server.app.index.events_at_venue(hall.parse().unwrap(), 0..u64::MAX).unwrap();
+        season.events.iter().all(|id| found.keys().any(|it| it.to_string() == *id)).then_some(())
+    })
+    .await;
+    season
+}
+
+/// Ends the first dates for good, so that a change of the hall leaves them out.
+async fn end_dates(season: &Season<'_>, count: usize) {
+    for event in &season.events[..count] {
+        http!(season.server, "organiser" POST "/events/{event}/end" {} => 200);
+    }
+}
+
+async fn change_hall(server: &Server, hall: &str, plan: Value) {
+    http!(server, "organiser" PUT "/venues/{hall}/seat-map" with plan => 200, .remaining == 0);
+}
+
+async fn change_date(season: &Season<'_>, date: usize, plan: Value) {
+    http!(season.server, "organiser" PUT ("/events/{}/seat-map", season.events[date]) with plan => 204);
+}
+
+async fn next_year(season: &Season<'_>) -> Reply {
+    http!(season.server, "organiser" GET ("/seasons/{}/subscribers", season.id) => 200)
+}
+
+async fn check_list(season: &Season<'_>, subscribers: &Value) -> Reply {
+    http!(season.server, "organiser" POST ("/seasons/{}/renewals?dryRun=true", season.id)
+        {"renewUntil": in_days(season.server, 10), "subscribers": subscribers} => 200)
+}
+
+#[tokio::test]
+async fn list_follows_two_renames_of_the_hall_that_reached_one_date_or_none() {
+    for ended in [2, 3] {
+        let server = &Server::new();
+        let (hall, season) = hall_with_season(server).await;
+        let alice = Subscriber::new(&season, &[0, 2]).await;
+        end_dates(&season, ended).await;
+
+        change_hall(server, &hall, new_front_row()).await;
+        check!(next_year(&season).await => .subscribers[0].places[*].row == ["B", "C"], lacks "doubts");
+        change_hall(server, &hall, plan(&["A", "B", "C", "D"], &[("B", "C"), ("C", "D")])).await;
+        check!(next_year(&season).await => .subscribers[0].places[*].row == ["C", "D"], lacks "doubts");
+
+        // The first change has added this row, so the ended dates lack it.
+        http!(server, "organiser" PUT ("/bookings/{}/subscription", alice.booking(0)) {"places": [place("A", 2)]} => 200);
+        check!(next_year(&season).await => .subscribers[0].places == json!([place("A", 2)]));
+    }
+}
+
+#[tokio::test]
+async fn subscriber_of_a_removed_row_is_flagged_and_not_offered_the_row_that_has_its_name() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    Subscriber::new(&season, &[0]).await;
+    server.add_user("bob").await;
+    season.buy("bob", &[2]).await;
+    end_dates(&season, 3).await;
+    change_hall(server, &hall, plan(&["A"], &[("B", "A")])).await;
+
+    let list = check!(next_year(&season).await
+        => .doubts len 1, .doubts[0].reasons == ["HALL_CHANGED"], .subscribers[1].places == json!([place("A", 1)]));
+    let next = season_in(server, &hall).await;
+    check!(check_list(&next, &json!([list.at("/subscribers/0")])).await => .kept == 0, .refused[0].code == "seat-unknown");
+}
+
+#[tokio::test]
+async fn check_warns_of_labels_that_a_rename_has_given_to_other_seats() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    let list = json!([subscriber("ann", &[1])]);
+    check!(check_list(&season, &list).await => lacks "warnings");
+    change_hall(server, &hall, new_front_row()).await;
+    check!(check_list(&season, &list).await => .warnings len 1, has "BALCONY A 1");
+
+    let (_, season) = hall_with_season(server).await;
+    change_date(&season, 0, new_front_row()).await;
+    check!(check_list(&season, &list).await => .warnings len 1);
+}
+
+#[tokio::test]
+async fn seat_that_is_given_up_by_its_old_label_is_refunded_under_its_new_one() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    let alice = Subscriber::new(&season, &[0, 2]).await;
+    let seats = server.seats(&season.events[0]).await;
+    end_dates(&season, 1).await;
+    change_hall(server, &hall, new_front_row()).await;
+
+    http!(server, "organiser" POST ("/bookings/{}/refund", alice.booking(0))
+        {"dates": "remaining", "seatIds": [seats[2]], "reason": "alone"} => 200);
+    http!(server, "alice" GET ("/bookings/{}", alice.booking(2)) => .seats[*].row == ["B"]);
+    check!(next_year(&season).await => .subscribers[0].places == json!([place("B", 1)]));
+}
+
+#[tokio::test]
+async fn row_that_the_hall_gained_is_renewed_although_one_date_has_a_further_row() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    change_hall(server, &hall, plan(&["A", "B", "C"], &[])).await;
+    let mut ann = subscriber("ann", &[]);
+    ann["places"] = json!([place("C", 1), place("C", 2)]);
+    let offered = json!([ann]);
+    check!(season.offer(&offered).await => .kept == 1);
+    change_date(&season, 2, plan(&["A", "B", "C", "D"], &[])).await;
+
+    let token = renewal_tokens(server, "ann").await.remove(0);
+    let booking = api_app::auth::orders::booking_of_token(&token).unwrap();
+    http!(server, bearer(token) PATCH "/bookings/{booking}/renewal" {"places": [place("C", 1)]} => 200);
+    check!(pay(server, &token, 100.0).await => 200);
+    check!(season.hold("bob", &[7]).await => 201);
+}
+
+#[tokio::test]
+async fn seat_with_another_category_on_one_date_needs_a_substitute_and_keeps_its_price() {
+    for date in [0, 2] {
+        let server = &Server::new();
+        let (_, season) = hall_with_season(server).await;
+        let list = seat_list(&["A", "B"]).replace("A,1,2,Balcony", "A,1,2,Floor");
+        change_date(&season, date, json!({"seatList": list})).await;
+
+        let (event, subscribers) = (&season.events[date], json!([subscriber("ann", &[1])]));
+        check!(season.offer(&subscribers).await
+            => .refused[0].eventId == event, .refused[0].seat == place("A", 1), has "row A, seat 1 has another category");
+
+        let substitutes =
+            json!([{"eventId": event, "seat": place("A", 1), "substitute": place("B", 1)}]);
+        http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+            {"renewUntil": in_days(server, 10), "subscribers": subscribers, "substitutes": substitutes} => .kept == 1);
+        let token = renewal_tokens(server, "ann").await.remove(0);
+        check!(pay(server, &token, 100.0).await => 200);
+    }
+}
+
+#[tokio::test]
+async fn substitute_is_named_as_its_own_date_names_it() {
+    let server = &Server::new();
+    let (_, season) = hall_with_season(server).await;
+    change_date(&season, 2, new_front_row()).await;
+
+    let substitutes =
+        json!([{"eventId": season.events[2], "seat": place("A", 1), "substitute": place("A", 2)}]);
+    http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+        {"renewUntil": in_days(server, 10), "subscribers": [subscriber("ann", &[1])], "substitutes": substitutes} => .kept == 1);
+    let token = renewal_tokens(server, "ann").await.remove(0);
+    let booking = api_app::auth::orders::booking_of_token(&token).unwrap();
+    http!(server, "organiser" GET "/bookings/{booking}/renewal" => .substitutes[0].substitute == place("A", 2));
+
+    check!(pay(server, &token, 100.0).await => 200);
+    assert_eq!(season.states().await[2].find('S'), Some(7));
+}
+
+#[tokio::test]
+async fn downloaded_name_that_begins_like_a_formula_is_read_as_it_was() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let table = "name,email,section,row,seat\n'-Ó Néill,o@example.org,BALCONY,A,1\n't Hart,t@example.org,BALCONY,A,2";
+    http!(server, "organiser" POST ("/seasons/{}/read-subscribers", season.id) {"table": table}
+        => .subscribers[*].name == ["-Ó Néill", "'t Hart"]);
+}
