@@ -114,7 +114,10 @@ pub async fn reseat(
     let mut reseatings = Vec::new();
     for date in dates {
         let found = Box::pin(same_seats.on(app, date.order.event, &order.take.seats)).await?;
-        reseatings.push(Box::pin(reseating(app, date, found.into_iter().collect())).await?);
+        let substituted =
+            purchase.booking(date.order.id).map(substituted_seats).unwrap_or_default();
+        let new_seats = found.into_iter().collect();
+        reseatings.push(Box::pin(reseating(app, date, new_seats, &substituted)).await?);
     }
     let change = match Purchase::reseat_remaining(&reseatings, Principal::seller(caller.user)) {
         Ok(change) => change,
@@ -245,6 +248,7 @@ async fn reseating(
     app: &App,
     date: RemainingDate,
     new_seats: Option<Vec<u32>>,
+    substituted: &[(u32, u32)],
 ) -> Result<Reseating, Problem> {
     let layout = find::layout_for(app, &date.order).await?;
     let seats = match date.channel_for_exchange(app.version_of(date.order.event).await?) {
@@ -266,10 +270,20 @@ async fn reseating(
             .any(|states| states.get(seat as usize) == Some(&SeatState::Available))
     };
     let free = new().filter(is_free).collect();
-    let categories = new()
+    let mut categories: BTreeMap<u32, u32> = new()
         .chain(date.order.seats.iter().copied())
         .filter_map(|seat| Some((seat, layout.category_of(PlaceKind::Seat(seat))?)))
         .collect();
+
+    // A substitute has the price of the seat that it stands for, which the cluster keeps for a seat of that category.
+    for &(own, substitute) in substituted {
+        if let Some(category) = layout.category_of(PlaceKind::Seat(own))
+            && new().all(|seat| seat != substitute)
+            && new().any(|seat| categories.get(&seat) == Some(&category))
+        {
+            categories.insert(substitute, category);
+        }
+    }
     Ok(Reseating { date, new_seats, free, shared_channels, categories })
 }
 

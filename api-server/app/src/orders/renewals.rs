@@ -53,7 +53,7 @@ use crate::seasons::incomplete_renewals::{
     CONCURRENT_RENEWALS_MAX, is_incomplete, list_under_address,
 };
 use crate::seasons::renewal_terms::{Exceptions, Substitute};
-use crate::seasons::stock::{Plans, seats_by_date};
+use crate::seasons::stock::{Plans, seats_with_shared};
 use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber, rename_warnings};
 use crate::seasons::{Season, SeasonStatus, holds, setup};
 
@@ -540,7 +540,7 @@ pub async fn offer(
         Box::pin(release_orphans(call, season)).await?;
     }
 
-    let dates = seats_by_date(&call.app, season).await?;
+    let (dates, shared) = Box::pin(seats_with_shared(&call.app, season)).await?;
     let (claimed, to_keep) = (BTreeSet::new(), BTreeSet::new());
     let mut batch = Batch { season, plans, dates, until_ms, substitutes, claimed, to_keep };
     let options = OfferOptions { is_dry_run, again: new.again };
@@ -549,7 +549,8 @@ pub async fn offer(
         let (record, key) = (SeasonRecord::of(&season.id), call.request.step_key());
         call.app.set_attributes(record, email_settings, call.caller.user, key).await?;
 
-        let lost = Box::pin(batch.keep(call)).await?;
+        // A shared seat stays kept for its own season, and can be held all the same.
+        let lost = &Box::pin(batch.keep(call)).await? - &shared;
         for renewal in renewals.iter_mut().flatten().filter(|it| it.obstacle.is_none()) {
             renewal.obstacle = renewal
                 .hold

@@ -1,6 +1,7 @@
 //! The places that are free on all remaining dates of a season, and their prices.
 
 use std::cmp::Reverse;
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api_base::problem::Problem;
@@ -237,6 +238,23 @@ async fn add_shared_seats(app: &App, season: &Season, date: &mut Seats) -> Resul
         }
     }
     Ok(())
+}
+
+/// Like [`seats_by_date`], with the seats that other seasons share. Also returns the seats that any date has only from them.
+pub(crate) async fn seats_with_shared(
+    app: &App,
+    season: &Season,
+) -> Result<(Vec<Answered<Seats>>, BTreeSet<u32>), Error> {
+    let mut dates = seats_by_date(app, season).await?;
+    let mut shared = BTreeSet::new();
+    for Answered { value: date, .. } in &mut dates {
+        let before = date.states.clone();
+        Box::pin(add_shared_seats(app, season, date)).await?;
+
+        let states = (0..).zip(before.iter().zip(&date.states));
+        shared.extend(states.filter(|(_, (old, new))| old != new).map(|(seat, _): (u32, _)| seat));
+    }
+    Ok((dates, shared))
 }
 
 /// Returns the next date's seats, of which only those are available that are so on all dates. Its name and prices are

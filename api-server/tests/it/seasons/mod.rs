@@ -15,5 +15,6 @@ mod renewal_changes;
 mod renewal_holders;
 mod renewals;
 mod sales;
+mod shared_seats;
 mod subscriptions;
 mod substitutes;

@@ -56,3 +56,17 @@ async fn exchange_of_a_seat_takes_its_substitute() {
     assert_eq!(sold(&season).await, ["ASAAA"; 3]);
     http!(server, "organiser" GET "{path}/subscription" => .places[*].seatNumber == ["2"]);
 }
+
+#[tokio::test]
+async fn substitute_of_another_category_is_exchanged_at_the_price_of_its_seat() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let floor = json!({"section": "FLOOR", "row": "B", "seatNumber": "1"});
+    let path = renew(&season, &[1], 1, floor).await;
+    let seats = server.seats(&season.events[0]).await;
+
+    http!(server, "organiser" POST "{path}/exchange" {"dates": "remaining", "seatIds": [seats[1]]} => 200);
+
+    assert_eq!(sold(&season).await, ["ASAAA"; 3]);
+    http!(server, "organiser" GET "{path}/season" => .totalMinor == 10_000);
+}

@@ -445,7 +445,8 @@ impl Context<'_> {
 
 impl Event {
     /// Gives each `added` place the price of a `given` place of the same category and ticket type, if one is left.
-    /// Places that are taken again are paired first, and the others in order.
+    /// Places that are taken again are paired first, and the others in order. A renewal's substitute was priced as the seat
+    /// that it stands for, so it is paired by that seat's category first, and only then by its own.
     fn keep_prices_paid(
         &self,
         booking: &Booking,
@@ -459,16 +460,25 @@ impl Event {
             |place: Place, no: u8| (self.category(place), if no == 0 { default } else { Some(no) });
         let all: Vec<(u32, Place, u64)> = booking.all_places().collect();
         let old = given.iter().filter_map(|&number| all.get(number as usize));
+        let own_seats = booking.season().map_or(&[][..], |date| date.seats.as_slice());
+        let priced_as = |no: u32, place: Place| match (place, own_seats.get(no as usize)) {
+            (Place::Seat(held), Some(&own)) if !own_seats.contains(&held) => Place::Seat(own),
+            (Place::Seat(_) | Place::Area(_), _) => place,
+        };
         let mut old: Vec<_> = old
-            .map(|&(no, place, price)| (place, kind(place, booking.type_of(no)), price))
+            .map(|&(no, place, price)| {
+                let kinds = [priced_as(no, place), place].map(|it| kind(it, booking.type_of(no)));
+                (place, kinds, price)
+            })
             .collect();
         let types = types.iter().copied().chain(std::iter::repeat(0));
         let mut new: Vec<_> = added.iter_mut().zip(types).collect();
-        for is_same_place in [true, false] {
+        for (is_same_place, by) in [(true, 1), (false, 0), (false, 1)] {
             new.retain_mut(|(added, no)| {
                 let wanted = kind(added.0, *no);
-                let at =
-                    old.iter().position(|it| it.1 == wanted && (it.0 == added.0 || !is_same_place));
+                let at = old
+                    .iter()
+                    .position(|it| it.1[by] == wanted && (it.0 == added.0 || !is_same_place));
                 if let Some(at) = at {
                     added.1 = old.remove(at).2;
                 }

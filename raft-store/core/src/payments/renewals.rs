@@ -160,7 +160,8 @@ impl Context<'_> {
     ) -> Result<(), Refusal> {
         let booking = self.event.find_booking(id)?;
         let (seq, user, expires_ms) = (booking.seq(), booking.user, booking.expires_ms);
-        let buyer = Buyer::Subscriber { user, under: booking.terms, is_renewal: true };
+        let under = booking.terms;
+        let buyer = Buyer::Subscriber { user, under, is_renewal: true };
         let own = Vec::from_iter(0..booking.place_count());
         let mut cart = amendment.cart();
         cart.types = type_names(&amendment.types);
@@ -168,7 +169,16 @@ impl Context<'_> {
 
         // The old places are free during the search, so that the new ones may overlap with them.
         let old = self.event.begin_exchange(seq, &own);
-        let Choice { areas, types, .. } = match self.choose_places(buyer, &cart) {
+
+        // A renewal keeps the seats that another season has shared with it.
+        let kept_elsewhere = |&seat: &u32| {
+            let channel = *self.event.terms.as_deref()?.allocated.get(&seat)?;
+            (channel != under.channel && cart.seats.contains(&seat)).then_some((seat, channel))
+        };
+        let borrowed: Vec<(u32, u8)> = old.seats.iter().filter_map(kept_elsewhere).collect();
+
+        let chosen = self.choose_with_borrowed_seats(buyer, &cart, under, &borrowed);
+        let Choice { areas, types, .. } = match chosen {
             Ok(choice) => choice,
             Err(refusal) => {
                 self.event.cancel_exchange(seq, &own);

@@ -125,12 +125,22 @@ impl Context<'_> {
             shared.contains(&terms.channel(channel)?.name).then_some((seat, channel))
         };
         let borrowed: Vec<(u32, u8)> = cart.seats.iter().filter_map(kept_elsewhere).collect();
+        self.choose_with_borrowed_seats(buyer, cart, under, &borrowed)
+    }
 
-        for &(seat, _) in &borrowed {
+    /// Chooses places as if the `borrowed` seats, each given with the channel that keeps it, were kept for the buyer's own.
+    pub(super) fn choose_with_borrowed_seats(
+        &mut self,
+        buyer: Buyer<'_>,
+        cart: &Cart,
+        under: BookingTerms,
+        borrowed: &[(u32, u8)],
+    ) -> Result<Choice, Refusal> {
+        for &(seat, _) in borrowed {
             self.event.allocate(seat, Some(under.channel));
         }
         let choice = self.choose_places(buyer, cart);
-        for &(seat, channel) in &borrowed {
+        for &(seat, channel) in borrowed {
             self.event.allocate(seat, Some(channel));
         }
         choice
