@@ -19,13 +19,13 @@ pub mod upkeep;
 use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
-use api_domain::owner::{StoredOrder, buyer_email};
+use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
 use api_domain::purchase::PurchaseChange;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::key::normal_email;
-use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonDate, SeasonHold};
+use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonHold};
 use rowlock_client::types::{
     BookingId, BookingState, Buyer, Cart, EventId, RequestKey, SeatState, Seats, UserId,
 };
@@ -49,14 +49,15 @@ use crate::layout::{Layout, SeatLabel};
 use crate::places::SEATS_MAX;
 use crate::request::Request;
 use crate::seasons::holds::SeasonTicket;
+use crate::seasons::incomplete_renewals::{
+    CONCURRENT_RENEWALS_MAX, is_incomplete, list_under_address,
+};
 use crate::seasons::renewal_terms::{Exceptions, Substitute};
-use crate::seasons::stock::{Plans, seats_by_date};
-use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber};
+use crate::seasons::stock::{Plans, seats_with_shared};
+use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber, rename_warnings};
 use crate::seasons::{Season, SeasonStatus, deadline, holds, renewal_reference, setup};
 
 const BATCH_MAX: usize = 500;
-/// Each renewal sends the holds of all its dates at once. Other buyers wait behind these.
-const CONCURRENT_RENEWALS_MAX: usize = 16;
 /// Limit of the offers of the same places to one subscriber.
 const GENERATIONS_MAX: u32 = 16;
 const SUBSTITUTES_MAX: usize = 500;
@@ -93,6 +94,7 @@ pub struct SubstituteSeat {
     event_id: String,
     /// The subscriber's own seat, which decides the price.
     seat: SubscribedPlace,
+    /// A seat in the plan of that date.
     substitute: SubscribedPlace,
 }
 
@@ -103,6 +105,10 @@ pub struct RenewalResults {
     /// Subscribers who were offered these places before.
     repeated: usize,
     refused: Vec<RefusedRenewal>,
+    /// Renames that may have given the list's labels to other seats. Show them after a dry run. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    warnings: Vec<String>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -177,14 +183,14 @@ fn lapsed() -> Problem {
 
 fn parse_substitutes(
     season: &Season,
-    layout: &Layout,
+    plans: &Plans,
     given: &[SubstituteSeat],
 ) -> Result<Vec<Substitute>, Problem> {
     let invalid = |fault: &str| Problem::field("substitutes", fault);
     if given.len() > SUBSTITUTES_MAX {
         return Err(invalid(&format!("must have at most {SUBSTITUTES_MAX} items")));
     }
-    let index_of = |place: &SubscribedPlace| -> Result<u32, Problem> {
+    let index_of = |layout: &Layout, place: &SubscribedPlace| -> Result<u32, Problem> {
         let cart = cart_of(layout, std::slice::from_ref(place))?;
         cart.seats.first().copied().ok_or_else(|| invalid("must name seats, not standing places"))
     };
@@ -195,7 +201,8 @@ fn parse_substitutes(
         let date = event_id.parse::<EventId>().ok();
         let date = date.filter(|&id| season.remaining().any(|it| it.id == id));
         let date = date.ok_or_else(|| invalid("must name remaining dates of the season"))?;
-        let (own_seat, seat) = (index_of(seat)?, index_of(substitute)?);
+        let (own_seat, seat) =
+            (index_of(&plans.next, seat)?, index_of(plans.of(date), substitute)?);
         if !named.insert((date, own_seat)) || !named.insert((date, seat)) {
             return Err(invalid("must name each seat only once for a date"));
         }
@@ -204,14 +211,12 @@ fn parse_substitutes(
     Ok(substitutes)
 }
 
-/// Refuses substitutes that are a subscriber's own seats, or that another plan of the season has elsewhere.
-fn check_substitutes(plans: &Plans, own: &[u32], exceptions: &Exceptions) -> Result<(), Problem> {
-    let mut record = SeasonDate::default();
-    record.seats = exceptions.substitutes.iter().map(|it| it.seat).collect();
-    if record.seats.iter().any(|seat| own.contains(seat)) {
+/// Refuses substitutes that are a subscriber's own seats.
+fn check_substitutes(own: &[u32], exceptions: &Exceptions) -> Result<(), Problem> {
+    if exceptions.substitutes.iter().any(|it| own.contains(&it.seat)) {
         return Err(Problem::field("substitutes", "must not be the subscriber's own seats"));
     }
-    plans.check(&record)
+    Ok(())
 }
 
 /// Refuses a deadline until which a subscriber could not pay.
@@ -285,14 +290,14 @@ impl Batch<'_> {
         let mut record = season_sales::record_of(season, &cart)?;
         let types = season_sales::types_of(season, &cart)?;
         record.renewal = true;
-        self.plans.check(&record)?;
         let person = if buyer.email.is_empty() { &buyer.name } else { &buyer.email };
         let identity =
             serde_json::json!([reference, person, record.seats, record.standing]).to_string();
 
         let substitutes = self.substitutes.iter().filter(|it| record.seats.contains(&it.own_seat));
         let exceptions = Exceptions { prices: None, substitutes: substitutes.copied().collect() };
-        check_substitutes(&self.plans, &record.seats, &exceptions)?;
+        self.plans.check_places(holds::places(&record), &exceptions.substitutes)?;
+        check_substitutes(&record.seats, &exceptions)?;
         let obstacle = self.claim(&record.seats, &exceptions).err();
 
         record.seats = exceptions.seats_on(season.next().id, &record.seats);
@@ -314,9 +319,12 @@ impl Batch<'_> {
                 if !is_free {
                     let own =
                         SubscribedPlace::of(&self.plans.next, PlaceKind::Seat(own), String::new());
-                    return Err(holds::on_date(taken(&self.plans.next, seat), &date.event)
-                        .with("conflictingEventId", date.event.id.to_string().into())
-                        .with("seat", serde_json::json!(own)));
+                    return Err(holds::on_date(
+                        taken(self.plans.of(date.event.id), seat),
+                        &date.event,
+                    )
+                    .with("conflictingEventId", date.event.id.to_string().into())
+                    .with("seat", serde_json::json!(own)));
                 }
                 wanted.push((date.event.id, seat));
             }
@@ -370,18 +378,6 @@ struct OfferOptions {
 
 fn has_ended(lead: &StoredOrder) -> bool {
     matches!(lead.state, BookingState::Released | BookingState::Expired)
-}
-
-/// Lets the subscriber find a renewal by its email address, and lets an export or an erasure reach it.
-async fn list_under_address(app: &App, lead: &StoredOrder) -> Result<(), Error> {
-    if buyer_email(lead).is_none() {
-        return Ok(());
-    }
-    // Subscribers who share an address may create its list at the same moment.
-    match app.inventory.list_again(lead.id).await {
-        Err(Error::Refused(_)) => app.inventory.list_again(lead.id).await,
-        listed => listed,
-    }
 }
 
 /// Ends a new renewal that one date has refused, and deletes its buyer.
@@ -466,7 +462,7 @@ impl Renewal {
 
         let earlier = Box::pin(self.earlier_leads(app, season.next().id)).await?;
         if let Some(lead) = earlier.last().filter(|it| !has_ended(it)) {
-            if !options.is_dry_run && upkeep::is_incomplete(lead) {
+            if !options.is_dry_run && is_incomplete(lead) {
                 Box::pin(holds::complete(app, season, lead)).await?;
             }
             if !options.is_dry_run && holds::is_open_renewal(lead) {
@@ -562,8 +558,9 @@ pub async fn offer(
     check_deadline(season, until_ms)?;
     let email_settings = reminders::settings(new.message.as_deref(), new.remind_days_before)?;
 
+    let warnings = Box::pin(rename_warnings(&call.app, season, &new.subscribers)).await?;
     let plans = Plans::read(&call.app, season).await?;
-    let substitutes = parse_substitutes(season, &plans.next, &new.substitutes)?;
+    let substitutes = parse_substitutes(season, &plans, &new.substitutes)?;
     if !substitutes.is_empty() {
         call.app.require_version(ClusterVersion::V4, "a substitute seat").await?;
     }
@@ -571,7 +568,7 @@ pub async fn offer(
         Box::pin(release_orphans(call, season)).await?;
     }
 
-    let dates = seats_by_date(&call.app, season).await?;
+    let (dates, shared) = Box::pin(seats_with_shared(&call.app, season)).await?;
     let (claimed, to_keep) = (BTreeSet::new(), BTreeSet::new());
     let mut batch = Batch { season, plans, dates, until_ms, substitutes, claimed, to_keep };
     let options = OfferOptions { is_dry_run, again: new.again };
@@ -580,7 +577,8 @@ pub async fn offer(
         let (record, key) = (SeasonRecord::of(&season.id), call.request.step_key());
         call.app.set_attributes(record, email_settings, call.caller.user, key).await?;
 
-        let lost = Box::pin(batch.keep(call)).await?;
+        // A shared seat stays kept for its own season, and can be held all the same.
+        let lost = &Box::pin(batch.keep(call)).await? - &shared;
         for renewal in renewals.iter_mut().flatten().filter(|it| it.obstacle.is_none()) {
             renewal.obstacle = renewal
                 .hold
@@ -599,7 +597,7 @@ pub async fn offer(
     }));
     let outcomes: Vec<_> =
         stream::iter(offers).buffered(CONCURRENT_RENEWALS_MAX).try_collect().await?;
-    let mut results = RenewalResults::default();
+    let mut results = RenewalResults { warnings, ..RenewalResults::default() };
     for (index, outcome) in outcomes.into_iter().enumerate() {
         match outcome {
             Ok(true) => results.kept += 1,

@@ -3,6 +3,8 @@
 mod cards;
 mod chargebacks;
 pub(crate) mod concessions;
+mod hall_changes;
+mod incomplete_renewals;
 mod new_codes;
 mod operations;
 mod other_buyers;
@@ -13,5 +15,7 @@ mod renewal_changes;
 mod renewal_holders;
 mod renewals;
 mod sales;
+mod shared_seats;
 mod subscriptions;
+mod substitutes;
 mod terms;
