@@ -244,7 +244,7 @@ table! {
         SUBSTITUTES: Key<Vec<u32>> = ("substitutes", list()), Kept, NotCopied, Unchanged,
             vec![2, 0, 14] => "substitutes=2 0 14";
         /// The subscriber's `reference` in the list that was offered.
-        REFERENCE: Key<String> = ("reference", plain()), Kept, NotCopied, Unchanged,
+        REFERENCE: Key<String> = ("reference", plain()), WithBuyer, NotCopied, Unchanged,
             "c-17".into() => "reference=c-17";
         /// Staff have ended the renewal.
         WITHDRAWN: Key<()> = ("withdrawn", TRUE), Kept, NotCopied, Unchanged,

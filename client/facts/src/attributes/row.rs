@@ -7,6 +7,8 @@ pub enum Erasure {
     Kept,
     /// It is removed when its user is deleted.
     WithUser,
+    /// It is removed when the buyer of its booking is deleted.
+    WithBuyer,
 }
 
 /// What copying an event's settings to another date does with an attribute.

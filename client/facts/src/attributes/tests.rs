@@ -161,6 +161,7 @@ fn treatment(row: &Row) -> [&'static str; 3] {
     let erasure = match row.erasure {
         Erasure::Kept => "no",
         Erasure::WithUser => "with the user",
+        Erasure::WithBuyer => "with the buyer",
     };
     let copying = match row.copying {
         Copying::NotCopied => "no",
