@@ -443,6 +443,16 @@ impl Context<'_> {
     }
 }
 
+/// A test for whether a new place gets the price of a place that is given back.
+#[derive(Clone, Copy)]
+enum Pairing {
+    SamePlace,
+    /// The old place was priced by the new one's category and ticket type.
+    PricedAlike,
+    /// Both places have the same category and ticket type.
+    SameKind,
+}
+
 impl Event {
     /// Gives each `added` place the price of a `given` place of the same category and ticket type, if one is left.
     /// Places that are taken again are paired first, and the others in order. A renewal's substitute was priced as the seat
@@ -467,20 +477,22 @@ impl Event {
         };
         let mut old: Vec<_> = old
             .map(|&(no, place, price)| {
-                let kinds = [priced_as(no, place), place].map(|it| kind(it, booking.type_of(no)));
-                (place, kinds, price)
+                let kind_of = |place| kind(place, booking.type_of(no));
+                (place, kind_of(priced_as(no, place)), kind_of(place), price)
             })
             .collect();
         let types = types.iter().copied().chain(std::iter::repeat(0));
         let mut new: Vec<_> = added.iter_mut().zip(types).collect();
-        for (is_same_place, by) in [(true, 1), (false, 0), (false, 1)] {
+        for pairing in [Pairing::SamePlace, Pairing::PricedAlike, Pairing::SameKind] {
             new.retain_mut(|(added, no)| {
                 let wanted = kind(added.0, *no);
-                let at = old
-                    .iter()
-                    .position(|it| it.1[by] == wanted && (it.0 == added.0 || !is_same_place));
+                let at = old.iter().position(|&(place, priced_kind, own_kind, _)| match pairing {
+                    Pairing::SamePlace => place == added.0 && own_kind == wanted,
+                    Pairing::PricedAlike => priced_kind == wanted,
+                    Pairing::SameKind => own_kind == wanted,
+                });
                 if let Some(at) = at {
-                    added.1 = old.remove(at).2;
+                    added.1 = old.remove(at).3;
                 }
                 at.is_none()
             });
