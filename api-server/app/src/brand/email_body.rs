@@ -18,6 +18,9 @@ const PARAGRAPH: &str = "margin:0 0 16px";
 const SMALL: &str = "margin:0 0 12px;font-size:13px;color:#5b5966";
 const AMOUNT: &str =
     "padding:6px 0 6px 12px;text-align:right;vertical-align:top;white-space:nowrap";
+/// Pixels between the margins of an email on a wide screen.
+const CONTENT_WIDTH: u32 = 512;
+const COLLAGE_HEIGHT_MAX: u16 = 160;
 const LOGO_ID: &str = "logo@rowlock";
 const POSTER_ID: &str = "poster@rowlock";
 
@@ -25,7 +28,10 @@ const POSTER_ID: &str = "poster@rowlock";
 pub(crate) enum Block {
     /// The heading of the HTML. The text has none, since it would repeat the subject.
     Heading(String),
+    Subheading(&'static str),
     Text(String),
+    /// A price, in large type.
+    Price(String),
     /// The event's name, and lines that say when and where it is.
     Event(String, Vec<String>),
     /// QR codes, and a note below them. The text shows `instead`, which may be empty.
@@ -37,6 +43,8 @@ pub(crate) enum Block {
     List(Vec<String>),
     /// The event's poster, which only the HTML has. An email has at most one.
     Poster(Logo),
+    /// A season's posters side by side, which only the HTML has. An email has at most one.
+    Collage(Vec<Logo>),
     /// Names and amounts: the items, their total, and the taxes that it includes.
     Bill {
         title: String,
@@ -60,8 +68,9 @@ impl Block {
         let list =
             |lines: &[String]| lines.iter().map(|it| format!("  {it}\n")).collect::<String>();
         let text = match self {
-            Self::Heading(_) | Self::Poster(_) => String::new(),
-            Self::Text(text) | Self::Small(text) => text.clone(),
+            Self::Heading(_) | Self::Poster(_) | Self::Collage(_) => String::new(),
+            Self::Subheading(text) => format!("{text}:"),
+            Self::Text(text) | Self::Price(text) | Self::Small(text) => text.clone(),
             Self::Event(name, lines) => format!("{name}\n{}", lines.join("\n")),
             Self::Codes { instead: lines, .. } | Self::List(lines) => list(lines),
             Self::Bill { title, items, total, taxes } => {
@@ -86,6 +95,9 @@ impl Block {
                     h1 style="margin:0 0 16px;font-size:26px;line-height:1.2" { (text) }
                 }
                 Self::Text(text) => { p style=(PARAGRAPH) { (lines(text.lines())) } }
+                Self::Subheading(text) => { h2 style="margin:0 0 6px;font-size:16px" { (text) } }
+                Self::Price(text) => { p style="margin:0 0 12px;font-size:22px;font-weight:700;line-height:1.25" { (text) } }
+                Self::Collage(posters) => { (collage(posters)) }
                 Self::Event(name, details) => {
                     div style={ "margin:0 0 20px;padding:2px 0 2px 14px;border-left:4px solid " (colour) } {
                         h2 style="margin:0 0 4px;font-size:20px;line-height:1.25" { (name) }
@@ -137,6 +149,32 @@ fn lines<'a>(lines: impl Iterator<Item = &'a str>) -> Markup {
 
 fn bill_row((name, amount): &Row, style: &str) -> Markup {
     html! { tr style=(style) { td style="padding:6px 0" { (name) } td style=(AMOUNT) { (amount) } } }
+}
+
+fn collage_id(index: usize) -> String {
+    format!("poster-{}@rowlock", index + 1)
+}
+
+/// Gives each poster a width in proportion to its shape, so that all have the same height.
+fn collage(posters: &[Logo]) -> Markup {
+    let widths =
+        Vec::from_iter(posters.iter().map(|it| u32::from(it.fit(u16::MAX, COLLAGE_HEIGHT_MAX).0)));
+    let sum = widths.iter().sum::<u32>().max(1);
+    let whole = sum.min(CONTENT_WIDTH);
+    html! {
+        @if !posters.is_empty() {
+            table role="presentation" width="100%" cellpadding="0" cellspacing="0" style={ "max-width:" (whole) "px;margin:0 0 20px;table-layout:fixed" } {
+                tr {
+                    @for (index, width) in widths.iter().enumerate() {
+                        td valign="top" width={ (width * 100 / sum) "%" } style="padding-right:3px" {
+                            img src={ "cid:" (collage_id(index)) } alt="" width=(width * whole / sum)
+                                style="display:block;width:100%;height:auto;border:0;border-radius:6px";
+                        }
+                    }
+                }
+            }
+        }
+    }
 }
 
 fn code_id(index: usize) -> String {
@@ -236,6 +274,12 @@ pub(crate) fn write(
         if let Block::Poster(poster) = block {
             let (id, name) = (POSTER_ID.to_owned(), "poster.jpg".to_owned());
             email.attachments.push(picture(id, name, "image/jpeg", poster.jpeg.to_vec()));
+        }
+        if let Block::Collage(posters) = block {
+            for (index, poster) in posters.iter().enumerate() {
+                let (id, name) = (collage_id(index), format!("poster-{}.jpg", index + 1));
+                email.attachments.push(picture(id, name, "image/jpeg", poster.jpeg.to_vec()));
+            }
         }
         let Block::Codes { tickets: printed, .. } = block else { continue };
         for (index, ticket) in printed.iter().enumerate() {

@@ -9,7 +9,7 @@ use rowlock_client::types::{Booking, Event};
 /// Describes the order's refund policy to the buyer.
 pub fn text(booking: &Booking, event: &Event) -> String {
     let Some(policy) = &booking.extras.refund_policy else {
-        return t!("These tickets can't be refunded.").to_owned();
+        return t!("These tickets can't be refunded, unless their date is cancelled.").to_owned();
     };
     let minor = |fee: u64| money::display(fee, &booking.currency);
     let until =

@@ -31,7 +31,9 @@ use crate::money::bill::Bill;
 use crate::seasons::cards;
 use crate::seasons::cards::SeasonCards;
 use crate::seasons::holds::{is_open_renewal, offered_terms};
+use crate::seasons::singles;
 use crate::tickets::printed::Printer;
+use crate::tickets::season_cards;
 
 #[derive(Deserialize, Serialize)]
 #[serde(remote = "BookingId")]
@@ -488,9 +490,12 @@ async fn write_season(
         let printer = read_printer(app, order, event.clone()).await?;
         let language = order_language(app, event, order, attributes_of(order)).await;
         let season = Box::pin(SeasonCards::of(app, order.clone())).await?;
+        let dates = Vec::from_iter(season.iter().flat_map(|it| &it.dates).map(|it| &*it.1));
+        let posters = Box::pin(season_cards::posters(app, &dates)).await;
         let own = app.clone();
-        let write =
-            move || season.map(|it| season_email(&own, trigger, to, (&it, &printer), &linked));
+        let write = move || {
+            season.map(|it| season_email(&own, trigger, to, (&it, &printer), &linked, posters))
+        };
         app.render(move || language.sync_scope(write))
             .await
             .map_err(|problem| unavailable(problem.code().as_str()))?
@@ -515,7 +520,15 @@ pub(super) async fn write_offer(
     let message = stored.get(keys::season::RENEWAL_MESSAGE)?;
     let printer = read_printer(app, lead, event.clone()).await?;
     let language = order_language(app, event, lead, attributes_of(lead)).await;
-    Ok(language.sync_scope(|| renewal_email(app, to, &terms, (lead, &printer), (news, message))))
+
+    let season = terms.priced_season();
+    let dates = Vec::from_iter(season.remaining().map(|date| &**date));
+    let places = Vec::from_iter(terms.typed_places().into_iter().map(|(place, _)| place));
+    let posters = Box::pin(season_cards::posters(app, &dates)).await;
+    let singles = Box::pin(singles::total(app, &dates, &places)).await;
+    Ok(language.sync_scope(|| {
+        renewal_email(app, to, &terms, (lead, &printer), (news, message), (posters, singles))
+    }))
 }
 
 async fn write_combined(

@@ -246,12 +246,11 @@ impl Card {
     pub fn period(&self) -> String {
         let (times, zone) =
             (self.dates.iter().map(|it| it.spec.date_ms), &self.dates[0].spec.time_zone);
-        let [first, last] =
-            [times.clone().min(), times.max()].map(|it| time::display_date(it.unwrap_or(0), zone));
+        let [first_ms, last_ms] = [times.clone().min(), times.max()].map(|it| it.unwrap_or(0));
         if self.dates.len() == 1 {
-            first
-        } else {
-            t!("{0} dates, {1} to {2}", self.dates.len(), first, last)
+            return time::display_date(first_ms, zone);
         }
+        let days = time::display_days(first_ms, last_ms, zone);
+        format!("{} · {days}", t!("{0} dates", self.dates.len()))
     }
 }

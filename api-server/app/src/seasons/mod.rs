@@ -17,6 +17,7 @@ pub mod removal;
 pub(crate) mod renewal_payment;
 pub(crate) mod renewal_terms;
 pub mod setup;
+pub mod singles;
 pub mod stock;
 pub mod subscribers;
 pub mod subscriptions;

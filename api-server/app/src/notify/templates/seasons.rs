@@ -3,10 +3,9 @@
 use std::collections::BTreeMap;
 
 use api_base::email::{Attachment, Email};
-use api_base::i18n::t;
-use api_base::ticket_days::TicketDays;
+use api_base::i18n::{many, t};
 use api_base::{money, time};
-use api_documents::tickets::calendar::{self, Entry};
+use api_documents::pdf::Logo;
 use api_documents::tickets::pdf::PageSize;
 use api_documents::tickets::printed::PrintedTicket;
 use api_domain::owner::StoredOrder;
@@ -27,6 +26,8 @@ use crate::seasons::holds::{self, SeasonTicket};
 use crate::seasons::renewal_terms::RenewalTerms;
 use crate::tickets::printed::Printer;
 use crate::tickets::season_cards;
+
+const DAY_MS: u64 = 24 * 60 * 60 * 1_000;
 
 impl Notification<'_> {
     fn season_email(
@@ -83,31 +84,48 @@ fn offered_places(terms: &RenewalTerms, printer: &Printer) -> Vec<Block> {
     blocks
 }
 
-/// Writes the offer of a renewal, with the organiser's `message`.
+/// Rounds to the nearest day, since a reminder for three days before the deadline is sent a little later than that.
+fn time_left(left_ms: u64) -> String {
+    if left_ms < DAY_MS {
+        return t!("Less than a day left to renew").to_owned();
+    }
+    let days = (left_ms + DAY_MS / 2) / DAY_MS;
+    many!(days, "{0} day left to renew", "{0} days left to renew")
+}
+
+/// Writes the offer of a renewal, with the organiser's `message`. `singles` is the price of single tickets for its places.
 pub(in crate::notify) fn renewal_email(
     app: &App,
     to: String,
     terms: &RenewalTerms,
     (order, printer): (&StoredOrder, &Printer),
     (news, message): (Option<News>, Option<String>),
+    (posters, singles): (Vec<Logo>, Option<u64>),
 ) -> Option<Email> {
     let Printer { event, brand, .. } = printer;
     let season = terms.priced_season();
     let shares = season.remaining().flat_map(|date| terms.priced(date));
-    let price = money::display(shares.map(|share| share.price).sum::<u64>(), &order.currency);
+    let total: u64 = shares.map(|share| share.price).sum();
+    let price = money::display(total, &order.currency);
     let (dates, has_added_tax) =
         (season.remaining().count(), order.total > places(order).map(|it| it.price).sum());
     let renew = t!("Renew your season ticket");
-    let (heading, intro) = match news {
+    let zone = &event.spec.time_zone;
+    let (subject, heading, intro) = match news {
         Some(News::Changed { .. } | News::Repriced { .. }) => {
+            let changed = t!("Your renewal has changed");
             let intro = t!("We have changed your offer. These are its seats, price and deadline.");
-            (t!("Your renewal has changed"), Some(intro.to_owned()))
+            (changed.to_owned(), changed.to_owned(), Some(intro.to_owned()))
         }
-        Some(News::Reminder { .. }) => (t!("Reminder: renew your season ticket"), message),
-        Some(News::Lapsed { .. }) | None => (renew, message),
+        Some(News::Reminder { .. }) => (
+            t!("Reminder to renew by {0}", time::display_day(order.expires_ms, zone)),
+            time_left(order.expires_ms.saturating_sub(season.now_ms)),
+            message,
+        ),
+        Some(News::Lapsed { .. }) | None => (renew.to_owned(), renew.to_owned(), message),
     };
 
-    let mut blocks = vec![Block::Heading(heading.to_owned()), greeting(order)];
+    let mut blocks = vec![Block::Heading(heading), Block::Collage(posters), greeting(order)];
     blocks.extend(intro.map(Block::Text));
     blocks.extend([
         Block::Text(t!(
@@ -117,21 +135,30 @@ pub(in crate::notify) fn renewal_email(
         Block::Event(season.name.clone(), vec![printer.location()]),
     ]);
     blocks.extend(offered_places(terms, printer));
+    blocks.push(Block::Price(if has_added_tax {
+        t!("{0} for {1} dates, plus tax", price, dates)
+    } else {
+        t!("{0} for {1} dates", price, dates)
+    }));
+
+    // The single tickets' price has the added taxes, so it can't be compared with a price that lacks them.
+    if let Some(singles) = singles.filter(|singles| *singles > total && !has_added_tax) {
+        let saving = money::display_short(singles - total, &order.currency);
+        blocks.push(Block::Text(t!("You save {0} on full-price single tickets.", saving)));
+    }
     blocks.extend([
-        Block::Text(if has_added_tax {
-            t!("{0} for {1} dates, plus tax", price, dates)
-        } else {
-            t!("{0} for {1} dates", price, dates)
-        }),
+        Block::Subheading(t!("Dates of this season")),
+        Block::List(season.remaining().map(|it| date_line(it)).collect()),
         Block::Button(
             renew,
             format!("{}/orders/{}", brand.base_url, orders::current_token(app, order)?),
         ),
-        Block::List(season.remaining().map(|it| date_line(it)).collect()),
+        Block::Text(
+            t!("On the same page you can choose other seats, keep fewer, or decline.").to_owned(),
+        ),
     ]);
-    blocks.extend(printer.poster.clone().map(Block::Poster));
 
-    let email = Email { to, subject: format!("{heading}: {}", season.name), ..Email::default() };
+    let email = Email { to, subject: format!("{subject}: {}", season.name), ..Email::default() };
     Some(
         Notification::new(app, Trigger::Offered, (order, event), order.user, &brand.base_url)
             .season_email(email, blocks, (order, printer)),
@@ -163,33 +190,14 @@ pub(in crate::notify) fn lapse_email(
     email_body::write(email, &blocks, (printer.organiser(), brand, printer.logo.as_ref()))
 }
 
-/// Returns a calendar file with all dates that have tickets. A later email about one date replaces that date's entry.
-fn calendar_file(ticket: &SeasonTicket, printer: &Printer) -> Option<Attachment> {
-    let dates = ticket.dates.iter().filter(|(order, _)| order.state == BookingState::Confirmed);
-    let locations = Vec::from_iter(dates.clone().map(|(_, date)| {
-        if date.spec.venue_name == printer.event.spec.venue_name {
-            printer.location()
-        } else {
-            format!("{}, {}", date.spec.venue_name, date.spec.city)
-        }
-    }));
-    let entries = Vec::from_iter(dates.zip(&locations).map(|((order, date), location)| Entry {
-        uid: format!("{}@rowlock", order.id.reference()),
-        revision: date.revision,
-        created_ms: time::now_ms(),
-        attendances: TicketDays::default().attendances(date),
-        event: &date.spec.name,
-        location,
-        notes: vec![ticket.name().to_owned(), t!("Order {0}", order.id.reference())],
-        cancelled: date.state == EventState::Cancelled,
-    }));
-
-    (!entries.is_empty()).then(|| Attachment {
-        name: format!("{}.ics", ticket.lead().id.reference()),
-        media_type: "text/calendar; charset=utf-8".to_owned(),
-        content_id: None,
-        bytes: calendar::ics_of_all(&entries).into_bytes(),
-    })
+/// Names the first date that is to come and has tickets.
+fn next_date(season: &SeasonCards) -> Option<String> {
+    let (_, next) = season.dates.iter().find(|(order, date)| {
+        order.state == BookingState::Confirmed
+            && date.state != EventState::Cancelled
+            && date.spec.date_ms > time::now_ms()
+    })?;
+    Some(t!("Next date: {0}", date_line(next)))
 }
 
 pub(in crate::notify) fn season_email(
@@ -198,6 +206,7 @@ pub(in crate::notify) fn season_email(
     to: String,
     (season, printer): (&SeasonCards, &Printer),
     linked: &[(StoredOrder, Event)],
+    posters: Vec<Logo>,
 ) -> Email {
     let (ticket, order) = (&season.ticket, season.named());
     let notification = Notification::new(
@@ -220,17 +229,19 @@ pub(in crate::notify) fn season_email(
                 Notification::new(app, trigger, date, order.user, base_url).words();
             (heading, Some(intro))
         }
-        _ => (usual_heading, None),
+        _ => (usual_heading, Some(t!("Thank you for joining us for the season.").to_owned())),
     };
     let mut email =
         Email { to, subject: format!("{heading}: {}", ticket.name()), ..Email::default() };
-    let mut blocks = vec![Block::Heading(heading.to_owned())];
+    let mut blocks =
+        vec![Block::Heading(heading.to_owned()), Block::Collage(posters), greeting(order)];
     blocks.extend(intro.map(Block::Text));
     if season.all().iter().any(Card::is_replacement) {
         let note = t!("Your season card was replaced. Earlier cards no longer work.");
         blocks.push(Block::Text(note.to_owned()));
     }
-    blocks.push(Block::Event(ticket.name().to_owned(), vec![printer.location()]));
+    let details = [printer.location()].into_iter().chain(next_date(season));
+    blocks.push(Block::Event(ticket.name().to_owned(), details.collect()));
 
     if !cards.is_empty() {
         blocks.push(Block::Codes {
@@ -252,7 +263,14 @@ pub(in crate::notify) fn season_email(
         let substitutes = holds::substitutes_of(booking).into_iter();
         blocks.extend(substitutes.map(|seats| substitute_note(printer, date, seats)));
     }
-    email.attachments.extend(calendar_file(ticket, printer));
+    if let Some(file) = season_cards::calendar_file(ticket, &ticket.dates, printer) {
+        email.attachments.push(Attachment {
+            name: file.name,
+            media_type: file.media_type.to_owned(),
+            content_id: None,
+            bytes: file.bytes,
+        });
+    }
 
     let dates = ticket.dates.iter().filter(|it| it.0.state.owns_seats());
     let mut taxes = BTreeMap::<String, i64>::new();
@@ -279,7 +297,6 @@ pub(in crate::notify) fn season_email(
         let url = format!("{}/bookings/{}/statement.pdf", printer.brand.base_url, order.id);
         blocks.push(Block::Link(t!("Statement for all dates (PDF)"), url));
     }
-    blocks.extend(printer.poster.clone().map(Block::Poster));
 
     // The order's page does not lead to every date: not to one whose link was ended alone.
     for (date, event) in linked {
