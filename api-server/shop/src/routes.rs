@@ -63,6 +63,7 @@ pub fn pages(
         GET "/bookings/{bookingId}/renewal" => renewal::show: OrderOwner, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/bank" => payment::bank: OrderOwner, NoKeys, NoBody, Safe, is_essential: true;
         GET "/bookings/{bookingId}/tickets.pdf" => ticket_files::pdf: HolderVisitor, NoKeys, NoBody, Safe;
+        GET "/bookings/{bookingId}/season.ics" => season_cards::calendar: OrderOwner, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/season-cards.pdf" => season_cards::pdf: OrderOwner, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/season-pass" => season_passes::pass: OrderOwner, NoKeys, NoBody, Safe;
         GET "/bookings/{bookingId}/visit.ics" => ticket_files::calendar_entry: HolderVisitor, NoKeys, NoBody, Safe;

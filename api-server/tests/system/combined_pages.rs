@@ -25,6 +25,7 @@ async fn guest_adds_a_date_and_pays_once() {
     phone.click("Best seats").await;
     phone.click("Go to checkout").await;
     phone.click("Add another date").await;
+    phone.see("Choose another date.").await;
     phone.click("Wed 16 Dec").await;
     phone
         .until(

@@ -165,17 +165,20 @@ async fn renewal_is_changed_by_the_desk_and_by_its_subscriber() {
     assert!(!bill.as_str().unwrap().contains("FLOOR"), "{bill}");
     phone.click("Renew fewer seats").await;
     phone.run("document.querySelector('[name=drop]').click()").await;
+    phone.see("New total: $180.00").await;
     phone.check("renewal-fewer").await;
     phone.click("Give up the ticked seats").await;
     phone.see("Pay $180.00").await;
+    phone.see("You have given up the others.").await;
 
     phone.click("Choose other seats").await;
-    phone.see("· 2 tickets").await;
+    phone.see("· 2 season tickets").await;
     phone.check("renewal-map").await;
     let map = phone.run("location.origin + location.pathname").await;
     phone.open(&format!("{}?seats=0", map.as_str().unwrap())).await;
-    phone.see("· 1 ticket").await;
-    phone.click("Go to checkout").await;
+    phone.see("· 1 season ticket").await;
+    phone.see("instead of Row A").await;
+    phone.click("Take these seats").await;
     phone.click("Pay $90.00").await;
     phone.see("Season card").await;
     for date in season.states().await {

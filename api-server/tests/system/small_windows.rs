@@ -5,6 +5,7 @@ use serde_json::json;
 use crate::browser::{Browser, Screen};
 use crate::harness::Server;
 use crate::seat_map_page::{browser, concert, game, tap_seat, until, until_drawn};
+use crate::support::seasons::Season;
 use crate::support::seat_map::server;
 use crate::support::transfers::{BEN, Order, emailed_link};
 
@@ -45,6 +46,43 @@ async fn map_on_a_laptop_is_wholly_in_view_with_row_names() {
     until_drawn(&mut page, 12, "/^[A-Z]$/.test(text)").await;
 }
 
+/// Asserts that the text of each such element takes at most so many lines.
+async fn assert_lines(page: &mut Browser, selector: &str, lines_max: u64) {
+    let script = format!(
+        "Math.max(...[...document.querySelectorAll('{selector}')].map((it) => {{
+            const range = new Range();
+            range.selectNodeContents(it);
+            return range.getClientRects().length;
+        }}))"
+    );
+    let lines = page.run(&script).await.as_u64().unwrap();
+    assert!(lines <= lines_max, "{selector} has {lines} lines");
+}
+
+#[tokio::test]
+async fn season_shows_its_title_and_plays_first_and_then_its_whole_map() {
+    let server = server();
+    let season = Season::open(&server).await;
+    let url = format!("{}/seasons/{}", server.serve().await, season.id);
+
+    let mut laptop = window(Screen::Desktop, 1366, 680).await;
+    laptop.open(&url).await;
+    until(&mut laptop, "document.querySelector('.picker.ready') !== null").await;
+    assert_lines(&mut laptop, "h1", 1).await;
+    assert_in_view(&mut laptop, ".plays > li:last-child h3").await;
+
+    laptop.click("Choose seats").await;
+    let is_map_in_view = "(({ top, bottom }) => top >= document.querySelector('.top').offsetHeight \
+                          && bottom <= innerHeight)(document.querySelector('#map').getBoundingClientRect())";
+    until(&mut laptop, is_map_in_view).await;
+
+    let mut phone = window(Screen::Phone, 390, 664).await;
+    phone.open(&url).await;
+    until(&mut phone, "document.querySelector('.picker')?.dataset.counter === 'below'").await;
+    assert_lines(&mut phone, ".savings tbody th", 1).await;
+    assert_eq!(phone.run("document.querySelector('.bar').checkVisibility()").await, false);
+}
+
 #[tokio::test]
 async fn first_screen_of_a_phone_has_a_way_to_buy_in_the_shop_and_at_the_desk() {
     let server = server();
@@ -62,6 +100,10 @@ async fn first_screen_of_a_phone_has_a_way_to_buy_in_the_shop_and_at_the_desk() 
     let is_above_cart = "document.querySelector('#map').getBoundingClientRect().bottom \
                          <= document.querySelector('.bar').getBoundingClientRect().top";
     until(&mut phone, is_above_cart).await;
+    until(&mut phone, "document.querySelector('.legend').offsetHeight < 60").await;
+    let are_buttons_below_seats = "document.querySelector('.tools').getBoundingClientRect().top \
+                                   >= document.querySelector('canvas').getBoundingClientRect().bottom - 1";
+    until(&mut phone, are_buttons_below_seats).await;
 
     phone.open(&format!("{url}/desk/#token={}", server.token_of("organiser"))).await;
     phone.see("Dvořák").await;

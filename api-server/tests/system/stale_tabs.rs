@@ -347,7 +347,7 @@ async fn run(tabs: &mut Tabs) {
     tabs.page.click("Go to checkout").await;
     tabs.page.see("Your seats are reserved").await;
     tabs.choose_elsewhere(&dates[1], "0.1").await;
-    tabs.page.see("You have reserved 2 dates").await;
+    tabs.page.see("Total for 2 dates").await;
     tabs.page.check("two-dates").await;
     tabs.send("/release", "").await;
     tabs.stale("/bookings/{bookingId}/pay", "email=gus@example.org", "Your order is cancelled")
@@ -361,7 +361,7 @@ async fn season(tabs: &mut Tabs) {
     for seats in ["3.4", "0.1"] {
         tabs.page.switch_tab().await;
         tabs.open(&format!("/seasons/{id}?seats={seats}")).await;
-        tabs.page.see("· 2 tickets").await;
+        tabs.page.see("· 2 season tickets").await;
     }
     tabs.send("/hold", "").await;
     tabs.stale("/seasons/{seasonId}/hold", "", "Pay $600.00").await;

@@ -63,10 +63,14 @@ pub(crate) async fn show(
     let dates = dates::choice(app, visitor, event).await;
     let next = dates::next_instead_of(app, &sale).await;
     let seasons = Box::pin(season_offers::links(seasons::of_event(app, id))).await;
+    let is_adding = query.get("add") == Some("date") && !sale.own.is_empty();
     let content = html! {
-        (sale.own.notice())
+        @if !is_adding { (sale.own.notice()) }
         @if let Some(gone) = gone { (gone) } @else { (template::optional_notice(notice)) }
         (render_hero(visitor, &sale, &address))
+        @if is_adding {
+            p.notice.add-date { span { strong { (t!("Choose another date.")) } " " (t!("Your seats for this one stay reserved.")) } }
+        }
         (dates)
         (seasons)
         (sale.obstacles(visitor))

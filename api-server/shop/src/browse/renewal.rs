@@ -25,6 +25,7 @@ use crate::layout::template::{self, Notice, Page};
 use crate::orders::extractors::{BookingForm, OwnOrder};
 use crate::selection::Selection;
 use crate::selection::reservation::Reservation;
+use crate::session::flash::Flash;
 use crate::session::redirects::redirect;
 
 /// Returns the booking's renewal and its season, unless the renewal can no longer change.
@@ -61,10 +62,10 @@ pub(crate) async fn show(app: App, own: OwnOrder, query: Query) -> Result<Respon
     let title = t!("Choose other seats");
     let content = html! {
         (template::optional_notice(notice.as_ref()))
-        header.stack.tight.renewal-head {
-            p.small { a href=(checkout) { (t!("← Back to your renewal")) } }
+        header.renewal-head data-season-dates=(ticket.dates.len()) data-renewal {
+            p.small { a href=(checkout) { (t!("← Back to your renewal")) } span.soft { " · " (season.name) } }
             h1 { (title) }
-            p { (t!("Your seats are marked. Deselect one, and choose another that is free on all dates. You see the new total before you pay.")) }
+            p.small { (t!("Deselect a seat, then choose a free one.")) }
             @if has_mixed_types { p.small.soft { (t!("The map shows full prices. You keep your concessions.")) } }
         }
         (sale.obstacles(&visitor))
@@ -101,7 +102,7 @@ pub(crate) async fn submit(app: App, order: BookingForm) -> Result<Response, Pro
         Err(problem) => Err(problem),
     };
     Ok(match saved {
-        Ok(()) => redirect(&order.path()),
+        Ok(()) => confirm(&order, &ticket, &places),
         Err(problem) => explain(&problem).flash().at(&selection.path(event)),
     })
 }
@@ -121,9 +122,19 @@ async fn drop_places(
     let kept = all.filter(|(position, _)| !dropped.contains(&position.to_string()));
     let kept = Vec::from_iter(kept.map(|(_, place)| place));
     match Box::pin(save(app, order, season, &kept)).await {
-        Ok(()) => redirect(&order.path()),
+        Ok(()) => confirm(order, ticket, &kept),
         Err(problem) => order.show(explain(&problem).flash().in_part(Part::Tickets)),
     }
+}
+
+/// Leads back to the checkout, which says so if the `old` renewal had places that are given up.
+fn confirm(order: &BookingForm, old: &SeasonTicket, places: &[PlaceKind]) -> Response {
+    let before = Vec::from_iter(holds::places(&old.record));
+    if before.len() == places.len() && before.iter().all(|place| places.contains(place)) {
+        return redirect(&order.path());
+    }
+    let text = t!("Your renewal has the seats below. You have given up the others.");
+    Flash::success(text).in_part(Part::Tickets).at(&order.path())
 }
 
 async fn save(

@@ -351,7 +351,9 @@ impl Sale {
                     div.bar hidden[!has_choice] {
                         output { (t!("Choose your tickets")) }
                         button.main type="submit" {
-                            @if needs_account { (t!("Sign in to reserve")) } @else { (t!("Go to checkout")) }
+                            @if needs_account { (t!("Sign in to reserve")) }
+                            @else if selection.renewal.is_some() { (t!("Take these seats")) }
+                            @else { (t!("Go to checkout")) }
                         }
                     }
                     @if shown == Shown::InShop && !needs_account && visitor.caller.is_none() && selection.renewal.is_none() {

@@ -22,7 +22,7 @@ use crate::browse::sale::{Sale, Shown};
 use crate::browse::season_prices::SeasonPrices;
 use crate::browse::{art, season_offers};
 use crate::layout::template::{self, Notice, Page};
-use crate::layout::{feedback, organiser};
+use crate::layout::{collage, feedback, organiser};
 use crate::selection::Selection;
 use crate::selection::reservation::Reservation;
 use crate::session::redirects::{redirect, redirect_to_sign_in};
@@ -70,8 +70,10 @@ pub(crate) async fn show(
             }
         }
         @if let Some(sale) = sale.as_ref().filter(|_| may_hold) {
-            h2 #season-seats { (t!("Your seats for all dates")) }
-            (sale.picker(&visitor, Shown::InShop))
+            section.stack.tight #season-seats data-season-dates=(left) {
+                h2 { (t!("Your seats for all dates")) }
+                (sale.picker(&visitor, Shown::InShop))
+            }
             (picker_script())
         }
     };
@@ -93,6 +95,7 @@ fn render_head(
     html! {
         header.season-head {
             @if let Some(poster) = Poster::of(&spec.image_url) { img src=(poster.card()) alt=""; }
+            (collage::render(&season_offers::posters(season)))
             div.words {
                 p.kind { (t!("Season ticket")) }
                 h1 { (season.name) }

@@ -15,10 +15,10 @@ use tokio::time::timeout;
 
 use crate::browse::art;
 use crate::browse::season_prices::SeasonPrices;
+use crate::layout::collage;
 
 /// A page does without its seasons, or their prices, rather than wait for another shard.
 const READ_TIME_MAX: Duration = Duration::from_millis(250);
-const POSTERS_MAX: usize = 4;
 
 async fn on_sale(seasons: impl Future<Output = Result<Vec<Season>, Error>>) -> Vec<Season> {
     let found = timeout(READ_TIME_MAX, seasons).await;
@@ -59,16 +59,8 @@ fn position(season: &Season, events: &[EventId]) -> usize {
     first.unwrap_or(events.len())
 }
 
-/// Returns the addresses of the first different posters.
-fn posters(season: &Season) -> Vec<String> {
-    let mut posters = Vec::new();
-    for poster in season.remaining().filter_map(|date| Poster::of(&date.spec.image_url)) {
-        let address = poster.card();
-        if posters.len() < POSTERS_MAX && !posters.contains(&address) {
-            posters.push(address);
-        }
-    }
-    posters
+pub(super) fn posters(season: &Season) -> Vec<String> {
+    collage::posters(season.remaining().map(|date| &**date))
 }
 
 /// Returns the number and the period of the remaining dates.
@@ -88,7 +80,7 @@ async fn card(app: &App, season: &Season) -> Markup {
     html! {
         a.show href={ "/seasons/" (season.id) } {
             @if posters.len() > 1 {
-                span.art.collage { @for poster in &posters { img src=(poster) alt="" loading="lazy"; } }
+                (collage::render(&posters))
             } @else {
                 (art::render(Poster::of(&spec.image_url), &season.name, (spec.date_ms, spec.time_zone.as_str())))
             }

@@ -2,30 +2,46 @@
 
 use api_app::events::prices::PriceList;
 use api_app::layout::Layout;
-use api_app::money::bill::Bill;
+use api_app::money::bill::{Bill, Line};
 use api_base::i18n::t;
 use api_base::money;
 use api_domain::places::BookedPlace;
 use maud::{Markup, html};
-use rowlock_client::terms::Fee;
 use rowlock_client::types::Booking;
 
 use crate::checkout::ticket_types;
 use crate::layout::order_summary::{Covers, place_label, place_markup};
 use crate::selection::sorted_places;
 
+/// Renders the fees and taxes that a total for several dates includes, with one sum for each name.
+pub(super) fn included(lines: Vec<Line>, currency: &str) -> Markup {
+    let mut sums: Vec<Line> = Vec::new();
+    for line in lines {
+        match sums.iter_mut().find(|sum| sum.name == line.name) {
+            Some(sum) => sum.minor += line.minor,
+            None => sums.push(line),
+        }
+    }
+    html! {
+        @if !sums.is_empty() {
+            ul.plain.small.soft.included {
+                @for sum in &sums { li { (sum.name) " " span.number { (sum.amount(currency)) } } }
+            }
+        }
+    }
+}
+
 /// Renders a line for each ticket, with the choice of its type, and the total of a whole order.
 pub(crate) fn render(
     booking: &Booking,
     layout: &Layout,
     prices: &PriceList,
-    fees: &[Fee],
+    bill: &Bill,
     covers: Covers,
 ) -> Markup {
     let amount = |minor: i128| money::display(minor, &booking.currency);
     let places = sorted_places(booking);
     let category = |place: &BookedPlace<'_>| layout.category_of(place.kind).unwrap_or(0) as usize;
-    let bill = Bill::new(booking, layout, prices.clone(), fees);
     let price_as = |place: &BookedPlace<'_>, name: &str| {
         let mut place = *place;
         if name != place.ticket_type {
@@ -43,6 +59,7 @@ pub(crate) fn render(
                             (place_markup(layout, place.kind))
                             @if has_choice {
                                 @let label = place_label(layout, place.kind);
+                                @if covers == Covers::OneDate { span.chosen-type { " · " (place.ticket_type) } }
                                 (ticket_types::select(prices, place, &label, |name| price_as(place, name)))
                             } @else if !place.ticket_type.is_empty() {
                                 " · " (place.ticket_type)

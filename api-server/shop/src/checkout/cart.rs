@@ -4,10 +4,9 @@
 
 use api_app::access::find;
 use api_app::app::App;
-use api_app::brand::seller::Seller;
 use api_app::events::refund_rule;
 use api_app::identity::caller::Caller;
-use api_app::money::bill::Bill;
+use api_app::money::bill::{Bill, Line};
 use api_app::orders::checkout;
 use api_app::seasons::holds::SeasonTicket;
 use api_base::i18n::t;
@@ -141,31 +140,31 @@ impl Cart {
     }
 
     /// Renders each date with its bill, for the checkout of `lead`. Each comes with its start, to sort by.
+    /// The fees and taxes that the bills include are added to `included`.
     pub(crate) async fn render(
         &self,
         app: &App,
         visitor: &Visitor,
-        (lead, lead_event): (&Booking, &Event),
-        seller: Option<&Seller>,
+        lead: &Booking,
+        names_venue: bool,
+        included: &mut Vec<Line>,
     ) -> Result<Vec<(u64, Markup)>, Problem> {
         let mut dates = Vec::new();
         for OtherDate { hold, event, .. } in &self.0 {
             let layout = app.layout_of(event).await?;
-            let bill = Bill::read(app, event, hold, &layout).await;
+            let mut bill = Bill::read(app, event, hold, &layout).await;
+            included.append(&mut bill.included);
 
-            // The lead's rule stands beside the payment.
-            let rule = refund_rule::text(hold, event);
-            let has_own_rule = rule != refund_rule::text(lead, lead_event);
             let content = html! {
-                (order_summary::render_heading_with_poster(event, &TicketDays::default(), seller))
+                (order_summary::render_date_heading(event, &TicketDays::default(), names_venue))
                 (order_summary::render_bill(hold, &layout, &bill, Covers::OneDate))
-                @if has_own_rule { p.small.soft { (rule) } }
+                p.small.soft.refund-rule { (refund_rule::text(hold, event)) }
                 @if hold.state == BookingState::Held {
                     form.line.apart.date-actions method="post" action={ "/bookings/" (hold.id) "/release" } {
                         (template::form_token_field(visitor))
                         (shown::places(hold))
                         input type="hidden" name="next" value={ "/bookings/" (lead.id) };
-                        a href={ "/bookings/" (hold.id) } { (t!("Change these tickets")) }
+                        a href={ "/bookings/" (hold.id) "#change-tickets" } { (t!("Change these tickets")) }
                         button.text type="submit" { (t!("Remove this date")) }
                     }
                 }

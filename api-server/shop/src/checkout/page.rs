@@ -6,6 +6,7 @@
 use api_app::app::App;
 use api_app::events::refund_rule;
 use api_app::identity::caller::Caller;
+use api_app::money::bill::Bill;
 use api_app::money::payment::order_outline::check_refund_limits;
 use api_app::money::payment::pay::declined_problem;
 use api_app::orders::checkout::{Checkout, PaymentMethods};
@@ -70,7 +71,8 @@ pub(crate) async fn render(
     let order = match &ticket {
         Some(ticket) => {
             let choices = Box::pin(season::choices(app, ticket)).await?;
-            season::order(visitor, ticket, &checkout.layout, choices.as_ref(), feedback)
+            let saving = Box::pin(season::saving(app, ticket)).await;
+            season::order(visitor, ticket, &checkout, (choices.as_ref(), saving), feedback)
         }
         None => Box::pin(render_order(app, visitor, (booking, cart), &checkout, feedback)).await?,
     };
@@ -88,13 +90,19 @@ pub(crate) async fn render(
     let (path, left_s) =
         (format!("/bookings/{}", booking.id), remaining_s(first_due, checkout.now.ms()));
     let other_dates = other_dates::questions(app, visitor, booking, event, cart).await;
+    let subscriber = booking.extras.buyer.as_deref().map_or("", |buyer| buyer.name.as_str());
+    // Each of several dates has its own rule, which stands in its bill.
+    let has_one_rule = ticket.is_some() || cart.0.is_empty();
     let content = html! {
-        div.checkout {
+        div.checkout.renewal[is_renewal] {
             @if !is_renewal { (extend_form(visitor, booking, cart)) }
             header.line.apart {
                 h1 { (title) }
                 @if is_renewal {
-                    p { (t!("We are keeping your seats until {0}. After that, they go on sale.", time::display(booking.expires_ms, &event.spec.time_zone))) }
+                    p {
+                        @if !subscriber.is_empty() { strong { (t!("Welcome back, {0}.", subscriber)) } " " }
+                        (t!("We are keeping your seats until {0}. After that, they go on sale.", time::display(booking.expires_ms, &event.spec.time_zone)))
+                    }
                 } @else {
                     p.clock #clock data-changes {
                         (t!("Your seats are reserved for "))
@@ -118,7 +126,7 @@ pub(crate) async fn render(
                     section.stack {
                         (payment_fields(booking, event, cart, &ways, feedback))
                         div.stack.tight {
-                            p.small.soft { (refund_rule::text(booking, event)) }
+                            @if has_one_rule { (refund_rules(booking, event, cart)) }
                             (notices::at_checkout(visitor))
                             @if let Some(seller) = seller { (seller.terms()) }
                         }
@@ -148,6 +156,21 @@ pub(crate) async fn render(
     })
 }
 
+/// Renders the refund rule of an order or a season ticket. If its dates differ in that, each is named with its own.
+fn refund_rules(booking: &Booking, event: &Event, cart: &Cart) -> Markup {
+    let mut rules = vec![(event, refund_rule::text(booking, event))];
+    rules.extend(cart.0.iter().map(|it| (&it.event, refund_rule::text(&it.hold, &it.event))));
+    html! {
+        @if rules.iter().all(|(_, rule)| *rule == rules[0].1) {
+            p.small.soft { (rules[0].1) }
+        } @else {
+            @for (date, rule) in &rules {
+                p.small.soft { (time::short_day(date.spec.date_ms, &date.spec.time_zone)) ": " (rule) }
+            }
+        }
+    }
+}
+
 /// Renders each date with its bill, the earliest first, and one total.
 async fn render_order(
     app: &App,
@@ -157,23 +180,39 @@ async fn render_order(
     feedback: Feedback<'_>,
 ) -> Result<Markup, Problem> {
     let Checkout { event, seller, layout, prices, fees, days, .. } = checkout;
-    let mut dates = cart.render(app, visitor, (booking, event), seller.as_ref()).await?;
-    let (is_held, has_others) = (booking.state == BookingState::Held, !dates.is_empty());
-    let covers = if has_others { Covers::OneDate } else { Covers::WholeOrder };
+    let (is_held, has_others) = (booking.state == BookingState::Held, !cart.0.is_empty());
+    let has_one_venue = cart.0.iter().all(|it| it.event.spec.venue_name == event.spec.venue_name);
 
+    // Several dates name their fees and taxes once, with the total.
+    let mut own_bill = Bill::new(booking, layout, prices.clone(), fees);
+    let mut included = if has_others { std::mem::take(&mut own_bill.included) } else { Vec::new() };
+    let mut dates = cart.render(app, visitor, booking, !has_one_venue, &mut included).await?;
+
+    let messages = html! { (feedback.render(Part::Tickets)) (feedback.render(Part::ChangedOrder)) };
+    let extras = html! {
+        div.extras {
+            (promotion_form(visitor, booking, feedback))
+            p { a href={ "/events/" (event.id) } { (t!("Change seats")) } }
+        }
+    };
+    let is_changing = matches!(feedback.part, Part::Tickets | Part::Promotion);
     let own = html! {
-        (order_summary::render_heading_with_poster(event, days, seller.as_ref()))
-        (feedback.render(Part::Tickets))
-        (feedback.render(Part::ChangedOrder))
-        (bill::render(booking, layout, prices, fees, covers))
-        @if is_held || has_others {
-            div.extras {
-                @if is_held { (promotion_form(visitor, booking, feedback)) }
-                p.line.apart.date-actions {
-                    @if is_held { a href={ "/events/" (event.id) } { (t!("Change seats")) } }
-                    @if has_others { button.text type="submit" form="cancel" { (t!("Remove this date")) } }
+        @if has_others {
+            (order_summary::render_date_heading(event, days, !has_one_venue))
+            (messages)
+            (bill::render(booking, layout, prices, &own_bill, Covers::OneDate))
+            p.small.soft.refund-rule { (refund_rule::text(booking, event)) }
+            div.line.apart.date-actions {
+                @if is_held {
+                    details #change-tickets open[is_changing] { summary { (t!("Change these tickets")) } (extras) }
                 }
+                button.text type="submit" form="cancel" { (t!("Remove this date")) }
             }
+        } @else {
+            (order_summary::render_heading_with_poster(event, days, seller.as_ref()))
+            (messages)
+            (bill::render(booking, layout, prices, &own_bill, Covers::WholeOrder))
+            @if is_held { (extras) }
         }
     };
     dates.push((event.spec.date_ms, own));
@@ -183,14 +222,20 @@ async fn render_order(
     Ok(html! {
         section.card.order.stack.several[has_others] #order data-changes
             data-types={ "/bookings/" (booking.id) "/ticket-types" } aria-label=(t!("Your order")) {
-            @if has_others { p.small.soft { (t!("You have reserved {0} dates, and pay once.", dates.len())) } }
-            @for (_, date) in &dates { div.stack.order-date { (date) } }
             @if has_others {
                 div.total {
                     (t!("Total for {0} dates", dates.len())) span.number { (money::display(cart.total_with(booking), &booking.currency)) }
                 }
+                (bill::included(included, &booking.currency))
             }
-            @if has_more_dates { p { a href={ "/events/" (booking.event) } { (t!("Add another date")) } } }
+            @for (_, date) in &dates { div.stack.order-date { (date) } }
+            @if has_more_dates { p { a href={ "/events/" (booking.event) "?add=date" } { (t!("Add another date")) } } }
+            @if has_others {
+                p.small.soft {
+                    @if has_one_venue { (event.spec.venue_name) ", " (event.spec.city) }
+                    @if let Some(seller) = seller { @if has_one_venue { " · " } (seller.name()) }
+                }
+            }
         }
     })
 }

@@ -3,21 +3,35 @@
 use api_app::app::App;
 use api_app::events::prices::PriceList;
 use api_app::layout::Layout;
+use api_app::money::bill::included_taxes;
+use api_app::orders::checkout::Checkout;
+use api_app::pictures::Poster;
 use api_app::seasons::holds::{self, SeasonTicket};
-use api_app::seasons::{Season, concessions};
+use api_app::seasons::{Season, concessions, singles};
 use api_base::i18n::t;
 use api_base::problem::Problem;
 use api_base::{money, time};
-use api_domain::places::{PlaceKind, places as booked_places};
+use api_domain::places::{BookedPlace, PlaceKind, places as booked_places};
 use maud::{Markup, html};
 use rowlock_client::types::{Booking, BookingState};
 
-use crate::checkout::{shown, ticket_types};
+use crate::checkout::{bill, shown, ticket_types};
 use crate::layout::feedback::{Feedback, Part};
 use crate::layout::order_summary::{place_label, place_markup};
-use crate::layout::template;
+use crate::layout::{collage, template};
 use crate::selection::sorted_places;
 use crate::session::visitor::Visitor;
+
+/// A longer list of dates is folded.
+const OPEN_DATES_MAX: usize = 6;
+
+/// Returns how much less the season ticket costs than single tickets at the full price, if that is known.
+pub(super) async fn saving(app: &App, ticket: &SeasonTicket) -> Option<u64> {
+    let dates = Vec::from_iter(ticket.dates.iter().map(|(_, event)| &**event));
+    let places = Vec::from_iter(holds::places(&ticket.record));
+    let singles = singles::total(app, &dates, &places).await?;
+    singles.checked_sub(ticket.total()).filter(|saving| *saving > 0)
+}
 
 /// Returns the ticket types that the buyer can choose from, with their prices for all dates.
 pub(super) async fn choices(
@@ -37,18 +51,26 @@ fn substitutes(ticket: &SeasonTicket, date: &Booking) -> Vec<(PlaceKind, PlaceKi
     pairs.filter(|(own, held)| ticket.record.renewal && own != held).collect()
 }
 
+fn price_on_all_dates(ticket: &SeasonTicket, place: &BookedPlace<'_>) -> u64 {
+    let all = ticket.dates.iter().flat_map(|it| booked_places(&it.0));
+    all.filter(|it| it.number == place.number).map(|it| it.price).sum()
+}
+
 /// Renders the places with their prices for all dates, and the dates.
 pub(super) fn order(
     visitor: &Visitor,
     ticket: &SeasonTicket,
-    layout: &Layout,
-    choices: Option<&PriceList>,
+    checkout: &Checkout,
+    (choices, saving): (Option<&PriceList>, Option<u64>),
     feedback: Feedback<'_>,
 ) -> Markup {
+    let Checkout { layout, seller, .. } = checkout;
     let (lead, event) = &ticket.dates[0];
     let amount = |minor: u64| money::display(minor, &lead.currency);
     let all = Vec::from_iter(ticket.dates.iter().flat_map(|it| booked_places(&it.0)));
     let added_tax = ticket.total().saturating_sub(all.iter().map(|it| it.price).sum());
+    let taxes = Vec::from_iter(ticket.dates.iter().flat_map(|it| included_taxes(&it.0)));
+    let posters = collage::posters(ticket.dates.iter().map(|(_, date)| &**date));
     let types_path = format!("/bookings/{}/ticket-types", lead.id);
 
     let replaced = substitutes(ticket, lead);
@@ -56,10 +78,15 @@ pub(super) fn order(
         replaced.iter().find(|(_, substitute)| *substitute == held).map_or(held, |&(own, _)| own)
     };
     html! {
-        section.card.order.stack #order data-changes data-types=(types_path) aria-label=(t!("Your order")) {
-            div.stack.tight {
-                h2 { (ticket.name()) }
-                p.soft { (event.spec.venue_name) ", " (event.spec.city) }
+        section.card.order.stack.of-season #order data-changes data-types=(types_path) aria-label=(t!("Your order")) {
+            div.what {
+                div.stack.tight {
+                    h2 { (ticket.name()) }
+                    p.soft { (event.spec.venue_name) ", " (event.spec.city)
+                        @if let Some(seller) = seller { " · " (seller.name()) }
+                    }
+                }
+                (collage::render(&posters))
             }
             (feedback.render(Part::Tickets))
             (feedback.render(Part::ChangedOrder))
@@ -75,14 +102,18 @@ pub(super) fn order(
                                     (ticket_types::select(prices, place, &place_label(layout, kind), |name| amount(prices.face_value(category, name))))
                                 }
                             }
-                            td.number { (amount(all.iter().filter(|it| it.number == place.number).map(|it| it.price).sum())) }
+                            td.number { (amount(price_on_all_dates(ticket, place))) }
                         }
                     }
                     @if added_tax > 0 { tr { td { (t!("Tax")) } td.number { (amount(added_tax)) } } }
                 }
                 tfoot { tr { td colspan="2" {
                     div.total { (t!("Total for {0} dates", ticket.dates.len())) span.number { (amount(ticket.total())) } }
+                    (bill::included(taxes, &lead.currency))
                 } } }
+            }
+            @if let Some(saving) = saving {
+                p.saving { (t!("You save {0} on full-price single tickets.", money::display_short(saving, &lead.currency))) }
             }
             @for (booking, date) in &ticket.dates {
                 @for (own, substitute) in substitutes(ticket, booking) {
@@ -94,11 +125,14 @@ pub(super) fn order(
                 noscript { button type="submit" form="pay" formnovalidate formaction=(types_path) { (t!("Update the total")) } }
                 (ticket_types::conditions(prices))
             }
-            details {
+            details open[ticket.dates.len() <= OPEN_DATES_MAX] {
                 summary { (t!("Dates of this season")) }
-                ul.plain.small {
+                ul.plain.season-dates {
                     @for (_, date) in &ticket.dates {
-                        li { (time::display_at_venue(date.spec.date_ms, &date.spec.time_zone)) " · " (date.spec.name) }
+                        li {
+                            @if let Some(poster) = Poster::of(&date.spec.image_url) { img src=(poster.card()) alt="" loading="lazy"; }
+                            span { strong { (date.spec.name) } " " (time::display_at_venue(date.spec.date_ms, &date.spec.time_zone)) }
+                        }
                     }
                 }
             }
@@ -112,29 +146,32 @@ fn change_seats(visitor: &Visitor, ticket: &SeasonTicket, layout: &Layout) -> Ma
     let lead = ticket.lead();
     let path = format!("/bookings/{}/renewal", lead.id);
     let places = Vec::from_iter(holds::places(&ticket.record));
+    let prices = Vec::from_iter(booked_places(lead).map(|it| price_on_all_dates(ticket, &it)));
+    let has_added_tax = ticket.total() > prices.iter().sum::<u64>();
     html! {
         @if !ticket.record.renewal {
             p { a href={ "/seasons/" (ticket.record.season) } { (t!("Change seats")) } }
         } @else if lead.state == BookingState::Held {
-            div.stack.tight #change-seats {
+            div #change-seats {
                 @if places.len() > 1 {
                     details {
-                        summary { (t!("Renew fewer seats")) }
-                        form.stack.tight method="post" action={ (path) "/hold" } {
+                        summary.button { (t!("Renew fewer seats")) }
+                        form.stack.tight method="post" action={ (path) "/hold" } data-currency=(lead.currency) data-plus-tax[has_added_tax] {
                             (template::form_token_field(visitor))
                             (shown::places(lead))
                             input type="hidden" name="dropping" value="1";
                             fieldset.stack.tight {
                                 legend.small { (t!("Tick the seats that you give up. Only the box office can add them again.")) }
                                 @for (position, &place) in places.iter().enumerate() {
-                                    label.check { input type="checkbox" name="drop" value=(position); (place_label(layout, place)) }
+                                    label.check { input type="checkbox" name="drop" value=(position) data-price=[prices.get(position)]; (place_label(layout, place)) }
                                 }
                             }
-                            div { button type="submit" { (t!("Give up the ticked seats")) } }
+                            p.strong role="status" {}
+                            button type="submit" { (t!("Give up the ticked seats")) }
                         }
                     }
                 }
-                p { a href=(path) { (t!("Choose other seats")) } }
+                a.button href=(path) { (t!("Choose other seats")) }
             }
         }
     }

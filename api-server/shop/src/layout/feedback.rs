@@ -28,7 +28,8 @@ impl<'a> Feedback<'a> {
     pub(crate) fn render(self, part: Part) -> Markup {
         html! {
             @if let Some(notice) = self.notice.filter(|_| self.part == part) {
-                p.notice.danger #message role="alert" tabindex="-1" autofocus {
+                @let is_refusal = !notice.status.is_success();
+                p.notice.danger[is_refusal] #message role=(if is_refusal { "alert" } else { "status" }) tabindex="-1" autofocus {
                     (template::to_sentence(&notice.text))
                 }
             }

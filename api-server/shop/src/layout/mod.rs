@@ -1,5 +1,6 @@
 //! The page template, and the components that pages of several subjects share.
 
+pub(crate) mod collage;
 pub(crate) mod date_icon;
 pub mod email_field;
 pub(crate) mod feedback;

@@ -39,6 +39,21 @@ pub(crate) fn render_heading_with_poster(
     }
 }
 
+/// Renders the heading of one of several dates. It names the venue only if the dates differ in that.
+pub(crate) fn render_date_heading(event: &Event, days: &TicketDays, names_venue: bool) -> Markup {
+    let spec = &event.spec;
+    html! {
+        div.what {
+            div.stack.tight {
+                h2 { a.quiet href={ "/events/" (event.id) } { (spec.name) } }
+                p.strong { (days.display_at_venue(event)) }
+                @if names_venue { p.soft { (spec.venue_name) ", " (spec.city) } }
+            }
+            @if let Some(poster) = Poster::of(&spec.image_url) { img src=(poster.card()) alt=""; }
+        }
+    }
+}
+
 /// The part of an order that a bill covers.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) enum Covers {

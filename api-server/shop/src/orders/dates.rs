@@ -7,6 +7,7 @@ use api_app::app::App;
 use api_app::auth::orders;
 use api_app::identity::caller::Caller;
 use api_app::layout::SeatLabel;
+use api_app::pictures::Poster;
 use api_app::seasons::cards::SeasonCards;
 use api_app::tickets::moved::{NewDate, new_dates};
 use api_app::tickets::overview::Relation;
@@ -135,6 +136,28 @@ impl OrderDates {
         self.dates.iter().find(|it| it.is_buyers && is_ahead(&it.order, &it.event, self.now_ms))
     }
 
+    /// Renders a notice for each cancelled date that was still to come, with the money that goes back.
+    pub(super) fn render_cancelled(&self, currency: &str) -> Option<Markup> {
+        let cancelled = Vec::from_iter(self.dates.iter().filter(|it| {
+            it.is_buyers
+                && it.event.state == EventState::Cancelled
+                && !has_passed(&it.event, self.now_ms)
+        }));
+        (!cancelled.is_empty()).then(|| html! {
+            @for date in &cancelled {
+                @let bill = DateBill::of(&date.order);
+                p.notice.warn {
+                    span {
+                        strong { (t!("{0} on {1} is cancelled.", date.event.spec.name, when(&date.event))) }
+                        @for (name, amount) in bill.later.iter().filter(|(_, amount)| *amount < 0) {
+                            " " (name) ": " (money::display(-*amount, currency)) "."
+                        }
+                    }
+                }
+            }
+        })
+    }
+
     /// Renders the next date, as a link to its line.
     pub(super) fn render_next(&self) -> Markup {
         html! {
@@ -193,8 +216,13 @@ impl OrderDates {
 
     fn line(&self, date: &Date, is_next: bool) -> Markup {
         let Date { order, event, places, .. } = date;
+        let poster = Poster::of(&event.spec.image_url).filter(|_| self.season.is_some());
         html! {
-            (date_icon(event.spec.date_ms, &event.spec.time_zone))
+            @if let Some(poster) = poster {
+                img src=(poster.card()) alt="" loading="lazy";
+            } @else {
+                (date_icon(event.spec.date_ms, &event.spec.time_zone))
+            }
             span.words.soft[!is_ahead(order, event, self.now_ms)] {
                 strong { (event.spec.name) } " "
                 span { (when(event)) } " "

@@ -143,9 +143,9 @@ fn season_entry(listed: &Listed, season: &SeasonCards, link: &str) -> Entry {
             span.my-order-text {
                 strong { (season.ticket.name()) }
                 @if next.is_some() {
-                    span { (t!("Next date: {0}", time::display_at_venue(spec.date_ms, &spec.time_zone))) " · " (spec.name) }
+                    span { (t!("Next date: {0}", time::display_at_venue(spec.date_ms, &spec.time_zone))) }
                 }
-                span.soft { (spec.venue_name) ", " (spec.city) }
+                span.soft { @if next.is_some() { (spec.name) " · " } (spec.venue_name) ", " (spec.city) }
                 span.line {
                     span.badge.good[next.is_some()] { (t!("Season ticket")) }
                     @if kept.len() > 1 { span.badge { (t!("{0} dates", kept.len())) } }

@@ -111,11 +111,15 @@ impl OrderPage<'_> {
             (parts.directions)
             (parts.returns)
         };
+        let cancelled = dates.render_cancelled(&order.currency);
+        // Without a refund the news is only the thanks for the order, which would jar beside a cancellation.
+        let has_news = cancelled.is_none() || !order.extras.refunds.is_empty();
         html! {
             div.paid.subscription {
                 div.stack {
                     h1 { (season.ticket.name()) }
-                    (parts.news)
+                    @if let Some(cancelled) = cancelled { (cancelled) }
+                    @if has_news { (parts.news) }
                     (dates.render_next())
                     (season_cards::render(self.app, (*visitor, *caller), order, season))
                 }

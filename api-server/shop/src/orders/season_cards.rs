@@ -1,4 +1,4 @@
-//! The cards of a season ticket, on an order's page and as a PDF.
+//! The cards of a season ticket, on an order's page and as a PDF, and its calendar file.
 
 use api_app::app::App;
 use api_app::identity::caller::Caller;
@@ -30,6 +30,7 @@ pub(super) fn render(
         .iter()
         .map(|it| it.1.spec.date_ms.saturating_add(it.1.life.lasts_ms + OFFLINE_MS))
         .max();
+    let holder = own.extras.buyer.as_deref().map_or("", |buyer| buyer.name.as_str());
     html! {
         @if !cards.is_empty() {
             ul.plain.tickets tabindex="0" aria-label=(t!("Season card")) data-offline-until=[until_ms] data-link=[link_hash(visitor, own.id)] {
@@ -41,7 +42,10 @@ pub(super) fn render(
                             p.ticket-place {
                                 @if seat.row.is_empty() { (seat.section) } @else { (t!("Row {0} · Seat {1}", seat.row, seat.number_with_notes)) }
                             }
-                            @if !seat.row.is_empty() { p { (seat.section) } }
+                            p {
+                                @if !seat.row.is_empty() { (seat.section) @if !holder.is_empty() { " · " } }
+                                strong { (holder) }
+                            }
                         }
                         img src=(card.picture()) alt=(t!("Code of the ticket for {0}", seat.display_text())) width="240" height="240";
                         p.ticket-number.line.apart.small.soft {
@@ -54,12 +58,22 @@ pub(super) fn render(
                 }
             }
             @if cards.len() > 1 { p.swipe.small.soft aria-hidden="true" { (t!("Swipe for the next card")) } }
-            div.line.apart {
-                p.small.soft.grow { (t!("Show the same card at the door on every date.")) }
+            p.small.soft { (t!("Show the same card at the door on every date.")) }
+            div.season-files {
                 a.button href={ "/bookings/" (own.id) "/season-cards.pdf" } { (t!("Print the season cards (PDF)")) }
+                a.button href={ "/bookings/" (own.id) "/season.ics" } { (t!("Add all dates to your calendar")) }
             }
         }
     }
+}
+
+pub(crate) async fn calendar(
+    app: App,
+    OwnOrder { order, caller, .. }: OwnOrder,
+) -> Result<Response, Problem> {
+    let own = &order.value;
+    let file = Box::pin(season_cards::download_calendar(&app, (own, &own.ledger), &caller)).await?;
+    Ok(reply::download(file))
 }
 
 pub(crate) async fn pdf(

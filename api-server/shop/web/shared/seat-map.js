@@ -239,8 +239,11 @@ export class SeatMap {
     this.#open(places.sectionOf(places.nearest(...middle, Infinity, () => true)));
   }
 
+  /** The owner of the map may replace this, to hide the overview for a time. */
+  hidesOverview = () => false;
+
   get #showsOverview() {
-    return this.hasOverview && this.places.count > 0 && this.view.scale > this.fit.scale * 1.25;
+    return this.hasOverview && !this.hidesOverview() && this.places.count > 0 && this.view.scale > this.fit.scale * 1.25;
   }
 
   /** Returns the view in which a box fills the canvas, less `head` pixels at the top and `side` at the right. The box is turned already. */

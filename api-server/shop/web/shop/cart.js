@@ -6,9 +6,10 @@ import { t } from "../shared/texts.js";
 
 /**
  * `prices` are those of single tickets, in minor units. Unless an order's price `addsUp` from them, the total comes from
- * the address `quote`, and `quoted()` is called when it is there.
+ * the address `quote`, and `quoted()` is called when it is there. A `season` has its number of `dates`, and
+ * `renewed` are the seats that a subscriber has so far.
  */
-export function cart(form, { hall, prices, amount, addsUp, quote, quoted, remove }) {
+export function cart(form, { hall, prices, amount, addsUp, quote, quoted, remove, season = null, renewed = [] }) {
   const bar = form.querySelector(".bar");
   const output = bar.querySelector("output");
   const field = el("input", { type: "hidden", name: "seats" });
@@ -80,7 +81,14 @@ export function cart(form, { hall, prices, amount, addsUp, quote, quoted, remove
       }
       const marks = new Set(seats.flatMap((seat) => hall.marksOf(seat)));
       const where = [...marks, hall.allWords(seats, brief), ...standing.map(({ area, quantity }) => `${hall.areas[area][0]} × ${quantity}`)];
-      fill(output, el("span.nowrap", total, ` · ${count(categories.length, "ticket")}`), " ", el("span.where", where.filter(Boolean).join("; ")));
+      const givenUp = renewed.filter((seat) => !seats.includes(seat));
+      fill(
+        output,
+        el("span.nowrap", total, ` · ${season ? count(categories.length, "season ticket") : count(categories.length, "ticket")}`),
+        " ",
+        el("span.where", season && `${count(season.dates, "date")} · `, where.filter(Boolean).join("; ")),
+        givenUp.length > 0 && el("span.where", ` ${t("instead of {0}", hall.allWords(givenUp, brief))}`),
+      );
       showTotal(categories);
     },
   };

@@ -1,6 +1,7 @@
 // Changes the order without leaving the checkout, so that the address and the card that were typed stay.
 
 import { el } from "../shared/dom.js";
+import { major, money } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 
 const pay = document.getElementById("pay");
@@ -16,6 +17,7 @@ let last = Promise.resolve();
 function show(page) {
   const focused = controls().indexOf(document.activeElement);
   const method = pay.querySelector("[name=method]:checked")?.value;
+  if (document.querySelector("#change-tickets[open]")) page.getElementById("change-tickets")?.setAttribute("open", "");
   document.getElementById("message")?.remove();
   // A parsed document has no scripts, so the contents of this element would become real.
   for (const fallback of page.querySelectorAll("noscript")) fallback.remove();
@@ -60,6 +62,23 @@ function sendTypes() {
 document.addEventListener("change", ({ target }) => target.name === "type" && sendTypes());
 // The buyer may have chosen before this script arrived.
 if ([...document.querySelectorAll("#order option:checked")].some((option) => !option.defaultSelected)) sendTypes();
+
+// The link of another date leads here to change that date's tickets.
+if (location.hash === "#change-tickets") document.getElementById("change-tickets")?.setAttribute("open", "");
+
+/** Shows what a renewal would cost without the ticked seats, and makes giving them up the next step. */
+function showFewer(form) {
+  const boxes = [...form.querySelectorAll("[name=drop]")];
+  const kept = boxes.filter(({ checked }) => !checked);
+  const isFewer = kept.length > 0 && kept.length < boxes.length;
+  const { currency, plusTax } = form.dataset;
+  const sum = money(major(kept.reduce((units, { dataset }) => units + Number(dataset.price), 0), currency), currency);
+  const words = plusTax === undefined ? t("New total: {0}", sum) : t("New total: {0}, plus tax", sum);
+  form.querySelector("[role=status]").textContent = isFewer ? words : "";
+  form.querySelector("button").classList.toggle("main", kept.length < boxes.length);
+}
+
+document.addEventListener("change", ({ target }) => target.name === "drop" && showFewer(target.form));
 
 // This captures the event, so that it comes before the card form's handler.
 document.addEventListener("submit", (event) => {

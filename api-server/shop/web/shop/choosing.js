@@ -16,6 +16,8 @@ import { foldPrices, sectionOffers } from "./section-offers.js";
 
 /** Look of seats that can't be chosen. They are small and grey, so that size distinguishes them too. */
 const GONE = -1;
+/** Look of the seats that a subscriber has so far, while they are not chosen. */
+const RENEWED = -2;
 const SMALL_SCREEN = matchMedia("(max-width: 46rem), (max-height: 30rem)");
 const REDUCED_MOTION = matchMedia("(prefers-reduced-motion: reduce)");
 
@@ -27,8 +29,9 @@ const numbers = (text) => text.split(".").filter(Boolean).map(Number);
  *
  * `changed({ seats, areas })` gets the choice as an address has it, and `lost(seats, areas)` the chosen places that
  * somebody else has taken. `updated({ status, seatMapHash, pricesHash })` gets each live change; any of these may be missing.
+ * A `season` has its number of `dates`, and `isRenewal`.
  */
-export async function choosing(picker, { signal, isEmbedded = false, limit = Infinity, changed, lost, updated }) {
+export async function choosing(picker, { signal, isEmbedded = false, limit = Infinity, season = null, changed, lost, updated }) {
   const place = picker.querySelector("#map");
   const { currency, stage } = place.dataset;
   const address = (path) => new URL(path, import.meta.url);
@@ -43,6 +46,7 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
   const free = Uint8Array.from({ length: hall.count }, (_, seat) => (bitmap.charCodeAt(seat >> 3) >> (seat & 7)) & 1);
   /** Seats that this visitor has reserved. To others they are taken. */
   const own = new Set(numbers(place.dataset.own));
+  const renewed = season?.isRenewal ? [...own] : [];
   /** Seats of this visitor, in the order in which they were chosen. */
   const chosen = new Set(numbers(place.dataset.chosen).filter((seat) => free[seat]));
   /** Number of seats that are offered side by side. It follows the choice. */
@@ -103,8 +107,14 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
     stage,
     hasOverview: true,
     canTake: (seat) => canChoose && free[seat] === 1,
-    lookOf: (seat) => (isShown(seat) ? hall.category[seat] : GONE),
-    paint: (look, { gone }) => (look === GONE ? { fill: gone, size: 0.4 } : { fill: colourOf(look), ink: inkOn(colourOf(look)) }),
+    lookOf(seat) {
+      if (renewed.includes(seat)) return RENEWED;
+      return isShown(seat) ? hall.category[seat] : GONE;
+    },
+    paint(look, { gone, card, ink }) {
+      if (look === RENEWED) return { fill: card, line: ink, ink };
+      return look === GONE ? { fill: gone, size: 0.4 } : { fill: colourOf(look), ink: inkOn(colourOf(look)) };
+    },
     areaWords: (area) => [hall.areas[area][0], labels[hall.areas[area][1]]],
     sectionLook(section, { line, soft }) {
       const { left, cheapest, highest } = summary(section);
@@ -268,7 +278,7 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
 
   // The parts around the map.
 
-  const basket = canChoose ? cart(picker, { hall, prices, amount, addsUp: "addsUp" in place.dataset, quote: address(place.dataset.quote), quoted: onlySelects ? tell : null, remove: toggle }) : null;
+  const basket = canChoose ? cart(picker, { hall, prices, amount, addsUp: "addsUp" in place.dataset, quote: address(place.dataset.quote), quoted: onlySelects ? tell : null, remove: toggle, season, renewed }) : null;
   const areas = standing(picker, { hall, isFull, excess: () => people() - most, changed: tell });
   const goods = offers(picker, {
     hall,
@@ -305,6 +315,9 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
     },
   });
   const screen = fullScreen(picker, place, map);
+  // Within a phone's page the overview would cover the stage, so a button below the map takes its place.
+  map.hidesOverview = () => SMALL_SCREEN.matches && !screen.isOpen();
+  if (renewed.length > 0) key.element.append(el("span", el("span.swatch.renewed"), t("Your seats so far")));
   const drawSections = map.hasSectionStep ? addSections() : () => {};
 
   /** Adds the list of sections and the bar of the open one. Returns a function that brings both up to date. */
@@ -366,6 +379,7 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
     if (canChoose && !isEmbedded) watchCounter();
     const section = hall.sections.find(({ name }) => name === place.dataset.section);
     if (section && !SMALL_SCREEN.matches) map.showSection(section);
+    else if (renewed.length > 0 && chosen.size > 0) map.showSeats([...chosen]);
   }
   picker.classList.add("ready");
   want(wanted);

@@ -20,7 +20,14 @@ const picker = document.querySelector(".picker");
 picker.addEventListener("submit", () => picker.setAttribute("aria-busy", "true"));
 // A page that the browser has kept doesn't know of the reservation that was made from it.
 addEventListener("pageshow", ({ persisted }) => persisted && location.reload());
-choosing(picker, { signal: new AbortController().signal, changed: keepForSignIn }).catch((error) => {
+
+const { seasonDates, renewal } = document.querySelector("[data-season-dates]")?.dataset ?? {};
+const season = seasonDates ? { dates: Number(seasonDates), isRenewal: renewal !== undefined } : null;
+// A season's head has its own way to the map, so the empty cart waits until that has scrolled away.
+const head = document.querySelector(".season-head");
+if (head) new IntersectionObserver((entries) => picker.classList.toggle("past-head", !entries.at(-1).isIntersecting)).observe(head);
+
+choosing(picker, { signal: new AbortController().signal, season, changed: keepForSignIn }).catch((error) => {
   picker.classList.add("failed");
   throw error;
 });

@@ -26,7 +26,7 @@ export function legend({ hall, prices, labels, colourOf, filtered }) {
     "div.legend",
     { role: "group", "aria-label": t("Show one price") },
     swatches.map(([category, swatch]) => button(category, `${hall.categories[category][0]} ${labels[category]}`, swatch, labels[category])),
-    has(WHEELCHAIR) && button("wheelchair", null, el("span.swatch.square"), t("Wheelchair spaces")),
+    has(WHEELCHAIR) && button("wheelchair", t("Wheelchair spaces"), el("span.swatch.square"), el("span.words", t("Wheelchair spaces"))),
     has(RESTRICTED_VIEW) && el("span", el("u", { "aria-hidden": "true" }, "12"), t("Restricted view")),
     el("span", el("span.swatch.gone"), t("Taken")),
   );

@@ -113,6 +113,22 @@ async fn subscribers_bill_has_the_price_paid_and_each_refund() {
 }
 
 #[tokio::test]
+async fn subscribers_page_has_a_calendar_of_all_dates_and_begins_with_a_cancelled_one() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let guest = Guest::new(&season).await;
+
+    let path = format!("/bookings/{}/season.ics", guest.ticket.text_at("/dates/0/bookingId"));
+    check!(guest.order().await => has [&path]);
+    assert_eq!(guest.open(&path).await.text.matches("BEGIN:VEVENT").count(), 3);
+
+    http!(server, "organiser" POST ("/events/{}/cancel", season.events[1]) => success);
+    let page = check!(guest.order().await => lacks "Your order is confirmed");
+    let (above_cards, _) = page.text.split_once("class=\"next-date\"").unwrap();
+    assert!(above_cards.contains(" is cancelled."), "{above_cards}");
+}
+
+#[tokio::test]
 async fn my_tickets_lists_a_season_once_by_its_name() {
     let server = &Server::new();
     let season = Season::open(server).await;

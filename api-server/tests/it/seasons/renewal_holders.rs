@@ -99,6 +99,12 @@ async fn reminder_and_lapse_are_sent_once_to_those_who_have_not_answered() {
         let reminders = texts_after_upkeep(&season, "Reminder").await;
         assert_eq!(reminders.len(), 1);
         assert!(reminders[0].contains("Hello ann,") && reminders[0].contains("Welcome back"));
+
+        // Three single tickets cost $240, and the season ticket $100.
+        let text = Vec::from_iter(reminders[0].split_whitespace()).join(" ");
+        for owed in ["You save $140", "keep fewer, or decline", "unless their date is cancelled"] {
+            assert!(text.contains(owed), "{text}");
+        }
     }
 
     server.cluster.advance(3 * DAY_MS);

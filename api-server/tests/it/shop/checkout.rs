@@ -312,6 +312,12 @@ async fn reservations_of_two_dates_are_both_remembered_until_one_is_given_up() {
     check!(page => has ["Tue 15 Dec", "Total for 2 dates", "Pay $320.00"]);
     assert_eq!(page.text.matches("class=\"total\"").count(), 1);
     assert_eq!(page.text.matches("Remove this date").count(), 2);
+
+    // Each date has its own refund rule, and none stands for the whole payment.
+    let (order, payment) = page.text.split_once("id=\"pay\"").unwrap();
+    assert_eq!(order.matches("refund-rule").count(), 2);
+    assert!(!payment.contains("be refunded") && !payment.contains("Refunds until"), "{payment}");
+
     let release = format!("{earlier}/release");
     http!(guest.browser, POST release from page with ("next={later}{}", shown(&page, &release)) => redirects later);
     http!(guest.browser, GET ("/events/{}", guest.event) => has "You have 2 seats reserved");
