@@ -22,6 +22,7 @@ pub(crate) mod renewal_reference;
 pub(crate) mod renewal_terms;
 pub(crate) mod same_seats;
 pub mod setup;
+pub mod singles;
 pub mod stock;
 pub mod subscribers;
 pub mod subscriptions;
