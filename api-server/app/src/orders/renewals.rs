@@ -21,13 +21,13 @@ pub mod upkeep;
 use std::collections::{BTreeMap, BTreeSet};
 
 use api_base::problem::Problem;
-use api_domain::owner::{StoredOrder, buyer_email};
+use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
 use api_domain::purchase::PurchaseChange;
 use futures_util::future::join_all;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::key::normal_email;
-use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonDate, SeasonHold};
+use rowlock_client::seasons::{RENEWAL_MS_MAX, SeasonHold};
 use rowlock_client::types::{
     BookingId, BookingState, Buyer, Cart, EventId, RequestKey, SeatState, Seats, UserId,
 };
@@ -52,15 +52,16 @@ use crate::layout::{Layout, SeatLabel};
 use crate::places::SEATS_MAX;
 use crate::request::Request;
 use crate::seasons::holds::SeasonTicket;
+use crate::seasons::incomplete_renewals::{
+    CONCURRENT_RENEWALS_MAX, is_incomplete, list_under_address,
+};
 use crate::seasons::renewal_fate::Fate;
 use crate::seasons::renewal_terms::{Exceptions, Substitute};
-use crate::seasons::stock::{Plans, seats_by_date};
-use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber};
-use crate::seasons::{Season, SeasonStatus, holds, setup};
+use crate::seasons::stock::{Plans, seats_with_shared};
+use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber, rename_warnings};
+use crate::seasons::{Season, SeasonStatus, deadline, holds, renewal_reference, setup};
 
 const BATCH_MAX: usize = 500;
-/// Each renewal sends the holds of all its dates at once. Other buyers wait behind these.
-const CONCURRENT_RENEWALS_MAX: usize = 16;
 /// Limit of the offers of the same places to one subscriber.
 const GENERATIONS_MAX: u32 = 16;
 const SUBSTITUTES_MAX: usize = 500;
@@ -97,6 +98,7 @@ pub struct SubstituteSeat {
     event_id: String,
     /// The subscriber's own seat, which decides the price.
     seat: SubscribedPlace,
+    /// A seat in the plan of that date.
     substitute: SubscribedPlace,
 }
 
@@ -107,6 +109,10 @@ pub struct RenewalResults {
     /// Subscribers who were offered these places before, and have an open renewal or a season ticket.
     repeated: usize,
     refused: Vec<RefusedRenewal>,
+    /// Renames that may have given the list's labels to other seats. Show them after a dry run. Missing if there are none.
+    #[serde(skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    warnings: Vec<String>,
     /// Those of the kept subscribers who already have another renewal or season ticket. Missing if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
@@ -194,14 +200,14 @@ fn lapsed() -> Problem {
 
 fn parse_substitutes(
     season: &Season,
-    layout: &Layout,
+    plans: &Plans,
     given: &[SubstituteSeat],
 ) -> Result<Vec<Substitute>, Problem> {
     let invalid = |fault: &str| Problem::field("substitutes", fault);
     if given.len() > SUBSTITUTES_MAX {
         return Err(invalid(&format!("must have at most {SUBSTITUTES_MAX} items")));
     }
-    let index_of = |place: &SubscribedPlace| -> Result<u32, Problem> {
+    let index_of = |layout: &Layout, place: &SubscribedPlace| -> Result<u32, Problem> {
         let cart = cart_of(layout, std::slice::from_ref(place))?;
         cart.seats.first().copied().ok_or_else(|| invalid("must name seats, not standing places"))
     };
@@ -212,7 +218,8 @@ fn parse_substitutes(
         let date = event_id.parse::<EventId>().ok();
         let date = date.filter(|&id| season.remaining().any(|it| it.id == id));
         let date = date.ok_or_else(|| invalid("must name remaining dates of the season"))?;
-        let (own_seat, seat) = (index_of(seat)?, index_of(substitute)?);
+        let (own_seat, seat) =
+            (index_of(&plans.next, seat)?, index_of(plans.of(date), substitute)?);
         if !named.insert((date, own_seat)) || !named.insert((date, seat)) {
             return Err(invalid("must name each seat only once for a date"));
         }
@@ -221,14 +228,12 @@ fn parse_substitutes(
     Ok(substitutes)
 }
 
-/// Refuses substitutes that are a subscriber's own seats, or that another plan of the season has elsewhere.
-fn check_substitutes(plans: &Plans, own: &[u32], exceptions: &Exceptions) -> Result<(), Problem> {
-    let mut record = SeasonDate::default();
-    record.seats = exceptions.substitutes.iter().map(|it| it.seat).collect();
-    if record.seats.iter().any(|seat| own.contains(seat)) {
+/// Refuses substitutes that are a subscriber's own seats.
+fn check_substitutes(own: &[u32], exceptions: &Exceptions) -> Result<(), Problem> {
+    if exceptions.substitutes.iter().any(|it| own.contains(&it.seat)) {
         return Err(Problem::field("substitutes", "must not be the subscriber's own seats"));
     }
-    plans.check(&record)
+    Ok(())
 }
 
 /// Refuses a deadline until which a subscriber could not pay.
@@ -253,15 +258,21 @@ fn are_seats_on_sale(season: &Season) -> bool {
     (1..=season.now_ms).contains(&season.kept_until_ms)
 }
 
-/// Raises the season's deadline, and the time until which it keeps seats. It must precede the holds that have it.
-async fn record_deadline(call: &Call, season: &Season, until_ms: u64) -> Result<(), Problem> {
+/// Raises the season's deadline, which must precede the holds that have it. Unless `keep_until_ms` is 0, the season keeps
+/// its seats at least that long. That concerns the whole house, so it is never the deadline of single subscribers.
+async fn record_deadline(
+    call: &Call,
+    season: &Season,
+    until_ms: u64,
+    keep_until_ms: u64,
+) -> Result<(), Problem> {
     let Call { app, caller, request } = call;
     let until_ms = until_ms.max(season.renewal_deadline_ms().unwrap_or(0));
     let mut patch = Patch::default().set(key::RENEWAL_DATE, next_date::date_to_record(season));
     patch = patch.set(key::RENEW_UNTIL, until_ms);
 
-    if !are_seats_on_sale(season) {
-        let kept_until_ms = until_ms.max(season.kept_until_ms);
+    if keep_until_ms > 0 && !are_seats_on_sale(season) {
+        let kept_until_ms = keep_until_ms.max(season.kept_until_ms);
         setup::put_channels(call, season, kept_until_ms).await?;
         patch = patch.set(key::KEPT_UNTIL, kept_until_ms);
     }
@@ -296,14 +307,14 @@ impl Batch<'_> {
         let mut record = season_sales::record_of(season, &cart)?;
         let types = season_sales::types_of(season, &cart)?;
         record.renewal = true;
-        self.plans.check(&record)?;
         let person = if buyer.email.is_empty() { &buyer.name } else { &buyer.email };
         let identity =
             serde_json::json!([reference, person, record.seats, record.standing]).to_string();
 
         let substitutes = self.substitutes.iter().filter(|it| record.seats.contains(&it.own_seat));
         let exceptions = Exceptions { prices: None, substitutes: substitutes.copied().collect() };
-        check_substitutes(&self.plans, &record.seats, &exceptions)?;
+        self.plans.check_places(holds::places(&record), &exceptions.substitutes)?;
+        check_substitutes(&record.seats, &exceptions)?;
         let obstacle = self.claim(&record.seats, &exceptions).err();
 
         record.seats = exceptions.seats_on(season.next().id, &record.seats);
@@ -325,9 +336,12 @@ impl Batch<'_> {
                 if !is_free {
                     let own =
                         SubscribedPlace::of(&self.plans.next, PlaceKind::Seat(own), String::new());
-                    return Err(holds::on_date(taken(&self.plans.next, seat), &date.event)
-                        .with("conflictingEventId", date.event.id.to_string().into())
-                        .with("seat", serde_json::json!(own)));
+                    return Err(holds::on_date(
+                        taken(self.plans.of(date.event.id), seat),
+                        &date.event,
+                    )
+                    .with("conflictingEventId", date.event.id.to_string().into())
+                    .with("seat", serde_json::json!(own)));
                 }
                 wanted.push((date.event.id, seat));
             }
@@ -343,11 +357,32 @@ impl Batch<'_> {
     /// Records the deadline, and keeps the claimed seats for the season, so that those which are declined go to other
     /// subscribers first. Returns the seats that were sold meanwhile.
     async fn keep(&self, call: &Call) -> Result<BTreeSet<u32>, Problem> {
-        record_deadline(call, self.season, self.until_ms).await?;
+        // The first offer sets the deadline for all. A later one may be for a single subscriber.
+        let is_first = self.season.renewals.is_none();
+        let keep_until_ms = if is_first { self.until_ms } else { self.season.kept_until_ms };
+        record_deadline(call, self.season, self.until_ms, keep_until_ms).await?;
         if are_seats_on_sale(self.season) {
             return Ok(BTreeSet::new());
         }
+        Box::pin(self.keep_substituted(call)).await?;
         setup::keep(call, self.season, &Vec::from_iter(self.to_keep.iter().copied())).await
+    }
+
+    /// Keeps the own seats that have a substitute, on the dates on which they are free.
+    async fn keep_substituted(&self, call: &Call) -> Result<(), Problem> {
+        let mut own_seats = BTreeSet::new();
+        for substitute in &self.substitutes {
+            if self.claimed.contains(&(substitute.date, substitute.seat)) {
+                own_seats.insert(substitute.own_seat);
+            }
+        }
+
+        for Answered { value: date, .. } in &self.dates {
+            let mut free = Vec::from_iter(own_seats.iter().copied());
+            free.retain(|&seat| date.states.get(seat as usize) == Some(&SeatState::Available));
+            setup::keep_on(call, date.event.id, &self.season.name, &free).await?;
+        }
+        Ok(())
     }
 }
 
@@ -362,23 +397,12 @@ fn has_ended(lead: &StoredOrder) -> bool {
     matches!(lead.state, BookingState::Released | BookingState::Expired)
 }
 
-/// Lets the subscriber find a renewal by its email address, and lets an export or an erasure reach it.
-async fn list_under_address(app: &App, lead: &StoredOrder) -> Result<(), Error> {
-    if buyer_email(lead).is_none() {
-        return Ok(());
-    }
-    // Subscribers who share an address may create its list at the same moment.
-    match app.inventory.list_again(lead.id).await {
-        Err(Error::Refused(_)) => app.inventory.list_again(lead.id).await,
-        listed => listed,
-    }
-}
-
 /// Ends a new renewal that one date has refused, and deletes its buyer.
 async fn take_back(call: &Call, lead: &StoredOrder) -> Result<(), Problem> {
     let ticket = SeasonTicket::read(&call.app, lead).await?.ok_or_else(Problem::internal)?;
     holds::release_dates(&call.app, &call.request, &ticket).await?;
 
+    renewal_reference::erase(&call.app, lead).await?;
     let change = PurchaseChange::forget_failed_offer(lead);
     crate::purchase::apply(&call.app, change, call.request.step_key()).await.check()
 }
@@ -489,7 +513,7 @@ impl Renewal {
         let earlier = Box::pin(self.earlier_leads(app, season)).await?;
         if let Some(lead) = earlier.last().filter(|it| !has_ended(it)) {
             let may_repair = !options.is_dry_run && lead.event == season.next().id;
-            if may_repair && upkeep::is_incomplete(lead) {
+            if may_repair && is_incomplete(lead) {
                 Box::pin(holds::complete(app, season, lead)).await?;
             }
             if may_repair && holds::is_open_renewal(lead) {
@@ -588,8 +612,9 @@ pub async fn offer(
     check_deadline(season, until_ms)?;
     let email_settings = reminders::settings(new.message.as_deref(), new.remind_days_before)?;
 
+    let warnings = Box::pin(rename_warnings(&call.app, season, &new.subscribers)).await?;
     let plans = Plans::read(&call.app, season).await?;
-    let substitutes = parse_substitutes(season, &plans.next, &new.substitutes)?;
+    let substitutes = parse_substitutes(season, &plans, &new.substitutes)?;
     if !substitutes.is_empty() {
         call.app.require_version(ClusterVersion::V4, "a substitute seat").await?;
     }
@@ -600,7 +625,7 @@ pub async fn offer(
         Box::pin(release_orphans(call, season)).await?;
     }
 
-    let dates = seats_by_date(&call.app, season).await?;
+    let (dates, shared) = Box::pin(seats_with_shared(&call.app, season)).await?;
     let (claimed, to_keep) = (BTreeSet::new(), BTreeSet::new());
     let mut batch = Batch { season, plans, dates, until_ms, substitutes, claimed, to_keep };
     let options = OfferOptions { is_dry_run, again: new.again };
@@ -612,7 +637,8 @@ pub async fn offer(
         let (record, key) = (SeasonRecord::of(&season.id), call.request.step_key());
         call.app.set_attributes(record, email_settings, call.caller.user, key).await?;
 
-        let lost = Box::pin(batch.keep(call)).await?;
+        // A shared seat stays kept for its own season, and can be held all the same.
+        let lost = &Box::pin(batch.keep(call)).await? - &shared;
         for renewal in renewals.iter_mut().flatten().filter(|it| it.obstacle.is_none()) {
             renewal.obstacle = renewal
                 .hold
@@ -635,7 +661,7 @@ pub async fn offer(
         Box::pin(leave_cancelled_date(call, &season.id)).await?;
     }
 
-    let mut results = RenewalResults::default();
+    let mut results = RenewalResults { warnings, ..RenewalResults::default() };
     for (index, (outcome, duplicate)) in outcomes.into_iter().zip(duplicates).enumerate() {
         match outcome {
             Ok(true) => {
@@ -652,6 +678,9 @@ pub async fn offer(
                 detail: problem.detail,
             }),
         }
+    }
+    if !is_dry_run && results.kept > 0 {
+        Box::pin(deadline::cover(&call.app, &season.id, until_ms)).await?;
     }
     Ok(results)
 }

@@ -19,7 +19,7 @@ use rowlock_client::terms::{
 use rowlock_client::types::{EventId, EventPatch, EventSpec, RequestKey, UserId};
 use rowlock_client::waitlist::WaitlistRules;
 use rowlock_client::{Client, Error};
-use rowlock_facts::attributes::keys::event::{ANNOUNCED_MAP, RUN, SEASONS};
+use rowlock_facts::attributes::keys::event::{ANNOUNCED_MAP, RUN, SEASONS, SOLD_BY_API};
 use rowlock_facts::attributes::{self, AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
@@ -30,8 +30,8 @@ use super::shift::Shift;
 use crate::app::{App, Call};
 use crate::events::code_dates::{self, CodeKind, MovedEnd};
 use crate::events::late_sales;
-use crate::events::season_attributes::require_sale_until_deadline;
-use crate::seasons::guards;
+use crate::events::season_attributes::{require_none_to_renew, require_sale_until_deadline};
+use crate::seasons::{guards, incomplete_renewals};
 use crate::terms::codes::{self, ExistingCodes};
 use crate::terms::pricing::removed_taxed_fee;
 
@@ -314,7 +314,9 @@ impl Copying<'_> {
                 inventory.reprice(id, spec.prices.clone(), user, key).await?;
             }
             Part::TicketTypes if from.ticket_types() != to.ticket_types() => {
-                inventory.set_ticket_types(id, from.ticket_types(), user, key).await?;
+                let types = from.ticket_types();
+                Box::pin(guards::require_concessions(self.app, id, &types)).await?;
+                inventory.set_ticket_types(id, types, user, key).await?;
             }
             Part::Capacities => self.capacities().await?,
             Part::Fees => self.fees().await?,
@@ -358,6 +360,9 @@ impl Copying<'_> {
             attributes::Copying::WithTransfers => self.parts.contains(&Part::Transfers),
         };
         let copied = self.to.attributes.copied_from(&self.from.attributes, is_chosen);
+        if copied.has(SOLD_BY_API) {
+            Box::pin(require_none_to_renew(self.app, self.id)).await?;
+        }
 
         let patch = Patch::between(&self.to.attributes, &copied);
         Ok(self.app.set_attributes(self.id, patch, self.user, self.key()).await?)
@@ -483,6 +488,9 @@ impl Copying<'_> {
             let Some((opens_ms, closes_ms)) = period else { continue };
 
             Box::pin(guards::require_ordinary_channel(app, id, &it.name)).await?;
+            if !seats.is_empty() {
+                self.complete_renewals().await?;
+            }
 
             let channel = Channel { opens_ms, closes_ms, ..it.clone() };
             app.inventory.put_channel(id, channel, user, self.key()).await?;
@@ -493,6 +501,14 @@ impl Copying<'_> {
             self.access_codes(&it.name).await?;
         }
         Ok(())
+    }
+
+    /// Lets the cluster refuse the seats of renewals. The date's attributes are at hand, so other dates cost no call.
+    async fn complete_renewals(&self) -> Result<(), Problem> {
+        if self.to.attributes.ids(SEASONS)?.is_empty() {
+            return Ok(());
+        }
+        Box::pin(incomplete_renewals::complete_for(self.app, self.id)).await
     }
 
     async fn access_codes(&self, channel: &str) -> Result<(), Problem> {
@@ -534,6 +550,7 @@ impl Copying<'_> {
             if to.blocked.seats.contains(it) {
                 continue;
             }
+            self.complete_renewals().await?;
             for seats in it.seats.chunks(SEATS_PER_COMMAND_MAX) {
                 let set = app.inventory.block_seats(id, seats, &it.reason, user, self.key()).await;
                 set.map_err(|error| Problem::of_event(error, id))?;

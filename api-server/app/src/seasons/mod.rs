@@ -10,14 +10,20 @@
 
 pub mod cards;
 pub mod concessions;
+pub(crate) mod deadline;
 pub(crate) mod guards;
 pub mod holds;
+pub(crate) mod incomplete_renewals;
 mod labels;
+mod leftovers;
 pub mod removal;
 pub mod renewal_fate;
 pub(crate) mod renewal_payment;
+pub(crate) mod renewal_reference;
 pub(crate) mod renewal_terms;
+pub(crate) mod same_seats;
 pub mod setup;
+pub mod singles;
 pub mod stock;
 pub mod subscribers;
 pub mod subscriptions;
