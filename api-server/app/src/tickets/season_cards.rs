@@ -13,7 +13,7 @@ use api_documents::tickets::printed::PrintedTicket;
 use api_domain::owner::{StoredOrder, buyer_email};
 use api_payments::test_mode::is_test_payment;
 use rowlock_client::ledger::Ledger;
-use rowlock_client::types::{Booking, BookingState, Event, EventState};
+use rowlock_client::types::{Booking, Event, EventState};
 use rowlock_proto::ErrorCode;
 
 use crate::app::App;

@@ -22,7 +22,7 @@ use crate::money::bill::tax_name;
 use crate::notify::purchases::date_line;
 use crate::notify::trigger::{News, Trigger};
 use crate::seasons::cards::{Card, SeasonCards};
-use crate::seasons::holds::{self, SeasonTicket};
+use crate::seasons::holds;
 use crate::seasons::renewal_terms::RenewalTerms;
 use crate::tickets::printed::Printer;
 use crate::tickets::season_cards;
