@@ -73,6 +73,15 @@ async fn rows_are_renamed_shortened_and_lengthened_after_a_sale() {
     edit(&mut page, "Rows", "5").await;
     page.see("Keeps its own plan").await;
     page.check("hall-plan").await;
+    // The parts add up to the total: a renewal's seat counts once on each date, like any other.
+    let summary = "import('/web/desk/plan-preview.js')
+        .then(({ effectsOnDates }) => {
+            const affected = [{ status: 'CONFIRMED' }, { status: 'PENDING', renewal: true }, { status: 'PENDING', renewal: true }, { status: 'PENDING' }];
+            return effectsOnDates(Array(3).fill({ affectedCount: 4, affected })).textContent;
+        })";
+    let summary = page.run(summary).await;
+    let owed = "together: 12Of these: 3 sold, 6 in open renewals, 3 in unpaid orders.";
+    assert!(summary.as_str().unwrap().contains(owed), "{summary}");
     page.click("Save plan").await;
     page.see("New event here").await;
     http!(server, anyone GET ("/venues/{}", venue.as_str().unwrap()) => .capacity == 40);

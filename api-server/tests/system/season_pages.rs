@@ -215,6 +215,8 @@ async fn renewal_is_changed_by_the_desk_and_by_its_subscriber() {
     desk.click("Extend all deadlines").await;
     desk.see("Renewals that are open until").await;
     desk.check("renewal-deadlines").await;
+    desk.click("Overview").await;
+    desk.see("only to the seats that were kept or offered for renewal").await;
 
     let token = renewal_tokens(&server, "ann").await.pop().unwrap();
     let mut phone = Browser::start(Screen::Phone).await;
@@ -232,11 +234,15 @@ async fn renewal_is_changed_by_the_desk_and_by_its_subscriber() {
 
     phone.click("Choose other seats").await;
     phone.see("· 2 season tickets").await;
+    phone.see("Your seats so far").await;
+    phone.see("Taken").await;
+    assert_eq!(phone.run("document.querySelector('.bar > .main') === null").await, true);
     phone.check("renewal-map").await;
     let map = phone.run("location.origin + location.pathname").await;
     phone.open(&format!("{}?seats=0", map.as_str().unwrap())).await;
     phone.see("· 1 season ticket").await;
     phone.see("instead of Row A").await;
+    assert_eq!(phone.run("document.querySelector('.bar > .main') === null").await, false);
     phone.click("Take these seats").await;
     phone.click("Pay $90.00").await;
     phone.see("Season card").await;

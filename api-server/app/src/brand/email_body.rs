@@ -30,6 +30,8 @@ pub(crate) enum Block {
     Heading(String),
     Subheading(&'static str),
     Text(String),
+    /// A paragraph in bold.
+    Strong(String),
     /// A price, in large type.
     Price(String),
     /// The event's name, and lines that say when and where it is.
@@ -40,7 +42,16 @@ pub(crate) enum Block {
         note: String,
         instead: Vec<String>,
     },
+    /// Season cards with their holder's name, which may be empty, and a note below them. The text shows `instead`.
+    Cards {
+        cards: Vec<PrintedTicket>,
+        holder: String,
+        note: String,
+        instead: Vec<String>,
+    },
     List(Vec<String>),
+    /// The name and the time of each date.
+    Dates(Vec<Row>),
     /// The event's poster, which only the HTML has. An email has at most one.
     Poster(Logo),
     /// A season's posters side by side, which only the HTML has. An email has at most one.
@@ -70,9 +81,16 @@ impl Block {
         let text = match self {
             Self::Heading(_) | Self::Poster(_) | Self::Collage(_) => String::new(),
             Self::Subheading(text) => format!("{text}:"),
-            Self::Text(text) | Self::Price(text) | Self::Small(text) => text.clone(),
+            Self::Text(text) | Self::Strong(text) | Self::Price(text) | Self::Small(text) => {
+                text.clone()
+            }
             Self::Event(name, lines) => format!("{name}\n{}", lines.join("\n")),
-            Self::Codes { instead: lines, .. } | Self::List(lines) => list(lines),
+            Self::Codes { instead: lines, .. }
+            | Self::Cards { instead: lines, .. }
+            | Self::List(lines) => list(lines),
+            Self::Dates(dates) => {
+                list(&Vec::from_iter(dates.iter().map(|(name, when)| format!("{when} · {name}"))))
+            }
             Self::Bill { title, items, total, taxes } => {
                 let rows = items.iter().chain([total]).chain(taxes);
                 let rows: Vec<_> =
@@ -95,6 +113,7 @@ impl Block {
                     h1 style="margin:0 0 16px;font-size:26px;line-height:1.2" { (text) }
                 }
                 Self::Text(text) => { p style=(PARAGRAPH) { (lines(text.lines())) } }
+                Self::Strong(text) => { p style=(PARAGRAPH) { strong { (text) } } }
                 Self::Subheading(text) => { h2 style="margin:0 0 6px;font-size:16px" { (text) } }
                 Self::Price(text) => { p style="margin:0 0 12px;font-size:22px;font-weight:700;line-height:1.25" { (text) } }
                 Self::Collage(posters) => { (collage(posters)) }
@@ -105,8 +124,15 @@ impl Block {
                     }
                 }
                 Self::Codes { tickets, note, .. } => {
-                    @for (index, ticket) in tickets.iter().enumerate() { (ticket_card(index, ticket)) }
+                    @for (index, ticket) in tickets.iter().enumerate() { (ticket_card(index, ticket, &ticket_head(ticket))) }
                     p style=(PARAGRAPH) { (note) }
+                }
+                Self::Cards { cards, holder, note, .. } => {
+                    @for (index, card) in cards.iter().enumerate() { (ticket_card(index, card, &season_head(card, holder))) }
+                    p style=(PARAGRAPH) { (note) }
+                }
+                Self::Dates(dates) => {
+                    @for (name, when) in dates { p style="margin:0 0 12px" { strong { (name) } br; (when) } }
                 }
                 Self::Poster(poster) => {
                     img src={ "cid:" (POSTER_ID) } alt="" width=(poster.fit(512, 320).0)
@@ -181,18 +207,39 @@ fn code_id(index: usize) -> String {
     format!("code-{}@rowlock", index + 1)
 }
 
-fn ticket_card(index: usize, ticket: &PrintedTicket) -> Markup {
+fn ticket_head(ticket: &PrintedTicket) -> Markup {
+    html! {
+        div style="font-size:18px;font-weight:700" { (ticket.section) }
+        @if !ticket.row.is_empty() {
+            div style="font-size:18px" { (t!("Row {0} · Seat {1}", ticket.row, ticket.seat)) }
+        }
+        @if !ticket.ticket_type.is_empty() { div style="color:#5b5966" { (ticket.ticket_type) } }
+    }
+}
+
+/// Names the season, the seat and the holder, as the card on the order's page does.
+fn season_head(card: &PrintedTicket, holder: &str) -> Markup {
+    html! {
+        div style="font-weight:700" { (card.event) }
+        div style="font-size:13px;color:#5b5966" { (card.ticket_type) }
+        div style="margin-top:8px;font-size:26px;font-weight:700;line-height:1.25" {
+            @if card.row.is_empty() { (card.section) } @else { (t!("Row {0} · Seat {1}", card.row, card.seat)) }
+        }
+        div {
+            @if !card.row.is_empty() { (card.section) @if !holder.is_empty() { " · " } }
+            strong { (holder) }
+        }
+    }
+}
+
+fn ticket_card(index: usize, ticket: &PrintedTicket, head: &Markup) -> Markup {
     html! {
         table role="presentation" width="100%" cellpadding="0" cellspacing="0" style="margin:0 0 16px;border:1px solid #dedbe2;border-radius:12px" {
             tr { td align="center" style="padding:16px 8px 8px" {
                 @if ticket.test {
                     div style="font-size:13px;font-weight:700;color:#ad241c" { (t!("TEST - NOT VALID FOR ENTRY")) }
                 }
-                div style="font-size:18px;font-weight:700" { (ticket.section) }
-                @if !ticket.row.is_empty() {
-                    div style="font-size:18px" { (t!("Row {0} · Seat {1}", ticket.row, ticket.seat)) }
-                }
-                @if !ticket.ticket_type.is_empty() { div style="color:#5b5966" { (ticket.ticket_type) } }
+                (head)
                 @if !ticket.condition.is_empty() { div style="font-weight:700" { (ticket.condition) } }
                 img src={ "cid:" (code_id(index)) } width="244" height="244" style="display:block;border:0"
                     alt=(t!("Code of the ticket for {0}", ticket.place()));
@@ -281,7 +328,10 @@ pub(crate) fn write(
                 email.attachments.push(picture(id, name, "image/jpeg", poster.jpeg.to_vec()));
             }
         }
-        let Block::Codes { tickets: printed, .. } = block else { continue };
+        let (Block::Codes { tickets: printed, .. } | Block::Cards { cards: printed, .. }) = block
+        else {
+            continue;
+        };
         for (index, ticket) in printed.iter().enumerate() {
             let name = format!("ticket-{}.png", index + 1);
             match tickets::png(&ticket.code) {

@@ -125,6 +125,7 @@ pub(super) fn order(
                 noscript { button type="submit" form="pay" formnovalidate formaction=(types_path) { (t!("Update the total")) } }
                 (ticket_types::conditions(prices))
             }
+            @if ticket.record.renewal { (change_seats(visitor, ticket, layout)) (decline()) }
             details open[ticket.dates.len() <= OPEN_DATES_MAX] {
                 summary { (t!("Dates of this season")) }
                 ul.plain.season-dates {
@@ -136,7 +137,7 @@ pub(super) fn order(
                     }
                 }
             }
-            (change_seats(visitor, ticket, layout))
+            @if !ticket.record.renewal { (change_seats(visitor, ticket, layout)) }
         }
     }
 }
@@ -177,15 +178,21 @@ fn change_seats(visitor: &Visitor, ticket: &SeasonTicket, layout: &Layout) -> Ma
     }
 }
 
-/// Renders the button that releases all dates. Giving up a renewal can't be undone, so it takes two taps.
+/// Renders the button that gives up a renewal. That can't be undone, so it takes two taps.
+fn decline() -> Markup {
+    html! {
+        details #decline {
+            summary { (t!("I don't want to renew")) }
+            button type="submit" form="cancel" { (t!("Give up my seats")) }
+        }
+    }
+}
+
+/// Renders the content of the form that releases all dates. A renewal has its button in the order.
 pub(super) fn cancel(ticket: &SeasonTicket) -> Markup {
     html! {
         @if ticket.record.renewal {
             input type="hidden" name="next" value={ "/bookings/" (ticket.lead().id) };
-            details {
-                summary { (t!("I don't want to renew")) }
-                button type="submit" { (t!("Give up my seats")) }
-            }
         } @else {
             input type="hidden" name="next" value={ "/seasons/" (ticket.record.season) };
             button.text type="submit" { (t!("Cancel order")) }

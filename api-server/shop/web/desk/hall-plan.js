@@ -37,8 +37,7 @@ function dateLine({ eventId, name, date, outcome, refusal, change }, timeZone) {
 }
 
 /** @param {HallDate} date */
-const isUneventful = ({ outcome, refusal, change }) =>
-  outcome === "pending" && !refusal && (!change || change.affectedCount + change.withheld.length === 0);
+const isUneventful = ({ outcome, refusal, change }) => outcome === "pending" && !refusal && !change?.withheld.length;
 
 /**
  * Lists the dates that prevent the change first, and folds those that need no attention.
@@ -55,14 +54,13 @@ function dateList(dates, timeZone) {
       "ul.plain.stack.tight.plan-dates",
       some.map((date) => dateLine(date, timeZone)),
     );
-  const quiet = dates.filter(isUneventful);
+  const quiet = dates
+    .filter(isUneventful)
+    .sort((one, other) => Number(!one.change?.affectedCount) - Number(!other.change?.affectedCount));
   const others = dates
     .filter((date) => !isUneventful(date))
     .sort((one, other) => Number(!one.refusal) - Number(!other.refusal));
-  const summary = el(
-    "summary",
-    t("Dates that get the new plan with no booked seat affected: {0}", number(quiet.length)),
-  );
+  const summary = el("summary", t("Dates that get the new plan: {0}", number(quiet.length)));
   return [list(others), quiet.length > 0 && el("details.small", summary, list(quiet))];
 }
 

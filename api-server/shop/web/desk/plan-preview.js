@@ -7,7 +7,7 @@ import { t } from "../shared/texts.js";
 import { badge, figures } from "../shared/ui.js";
 
 /** @typedef {{ section: string, row: string, seatNumber: string }} Label */
-/** @typedef {{ effect: string, before: Label, after: Label, bookingId: string, bookingReference: string, renewal: boolean }} AffectedSeat */
+/** @typedef {{ effect: string, before: Label, after: Label, bookingId: string, bookingReference: string, status: string, renewal: boolean }} AffectedSeat */
 /** @typedef {{ kind: string, name: string, count: number, seats: Label[] }} Withheld */
 /** @typedef {{ code: string, detail: string }} Refusal */
 /** @typedef {Record<"added" | "removed" | "renamed" | "moved" | "recategorised" | "remarked" | "standingBefore" | "standingAfter", number>} Counts */
@@ -89,18 +89,21 @@ export function effectsOnDates(changes) {
   const booked = changes.reduce((all, it) => all + it.affectedCount, 0);
   if (booked === 0) return el("p", t("No booked seat is affected."));
 
-  // A renewal has its seat on several dates. Its seats can be counted only if the lists are complete.
-  const isComplete = changes.every((it) => it.affected.length === it.affectedCount);
-  const renewed = new Set(
-    changes.flatMap((it) => it.affected.filter((seat) => seat.renewal).map((seat) => seatName(seat.before))),
-  );
+  // The total can be split up only if the lists are complete.
+  const seats = changes.flatMap((it) => it.affected);
+  const renewed = seats.filter((seat) => seat.renewal).length;
+  const unpaid = seats.filter((seat) => !seat.renewal && seat.status === "PENDING").length;
+  const sold = booked - renewed - unpaid;
+  const parts = [
+    sold > 0 && t("{0} sold", number(sold)),
+    renewed > 0 && t("{0} in open renewals", number(renewed)),
+    unpaid > 0 && t("{0} in unpaid orders", number(unpaid)),
+  ];
   return el(
     "div.notice.warn.small",
     el("p.strong", t("Booked seats that are affected, on all dates together: {0}", number(booked))),
+    seats.length === booked && el("p", t("Of these: {0}.", parts.filter(Boolean).join(", "))),
     el("p", t("Tickets keep their codes and prices. Holders of renamed seats get an email.")),
-    isComplete &&
-      renewed.size > 0 &&
-      el("p", t("Seats of open renewals that change with the plan: {0}", number(renewed.size))),
   );
 }
 

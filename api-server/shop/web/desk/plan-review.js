@@ -89,13 +89,13 @@ export async function planReview({ name, original, basedOn, source, about, isBoo
     fill(
       result,
       found.content,
-      el("p.small.soft", about),
-      el("div", doing(t("Discard changes"), discard, "text")),
-      el("div.save-bar.line", saving, edit),
+      el("p.small.soft.after-map", about),
+      el("div.after-map", doing(t("Discard changes"), discard, "text")),
+      el("div.save-bar.line.after-map", saving, edit),
     );
   }
 
   await review();
   const card = el("section.card.stack.flat-bar", el("h2", t("Change seating plan")), result);
-  return [el("div.sides.even", card, picture), editor.element];
+  return [el("div.sides.even.plan-review", card, picture), editor.element];
 }

@@ -184,9 +184,9 @@ export default async function renewals({ season: id, me, query, signal }) {
     el(
       "div.columns",
       field(t("Deadline"), { name: "renewUntil", type: "datetime-local", required: true, value: season.renewUntil && local(season.renewUntil, zone), hint: t("Within 90 days. Seats that are not renewed then go on sale.") }),
-      field(t("Reminder, days before"), { as: remindDays, optional: true, hint: t("Those who have not answered by then get an email.") }),
+      field(t("Reminder, days before"), { as: remindDays, optional: true, hint: t("Those who have an email address and have not answered by then get a reminder.") }),
     ),
-    field(t("Your message"), { as: message, optional: true, hint: t("It follows the greeting in the offer and its reminders.") }),
+    field(t("Your message"), { as: message, optional: true, hint: t("It follows the greeting in the offer, and is repeated in reminders.") }),
     el(
       "details",
       el("summary", t("Second and late offers")),

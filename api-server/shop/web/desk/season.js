@@ -43,7 +43,7 @@ async function settings(season) {
       season.renewUntil && el("label.check", el("input", { type: "checkbox", name: "repriceRenewals" }), t("Change the price of open renewals too")),
       concessions.element,
       field(t("Online sale opens"), { name: "saleStartDate", type: "datetime-local", value: times.saleStartDate, required: Boolean(times.saleStartDate), optional: !times.saleStartDate }),
-      times.keepUntil && field(t("Keep seats for subscribers until"), { name: "keepUntil", type: "datetime-local", value: times.keepUntil, required: true }),
+      times.keepUntil && field(t("Keep seats for subscribers until"), { name: "keepUntil", type: "datetime-local", value: times.keepUntil, required: true, hint: t("This applies only to the seats that were kept or offered for renewal. Other seats are not held back.") }),
     ),
     doing(season.paused ? t("Resume the sale") : t("Pause the sale"), () => save({ paused: !season.paused })),
   );

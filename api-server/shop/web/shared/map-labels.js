@@ -141,6 +141,14 @@ function exitsOf(map, { from, to }) {
   return exits.sort((one, other) => one[0] - other[0]);
 }
 
+/** Returns the leftmost point of a row that is in view, or undefined if the row is too steep to be named at the side. */
+function levelStartOf(map, { from, to }) {
+  const { places, size } = map;
+  const points = Array.from({ length: to - from }, (_, step) => map.onScreen(places.x[from + step], places.y[from + step]));
+  const [first, second] = points.filter((it) => isInside(size, it) && it[1] > map.headPx).sort((one, other) => one[0] - other[0]);
+  return second && Math.abs(second[1] - first[1]) < (second[0] - first[0]) / 2 ? first : undefined;
+}
+
 /** Names each row in view: at both ends where there is room, or at the edge of the map if the row runs out of it. */
 export function nameRows(map, context, inView, claim) {
   const { places, colours, size } = map;
@@ -157,7 +165,7 @@ export function nameRows(map, context, inView, claim) {
   const named = [...rows].filter(({ from, to }) => (to - from) * map.pitchPx > 40 || map.isNear(false)).sort((one, other) => one.from - other.from).map((row) => {
     const { label, from, to } = row;
     const ends = [beyond(from, Math.min(from + 1, to - 1)), beyond(to - 1, Math.max(to - 2, from))].filter(isFree);
-    return { label, ends, end: ends[0], exit: exitsOf(map, row)[0] };
+    return { row, label, ends, end: ends[0], exit: exitsOf(map, row)[0] };
   });
   const isLeft = (exit) => exit?.[0] <= EDGE_PX + 1;
   // A strip along the left edge keeps the names apart from the seats that run under them.
@@ -168,14 +176,25 @@ export function nameRows(map, context, inView, claim) {
     context.fillStyle = colours.line;
     context.fillRect(2 * EDGE_PX, 0, 1, size.height);
   }
-  for (const { label, ends, end, exit } of named) {
+  const starts = new Map(hasStrip ? named.map(({ row, exit }) => [row, isLeft(exit) ? exit : levelStartOf(map, row)]) : []);
+  // Of two rows side by side, the strip names the nearer one.
+  const distance = ({ row }) => starts.get(row)?.[0] ?? size.width;
+  for (const { row, label, ends, end, exit } of named.sort((one, other) => distance(one) - distance(other))) {
     const width = widthOf(context, label, 12) + 6;
-    if (exit && (!end || (hasStrip && isLeft(exit)))) {
-      const left = Math.min(Math.max(exit[0], width / 2 + 2), size.width - width / 2 - 2);
-      if (claim(left, exit[1], width, LINE_PX)) pill(context, label, left, exit[1], 13, colours.card, colours.ink);
+    const nameAt = (across, down) => {
+      const left = Math.min(Math.max(across, width / 2 + 2), size.width - width / 2 - 2);
+      const hasRoom = claim(left, down, width, LINE_PX);
+      if (hasRoom) pill(context, label, left, down, 13, colours.card, colours.ink);
+      return hasRoom;
+    };
+    const start = starts.get(row);
+    if (start && nameAt(EDGE_PX, Math.min(Math.max(start[1], map.headPx + GAP_PX), size.height - GAP_PX))) continue;
+    if (exit && !end) {
+      if (!start) nameAt(...exit);
       continue;
     }
     for (const at of ends.map((it) => map.onScreen(...it))) {
+      if (hasStrip && at[0] < 2 * EDGE_PX + GAP_PX) continue;
       if (claim(...at, widthOf(context, label, letters) + 2, letters * 0.8)) write(context, label, ...at, letters, colours.soft);
     }
   }

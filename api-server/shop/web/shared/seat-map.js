@@ -79,6 +79,8 @@ export class SeatMap {
   #outlines = null;
   /** The outlines that are drawn from far away. */
   #shapes = null;
+  /** Seats that keep a ring around them while they are chosen. */
+  ringed = [];
   /** The stretch of those shapes if the hall is a thin ring, or null. */
   #ring = null;
   /** The open section of a large hall, or null. The canvas gets the event `section` when it changes. */
@@ -783,6 +785,14 @@ export class SeatMap {
     context.arc(x, y, radius, 0, TURN);
     context.fill();
     context.stroke();
+    if (this.ringed.includes(seat)) {
+      context.save();
+      context.lineWidth = radius * 0.12;
+      context.beginPath();
+      context.arc(x, y, radius * 0.72, 0, TURN);
+      context.stroke();
+      context.restore();
+    }
     if (this.isNear(false)) return this.#number(context, [seat], this.colours.card);
     this.#upright(context, x, y, () => {
       context.beginPath();

@@ -82,11 +82,15 @@ export function cart(form, { hall, prices, amount, addsUp, quote, quoted, remove
       const marks = new Set(seats.flatMap((seat) => hall.marksOf(seat)));
       const where = [...marks, hall.allWords(seats, brief), ...standing.map(({ area, quantity }) => `${hall.areas[area][0]} × ${quantity}`)];
       const givenUp = renewed.filter((seat) => !seats.includes(seat));
+      if (renewed.length > 0) {
+        const isChanged = givenUp.length > 0 || seats.length > renewed.length || standing.length > 0;
+        bar.querySelector("[type=submit]").classList.toggle("main", isChanged);
+      }
       fill(
         output,
         el("span.nowrap", total, ` · ${season ? count(categories.length, "season ticket") : count(categories.length, "ticket")}`),
         " ",
-        el("span.where", season && `${count(season.dates, "date")} · `, where.filter(Boolean).join("; ")),
+        el("span.where", season && el("span.date-count", `${count(season.dates, "date")} · `), where.filter(Boolean).join("; ")),
         givenUp.length > 0 && el("span.where", ` ${t("instead of {0}", hall.allWords(givenUp, brief))}`),
       );
       showTotal(categories);

@@ -317,6 +317,7 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
   const screen = fullScreen(picker, place, map);
   // Within a phone's page the overview would cover the stage, so a button below the map takes its place.
   map.hidesOverview = () => SMALL_SCREEN.matches && !screen.isOpen();
+  map.ringed = renewed;
   if (renewed.length > 0) key.element.append(el("span", el("span.swatch.renewed"), t("Your seats so far")));
   const drawSections = map.hasSectionStep ? addSections() : () => {};
 

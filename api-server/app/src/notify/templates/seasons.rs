@@ -16,7 +16,7 @@ use super::words::Words;
 use super::{CODES_MAX, Notification, PDF};
 use crate::app::App;
 use crate::auth::orders;
-use crate::brand::email_body::{self, Block};
+use crate::brand::email_body::{self, Block, Row};
 use crate::events::refund_rule;
 use crate::money::bill::tax_name;
 use crate::notify::purchases::date_line;
@@ -46,8 +46,16 @@ impl Notification<'_> {
     }
 }
 
+fn buyer_name(order: &StoredOrder) -> &str {
+    order.extras.buyer.as_deref().map_or("", |buyer| buyer.name.as_str())
+}
+
+fn name_and_time(date: &Event) -> Row {
+    (date.spec.name.clone(), time::display_at_venue(date.spec.date_ms, &date.spec.time_zone))
+}
+
 fn greeting(order: &StoredOrder) -> Block {
-    let name = order.extras.buyer.as_deref().map_or("", |buyer| buyer.name.as_str());
+    let name = buyer_name(order);
     Block::Text(if name.is_empty() { t!("Hello,").to_owned() } else { t!("Hello {0},", name) })
 }
 
@@ -128,14 +136,25 @@ pub(in crate::notify) fn renewal_email(
     };
 
     let mut blocks = vec![Block::Heading(heading), Block::Collage(posters), greeting(order)];
-    blocks.extend(intro.map(Block::Text));
+    // A reminder repeats the message, so its deadline and button come first.
+    let is_reminder = matches!(news, Some(News::Reminder { .. }));
+    let (before, after) = if is_reminder { (None, intro) } else { (intro, None) };
+    blocks.extend(before.map(Block::Text));
     blocks.extend([
-        Block::Text(t!(
+        Block::Strong(t!(
             "We are keeping your seats until {0}. After that, they go on sale.",
             time::display(order.expires_ms, &event.spec.time_zone)
         )),
-        Block::Event(season.name.clone(), vec![printer.location()]),
+        Block::Button(
+            renew,
+            format!("{}/orders/{}", brand.base_url, orders::current_token(app, order)?),
+        ),
+        Block::Text(
+            t!("On the same page you can choose other seats, keep fewer, or decline.").to_owned(),
+        ),
     ]);
+    blocks.extend(after.map(Block::Text));
+    blocks.push(Block::Event(season.name.clone(), vec![printer.location()]));
     blocks.extend(offered_places(terms, printer));
     blocks.push(Block::Price(if has_added_tax {
         t!("{0} for {1} dates, plus tax", price, dates)
@@ -150,14 +169,7 @@ pub(in crate::notify) fn renewal_email(
     }
     blocks.extend([
         Block::Subheading(t!("Dates of this season")),
-        Block::List(season.remaining().map(|it| date_line(it)).collect()),
-        Block::Button(
-            renew,
-            format!("{}/orders/{}", brand.base_url, orders::current_token(app, order)?),
-        ),
-        Block::Text(
-            t!("On the same page you can choose other seats, keep fewer, or decline.").to_owned(),
-        ),
+        Block::Dates(season.remaining().map(|it| name_and_time(it)).collect()),
     ]);
 
     let email = Email { to, subject: format!("{subject}: {}", season.name), ..Email::default() };
@@ -270,10 +282,12 @@ pub(in crate::notify) fn season_email(
     }
     let details = [printer.location()].into_iter().chain(next_date(season));
     blocks.push(Block::Event(ticket.name().to_owned(), details.collect()));
+    blocks.push(Block::Button(t!("View your order"), notification.link()));
 
     if !cards.is_empty() {
-        blocks.push(Block::Codes {
-            tickets: cards.iter().take(CODES_MAX).cloned().collect(),
+        blocks.push(Block::Cards {
+            cards: cards.iter().take(CODES_MAX).cloned().collect(),
+            holder: buyer_name(order).to_owned(),
             note: t!("Show the same card at the door on every date.").to_owned(),
             instead: cards.iter().map(PrintedTicket::place).collect(),
         });
@@ -311,7 +325,6 @@ pub(in crate::notify) fn season_email(
             t!("Can't come on a date? Open it in your order, and send its ticket to a friend.")
                 .to_owned(),
         ),
-        Block::Button(t!("View your order"), notification.link()),
         Block::Bill {
             title: t!("Order {0}", ticket.lead().id.reference()),
             items: dates.map(|(order, event)| (date_line(event), amount(order.total))).collect(),
