@@ -82,6 +82,8 @@ pub struct Subscription {
     /// The booking of its latest date that was sold and is not cancelled.
     pub(crate) last_booking: Option<BookingId>,
     pub(crate) created_ms: u64,
+    /// The earliest time at which it may have ended, if it is a declined or lapsed renewal.
+    pub(crate) earliest_end_ms: u64,
     /// Orders a season's subscriptions by their first date, and then by their sale. It is never 0.
     pub(crate) position: u64,
     /// Orders next year's list, and is its cursor.

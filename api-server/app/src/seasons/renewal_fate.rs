@@ -4,6 +4,7 @@
 //! its subscriber has declined: the other dates and the renewal's attributes do.
 
 use api_base::problem::Problem;
+use api_base::words::fold;
 use rowlock_client::Error;
 use rowlock_client::seasons::SeasonDate;
 use rowlock_client::types::{Booking, BookingId, BookingState, EventId, EventState};
@@ -30,6 +31,16 @@ pub enum Fate {
     Lapsed,
     /// It was open when a cancellation left fewer than two dates.
     TooFewDates,
+}
+
+/// Returns the earliest time at which an unpaid offer may have ended. The time of a release is not stored.
+pub(crate) fn earliest_end_ms(lead: &Booking) -> u64 {
+    if lead.state == BookingState::Expired { lead.expires_ms } else { lead.created_ms }
+}
+
+/// False if two names belong to different people, such as members of a family who share an address.
+pub(crate) fn may_be_same_name(one: &str, other: &str) -> bool {
+    one.is_empty() || other.is_empty() || fold(one) == fold(other)
 }
 
 fn is_cancelled(season: &Season, date: EventId) -> bool {

@@ -26,7 +26,7 @@ use rowlock_proto::ErrorCode;
 
 use super::holds::{own_places, places as bought_places};
 use super::labels::Labels;
-use super::renewal_fate::Fate;
+use super::renewal_fate::{Fate, earliest_end_ms};
 use super::same_seats::SameSeats;
 use super::{Season, concessions, no_season_ticket};
 use crate::access::find::optional;
@@ -227,6 +227,7 @@ pub(super) async fn describe(
         expires_ms: root.expires_ms,
         last_booking: last.map(|last| last.booking),
         created_ms: root.created_ms,
+        earliest_end_ms: earliest_end_ms(root),
         position,
         cursor: last.and_then(|last| released_cursor(season, last)).unwrap_or(position),
     })

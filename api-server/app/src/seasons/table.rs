@@ -12,6 +12,7 @@ use rowlock_client::user_lists::LISTINGS_MAX;
 
 use super::holds::was_taken_back;
 use super::labels::Labels;
+use super::renewal_fate::may_be_same_name;
 use super::subscriptions::{LastDate, describe};
 use super::{Season, SeasonStatus};
 use crate::access::booking_pages::read_orders;
@@ -281,8 +282,8 @@ fn person_of(holder: &Buyer) -> &str {
     if holder.email.is_empty() { &holder.name } else { &holder.email }
 }
 
-/// Drops a declined or lapsed renewal if its subscriber has bought or was offered again. One list may offer a person
-/// several season tickets, which have one deadline and different places.
+/// Drops a declined or lapsed renewal if its subscriber has one of its seats again, or has got as many places since it
+/// ended. One list may offer a person several season tickets, which have one deadline and different places.
 fn drop_replaced_offers(rows: &mut Vec<Subscription>) {
     let mut by_person = BTreeMap::<&str, Vec<&Subscription>>::new();
     for row in rows.iter().filter(|row| !person_of(&row.holder).is_empty()) {
@@ -292,8 +293,13 @@ fn drop_replaced_offers(rows: &mut Vec<Subscription>) {
     let replaces = |new: &Subscription, old: &Subscription| {
         let is_shared =
             |place: &SeatLabel| old.places.iter().any(|other| names_of(other) == names_of(place));
+        let shares_seat = new.places.iter().any(|it| !it.seat_number.is_empty() && is_shared(it));
+        let is_instead = new.created_ms >= old.earliest_end_ms
+            && new.places.len() >= old.places.len()
+            && may_be_same_name(&new.holder.name, &old.holder.name)
+            && (new.expires_ms != old.expires_ms || new.places.iter().any(is_shared));
         (new.created_ms, new.position) > (old.created_ms, old.position)
-            && (new.expires_ms != old.expires_ms || new.places.iter().any(is_shared))
+            && (shares_seat || is_instead)
     };
     let mut replaced = BTreeSet::new();
     for own in by_person.values() {

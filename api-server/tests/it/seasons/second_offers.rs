@@ -4,7 +4,7 @@ use api_app::auth::orders::booking_of_token;
 use serde_json::json;
 
 use crate::harness::{Server, cash};
-use crate::support::seasons::{Season, in_days, renewal_tokens, subscriber};
+use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
 
 /// Returns the path of the renewal.
 async fn offer_first_seat(season: &Season<'_>, name: &str) -> String {
@@ -70,4 +70,30 @@ async fn list_that_gives_one_person_several_renewals_has_no_duplicates() {
 
     let list = json!([subscriber("office", &[1]), subscriber("office", &[2])]);
     check!(season.offer(&list).await => .kept == 1, .repeated == 1, lacks "duplicates");
+}
+
+#[tokio::test]
+async fn extra_seat_does_not_replace_a_lapsed_renewal() {
+    // The seat is bought while the offer is open, by a relative, or in place of two.
+    for (offered, name, is_early) in
+        [(&[1][..], "ann", true), (&[1][..], "Ann Junior", false), (&[1, 2][..], "ann", false)]
+    {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let list = json!([subscriber("ann", offered)]);
+        check!(season.offer(&list).await => .kept == 1);
+
+        server.cluster.advance(if is_early { DAY_MS } else { 11 * DAY_MS });
+        let seats = server.seats(&season.events[0]).await;
+        let ticket = http!(server, anyone POST ("/seasons/{}/bookings", season.id)
+            {"seatIds": [seats[2]], "buyer": {"name": name, "email": "ann@example.org"}} => 201);
+        server.pay_as(&ticket, ticket.token()).await;
+        server.cluster.advance(10 * DAY_MS);
+
+        http!(server, "organiser" GET ("/seasons/{}/subscriptions", season.id)
+            => .subscriptions len 2, .subscriptions[0].status == "LAPSED");
+        http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+            {"renewUntil": in_days(server, 2), "subscribers": list, "again": true, "late": true}
+            => .kept == 1, .duplicates len 1);
+    }
 }

@@ -16,6 +16,7 @@ use super::{CONCURRENT_RENEWALS_MAX, GENERATIONS_MAX, Renewal};
 use crate::access::booking_pages::read_orders;
 use crate::app::App;
 use crate::seasons::Season;
+use crate::seasons::renewal_fate::{earliest_end_ms, may_be_same_name};
 use crate::seasons::subscribers::PAGE_BOOKINGS;
 use crate::seasons::subscriptions::holder_of;
 
@@ -25,7 +26,9 @@ struct Ticket {
     user: UserId,
     created_ms: u64,
     is_renewal: bool,
+    name: String,
     seats: Vec<u32>,
+    place_count: usize,
 }
 
 /// The open renewals and paid season tickets of the season's next date, by their holders.
@@ -56,7 +59,9 @@ async fn read_ticket(
         user: order.user,
         created_ms: order.created_ms,
         is_renewal: record.renewal,
+        name: holder.name.clone(),
         seats: record.seats.clone(),
+        place_count: record.seats.len() + record.standing.len(),
     };
     let person = person_of(&holder);
     Ok((!person.is_empty()).then_some((person, ticket)))
@@ -85,16 +90,21 @@ impl OtherTickets {
         found.map(Vec::as_slice).unwrap_or_default()
     }
 
-    /// True if the subscriber has bought a season ticket since the `ended` offer, or has a renewal with one of its seats.
+    /// True if the subscriber has a seat of the `ended` offer again, or has bought as many places since it ended.
     pub(super) fn replace(&self, renewal: &Renewal, ended: &StoredOrder) -> bool {
-        let seats = ended.ledger.season.as_deref().map_or(&[][..], |record| &record.seats[..]);
-        let listed = self.of(renewal.hold.buyer.as_ref());
-        let corrected = self.of(ended.extras.buyer.as_deref());
+        let Some(offered) = ended.ledger.season.as_deref() else { return false };
+        let replaces = |ticket: &Ticket, holder: &Buyer| {
+            let shares_seat = ticket.seats.iter().any(|seat| offered.seats.contains(seat));
+            let is_bought_instead = !ticket.is_renewal
+                && ticket.created_ms >= earliest_end_ms(ended)
+                && ticket.place_count >= offered.seats.len() + offered.standing.len()
+                && may_be_same_name(&ticket.name, &holder.name);
+            shares_seat || is_bought_instead
+        };
 
-        listed.iter().chain(corrected).any(|ticket| match ticket.is_renewal {
-            true => ticket.seats.iter().any(|seat| seats.contains(seat)),
-            false => ticket.created_ms >= ended.created_ms,
-        })
+        let (listed, corrected) = (renewal.hold.buyer.as_ref(), ended.extras.buyer.as_deref());
+        let mut holders = listed.into_iter().chain(corrected);
+        holders.any(|holder| self.of(Some(holder)).iter().any(|ticket| replaces(ticket, holder)))
     }
 
     /// Returns for each entry of a batch a ticket of its subscriber that stems from no entry. One person may rightly have
