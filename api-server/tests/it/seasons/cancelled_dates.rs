@@ -192,3 +192,17 @@ async fn offer_that_its_email_completes_has_the_own_seat_and_its_price() {
     assert!(offer.contains("instead of FLOOR") && offer.contains("300.00"), "{offer}");
     check!(pay(server, &token, 300.0).await => 200);
 }
+
+#[tokio::test]
+async fn renewal_that_was_declined_with_only_its_first_date_does_not_stop_the_season() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let lead = hold_first_date(&season).await;
+    server.app.inventory.release(lead, CLUSTER, request_key()).await.unwrap();
+    run_upkeep(&season).await;
+
+    season.cancel(0).await;
+    run_upkeep(&season).await;
+    assert_eq!(statuses(&season).await, ["DECLINED", "OPEN"]);
+    http!(server, anyone GET ("/seasons/{}", season.id) => .status == "ON_SALE");
+}

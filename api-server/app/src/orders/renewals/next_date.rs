@@ -6,7 +6,7 @@
 //! The code handles these failures:
 //! - The server crashes after it has released the parts: the renewal's attributes already name the new date.
 //! - Two servers do the same, or one does it again: the new lead's key follows from its user.
-//! - A seat is taken meanwhile, or a lead names no parts: the season stays interrupted, and so sells nothing.
+//! - A seat is taken meanwhile, or an open lead named no parts: the season stays interrupted, and so sells nothing.
 //! - The new date is cancelled too before all have moved: the leads of both dates move, each renewal's latest one.
 //! - The buyer was erased: the parts are released, and no offer follows.
 
@@ -133,8 +133,8 @@ pub(super) async fn offer_one(
     if !is_lead || is_over || holds::was_taken_back(old) {
         return Ok(true);
     }
-    // The cancellation has yet to end this lead, or nothing tells whether it was open.
-    if old.state.owns_seats() || record.parts.is_empty() {
+    // The cancellation has yet to end this lead.
+    if old.state.owns_seats() {
         return Ok(false);
     }
 

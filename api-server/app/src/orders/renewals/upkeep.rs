@@ -8,9 +8,15 @@ use std::collections::BTreeSet;
 use std::time::Duration;
 
 use api_base::problem::Problem;
+use api_domain::owner::StoredOrder;
 use futures_util::future::{BoxFuture, join_all};
 use futures_util::{FutureExt as _, StreamExt as _, stream};
-use rowlock_client::types::{EventId, EventState, ShardId};
+use rowlock_client::CLUSTER;
+use rowlock_client::key::request_key;
+use rowlock_client::types::{BookingState, EventId, EventState, ShardId};
+use rowlock_facts::attributes::Patch;
+use rowlock_facts::attributes::keys::renewal::DECLINED;
+use rowlock_facts::attributes::names::RenewalRecord;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
 
@@ -18,6 +24,8 @@ use super::{CONCURRENT_RENEWALS_MAX, next_date, reminders, season_end};
 use crate::access::booking_pages::read_orders;
 use crate::app::App;
 use crate::app::supervisor::supervise;
+use crate::notify::renewals::is_lead_in;
+use crate::seasons::holds::was_taken_back;
 use crate::seasons::incomplete_renewals::{complete, is_incomplete};
 use crate::seasons::subscribers::PAGE_BOOKINGS;
 use crate::seasons::{self, Season};
@@ -107,17 +115,42 @@ async fn complete_season(app: &App, id: &str, date: EventId) -> Result<(), Probl
     while let Some(after) = next {
         let mut leads;
         (leads, next) = read_orders(app, date, after, PAGE_BOOKINGS).await?;
-        leads.retain(|lead| {
-            is_incomplete(lead) && lead.ledger.season.as_ref().is_some_and(|it| it.season == id)
-        });
+        leads.retain(|lead| is_lead_in(lead, &season.id));
 
-        let work = Vec::from_iter(leads.iter().map(|lead| Box::pin(complete(app, &season, lead))));
+        let incomplete = leads.iter().filter(|lead| is_incomplete(lead));
+        let work = Vec::from_iter(incomplete.map(|lead| Box::pin(complete(app, &season, lead))));
         let outcomes: Vec<_> = stream::iter(work).buffered(CONCURRENT_RENEWALS_MAX).collect().await;
         refused += outcomes.iter().filter(|outcome| outcome.is_err()).count();
+
+        if let Err(problem) = Box::pin(mark_declined(app, date, &leads)).await {
+            let code = problem.code().as_str();
+            tracing::warn!(season = id, code, "marking declined renewals failed");
+        }
     }
 
     if refused > 0 {
         tracing::warn!(season = id, refused, "some renewals can't be held on all dates");
+    }
+    Ok(())
+}
+
+/// Marks the released leads that name no parts. Once their date is cancelled, nothing else tells them from open ones.
+async fn mark_declined(app: &App, date: EventId, leads: &[StoredOrder]) -> Result<(), Problem> {
+    let declined = Vec::from_iter(leads.iter().filter(|lead| {
+        let has_no_parts = lead.ledger.season.as_ref().is_some_and(|it| it.parts.is_empty());
+        lead.state == BookingState::Released && has_no_parts && !was_taken_back(lead)
+    }));
+    // The date is read after the leads, since a cancellation in between would have released the open ones too.
+    if declined.is_empty() || app.inventory.event(date).await?.value.state == EventState::Cancelled
+    {
+        return Ok(());
+    }
+
+    for lead in declined {
+        if !app.fresh_attributes(RenewalRecord::of(lead.user)).await?.has(DECLINED) {
+            let patch = Patch::default().set_flag(DECLINED, true);
+            app.set_attributes(RenewalRecord::of(lead.user), patch, CLUSTER, request_key()).await?;
+        }
     }
     Ok(())
 }
