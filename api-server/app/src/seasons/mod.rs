@@ -200,8 +200,21 @@ impl Season {
 
     fn includes_at(&self, date: &Event, is_at_desk: bool) -> bool {
         let has_run_out = (1..=self.now_ms).contains(&date.life.sale_ends_ms);
-        let is_sold = if has_run_out { is_at_desk } else { date.state != EventState::Ended };
+        let is_sold = if has_run_out {
+            is_at_desk
+        } else {
+            date.state != EventState::Ended && !self.precedes_renewals(date)
+        };
         is_sold && date.state != EventState::Cancelled && date.spec.date_ms > self.now_ms
+    }
+
+    /// True if the open renewals begin with a later date. This one had left the season when they were offered, and may
+    /// have been reopened or postponed since. It stays out, since all leads must be on the next date.
+    fn precedes_renewals(&self, date: &Event) -> bool {
+        let position = |id: EventId| self.dates.iter().position(|it| it.id == id);
+        self.renewals.is_some_and(|(first, until_ms)| {
+            until_ms > self.now_ms && position(date.id) < position(first)
+        })
     }
 
     pub fn remaining(&self) -> impl Iterator<Item = &Arc<Event>> {

@@ -206,3 +206,19 @@ async fn renewal_that_was_declined_with_only_its_first_date_does_not_stop_the_se
     assert_eq!(statuses(&season).await, ["DECLINED", "OPEN"]);
     http!(server, anyone GET ("/seasons/{}", season.id) => .status == "ON_SALE");
 }
+
+#[tokio::test]
+async fn offer_after_an_earlier_date_is_reopened_leaves_the_other_renewals_alone() {
+    let server = &Server::new();
+    let season = Season::of_dates(server, 4).await;
+    let sale_end = format!("/events/{}/sale-end", season.events[0]);
+    http!(server, "organiser" PUT "{sale_end}" {"saleEndDate": in_days(server, 1)} => 200);
+    server.cluster.advance(2 * DAY_MS);
+    let (list, ann, _) = offer_to_three(&season).await;
+
+    http!(server, "organiser" PUT "{sale_end}" {"saleEndDate": in_days(server, 20)} => 200);
+    check!(offer_again(&season, &list[2]).await => .kept == 1);
+    assert_eq!(season.states().await[1..], ["RRRAA"; 3]);
+    http!(server, anyone GET ("/seasons/{}", season.id) => .status == "ON_SALE");
+    check!(pay(server, &ann, 75.0).await => 200);
+}
