@@ -222,3 +222,19 @@ async fn offer_after_an_earlier_date_is_reopened_leaves_the_other_renewals_alone
     http!(server, anyone GET ("/seasons/{}", season.id) => .status == "ON_SALE");
     check!(pay(server, &ann, 75.0).await => 200);
 }
+
+#[tokio::test]
+async fn extension_and_reminder_say_that_renewals_are_about_to_move() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (_, ann, _) = offer_to_three(&season).await;
+    season.cancel(0).await;
+
+    let extension = http!(server, "organiser" PATCH ("/seasons/{}/renewals", season.id)
+        {"renewUntil": in_days(server, 12)} => 409);
+    let reminder = http!(server, "organiser" POST ("/seasons/{}/reminders", season.id)
+        {"bookingId": booking_of_token(&ann).unwrap().to_string()} => 409);
+    for refusal in [extension, reminder] {
+        assert!(refusal.text_at("/detail").contains("moved to the next"));
+    }
+}

@@ -25,7 +25,7 @@ use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
 use super::{
-    CONCURRENT_RENEWALS_MAX, SubstituteSeat, cart_of, check_deadline, check_substitutes,
+    CONCURRENT_RENEWALS_MAX, SubstituteSeat, cart_of, check_deadline, check_substitutes, next_date,
     parse_substitutes, record_deadline, taken,
 };
 use crate::access::Permission;
@@ -362,6 +362,10 @@ pub async fn extend_all(
     let after =
         after.map_err(|_| Problem::field("cursor", "must be a nextCursor of this route"))?;
     check_deadline(season, until_ms)?;
+    if next_date::is_due(season) {
+        let detail = "the renewals' first date is cancelled; extend them once they have moved to the next, in a few minutes";
+        return Err(Problem::new(ErrorCode::BookingExpired, detail));
+    }
     if season.renewal_deadline_ms().is_none() || season.status() == SeasonStatus::Interrupted {
         let detail = "the season has no open renewals; offer them again";
         return Err(Problem::new(ErrorCode::BookingExpired, detail));

@@ -67,7 +67,11 @@ pub(super) fn date_to_record(season: &Season) -> EventId {
     season.renewals.filter(|_| is_due(season)).map_or_else(|| season.next().id, |(date, _)| date)
 }
 
-async fn is_waiting(app: &App, season: &Season, lead: &StoredOrder) -> Result<bool, Problem> {
+pub(super) async fn is_waiting(
+    app: &App,
+    season: &Season,
+    lead: &StoredOrder,
+) -> Result<bool, Problem> {
     let Some(record) = lead.ledger.season.as_deref() else { return Ok(false) };
     let fate = Box::pin(Fate::of(app, season, lead, record)).await?;
 

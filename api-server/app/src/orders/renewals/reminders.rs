@@ -19,6 +19,7 @@ use rowlock_proto::shard::hash64;
 use serde::Deserialize;
 use utoipa::ToSchema;
 
+use super::next_date;
 use crate::access::booking_pages::read_orders;
 use crate::access::find;
 use crate::app::{App, Call};
@@ -83,6 +84,11 @@ pub async fn send(call: &Call, season: &Season, new: NewReminders) -> Result<(),
     }
     let conflict = |detail: &str| Problem::new(ErrorCode::BookingStateConflict, detail);
     if !is_open_renewal(&lead) {
+        if Box::pin(next_date::is_waiting(app, season, &lead)).await? && !lead.state.owns_seats() {
+            return Err(conflict(
+                "the renewal's first date is cancelled; its subscriber gets a new link once it has moved to the next, in a few minutes",
+            ));
+        }
         return Err(conflict("the renewal is not open any more"));
     }
     if buyer_email(&lead).is_none() {
