@@ -111,7 +111,7 @@ impl Fate {
         } else if stored.get(key::NOTIFIED)?.is_some_and(|due_ms| due_ms >= lead.expires_ms) {
             // Only the end of its season gives a released renewal the news that is otherwise due at its deadline.
             Self::TooFewDates
-        } else if stored.has(key::WITHDRAWN) || stored.has(key::DECLINED) {
+        } else if stored.has(key::WITHDRAWN) {
             Self::Declined
         } else {
             unmarked

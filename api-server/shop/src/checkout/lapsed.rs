@@ -50,10 +50,13 @@ pub(crate) async fn render(
         _ if has_too_few_dates => t!("Your renewal has ended"),
         BookingState::Released if is_renewal && fate != Some(Fate::Lapsed) => {
             let id = season.map_or("", |date| date.season.as_str());
-            if was_withdrawn(app, booking, id).await? {
-                t!("The box office has withdrawn this renewal")
-            } else {
+            if !was_withdrawn(app, booking, id).await? {
                 t!("You have declined this renewal")
+            } else if season.is_some_and(|date| date.lead.is_none() && date.parts.is_empty()) {
+                // A lead without parts gets the mark whoever has ended it.
+                t!("Your renewal has ended")
+            } else {
+                t!("The box office has withdrawn this renewal")
             }
         }
         _ if is_renewal => t!("Your renewal has expired"),

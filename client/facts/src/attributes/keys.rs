@@ -249,9 +249,6 @@ table! {
         /// Staff have ended the renewal.
         WITHDRAWN: Key<()> = ("withdrawn", TRUE), Kept, NotCopied, Unchanged,
             () => "withdrawn=true";
-        /// It was released while it held only its first date, and before any cancellation of that date.
-        DECLINED: Key<()> = ("declined", TRUE), Kept, NotCopied, Unchanged,
-            () => "declined=true";
         /// The date on which it is offered again, since the date of its lead was cancelled.
         NEXT_DATE: Key<EventId> = ("next-date", plain()), Kept, NotCopied, Unchanged,
             EventId(7) => "next-date=evt-00000000000000000000000007";

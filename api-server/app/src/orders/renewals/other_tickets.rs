@@ -99,7 +99,8 @@ impl OtherTickets {
                 && ticket.created_ms >= earliest_end_ms(ended)
                 && ticket.place_count >= offered.seats.len() + offered.standing.len()
                 && may_be_same_name(&ticket.name, &holder.name);
-            shares_seat || is_bought_instead
+            let may_follow = ticket.is_renewal || ticket.created_ms >= ended.created_ms;
+            (shares_seat && may_follow) || is_bought_instead
         };
 
         let (listed, corrected) = (renewal.hold.buyer.as_ref(), ended.extras.buyer.as_deref());

@@ -15,7 +15,7 @@ use rowlock_client::CLUSTER;
 use rowlock_client::key::request_key;
 use rowlock_client::types::{BookingState, EventId, EventState, ShardId};
 use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::renewal::DECLINED;
+use rowlock_facts::attributes::keys::renewal::WITHDRAWN;
 use rowlock_facts::attributes::names::RenewalRecord;
 use tokio::time::Instant;
 use tokio_util::sync::CancellationToken;
@@ -147,8 +147,8 @@ async fn mark_declined(app: &App, date: EventId, leads: &[StoredOrder]) -> Resul
     }
 
     for lead in declined {
-        if !app.fresh_attributes(RenewalRecord::of(lead.user)).await?.has(DECLINED) {
-            let patch = Patch::default().set_flag(DECLINED, true);
+        if !app.fresh_attributes(RenewalRecord::of(lead.user)).await?.has(WITHDRAWN) {
+            let patch = Patch::default().set_flag(WITHDRAWN, true);
             app.set_attributes(RenewalRecord::of(lead.user), patch, CLUSTER, request_key()).await?;
         }
     }
