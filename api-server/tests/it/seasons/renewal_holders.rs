@@ -68,6 +68,19 @@ async fn correction_and_erasure_reach_all_dates_at_version_3() {
 }
 
 #[tokio::test]
+async fn erasure_ends_an_open_renewal_and_frees_its_seats() {
+    for version in [ClusterVersion::V3, ClusterVersion::V4] {
+        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
+        let season = Season::open(server).await;
+        let (_, path) = offer_to_ann(&season).await;
+        let ticket = http!(server, "organiser" GET "{path}/season" => 200);
+
+        http!(server, "organiser" DELETE ("/bookings/{}/buyer", ticket.text_at("/dates/2/bookingId")) => success);
+        assert_eq!(season.states().await, ["AAAAA"; 3]);
+    }
+}
+
+#[tokio::test]
 async fn link_cannot_change_the_address_and_can_be_replaced() {
     let server = &Server::new();
     let season = Season::open(server).await;
