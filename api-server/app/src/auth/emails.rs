@@ -282,9 +282,30 @@ pub(crate) async fn send_address_change(
         }
         let event = app.cached_event(booking.event).await?;
         let (name, reference) = (&event.spec.name, booking.id.reference());
+        let season = &booking.extras.channel;
+        let is_renewal = !booking.state.was_sold() && !season.is_empty() && {
+            let order = app.inventory.order(booking.id).await?.value;
+            order.ledger.season.as_ref().is_some_and(|date| date.renewal)
+        };
         let brand = app.brand(event.spec.organisation).await;
         let email = language::order_language(&app, &event, &booking, None).await.sync_scope(|| {
-            let (subject, mut text) = if keeps_codes && buyer_email(&booking).is_some() {
+            let (subject, mut text) = if is_renewal && buyer_email(&booking).is_some() {
+                let text = t!(
+                    "Your renewal of {0}, order {1}, now goes to another address. Your link no longer works. \
+                     If that is a mistake, contact the organiser.\n",
+                    season,
+                    reference
+                );
+                (t!("Another address"), text)
+            } else if is_renewal {
+                let text = t!(
+                    "Your email address was removed from your renewal of {0}, order {1}. Your link no longer \
+                     works. If that is a mistake, contact the organiser.\n",
+                    season,
+                    reference
+                );
+                (t!("Your address was removed"), text)
+            } else if keeps_codes && buyer_email(&booking).is_some() {
                 let text = t!(
                     "The tickets for {0}, order {1}, now go to another address. Your link no longer works. If that \
                      is a mistake, contact the organiser.\n",

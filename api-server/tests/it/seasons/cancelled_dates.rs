@@ -238,3 +238,17 @@ async fn extension_and_reminder_say_that_renewals_are_about_to_move() {
         assert!(refusal.text_at("/detail").contains("moved to the next"));
     }
 }
+
+#[tokio::test]
+async fn old_address_of_a_waiting_renewal_hears_of_the_season_and_of_no_tickets() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_to_three(&season).await;
+    season.cancel(0).await;
+    let ann = path_of(&season, "ann").await;
+    http!(server, "organiser" PUT "{ann}/buyer" {"email": "berg@example.org"} => success);
+
+    crate::harness::until_email(server, "ann@example.org", "Another address").await;
+    let texts = texts_after_upkeep(&season, "Another address").await;
+    assert!(texts[0].contains("Your renewal of Sundays"), "{texts:?}");
+}
