@@ -2,6 +2,7 @@
 //! codes are those of the moment at which it is sent. Its JSON is stored: names may be added, but never changed.
 
 use api_base::email::Email;
+use api_base::i18n::t;
 use api_domain::moves::{RefundKind, moved_from};
 use api_domain::owner::{Contact, Owner, StoredOrder, buyer_email};
 use futures_util::FutureExt as _;
@@ -9,7 +10,7 @@ use rowlock_client::Error;
 use rowlock_client::people::UserKind;
 use rowlock_client::types::{BookingId, Event, EventId, UserId};
 use rowlock_facts::attributes::keys;
-use rowlock_facts::attributes::names::SeasonRecord;
+use rowlock_facts::attributes::names::{RenewalRecord, SeasonRecord};
 use serde::{Deserialize, Serialize};
 
 use super::combined::{dates_with_tickets, have_one_buyer};
@@ -526,6 +527,17 @@ pub(super) async fn write_offer(
     let message = stored.get(keys::season::RENEWAL_MESSAGE)?;
     let printer = read_printer(app, lead, event.clone()).await?;
     let language = order_language(app, event, lead, attributes_of(lead)).await;
+
+    // A renewal that has moved to this date has had the organiser's message, and needs the reason for a second offer.
+    let renewal = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
+    let has_moved = news.is_none() && renewal.get(keys::renewal::NEXT_DATE)? == Some(lead.event);
+    let reason = || {
+        t!(
+            "The first date of your renewal is cancelled. This offer is for the other dates, and your earlier link no longer works."
+        )
+        .to_owned()
+    };
+    let message = if has_moved { Some(language.sync_scope(reason)) } else { message };
 
     let season = terms.priced_season();
     let dates = Vec::from_iter(season.remaining().map(|date| &**date));

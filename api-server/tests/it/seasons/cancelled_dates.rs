@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::renewal_holders::texts_after_upkeep;
 use super::renewals::{hold_first_date, pay};
-use crate::harness::{Reply, Server};
+use crate::harness::{Reply, Server, until};
 use crate::shop::pages::Browser;
 use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
 
@@ -248,7 +248,22 @@ async fn old_address_of_a_waiting_renewal_hears_of_the_season_and_of_no_tickets(
     let ann = path_of(&season, "ann").await;
     http!(server, "organiser" PUT "{ann}/buyer" {"email": "berg@example.org"} => success);
 
-    crate::harness::until_email(server, "ann@example.org", "Another address").await;
+    until("the email", async || server.emails().iter().any(|it| it.contains("Another address")))
+        .await;
     let texts = texts_after_upkeep(&season, "Another address").await;
     assert!(texts[0].contains("Your renewal of Sundays"), "{texts:?}");
+}
+
+#[tokio::test]
+async fn email_with_the_new_link_names_the_cancellation() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_to_three(&season).await;
+    season.cancel(0).await;
+    run_upkeep(&season).await;
+    server.send_emails().await;
+
+    let mut offers = texts_after_upkeep(&season, "Renew").await;
+    offers.retain(|text| text.contains("The first date of your renewal is cancelled"));
+    assert_eq!(offers.len(), 2);
 }
