@@ -12,7 +12,7 @@ use serde_json::{Value, json};
 
 use super::renewal_holders::texts_after_upkeep;
 use super::renewals::{hold_first_date, pay};
-use crate::harness::{Reply, Server};
+use crate::harness::{Reply, Server, until};
 use crate::shop::pages::Browser;
 use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
 
@@ -191,4 +191,79 @@ async fn offer_that_its_email_completes_has_the_own_seat_and_its_price() {
     let offer = Vec::from_iter(offer.split_whitespace()).join(" ");
     assert!(offer.contains("instead of FLOOR") && offer.contains("300.00"), "{offer}");
     check!(pay(server, &token, 300.0).await => 200);
+}
+
+#[tokio::test]
+async fn renewal_that_was_declined_with_only_its_first_date_does_not_stop_the_season() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let lead = hold_first_date(&season).await;
+    server.app.inventory.release(lead, CLUSTER, request_key()).await.unwrap();
+    run_upkeep(&season).await;
+
+    season.cancel(0).await;
+    run_upkeep(&season).await;
+    assert_eq!(statuses(&season).await, ["DECLINED", "OPEN"]);
+    http!(server, anyone GET ("/seasons/{}", season.id) => .status == "ON_SALE");
+}
+
+#[tokio::test]
+async fn offer_after_an_earlier_date_is_reopened_leaves_the_other_renewals_alone() {
+    let server = &Server::new();
+    let season = Season::of_dates(server, 4).await;
+    let sale_end = format!("/events/{}/sale-end", season.events[0]);
+    http!(server, "organiser" PUT "{sale_end}" {"saleEndDate": in_days(server, 1)} => 200);
+    server.cluster.advance(2 * DAY_MS);
+    let (list, ann, _) = offer_to_three(&season).await;
+
+    http!(server, "organiser" PUT "{sale_end}" {"saleEndDate": in_days(server, 20)} => 200);
+    check!(offer_again(&season, &list[2]).await => .kept == 1);
+    assert_eq!(season.states().await[1..], ["RRRAA"; 3]);
+    http!(server, anyone GET ("/seasons/{}", season.id) => .status == "ON_SALE");
+    check!(pay(server, &ann, 75.0).await => 200);
+}
+
+#[tokio::test]
+async fn extension_and_reminder_say_that_renewals_are_about_to_move() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (_, ann, _) = offer_to_three(&season).await;
+    season.cancel(0).await;
+
+    let extension = http!(server, "organiser" PATCH ("/seasons/{}/renewals", season.id)
+        {"renewUntil": in_days(server, 12)} => 409);
+    let reminder = http!(server, "organiser" POST ("/seasons/{}/reminders", season.id)
+        {"bookingId": booking_of_token(&ann).unwrap().to_string()} => 409);
+    for refusal in [extension, reminder] {
+        assert!(refusal.text_at("/detail").contains("moved to the next"));
+    }
+}
+
+#[tokio::test]
+async fn old_address_of_a_waiting_renewal_hears_of_the_season_and_of_no_tickets() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_to_three(&season).await;
+    season.cancel(0).await;
+    let ann = path_of(&season, "ann").await;
+    http!(server, "organiser" PUT "{ann}/buyer" {"email": "berg@example.org"} => success);
+
+    until("the email", async || server.emails().iter().any(|it| it.contains("Another address")))
+        .await;
+    let texts = texts_after_upkeep(&season, "Another address").await;
+    assert!(texts[0].contains("Your renewal of Sundays"), "{texts:?}");
+}
+
+#[tokio::test]
+async fn email_with_the_new_link_names_the_cancellation() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    offer_to_three(&season).await;
+    season.cancel(0).await;
+    run_upkeep(&season).await;
+    server.send_emails().await;
+
+    let mut offers = texts_after_upkeep(&season, "Renew").await;
+    offers.retain(|text| text.contains("The first date of your renewal is cancelled"));
+    assert_eq!(offers.len(), 2);
 }
