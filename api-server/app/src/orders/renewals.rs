@@ -16,6 +16,7 @@ mod next_date;
 mod other_tickets;
 pub mod reminders;
 mod season_end;
+mod standing;
 pub mod upkeep;
 
 use std::collections::{BTreeMap, BTreeSet};
@@ -89,6 +90,9 @@ pub struct NewRenewals {
     /// Reminds all of the season's subscribers who have not answered, this many days before their deadline. 0 turns that off.
     #[schema(maximum = 89)]
     remind_days_before: Option<u32>,
+    /// In a dry run of a list in batches, the `standingCounts` of the previous batch's answer. An offer ignores it.
+    #[serde(default)]
+    standing_counts: Vec<u32>,
 }
 
 #[derive(Debug, Deserialize, Serialize, ToSchema)]
@@ -117,6 +121,11 @@ pub struct RenewalResults {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     duplicates: Vec<DuplicateRenewal>,
+    /// The standing places that a dry run has given out so far, for each area of the plan. Send them with the list's next
+    /// batch. Missing if there are none.
+    #[serde(rename = "standingCounts", skip_serializing_if = "Vec::is_empty")]
+    #[schema(required = false)]
+    standing_counts: Vec<u32>,
 }
 
 #[derive(Debug, Serialize, ToSchema)]
@@ -632,6 +641,9 @@ pub async fn offer(
     let mut renewals = Vec::from_iter(new.subscribers.into_iter().map(|it| batch.prepare(it)));
     let others = &Box::pin(OtherTickets::read(&call.app, season)).await?;
     let duplicates = others.unexplained(&renewals);
+    let counted = if is_dry_run { new.standing_counts } else { Vec::new() };
+    let claims = standing::claim_all(&call.app, (&batch, others), &mut renewals, counted, options);
+    let standing_counts = Box::pin(claims).await?;
     let offers_any = !is_dry_run && renewals.iter().any(Result::is_ok);
     if offers_any {
         let (record, key) = (SeasonRecord::of(&season.id), call.request.step_key());
@@ -662,6 +674,9 @@ pub async fn offer(
     }
 
     let mut results = RenewalResults { warnings, ..RenewalResults::default() };
+    if is_dry_run && standing_counts.iter().any(|&count| count > 0) {
+        results.standing_counts = standing_counts;
+    }
     for (index, (outcome, duplicate)) in outcomes.into_iter().zip(duplicates).enumerate() {
         match outcome {
             Ok(true) => {

@@ -15,6 +15,7 @@ use api_domain::places::{PlaceKind, places as booked_places};
 use rowlock_client::seasons::{SeasonDate, TypedPrice};
 use rowlock_client::types::{Event, EventId, RequestKey};
 use rowlock_client::{CLUSTER, Error};
+use rowlock_facts::attributes::values::Concession;
 use rowlock_proto::ErrorCode;
 
 use super::Season;
@@ -23,6 +24,21 @@ use super::renewal_terms::RenewalTerms;
 use crate::app::App;
 use crate::events::prices::PriceList;
 use crate::layout::Layout;
+
+/// Splits a season's stored concessions into those that it sells and the names of the removed ones, which have no prices.
+pub(super) fn from_stored(stored: Vec<Concession>) -> (Vec<Concession>, Vec<String>) {
+    let (removed, sold): (Vec<_>, Vec<_>) = stored.into_iter().partition(|it| it.prices.is_empty());
+    (sold, removed.into_iter().map(|it| it.name).collect())
+}
+
+/// Returns what a season stores once it sells only these concessions. The names of the others stay, since an order
+/// doesn't say whether its ticket type was a concession or had the full price.
+pub(super) fn to_stored(season: &Season, sold: &[Concession]) -> Vec<Concession> {
+    let known = season.concessions.iter().map(|it| &it.name).chain(&season.removed_concessions);
+    let removed = known.filter(|&name| sold.iter().all(|it| it.name != *name));
+    let removed = removed.map(|name| Concession { name: name.clone(), prices: Vec::new() });
+    sold.iter().cloned().chain(removed).collect()
+}
 
 /// Refuses a name that is neither empty nor one of the season's concessions.
 pub(crate) fn check(season: &Season, types: &[String]) -> Result<(), Problem> {
@@ -85,8 +101,14 @@ pub(crate) fn of_order(season: &Season, order: &StoredOrder) -> Vec<String> {
     (0..count).map(|number| name_of(season, type_of(number))).collect()
 }
 
-/// Returns the type of each of these places, which the order has or was sold with.
+/// Returns the concession of each of these places, if the season still sells it.
 pub(crate) fn of_places(season: &Season, order: &StoredOrder, places: &[PlaceKind]) -> Vec<String> {
+    let bought = as_bought(season, order, places);
+    bought.iter().map(|name| name_of(season, Some(name.as_str()))).collect()
+}
+
+/// Returns the concession of each of these places, which the order has or was sold with. The season may have removed it.
+pub(super) fn as_bought(season: &Season, order: &StoredOrder, places: &[PlaceKind]) -> Vec<String> {
     let current = Vec::from_iter(booked_places(order));
     let sold = Vec::from_iter(order.ledger.season.as_deref().into_iter().flat_map(places_of));
     let mut known =
@@ -108,7 +130,12 @@ pub(crate) fn of_places(season: &Season, order: &StoredOrder, places: &[PlaceKin
         known.retain(|(_, (other, _))| *other != number);
         Some(ticket_type)
     };
-    places.iter().map(|place| name_of(season, type_of(place))).collect()
+    let is_concession = |name: &&str| {
+        season.concession(name).is_some() || season.removed_concessions.iter().any(|it| it == *name)
+    };
+    let concession_of =
+        |place: &PlaceKind| type_of(place).filter(is_concession).unwrap_or_default().to_owned();
+    places.iter().map(concession_of).collect()
 }
 
 /// Gives the concessions of the `old` places that are given up to new `places` without a type. If fewer are added than

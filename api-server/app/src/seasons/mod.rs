@@ -81,6 +81,8 @@ pub struct Season {
     /// The price of all dates, by category.
     pub prices: Vec<u64>,
     pub concessions: Vec<Concession>,
+    /// Concessions that are no longer sold, and that subscribers may have bought.
+    removed_concessions: Vec<String>,
     /// Start of the online sale, and end of the time in which seats are kept for subscribers; each may be 0.
     pub opens_ms: u64,
     pub kept_until_ms: u64,
@@ -101,12 +103,15 @@ impl Season {
         dates: Vec<Arc<Event>>,
         now_ms: u64,
     ) -> Result<Self, Error> {
+        let (concessions, removed_concessions) =
+            concessions::from_stored(stored.get(key::CONCESSIONS)?.unwrap_or_default());
         Ok(Self {
             id: id.to_owned(),
             name: stored.get(key::NAME)?.unwrap_or_default(),
             dates,
             prices: stored.get(key::PRICES)?.unwrap_or_default(),
-            concessions: stored.get(key::CONCESSIONS)?.unwrap_or_default(),
+            concessions,
+            removed_concessions,
             is_at_desk: false,
             opens_ms: stored.get(key::OPENS)?.unwrap_or(0),
             kept_until_ms: stored.get(key::KEPT_UNTIL)?.unwrap_or(0),

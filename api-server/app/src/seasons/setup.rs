@@ -68,7 +68,7 @@ pub struct NewSeason {
     sale_start_date: Option<String>,
     /// Until then, seats that are free on all dates are sold only as season tickets. If omitted, none are kept.
     keep_until: Option<String>,
-    /// The sections whose seats are kept; all if omitted.
+    /// The sections whose seats are kept; all if omitted. Standing places are not kept, but held from the offer of a renewal on.
     keep_sections: Option<Vec<String>>,
 }
 
@@ -455,7 +455,8 @@ pub async fn change(
     }
     if let Some(given) = &change.concessions {
         priced.concessions = stored_concessions(app, season, given).await?;
-        let stored = Some(priced.concessions.clone()).filter(|it| !it.is_empty());
+        let stored =
+            Some(concessions::to_stored(season, &priced.concessions)).filter(|it| !it.is_empty());
         patch = patch.set_or_remove(key::CONCESSIONS, stored);
     }
     if !patch.is_empty() {

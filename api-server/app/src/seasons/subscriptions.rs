@@ -52,7 +52,7 @@ impl Places {
     fn bought(season: &Season, root: &StoredOrder) -> Self {
         let kinds =
             Vec::from_iter(root.ledger.season.as_deref().into_iter().flat_map(bought_places));
-        let types = concessions::of_places(season, root, &kinds);
+        let types = concessions::as_bought(season, root, &kinds);
         Self { date: root.event, kinds, types, is_set_by_staff: false }
     }
 
@@ -131,12 +131,13 @@ async fn types_on_tickets(
     let last = with_tickets
         .max_by_key(|order| season.dates.iter().position(|date| date.id == order.event))
         .map(|order| order.id);
-    let Some(last) = last.filter(|_| !season.concessions.is_empty()) else {
+    let has_concessions = !season.concessions.is_empty() || !season.removed_concessions.is_empty();
+    let Some(last) = last.filter(|_| has_concessions) else {
         return Ok(vec![String::new(); places.len()]);
     };
 
     let order = app.inventory.order(last).await?.value;
-    Ok(concessions::of_places(season, &order, places))
+    Ok(concessions::as_bought(season, &order, places))
 }
 
 /// A season ticket's booking of its latest date that is not cancelled.
@@ -342,7 +343,8 @@ pub async fn set(
 
     let mut named = Vec::from_iter(wanted.iter().map(|&[.., name]| name.to_owned()));
     concessions::clear_full_price(app, labels.date, &mut named).await?;
-    concessions::check(&season, &named)?;
+    let not_removed = named.iter().filter(|name| !season.removed_concessions.contains(name));
+    concessions::check(&season, &Vec::from_iter(not_removed.cloned()))?;
 
     let root = purchase.root();
     let current = Places::of(&season, root, &app.fresh_attributes(root.id).await?)?;

@@ -134,6 +134,7 @@ async function seasonForm(events, run, hallField) {
   const parts = hall.sections;
   const sections = checkList(t("Sections to keep"), [...new Set(parts.map((it) => it.name))].map((name) => [name, name, true]));
   const keep = field(t("Keep seats for subscribers until"), { name: "keepUntil", type: "datetime-local", optional: true, hint: t("Until then they are not sold as single tickets. Seats that are taken on a date are left out.") });
+  sections.element.append(el("p.small.soft", t("Standing places are not kept. They are held for a subscriber only once you offer the renewal.")));
   sections.element.hidden = true;
   keep.addEventListener("input", () => (sections.element.hidden = !keep.querySelector("input")?.value));
   /** @param {Record<string, string>} values */

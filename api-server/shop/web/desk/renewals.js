@@ -116,10 +116,14 @@ export default async function renewals({ season: id, me, query, signal }) {
     guardUnsaved(bar, () => !dryRun);
     /** @type {Outcome} */
     const sums = { kept: 0, repeated: 0, problems: [...list.problems], withoutEmail: [], warnings: [], holdersOfTwo: [] };
+    // A check holds nothing, so each batch must be told the standing places of those before it.
+    /** @type {number[] | undefined} */
+    let counted;
     try {
       for (let at = 0; at < subscribers.length && !signal.aborted; at += size) {
         const batch = subscribers.slice(at, at + size);
-        const { kept, repeated, refused, warnings = [], duplicates = [] } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { ...terms, subscribers: batch, ...emailSettings() });
+        const { kept, repeated, refused, warnings = [], duplicates = [], standingCounts } = await api.post(`/seasons/${id}/renewals?dryRun=${dryRun}`, { ...terms, subscribers: batch, standingCounts: counted, ...emailSettings() });
+        counted = standingCounts;
         sums.kept += kept;
         sums.repeated += repeated;
         if (sums.warnings.length === 0) sums.warnings = warnings;

@@ -54,6 +54,7 @@ async fn renewal_is_offered_at_the_price_of_its_concession() {
     assert_eq!(renewal_tokens(server, "ann").await.len(), 1);
     let email = api_testing::mime::Part::parse(&server.emails()[0]);
     assert!(email.text("text/plain").contains("$60.00"));
+    assert!(email.text("text/plain").contains(" · Reduced"));
     http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"concessions": {}} => 422 "invalid");
 }
 
@@ -146,6 +147,30 @@ async fn downloaded_table_reads_back_with_its_concessions() {
         http!(server, "organiser" GET ("/seasons/{}/subscriptions?format=csv", season.id) => 200);
     http!(server, "organiser" POST ("/seasons/{}/read-subscribers", season.id) {"table": file.text}
         => .problems len 0, .subscribers len 1, .subscribers[0].places[1].ticketType == "Reduced");
+}
+
+#[tokio::test]
+async fn next_years_list_keeps_a_concession_that_the_season_has_removed() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let seats = server.seats(&season.events[0]).await;
+    let path = format!("/seasons/{}", season.id);
+    let held = http!(server, "organiser" POST "{path}/desk-bookings"
+        {"seatIds": [seats[0], seats[1]], "ticketTypes": ["Adult", "Reduced"]} => 201);
+    http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(160) => 200);
+
+    for _ in 0..2 {
+        http!(server, "organiser" PATCH "{path}" {"concessions": {}} => 200, .concessions len 0);
+        http!(server, "organiser" GET "{path}/subscribers"
+            => .subscribers[0].places[1].ticketType == "Reduced", lacks "Adult");
+    }
+    http!(server, "organiser" POST "{path}/desk-bookings" {"seatIds": [seats[2]], "ticketTypes": ["Reduced"]}
+        => 422 "ticket-type-unknown");
+
+    let place =
+        json!({"section": "BALCONY", "row": "A", "seatNumber": "3", "ticketType": "Reduced"});
+    http!(server, "organiser" PUT "/bookings/{held}/subscription" {"places": [place]} => 200);
+    http!(server, "organiser" GET "{path}/subscribers" => .subscribers[0].places[0].ticketType == "Reduced");
 }
 
 #[tokio::test]

@@ -247,6 +247,44 @@ async fn standing_places_of_a_renewal_are_held_on_all_dates() {
 }
 
 #[tokio::test]
+async fn dry_run_counts_standing_places_on_every_date_and_across_the_list() {
+    let server = &Server::new();
+    let venue = http!(server, "organiser" POST "/venues" with api_testing::bodies::venue_with_floor() => 201).id();
+    let kept = json!({"keepUntil": in_days(server, 20)});
+    let season = Season::of(server, dates(server, &venue, 2).await, kept).await;
+
+    // A single buyer leaves three of the four places on the second date.
+    let last = &season.events[1];
+    let seats = http!(server, "organiser" GET "/events/{last}/seats" => .areas[0].available == 4);
+    http!(server, "alice" POST "/bookings"
+        {"eventId": last, "areas": [{"areaId": seats.at("/areas/0/id"), "quantity": 1}]} => 201);
+
+    let standing = |name: &str, count: usize| json!({"email": format!("{name}@example.org"), "places": vec![json!({"section": "Pit"}); count]});
+    let list = json!([standing("ann", 2), standing("bo", 2), standing("cy", 1)]);
+    let path = format!("/seasons/{}/renewals?dryRun=true", season.id);
+    let until = in_days(server, 10);
+    let checked = http!(server, "organiser" POST "{path}" {"renewUntil": until, "subscribers": list}
+        => 200, .kept == 2, .refused len 1, .refused[0].index == 1, .refused[0].code == "not-enough-seats");
+
+    let next_batch = json!([standing("di", 1)]);
+    http!(server, "organiser" POST "{path}"
+        {"renewUntil": until, "subscribers": next_batch, "standingCounts": checked.at("/standingCounts")}
+        => 200, .kept == 0, .refused len 1);
+
+    check!(season.offer(&list).await => .kept == 2, .refused len 1, .refused[0].index == 1);
+    assert_eq!(renewal_tokens(server, "ann").await.len(), 1);
+    let mut emails = server.emails().into_iter().map(|it| api_testing::mime::Part::parse(&it));
+    let offer = emails.find(|it| it.header("To").contains("ann@")).unwrap();
+    assert!(offer.text("text/plain").contains("2 × Pit"));
+
+    // Those who have their places need no others.
+    http!(server, "organiser" DELETE ("/bookings/{}/season", booking_of_token(&renewal_tokens(server, "cy").await[0]).unwrap()) => success);
+    let longer = json!([standing("ann", 2), standing("cy", 1), standing("di", 1)]);
+    http!(server, "organiser" POST "{path}" {"renewUntil": until, "subscribers": longer}
+        => 200, .repeated == 1, .kept == 1, .refused len 1, .refused[0].code == "booking-expired");
+}
+
+#[tokio::test]
 async fn changes_to_a_later_date_cannot_take_the_seat_of_a_renewal() {
     let server = &Server::new();
     let season = Season::open(server).await;

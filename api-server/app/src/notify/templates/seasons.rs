@@ -67,10 +67,26 @@ fn substitute_note(
     Block::Text(t!("On {0}, you have {1} instead of {2}.", when, substitute, own))
 }
 
+/// Names each place with its concession. Equal standing places share a line.
+fn place_lines(terms: &RenewalTerms, printer: &Printer) -> Vec<String> {
+    let places = terms.typed_places();
+    let mut lines = Vec::new();
+    for (index, typed) in places.iter().enumerate() {
+        if places.iter().take(index).any(|earlier| earlier == typed) {
+            continue;
+        }
+
+        let (place, concession) = (printer.place_of_kind(typed.0), &typed.1);
+        let line = if concession.is_empty() { place } else { format!("{place} · {concession}") };
+        let count = places.iter().filter(|&other| other == typed).count();
+        lines.push(if count > 1 { format!("{count} × {line}") } else { line });
+    }
+    lines
+}
+
 /// Lists the places that a renewal offers, and then each substitute with its date.
 fn offered_places(terms: &RenewalTerms, printer: &Printer) -> Vec<Block> {
-    let own = terms.typed_places().into_iter().map(|(place, _)| printer.place_of_kind(place));
-    let mut blocks = vec![Block::List(own.collect())];
+    let mut blocks = vec![Block::List(place_lines(terms, printer))];
 
     let season = terms.priced_season();
     for date in season.remaining() {
