@@ -97,7 +97,8 @@ async fn renewal_that_a_list_moves_keeps_its_changes_and_has_one_row() {
 
     season.cancel(0).await;
     check!(season.offer(&list).await => .kept == 1, .refused len 0);
-    assert_eq!(season.states().await[1..], ["AARAA"; 3]);
+    // The seat of the list stays kept for subscribers until the deadline.
+    assert_eq!(season.states().await[1..], ["BARAA"; 3]);
 
     let new = path_of(&season, "ann").await;
     http!(server, "organiser" PUT "{new}/buyer" {"email": "berg@example.org"} => success);
@@ -150,7 +151,7 @@ async fn renewals_of_two_cancelled_dates_move_together() {
 
     season.cancel(1).await;
     run_upkeep(&season).await;
-    assert_eq!(season.states().await[2..], ["RRAAA"; 2]);
+    assert_eq!(season.states().await[2..], ["RRBAA"; 2]);
     assert_eq!(statuses(&season).await, ["OPEN", "OPEN", "DECLINED"]);
     http!(server, anyone GET ("/seasons/{}", season.id) => .status == "ON_SALE");
 }

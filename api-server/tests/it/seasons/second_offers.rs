@@ -28,7 +28,7 @@ async fn subscriber_who_declined_and_then_bought_gets_no_second_offer() {
     http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
         {"renewUntil": in_days(server, 10), "subscribers": [subscriber("ann", &[1])], "again": true}
         => .kept == 0, .repeated == 1);
-    assert_eq!(season.states().await, ["ASAAA"; 3]);
+    assert_eq!(season.states().await, ["BSAAA"; 3]);
 }
 
 #[tokio::test]

@@ -258,7 +258,8 @@ impl Context<'_> {
         self.outbox.touch(RecordKey::Imports(self.event.no(), Imports::block(seq)));
     }
 
-    /// Takes the seats that a sold season ticket gives up out of its channel.
+    /// Takes the seats that a sold season ticket gives up out of its channel. From version 4 on, a seat that another season
+    /// has shared with it stays kept for that season.
     pub(super) fn leave_season_channel(&mut self, seq: u32, numbers: &[u32]) {
         let booking = self.event.booking(seq).filter(|it| it.season().is_some());
         let Some(booking) = booking.filter(|_| self.event.state != EventState::Cancelled) else {
@@ -269,6 +270,11 @@ impl Context<'_> {
                 Place::Seat(seat) => numbers.contains(&number).then_some(seat),
                 Place::Area(_) => None,
             }));
+        if self.outbox.version >= ClusterVersion::V4 {
+            let channel_of = |seat: &u32| self.event.terms.as_deref()?.allocated.get(seat).copied();
+            seats.retain(|seat| channel_of(seat) == Some(booking.terms.channel));
+        }
+
         seats.retain(|&seat| self.event.allocate(seat, None));
         if !seats.is_empty() {
             self.allocations_changed();
