@@ -1,67 +1,203 @@
-//! The latest changes of a hall's seating plan. With them, the seats of a past date can be named as the hall names them today.
+//! The latest changes of a hall's seating plan, and the ones that each date has followed. With them, the seats of any date
+//! can be named as the hall names them today.
 //!
 //! A change is recorded just before the hall gets its plan. If the program fails between the two, the hall still has the
 //! plan that the record replaces. Such a record is ignored, and the next one overwrites it.
+//!
+//! A date gets its record when it follows a change, when it is created or copied after one, and before a change of its own.
 
-use rowlock_client::types::VenueId;
+use rowlock_client::types::{Event, EventId, VenueId};
 use rowlock_client::{Client, Error, Principal};
-use rowlock_proto::{RequestKey, SeatMapHash};
+use rowlock_proto::{ErrorCode, RequestKey, SeatMapHash, UserId};
 
+use crate::attributes::keys::event::HALL_FOLLOWED;
 use crate::attributes::keys::hall::CHANGES;
 use crate::attributes::names::HallRecord;
-use crate::attributes::values::HallChange;
+use crate::attributes::values::{Followed, HallChange};
 use crate::attributes::{self, Patch};
 
-/// Older changes are dropped. With the limit of skipped maps, this keeps the attributes within their size.
-pub const CHANGES_MAX: usize = 24;
-const SKIPPED_MAX: usize = 16;
+/// Older changes are dropped. Dates that have missed one of those count as unknown.
+const CHANGES_MAX: usize = 24;
 
-/// Returns the changes that have led to the plan `current`, with their numbers, the oldest first.
-async fn numbered(
-    client: &Client,
-    hall: VenueId,
-    current: SeatMapHash,
-) -> Result<Vec<(u32, HallChange)>, Error> {
-    let mut changes = attributes::read(client, HallRecord::of(hall)).await?.entries(CHANGES)?;
-    changes.sort_by_key(|(number, _)| *number);
-    if changes.last().is_some_and(|(_, change)| change.before == current) {
-        changes.pop();
-    }
-    Ok(changes)
+/// The changes that have led to a hall's plan.
+#[derive(Debug, Default)]
+pub struct History {
+    /// `None` if a restore has lost the hall.
+    pub plan: Option<SeatMapHash>,
+    /// The oldest comes first.
+    pub changes: Vec<HallChange>,
+    /// The number of the oldest.
+    first: u32,
+    /// The number that the next change gets.
+    next: u32,
 }
 
-/// Returns the changes that have led to the plan `current`, the oldest first.
-pub async fn read(
-    client: &Client,
-    hall: VenueId,
-    current: SeatMapHash,
-) -> Result<Vec<HallChange>, Error> {
-    let changes = numbered(client, hall, current).await?;
-    Ok(changes.into_iter().map(|(_, change)| change).collect())
+impl History {
+    pub async fn read(client: &Client, hall: VenueId) -> Result<Self, Error> {
+        let plan = match client.venue(hall).await {
+            Ok(found) => found.value.venue.map,
+            Err(Error::Refused(_)) => return Ok(Self::default()),
+            Err(error) => return Err(error),
+        };
+
+        let mut changes = attributes::read(client, HallRecord::of(hall)).await?.entries(CHANGES)?;
+        changes.sort_by_key(|(number, _)| *number);
+        let first = changes.first().map_or(0, |(number, _)| *number);
+        if changes.last().is_some_and(|(_, change)| change.before == plan) {
+            changes.pop();
+        }
+
+        let next = changes.last().map_or(first, |(number, _)| number + 1);
+        let changes = changes.into_iter().map(|(_, change)| change).collect();
+        Ok(Self { plan: Some(plan), changes, first, next })
+    }
+
+    fn change(&self, number: u32) -> Option<&HallChange> {
+        self.changes.get(number.checked_sub(self.first)? as usize)
+    }
+
+    fn up_to(&self, count: u32, map: SeatMapHash) -> Followed {
+        let last = count.checked_sub(1).and_then(|number| self.change(number));
+        Followed { count, map, last: last.map(|change| change.after) }
+    }
+
+    /// Returns the record of a date that has got `map` by the change that is under way, whose plan is `after`.
+    pub const fn with_next(&self, map: SeatMapHash, after: SeatMapHash) -> Followed {
+        Followed { count: self.next + 1, map, last: Some(after) }
+    }
+
+    /// Returns the changes that a date has followed, or `None` if they can't be known.
+    pub async fn followed_by(
+        &self,
+        client: &Client,
+        date: &Event,
+    ) -> Result<Option<Followed>, Error> {
+        let stored = attributes::read(client, date.id).await?.get(HALL_FOLLOWED)?;
+        Ok(stored.or_else(|| self.without_record(date)))
+    }
+
+    /// A date without a record has followed no change since it was created. So it is either older than all changes, or
+    /// another program has created it, and it must still have one of the hall's plans.
+    fn without_record(&self, date: &Event) -> Option<Followed> {
+        let map = date.spec.map;
+        if self.first == 0 && self.changes.first().is_none_or(|it| date.created_ms <= it.at_ms) {
+            return Some(self.up_to(0, map));
+        }
+
+        let plans = self.changes.iter().map(|change| change.before).chain(self.plan);
+        let mut same = (self.first..).zip(plans).filter(|(_, plan)| *plan == map);
+        let (count, _) = same.next()?;
+        same.next().is_none().then(|| self.up_to(count, map))
+    }
+
+    /// Returns the changes after those that a date has followed, or `None` if they can't be known.
+    pub fn missed(&self, followed: Followed) -> Option<&[HallChange]> {
+        let recorded = self.up_to(followed.count, followed.map).last;
+        if recorded.zip(followed.last).is_some_and(|(recorded, last)| recorded != last) {
+            return None;
+        }
+
+        // The date is ahead while a change is under way.
+        let known = followed.count.checked_sub(self.first)? as usize;
+        Some(self.changes.get(known..).unwrap_or_default())
+    }
+}
+
+/// Cluster version 1 has no attributes, and no seasons that would need them.
+fn unless_too_old(written: Result<(), Error>) -> Result<(), Error> {
+    match written {
+        Err(error) if error.code() == Some(ErrorCode::UpgradeNotFinalized) => Ok(()),
+        written => written,
+    }
 }
 
 /// Records a change. The hall must get its new plan afterwards.
 pub async fn record(
     client: &Client,
     hall: VenueId,
-    mut change: HallChange,
+    change: HallChange,
     principal: Principal,
     key: RequestKey,
 ) -> Result<(), Error> {
-    change.skipped.sort_unstable();
-    change.skipped.dedup();
-    change.skipped.truncate(SKIPPED_MAX);
+    let History { first, next, .. } = History::read(client, hall).await?;
+    let mut patch = Patch::default().set(CHANGES.of(&next), change);
+    for dropped in (first..next).rev().skip(CHANGES_MAX - 1) {
+        patch = patch.remove(CHANGES.of(&dropped));
+    }
+    unless_too_old(attributes::write(client, HallRecord::of(hall), patch, principal, key).await)
+}
 
-    let earlier = numbered(client, hall, change.before).await?;
-    let number = earlier.last().map_or(0, |(number, _)| number + 1);
-    let mut patch = Patch::default().set(CHANGES.of(&number), change);
-    for (dropped, _) in earlier.iter().rev().skip(CHANGES_MAX - 1) {
-        patch = patch.remove(CHANGES.of(dropped));
+/// Records the changes that a date has followed, unless its record has them.
+pub async fn record_followed(
+    client: &Client,
+    date: EventId,
+    followed: Followed,
+    principal: Principal,
+    key: RequestKey,
+) -> Result<(), Error> {
+    let stored = attributes::read(client, date).await?.get(HALL_FOLLOWED)?;
+    if stored.is_some_and(|it| (it.count, it.last) == (followed.count, followed.last)) {
+        return Ok(());
+    }
+    let patch = Patch::default().set(HALL_FOLLOWED, followed);
+    unless_too_old(attributes::write(client, date, patch, principal, key).await)
+}
+
+/// Records that a new date has followed all changes so far, if `map` is still the plan of its hall.
+pub async fn record_new_date(
+    client: &Client,
+    (date, hall, map): (EventId, VenueId, SeatMapHash),
+    principal: Principal,
+    key: RequestKey,
+) -> Result<(), Error> {
+    let history = History::read(client, hall).await?;
+    if history.next == 0
+        || history.plan != Some(map)
+        || attributes::read(client, date).await?.has(HALL_FOLLOWED)
+    {
+        return Ok(());
+    }
+    record_followed(client, date, history.up_to(history.next, map), principal, key).await
+}
+
+/// Gives a copy the record of its original, whose labels it has.
+pub async fn record_copy(
+    client: &Client,
+    (original, copy): (&Event, EventId),
+    user: UserId,
+    key: RequestKey,
+) -> Result<(), Error> {
+    let history = History::read(client, original.spec.venue).await?;
+    let Some(followed) = history.followed_by(client, original).await? else { return Ok(()) };
+    let is_needless = history.next == 0 && followed == history.up_to(0, original.spec.map);
+    if is_needless || attributes::read(client, copy).await?.has(HALL_FOLLOWED) {
+        return Ok(());
     }
 
-    match attributes::write(client, HallRecord::of(hall), patch, principal, key).await {
-        // Cluster version 1 has no attributes, and no seasons that would need them.
-        Err(error) if error.code() == Some(rowlock_proto::ErrorCode::UpgradeNotFinalized) => Ok(()),
-        written => written,
+    if followed.map != original.spec.map {
+        match client.seat_map(original.id.slot(), followed.map).await {
+            Ok(bytes) => _ = client.put_seat_map(copy.slot(), &bytes, user).await?,
+            // A restore has left the map behind. The copy is then as unknown as its original.
+            Err(Error::Refused(_)) => {}
+            Err(error) => return Err(error),
+        }
+    }
+    record_followed(client, copy, followed, user.into(), key).await
+}
+
+/// Gives a date its record before its plan changes without that of its hall.
+pub async fn record_before_own_change(
+    client: &Client,
+    date: &Event,
+    has_renames: bool,
+    principal: Principal,
+    key: RequestKey,
+) -> Result<(), Error> {
+    let history = History::read(client, date.spec.venue).await?;
+    match history.followed_by(client, date).await? {
+        Some(followed) if has_renames || history.next > 0 => {
+            record_followed(client, date.id, followed, principal, key).await
+        }
+        Some(_) | None => Ok(()),
     }
 }

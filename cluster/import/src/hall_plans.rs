@@ -13,7 +13,7 @@ use rowlock_client::types::{ErrorCode, Event, EventState, Venue, VenueId};
 use rowlock_client::{CLUSTER, Client};
 use rowlock_cluster_base::context::Context;
 use rowlock_facts::attributes::values::HallChange;
-use rowlock_facts::hall_changes;
+use rowlock_facts::hall_changes::{self, History};
 use rowlock_proto::SeatMapHash;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
@@ -108,7 +108,7 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
 
     let unfinished = "some dates may have changed; the same command finishes the rest";
     let dates = Box::pin(edit.change_dates(context)).await.context(unfinished)?;
-    Box::pin(edit.change_venue(&dates)).await.context(unfinished)?;
+    Box::pin(edit.change_venue()).await.context(unfinished)?;
     Ok(Report { changed: true, conflicts, dates, notes: plan.notes })
 }
 
@@ -145,10 +145,26 @@ impl Edit<'_> {
         let bar = context.reporter.progress("changing dates");
         bar.set_length(events.len() as u64);
 
+        let history = Box::pin(History::read(self.client, self.venue)).await?;
+        let after = if self.hall == self.edited { None } else { Some(self.put_after().await?) };
+
         let mut dates = Vec::new();
         for event in &events {
             let date =
                 self.change_date(event).await.with_context(|| format!("change {}", event.id))?;
+
+            if let (Some(after), Outcome::Changed | Outcome::Done) = (after, date.outcome) {
+                let map = self.client.event(event.id).await?.value.spec.map;
+                let followed = history.with_next(map, after);
+                Box::pin(hall_changes::record_followed(
+                    self.client,
+                    event.id,
+                    followed,
+                    CLUSTER.into(),
+                    request_key(),
+                ))
+                .await?;
+            }
             dates.push(date);
             bar.inc(1);
         }
@@ -200,35 +216,31 @@ impl Edit<'_> {
         Ok(Checked::Previewed(Box::new((preview, report))))
     }
 
-    /// Records the change, so that the lists of subscribers follow it also for the dates that it has left out.
-    async fn record_change(&self, dates: &[Date]) -> anyhow::Result<()> {
-        let is_left_out = |event: &Event| {
-            let id = event.id.to_string();
-            dates.iter().any(|date| {
-                date.event == id && matches!(date.outcome, Outcome::OwnPlan | Outcome::Closed)
-            })
-        };
-        let coming = self.coming_dates().await?;
-        let skipped = coming.into_iter().filter(is_left_out).map(|event| event.spec.map).collect();
-
+    /// Stores the new plan in which each place keeps its index.
+    async fn put_after(&self) -> anyhow::Result<SeatMapHash> {
         let change = PlanChange::between(&self.hall, &self.edited, &self.renames)?;
         let bytes = change.map.encode().context("encode the seat map")?;
-        let after = self.client.put_seat_map(self.venue.slot(), &bytes, CLUSTER).await?;
+        Ok(self.client.put_seat_map(self.venue.slot(), &bytes, CLUSTER).await?)
+    }
+
+    /// Records the change, so that the lists of subscribers follow it also for the dates that it has left out.
+    async fn record_change(&self) -> anyhow::Result<()> {
+        let after = self.put_after().await?;
         let before = self.client.venue(self.venue).await?.value.venue.map;
         let at_ms = u64::try_from(Timestamp::now().as_millisecond()).context("read the clock")?;
 
-        let change = HallChange { at_ms, before, after, skipped };
+        let change = HallChange { at_ms, before, after };
         hall_changes::record(self.client, self.venue, change, CLUSTER.into(), request_key())
             .await?;
         Ok(())
     }
 
     /// Gives the venue the plan as it was edited, without the removed seats that the maps of its dates keep.
-    async fn change_venue(&self, dates: &[Date]) -> anyhow::Result<()> {
+    async fn change_venue(&self) -> anyhow::Result<()> {
         if self.hall == self.edited {
             return Ok(());
         }
-        Box::pin(self.record_change(dates)).await.context("record the change")?;
+        Box::pin(self.record_change()).await.context("record the change")?;
 
         let bytes = self.edited.encode().context("encode the seat map")?;
         let map = self.client.put_seat_map(self.venue.slot(), &bytes, CLUSTER).await?;

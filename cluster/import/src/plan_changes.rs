@@ -7,6 +7,7 @@ use rowlock_client::plan_changes::{Effect, PlanPreview};
 use rowlock_client::types::EventId;
 use rowlock_client::{CLUSTER, Error};
 use rowlock_cluster_base::context::Context;
+use rowlock_facts::hall_changes;
 use rowlock_proto::seat_map::{SeatMap, flag};
 use serde::Serialize;
 
@@ -128,6 +129,18 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
     }
 
     confirm_risks(&[&report], &args.edit, context)?;
+
+    let has_renames = !preview.change.renamed.is_empty();
+    Box::pin(hall_changes::record_before_own_change(
+        &client,
+        &event,
+        has_renames,
+        CLUSTER.into(),
+        request_key(),
+    ))
+    .await
+    .context("record which changes of its hall the event has followed")?;
+
     match Box::pin(client.change_plan(&preview, CLUSTER, request_key())).await {
         Ok(_) => Ok(Report { changed: true, ..report }),
         Err(Error::Unknown) => Err(anyhow!(

@@ -13,6 +13,7 @@ use rowlock_client::types::{
     VenueEntry,
 };
 use rowlock_client::{Answered, Error};
+use rowlock_facts::hall_changes;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::Category;
 use serde::Deserialize;
@@ -270,6 +271,7 @@ pub(crate) async fn create_draft(
     let (spec, layout) = check_draft(app, caller, new).await?;
     let id = EventId(request.id());
     let (venue, organisation, currency) = (spec.venue, spec.organisation, spec.currency.clone());
+    let date = (id, venue, spec.map);
     let bytes = encode_map(&layout.map)?;
     app.inventory.put_seat_map(id.slot(), &bytes, caller.user).await?;
     let key = request.with_body(body).key();
@@ -295,6 +297,13 @@ pub(crate) async fn create_draft(
         Err(error) => return Err(error.into()),
     }
     sold_by::store(call, id, seller).await?;
+    Box::pin(hall_changes::record_new_date(
+        &app.inventory,
+        date,
+        caller.user.into(),
+        request.step_key(),
+    ))
+    .await?;
     Ok(id)
 }
 

@@ -40,7 +40,9 @@ pub async fn refund(
 ) -> Result<Answered<Booking>, Problem> {
     let Call { app, caller, request } = call;
     if !order.places.is_empty() {
-        return Err(Problem::field("places", "differ from date to date; send seatIds instead"));
+        let detail = "differ from date to date; send seatIds for seats. Refund a standing place on each date by \
+                      itself, and for a season ticket then set the places of its subscription";
+        return Err(Problem::field("places", detail));
     }
     let Remaining { purchase, dates, given, .. } =
         Box::pin(read(call, access, Permission::Manage, &order.seats)).await?;

@@ -17,6 +17,7 @@ use api_base::time;
 use rowlock_client::types::{EventId, EventSpec, EventState, RequestKey};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::event::RUN;
+use rowlock_facts::hall_changes;
 use rowlock_proto::ErrorCode;
 use sha2::{Digest as _, Sha256};
 
@@ -101,12 +102,17 @@ impl<'a> Original<'a> {
         spec: EventSpec,
         key: RequestKey,
     ) -> Result<(), Problem> {
-        let Call { app, caller, .. } = self.call;
+        let Call { app, caller, request } = self.call;
         app.inventory.put_seat_map(id.slot(), &self.seat_map, caller.user).await?;
         match app.inventory.create_event(id, spec, caller.user, key).await {
             Err(error) if error.code() != Some(ErrorCode::EventExists) => return Err(error.into()),
             Ok(_) | Err(_) => {}
         }
+
+        let dates = (&self.settings.details.event, id);
+        Box::pin(hall_changes::record_copy(&app.inventory, dates, caller.user, request.step_key()))
+            .await?;
+
         let parts = BTreeSet::from(Part::OF_NEW_DATE);
         let to = Box::pin(Settings::read(app, id)).await?;
         Box::pin(self.settings.copy_to(self.call, to, &parts)).await

@@ -2,7 +2,7 @@
 //!
 //! Next year's list has the labels that the hall has today, even if no date of the season has got them.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
 use api_base::problem::Problem;
@@ -27,8 +27,8 @@ pub(super) struct Labels {
     /// The plan of the next date, with the labels that it really has.
     next: Arc<Layout>,
     hall: Option<Arc<Layout>>,
-    /// True if a change of the hall could not be applied to the usual plan.
-    is_outdated: bool,
+    /// The dates whose labels can't be matched with those of the hall.
+    outdated: BTreeSet<EventId>,
 }
 
 impl Labels {
@@ -38,16 +38,18 @@ impl Labels {
 
         // Most dates have the same plan, and have missed the same changes.
         let mut known = BTreeMap::<_, Option<Arc<Layout>>>::new();
-        let (mut by_date, mut is_outdated) = (BTreeMap::new(), false);
+        let (mut by_date, mut outdated) = (BTreeMap::new(), BTreeSet::new());
         for date in &season.dates {
-            let key = (date.spec.map, hall.missed_by(date).len());
+            let followed =
+                if hall.has_changed() { hall.followed_by(app, date).await? } else { None };
+            let key = (date.spec.map, followed.map(|it| (it.count, it.map, it.last)));
             let today = match known.get(&key).cloned() {
                 Some(today) => today,
                 None => Box::pin(hall.layout_today(app, date)).await?,
             };
             known.insert(key, today.clone());
 
-            is_outdated |= date.id == usual.id && today.is_none();
+            outdated.extend(today.is_none().then_some(date.id));
             let layout = match today {
                 Some(today) => today,
                 None => app.layout_of(date).await?,
@@ -63,14 +65,22 @@ impl Labels {
             common: season.common,
             next,
             hall: hall.plan,
-            is_outdated,
+            outdated,
         })
     }
 
     /// Returns the label of a place that the plan of `date` numbers.
     pub(super) fn of(&self, date: EventId, place: PlaceKind) -> SeatLabel {
         let own = self.by_date.get(&date).filter(|_| !is_common(self.common, place));
-        SeatLabel::of_place(own.unwrap_or(&self.usual), place)
+        let mut label = SeatLabel::of_place(own.unwrap_or(&self.usual), place);
+
+        // A removed seat has its index in its label if another seat has taken its name. The two must still differ.
+        if let PlaceKind::Seat(seat) = place
+            && let Some(number) = label.seat_number.strip_suffix(&format!(" (#{seat})"))
+        {
+            label.seat_number = format!("{number} (removed)");
+        }
+        label
     }
 
     /// Like [`Self::of`], for an unpaid renewal. Offers and changes name its places as the season's next date does.
@@ -81,12 +91,19 @@ impl Labels {
         }
     }
 
+    /// True if the usual plan could be matched with that of the hall.
+    pub(super) fn are_known(&self) -> bool {
+        !self.outdated.contains(&self.date)
+    }
+
     /// True unless the hall is known to have this place under this label.
-    pub(super) fn is_doubtful(&self, label: &SeatLabel) -> bool {
+    pub(super) fn is_doubtful(&self, date: EventId, place: PlaceKind) -> bool {
+        let label = self.of(date, place);
+        let named_by = if is_common(self.common, place) { self.date } else { date };
         let lacks = |hall: &Arc<Layout>| {
             find(hall, &label.section, &label.row, &label.seat_number).is_none()
         };
-        self.is_outdated || self.hall.as_ref().is_some_and(lacks)
+        self.outdated.contains(&named_by) || self.hall.as_ref().is_some_and(lacks)
     }
 
     /// Returns the place of [`Self::date`] that has these labels. An area has no seat number.

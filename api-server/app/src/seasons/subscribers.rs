@@ -2,7 +2,7 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use api_base::problem::Problem;
+use api_base::problem::{Problem, is_outage};
 use api_domain::owner::StoredOrder;
 use api_domain::places::PlaceKind;
 use futures_util::{StreamExt as _, TryStreamExt as _, stream};
@@ -15,14 +15,14 @@ use utoipa::ToSchema;
 
 use super::holds::places;
 use super::labels::Labels;
-use super::subscriptions::holder_of;
+use super::subscriptions::{holder_of, listed_places};
 use super::table::{self, Freshness, Page, SubscriptionDoubt};
 use super::{Season, concessions};
 use crate::access::booking_pages::read_orders;
-use crate::access::find::optional;
+use crate::access::find::{self, optional};
 use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
-use crate::venues::hall_history::HallHistory;
+use crate::venues::hall_history::{HallHistory, Label};
 
 pub(crate) const PAGE_BOOKINGS: u32 = 500;
 const CONCURRENT_READS_MAX: usize = 16;
@@ -147,14 +147,85 @@ pub(crate) async fn rename_warnings(
     app: &App,
     season: &Season,
     subscribers: &[Subscriber],
-) -> Result<Vec<String>, Error> {
-    let mut listed = BTreeSet::new();
-    for place in subscribers.iter().flat_map(|subscriber| &subscriber.places) {
-        listed.insert([place.section.as_str(), place.row.as_str(), place.seat_number.as_str()]);
+) -> Result<Vec<String>, Problem> {
+    let next = season.next();
+    let hall = Box::pin(HallHistory::read(app, next.spec.venue)).await?;
+    let listed = BTreeSet::from_iter(subscribers.iter().flat_map(labels_of));
+
+    // Only a list that has a renamed label is worth comparing row by row.
+    let general = Box::pin(hall.warnings(app, next, &listed, &listed)).await?;
+    if general.is_empty() || !hall.has_changed() {
+        return Ok(general);
     }
 
-    let hall = Box::pin(HallHistory::read(app, season.next().spec.venue)).await?;
-    Box::pin(hall.warnings(app, season.next(), &listed)).await
+    let (mut seasons, mut unchecked, mut outdated) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
+    for subscriber in subscribers {
+        let found = subscribed_places(app, season, &subscriber.reference, &mut seasons);
+        let Some(places) = Box::pin(found).await? else {
+            unchecked.extend(labels_of(subscriber));
+            continue;
+        };
+
+        let today = BTreeSet::from_iter(
+            places.iter().map(|it| [it.section.as_str(), it.row.as_str(), it.seat_number.as_str()]),
+        );
+        let in_list = BTreeSet::from_iter(labels_of(subscriber));
+        if let Some(old) = in_list.difference(&today).next() {
+            let new = today.difference(&in_list).next().map(|label| label.join(" "));
+            outdated.push((&subscriber.name, old.join(" "), new));
+        }
+    }
+
+    let mut warnings = Box::pin(hall.warnings(app, next, &listed, &unchecked)).await?;
+    if let Some((name, old, new)) = outdated.first() {
+        warnings.push(format!(
+            "{name} is listed with {}, but their subscription has {}. Rows that differ: {}. \
+             Unless you changed them on purpose, get the list again.",
+            old.trim(),
+            new.as_deref().map_or("no such seat", str::trim),
+            outdated.len()
+        ));
+    }
+    Ok(warnings)
+}
+
+fn labels_of(subscriber: &Subscriber) -> Vec<Label<'_>> {
+    let places = subscriber.places.iter();
+    places.map(|it| [it.section.as_str(), it.row.as_str(), it.seat_number.as_str()]).collect()
+}
+
+/// Returns the places of the subscription with this reference, if it has the hall and the organisation of `offered`, and
+/// its labels are known. `seasons` keeps the seasons that were read.
+async fn subscribed_places(
+    app: &App,
+    offered: &Season,
+    reference: &str,
+    seasons: &mut BTreeMap<String, Option<(Season, Labels)>>,
+) -> Result<Option<Vec<SeatLabel>>, Problem> {
+    let root = match Box::pin(find::order(app, reference)).await {
+        Ok(found) => found.value,
+        Err(problem) if is_outage(problem.code()) => return Err(problem),
+        Err(_) => return Ok(None),
+    };
+    let Some(record) = root.ledger.season.as_deref().filter(|_| root.state.was_sold()) else {
+        return Ok(None);
+    };
+
+    if !seasons.contains_key(&record.season) {
+        let owner = |season: &Season| (season.next().spec.venue, season.next().spec.organisation);
+        let known = match Box::pin(Season::read(app, &record.season)).await {
+            Ok(found) if owner(&found.value) == owner(offered) => {
+                let labels = Box::pin(Labels::read(app, &found.value)).await?;
+                labels.are_known().then_some((found.value, labels))
+            }
+            Err(problem) if is_outage(problem.code()) => return Err(problem),
+            Ok(_) | Err(_) => None,
+        };
+        seasons.insert(record.season.clone(), known);
+    }
+
+    let Some(Some((season, labels))) = seasons.get(&record.season) else { return Ok(None) };
+    Ok(Some(Box::pin(listed_places(app, (season, labels), &root)).await?))
 }
 
 async fn renewing_subscriber(

@@ -33,6 +33,7 @@ use crate::access::find::optional;
 use crate::access::purchases;
 use crate::app::{App, Call};
 use crate::caches::subscriber_tables::{Subscription, SubscriptionDoubt, SubscriptionStatus};
+use crate::layout::SeatLabel;
 use crate::places::SEATS_MAX;
 
 const WRITE_ATTEMPTS_MAX: usize = 3;
@@ -211,7 +212,7 @@ pub(super) async fn describe(
         if holder.name.is_empty() && holder.email.is_empty() {
             doubts.push(SubscriptionDoubt::NoHolder);
         }
-        if named.iter().any(|label| labels.is_doubtful(label)) {
+        if places.kinds.iter().any(|&place| labels.is_doubtful(places.date, place)) {
             doubts.push(SubscriptionDoubt::HallChanged);
         }
     }
@@ -303,6 +304,16 @@ async fn paid_purchase(app: &App, booking: BookingId) -> Result<(Purchase, Seaso
 
     let season = Box::pin(Season::read(app, &record.season)).await?.value;
     Ok((purchase, season))
+}
+
+/// Returns the places that next year's list has for a paid root.
+pub(super) async fn listed_places(
+    app: &App,
+    (season, labels): (&Season, &Labels),
+    root: &StoredOrder,
+) -> Result<Vec<SeatLabel>, Error> {
+    let places = Places::of(season, root, &app.fresh_attributes(root.id).await?)?;
+    Ok(places.kinds.iter().map(|&place| labels.of(places.date, place)).collect())
 }
 
 /// Returns the subscription that a booking belongs to.

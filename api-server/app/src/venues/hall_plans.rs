@@ -7,7 +7,6 @@
 //! - A date has the edited plan already: it is compared without the renames, so no row is renamed twice.
 //! - A date has a plan of its own: it stays as it is, since the hall's plan would undo that date's changes.
 
-use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api_base::problem::{Problem, is_outage};
@@ -17,12 +16,11 @@ use rowlock_client::plan::change::{DateComparison, PlanChange, Renames};
 use rowlock_client::plan_changes::PlanPreview;
 use rowlock_client::types::{Event, EventId, EventState, Venue, VenueEntry};
 use rowlock_facts::attributes::values::HallChange;
-use rowlock_facts::hall_changes;
+use rowlock_facts::hall_changes::{self, History};
 use rowlock_proto::{ErrorCode, SeatMapHash};
 use serde_json::json;
 
 use super::plan_changes::{Edit, EditedPlan, Preview};
-use crate::access::find::optional;
 use crate::access::{self, Permission};
 use crate::app::Call;
 use crate::caches::idempotency::venue_edit_key;
@@ -194,34 +192,38 @@ pub async fn preview<T: Send>(
     Box::pin(survey(call, hall, &edit, describe)).await
 }
 
-/// Records the change, so that the lists of subscribers follow it also for the dates that it has left out.
-async fn record_change(
-    Call { app, caller, request }: &Call,
-    hall: &VenueEntry,
-    change: &PlanChange,
-    following: &BTreeSet<EventId>,
-) -> Result<(), Problem> {
-    let at_ms = time::now_ms();
-    let coming = app.index.events_at_venue(hall.id, at_ms..u64::MAX).map_err(|error| {
-        tracing::error!(%error, "failed to search for a venue's events");
-        Problem::internal()
-    })?;
+/// A change of the hall that is under way.
+struct NextChange {
+    history: History,
+    /// The new plan, in which each place keeps its index.
+    after: SeatMapHash,
+}
 
-    let left_out = Vec::from_iter(coming.into_keys().filter(|id| !following.contains(id)));
-    let mut skipped = Vec::new();
-    for id in left_out {
-        if let Some(found) = optional(app.inventory.event(id).await)?
-            && found.value.state != EventState::Cancelled
-        {
-            skipped.push(found.value.spec.map);
-        }
+impl NextChange {
+    async fn begin(call: &Call, hall: &VenueEntry, change: &PlanChange) -> Result<Self, Problem> {
+        let Call { app, caller, .. } = call;
+        let bytes = encode_map(&change.map)?;
+        let after = app.inventory.put_seat_map(hall.id.slot(), &bytes, caller.user).await?;
+        Ok(Self { history: History::read(&app.inventory, hall.id).await?, after })
     }
 
-    let bytes = encode_map(&change.map)?;
-    let after = app.inventory.put_seat_map(hall.id.slot(), &bytes, caller.user).await?;
-    let change = HallChange { at_ms, before: hall.venue.map, after, skipped };
-    let (principal, key) = (caller.user.into(), request.step_key());
-    Ok(hall_changes::record(&app.inventory, hall.id, change, principal, key).await?)
+    /// Records on a date that it has the edited plan.
+    async fn record_date(&self, call: &Call, date: EventId) -> Result<(), Problem> {
+        let Call { app, caller, request } = call;
+        let map = app.inventory.event(date).await?.value.spec.map;
+        let followed = self.history.with_next(map, self.after);
+        let (principal, key) = (caller.user.into(), request.step_key());
+        Ok(hall_changes::record_followed(&app.inventory, date, followed, principal, key).await?)
+    }
+
+    /// Records the change, so that the lists of subscribers follow it also for the dates that it has left out.
+    async fn record(&self, call: &Call, hall: &VenueEntry) -> Result<(), Problem> {
+        let Call { app, caller, request } = call;
+        let change =
+            HallChange { at_ms: time::now_ms(), before: hall.venue.map, after: self.after };
+        let (principal, key) = (caller.user.into(), request.step_key());
+        Ok(hall_changes::record(&app.inventory, hall.id, change, principal, key).await?)
+    }
 }
 
 /// Changes the next dates, and after the last one the hall. Returns the number of dates that remain.
@@ -245,18 +247,22 @@ pub async fn change(
 
     let found = found?;
     let remaining = found.count_remaining() - found.next.len();
-    let mut following = BTreeSet::new();
+    let mut done = Vec::new();
     for (event, outcome) in found.dates {
         match outcome {
             DateOutcome::Refused(problem, _) => {
                 return Err(problem.with("conflictingEventId", json!(event.id.to_string())));
             }
-            DateOutcome::Pending(()) | DateOutcome::Done => {
-                following.insert(event.id);
-            }
-            DateOutcome::OwnPlan | DateOutcome::Closed => {}
+            DateOutcome::Done => done.push(event.id),
+            DateOutcome::Pending(()) | DateOutcome::OwnPlan | DateOutcome::Closed => {}
         }
     }
+
+    let next_change = if found.current.map == edit.plan.map {
+        None
+    } else {
+        Some(Box::pin(NextChange::begin(call, &hall, &found.change)).await?)
+    };
 
     for plan in &found.next {
         let send = |key| Box::pin(app.inventory.change_plan(plan, caller.user, key));
@@ -269,12 +275,21 @@ pub async fn change(
                 .push_str("; earlier dates may have changed, and a repeat finishes the rest");
             problem.with("conflictingEventId", json!(plan.event.to_string()))
         })?;
-    }
-    if remaining > 0 || found.current.map == edit.plan.map {
-        return Ok(Answered { value: remaining, at });
-    }
 
-    Box::pin(record_change(call, &hall, &found.change, &following)).await?;
+        if let Some(next_change) = &next_change {
+            let recorded = Box::pin(next_change.record_date(call, plan.event)).await;
+            recorded.map_err(Problem::after_side_effect)?;
+        }
+    }
+    let Some(next_change) = next_change.filter(|_| remaining == 0) else {
+        return Ok(Answered { value: remaining, at });
+    };
+
+    // An interrupted request may have left some of these without their record.
+    for date in done {
+        Box::pin(next_change.record_date(call, date)).await?;
+    }
+    Box::pin(next_change.record(call, &hall)).await?;
 
     // The hall gets the plan as it was edited, without the removed seats that the maps of its dates keep.
     let map = app.inventory.put_seat_map(hall.id.slot(), &edit.plan.bytes, caller.user).await?;

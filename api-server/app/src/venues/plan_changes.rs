@@ -10,6 +10,7 @@ use rowlock_client::plan_changes::{PlanPreview, SEATS_MAX};
 use rowlock_client::types::{Event, EventState, Position};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::event::RENAMED_FROM;
+use rowlock_facts::hall_changes;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Deserialize;
@@ -187,6 +188,17 @@ pub async fn change(
     }
     let plan = preview(app, &event, edited).await?.plan;
     plan.check().map_err(|error| Problem::of_event(error, event.id))?;
+
+    let has_renames = !plan.change.renamed.is_empty();
+    let (principal, key) = (caller.user.into(), request.step_key());
+    Box::pin(hall_changes::record_before_own_change(
+        &app.inventory,
+        &event,
+        has_renames,
+        principal,
+        key,
+    ))
+    .await?;
 
     // An offer of renewals warns of the old labels.
     if !plan.change.renamed.is_empty() && !app.fresh_attributes(event.id).await?.has(RENAMED_FROM) {

@@ -90,6 +90,116 @@ async fn list_follows_two_renames_of_the_hall_that_reached_one_date_or_none() {
     }
 }
 
+async fn change_dates(season: &Season<'_>, plan: &Value) {
+    for date in 0..season.events.len() {
+        change_date(season, date, plan.clone()).await;
+    }
+}
+
+/// Asserts the rows of the first subscriber's seats, and that no row is doubtful.
+async fn assert_rows(season: &Season<'_>, rows: [&str; 2]) {
+    check!(next_year(season).await => .subscribers[0].places[*].row == rows, lacks "doubts");
+}
+
+#[tokio::test]
+async fn list_keeps_a_missed_rename_when_the_dates_change_again_or_repeat_it() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    Subscriber::new(&season, &[0, 2]).await;
+    change_dates(&season, &plan(&["A", "B", "X"], &[])).await;
+    change_hall(server, &hall, new_front_row()).await;
+    assert_rows(&season, ["B", "C"]).await;
+
+    change_dates(&season, &plan(&["A", "B", "X", "Y"], &[])).await;
+    assert_rows(&season, ["B", "C"]).await;
+
+    change_dates(&season, &plan(&["A", "B", "C", "X", "Y"], &[("A", "B"), ("B", "C")])).await;
+    assert_rows(&season, ["B", "C"]).await;
+}
+
+#[tokio::test]
+async fn rename_counts_once_if_the_dates_had_it_first_or_change_after_it() {
+    for is_hall_first in [true, false] {
+        let server = &Server::new();
+        let (hall, season) = hall_with_season(server).await;
+        Subscriber::new(&season, &[0, 2]).await;
+
+        if is_hall_first {
+            change_hall(server, &hall, new_front_row()).await;
+            change_dates(&season, &plan(&["A", "B", "C", "X"], &[])).await;
+        } else {
+            change_dates(&season, &plan(&["A", "B", "C", "X"], &[("A", "B"), ("B", "C")])).await;
+            change_hall(server, &hall, new_front_row()).await;
+        }
+        assert_rows(&season, ["B", "C"]).await;
+    }
+}
+
+#[tokio::test]
+async fn rows_are_doubtful_if_the_dates_and_the_hall_have_different_renames() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    Subscriber::new(&season, &[0]).await;
+    change_dates(&season, &plan(&["B", "A", "X"], &[("A", "B"), ("B", "A")])).await;
+    change_hall(server, &hall, new_front_row()).await;
+
+    check!(next_year(&season).await => .doubts len 1, .doubts[0].reasons == ["HALL_CHANGED"]);
+}
+
+#[tokio::test]
+async fn hall_that_returns_to_its_old_labels_tells_old_dates_from_new_ones() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    Subscriber::new(&season, &[0, 1]).await;
+    end_dates(&season, 3).await;
+    change_hall(server, &hall, new_front_row()).await;
+    change_hall(server, &hall, plan(&["A", "B"], &[])).await;
+    assert_rows(&season, ["B", "B"]).await;
+
+    let next = season_in(server, &hall).await;
+    server.add_user("bob").await;
+    next.buy("bob", &[0, 1]).await;
+    change_dates(&next, &plan(&["A", "B", "X"], &[])).await;
+    assert_rows(&next, ["A", "A"]).await;
+}
+
+#[tokio::test]
+async fn postponed_or_copied_date_has_still_missed_the_rename() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    Subscriber::new(&season, &[0, 2]).await;
+    change_dates(&season, &plan(&["A", "B", "X"], &[])).await;
+    change_hall(server, &hall, new_front_row()).await;
+
+    let last = &season.events[2];
+    http!(server, "organiser" PATCH "/events/{last}" {"date": in_days(server, 80)} => 200);
+    assert_rows(&season, ["B", "C"]).await;
+
+    let mut copies = Vec::new();
+    for day in [90, 91] {
+        let added = http!(server, "organiser" POST "/events/{last}/dates" {"dates": [in_days(server, day)], "publish": true} => success);
+        copies.push(added.text_at("/dates/0/eventId").to_string());
+    }
+    let next = Season::of(server, copies, json!({})).await;
+    server.add_user("bob").await;
+    next.buy("bob", &[0, 2]).await;
+    assert_rows(&next, ["B", "C"]).await;
+}
+
+#[tokio::test]
+async fn check_warns_of_an_old_list_but_not_of_a_fresh_one() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    Subscriber::new(&season, &[0]).await;
+    let old = json!(next_year(&season).await.at("/subscribers"));
+    change_hall(server, &hall, new_front_row()).await;
+    let fresh = json!(next_year(&season).await.at("/subscribers"));
+
+    let next = season_in(server, &hall).await;
+    check!(check_list(&next, &fresh).await => lacks "warnings");
+    check!(check_list(&next, &old).await => .warnings len 1, has "their subscription has BALCONY B 1");
+}
+
 #[tokio::test]
 async fn subscriber_of_a_removed_row_is_flagged_and_not_offered_the_row_that_has_its_name() {
     let server = &Server::new();
@@ -102,6 +212,7 @@ async fn subscriber_of_a_removed_row_is_flagged_and_not_offered_the_row_that_has
 
     let list = check!(next_year(&season).await
         => .doubts len 1, .doubts[0].reasons == ["HALL_CHANGED"], .subscribers[1].places == json!([place("A", 1)]));
+    assert_eq!(list.text_at("/subscribers/0/places/0/seatNumber"), "1 (removed)");
     let next = season_in(server, &hall).await;
     check!(check_list(&next, &json!([list.at("/subscribers/0")])).await => .kept == 0, .refused[0].code == "seat-unknown");
 }

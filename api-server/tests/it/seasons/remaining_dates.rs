@@ -39,7 +39,7 @@ async fn refused_change_of_remaining_dates_changes_no_date() {
 
     let refund = format!("/bookings/{ticket}/refund");
     http!(server, "alice" POST refund {"dates": "remaining", "reason": "ill"} => 403);
-    http!(server, "organiser" POST refund {"dates": "remaining", "reason": "ill", "places": [0]} => 422);
+    http!(server, "organiser" POST refund {"dates": "remaining", "reason": "ill", "places": [0]} => 422, has "Refund a standing place on each date");
     http!(server, "organiser" POST refund {"dates": "remaining", "reason": "ill", "amount": 100.01} => 422 "refund-too-much", .refundableMinor == 10_000);
 
     let exchange = format!("/bookings/{ticket}/exchange");

@@ -9,8 +9,8 @@ use rowlock_proto::SeatMapHash;
 use serde_json::{Map, Value, json};
 
 use super::values::{
-    Concession, HallChange, Identity, NameClaim, RefundRefusal, RefusalKind, ShardBacklog,
-    UnresolvedPayment,
+    Concession, Followed, HallChange, Identity, NameClaim, RefundRefusal, RefusalKind,
+    ShardBacklog, UnresolvedPayment,
 };
 
 #[derive(Clone, Debug)]
@@ -84,17 +84,28 @@ pub(super) const MAP_HASH: Encoding<SeatMapHash> = Encoding {
 
 pub(super) const HALL_CHANGE: Encoding<HallChange> = Encoding {
     encode: |change| {
-        let maps = [&change.before, &change.after].into_iter().chain(&change.skipped);
+        let maps = [&change.before, &change.after].into_iter();
         format!("{} {}", change.at_ms, join(maps.map(MAP_HASH.encode)))
     },
     decode: |text| {
         let (at_ms, maps) = text.split_once(' ')?;
         let mut maps = maps.split(' ').map(MAP_HASH.decode);
-        Some(HallChange {
-            at_ms: at_ms.parse().ok()?,
-            before: maps.next()??,
-            after: maps.next()??,
-            skipped: maps.collect::<Option<_>>()?,
+        Some(HallChange { at_ms: at_ms.parse().ok()?, before: maps.next()??, after: maps.next()?? })
+    },
+};
+
+pub(super) const FOLLOWED: Encoding<Followed> = Encoding {
+    encode: |followed| {
+        let maps = std::iter::once(&followed.map).chain(&followed.last);
+        format!("{} {}", followed.count, join(maps.map(MAP_HASH.encode)))
+    },
+    decode: |text| {
+        let (count, maps) = text.split_once(' ')?;
+        let maps: Vec<_> = maps.split(' ').map(MAP_HASH.decode).collect::<Option<_>>()?;
+        Some(Followed {
+            count: count.parse().ok()?,
+            map: *maps.first()?,
+            last: maps.get(1).copied(),
         })
     },
 };

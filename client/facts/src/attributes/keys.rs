@@ -15,14 +15,17 @@ use rowlock_proto::{BookingId, BookingReference, EventId, OrganisationId, SeatMa
 use serde_json::{Map, Value};
 
 use super::encoding::{
-    CONCESSIONS_JSON, HALL_CHANGE, HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH, NAME_CLAIM,
-    OFF, ONE, PADDED_HEX, PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER, REFUND_REFUSAL,
-    REFUSAL_PREFIX, RGB, SHARD_BACKLOG, TEXTS_JSON, TRUE, WEBHOOK_ID, WEBHOOK_PREFIX, list, plain,
+    CONCESSIONS_JSON, FOLLOWED, HALL_CHANGE, HEX, HEX_LIST, IDENTITY_JSON, JSON_OBJECT, MAP_HASH,
+    NAME_CLAIM, OFF, ONE, PADDED_HEX, PAUSE_PREFIX, PAUSED_WEBHOOK_ID, REFUND_NUMBER,
+    REFUND_REFUSAL, REFUSAL_PREFIX, RGB, SHARD_BACKLOG, TEXTS_JSON, TRUE, WEBHOOK_ID,
+    WEBHOOK_PREFIX, list, plain,
 };
 use super::key::{Family, Key};
 use super::names;
 use super::row::{Copying, Erasure, Restoring, Row, table};
-use super::values::{Concession, HallChange, Identity, NameClaim, RefundRefusal, ShardBacklog};
+use super::values::{
+    Concession, Followed, HallChange, Identity, NameClaim, RefundRefusal, ShardBacklog,
+};
 #[cfg(test)]
 use super::values::{RefusalKind, UnresolvedPayment};
 
@@ -71,6 +74,10 @@ table! {
         /// The map whose labels the ticket holders know. The client crate sets it before the first change of the plan.
         ANNOUNCED_MAP: Key<SeatMapHash> = (shared::ANNOUNCED_MAP, MAP_HASH), Kept, NotCopied, Unchanged,
             SeatMapHash([0x0a; 32]) => &format!("announced-map={}", "0a".repeat(32));
+        /// The changes of the hall's plan that the event has followed.
+        HALL_FOLLOWED: Key<Followed> = ("hall-followed", FOLLOWED), Kept, NotCopied, Unchanged,
+            Followed { count: 3, map: SeatMapHash([0x0a; 32]), last: Some(SeatMapHash([0x0b; 32])) }
+                => &format!("hall-followed=3 {} {}", "0a".repeat(32), "0b".repeat(32));
         /// The channel that sells online after the event has begun.
         LATE_SALE_CHANNEL: Key<String> = ("late-sale.channel", plain()), Kept, NotCopied, Unchanged,
             "Late sale 0A1B2C3D".into() => "late-sale.channel=Late sale 0A1B2C3D";
@@ -152,8 +159,7 @@ table! {
                 at_ms: 1_500,
                 before: SeatMapHash([0x0a; 32]),
                 after: SeatMapHash([0x0b; 32]),
-                skipped: vec![SeatMapHash([0x0c; 32])],
-            }) => &format!("12=1500 {} {} {}", "0a".repeat(32), "0b".repeat(32), "0c".repeat(32));
+            }) => &format!("12=1500 {} {}", "0a".repeat(32), "0b".repeat(32));
     }
 
     mod identity_link for names::IdentityLink {

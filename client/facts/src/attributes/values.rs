@@ -64,13 +64,21 @@ pub struct UnresolvedPayment {
 /// A change of a hall's seating plan. Both maps are stored in the hall's slot.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HallChange {
-    /// Dates that had begun by then did not change.
     pub at_ms: u64,
     pub before: SeatMapHash,
     /// The new plan, in which each place has the index that it has in `before`. So it still has the removed seats.
     pub after: SeatMapHash,
-    /// The maps of the coming dates that did not change.
-    pub skipped: Vec<SeatMapHash>,
+}
+
+/// The changes of its hall's plan that a date has followed.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Followed {
+    /// The date has followed the changes with lower numbers.
+    pub count: u32,
+    /// The date's map at that time. Labels that differ from it were renamed on this date alone.
+    pub map: SeatMapHash,
+    /// The `after` of the last of these changes. An abandoned change leaves its number to another.
+    pub last: Option<SeatMapHash>,
 }
 
 /// A season's prices for a ticket type of its dates.
