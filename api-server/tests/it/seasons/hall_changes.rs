@@ -178,7 +178,7 @@ async fn postponed_or_copied_date_has_still_missed_the_rename() {
     let mut copies = Vec::new();
     for day in [90, 91] {
         let added = http!(server, "organiser" POST "/events/{last}/dates" {"dates": [in_days(server, day)], "publish": true} => success);
-        copies.push(added.text_at("/dates/0/eventId").to_string());
+        copies.push(added.text_at("/dates/0/eventId").to_owned());
     }
     let next = Season::of(server, copies, json!({})).await;
     server.add_user("bob").await;
