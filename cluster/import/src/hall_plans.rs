@@ -229,9 +229,9 @@ impl Edit<'_> {
         let before = self.client.venue(self.venue).await?.value.venue.map;
         let at_ms = u64::try_from(Timestamp::now().as_millisecond()).context("read the clock")?;
 
-        let change = HallChange { at_ms, before, after };
-        hall_changes::record(self.client, self.venue, change, CLUSTER.into(), request_key())
-            .await?;
+        let request = request_key();
+        let change = HallChange { at_ms, request, before, after };
+        hall_changes::record(self.client, self.venue, change, CLUSTER.into(), request).await?;
         Ok(())
     }
 

@@ -212,15 +212,26 @@ impl NextChange {
         let Call { app, caller, request } = call;
         let map = app.inventory.event(date).await?.value.spec.map;
         let followed = self.history.with_next(map, self.after);
-        let (principal, key) = (caller.user.into(), request.step_key());
-        Ok(hall_changes::record_followed(&app.inventory, date, followed, principal, key).await?)
+
+        // The date's plan changes once for all repeats of a request, so its record must too.
+        let key = request.for_part(format!("hall changes of {date}")).key();
+        match hall_changes::record_followed(&app.inventory, date, followed, caller.user.into(), key)
+            .await
+        {
+            Err(error) if error.code() == Some(ErrorCode::IdempotencyKeyReused) => Ok(()),
+            recorded => Ok(recorded?),
+        }
     }
 
     /// Records the change, so that the lists of subscribers follow it also for the dates that it has left out.
     async fn record(&self, call: &Call, hall: &VenueEntry) -> Result<(), Problem> {
         let Call { app, caller, request } = call;
-        let change =
-            HallChange { at_ms: time::now_ms(), before: hall.venue.map, after: self.after };
+        let change = HallChange {
+            at_ms: time::now_ms(),
+            request: request.key(),
+            before: hall.venue.map,
+            after: self.after,
+        };
         let (principal, key) = (caller.user.into(), request.step_key());
         Ok(hall_changes::record(&app.inventory, hall.id, change, principal, key).await?)
     }
@@ -263,6 +274,12 @@ pub async fn change(
     } else {
         Some(Box::pin(NextChange::begin(call, &hall, &found.change)).await?)
     };
+
+    // An earlier attempt has finished without storing its answer, and a later change has replaced it.
+    let mut recorded = next_change.iter().flat_map(|it| &it.history.changes);
+    if recorded.any(|change| change.request == request.key()) {
+        return Ok(Answered { value: 0, at });
+    }
 
     for plan in &found.next {
         let send = |key| Box::pin(app.inventory.change_plan(plan, caller.user, key));

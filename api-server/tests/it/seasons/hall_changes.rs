@@ -38,7 +38,7 @@ async fn season_in<'a>(server: &'a Server, hall: &str) -> Season<'a> {
     let season = Season::of(server, dates(server, hall, 3).await, json!({})).await;
 
     // A hall's change finds its dates in the search index.
-    http!(server, anyone GET "/events" => 200);
+    http!(server, anyone GET "/events/search" => 200);
     wait_for("the dates in the index", async || {
         let found = server.app.index.events_at_venue(hall.parse().unwrap(), 0..u64::MAX).unwrap();
         season.events.iter().all(|id| found.keys().any(|it| it.to_string() == *id)).then_some(())

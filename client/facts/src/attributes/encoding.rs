@@ -5,7 +5,7 @@ use std::str::FromStr;
 
 use hex::FromHex;
 use rowlock_client::shared_attributes;
-use rowlock_proto::SeatMapHash;
+use rowlock_proto::{RequestKey, SeatMapHash};
 use serde_json::{Map, Value, json};
 
 use super::values::{
@@ -85,12 +85,16 @@ pub(super) const MAP_HASH: Encoding<SeatMapHash> = Encoding {
 pub(super) const HALL_CHANGE: Encoding<HallChange> = Encoding {
     encode: |change| {
         let maps = [&change.before, &change.after].into_iter();
-        format!("{} {}", change.at_ms, join(maps.map(MAP_HASH.encode)))
+        format!("{} {} {}", change.at_ms, change.request.0, join(maps.map(MAP_HASH.encode)))
     },
     decode: |text| {
-        let (at_ms, maps) = text.split_once(' ')?;
-        let mut maps = maps.split(' ').map(MAP_HASH.decode);
-        Some(HallChange { at_ms: at_ms.parse().ok()?, before: maps.next()??, after: maps.next()?? })
+        let mut words = text.split(' ');
+        Some(HallChange {
+            at_ms: words.next()?.parse().ok()?,
+            request: RequestKey(words.next()?.parse().ok()?),
+            before: (MAP_HASH.decode)(words.next()?)?,
+            after: (MAP_HASH.decode)(words.next()?)?,
+        })
     },
 };
 

@@ -1,6 +1,6 @@
 //! Values of attributes that have several fields.
 
-use rowlock_proto::{BookingId, OrganisationId, SeatMapHash};
+use rowlock_proto::{BookingId, OrganisationId, RequestKey, SeatMapHash};
 use serde::{Deserialize, Serialize};
 
 /// An organisation's claim of a short name or a host name.
@@ -65,6 +65,8 @@ pub struct UnresolvedPayment {
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct HallChange {
     pub at_ms: u64,
+    /// The key of the request that made the change. The cluster does not recognise a repeat of this record.
+    pub request: RequestKey,
     pub before: SeatMapHash,
     /// The new plan, in which each place has the index that it has in `before`. So it still has the removed seats.
     pub after: SeatMapHash,
