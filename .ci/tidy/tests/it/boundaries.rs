@@ -73,7 +73,11 @@ fn use_cases_take_their_keys_from_the_router() {
         // The upkeep of renewals does too. An amendment names the places that it has seen, so it needs no stable key.
         "renewals/next_date.rs",
         "renewals/reminders.rs",
+        "renewals/season_end.rs",
+        "seasons/deadline.rs",
         "seasons/renewal_terms.rs",
+        // So does the erasure of old buyers.
+        "seasons/renewal_reference.rs",
     ];
     check(
         &[APP, ROUTES, SHOP],

@@ -12,10 +12,10 @@ use rowlock_client::types::{Event, EventId, EventState};
 use rowlock_proto::ErrorCode;
 
 use super::Season;
+use super::hall_history::HallHistory;
 use super::stock::{is_common, is_same_place};
 use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
-use crate::venues::hall_history::HallHistory;
 
 #[derive(Debug)]
 pub(super) struct Labels {

@@ -12,6 +12,7 @@ pub mod cards;
 pub mod concessions;
 pub(crate) mod deadline;
 pub(crate) mod guards;
+pub(crate) mod hall_history;
 pub mod holds;
 pub(crate) mod incomplete_renewals;
 mod labels;

@@ -10,11 +10,11 @@ use rowlock_client::Error;
 use rowlock_client::types::{Event, EventId};
 
 use super::Season;
+use super::hall_history::HallHistory;
 use super::holds::substitutes_of;
 use super::renewal_terms::Exceptions;
 use super::stock::{is_common, is_same_place};
 use crate::app::App;
-use crate::venues::hall_history::HallHistory;
 
 /// Returns each seat that has a substitute on the date of this booking, with that substitute.
 pub(crate) fn substituted_seats(order: &StoredOrder) -> Vec<(u32, u32)> {

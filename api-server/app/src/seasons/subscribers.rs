@@ -13,6 +13,7 @@ use rowlock_client::types::{BookingId, BookingState, Buyer};
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
+use super::hall_history::{HallHistory, Label};
 use super::holds::places;
 use super::labels::Labels;
 use super::subscriptions::{holder_of, listed_places};
@@ -22,7 +23,6 @@ use crate::access::booking_pages::read_orders;
 use crate::access::find::{self, optional};
 use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
-use crate::venues::hall_history::{HallHistory, Label};
 
 pub(crate) const PAGE_BOOKINGS: u32 = 500;
 const CONCURRENT_READS_MAX: usize = 16;

@@ -1,6 +1,5 @@
 //! Venues and their seating plans.
 
-pub(crate) mod hall_history;
 pub mod hall_plans;
 pub mod own_plans;
 pub mod plan_changes;
