@@ -11,9 +11,7 @@
 //! fails, the code has broken the format.
 
 use rowlock_client::{attributes, shared_attributes as shared};
-use rowlock_proto::{
-    BookingId, BookingReference, EventId, OrganisationId, RequestKey, SeatMapHash, UserId,
-};
+use rowlock_proto::{BookingId, BookingReference, EventId, OrganisationId, SeatMapHash, UserId};
 use serde_json::{Map, Value};
 
 use super::encoding::{
@@ -159,7 +157,7 @@ table! {
         CHANGES: Family<u32, HallChange> = ("", plain(), HALL_CHANGE), Kept, NotCopied, Unchanged,
             (12, HallChange {
                 at_ms: 1_500,
-                request: RequestKey(7),
+                request: rowlock_proto::RequestKey(7),
                 before: SeatMapHash([0x0a; 32]),
                 after: SeatMapHash([0x0b; 32]),
             }) => &format!("12=1500 7 {} {}", "0a".repeat(32), "0b".repeat(32));
