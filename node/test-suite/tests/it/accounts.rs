@@ -146,9 +146,9 @@ async fn evicted_user_is_loaded_for_commands_and_queries_on_all_replicas() {
     };
     let evicted = async || {
         for node in 1..=3 {
-            let is_cold =
-                async || (count(node, "users").await, count(node, "entries").await) == (1, 0);
-            until("the user to leave memory", is_cold).await;
+            until("the user to be registered", async || count(node, "users").await == 1).await;
+            // A leader loads rows of its own for each reading of its metrics, so each try reads them only once.
+            until("the user to leave memory", async || count(node, "entries").await == 0).await;
         }
     };
     let email = "anna@example.org".to_owned();
