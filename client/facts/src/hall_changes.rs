@@ -76,6 +76,13 @@ impl History {
         Ok(stored.or_else(|| self.without_record(date)))
     }
 
+    /// True if a date has followed all recorded changes. Otherwise it can have a new plan of the hall only by
+    /// coincidence, for example because the hall returns to its old labels.
+    pub async fn is_followed_by(&self, client: &Client, date: &Event) -> Result<bool, Error> {
+        let followed = self.followed_by(client, date).await?;
+        Ok(followed.and_then(|it| self.missed(it)).is_some_and(<[_]>::is_empty))
+    }
+
     /// A date without a record has followed no change since it was created. So it is either older than all changes, or
     /// another program has created it, and it must still have one of the hall's plans.
     fn without_record(&self, date: &Event) -> Option<Followed> {

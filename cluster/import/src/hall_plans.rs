@@ -153,7 +153,10 @@ impl Edit<'_> {
             let date =
                 self.change_date(event).await.with_context(|| format!("change {}", event.id))?;
 
-            if let (Some(after), Outcome::Changed | Outcome::Done) = (after, date.outcome) {
+            let has_followed = matches!(date.outcome, Outcome::Changed)
+                || (matches!(date.outcome, Outcome::Done)
+                    && Box::pin(history.is_followed_by(self.client, event)).await?);
+            if let Some(after) = after.filter(|_| has_followed) {
                 let map = self.client.event(event.id).await?.value.spec.map;
                 let followed = history.with_next(map, after);
                 Box::pin(hall_changes::record_followed(

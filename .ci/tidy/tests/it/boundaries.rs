@@ -74,6 +74,7 @@ fn use_cases_take_their_keys_from_the_router() {
         "renewals/next_date.rs",
         "renewals/reminders.rs",
         "renewals/season_end.rs",
+        "renewals/upkeep.rs",
         "seasons/deadline.rs",
         "seasons/renewal_terms.rs",
         // So does the erasure of old buyers.

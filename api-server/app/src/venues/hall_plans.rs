@@ -264,7 +264,7 @@ pub async fn change(
             DateOutcome::Refused(problem, _) => {
                 return Err(problem.with("conflictingEventId", json!(event.id.to_string())));
             }
-            DateOutcome::Done => done.push(event.id),
+            DateOutcome::Done => done.push(event),
             DateOutcome::Pending(()) | DateOutcome::OwnPlan | DateOutcome::Closed => {}
         }
     }
@@ -304,7 +304,9 @@ pub async fn change(
 
     // An interrupted request may have left some of these without their record.
     for date in done {
-        Box::pin(next_change.record_date(call, date)).await?;
+        if Box::pin(next_change.history.is_followed_by(&app.inventory, &date)).await? {
+            Box::pin(next_change.record_date(call, date.id)).await?;
+        }
     }
     Box::pin(next_change.record(call, &hall)).await?;
 

@@ -68,7 +68,7 @@ async fn correction_and_erasure_reach_all_dates_at_version_3() {
 }
 
 #[tokio::test]
-async fn erasure_ends_an_open_renewal_and_frees_its_seats() {
+async fn erasure_ends_an_open_renewal_and_its_holds() {
     for version in [ClusterVersion::V3, ClusterVersion::V4] {
         let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
         let season = Season::open(server).await;
@@ -76,7 +76,8 @@ async fn erasure_ends_an_open_renewal_and_frees_its_seats() {
         let ticket = http!(server, "organiser" GET "{path}/season" => 200);
 
         http!(server, "organiser" DELETE ("/bookings/{}/buyer", ticket.text_at("/dates/2/bookingId")) => success);
-        assert_eq!(season.states().await, ["AAAAA"; 3]);
+        // The seat stays kept for other subscribers until the deadline.
+        assert_eq!(season.states().await, ["BAAAA"; 3]);
     }
 }
 
