@@ -764,7 +764,7 @@ export interface components {
             /**
              * @description With `seatList`: which column means what, as `section=Block,row=Reihe,seat=Nr`, and further `seats` (for runs
              *     such as 1-12), `last-seat`, `category`, `kind`, `capacity`, `x`, `y`, `grid-row`, `grid-column`, `wheelchair`,
-             *     `companion` and `restricted-view`. Known headers need not be named.
+             *     `companion` and `restricted-view`. Known headers need not be named, and `ignore=HEADER` leaves a column out.
              */
             columns?: string | null;
             country: string;
