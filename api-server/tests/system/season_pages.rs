@@ -236,13 +236,19 @@ async fn renewal_is_changed_by_the_desk_and_by_its_subscriber() {
     phone.see("· 2 season tickets").await;
     phone.see("Your seats so far").await;
     phone.see("Taken").await;
-    assert_eq!(phone.run("document.querySelector('.bar > .main') === null").await, true);
+    assert_eq!(
+        phone.run("document.querySelector('.bar > [type=submit].main') === null").await,
+        true
+    );
     phone.check("renewal-map").await;
     let map = phone.run("location.origin + location.pathname").await;
     phone.open(&format!("{}?seats=0", map.as_str().unwrap())).await;
     phone.see("· 1 season ticket").await;
     phone.see("instead of Row A").await;
-    assert_eq!(phone.run("document.querySelector('.bar > .main') === null").await, false);
+    assert_eq!(
+        phone.run("document.querySelector('.bar > [type=submit].main') === null").await,
+        false
+    );
     phone.click("Take these seats").await;
     phone.click("Pay $90.00").await;
     phone.see("Season card").await;
