@@ -117,7 +117,7 @@ pub struct RenewalResults {
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     warnings: Vec<String>,
-    /// Those of the kept subscribers who already have another renewal or season ticket. Missing if there are none.
+    /// Lists the kept subscribers who already have another renewal or season ticket. Missing if there are none.
     #[serde(skip_serializing_if = "Vec::is_empty")]
     #[schema(required = false)]
     duplicates: Vec<DuplicateRenewal>,

@@ -277,7 +277,7 @@ async fn dry_run_counts_standing_places_on_every_date_and_across_the_list() {
     let offer = emails.find(|it| it.header("To").contains("ann@")).unwrap();
     assert!(offer.text("text/plain").contains("2 × Pit"));
 
-    // Those who have their places need no others.
+    // A subscriber whose places are held already is not counted again.
     http!(server, "organiser" DELETE ("/bookings/{}/season", booking_of_token(&renewal_tokens(server, "cy").await[0]).unwrap()) => success);
     let longer = json!([standing("ann", 2), standing("cy", 1), standing("di", 1)]);
     http!(server, "organiser" POST "{path}" {"renewUntil": until, "subscribers": longer}
