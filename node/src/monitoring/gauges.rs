@@ -14,6 +14,7 @@ use rowlock_raft_store::{feed, row_cache};
 
 use crate::backup::{last_backup, log_archive};
 use crate::base::clock::Clock;
+use crate::base::meta::Map;
 use crate::base::metrics::{
     BackupTaskLabel, CacheLabel, CertificateLabel, ConsumerLabel, FollowerLabel, LocationLabel,
     Metrics, ShardLabel, WhatLabel, gauge_value,
@@ -159,6 +160,7 @@ impl Metrics {
     /// Renders the text of /metrics. Gauges are sampled from the groups now.
     pub(super) fn render(
         &self,
+        map: &Map,
         groups: &Groups,
         clock: &Clock,
         syncs: Totals,
@@ -205,8 +207,12 @@ impl Metrics {
                 self.set_consumer(label.shard, lag);
             }
         }
+
+        // These two load rows. They come after the caches were sampled, which would otherwise count those rows.
         let lost: usize = groups.iter().map(|group| super::lost_sales::unsettled(&group)).sum();
         self.lost_sales.set(gauge_value(lost));
+        self.api_servers_expected.set(i64::from(super::api_servers::are_expected(map, groups)));
+
         let clock = clock.reading(clock.now());
         #[expect(clippy::cast_precision_loss, reason = "offsets are far below 2^52 us")]
         self.clock_offset_seconds.set(clock.offset_us as f64 / 1e6);

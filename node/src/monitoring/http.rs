@@ -64,10 +64,7 @@ impl NodeState {
         self.metrics.set_store(self.store.engine());
 
         let map = Arc::clone(&self.map.borrow());
-        let are_expected = super::api_servers::are_expected(&map, &self.groups);
-        self.metrics.api_servers_expected.set(i64::from(are_expected));
-
-        self.metrics.render(&self.groups, &self.clock, self.store.sync_totals(), &self.data)
+        self.metrics.render(&map, &self.groups, &self.clock, self.store.sync_totals(), &self.data)
     }
 
     /// Returns a line for each replica that can't yet stand in for another node's.
