@@ -12,7 +12,7 @@ use serde_json::json;
 
 use super::renewals::pay;
 use crate::cluster::Cluster;
-use crate::harness::Server;
+use crate::harness::{Server, cash};
 use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscriber};
 
 /// Returns Ann's token, and the path of her renewal.
@@ -68,16 +68,29 @@ async fn correction_and_erasure_reach_all_dates_at_version_3() {
 }
 
 #[tokio::test]
-async fn erasure_ends_an_open_renewal_and_its_holds() {
+async fn erased_renewal_stays_open_without_emails_and_is_paid_at_the_desk() {
     for version in [ClusterVersion::V3, ClusterVersion::V4] {
         let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
         let season = Season::open(server).await;
-        let (_, path) = offer_to_ann(&season).await;
+        let (token, path) = offer_to_ann(&season).await;
         let ticket = http!(server, "organiser" GET "{path}/season" => 200);
 
         http!(server, "organiser" DELETE ("/bookings/{}/buyer", ticket.text_at("/dates/2/bookingId")) => success);
-        // The seat stays kept for other subscribers until the deadline.
-        assert_eq!(season.states().await, ["BAAAA"; 3]);
+        assert_eq!(season.states().await, ["RAAAA"; 3]);
+        for booking in ticket.texts("/dates/*/bookingId") {
+            http!(server, "organiser" GET "/bookings/{booking}" => 200, lacks "ann@example.org");
+        }
+        http!(server, bearer(token) GET "{path}/season" => 401);
+
+        http!(server, "organiser" POST ("/seasons/{}/reminders", season.id) with json!({}) => 202);
+        assert!(texts_after_upkeep(&season, "Reminder").await.is_empty());
+
+        // The list still has her, and must not bring her details back.
+        check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 0, .repeated == 1);
+        http!(server, "organiser" GET "{path}" => .buyer.email == null);
+
+        http!(server, "organiser" POST "{path}/confirm-direct" with cash(100) => 200);
+        assert_eq!(season.states().await, ["SAAAA"; 3]);
     }
 }
 

@@ -14,6 +14,25 @@ async fn offer_first_seat(season: &Season<'_>, name: &str) -> String {
 }
 
 #[tokio::test]
+async fn later_offer_keeps_the_seats_of_the_season_until_its_deadline() {
+    let server = &Server::new();
+    let season = Season::kept(server).await;
+    let path = format!("/seasons/{}", season.id);
+    offer_first_seat(&season, "ann").await;
+
+    let deadline = in_days(server, 25);
+    http!(server, "organiser" POST "{path}/renewals"
+        {"renewUntil": deadline, "subscribers": [subscriber("bo", &[2])]} => .kept == 1);
+    http!(server, "organiser" GET "{path}" => .keepUntil == deadline);
+
+    // The first `keepUntil` has passed, and the third seat is still there for a subscriber.
+    server.cluster.advance(21 * DAY_MS);
+    http!(server, "organiser" POST "{path}/renewals"
+        {"renewUntil": in_days(server, 2), "subscribers": [subscriber("cy", &[3])]} => 200, .kept == 1);
+    http!(server, "organiser" GET "{path}" => .keepUntil == deadline);
+}
+
+#[tokio::test]
 async fn subscriber_who_declined_and_then_bought_gets_no_second_offer() {
     let server = &Server::new();
     let season = Season::open(server).await;

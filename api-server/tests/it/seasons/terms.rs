@@ -14,7 +14,7 @@ use super::concessions::season_with_concession;
 use super::renewal_holders::texts_after_upkeep;
 use super::renewals::pay;
 use crate::harness::{Reply, Server};
-use crate::support::seasons::{DAY_MS, Season, body, in_days, renewal_tokens, subscriber};
+use crate::support::seasons::{DAY_MS, Season, body, dates, in_days, renewal_tokens, subscriber};
 
 /// Offers one renewal for ten days, and returns its token and the path of its booking.
 async fn offer(season: &Season<'_>, subscriber: Value) -> (String, String) {
@@ -105,7 +105,7 @@ async fn own_seat_with_a_substitute_is_kept_where_it_is_free() {
 }
 
 #[tokio::test]
-async fn date_keeps_the_concessions_and_the_shop_of_its_season() {
+async fn date_keeps_the_concessions_of_its_season() {
     let server = &Server::new();
     let season = season_with_concession(server).await;
     let set = async |names: &[&str]| {
@@ -118,11 +118,55 @@ async fn date_keeps_the_concessions_and_the_shop_of_its_season() {
     check!(set(&["Full", "Child", "Reduced"]).await => 200);
 
     offer(&season, subscriber("ann", &[1])).await;
-    http!(server, "organiser" PATCH ("/events/{}", season.events[1]) {"soldBy": "api"} => 409 "event-state-conflict");
 
     // No open renewal has the concession.
     http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"concessions": {}} => 200);
     check!(set(&["Adult"]).await => 200);
+}
+
+#[tokio::test]
+async fn renewal_keeps_its_seats_and_is_paid_after_a_date_goes_to_an_own_shop() {
+    for date in [0, 1] {
+        let server = &Server::new();
+        let season = Season::open(server).await;
+        let (token, _) = offer(&season, subscriber("ann", &[1])).await;
+        let event = &season.events[date];
+        let seats = server.seats(event).await;
+
+        http!(server, "organiser" PATCH "/events/{event}" {"soldBy": "api"} => 200, .soldBy == "api");
+        http!(server, "organiser" POST "/events/{event}/bookings" {"seatIds": [seats[0]]} => 409 "seat-taken");
+        check!(pay(server, &token, 100.0).await => 200);
+        assert_eq!(season.states().await, ["SAAAA"; 3]);
+    }
+}
+
+#[tokio::test]
+async fn own_shop_is_copied_to_dates_with_open_renewals() {
+    let server = &Server::new();
+    let first = dates(server, &server.venue().await, 1).await.remove(0);
+    let added = http!(server, "organiser" POST "/events/{first}/dates"
+        {"dates": [in_days(server, 37), in_days(server, 44)], "publish": true} => 200);
+    let season = Season::of(server, added.texts("/dates/*/eventId"), json!({})).await;
+    let (token, _) = offer(&season, subscriber("ann", &[1])).await;
+
+    http!(server, "organiser" PATCH "/events/{first}" {"soldBy": "api"} => 200);
+    http!(server, "organiser" POST "/events/{first}/dates/apply" {"parts": ["details"]} => .failed == 0);
+    check!(hold_single(&season, 1, 1).await => 403 "not-allowed", .soldBy == "api");
+    check!(pay(server, &token, 100.0).await => 200);
+}
+
+#[tokio::test]
+async fn only_staff_give_a_renewal_other_seats_on_the_date_of_an_own_shop() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    let (token, renewal) = offer(&season, subscriber("ann", &[1, 2])).await;
+    http!(server, "organiser" PATCH ("/events/{}", season.events[2]) {"soldBy": "api"} => 200);
+    let places = |seat: u32| subscriber("ann", &[seat])["places"].take();
+
+    http!(server, bearer(token) PATCH "{renewal}/renewal" {"places": places(3)} => 403 "not-allowed", .soldBy == "api");
+    http!(server, bearer(token) PATCH "{renewal}/renewal" {"places": places(1)} => 200);
+    http!(server, "organiser" PATCH "{renewal}/renewal" {"places": places(3)} => 200);
+    check!(pay(server, &token, 100.0).await => 200);
 }
 
 /// Takes "Reduced" off the last date, as a program can that calls the cluster.
