@@ -80,6 +80,9 @@ pub struct NewRenewals {
     /// If true, subscribers whose offer was declined, withdrawn or has expired get a new one, with a new link.
     #[serde(default)]
     again: bool,
+    /// If true, the deadline holds only these subscribers' places, and doesn't raise a `keepUntil` that the season has.
+    #[serde(default)]
+    own_deadline: bool,
     /// Seats that stand in for subscribers' own on one date. Needs cluster version 4.
     #[serde(default)]
     #[schema(max_items = 500)]
@@ -268,7 +271,7 @@ fn are_seats_on_sale(season: &Season) -> bool {
 }
 
 /// Raises the season's deadline, which must precede the holds that have it. Unless `keep_until_ms` is 0, the season keeps
-/// its seats at least that long. That concerns the whole house, so it is never the deadline of single subscribers.
+/// its seats at least that long, which concerns the whole house.
 async fn record_deadline(
     call: &Call,
     season: &Season,
@@ -365,10 +368,10 @@ impl Batch<'_> {
 
     /// Records the deadline, and keeps the claimed seats for the season, so that those which are declined go to other
     /// subscribers first. Returns the seats that were sold meanwhile.
-    async fn keep(&self, call: &Call) -> Result<BTreeSet<u32>, Problem> {
-        // The first offer sets the deadline for all. A later one may be for a single subscriber.
-        let is_first = self.season.renewals.is_none();
-        let keep_until_ms = if is_first { self.until_ms } else { self.season.kept_until_ms };
+    async fn keep(&self, call: &Call, own_deadline: bool) -> Result<BTreeSet<u32>, Problem> {
+        // Without a `keepUntil`, the seats that are kept here would never go on sale.
+        let raises = !own_deadline || self.season.kept_until_ms == 0;
+        let keep_until_ms = if raises { self.until_ms } else { self.season.kept_until_ms };
         record_deadline(call, self.season, self.until_ms, keep_until_ms).await?;
         if are_seats_on_sale(self.season) {
             return Ok(BTreeSet::new());
@@ -650,7 +653,7 @@ pub async fn offer(
         call.app.set_attributes(record, email_settings, call.caller.user, key).await?;
 
         // A shared seat stays kept for its own season, and can be held all the same.
-        let lost = &Box::pin(batch.keep(call)).await? - &shared;
+        let lost = &Box::pin(batch.keep(call, new.own_deadline)).await? - &shared;
         for renewal in renewals.iter_mut().flatten().filter(|it| it.obstacle.is_none()) {
             renewal.obstacle = renewal
                 .hold

@@ -76,7 +76,7 @@ pub(crate) async fn read_table(
 ///
 /// Holds each subscriber's places on all dates until the deadline, and emails them a link to pay. Nobody is charged automatically. Send
 /// a longer list in batches; a subscriber who is sent again gets no second offer. The season's `keepUntil` is raised to
-/// the deadline.
+/// the deadline, unless `ownDeadline` is true.
 #[utoipa::path(post, path = "/seasons/{seasonId}/renewals", tag = "bookings", request_body = NewRenewals,
     params(("dryRun" = Option<bool>, Query, description = "true: only check the subscribers and their seats")),
     responses((status = 200, description = "The outcome of the batch", body = RenewalResults),

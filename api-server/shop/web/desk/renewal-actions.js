@@ -99,6 +99,7 @@ async function offerAgain(renewal, season) {
       substitutes,
       again: true,
       late: true,
+      ownDeadline: true,
     });
 
     const [obstacle] = refused;

@@ -15,7 +15,7 @@ import { holderNames } from "./subscription-parts.js";
 /** @typedef {import("./renewal-list.js").Subscriber} Subscriber */
 /** @typedef {import("./renewal-list.js").List} List */
 /** @typedef {{ kept: number, repeated: number, problems: (string | Node)[], withoutEmail: Subscriber[], warnings: string[], holdersOfTwo: string[] }} Outcome */
-/** @typedef {{ renewUntil: string, late: boolean, again: boolean, substitutes: import("./renewal-seats.js").Substitute[] }} Terms */
+/** @typedef {{ renewUntil: string, late: boolean, again: boolean, ownDeadline: boolean, substitutes: import("./renewal-seats.js").Substitute[] }} Terms */
 
 /** Subscribers in one request. A check takes the most that the API allows; an offer takes fewer, so that its progress shows. */
 const CHECK_BATCH = 500;
@@ -181,8 +181,8 @@ export default async function renewals({ season: id, me, query, signal }) {
     );
   }
 
-  /** @param {{ renewUntil: string, late?: string, again?: string }} values */
-  const send = ({ renewUntil, late, again }) => run(chosenList, { renewUntil: moment(renewUntil, zone), late: Boolean(late), again: Boolean(again), substitutes: [] }, true);
+  /** @param {{ renewUntil: string, late?: string, again?: string, ownDeadline?: string }} values */
+  const send = ({ renewUntil, late, again, ownDeadline }) => run(chosenList, { renewUntil: moment(renewUntil, zone), late: Boolean(late), again: Boolean(again), ownDeadline: Boolean(ownDeadline), substitutes: [] }, true);
   const termsStep = form(
     { draft: undefined, cancel: undefined, action: t("Check the list"), sticky: true, send },
     el(
@@ -196,6 +196,7 @@ export default async function renewals({ season: id, me, query, signal }) {
       el("summary", t("Second and late offers")),
       el("label.check", el("input", { type: "checkbox", name: "again" }), t("Also offer to those whose renewal was declined or has lapsed")),
       el("label.check", el("input", { type: "checkbox", name: "late" }), t("Offer late, even if the seats are already on sale")),
+      el("label.check", el("input", { type: "checkbox", name: "ownDeadline" }), t("Keep only these subscribers' seats until this deadline")),
     ),
   );
   termsStep.querySelector(".save-bar > .line").append(backTo(0));

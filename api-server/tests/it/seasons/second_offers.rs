@@ -33,6 +33,19 @@ async fn later_offer_keeps_the_seats_of_the_season_until_its_deadline() {
 }
 
 #[tokio::test]
+async fn own_deadline_sets_keep_until_only_if_the_season_has_none() {
+    let server = &Server::new();
+    let path = format!("/seasons/{}", Season::open(server).await.id);
+    let first = in_days(server, 10);
+
+    for (name, seat, deadline) in [("ann", 1, first.clone()), ("bo", 2, in_days(server, 25))] {
+        http!(server, "organiser" POST "{path}/renewals"
+            {"renewUntil": deadline, "subscribers": [subscriber(name, &[seat])], "ownDeadline": true} => .kept == 1);
+        http!(server, "organiser" GET "{path}" => .keepUntil == first, .renewUntil == deadline);
+    }
+}
+
+#[tokio::test]
 async fn subscriber_who_declined_and_then_bought_gets_no_second_offer() {
     let server = &Server::new();
     let season = Season::open(server).await;

@@ -48,7 +48,7 @@ async fn more_time_for_single_subscribers_holds_only_their_seats() {
 
     http!(server, "organiser" PATCH "{renewal}/renewal" {"renewUntil": in_days(server, 20)} => 200);
     http!(server, "organiser" POST "{path}/renewals"
-        {"renewUntil": in_days(server, 25), "subscribers": [subscriber("di", &[3])]} => .kept == 1);
+        {"renewUntil": in_days(server, 25), "subscribers": [subscriber("di", &[3])], "ownDeadline": true} => .kept == 1);
     http!(server, "organiser" GET "{path}" => .keepUntil == deadline);
     let di = renewal_tokens(server, "di").await.remove(0);
 
