@@ -21,7 +21,6 @@ use super::buyer_details::{check_subscriber_stays, of_account, require_email, se
 use super::buyer_notices::{Changed, ChangedDate};
 use super::corrections::Choice;
 use super::pending_changes::{self, current_purchase, decision};
-use super::personal_data::end_renewal;
 use crate::access::order::OrderAccess;
 use crate::access::{Permission, find, purchases};
 use crate::app::{App, Call};
@@ -32,7 +31,7 @@ use crate::delivery::email_queue::Recipient;
 use crate::limits::rate_limit::{self, Policy};
 use crate::money::payment::unfinished::settled_purchase;
 use crate::purchase;
-use crate::seasons::{holds, renewal_reference};
+use crate::seasons::renewal_reference;
 use crate::tickets::friends;
 
 /// Sets the buyer of a purchase. A guest also gets a new token, since it depends on the email address.
@@ -60,7 +59,7 @@ pub async fn set(
     Ok((Box::pin(change(call, request, is_staff)).await?, None))
 }
 
-/// Erases the buyer of a purchase that the caller owns or sells. An open renewal ends, since nobody could pay it.
+/// Erases the buyer of a purchase that the caller owns or sells. An open renewal stays open, for the desk to sell.
 pub async fn delete(call: &Call, access: OrderAccess) -> Result<Position, Problem> {
     // The further dates of an unpaid renewal leave their buyer to the lead.
     let named = &access.order.value;
@@ -74,28 +73,14 @@ pub async fn delete(call: &Call, access: OrderAccess) -> Result<Position, Proble
     };
 
     let (found, is_staff) = access.resolve(false)?;
-    let at = if found.value.extras.buyer.is_none() {
+    if found.value.extras.buyer.is_none() {
         // A server of release 0.2.0 erases only the buyer.
         Box::pin(renewal_reference::erase(&call.app, &found.value)).await?;
-        found.at
-    } else {
-        let request = BuyerRequest { before: &found.value, buyer: None, correction: None };
-        Box::pin(change(call, request, is_staff)).await?.at
-    };
-
-    // This comes last, so that a refused erasure changes nothing. Before version 4, any date has the buyer.
-    let record = found.value.ledger.season.as_deref();
-    if let Some(record) = record.filter(|it| it.renewal && !found.value.state.was_sold()) {
-        let ending = async {
-            let lead = call.app.inventory.order(record.lead.unwrap_or(found.value.id)).await?.value;
-            if holds::is_open_renewal(&lead) {
-                Box::pin(end_renewal(&call.app, &lead)).await?;
-            }
-            Ok::<_, Problem>(())
-        };
-        Box::pin(ending).await.map_err(Problem::after_side_effect)?;
+        return Ok(found.at);
     }
-    Ok(at)
+
+    let request = BuyerRequest { before: &found.value, buyer: None, correction: None };
+    Ok(Box::pin(change(call, request, is_staff)).await?.at)
 }
 
 /// Returns the named booking as it is afterwards.

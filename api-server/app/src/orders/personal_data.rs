@@ -96,7 +96,7 @@ pub async fn forget_unused_address(app: &App, email: &str) {
 }
 
 /// Releases all dates of a renewal, unless its payment has begun.
-pub(super) async fn end_renewal(app: &App, lead: &StoredOrder) -> Result<(), Problem> {
+async fn end_renewal(app: &App, lead: &StoredOrder) -> Result<(), Problem> {
     let Some(ticket) = Box::pin(SeasonTicket::read(app, lead)).await? else { return Ok(()) };
     match holds::release_dates(app, &Request::of_erasure(lead.id), &ticket).await {
         Ok(_) | Err(Error::Refused(_)) => Ok(()),
