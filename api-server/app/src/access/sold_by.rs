@@ -9,6 +9,7 @@
 //! - A server dies between creating an event and storing the setting: the event is a draft, and a repeat completes it.
 //! - The setting can't be read: the hold fails. Pages rely on the index, so that they outlast an outage.
 //! - The setting changes during a sale: holds can still be paid, and buyers who paid here keep getting emails.
+//! - It changes while renewals are open: they are holds too. Their subscribers can give up places, but not take others.
 
 use std::time::Duration;
 

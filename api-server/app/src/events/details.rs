@@ -353,9 +353,6 @@ pub async fn update(
         place: Some(venue_location(venue)).filter(|place| *place != event_location(&event.spec)),
     };
     sold_by::check(app, change.sold_by).await?;
-    if change.sold_by == Some(SoldBy::Api) {
-        Box::pin(super::season_attributes::require_none_to_renew(app, event.id)).await?;
-    }
     let moved = reschedule::update_event(call, event, patch).await?;
     sold_by::store(call, event.id, change.sold_by).await?;
     Ok(moved)

@@ -46,21 +46,3 @@ pub(crate) async fn require_sale_until_deadline(
     }
     Ok(())
 }
-
-/// Refuses to hand a date to an own shop while renewals are open, since that stops their emails and their checkout.
-pub(crate) async fn require_none_to_renew(app: &App, event: EventId) -> Result<(), Problem> {
-    let attributes = app.fresh_attributes(event).await?;
-    if attributes.has(keys::event::SOLD_BY_API) {
-        return Ok(());
-    }
-
-    for (id, name) in attributes.entries(keys::event::SEASONS)? {
-        if Box::pin(OpenRenewals::read(app, &id)).await?.exist() {
-            let detail = format!(
-                "{name} has open renewals, which an own shop can't sell; wait for their deadline"
-            );
-            return Err(Problem::new(ErrorCode::EventStateConflict, detail));
-        }
-    }
-    Ok(())
-}

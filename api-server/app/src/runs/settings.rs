@@ -19,7 +19,7 @@ use rowlock_client::terms::{
 use rowlock_client::types::{EventId, EventPatch, EventSpec, RequestKey, UserId};
 use rowlock_client::waitlist::WaitlistRules;
 use rowlock_client::{Client, Error};
-use rowlock_facts::attributes::keys::event::{ANNOUNCED_MAP, RUN, SEASONS, SOLD_BY_API};
+use rowlock_facts::attributes::keys::event::{ANNOUNCED_MAP, RUN, SEASONS};
 use rowlock_facts::attributes::{self, AttributesOf, Patch};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::version::ClusterVersion;
@@ -30,7 +30,7 @@ use super::shift::Shift;
 use crate::app::{App, Call};
 use crate::events::code_dates::{self, CodeKind, MovedEnd};
 use crate::events::late_sales;
-use crate::events::season_attributes::{require_none_to_renew, require_sale_until_deadline};
+use crate::events::season_attributes::require_sale_until_deadline;
 use crate::seasons::{guards, incomplete_renewals};
 use crate::terms::codes::{self, ExistingCodes};
 use crate::terms::pricing::removed_taxed_fee;
@@ -360,9 +360,6 @@ impl Copying<'_> {
             attributes::Copying::WithTransfers => self.parts.contains(&Part::Transfers),
         };
         let copied = self.to.attributes.copied_from(&self.from.attributes, is_chosen);
-        if copied.has(SOLD_BY_API) {
-            Box::pin(require_none_to_renew(self.app, self.id)).await?;
-        }
 
         let patch = Patch::between(&self.to.attributes, &copied);
         Ok(self.app.set_attributes(self.id, patch, self.user, self.key()).await?)

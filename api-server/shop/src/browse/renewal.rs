@@ -159,8 +159,10 @@ fn explain(problem: &Problem) -> Notice {
         ErrorCode::SeatTaken => {
             t!("One of these seats is taken. You still have your own, so choose another.")
         }
-        ErrorCode::NotAllowed => t!("For more seats than you were offered, ask the box office."),
-        ErrorCode::UpgradeNotFinalized | ErrorCode::SalePaused => {
+        ErrorCode::NotAllowed if !problem.extra("soldBy").contains("api") => {
+            t!("For more seats than you were offered, ask the box office.")
+        }
+        ErrorCode::NotAllowed | ErrorCode::UpgradeNotFinalized | ErrorCode::SalePaused => {
             t!("Your seats can't be changed online. Ask the box office before you renew.")
         }
         _ => return feedback::of_change(problem),

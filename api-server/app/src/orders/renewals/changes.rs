@@ -28,9 +28,9 @@ use super::{
     CONCURRENT_RENEWALS_MAX, SubstituteSeat, cart_of, check_deadline, check_substitutes, next_date,
     parse_substitutes, record_deadline, taken,
 };
-use crate::access::Permission;
 use crate::access::booking_pages::read_orders;
 use crate::access::order::OrderAccess;
+use crate::access::{Permission, sold_by};
 use crate::app::{App, Call};
 use crate::fields::parse_time;
 use crate::notify::renewals::{self, News};
@@ -193,6 +193,26 @@ fn check_own_change(
     Ok(())
 }
 
+/// Refuses places that a subscriber would gain on a date that only an own shop sells.
+async fn check_sellers(
+    call: &Call,
+    season: &Season,
+    old: &RenewalTerms,
+    new: &RenewalTerms,
+) -> Result<(), Problem> {
+    let count = |areas: &[u32], area: u32| areas.iter().filter(|&&it| it == area).count();
+    let gains_seat = new.seats.iter().any(|seat| !old.seats.contains(seat));
+    let gains_standing =
+        new.standing.iter().any(|&area| count(&new.standing, area) > count(&old.standing, area));
+
+    if gains_seat || gains_standing {
+        for date in Vec::from_iter(season.remaining()) {
+            sold_by::require_open_to(&call.app, &call.caller, date.id).await?;
+        }
+    }
+    Ok(())
+}
+
 /// Returns the exceptions to store during a change. A seat that is given up keeps its substitutes, since it stays in the
 /// renewal if the server crashes before the lead is amended.
 fn exceptions_meanwhile(old: &RenewalTerms, new: &RenewalTerms) -> Exceptions {
@@ -249,6 +269,7 @@ pub async fn change(
     let mut new = change.applied_to((lead, &old), &season, &plans)?;
     if !is_staff {
         check_own_change(&season, &old, &new)?;
+        Box::pin(check_sellers(call, &season, &old, &new)).await?;
         let places = Vec::from_iter(new.typed_places().into_iter().map(|(place, _)| place));
         concessions::hand_on(old.typed_places(), &places, &mut new.types);
         Box::pin(new.check_type_limits(app, &old)).await?;
