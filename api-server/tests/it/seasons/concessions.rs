@@ -5,7 +5,7 @@ use rowlock_client::seasons::TypedPrice;
 use rowlock_client::types::RequestKey;
 use serde_json::json;
 
-use crate::harness::{Server, cash, visa};
+use crate::harness::{Reply, Server, cash, visa};
 use crate::support::seasons::{Season, body, dates, renewal_tokens};
 
 /// Three dates. A balcony seat costs 100.00, or 60.00 as a concession.
@@ -264,4 +264,136 @@ async fn map_of_a_renewal_has_its_concession_and_its_own_prices() {
     http!(server, "organiser" PATCH "{path}" {"prices": {"Balcony": 50, "Floor": 300}} => 200);
     let page = http!(server, anyone GET root "{path}" ["cookie": cookie] => 200);
     assert_eq!(prices_of(&page.text), [5_000, 15_000]);
+}
+
+/// Sells the first balcony seat at the full price, and the second as a concession.
+async fn sell_adult_and_reduced(season: &Season<'_>) -> Reply {
+    let server = season.server;
+    let seats = server.seats(&season.events[0]).await;
+    let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id)
+        {"seatIds": [seats[0], seats[1]], "ticketTypes": ["Adult", "Reduced"]} => 201);
+    http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(160) => 200);
+    held
+}
+
+/// Removes the concession from the season, and its ticket type from these dates.
+async fn remove_concession(season: &Season<'_>, events: &[String]) {
+    let server = season.server;
+    http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"concessions": {}} => 200);
+    for event in events {
+        let types = json!({"ticketTypes": [{"name": "Adult", "percent": 100}]});
+        server.set(event, "ticket-types", types).await;
+    }
+}
+
+#[tokio::test]
+async fn reseated_subscriber_keeps_a_concession_that_dates_have_removed() {
+    for first_without in [0, 2] {
+        let server = &Server::new();
+        let season = season_with_concession(server).await;
+        let held = sell_adult_and_reduced(&season).await;
+        remove_concession(&season, &season.events[first_without..]).await;
+
+        let seats = server.seats(&season.events[0]).await;
+        http!(server, "organiser" POST "/bookings/{held}/exchange"
+            {"dates": "remaining", "give": [seats[1]], "seatIds": [seats[2]]} => 200);
+
+        assert_eq!(season.states().await, ["SASAA"; 3]);
+        for date in held.texts("/dates/*/bookingId") {
+            http!(server, "organiser" GET "/bookings/{date}" => .seats[*].ticketType == ["Adult", "Reduced"]);
+        }
+        http!(server, "organiser" GET "/bookings/{held}/season" => .totalMinor == 16_000);
+        http!(server, "organiser" GET ("/seasons/{}/subscribers", season.id)
+            => .subscribers[0].places[*].seatNumber == ["1", "3"], .subscribers[0].places[1].ticketType == "Reduced");
+    }
+}
+
+#[tokio::test]
+async fn removed_type_is_kept_only_for_a_place_that_was_paid_with_it() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let held = sell_adult_and_reduced(&season).await;
+    remove_concession(&season, &season.events).await;
+
+    let seats = server.seats(&season.events[0]).await;
+    let exchange = format!("/bookings/{held}/exchange");
+    let as_reduced = |old: usize, new: usize| json!({"give": [seats[old]], "seatIds": [seats[new]], "ticketTypes": ["Reduced"]});
+
+    // The first seat was paid in full, and the fourth has another category.
+    for (old, new) in [(0, 2), (1, 3)] {
+        http!(server, "organiser" POST exchange with as_reduced(old, new) => 422 "ticket-type-unknown", has "choose another type");
+    }
+    assert_eq!(season.states().await, ["SSAAA"; 3]);
+
+    http!(server, "organiser" POST exchange with as_reduced(1, 2)
+        => 200, .totalMinor == 5_334, .seats[*].ticketType == ["Adult", "Reduced"]);
+}
+
+#[tokio::test]
+async fn refund_of_remaining_dates_leaves_the_other_seat_its_removed_concession() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let held = sell_adult_and_reduced(&season).await;
+    remove_concession(&season, &season.events).await;
+
+    let seats = server.seats(&season.events[0]).await;
+    http!(server, "organiser" POST "/bookings/{held}/refund" {"dates": "remaining", "seatIds": [seats[0]], "reason": "ill"} => 200);
+
+    http!(server, "organiser" GET "/bookings/{held}/season" => .totalMinor == 6_000);
+    http!(server, "organiser" GET ("/seasons/{}/subscribers", season.id)
+        => .subscribers[0].places len 1, .subscribers[0].places[0].ticketType == "Reduced");
+}
+
+#[tokio::test]
+async fn seat_that_stays_in_a_reseating_keeps_its_concession() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let held = sell_adult_and_reduced(&season).await;
+
+    let seats = server.seats(&season.events[0]).await;
+    http!(server, "organiser" POST "/bookings/{held}/exchange" {"dates": "remaining", "seatIds": [seats[1], seats[2]]}
+        => 200, .seats[*].seatNumber == ["2", "3"], .seats[*].ticketType == ["Reduced", "Adult"]);
+
+    http!(server, "organiser" GET ("/seasons/{}/subscribers", season.id)
+        => .subscribers[0].places[0].ticketType == "Reduced", text counts {"Reduced": 1});
+}
+
+#[tokio::test]
+async fn reseating_keeps_the_concessions_that_staff_have_set_for_next_year() {
+    for (name, is_reduced) in [("Reduced", true), ("Adult", false)] {
+        let server = &Server::new();
+        let season = season_with_concession(server).await;
+        let held = sell_adult_and_reduced(&season).await;
+        let seat = |number: &str| json!({"section": "BALCONY", "row": "A", "seatNumber": number, "ticketType": name});
+        http!(server, "organiser" PUT "/bookings/{held}/subscription" {"places": [seat("1"), seat("2")]} => 200);
+
+        // The ticket of this seat has the other type.
+        let (seats, old) = (server.seats(&season.events[0]).await, usize::from(!is_reduced));
+        http!(server, "organiser" POST "/bookings/{held}/exchange"
+            {"dates": "remaining", "give": [seats[old]], "seatIds": [seats[2]]} => 200);
+
+        let list = http!(server, "organiser" GET ("/seasons/{}/subscribers", season.id) => 200);
+        assert_eq!(list.text.matches("Reduced").count(), if is_reduced { 2 } else { 0 });
+    }
+}
+
+#[tokio::test]
+async fn full_price_on_the_first_date_leaves_the_concession_on_next_years_list() {
+    for new_seat in [1, 2] {
+        let server = &Server::new();
+        let season = season_with_concession(server).await;
+        let held = sell_adult_and_reduced(&season).await;
+
+        let seats = server.seats(&season.events[0]).await;
+        let exchange = format!("/bookings/{held}/exchange");
+        let adult =
+            json!({"give": [seats[1]], "seatIds": [seats[new_seat]], "ticketTypes": ["Adult"]});
+        let dearer =
+            http!(server, "organiser" POST exchange with adult.clone() => 409 "exchange-dearer");
+        http!(server, "organiser" POST exchange {..adult, "paid": cash(dearer.at("/difference"))} => 200);
+
+        http!(server, "organiser" GET ("/seasons/{}/subscribers", season.id)
+            => .subscribers[0].places[*].seatNumber == ["1", "2"],
+            .subscribers[0].places[1].ticketType == "Reduced", text counts {"Reduced": 1});
+    }
 }

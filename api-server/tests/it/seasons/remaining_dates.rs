@@ -3,8 +3,10 @@
 use std::sync::atomic::Ordering;
 
 use api_testing::mime::Part;
+use rowlock_proto::version::ClusterVersion;
 use serde_json::json;
 
+use crate::cluster::Cluster;
 use crate::harness::{Server, cash, wait_for};
 use crate::pdf;
 use crate::support::seasons::{DAY_MS, Season, dates, in_days};
@@ -89,6 +91,65 @@ async fn reseating_takes_the_seats_of_the_bookings_own_channel_and_of_no_other()
     for booking in &holds {
         http!(server, "alice" GET "/bookings/{booking}" => .seats[*].seatNumber == ["2"]);
     }
+}
+
+/// Alice pays for a child's ticket on each of three dates. Returns the events and her bookings.
+async fn buy_child_tickets(server: &Server) -> (Vec<String>, Vec<String>) {
+    let events = dates(server, &server.venue().await, 3).await;
+    let types = json!({"ticketTypes": [{"name": "Adult", "percent": 100}, {"name": "Child", "percent": 50}]});
+
+    let mut holds = Vec::new();
+    for event in &events {
+        server.set(event, "ticket-types", types.clone()).await;
+        let seats = server.seats(event).await;
+        let held = http!(server, "alice" POST "/bookings" {"eventId": event, "seatIds": [seats[0]], "ticketTypes": ["Child"]} => 201);
+        holds.push(held.id());
+    }
+    http!(server, "alice" POST ("/bookings/{}/payment", holds[0])
+        {"paymentMethodId": "pm_card_visa", "amount": 120, "withBookingIds": holds[1..]} => 200);
+    (events, holds)
+}
+
+#[tokio::test]
+async fn reseating_keeps_a_ticket_type_that_was_changed_or_removed() {
+    let server = &Server::new();
+    let (events, bookings) = buy_child_tickets(server).await;
+    let dearer = json!([{"name": "Adult", "percent": 100}, {"name": "Child", "percent": 75}]);
+    let without_child = json!([{"name": "Adult", "percent": 100}]);
+    for (event, types) in events.iter().zip([dearer, without_child, json!([])]) {
+        server.set(event, "ticket-types", json!({"ticketTypes": types})).await;
+    }
+
+    let seats = server.seats(&events[0]).await;
+    http!(server, "organiser" POST ("/bookings/{}/exchange", bookings[0]) {"dates": "remaining", "seatIds": [seats[1]]} => 200);
+
+    for booking in &bookings {
+        http!(server, "alice" GET "/bookings/{booking}"
+            => .seats[*].seatNumber == ["2"], .seats[*].ticketType == ["Child"], .totalMinor == 4_000);
+    }
+}
+
+#[tokio::test]
+async fn removed_ticket_type_refuses_the_whole_reseating_before_version_4() {
+    let server = &Server::resumed(Cluster::at_version(ClusterVersion::V3), "");
+    let (events, bookings) = buy_child_tickets(server).await;
+    let last = &events[2];
+    server
+        .set(last, "ticket-types", json!({"ticketTypes": [{"name": "Adult", "percent": 100}]}))
+        .await;
+
+    let exchange = format!("/bookings/{}/exchange", bookings[0]);
+    let seats = server.seats(&events[0]).await;
+    http!(server, "organiser" POST exchange {"dates": "remaining", "seatIds": [seats[1]]}
+        => 422 "ticket-type-unknown", .eventId == last, has "add it to this date again");
+    for booking in &bookings {
+        http!(server, "alice" GET "/bookings/{booking}" => .seats[*].seatNumber == ["1"]);
+    }
+
+    // The cluster's own rule at this version is released, and stays.
+    let own_seats = server.seats(last).await;
+    http!(server, "organiser" POST ("/bookings/{}/exchange", bookings[2]) {"seatIds": [own_seats[1]], "ticketTypes": ["Child"]}
+        => 422 "ticket-type-unknown");
 }
 
 #[tokio::test]
