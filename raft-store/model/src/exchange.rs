@@ -95,8 +95,14 @@ impl Booking {
 }
 
 impl Event {
-    /// Gives new places the prices of `removed` places of the same category and ticket type.
-    fn keep_prices_paid(&self, old: &Booking, removed: &[u32], new: &mut [(Place, u64, String)]) {
+    /// Gives new places the prices of `removed` places of the same category and ticket type. Refuses any other new place
+    /// whose type is not on sale.
+    fn keep_prices_paid(
+        &self,
+        old: &Booking,
+        removed: &[u32],
+        new: &mut [(Place, u64, String)],
+    ) -> Option<Response> {
         let default = self.terms.types_on_sale.first().cloned().unwrap_or_default();
         let (mut left, mut is_paired) = (removed.to_vec(), vec![false; new.len()]);
         for any_place in [false, true] {
@@ -113,6 +119,12 @@ impl Event {
                 }
             }
         }
+
+        let is_off_sale =
+            |name: &String| !name.is_empty() && !self.terms.types_on_sale.contains(name);
+        let is_refused =
+            new.iter().zip(is_paired).any(|(place, is_paired)| !is_paired && is_off_sale(&place.2));
+        is_refused.then(|| refuse(ErrorCode::TicketTypeUnknown))
     }
 
     /// Returns the new places of a booking whose old places were already removed.
@@ -177,7 +189,12 @@ impl Event {
             .areas
             .iter()
             .flat_map(|&(area, count)| std::iter::repeat_n(Place::Area(area), count as usize));
-        let typed: Vec<_> = seats.chain(open).zip(self.ticket_types_of(cart, now)?).collect();
+        let types = if paid {
+            self.known_ticket_types_of(cart, now)?
+        } else {
+            self.ticket_types_of(cart, now)?
+        };
+        let typed: Vec<_> = seats.chain(open).zip(types).collect();
         if let Some(response) = self.check_capacities(&typed) {
             return Err(Box::new(response));
         }
@@ -258,8 +275,10 @@ impl Model {
                 Ok(added) => added,
                 Err(response) => return *response,
             };
-        if booking.state == BookingState::Confirmed {
-            event.keep_prices_paid(&booking, &removed, &mut typed);
+        if booking.state == BookingState::Confirmed
+            && let Some(response) = event.keep_prices_paid(&booking, &removed, &mut typed)
+        {
+            return response;
         }
         let added: Vec<(Place, u64)> = typed.iter().map(|it| (it.0, it.1)).collect();
         let mut after = event.bookings[at].clone();

@@ -70,7 +70,7 @@ impl NewExchange {
 /// places to give back, which by default are all of them.
 ///
 /// A new place of the same category and ticket type as an old one keeps the price that was paid for it, whatever it
-/// costs now.
+/// costs now. From cluster version 4, such a place can also keep a ticket type that the event has removed.
 ///
 /// If the new places of a paid booking cost less, the difference is refunded. For customers the booking's
 /// `refundPolicy` applies, and its fee is charged for each place given back. If the new places cost more, the exchange

@@ -25,7 +25,9 @@ export default async function exchange({ order: id, me, signal }) {
   const kinds = sold.map(([it, all]) => ({ category: all.find(({ id }) => id === (it.id ?? it.areaId))?.category, type: it.ticketType, each: it.price }));
   const old = lines.map(({ words, price, places }, at) => ({ ...kinds[at], words, price, places, input: el("input", { type: "checkbox", checked: true, onchange: () => show() }) }));
   const side = el("section.card.stack.stays", { "aria-live": "polite" });
-  const { ticketTypes: types = [], cashStep } = await api.get(`/events/${event.id}/prices`).catch(() => ({}));
+  const { ticketTypes: onSale = [], cashStep } = await api.get(`/events/${event.id}/prices`).catch(() => ({}));
+  // Without a type on sale, a removed one would be the only choice, and would bar every other category.
+  const types = booking.status === "CONFIRMED" && onSale.length > 0 ? [...onSale, ...removedTypes(kinds, onSale)] : onSale;
   // New seats take over the types of the old ones, so that a ticket for Saturday doesn't become one for Friday.
   const nextType = (taken) => {
     const left = old.filter(({ input }) => input.checked).flatMap((line) => line.places.map(() => line.type));
@@ -58,6 +60,15 @@ export default async function exchange({ order: id, me, signal }) {
   }
   show();
   return el("div.stack.wide", el("a.small", { href: back }, `← ${booking.bookingReference}`), el("div.line.apart", el("h1", t("Change seats")), event.runId && el("a.button", { href: `${back}/move` }, t("Move to another date"))), onlyThisDate(booking, event), me.sells(event) ? el("div.sides", places.element, side) : el("p", t("Only those who sell for this event can change its seats.")));
+}
+
+/** Returns the ticket types of paid places that are not on sale, at the prices paid. A place of the same category keeps them. */
+function removedTypes(kinds, onSale) {
+  const removed = new Map();
+  for (const { type, category, each } of kinds) {
+    if (type && !onSale.some(({ name }) => name === type)) removed.set(type, { ...removed.get(type), [category]: each });
+  }
+  return [...removed].map(([name, prices]) => ({ name, prices }));
 }
 
 /** Gives new places the price that was paid for old ones of the same category and ticket type, as the server does. */

@@ -6,6 +6,7 @@
 //! - The new places have another price: a surplus is refunded by the same command. A shortfall is paid at the desk, or
 //!   the exchange is refused.
 //! - Prices have changed since the sale: a new place of the same category and ticket type keeps the price that was paid.
+//! - The ticket type was taken off sale: from version 4 on, such a place keeps it too. No other place can get it.
 //! - A customer exchanges two places for one, to get around the refund policy: the policy applies to the surplus, with
 //!   its fee for each place that is given up. A place whose ticket was transferred can't be given up this way.
 //! - A complimentary ticket could be exchanged for any place at no cost: only the organiser may exchange it.
@@ -270,7 +271,8 @@ impl Context<'_> {
         });
         let mut added: Vec<(Place, u64)> = priced.chain(open).collect();
         if swap.stays.sold && self.outbox.version >= ClusterVersion::V2 {
-            self.event.keep_prices_paid(booking, &swap.given, &mut added, &types);
+            let priced_anew = self.event.keep_prices_paid(booking, &swap.given, &mut added, &types);
+            self.event.check_types_on_sale(&priced_anew)?;
         }
         let after = booking.after_exchange(&swap.given, &added, &types);
         if matches!(swap.when, When::OnSale) {
@@ -457,13 +459,15 @@ impl Event {
     /// Gives each `added` place the price of a `given` place of the same category and ticket type, if one is left.
     /// Places that are taken again are paired first, and the others in order. A renewal's substitute was priced as the seat
     /// that it stands for, so it is paired by that seat's category first, and only then by its own.
+    ///
+    /// Returns the ticket types of the added places that are left without a pair.
     fn keep_prices_paid(
         &self,
         booking: &Booking,
         given: &[u32],
         added: &mut [(Place, u64)],
         types: &[u8],
-    ) {
+    ) -> Vec<u8> {
         // A place that was sold before the event had ticket types counts as one of the default type.
         let default = self.terms.as_deref().and_then(|terms| terms.types_on_sale.first().copied());
         let kind =
@@ -497,6 +501,7 @@ impl Event {
                 at.is_none()
             });
         }
+        new.into_iter().map(|(_, no)| no).collect()
     }
 }
 

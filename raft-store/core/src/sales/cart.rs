@@ -150,8 +150,13 @@ impl Context<'_> {
         let types = match stays {
             None => self.event.check_new_types(&cart.types, &seats, &areas, cutoff_ms)?,
             // Ticket types are checked later, together with those of the places that stay.
-            Some(_) => {
-                let types = self.event.resolve_type_names(&cart.types, count, cutoff_ms)?;
+            Some(stays) => {
+                // The exchange accepts a type that is off sale only for a place that keeps the price that was paid.
+                let types = if stays.sold && self.outbox.version >= ClusterVersion::V4 {
+                    self.event.resolve_known_type_names(&cart.types, count, cutoff_ms)?
+                } else {
+                    self.event.resolve_type_names(&cart.types, count, cutoff_ms)?
+                };
                 self.event.check_capacities(&places_with_types(&seats, &areas, &types))?;
                 types
             }

@@ -15,10 +15,29 @@ impl Event {
         cart: &Cart,
         now_ms: u64,
     ) -> Result<Vec<String>, Box<Response>> {
+        self.ticket_types_among(&self.terms.types_on_sale, cart, now_ms)
+    }
+
+    /// Like [`Self::ticket_types_of`], but also accepts types that were taken off sale.
+    pub(crate) fn known_ticket_types_of(
+        &self,
+        cart: &Cart,
+        now_ms: u64,
+    ) -> Result<Vec<String>, Box<Response>> {
+        let known: Vec<String> = self.terms.ticket_types.iter().map(|it| it.name.clone()).collect();
+        self.ticket_types_among(&known, cart, now_ms)
+    }
+
+    fn ticket_types_among(
+        &self,
+        accepted: &[String],
+        cart: &Cart,
+        now_ms: u64,
+    ) -> Result<Vec<String>, Box<Response>> {
         let on_sale = &self.terms.types_on_sale;
         let mut names = cart.ticket_types.clone();
         names.resize(cart.quantity(), String::new());
-        if names.iter().any(|name| !name.is_empty() && !on_sale.contains(name)) {
+        if names.iter().any(|name| !name.is_empty() && !accepted.contains(name)) {
             return Err(Box::new(refuse(ErrorCode::TicketTypeUnknown)));
         }
         let current = on_sale.iter().find(|name| !self.has_expired(name, now_ms));

@@ -4,7 +4,7 @@ use api_base::problem::Problem;
 use api_domain::places::place_count;
 use api_domain::purchase::DateCommand;
 use rowlock_client::types::{Booking, BookingState, Cart, EventId, ExchangeOrder};
-use rowlock_client::{Answered, Principal};
+use rowlock_client::{Answered, Error, Principal};
 use rowlock_proto::{ErrorCode, RequestKey};
 
 use crate::access::order::OrderAccess;
@@ -111,14 +111,26 @@ async fn submit(
             done.map(|done| Outcome { booking: done.map(|done| done.booking), refund: None })
         }
     };
-    let done = done.map_err(|error| match error.code() {
-        Some(ErrorCode::BookingNotFound) => Problem::booking_not_found(),
-        Some(_) | None => Problem::of_booking(error, booking),
-    });
+    let done = done.map_err(|error| problem_of(error, booking));
     reserved.settle(app, done.as_ref().map(|done| &done.booking.value));
     let done = done?;
     if done.refund.is_none() {
         return Ok(done.booking);
     }
     Ok(Box::pin(refunds::pay_out(app, booking, done.booking)).await)
+}
+
+fn problem_of(error: Error, booking: &Booking) -> Problem {
+    if error.code() == Some(ErrorCode::BookingNotFound) {
+        return Problem::booking_not_found();
+    }
+
+    // The cluster calls a type unknown although the booking has it, if the event has removed it.
+    let is_own_type = matches!(&error, Error::Refused(refusal)
+        if refusal.code == ErrorCode::TicketTypeUnknown && booking.extras.types.contains(&refusal.detail));
+    let mut problem = Problem::of_booking(error, booking);
+    if is_own_type {
+        problem.detail.push_str("; it was taken off sale, so choose another type for this place");
+    }
+    problem
 }

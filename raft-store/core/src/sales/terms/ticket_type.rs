@@ -151,6 +151,43 @@ impl Event {
         Ok(types)
     }
 
+    /// Like [`Self::resolve_type_names`], but also accepts types that were taken off sale.
+    pub(crate) fn resolve_known_type_names(
+        &self,
+        names: &[String],
+        count: u32,
+        cutoff_ms: u64,
+    ) -> Result<Vec<u8>, Refusal> {
+        let names_a_type = names.iter().any(|name| !name.is_empty());
+        let Some(terms) = self.terms.as_deref().filter(|_| names_a_type) else {
+            return self.resolve_type_names(names, count, cutoff_ms);
+        };
+
+        let default_type = terms.default_type(cutoff_ms).unwrap_or(0);
+        let number = |name: &String| {
+            if name.is_empty() {
+                return Ok(default_type);
+            }
+            let known = (1..=u8::MAX).zip(&terms.types).find(|(_, known)| known.name == *name);
+            known.map(|(no, _)| no).ok_or_else(|| about(ErrorCode::TicketTypeUnknown, name))
+        };
+        let types: Vec<u8> = names.iter().map(number).collect::<Result<_, _>>()?;
+
+        terms.check_none_expired(types.iter().copied(), cutoff_ms)?;
+        Ok(types)
+    }
+
+    /// Refuses if one of the ticket types was taken off sale.
+    pub(crate) fn check_types_on_sale(&self, types: &[u8]) -> Result<(), Refusal> {
+        let Some(terms) = self.terms.as_deref() else { return Ok(()) };
+
+        let mut off_sale = types.iter().filter(|&no| !terms.types_on_sale.contains(no));
+        match off_sale.find_map(|&no| terms.ticket_type(no)) {
+            Some(ticket_type) => Err(about(ErrorCode::TicketTypeUnknown, &ticket_type.name)),
+            None => Ok(()),
+        }
+    }
+
     /// Returns the ticket types of a new booking's places. Refuses types that exceed their limits or a capacity.
     pub(crate) fn check_new_types(
         &self,
