@@ -79,9 +79,11 @@ pub struct Reseating {
     pub shared_channels: Vec<String>,
     /// The price category of each old and new seat.
     pub categories: BTreeMap<u32, u32>,
+    /// The ticket types that new seats can have. `None` if they keep any type, as from cluster version 4 on.
+    pub accepted_types: Option<BTreeSet<String>>,
 }
 
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+#[derive(Clone, Debug, PartialEq, Eq)]
 pub enum DateRefusal {
     NoTickets,
     TooMuch {
@@ -92,6 +94,8 @@ pub enum DateRefusal {
     SeatTaken(EventId),
     /// The old and the new places differ in number or category, so the price would change.
     Unequal(EventId),
+    /// An old place has this ticket type, which is not among [`Reseating::accepted_types`].
+    TypeRemoved(EventId, String),
 }
 
 impl Purchase {
@@ -246,16 +250,27 @@ impl Reseating {
         let new_seats = self.new_seats.clone().filter(|seats| seats.iter().all(can_be_taken));
         let seats = new_seats.ok_or(DateRefusal::SeatTaken(event))?;
 
-        // A new seat keeps the price of an old one that has the same category and ticket type.
+        let accepted = self.accepted_types.as_ref();
+        let is_removed =
+            |name: &&str| !name.is_empty() && accepted.is_some_and(|types| !types.contains(*name));
+        if let Some(name) = old.iter().map(|ticket| ticket.place.ticket_type).find(is_removed) {
+            return Err(DateRefusal::TypeRemoved(event, name.to_owned()));
+        }
+
+        // A new seat keeps the price of an old one that has the same category and ticket type. A seat that is taken
+        // again replaces itself, so that it keeps its type and its holder.
         let mut give = Vec::new();
         let mut types = Vec::new();
         for seat in &seats {
             let category = self.categories.get(seat);
             let is_equal = |ticket: &Ticket<'_>| {
-                seat_of(ticket).and_then(|old| self.categories.get(&old)) == category
+                let leaving = seat_of(ticket).filter(|old| !seats.contains(old));
+                leaving.is_some_and(|old| self.categories.get(&old) == category)
             };
-            let replaced =
-                old.remove(old.iter().position(is_equal).ok_or(DateRefusal::Unequal(event))?);
+            let same = old.iter().position(|ticket| seat_of(ticket) == Some(*seat));
+            let position = same.or_else(|| old.iter().position(is_equal));
+
+            let replaced = old.remove(position.ok_or(DateRefusal::Unequal(event))?);
             give.push(replaced.place.number);
             types.push(replaced.place.ticket_type.to_owned());
         }
