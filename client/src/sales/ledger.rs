@@ -28,7 +28,7 @@ pub struct Ledger {
     /// Numbers of the refunds of an amount, for which no places went back.
     pub amount_refunds: Vec<u32>,
     pub payouts: Vec<Payout>,
-    /// Empty if the booking has no refund.
+    /// Empty if the booking has no refund, unless it is a date of a season ticket and has an exchange.
     pub former_places: Vec<FormerPlace>,
     /// Amount that the booking's tax lines count more than once, since several taxes apply to it.
     pub tax_overlap: u64,

@@ -19,7 +19,7 @@ pub struct LedgerView {
     /// Numbers of the refunds of an amount.
     pub amount_refunds: Vec<u32>,
     pub payouts: Vec<Payout>,
-    /// Empty if the booking has no refund.
+    /// Empty if the booking has no refund, unless it is a date of a season ticket and has an exchange.
     pub former_places: Vec<FormerPlace>,
     /// Amount that the booking's tax lines count more than once.
     pub tax_overlap: u64,

@@ -107,24 +107,40 @@ pub(crate) fn of_places(season: &Season, order: &StoredOrder, places: &[PlaceKin
     bought.iter().map(|name| name_of(season, Some(name.as_str()))).collect()
 }
 
+/// A place of an order, with its number and its ticket type.
+type TypedPlace<'a> = (PlaceKind, (u32, &'a str));
+
 /// Returns the concession of each of these places, which the order has or was sold with. The season may have removed it.
 pub(super) fn as_bought(season: &Season, order: &StoredOrder, places: &[PlaceKind]) -> Vec<String> {
-    let current = Vec::from_iter(booked_places(order));
-    let sold = Vec::from_iter(order.ledger.season.as_deref().into_iter().flat_map(places_of));
-    let mut known =
-        Vec::from_iter(current.iter().map(|place| (place.kind, (place.number, place.ticket_type))));
+    let current = booked_places(order).map(|place| (place.kind, (place.number, place.ticket_type)));
+    look_up(season, current.chain(sold_places(order)).collect(), places)
+}
 
-    // A sold place has the type of its substitute, which has its number. The ledger lists the places that are gone only
-    // after a refund. Without one, a place from an exchange stands in.
-    let numbered = Vec::from_iter(current.iter().map(|place| (place.number, place.ticket_type)));
+/// Like [`as_bought`], but ignores the types that the order has got in exchanges.
+pub(super) fn as_sold(season: &Season, order: &StoredOrder, places: &[PlaceKind]) -> Vec<String> {
+    look_up(season, sold_places(order), places)
+}
+
+/// Returns the places with which a date of a season ticket was sold. Each has the type of its substitute, if it had one.
+fn sold_places(order: &StoredOrder) -> Vec<TypedPlace<'_>> {
+    let sold = Vec::from_iter(order.ledger.season.as_deref().into_iter().flat_map(places_of));
+    let current =
+        Vec::from_iter(booked_places(order).map(|place| (place.number, place.ticket_type)));
     let former = order.ledger.former_places.iter();
     let former = Vec::from_iter(former.map(|place| (place.number, place.ticket_type.as_str())));
-    let mut exchanged = numbered.iter().filter(|(number, _)| *number as usize >= sold.len());
-    for (number, &kind) in (0_u32..).zip(&sold) {
-        let same_number = numbered.iter().chain(&former).find(|(other, _)| *other == number);
-        known.extend(same_number.or_else(|| exchanged.next()).map(|&found| (kind, found)));
-    }
 
+    // Nodes of release 0.2.0 list the former places only after a refund. Without one, a place from an exchange stands in.
+    let mut exchanged = current.iter().filter(|(number, _)| *number as usize >= sold.len());
+    let mut typed = Vec::new();
+    for (number, &kind) in (0_u32..).zip(&sold) {
+        let same_number = current.iter().chain(&former).find(|(other, _)| *other == number);
+        typed.extend(same_number.or_else(|| exchanged.next()).map(|&found| (kind, found)));
+    }
+    typed
+}
+
+/// Returns the concession of each place, from the first of the `known` places that no other has matched.
+fn look_up(season: &Season, mut known: Vec<TypedPlace<'_>>, places: &[PlaceKind]) -> Vec<String> {
     let mut type_of = |place: &PlaceKind| {
         let (_, (number, ticket_type)) = *known.iter().find(|(kind, _)| kind == place)?;
         known.retain(|(_, (other, _))| *other != number);
@@ -165,6 +181,28 @@ pub(crate) fn hand_on(
     for (name, handed) in added.into_iter().filter(|name| name.is_empty()).zip(freed) {
         *name = handed;
     }
+}
+
+/// Divides the concessions of a subscription's `old` places among its new `places`. A place that stays keeps its own.
+/// Another gets the one of its ticket, if a place that is given up had that, and otherwise one that is left.
+pub(super) fn redistribute(
+    mut old: Vec<(PlaceKind, String)>,
+    places: &[PlaceKind],
+    on_tickets: &[String],
+) -> Vec<String> {
+    let mut types = Vec::new();
+    for place in places {
+        let same_place = old.iter().position(|(kind, _)| kind == place);
+        types.push(same_place.map(|index| old.remove(index).1));
+    }
+
+    for (name, on_ticket) in types.iter_mut().zip(on_tickets).filter(|(name, _)| name.is_none()) {
+        let same_type = old.iter().position(|(_, freed)| freed == on_ticket);
+        *name = same_type.map(|index| old.remove(index).1);
+    }
+
+    let mut left = old.into_iter().map(|(_, name)| name);
+    types.into_iter().map(|name| name.or_else(|| left.next()).unwrap_or_default()).collect()
 }
 
 /// Returns each place's type with its share of one date.

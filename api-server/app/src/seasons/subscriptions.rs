@@ -53,7 +53,7 @@ impl Places {
     fn bought(season: &Season, root: &StoredOrder) -> Self {
         let kinds =
             Vec::from_iter(root.ledger.season.as_deref().into_iter().flat_map(bought_places));
-        let types = concessions::as_bought(season, root, &kinds);
+        let types = concessions::as_sold(season, root, &kinds);
         Self { date: root.event, kinds, types, is_set_by_staff: false }
     }
 
@@ -74,6 +74,14 @@ impl Places {
         let mut types = stored.get(SUBSCRIPTION_TYPES)?.unwrap_or_default();
         types.resize(kinds.len(), String::new());
         Ok(Self { date, kinds, types, is_set_by_staff: true })
+    }
+
+    /// Returns each place with its concession, as the plan of `date` numbers it. Places that this plan lacks are left out.
+    fn typed_on(&self, labels: &Labels, date: EventId) -> Vec<(PlaceKind, String)> {
+        let renumbered = |(&place, name): (&PlaceKind, &String)| {
+            Some((labels.renumber(place, self.date, date)?, name.clone()))
+        };
+        self.kinds.iter().zip(&self.types).filter_map(renumbered).collect()
     }
 
     /// Returns a concession for each place of `date`: the one that it has here, or else its entry in `otherwise`.
@@ -362,11 +370,7 @@ pub async fn set(
     let current = Places::of(&season, root, &app.fresh_attributes(root.id).await?)?;
     let on_tickets = Box::pin(types_on_tickets(app, &season, &purchase, &places)).await?;
     let mut types = current.types_for(&labels, (labels.date, &places), on_tickets);
-    let renumbered = |(&place, name): (&PlaceKind, &String)| {
-        Some((labels.renumber(place, current.date, labels.date)?, name.clone()))
-    };
-    let old = current.kinds.iter().zip(&current.types).filter_map(renumbered).collect();
-    concessions::hand_on(old, &places, &mut types);
+    concessions::hand_on(current.typed_on(&labels, labels.date), &places, &mut types);
 
     for ((kept, name), [.., given]) in types.iter_mut().zip(named).zip(wanted) {
         if !given.is_empty() {
@@ -407,17 +411,14 @@ pub(crate) async fn follow_remaining_dates(
     loop {
         let stored = app.fresh_attributes(root.id).await?;
         let current = Places::of(&season, root, &stored)?;
-        let old: Vec<_> = current
-            .kinds
-            .iter()
-            .filter_map(|&place| labels.renumber(place, current.date, next.id))
-            .collect();
+        let typed = current.typed_on(&labels, next.id);
+        let old = Vec::from_iter(typed.iter().map(|&(place, _)| place));
 
         let given_up = if given.is_empty() { &old } else { &given_places };
         let Some(new) = replaced(&old, given_up, &taken_places) else { return Ok(()) };
 
         let on_tickets = Box::pin(types_on_tickets(app, &season, purchase, &new)).await?;
-        let types = current.types_for(&labels, (next.id, &new), on_tickets);
+        let types = concessions::redistribute(typed, &new, &on_tickets);
         let patch = patch_of(next.id, &new, types)
             .only_if_unchanged(SUBSCRIPTION_TYPES, &stored)
             .only_if_unchanged(SUBSCRIPTION_DATE, &stored)

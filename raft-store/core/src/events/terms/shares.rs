@@ -12,9 +12,13 @@ use crate::events::event::Event;
 use crate::seats::booking::{Booking, Place};
 
 impl Event {
-    /// Describes the places that the refunds of a sold booking may name.
+    /// Describes the places that the refunds of a sold booking may name, and those that a date of a season ticket has
+    /// exchanged, since its subscription keeps their ticket types.
     pub(crate) fn former_places_of(&self, booking: &Booking) -> Vec<FormerPlace> {
-        if booking.refunds().is_empty() {
+        let is_exchanged =
+            booking.money.as_deref().is_some_and(|money| !money.exchanges.is_empty());
+        let is_exchanged_season = is_exchanged && booking.season().is_some();
+        if booking.refunds().is_empty() && !is_exchanged_season {
             return Vec::new();
         }
         // All places are valued together, so that a later return changes no value.
