@@ -195,23 +195,23 @@ pub(in crate::notify) fn renewal_email(
     )
 }
 
-pub(in crate::notify) fn lapse_email(
+/// Writes an email about a renewal that has ended unpaid. `paragraphs` say why.
+fn ended_renewal_email(
     app: &App,
     to: String,
     (order, printer): (&StoredOrder, &Printer),
+    heading: &str,
+    paragraphs: Vec<String>,
 ) -> Email {
     let Printer { event, brand, .. } = printer;
-    let (heading, season) = (t!("Your renewal has expired"), &order.extras.channel);
-    let mut blocks = vec![
-        Block::Heading(heading.to_owned()),
-        greeting(order),
-        Block::Text(t!(
-            "We kept your seats until {0}. If you still want them, contact the box office.",
-            time::display(order.expires_ms, &event.spec.time_zone)
-        )),
+    let season = &order.extras.channel;
+
+    let mut blocks = vec![Block::Heading(heading.to_owned()), greeting(order)];
+    blocks.extend(paragraphs.into_iter().map(Block::Text));
+    blocks.extend([
         Block::Event(season.clone(), vec![printer.location()]),
         own_places(order, printer),
-    ];
+    ]);
     let notification =
         Notification::new(app, Trigger::Offered, (order, event), order.user, &brand.base_url);
     blocks.extend(notification.small_print(printer, false, None));
@@ -220,30 +220,30 @@ pub(in crate::notify) fn lapse_email(
     email_body::write(email, &blocks, (printer.organiser(), brand, printer.logo.as_ref()))
 }
 
+pub(in crate::notify) fn lapse_email(
+    app: &App,
+    to: String,
+    (order, printer): (&StoredOrder, &Printer),
+) -> Email {
+    let heading = t!("Your renewal has expired");
+    let reason = t!(
+        "We kept your seats until {0}. If you still want them, contact the box office.",
+        time::display(order.expires_ms, &printer.event.spec.time_zone)
+    );
+    ended_renewal_email(app, to, (order, printer), heading, vec![reason])
+}
+
 pub(in crate::notify) fn too_few_dates_email(
     app: &App,
     to: String,
     (order, printer): (&StoredOrder, &Printer),
 ) -> Email {
-    let Printer { event, brand, .. } = printer;
-    let (heading, season) = (t!("Your renewal has ended"), &order.extras.channel);
+    let heading = t!("Your renewal has ended");
     let reason = t!(
         "After a cancellation, too few dates remain for a season ticket. If a date still takes place, you can buy single tickets for it."
     );
-    let mut blocks = vec![
-        Block::Heading(heading.to_owned()),
-        greeting(order),
-        Block::Text(reason.to_owned()),
-        Block::Text(t!("You haven't been charged.").to_owned()),
-        Block::Event(season.clone(), vec![printer.location()]),
-        own_places(order, printer),
-    ];
-    let notification =
-        Notification::new(app, Trigger::Offered, (order, event), order.user, &brand.base_url);
-    blocks.extend(notification.small_print(printer, false, None));
-
-    let email = Email { to, subject: format!("{heading}: {season}"), ..Email::default() };
-    email_body::write(email, &blocks, (printer.organiser(), brand, printer.logo.as_ref()))
+    let paragraphs = vec![reason.to_owned(), t!("You haven't been charged.").to_owned()];
+    ended_renewal_email(app, to, (order, printer), heading, paragraphs)
 }
 
 /// Names the first date that is to come and has tickets.
