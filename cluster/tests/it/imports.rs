@@ -138,3 +138,26 @@ async fn hall_changes_with_all_its_dates_or_with_none_and_a_repeat_changes_nothi
         }
     }
 }
+
+#[tokio::test]
+async fn hall_refuses_renames_that_its_plan_does_not_show_unless_they_are_a_repeat() {
+    let (ground, dir) = (Playground::start("--shards 1"), tempfile::tempdir().unwrap());
+    let engine = Engine::from(ground.client().await);
+    let hall = NewVenue::new("Odeon", "UTC").row("Stalls", "A", 1..=3);
+    let hall = engine.create_venue(Key::of("hall"), hall).await.unwrap();
+
+    let file = dir.path().join("hall.csv");
+    let list = "section,row,seat,last-seat,category\nStalls,A,1,3,Stalls\nStalls,B,1,3,Stalls\n";
+    std::fs::write(&file, list).unwrap();
+    let change =
+        |flags: &str| ground.run(&format!("venue change-plan {hall} {} {flags}", file.display()));
+    for _ in 0..2 {
+        change("--rename Stalls/A Stalls/B --yes").exits(0);
+    }
+
+    let swap = "--rename Stalls/A/1 Stalls/A/2 --rename Stalls/A/2 Stalls/A/1";
+    for flag in ["--dry-run", "--yes"] {
+        let refusal = change(&format!("{swap} {flag}")).exits(1).stderr.clone();
+        assert!(refusal.contains("temporary label"), "{refusal}");
+    }
+}

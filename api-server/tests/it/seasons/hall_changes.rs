@@ -3,7 +3,7 @@
 use serde_json::{Value, json};
 
 use super::renewals::pay;
-use crate::harness::{Reply, Server, wait_for};
+use crate::harness::{Reply, Server, venue_body, wait_for};
 use crate::support::seasons::{Season, Subscriber, dates, in_days, renewal_tokens, subscriber};
 
 /// Returns a plan with two seats in each of these rows of the balcony, and two on the floor.
@@ -161,6 +161,93 @@ async fn hall_that_returns_to_its_old_labels_tells_old_dates_from_new_ones() {
     next.buy("bob", &[0, 1]).await;
     change_dates(&next, &plan(&["A", "B", "X"], &[])).await;
     assert_rows(&next, ["A", "A"]).await;
+}
+
+/// Asserts that the change and its dry run are refused because of their renames.
+async fn assert_renames_refused(server: &Server, hall: &str, plan: Value) {
+    for query in ["?dryRun=true", ""] {
+        http!(server, "organiser" PUT "/venues/{hall}/seat-map{query}" with plan
+            => 422 "invalid", .field == "renames", has "temporary label");
+    }
+}
+
+#[tokio::test]
+async fn swap_that_leaves_the_plan_as_it_is_is_refused_and_succeeds_in_two_changes() {
+    for ended in [0, 3] {
+        let server = &Server::new();
+        let (hall, season) = hall_with_season(server).await;
+        Subscriber::new(&season, &[0, 2]).await;
+        end_dates(&season, ended).await;
+
+        assert_renames_refused(server, &hall, plan(&["A", "B"], &[("A", "B"), ("B", "A")])).await;
+        assert_rows(&season, ["A", "B"]).await;
+
+        change_hall(server, &hall, plan(&["A", "T"], &[("A", "T"), ("B", "A")])).await;
+        change_hall(server, &hall, plan(&["A", "B"], &[("T", "B")])).await;
+        assert_rows(&season, ["B", "A"]).await;
+    }
+}
+
+#[tokio::test]
+async fn swap_is_refused_if_the_plan_differs_only_in_a_colour() {
+    let server = &Server::new();
+    let hall = http!(server, "organiser" POST "/venues" with venue_body() => 201).id();
+
+    let mut map = venue_body()["seatMap"].take();
+    map["categories"][0]["color"] = json!("#123456");
+    let renames = [("1", "2"), ("2", "1")]
+        .map(|(old, new)| json!({"old": ["BALCONY", "A", old], "new": ["BALCONY", "A", new]}));
+    assert_renames_refused(server, &hall, json!({"seatMap": map, "renames": renames})).await;
+}
+
+#[tokio::test]
+async fn renames_that_come_after_their_plan_are_refused_until_the_hall_has_its_previous_plan() {
+    for ended in [0, 3] {
+        let server = &Server::new();
+        let (hall, season) = hall_with_season(server).await;
+        Subscriber::new(&season, &[0, 2]).await;
+        end_dates(&season, ended).await;
+
+        change_hall(server, &hall, plan(&["A", "B", "C"], &[])).await;
+        assert_renames_refused(server, &hall, new_front_row()).await;
+
+        change_hall(server, &hall, plan(&["A", "B"], &[])).await;
+        change_hall(server, &hall, new_front_row()).await;
+        assert_rows(&season, ["B", "C"]).await;
+    }
+}
+
+#[tokio::test]
+async fn plan_that_the_hall_has_is_accepted_only_with_the_renames_that_led_to_it() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    Subscriber::new(&season, &[0, 2]).await;
+
+    // The plan lacks the new label.
+    assert_renames_refused(server, &hall, plan(&["A", "B"], &[("A", "AA")])).await;
+
+    for _ in 0..2 {
+        change_hall(server, &hall, new_front_row()).await;
+        assert_rows(&season, ["B", "C"]).await;
+    }
+    assert_renames_refused(server, &hall, plan(&["A", "B", "C"], &[("B", "C"), ("C", "B")])).await;
+}
+
+#[tokio::test]
+async fn list_keeps_a_missed_rename_when_the_dates_follow_a_later_change_of_the_hall() {
+    for renames_by_hand in [vec![], vec![("A", "B"), ("B", "C")]] {
+        let server = &Server::new();
+        let (hall, season) = hall_with_season(server).await;
+        Subscriber::new(&season, &[0, 2]).await;
+        change_dates(&season, &plan(&["A", "B", "X"], &[])).await;
+        change_hall(server, &hall, new_front_row()).await;
+        change_dates(&season, &plan(&["A", "B", "C"], &renames_by_hand)).await;
+        assert_rows(&season, ["B", "C"]).await;
+
+        change_hall(server, &hall, plan(&["A", "B", "C", "D"], &[])).await;
+        http!(server, "organiser" GET ("/events/{}", season.events[2]) => .totalSeats == 10);
+        assert_rows(&season, ["B", "C"]).await;
+    }
 }
 
 #[tokio::test]
