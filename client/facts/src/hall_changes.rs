@@ -8,7 +8,8 @@
 
 use rowlock_client::types::{Event, EventId, VenueId};
 use rowlock_client::{Client, Error, Principal};
-use rowlock_proto::{ErrorCode, RequestKey, SeatMapHash, UserId};
+use rowlock_proto::seat_map::SeatMap;
+use rowlock_proto::{ErrorCode, RequestKey, SeatMapHash, Slot, UserId};
 
 use crate::attributes::keys::event::HALL_FOLLOWED;
 use crate::attributes::keys::hall::CHANGES;
@@ -108,6 +109,35 @@ impl History {
         let known = followed.count.checked_sub(self.first)? as usize;
         Some(self.changes.get(known..).unwrap_or_default())
     }
+}
+
+/// Returns `None` if a restore has left the map behind.
+async fn read_map(client: &Client, slot: Slot, map: SeatMapHash) -> Result<Option<SeatMap>, Error> {
+    let bytes = match client.seat_map(slot, map).await {
+        Ok(bytes) => bytes,
+        Err(Error::Refused(_)) => return Ok(None),
+        Err(error) => return Err(error),
+    };
+    SeatMap::decode(&bytes)
+        .map(Some)
+        .map_err(|error| Error::Unavailable { reason: format!("read the seat map: {error}") })
+}
+
+async fn plans_of(
+    client: &Client,
+    hall: VenueId,
+    change: &HallChange,
+) -> Result<Option<[SeatMap; 2]>, Error> {
+    let before = read_map(client, hall.slot(), change.before).await?;
+    let after = read_map(client, hall.slot(), change.after).await?;
+    Ok(before.zip(after).map(|(before, after)| [before, after]))
+}
+
+/// Returns the plans before and after the hall's latest change, if they are known.
+pub async fn latest_plans(client: &Client, hall: VenueId) -> Result<Option<[SeatMap; 2]>, Error> {
+    let history = History::read(client, hall).await?;
+    let Some(change) = history.changes.last() else { return Ok(None) };
+    Box::pin(plans_of(client, hall, change)).await
 }
 
 /// Cluster version 1 has no attributes, and no seasons that would need them.

@@ -14,6 +14,7 @@ use rowlock_client::{CLUSTER, Client};
 use rowlock_cluster_base::context::Context;
 use rowlock_facts::attributes::values::HallChange;
 use rowlock_facts::hall_changes::{self, History};
+use rowlock_facts::hall_renames;
 use rowlock_proto::SeatMapHash;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
@@ -89,11 +90,18 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
     let bytes =
         client.seat_map(args.venue.slot(), venue.map).await.context("fetch the seat map")?;
     let hall = SeatMap::decode(&bytes).context("read the seat map")?;
-    if hall != plan.map {
-        PlanChange::between(&hall, &plan.map, &renames).map_err(|errors| {
-            anyhow!("{errors}").context("the plan is refused, nothing changed")
-        })?;
-    }
+
+    let refused = "the plan is refused, nothing changed";
+    let latest_plans = if hall == plan.map {
+        let plans = Box::pin(hall_changes::latest_plans(&client, args.venue)).await;
+        plans.context("read the venue's latest change")?
+    } else {
+        PlanChange::between(&hall, &plan.map, &renames)
+            .map_err(|errors| anyhow!("{errors}").context(refused))?;
+        None
+    };
+    hall_renames::check(&hall, &plan.map, &renames, latest_plans.as_ref())
+        .map_err(|refusal| anyhow!("the renames {refusal}").context(refused))?;
 
     let mut edit =
         Edit { client: &client, venue: args.venue, hall, edited: plan.map, renames, latest: None };

@@ -2,7 +2,7 @@
 //!
 //! A change misses the dates that are over, closed, or have a plan of their own. Their seats keep their indexes here.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use api_base::time;
@@ -12,6 +12,7 @@ use rowlock_client::types::{Event, VenueId};
 use rowlock_facts::attributes::keys::event::RENAMED_FROM;
 use rowlock_facts::attributes::values::{Followed, HallChange};
 use rowlock_facts::hall_changes::History;
+use rowlock_facts::hall_renames::{Label, labels, renamed};
 use rowlock_proto::seat_map::SeatMap;
 
 use crate::access::find::optional;
@@ -20,9 +21,6 @@ use crate::layout::Layout;
 
 /// A list of subscribers is taken to be at most this old.
 const LIST_AGE_MS_MAX: u64 = 366 * 86_400_000;
-
-/// Section, row and number of a seat. An area has only the first.
-pub(crate) type Label<'a> = [&'a str; 3];
 
 #[derive(Debug)]
 pub(crate) struct HallHistory {
@@ -193,21 +191,6 @@ impl HallHistory {
 fn first_listed(before: &Layout, after: &Layout, listed: &BTreeSet<Label<'_>>) -> Option<String> {
     let mut old = renamed(&before.map, &after.map).into_keys();
     old.find(|label| listed.contains(label)).map(|label| label.join(" ").trim().to_owned())
-}
-
-/// Returns the labels of all seats, and then those of all areas.
-fn labels(map: &SeatMap) -> [Vec<Label<'_>>; 2] {
-    let seats = map.seats().map(|(_, section, row, seat)| {
-        [section.name.as_str(), row.label.as_str(), seat.label.as_str()]
-    });
-    let areas = map.areas.iter().map(|area| [area.name.as_str(), "", ""]);
-    [seats.collect(), areas.collect()]
-}
-
-/// Returns the new label for each old one that differs. Both maps must give each place the same index.
-fn renamed<'a>(before: &'a SeatMap, after: &'a SeatMap) -> BTreeMap<Label<'a>, Label<'a>> {
-    let kinds = labels(before).into_iter().zip(labels(after));
-    kinds.flat_map(|(old, new)| old.into_iter().zip(new)).filter(|(old, new)| old != new).collect()
 }
 
 /// Applies a change of the hall to the map of a date.

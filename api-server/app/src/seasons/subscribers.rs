@@ -10,10 +10,11 @@ use rowlock_client::Error;
 use rowlock_client::plan::orders::{Order, subscribers};
 use rowlock_client::plan::table::{Mapping, likely_headers};
 use rowlock_client::types::{BookingId, BookingState, Buyer};
+use rowlock_facts::hall_renames::Label;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
 
-use super::hall_history::{HallHistory, Label};
+use super::hall_history::HallHistory;
 use super::holds::places;
 use super::labels::Labels;
 use super::subscriptions::{holder_of, listed_places};

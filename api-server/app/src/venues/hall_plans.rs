@@ -5,6 +5,7 @@
 //! - A request is interrupted, or a sale comes between: the hall changes last, so a repeat still recognises the dates that
 //!   have its old plan.
 //! - A date has the edited plan already: it is compared without the renames, so no row is renamed twice.
+//! - The hall has the labels of the edited plan already: renames are refused, unless they repeat its latest change.
 //! - A date has a plan of its own: it stays as it is, since the hall's plan would undo that date's changes.
 
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use std::sync::Arc;
 use api_base::problem::{Problem, is_outage};
 use api_base::time;
 use rowlock_client::Answered;
-use rowlock_client::plan::change::{DateComparison, PlanChange, Renames};
+use rowlock_client::plan::change::{DateComparison, PlanChange};
 use rowlock_client::plan_changes::PlanPreview;
 use rowlock_client::types::{Event, EventId, EventState, Venue, VenueEntry};
 use rowlock_facts::attributes::values::HallChange;
@@ -108,14 +109,13 @@ async fn survey<T: Send>(
         return Err(Problem::new(ErrorCode::SeatMapChanged, detail));
     }
 
-    let (old, new) = (Arc::clone(&layout), Arc::clone(edit));
-    let compare = move || {
-        if is_changed {
-            new.compare_with(&old.map, &Renames::default())
-        } else {
-            new.compare(&old.map)
-        }
+    let latest_plans = if is_changed {
+        Box::pin(hall_changes::latest_plans(&app.inventory, hall.id)).await?
+    } else {
+        None
     };
+    let (old, new) = (Arc::clone(&layout), Arc::clone(edit));
+    let compare = move || new.compare_hall(&old.map, latest_plans.as_ref());
     let change = app.parse_import(compare).await?;
 
     let (mut dates, mut next) = (Vec::new(), Vec::new());

@@ -10,7 +10,7 @@ use rowlock_client::plan_changes::{PlanPreview, SEATS_MAX};
 use rowlock_client::types::{Event, EventState, Position};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::event::RENAMED_FROM;
-use rowlock_facts::hall_changes;
+use rowlock_facts::{hall_changes, hall_renames};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Deserialize;
@@ -111,15 +111,29 @@ impl EditedPlan {
 
 impl Edit {
     /// Matches the edited plan with a map. Call it on a blocking thread.
-    pub(super) fn compare(&self, current: &SeatMap) -> Result<PlanChange, Problem> {
+    fn compare(&self, current: &SeatMap) -> Result<PlanChange, Problem> {
         self.compare_with(current, &self.renames)
     }
 
-    pub(super) fn compare_with(
+    /// Matches the edited plan with that of a hall, as [`hall_renames::check`] allows. Call it on a blocking thread.
+    pub(super) fn compare_hall(
         &self,
-        current: &SeatMap,
-        renames: &Renames,
+        hall: &SeatMap,
+        latest: Option<&[SeatMap; 2]>,
     ) -> Result<PlanChange, Problem> {
+        // A repeat finds the seats under their new labels.
+        let change = if *hall == self.plan.map {
+            self.compare_with(hall, &Renames::default())?
+        } else {
+            self.compare(hall)?
+        };
+
+        hall_renames::check(hall, &self.plan.map, &self.renames, latest)
+            .map_err(|refusal| Problem::field("renames", refusal))?;
+        Ok(change)
+    }
+
+    fn compare_with(&self, current: &SeatMap, renames: &Renames) -> Result<PlanChange, Problem> {
         PlanChange::between(current, &self.plan.map, renames)
             .map_err(|errors| self.refusal(&errors))
     }
