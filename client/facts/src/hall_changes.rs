@@ -16,6 +16,7 @@ use crate::attributes::keys::hall::CHANGES;
 use crate::attributes::names::HallRecord;
 use crate::attributes::values::{Followed, HallChange};
 use crate::attributes::{self, Patch};
+use crate::hall_renames::renamed;
 
 /// Older changes are dropped. Dates that have missed one of those count as unknown.
 const CHANGES_MAX: usize = 24;
@@ -82,6 +83,55 @@ impl History {
     pub async fn is_followed_by(&self, client: &Client, date: &Event) -> Result<bool, Error> {
         let followed = self.followed_by(client, date).await?;
         Ok(followed.and_then(|it| self.missed(it)).is_some_and(<[_]>::is_empty))
+    }
+
+    /// Prepares a date for the change that is under way. Returns true if it is to be recorded as having followed it.
+    ///
+    /// That record stands for all earlier changes too. So a date that lacks earlier renames keeps the record that it has,
+    /// as it does in a change of its own.
+    pub async fn prepare_date(
+        &self,
+        client: &Client,
+        date: &Event,
+        principal: Principal,
+        key: RequestKey,
+    ) -> Result<bool, Error> {
+        let Some(followed) = self.followed_by(client, date).await? else { return Ok(true) };
+        if !Box::pin(self.lacks_renames(client, date, followed)).await? {
+            return Ok(true);
+        }
+        Box::pin(record_followed(client, date.id, followed, principal, key)).await?;
+        Ok(false)
+    }
+
+    /// True if a date may lack renames of the changes that it has missed.
+    async fn lacks_renames(
+        &self,
+        client: &Client,
+        date: &Event,
+        followed: Followed,
+    ) -> Result<bool, Error> {
+        let mut renaming = None;
+        for change in self.missed(followed).unwrap_or_default() {
+            let Some([before, after]) = plans_of(client, date.spec.venue, change).await? else {
+                return Ok(true);
+            };
+            if renamed(&before, &after).is_empty() {
+                continue;
+            }
+            if renaming.is_some() {
+                return Ok(true);
+            }
+            renaming = Some([before, after]);
+        }
+        let Some([before, after]) = renaming else { return Ok(false) };
+
+        // Staff may have given the date the same renames by hand.
+        let own = client.seat_map_of(date).await?;
+        let start = read_map(client, date.id.slot(), followed.map).await?;
+        let has_renames = own == after
+            || start.is_some_and(|start| renamed(&start, &own) == renamed(&before, &after));
+        Ok(!has_renames)
     }
 
     /// A date without a record has followed no change since it was created. So it is either older than all changes, or

@@ -158,13 +158,21 @@ impl Edit<'_> {
 
         let mut dates = Vec::new();
         for event in &events {
-            let date =
-                self.change_date(event).await.with_context(|| format!("change {}", event.id))?;
+            let checked = self.check(event).await.with_context(|| format!("check {}", event.id))?;
+            let needs_record = match &checked {
+                Checked::Previewed(_) if after.is_some() => {
+                    let (principal, key) = (CLUSTER.into(), request_key());
+                    Box::pin(history.prepare_date(self.client, event, principal, key)).await?
+                }
+                Checked::Skipped(Outcome::Done) => {
+                    Box::pin(history.is_followed_by(self.client, event)).await?
+                }
+                Checked::Previewed(_) | Checked::Skipped(_) | Checked::Unmatched(_) => false,
+            };
 
-            let has_followed = matches!(date.outcome, Outcome::Changed)
-                || (matches!(date.outcome, Outcome::Done)
-                    && Box::pin(history.is_followed_by(self.client, event)).await?);
-            if let Some(after) = after.filter(|_| has_followed) {
+            let changed = self.change_date(event, checked).await;
+            let date = changed.with_context(|| format!("change {}", event.id))?;
+            if let Some(after) = after.filter(|_| needs_record) {
                 let map = self.client.event(event.id).await?.value.spec.map;
                 let followed = history.with_next(map, after);
                 Box::pin(hall_changes::record_followed(
@@ -183,8 +191,8 @@ impl Edit<'_> {
         Ok(dates)
     }
 
-    async fn change_date(&mut self, event: &Event) -> anyhow::Result<Date> {
-        match self.check(event).await? {
+    async fn change_date(&self, event: &Event, checked: Checked) -> anyhow::Result<Date> {
+        match checked {
             Checked::Skipped(outcome) => Ok(Date::of(event, outcome)),
             Checked::Unmatched(errors) => Err(errors.into()),
             Checked::Previewed(found) => {

@@ -207,6 +207,14 @@ impl NextChange {
         Ok(Self { history: History::read(&app.inventory, hall.id).await?, after })
     }
 
+    /// Returns true if a date is to get its record once it has the edited plan.
+    async fn prepare_date(&self, call: &Call, date: EventId) -> Result<bool, Problem> {
+        let Call { app, caller, request } = call;
+        let date = app.inventory.event(date).await?.value;
+        let (principal, key) = (caller.user.into(), request.step_key());
+        Ok(self.history.prepare_date(&app.inventory, &date, principal, key).await?)
+    }
+
     /// Records on a date that it has the edited plan.
     async fn record_date(&self, call: &Call, date: EventId) -> Result<(), Problem> {
         let Call { app, caller, request } = call;
@@ -282,6 +290,11 @@ pub async fn change(
     }
 
     for plan in &found.next {
+        let needs_record = match &next_change {
+            Some(next_change) => Box::pin(next_change.prepare_date(call, plan.event)).await?,
+            None => false,
+        };
+
         let send = |key| Box::pin(app.inventory.change_plan(plan, caller.user, key));
         let changed = request.once(&format!("plan of {}", plan.event), send).await;
         app.events.evict(plan.event);
@@ -293,7 +306,7 @@ pub async fn change(
             problem.with("conflictingEventId", json!(plan.event.to_string()))
         })?;
 
-        if let Some(next_change) = &next_change {
+        if needs_record && let Some(next_change) = &next_change {
             let recorded = Box::pin(next_change.record_date(call, plan.event)).await;
             recorded.map_err(Problem::after_side_effect)?;
         }
