@@ -8,13 +8,15 @@
 
 use rowlock_client::types::{Event, EventId, VenueId};
 use rowlock_client::{Client, Error, Principal};
-use rowlock_proto::{ErrorCode, RequestKey, SeatMapHash, UserId};
+use rowlock_proto::seat_map::SeatMap;
+use rowlock_proto::{ErrorCode, RequestKey, SeatMapHash, Slot, UserId};
 
 use crate::attributes::keys::event::HALL_FOLLOWED;
 use crate::attributes::keys::hall::CHANGES;
 use crate::attributes::names::HallRecord;
 use crate::attributes::values::{Followed, HallChange};
 use crate::attributes::{self, Patch};
+use crate::hall_renames::renamed;
 
 /// Older changes are dropped. Dates that have missed one of those count as unknown.
 const CHANGES_MAX: usize = 24;
@@ -83,6 +85,55 @@ impl History {
         Ok(followed.and_then(|it| self.missed(it)).is_some_and(<[_]>::is_empty))
     }
 
+    /// Prepares a date for the change that is under way. Returns true if it is to be recorded as having followed it.
+    ///
+    /// That record stands for all earlier changes too. So a date that lacks earlier renames keeps the record that it has,
+    /// as it does in a change of its own.
+    pub async fn prepare_date(
+        &self,
+        client: &Client,
+        date: &Event,
+        principal: Principal,
+        key: RequestKey,
+    ) -> Result<bool, Error> {
+        let Some(followed) = self.followed_by(client, date).await? else { return Ok(true) };
+        if !Box::pin(self.lacks_renames(client, date, followed)).await? {
+            return Ok(true);
+        }
+        Box::pin(record_followed(client, date.id, followed, principal, key)).await?;
+        Ok(false)
+    }
+
+    /// True if a date may lack renames of the changes that it has missed.
+    async fn lacks_renames(
+        &self,
+        client: &Client,
+        date: &Event,
+        followed: Followed,
+    ) -> Result<bool, Error> {
+        let mut renaming = None;
+        for change in self.missed(followed).unwrap_or_default() {
+            let Some([before, after]) = plans_of(client, date.spec.venue, change).await? else {
+                return Ok(true);
+            };
+            if renamed(&before, &after).is_empty() {
+                continue;
+            }
+            if renaming.is_some() {
+                return Ok(true);
+            }
+            renaming = Some([before, after]);
+        }
+        let Some([before, after]) = renaming else { return Ok(false) };
+
+        // Staff may have given the date the same renames by hand.
+        let own = client.seat_map_of(date).await?;
+        let start = read_map(client, date.id.slot(), followed.map).await?;
+        let has_renames = own == after
+            || start.is_some_and(|start| renamed(&start, &own) == renamed(&before, &after));
+        Ok(!has_renames)
+    }
+
     /// A date without a record has followed no change since it was created. So it is either older than all changes, or
     /// another program has created it, and it must still have one of the hall's plans.
     fn without_record(&self, date: &Event) -> Option<Followed> {
@@ -108,6 +159,35 @@ impl History {
         let known = followed.count.checked_sub(self.first)? as usize;
         Some(self.changes.get(known..).unwrap_or_default())
     }
+}
+
+/// Returns `None` if a restore has left the map behind.
+async fn read_map(client: &Client, slot: Slot, map: SeatMapHash) -> Result<Option<SeatMap>, Error> {
+    let bytes = match client.seat_map(slot, map).await {
+        Ok(bytes) => bytes,
+        Err(Error::Refused(_)) => return Ok(None),
+        Err(error) => return Err(error),
+    };
+    SeatMap::decode(&bytes)
+        .map(Some)
+        .map_err(|error| Error::Unavailable { reason: format!("read the seat map: {error}") })
+}
+
+async fn plans_of(
+    client: &Client,
+    hall: VenueId,
+    change: &HallChange,
+) -> Result<Option<[SeatMap; 2]>, Error> {
+    let before = read_map(client, hall.slot(), change.before).await?;
+    let after = read_map(client, hall.slot(), change.after).await?;
+    Ok(before.zip(after).map(|(before, after)| [before, after]))
+}
+
+/// Returns the plans before and after the hall's latest change, if they are known.
+pub async fn latest_plans(client: &Client, hall: VenueId) -> Result<Option<[SeatMap; 2]>, Error> {
+    let history = History::read(client, hall).await?;
+    let Some(change) = history.changes.last() else { return Ok(None) };
+    Box::pin(plans_of(client, hall, change)).await
 }
 
 /// Cluster version 1 has no attributes, and no seasons that would need them.

@@ -14,6 +14,7 @@ use rowlock_client::{CLUSTER, Client};
 use rowlock_cluster_base::context::Context;
 use rowlock_facts::attributes::values::HallChange;
 use rowlock_facts::hall_changes::{self, History};
+use rowlock_facts::hall_renames;
 use rowlock_proto::SeatMapHash;
 use rowlock_proto::seat_map::SeatMap;
 use serde::Serialize;
@@ -89,11 +90,18 @@ pub async fn change(args: &ChangeArgs, context: &Context) -> anyhow::Result<Repo
     let bytes =
         client.seat_map(args.venue.slot(), venue.map).await.context("fetch the seat map")?;
     let hall = SeatMap::decode(&bytes).context("read the seat map")?;
-    if hall != plan.map {
-        PlanChange::between(&hall, &plan.map, &renames).map_err(|errors| {
-            anyhow!("{errors}").context("the plan is refused, nothing changed")
-        })?;
-    }
+
+    let refused = "the plan is refused, nothing changed";
+    let latest_plans = if hall == plan.map {
+        let plans = Box::pin(hall_changes::latest_plans(&client, args.venue)).await;
+        plans.context("read the venue's latest change")?
+    } else {
+        PlanChange::between(&hall, &plan.map, &renames)
+            .map_err(|errors| anyhow!("{errors}").context(refused))?;
+        None
+    };
+    hall_renames::check(&hall, &plan.map, &renames, latest_plans.as_ref())
+        .map_err(|refusal| anyhow!("the renames {refusal}").context(refused))?;
 
     let mut edit =
         Edit { client: &client, venue: args.venue, hall, edited: plan.map, renames, latest: None };
@@ -150,13 +158,21 @@ impl Edit<'_> {
 
         let mut dates = Vec::new();
         for event in &events {
-            let date =
-                self.change_date(event).await.with_context(|| format!("change {}", event.id))?;
+            let checked = self.check(event).await.with_context(|| format!("check {}", event.id))?;
+            let needs_record = match &checked {
+                Checked::Previewed(_) if after.is_some() => {
+                    let (principal, key) = (CLUSTER.into(), request_key());
+                    Box::pin(history.prepare_date(self.client, event, principal, key)).await?
+                }
+                Checked::Skipped(Outcome::Done) => {
+                    Box::pin(history.is_followed_by(self.client, event)).await?
+                }
+                Checked::Previewed(_) | Checked::Skipped(_) | Checked::Unmatched(_) => false,
+            };
 
-            let has_followed = matches!(date.outcome, Outcome::Changed)
-                || (matches!(date.outcome, Outcome::Done)
-                    && Box::pin(history.is_followed_by(self.client, event)).await?);
-            if let Some(after) = after.filter(|_| has_followed) {
+            let changed = self.change_date(event, checked).await;
+            let date = changed.with_context(|| format!("change {}", event.id))?;
+            if let Some(after) = after.filter(|_| needs_record) {
                 let map = self.client.event(event.id).await?.value.spec.map;
                 let followed = history.with_next(map, after);
                 Box::pin(hall_changes::record_followed(
@@ -175,8 +191,8 @@ impl Edit<'_> {
         Ok(dates)
     }
 
-    async fn change_date(&mut self, event: &Event) -> anyhow::Result<Date> {
-        match self.check(event).await? {
+    async fn change_date(&self, event: &Event, checked: Checked) -> anyhow::Result<Date> {
+        match checked {
             Checked::Skipped(outcome) => Ok(Date::of(event, outcome)),
             Checked::Unmatched(errors) => Err(errors.into()),
             Checked::Previewed(found) => {

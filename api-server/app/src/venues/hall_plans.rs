@@ -5,6 +5,7 @@
 //! - A request is interrupted, or a sale comes between: the hall changes last, so a repeat still recognises the dates that
 //!   have its old plan.
 //! - A date has the edited plan already: it is compared without the renames, so no row is renamed twice.
+//! - The hall has the labels of the edited plan already: renames are refused, unless they repeat its latest change.
 //! - A date has a plan of its own: it stays as it is, since the hall's plan would undo that date's changes.
 
 use std::sync::Arc;
@@ -12,7 +13,7 @@ use std::sync::Arc;
 use api_base::problem::{Problem, is_outage};
 use api_base::time;
 use rowlock_client::Answered;
-use rowlock_client::plan::change::{DateComparison, PlanChange, Renames};
+use rowlock_client::plan::change::{DateComparison, PlanChange};
 use rowlock_client::plan_changes::PlanPreview;
 use rowlock_client::types::{Event, EventId, EventState, Venue, VenueEntry};
 use rowlock_facts::attributes::values::HallChange;
@@ -108,14 +109,13 @@ async fn survey<T: Send>(
         return Err(Problem::new(ErrorCode::SeatMapChanged, detail));
     }
 
-    let (old, new) = (Arc::clone(&layout), Arc::clone(edit));
-    let compare = move || {
-        if is_changed {
-            new.compare_with(&old.map, &Renames::default())
-        } else {
-            new.compare(&old.map)
-        }
+    let latest_plans = if is_changed {
+        Box::pin(hall_changes::latest_plans(&app.inventory, hall.id)).await?
+    } else {
+        None
     };
+    let (old, new) = (Arc::clone(&layout), Arc::clone(edit));
+    let compare = move || new.compare_hall(&old.map, latest_plans.as_ref());
     let change = app.parse_import(compare).await?;
 
     let (mut dates, mut next) = (Vec::new(), Vec::new());
@@ -207,6 +207,14 @@ impl NextChange {
         Ok(Self { history: History::read(&app.inventory, hall.id).await?, after })
     }
 
+    /// Returns true if a date is to get its record once it has the edited plan.
+    async fn prepare_date(&self, call: &Call, date: EventId) -> Result<bool, Problem> {
+        let Call { app, caller, request } = call;
+        let date = app.inventory.event(date).await?.value;
+        let (principal, key) = (caller.user.into(), request.step_key());
+        Ok(self.history.prepare_date(&app.inventory, &date, principal, key).await?)
+    }
+
     /// Records on a date that it has the edited plan.
     async fn record_date(&self, call: &Call, date: EventId) -> Result<(), Problem> {
         let Call { app, caller, request } = call;
@@ -282,6 +290,11 @@ pub async fn change(
     }
 
     for plan in &found.next {
+        let needs_record = match &next_change {
+            Some(next_change) => Box::pin(next_change.prepare_date(call, plan.event)).await?,
+            None => false,
+        };
+
         let send = |key| Box::pin(app.inventory.change_plan(plan, caller.user, key));
         let changed = request.once(&format!("plan of {}", plan.event), send).await;
         app.events.evict(plan.event);
@@ -293,7 +306,7 @@ pub async fn change(
             problem.with("conflictingEventId", json!(plan.event.to_string()))
         })?;
 
-        if let Some(next_change) = &next_change {
+        if needs_record && let Some(next_change) = &next_change {
             let recorded = Box::pin(next_change.record_date(call, plan.event)).await;
             recorded.map_err(Problem::after_side_effect)?;
         }
