@@ -54,6 +54,7 @@ use crate::caches::expiry_tracker::ExpiryTracker;
 use crate::caches::idempotency::IdempotencyCache;
 use crate::caches::key_quotas::KeyQuotaCache;
 use crate::caches::members::OrganisationCache;
+use crate::caches::renewal_scans::RenewalScans;
 use crate::caches::report_index::ReportIndex;
 use crate::caches::seat_maps::SeatMapCache;
 use crate::caches::seats::SeatCache;
@@ -289,6 +290,7 @@ pub struct Parts {
     /// The key has the event's map and its number of blocked seats, so a change of the plan needs no eviction.
     pub(crate) removed_seat_counts: ValueCache<(EventId, SeatMapHash, u32), u32>,
     pub(crate) subscriber_tables: SubscriberTables,
+    pub(crate) renewal_scans: RenewalScans,
     /// For the first date of renewals, the sequence number up to which they hold their further dates.
     pub(crate) complete_renewals: ValueCache<EventId, u32>,
     pub verified_buyers: bool,
@@ -418,6 +420,7 @@ impl App {
             venue_maps: ValueCache::default(),
             removed_seat_counts: ValueCache::default(),
             subscriber_tables: SubscriberTables::default(),
+            renewal_scans: RenewalScans::default(),
             complete_renewals: ValueCache::default(),
             verified_buyers: options.verified_buyers,
             proof_of_work: ProofOfWork::new(options.proof_of_work_from),

@@ -6,6 +6,7 @@ pub(crate) mod expiry_tracker;
 pub mod idempotency;
 pub mod key_quotas;
 pub(crate) mod members;
+pub(crate) mod renewal_scans;
 pub mod report_index;
 pub mod seat_maps;
 pub mod seats;

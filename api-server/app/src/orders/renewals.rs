@@ -63,6 +63,9 @@ use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber, re
 use crate::seasons::{Season, SeasonStatus, deadline, holds, renewal_reference, setup};
 
 const BATCH_MAX: usize = 500;
+/// An offer is about ten calls in turn, and only one of those steps holds many dates. So more offers than
+/// [`CONCURRENT_RENEWALS_MAX`] are needed to fill the log's entries. Other buyers wait behind their holds.
+const CONCURRENT_OFFERS_MAX: usize = 48;
 /// Limit of the offers of the same places to one subscriber.
 const GENERATIONS_MAX: u32 = 16;
 const SUBSTITUTES_MAX: usize = 500;
@@ -497,7 +500,7 @@ impl Renewal {
             }
             return Ok(Some(true));
         }
-        if fate == Fate::Current || others.replace(self, ended) {
+        if fate == Fate::Current || Box::pin(others.replace(app, season, self, ended)).await? {
             return Ok(Some(false));
         }
         // The move may be under way, or its obstacle may have gone. Only if it is refused does the list decide the places.
@@ -639,7 +642,7 @@ pub async fn offer(
     let mut batch = Batch { season, plans, dates, until_ms, substitutes, claimed, to_keep };
     let options = OfferOptions { is_dry_run, again: new.again };
     let mut renewals = Vec::from_iter(new.subscribers.into_iter().map(|it| batch.prepare(it)));
-    let others = &Box::pin(OtherTickets::read(&call.app, season)).await?;
+    let others = &Box::pin(OtherTickets::read(&call.app, season, &renewals, options)).await?;
     let duplicates = others.unexplained(&renewals);
     let counted = if is_dry_run { new.standing_counts } else { Vec::new() };
     let claims = standing::claim_all(&call.app, (&batch, others), &mut renewals, counted, options);
@@ -668,7 +671,7 @@ pub async fn offer(
         }
     }));
     let outcomes: Vec<_> =
-        stream::iter(offers).buffered(CONCURRENT_RENEWALS_MAX).try_collect().await?;
+        stream::iter(offers).buffered(CONCURRENT_OFFERS_MAX).try_collect().await?;
     if offers_any && next_date::is_due(season) {
         Box::pin(leave_cancelled_date(call, &season.id)).await?;
     }

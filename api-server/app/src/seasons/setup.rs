@@ -13,7 +13,7 @@ use api_base::money::{self, Decimal};
 use api_base::problem::Problem;
 use api_base::time;
 use api_domain::places::PlaceKind;
-use futures_util::future::try_join_all;
+use futures_util::future::{join_all, try_join_all};
 use rowlock_client::combined::BOOKINGS_MAX;
 use rowlock_client::terms::Channel;
 use rowlock_client::types::{Event, EventId, SeatState};
@@ -379,25 +379,33 @@ pub(crate) async fn put_channels(
     season: &Season,
     until_ms: u64,
 ) -> Result<(), Problem> {
+    let puts = Vec::from_iter(
+        season.remaining().map(|date| Box::pin(put_channel(call, season, date, until_ms))),
+    );
+    join_all(puts).await.into_iter().collect()
+}
+
+async fn put_channel(
+    call: &Call,
+    season: &Season,
+    date: &Event,
+    until_ms: u64,
+) -> Result<(), Problem> {
     let Call { app, caller, request } = call;
-    for date in Vec::from_iter(season.remaining()) {
-        let channel = Channel {
-            name: season.name.clone(),
-            closes_ms: until_ms.min(date.spec.date_ms),
-            ..Channel::default()
-        };
-        match app.inventory.put_channel(date.id, channel, caller.user, request.step_key()).await {
-            Ok(_) => {}
-            Err(error) if error.code() == Some(ErrorCode::ChannelExists) => {
-                // The channel has closed for good, which is all that a past time asks for.
-                if !(1..=season.now_ms).contains(&until_ms) {
-                    return Err(no_longer_kept());
-                }
-            }
-            Err(error) => return Err(Problem::of_event(error, date.id)),
+    let channel = Channel {
+        name: season.name.clone(),
+        closes_ms: until_ms.min(date.spec.date_ms),
+        ..Channel::default()
+    };
+
+    match app.inventory.put_channel(date.id, channel, caller.user, request.step_key()).await {
+        Ok(_) => Ok(()),
+        Err(error) if error.code() == Some(ErrorCode::ChannelExists) => {
+            // The channel has closed for good, which is all that a past time asks for.
+            if (1..=season.now_ms).contains(&until_ms) { Ok(()) } else { Err(no_longer_kept()) }
         }
+        Err(error) => Err(Problem::of_event(error, date.id)),
     }
-    Ok(())
 }
 
 /// Keeps seats for the season on all remaining dates. Returns those that a date has lost meanwhile.

@@ -158,10 +158,10 @@ pub(crate) async fn rename_warnings(
         return Ok(general);
     }
 
-    let (mut seasons, mut unchecked, mut outdated) = (BTreeMap::new(), BTreeSet::new(), Vec::new());
-    for subscriber in subscribers {
-        let found = subscribed_places(app, season, &subscriber.reference, &mut seasons);
-        let Some(places) = Box::pin(found).await? else {
+    let subscribed = Box::pin(subscribed_places(app, season, subscribers)).await?;
+    let (mut unchecked, mut outdated) = (BTreeSet::new(), Vec::new());
+    for (subscriber, places) in subscribers.iter().zip(subscribed) {
+        let Some(places) = places else {
             unchecked.extend(labels_of(subscriber));
             continue;
         };
@@ -194,38 +194,74 @@ fn labels_of(subscriber: &Subscriber) -> Vec<Label<'_>> {
     places.map(|it| [it.section.as_str(), it.row.as_str(), it.seat_number.as_str()]).collect()
 }
 
-/// Returns the places of the subscription with this reference, if it has the hall and the organisation of `offered`, and
-/// its labels are known. `seasons` keeps the seasons that were read.
-async fn subscribed_places(
-    app: &App,
-    offered: &Season,
-    reference: &str,
-    seasons: &mut BTreeMap<String, Option<(Season, Labels)>>,
-) -> Result<Option<Vec<SeatLabel>>, Problem> {
+/// Returns the first booking of the paid season ticket that has this reference.
+async fn paid_root(app: &App, reference: &str) -> Result<Option<StoredOrder>, Problem> {
     let root = match Box::pin(find::order(app, reference)).await {
         Ok(found) => found.value,
         Err(problem) if is_outage(problem.code()) => return Err(problem),
         Err(_) => return Ok(None),
     };
-    let Some(record) = root.ledger.season.as_deref().filter(|_| root.state.was_sold()) else {
-        return Ok(None);
-    };
+    Ok((root.ledger.season.is_some() && root.state.was_sold()).then_some(root))
+}
 
-    if !seasons.contains_key(&record.season) {
-        let owner = |season: &Season| (season.next().spec.venue, season.next().spec.organisation);
-        let known = match Box::pin(Season::read(app, &record.season)).await {
-            Ok(found) if owner(&found.value) == owner(offered) => {
-                let labels = Box::pin(Labels::read(app, &found.value)).await?;
-                labels.are_known().then_some((found.value, labels))
-            }
-            Err(problem) if is_outage(problem.code()) => return Err(problem),
-            Ok(_) | Err(_) => None,
-        };
-        seasons.insert(record.season.clone(), known);
+/// Returns a season if it has the hall and the organisation of `offered`, and its labels are known.
+async fn comparable_season(
+    app: &App,
+    offered: &Season,
+    id: &str,
+) -> Result<Option<(Season, Labels)>, Problem> {
+    let owner = |season: &Season| (season.next().spec.venue, season.next().spec.organisation);
+    match Box::pin(Season::read(app, id)).await {
+        Ok(found) if owner(&found.value) == owner(offered) => {
+            let labels = Box::pin(Labels::read(app, &found.value)).await?;
+            Ok(labels.are_known().then_some((found.value, labels)))
+        }
+        Err(problem) if is_outage(problem.code()) => Err(problem),
+        Ok(_) | Err(_) => Ok(None),
+    }
+}
+
+/// Returns the places of a subscription, if it belongs to one of these seasons.
+async fn places_in_seasons(
+    app: &App,
+    seasons: &BTreeMap<String, (Season, Labels)>,
+    root: Option<&StoredOrder>,
+) -> Result<Option<Vec<SeatLabel>>, Error> {
+    let Some(root) = root else { return Ok(None) };
+    let known = root.ledger.season.as_deref().and_then(|record| seasons.get(&record.season));
+    let Some((season, labels)) = known else { return Ok(None) };
+    Ok(Some(Box::pin(listed_places(app, (season, labels), root)).await?))
+}
+
+/// Returns for each subscriber the places of the subscription that their reference names, if its season is comparable.
+async fn subscribed_places(
+    app: &App,
+    offered: &Season,
+    subscribers: &[Subscriber],
+) -> Result<Vec<Option<Vec<SeatLabel>>>, Problem> {
+    let reads =
+        Vec::from_iter(subscribers.iter().map(|it| Box::pin(paid_root(app, &it.reference))));
+    let roots: Vec<Option<StoredOrder>> =
+        stream::iter(reads).buffered(CONCURRENT_READS_MAX).try_collect().await?;
+
+    let season_ids: BTreeSet<String> = roots
+        .iter()
+        .filter_map(|root| Some(root.as_ref()?.ledger.season.as_deref()?.season.clone()))
+        .collect();
+    let mut seasons = BTreeMap::new();
+    for id in season_ids {
+        let known = Box::pin(comparable_season(app, offered, &id)).await?;
+        if let Some(known) = known {
+            seasons.insert(id, known);
+        }
     }
 
-    let Some(Some((season, labels))) = seasons.get(&record.season) else { return Ok(None) };
-    Ok(Some(Box::pin(listed_places(app, (season, labels), &root)).await?))
+    let reads = Vec::from_iter(
+        roots.iter().map(|root| Box::pin(places_in_seasons(app, &seasons, root.as_ref()))),
+    );
+    let places: Vec<Option<Vec<SeatLabel>>> =
+        stream::iter(reads).buffered(CONCURRENT_READS_MAX).try_collect().await?;
+    Ok(places)
 }
 
 async fn renewing_subscriber(

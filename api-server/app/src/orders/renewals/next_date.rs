@@ -26,6 +26,7 @@ use super::{CONCURRENT_RENEWALS_MAX, is_incomplete, list_under_address};
 use crate::access::booking_pages::read_orders;
 use crate::access::find::optional;
 use crate::app::App;
+use crate::caches::renewal_scans::BookingCursor;
 use crate::notify::renewals::is_lead_in;
 use crate::request::Request;
 use crate::seasons::renewal_fate::Fate;
@@ -81,22 +82,41 @@ pub(super) async fn is_waiting(
 
 /// True if an open renewal of a cancelled date still holds its other dates.
 pub(super) async fn is_any_waiting(app: &App, season: &Season) -> Result<bool, Problem> {
-    for date in cancelled_dates(season) {
-        let mut next = Some(0);
-        while let Some(after) = next {
-            let mut leads;
-            (leads, next) = read_orders(app, date, after, PAGE_BOOKINGS).await?;
-            leads.retain(|lead| is_lead_in(lead, &season.id));
+    // Each batch of a list asks, and has moved more renewals. So the search begins where the last one succeeded.
+    let dates = cancelled_dates(season);
+    let latest = app.renewal_scans.waiting_page(&season.id).filter(|it| dates.contains(&it.date));
+    let mut starts = Vec::from_iter(latest);
+    starts.extend(dates.into_iter().map(|date| BookingCursor { date, after: 0 }));
 
-            let reads = Vec::from_iter(leads.iter().map(|lead| is_waiting(app, season, lead)));
-            let answers: Vec<bool> =
-                stream::iter(reads).buffered(CONCURRENT_RENEWALS_MAX).try_collect().await?;
-            if answers.contains(&true) {
-                return Ok(true);
-            }
+    for start in starts {
+        if let Some(page) = Box::pin(find_waiting(app, season, start)).await? {
+            app.renewal_scans.set_waiting_page(&season.id, page);
+            return Ok(true);
         }
     }
     Ok(false)
+}
+
+/// Returns the first page from `start` on that has a renewal which waits for its move.
+async fn find_waiting(
+    app: &App,
+    season: &Season,
+    start: BookingCursor,
+) -> Result<Option<BookingCursor>, Problem> {
+    let mut next = Some(start.after);
+    while let Some(after) = next {
+        let mut leads;
+        (leads, next) = read_orders(app, start.date, after, PAGE_BOOKINGS).await?;
+        leads.retain(|lead| is_lead_in(lead, &season.id));
+
+        let reads = Vec::from_iter(leads.iter().map(|lead| is_waiting(app, season, lead)));
+        let answers: Vec<bool> =
+            stream::iter(reads).buffered(CONCURRENT_RENEWALS_MAX).try_collect().await?;
+        if answers.contains(&true) {
+            return Ok(Some(BookingCursor { date: start.date, after }));
+        }
+    }
+    Ok(None)
 }
 
 /// Offers the renewals of the cancelled dates again. The season sells again once none is left.
