@@ -288,10 +288,6 @@ async fn record_deadline(
         setup::put_channels(call, season, kept_until_ms).await?;
         patch = patch.set(key::KEPT_UNTIL, kept_until_ms);
     }
-    // Later batches have yet to get their seats back, so the organiser resumes the sale.
-    if season.status() == SeasonStatus::Interrupted && !next_date::is_due(season) {
-        patch = patch.set_flag(key::PAUSED, true);
-    }
     Ok(app
         .set_attributes(SeasonRecord::of(&season.id), patch, caller.user, request.step_key())
         .await?)

@@ -237,16 +237,20 @@ impl Season {
         self.renewals.map(|it| it.1).filter(|&until_ms| until_ms > self.now_ms)
     }
 
+    /// True if the date that holds the renewals is cancelled, and they may have yet to move. A date that leaves the season
+    /// in another way has none that are open, since its sale can't end before their deadline.
+    fn has_lost_renewal_date(&self) -> bool {
+        let Some((id, until_ms)) = self.renewals else { return false };
+        until_ms > self.now_ms
+            && self.dates.iter().any(|date| date.id == id && date.state == EventState::Cancelled)
+    }
+
     pub fn status(&self) -> SeasonStatus {
-        let next_online = self.dates.iter().find(|it| self.includes_at(it, false)).map(|it| it.id);
         if self.remaining().count() < 2 {
             SeasonStatus::Ended
         } else if self.dates.iter().any(|it| it.state == EventState::Draft) {
             SeasonStatus::Draft
-        } else if self
-            .renewals
-            .is_some_and(|(date, until_ms)| until_ms > self.now_ms && Some(date) != next_online)
-        {
+        } else if self.has_lost_renewal_date() {
             SeasonStatus::Interrupted
         } else if self.is_paused || self.remaining().any(|it| it.state != EventState::Published) {
             SeasonStatus::Paused

@@ -366,7 +366,7 @@ pub async fn extend_all(
         let detail = "the renewals' first date is cancelled; extend them once they have moved to the next, in a few minutes";
         return Err(Problem::new(ErrorCode::BookingExpired, detail));
     }
-    if season.renewal_deadline_ms().is_none() || season.status() == SeasonStatus::Interrupted {
+    if season.renewal_deadline_ms().is_none() {
         let detail = "the season has no open renewals; offer them again";
         return Err(Problem::new(ErrorCode::BookingExpired, detail));
     }

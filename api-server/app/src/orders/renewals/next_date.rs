@@ -60,7 +60,7 @@ fn cancelled_dates(season: &Season) -> Vec<EventId> {
 
 /// True while the season's renewals have yet to leave a cancelled date.
 pub(super) fn is_due(season: &Season) -> bool {
-    season.status() == SeasonStatus::Interrupted && !cancelled_dates(season).is_empty()
+    season.status() == SeasonStatus::Interrupted
 }
 
 /// Returns the date that the season is to record with a deadline. A cancelled one stays, since only it starts the move.
