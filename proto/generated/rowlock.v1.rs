@@ -1673,7 +1673,7 @@ pub struct Ledger {
     pub amount_refunds: ::prost::alloc::vec::Vec<u32>,
     #[prost(message, repeated, tag = "4")]
     pub payouts: ::prost::alloc::vec::Vec<Payout>,
-    /// The places that the booking no longer has, if it has refunds.
+    /// The places that the booking no longer has, if it has refunds, or is a date of a season ticket and has an exchange.
     #[prost(message, repeated, tag = "200")]
     pub former_places: ::prost::alloc::vec::Vec<FormerPlace>,
     /// Amount that the booking's tax lines count more than once, since several taxes apply to it.
