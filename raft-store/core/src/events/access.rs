@@ -64,6 +64,13 @@ impl Context<'_> {
         });
     }
 
+    /// Only renewals of version 4 are collected with a record, so this changes nothing at earlier versions.
+    pub(super) fn drop_access(&mut self, seq: u32) {
+        if self.event.access.remove(&seq).is_some() {
+            self.outbox.touch(RecordKey::Access(self.event.no(), block(seq)));
+        }
+    }
+
     fn change_access(&mut self, seq: u32, change: impl FnOnce(&mut BookingAccess)) {
         if self.outbox.version >= ClusterVersion::V3 {
             change(self.event.access.entry(seq).or_default());

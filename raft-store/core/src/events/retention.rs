@@ -224,20 +224,7 @@ impl Context<'_> {
                 .booking_or_collected(seq)
                 .is_some_and(|booking| booking.expires_ms.saturating_add(KEPT_MS) <= clock_ms);
             if is_old && self.event.is_collectable(seq) && !self.is_listed_renewal(seq) {
-                let no = self.event.no();
-                if self.event.booking(seq).is_some_and(|it| it.money.is_some()) {
-                    self.outbox.touch(RecordKey::Money(no, self.block_of_booking(seq)));
-                }
-                self.event.collect_booking(seq);
-                self.put_buyer(seq, None);
-                self.drop_booking_attributes(seq);
-                self.put_address_note(seq, None);
-                if self.event.risk.notes.remove(&seq).is_some() {
-                    self.outbox.touch(RecordKey::Risk(no, risk::block(seq)));
-                }
-                self.touch_booking(seq);
-                self.touch_extras(seq);
-                self.touch_terms(seq);
+                self.drop_booking(seq);
             }
         }
         let more = to < end;
@@ -254,6 +241,27 @@ impl Context<'_> {
         self.outbox.touch(RecordKey::Retention(self.event.no()));
         self.schedule_collection();
         Ok(Reply::Tended { steps: to - from, more })
+    }
+
+    /// Collects a booking, with all that its event stores beside it.
+    fn drop_booking(&mut self, seq: u32) {
+        let no = self.event.no();
+        if self.event.booking(seq).is_some_and(|it| it.money.is_some()) {
+            self.outbox.touch(RecordKey::Money(no, self.block_of_booking(seq)));
+        }
+        self.event.collect_booking(seq);
+
+        self.put_buyer(seq, None);
+        self.drop_booking_attributes(seq);
+        self.put_address_note(seq, None);
+        self.drop_access(seq);
+        if self.event.risk.notes.remove(&seq).is_some() {
+            self.outbox.touch(RecordKey::Risk(no, risk::block(seq)));
+        }
+
+        self.touch_booking(seq);
+        self.touch_extras(seq);
+        self.touch_terms(seq);
     }
 
     /// Returns true for the lead of a renewal that stays, so that staff can see who has declined or not answered.

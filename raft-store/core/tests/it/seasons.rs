@@ -7,7 +7,7 @@ use rowlock_types::money::seasons::{
     RENEWAL_MS_MAX, SeasonAmendment, SeasonDate, SeasonHold, SeasonOptions, TypedPrice,
 };
 use rowlock_types::terms::Channel;
-use rowlock_types::{CommandKind, LifeCommand, MoneyCommand, SYSTEM, TermsCommand};
+use rowlock_types::{Buyer, CommandKind, LifeCommand, MoneyCommand, SYSTEM, TermsCommand};
 
 use crate::fixture::{World, booking};
 
@@ -193,4 +193,25 @@ fn lead_of_a_lapsed_renewal_is_not_collected_before_its_event_is_over() {
         world.answer(SYSTEM, 0, collect).unwrap();
     }
     assert!(world.reloaded().booking(lead).is_some());
+}
+
+#[test]
+fn lapsed_renewal_whose_link_was_ended_is_collected_without_a_trace() {
+    let (mut world, lead) = world_with_renewal();
+    for (key, email) in [(3, "wrong@example.org"), (4, "anna@example.org")] {
+        let buyer = Some(Box::new(Buyer { email: email.to_owned(), ..Buyer::default() }));
+        world.answer(UserId(1), key, CommandKind::SetBuyer { booking: lead, buyer }).unwrap();
+    }
+
+    // The world audits its state after each command.
+    world.now_ms = world.state.event(EVENT).unwrap().spec.date_ms + 31 * DAY_MS;
+    for _ in 0..2 {
+        world.now_ms += 2 * DAY_MS;
+        let collect = CommandKind::Life(LifeCommand::Collect { event: EVENT, max: 100 });
+        world.answer(SYSTEM, 0, collect).unwrap();
+    }
+
+    let reloaded = world.reloaded();
+    assert_eq!(reloaded.booking(lead), None);
+    assert_eq!(reloaded.audit(), Vec::<String>::new());
 }
