@@ -11,12 +11,12 @@ use crate::support::seasons::{DAY_MS, Season, in_days, renewal_tokens, subscribe
 
 #[derive(Clone, Copy)]
 enum Ending {
-    ByHand,
-    ByClock,
-    ByEarlierDate,
+    Hand,
+    Clock,
+    EarlierDate,
 }
 
-const ENDINGS: [Ending; 3] = [Ending::ByHand, Ending::ByClock, Ending::ByEarlierDate];
+const ENDINGS: [Ending; 3] = [Ending::Hand, Ending::Clock, Ending::EarlierDate];
 
 /// Returns a season whose only renewal is paid, and whose first date has stopped selling before the deadline.
 async fn season_without_first_date(server: &Server, ending: Ending) -> Season<'_> {
@@ -26,10 +26,10 @@ async fn season_without_first_date(server: &Server, ending: Ending) -> Season<'_
 
     let first = format!("/events/{}", season.events[0]);
     match ending {
-        Ending::ByHand => http!(server, "organiser" POST "{first}/end" => success),
-        Ending::ByClock => http!(server, "organiser" PUT "{first}/sale-end"
+        Ending::Hand => http!(server, "organiser" POST "{first}/end" => success),
+        Ending::Clock => http!(server, "organiser" PUT "{first}/sale-end"
             {"saleEndDate": in_days(server, 1), "deskSaleEndDate": in_days(server, 1)} => 200),
-        Ending::ByEarlierDate => {
+        Ending::EarlierDate => {
             http!(server, "organiser" PATCH first {"date": in_days(server, 1)} => 200)
         }
     };
