@@ -398,3 +398,58 @@ async fn downloaded_name_that_begins_like_a_formula_is_read_as_it_was() {
     http!(server, "organiser" POST ("/seasons/{}/read-subscribers", season.id) {"table": table}
         => .subscribers[*].name == ["-Ó Néill", "'t Hart"]);
 }
+
+async fn keep_until(season: &Season<'_>, days: u64) {
+    http!(season.server, "organiser" PATCH ("/seasons/{}", season.id) {"keepUntil": in_days(season.server, days)} => 200);
+}
+
+async fn preview_date(season: &Season<'_>, plan: Value) -> Reply {
+    http!(season.server, "organiser" PUT ("/events/{}/seat-map?dryRun=true", season.events[0]) with plan => 200)
+}
+
+#[tokio::test]
+async fn preview_warns_of_added_seats_only_while_a_season_keeps_seats() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    let larger = || plan(&["A", "B", "C"], &[]);
+    check!(preview_date(&season, larger()).await => .notKept len 0);
+
+    keep_until(&season, 20).await;
+    let warning = json!([{"seasonId": season.id, "name": "Sundays", "count": 2}]);
+    check!(preview_date(&season, larger()).await => .notKept == warning);
+    http!(server, "organiser" PUT "/venues/{hall}/seat-map?dryRun=true" with larger() => 200,
+        .preview.dates[2].change.notKept == warning);
+    check!(preview_date(&season, plan(&["A"], &[])).await => .notKept len 0);
+
+    keep_until(&season, 0).await;
+    check!(preview_date(&season, larger()).await => .notKept len 0);
+}
+
+#[tokio::test]
+async fn added_seats_are_kept_once_they_are_in_the_channel_of_the_season() {
+    let server = &Server::new();
+    let (hall, season) = hall_with_season(server).await;
+    keep_until(&season, 20).await;
+    change_hall(server, &hall, plan(&["A", "B", "C"], &[])).await;
+    assert_eq!(season.states().await, ["AAAAAAAA"; 3]);
+
+    for event in &season.events {
+        let seats = server.seats(event).await;
+        http!(server, "organiser" POST "/events/{event}/channels/Sundays/seats" {"seatIds": seats[6..]} => success);
+    }
+    assert_eq!(season.states().await, ["AAAAAABB"; 3]);
+    Subscriber::new(&season, &[6, 7]).await;
+}
+
+#[tokio::test]
+async fn postponed_date_keeps_its_seats_until_the_time_that_is_sent_again() {
+    let server = &Server::new();
+    let (_, season) = hall_with_season(server).await;
+    let (first, until) = (&season.events[0], in_days(server, 33));
+    let path = format!("/seasons/{}", season.id);
+    http!(server, "organiser" PATCH "{path}" {"keepUntil": until} => 200);
+    http!(server, "organiser" PATCH "/events/{first}" {"date": in_days(server, 80)} => success);
+
+    http!(server, "organiser" PATCH "{path}" {"keepUntil": until} => 200);
+    http!(server, "organiser" GET "/events/{first}/terms" => 200, .channels[0].closesAt == until);
+}
