@@ -45,6 +45,7 @@ pub struct RunChange {
     #[schema(min_items = 1, max_items = 500)]
     event_ids: Option<Vec<String>>,
     /// Changes nothing, and only finds the dates that differ. With `parts`, it lists each field that would be replaced.
+    /// It does not check whether a date accepts the change, so the real request can still fail for a date.
     #[serde(default)]
     dry_run: bool,
     /// If true, promotions and channels that outlast the event keep their dates.
