@@ -21,7 +21,7 @@ use rowlock_facts::hall_changes::{self, History};
 use rowlock_proto::{ErrorCode, SeatMapHash};
 use serde_json::json;
 
-use super::plan_changes::{Edit, EditedPlan, Preview};
+use super::plan_changes::{Edit, EditedPlan, Preview, seats_not_kept};
 use crate::access::{self, Permission};
 use crate::app::Call;
 use crate::caches::idempotency::venue_edit_key;
@@ -145,7 +145,12 @@ async fn survey<T: Send>(
             None => DateOutcome::OwnPlan,
             Some(Err(problem)) if is_outage(problem.code()) => return Err(problem),
             Some(Err(problem)) => DateOutcome::Refused(problem, None),
-            Some(Ok(plan)) => outcome_of(&comparison.current, plan, &mut next, describe),
+            Some(Ok(plan)) => {
+                let not_kept = Box::pin(seats_not_kept(app, &plan)).await?;
+                let current = Arc::clone(&comparison.current);
+                let preview = Preview { current, plan, notes: Vec::new(), not_kept };
+                outcome_of(preview, &mut next, describe)
+            }
         };
         dates.push((event, outcome));
         latest = Some(comparison);
@@ -157,26 +162,25 @@ async fn survey<T: Send>(
 
 /// Classifies a checked change, and adds it to `next` if this request is to make it.
 fn outcome_of<T>(
-    current: &Arc<Layout>,
-    plan: PlanPreview,
+    preview: Preview,
     next: &mut Vec<PlanPreview>,
     describe: fn(Preview) -> T,
 ) -> DateOutcome<T> {
+    let Preview { current, plan, .. } = &preview;
     if plan.change.map == current.map && plan.change.removed.is_empty() && plan.restored.is_empty()
     {
         return DateOutcome::Done;
     }
 
-    let describe =
-        |plan| describe(Preview { current: Arc::clone(current), plan, notes: Vec::new() });
-    match plan.check().map_err(|error| Problem::of_event(error, plan.event)) {
+    let checked = plan.check().map_err(|error| Problem::of_event(error, plan.event));
+    match checked {
         Err(problem) if problem.code() == ErrorCode::EventStateConflict => DateOutcome::Closed,
-        Err(problem) => DateOutcome::Refused(problem, Some(describe(plan))),
+        Err(problem) => DateOutcome::Refused(problem, Some(describe(preview))),
         Ok(()) => {
             if next.len() < DATES_PER_REQUEST_MAX {
                 next.push(plan.clone());
             }
-            DateOutcome::Pending(describe(plan))
+            DateOutcome::Pending(describe(preview))
         }
     }
 }

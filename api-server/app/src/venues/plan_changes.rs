@@ -3,13 +3,14 @@
 use std::sync::Arc;
 
 use api_base::problem::Problem;
+use api_base::time;
 use rowlock_client::Answered;
 use rowlock_client::plan::PlanErrors;
 use rowlock_client::plan::change::{DateComparison, PlanChange, Renames};
 use rowlock_client::plan_changes::{PlanPreview, SEATS_MAX};
 use rowlock_client::types::{Event, EventState, Position};
 use rowlock_facts::attributes::Patch;
-use rowlock_facts::attributes::keys::event::RENAMED_FROM;
+use rowlock_facts::attributes::keys::event::{RENAMED_FROM, SEASONS};
 use rowlock_facts::{hall_changes, hall_renames};
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::SeatMap;
@@ -77,6 +78,46 @@ pub struct Preview {
     pub current: Arc<Layout>,
     pub plan: PlanPreview,
     pub notes: Vec<String>,
+    pub not_kept: Vec<SeatsNotKept>,
+}
+
+/// Added seats that go on sale as single tickets, although a season keeps seats of the event.
+#[derive(Debug)]
+pub struct SeatsNotKept {
+    pub season_id: String,
+    pub season_name: String,
+    pub count: usize,
+}
+
+/// Returns the added seats for each season that still keeps seats. A season does not store the sections that it was asked
+/// to keep, so the seats of every section count.
+pub(super) async fn seats_not_kept(
+    app: &App,
+    plan: &PlanPreview,
+) -> Result<Vec<SeatsNotKept>, Problem> {
+    if plan.change.added.is_empty() && plan.restored.is_empty() {
+        return Ok(Vec::new());
+    }
+    let seasons = app.fresh_attributes(plan.event).await?.entries(SEASONS)?;
+    if seasons.is_empty() {
+        return Ok(Vec::new());
+    }
+
+    let terms = app.inventory.terms(plan.event, 0, 0).await?;
+    let now_ms = time::now(terms.at).ms();
+
+    let mut not_kept = Vec::new();
+    for (season_id, season_name) in seasons {
+        let channel = terms.value.channels.iter().find(|(it, ..)| it.name == season_name);
+        let Some((channel, _, kept)) = channel else { continue };
+
+        let restored = plan.restored.iter().filter(|&seat| !kept.contains(seat));
+        let count = plan.change.added.len() + restored.count();
+        if count > 0 && !channel.released && channel.closes_ms > now_ms {
+            not_kept.push(SeatsNotKept { season_id, season_name, count });
+        }
+    }
+    Ok(not_kept)
 }
 
 /// An edited plan that has been parsed.
@@ -181,7 +222,8 @@ pub async fn preview(app: &App, event: &Event, edited: EditedPlan) -> Result<Pre
     let (change, current, edit) = app.parse_import(compare).await?;
 
     let plan = edit.check(app, event, change).await?;
-    Ok(Preview { current, plan, notes: edit.plan.notes })
+    let not_kept = Box::pin(seats_not_kept(app, &plan)).await?;
+    Ok(Preview { current, plan, notes: edit.plan.notes, not_kept })
 }
 
 pub async fn change(

@@ -49,6 +49,9 @@ pub(super) struct PreviewView {
     refusals: Vec<RefusalView>,
     /// Removed seats that are blocked or allocated to a channel. Seats that replace them would be on public sale.
     withheld: Vec<WithheldView>,
+    /// Seasons that keep seats of this event, and would not keep the added ones: those go on sale as single tickets. To keep
+    /// them, send them to `POST /events/{eventId}/channels/{channel}/seats` after the change, with the season's name.
+    not_kept: Vec<NotKeptView>,
     affected_count: usize,
     /// The first 10,000 changed seats that are booked, conflicts first.
     affected: Vec<AffectedSeatView>,
@@ -78,6 +81,17 @@ struct WithheldView {
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
+#[schema(as = SeatsNotKept)]
+struct NotKeptView {
+    season_id: String,
+    /// The name of the season, and of its channel.
+    name: String,
+    /// Number of added seats, in all sections.
+    count: usize,
+}
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
 struct AffectedSeatView {
     seat_id: String,
     /// `renamed`, `moved`, `remarked`, or the conflicts `removed` and `recategorised`. `before` and `after` always have
@@ -95,7 +109,8 @@ struct AffectedSeatView {
 
 impl PreviewView {
     /// Lists at most `affected_max` booked seats.
-    pub(super) fn of(Preview { current, plan, notes }: Preview, affected_max: usize) -> Self {
+    pub(super) fn of(preview: Preview, affected_max: usize) -> Self {
+        let Preview { current, plan, notes, not_kept } = preview;
         let conflicts = plan.conflicts();
         let change = plan.change;
         let edited = Layout::new(change.map);
@@ -123,6 +138,11 @@ impl PreviewView {
                 .collect(),
             name: it.name,
         });
+        let not_kept = not_kept.into_iter().map(|it| NotKeptView {
+            season_id: it.season_id,
+            name: it.season_name,
+            count: it.count,
+        });
 
         Self {
             based_on: plan.from.to_string(),
@@ -137,6 +157,7 @@ impl PreviewView {
             conflicts,
             refusals: refusals.collect(),
             withheld: withheld.collect(),
+            not_kept: not_kept.collect(),
             affected_count: plan.affected.len(),
             affected: affected.collect(),
             notes,

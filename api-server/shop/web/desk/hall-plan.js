@@ -6,7 +6,7 @@ import { number, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { badge } from "../shared/ui.js";
 import { drawingOfEvent } from "./plan-edits.js";
-import { changeCounts, effectsOnDates, effectsOnSales, refusalNotice, renamedSections } from "./plan-preview.js";
+import { changeCounts, effectsOnDates, effectsOnSales, notKeptNotices, refusalNotice, renamedSections } from "./plan-preview.js";
 import { planReview } from "./plan-review.js";
 
 /** @typedef {import("./plan-preview.js").Preview} Preview */
@@ -78,9 +78,16 @@ export default async function hallPlan({ hall: id }) {
     total = remaining;
     /** @type {HallDate[]} */
     const dates = preview.dates;
-    const effects =
-      preview.conflicts === 0 && dates.length > 0 && effectsOnDates(dates.flatMap((date) => date.change ?? []));
-    const content = [renamedSections(body), changeCounts(preview), effects, dateList(dates, venue.timeZone), bar];
+    const changes = dates.flatMap((date) => date.change ?? []);
+    const effects = preview.conflicts === 0 && dates.length > 0 && effectsOnDates(changes);
+    const content = [
+      renamedSections(body),
+      changeCounts(preview),
+      ...notKeptNotices(changes),
+      effects,
+      dateList(dates, venue.timeZone),
+      bar,
+    ];
     return { conflicts: preview.conflicts, content };
   }
 

@@ -11,7 +11,7 @@ import { badge, figures } from "../shared/ui.js";
 /** @typedef {{ kind: string, name: string, count: number, seats: Label[] }} Withheld */
 /** @typedef {{ code: string, detail: string }} Refusal */
 /** @typedef {Record<"added" | "removed" | "renamed" | "moved" | "recategorised" | "remarked" | "standingBefore" | "standingAfter", number>} Counts */
-/** @typedef {Counts & { conflicts: number, affectedCount: number, affected: AffectedSeat[], withheld: Withheld[], refusals: Refusal[] }} Preview */
+/** @typedef {Counts & { conflicts: number, affectedCount: number, affected: AffectedSeat[], withheld: Withheld[], notKept: { name: string }[], refusals: Refusal[] }} Preview */
 
 const LISTED_MAX = 200;
 
@@ -56,6 +56,21 @@ function withheldNotice({ kind, name, count, seats }) {
       ? t("These seats are kept for “{0}”, and will be removed: {1}.", name, names)
       : t("These seats are held back for “{0}”, and will be removed: {1}.", name, names);
   return el("p.notice.warn", `${what} ${t("Seats that you add instead are on public sale.")}`);
+}
+
+/**
+ * Warns once for each season that would not keep the added seats.
+ * @param {Preview[]} changes
+ */
+export function notKeptNotices(changes) {
+  const seasons = new Set(changes.flatMap((change) => change.notKept.map((it) => it.name)));
+  return [...seasons].map((name) =>
+    el(
+      "div.notice.warn",
+      el("p", t("The seats that you add are not kept for the season “{0}”. They go on sale as single tickets at once.", name)),
+      el("p", t("To save them for subscribers, pause the sale before you save the plan. Then hold them back on each date, and resume the sale. Release them when a subscriber wants them.")),
+    ),
+  );
 }
 
 /** @param {Refusal} refusal */

@@ -5,7 +5,7 @@ import { el } from "../shared/dom.js";
 import { t } from "../shared/texts.js";
 import { eventHead } from "./parts.js";
 import { bookedSeats, drawingOfEvent } from "./plan-edits.js";
-import { changeCounts, effectsOnSales, renamedSections } from "./plan-preview.js";
+import { changeCounts, effectsOnSales, notKeptNotices, renamedSections } from "./plan-preview.js";
 import { planReview } from "./plan-review.js";
 
 /** @param {{ event: string, me: { manages(it: object): boolean } }} route */
@@ -29,7 +29,7 @@ export default async function plan({ event: id, me }) {
     const found = await api.put(`${path}?dryRun=true`, body);
     return {
       conflicts: found.conflicts,
-      content: [renamedSections(body), changeCounts(found), ...effectsOnSales(found)],
+      content: [renamedSections(body), changeCounts(found), ...notKeptNotices([found]), ...effectsOnSales(found)],
     };
   }
 
