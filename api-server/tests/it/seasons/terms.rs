@@ -294,3 +294,101 @@ async fn reference_is_exported_and_erased_with_the_buyer() {
     personal_data::expire(app, u64::MAX, &mut HashSet::new()).await.unwrap();
     assert!(!has_reference().await);
 }
+
+fn place(number: u32, ticket_type: &str) -> Value {
+    json!({"section": "BALCONY", "row": "A", "seatNumber": number.to_string(), "ticketType": ticket_type})
+}
+
+/// Offers Ann the first seat as "Adult" and the second as "Reduced", for 160.00.
+async fn offer_adult_and_reduced(season: &Season<'_>) -> (String, String) {
+    let places = [place(1, ""), place(2, "Reduced")];
+    offer(season, json!({"name": "ann", "email": "ann@example.org", "places": places})).await
+}
+
+#[tokio::test]
+async fn first_ticket_type_gives_a_renewal_the_full_price() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let places = [place(1, "Adult"), place(2, "Reduced")];
+    let (token, path) =
+        offer(&season, json!({"name": "ann", "email": "ann@example.org", "places": places})).await;
+
+    http!(server, "organiser" PATCH "{path}/renewal" {"places": [place(1, ""), place(2, "")]} => 200, .totalMinor == 16_000);
+    http!(server, "organiser" PATCH "{path}/renewal" {"places": [place(1, ""), place(2, "Adult")]} => 200, .totalMinor == 20_000);
+    check!(pay(server, &token, 200.0).await => 200);
+}
+
+#[tokio::test]
+async fn new_seat_without_a_type_gets_the_concession_that_staff_give_up() {
+    for (third, fourth, total) in [
+        ("", "", 16_000),
+        ("Adult", "", 16_000),
+        ("Reduced", "", 16_000),
+        ("Adult", "Adult", 20_000),
+    ] {
+        let server = &Server::new();
+        let season = season_with_concession(server).await;
+        let (_, path) = offer_adult_and_reduced(&season).await;
+
+        http!(server, "organiser" PATCH "{path}/renewal" {"places": [place(3, third), place(4, fourth)]}
+            => 200, .totalMinor == total);
+    }
+}
+
+#[tokio::test]
+async fn renewal_with_its_own_price_keeps_its_total_when_the_season_is_repriced() {
+    // The second price equals the season's.
+    for (own_price, total) in [(80, 140.0), (100, 160.0)] {
+        let server = &Server::new();
+        let season = season_with_concession(server).await;
+        let (token, path) = offer_adult_and_reduced(&season).await;
+        http!(server, "organiser" PATCH "{path}/renewal" {"prices": {"Balcony": own_price, "Floor": 300}} => 200);
+
+        http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"prices": {"Balcony": 150, "Floor": 300},
+            "concessions": {"Reduced": {"Balcony": 90, "Floor": 150}}, "repriceRenewals": true} => 200);
+        http!(server, "organiser" GET "{path}/renewal" => .hasOwnPrices == true);
+        check!(pay(server, &token, total).await => 200);
+    }
+}
+
+#[tokio::test]
+async fn empty_prices_return_a_renewal_to_those_of_the_season() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let (_, path) = offer_adult_and_reduced(&season).await;
+
+    http!(server, "organiser" PATCH "{path}/renewal" {"prices": {"Balcony": 50, "Floor": 300}} => 200, .totalMinor == 10_000);
+    http!(server, "organiser" PATCH "{path}/renewal" {"prices": {}} => 200, .totalMinor == 16_000);
+    http!(server, "organiser" GET "{path}/renewal" => .hasOwnPrices == false);
+}
+
+#[tokio::test]
+async fn second_offer_with_a_removed_concession_is_refused() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let (_, path) = offer(&season, reduced("ann", 1)).await;
+    http!(server, "organiser" DELETE "{path}/season" => 204);
+    http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"concessions": {}} => 200);
+
+    http!(server, "organiser" GET "{path}/renewal" => .places[0].ticketType == "Reduced");
+    http!(server, "organiser" POST ("/seasons/{}/renewals", season.id)
+        {"renewUntil": in_days(server, 10), "subscribers": [reduced("ann", 1)], "again": true}
+        => .kept == 0, .refused[0].code == "ticket-type-unknown");
+}
+
+#[tokio::test]
+async fn type_of_an_open_renewal_with_the_full_price_cannot_become_a_concession() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let (token, _) = offer(&season, subscriber("ann", &[1])).await;
+    let types =
+        json!({"ticketTypes": [{"name": "Standard"}, {"name": "Adult"}, {"name": "Reduced"}]});
+    for event in &season.events {
+        server.set(event, "ticket-types", types.clone()).await;
+    }
+
+    let concessions =
+        json!({"Adult": {"Balcony": 90, "Floor": 200}, "Reduced": {"Balcony": 60, "Floor": 150}});
+    http!(server, "organiser" PATCH ("/seasons/{}", season.id) {"concessions": concessions} => 422 "invalid");
+    check!(pay(server, &token, 100.0).await => 200);
+}
