@@ -8,8 +8,6 @@ use api_base::problem::Problem;
 use api_domain::owner::{StoredOrder, buyer_email};
 use rowlock_client::Error;
 use rowlock_client::types::{BookingId, BookingState, Event, EventId};
-use rowlock_facts::attributes::keys;
-use rowlock_facts::attributes::names::RenewalRecord;
 
 use super::notice::{Queued, Written, attributes_of, read_order, read_printer, write_offer};
 use super::templates::{lapse_email, too_few_dates_email};
@@ -21,6 +19,7 @@ use crate::brand::language::order_language;
 use crate::delivery::email_budget::seller_of;
 use crate::delivery::email_queue::{Job, Priority};
 use crate::seasons::holds::{is_open_renewal, places};
+use crate::seasons::renewal_terms::Exceptions;
 use crate::seasons::{Season, concessions};
 
 /// Bookings that one attempt of a mailing reads. Other entries of the queue wait meanwhile.
@@ -90,14 +89,17 @@ async fn pays_price_of(
     of_concessions: &[u64],
 ) -> Result<bool, Error> {
     let Some(record) = lead.ledger.season.as_deref() else { return Ok(false) };
-    let stored = app.fresh_attributes(RenewalRecord::of(lead.user)).await?;
-    let of_full_price = if stored.has(keys::renewal::PRICES) { 0 } else { categories };
-
     let Some(season) = Box::pin(Season::cached(app, &record.season)).await? else {
         return Ok(false);
     };
     let layout = app.layout_of(event).await?;
+    let own_prices = Box::pin(Exceptions::read(app, &season, lead.user)).await?.prices;
+    let of_full_price = if own_prices.is_some() { 0 } else { categories };
+
     let changed_for = |name: &str| {
+        if own_prices.as_ref().is_some_and(|own| own.of_concession(name).is_some()) {
+            return 0;
+        }
         let position = season.concessions.iter().position(|it| it.name == name);
         position.map_or(of_full_price, |at| of_concessions.get(at).copied().unwrap_or(0))
     };

@@ -60,7 +60,9 @@ use crate::seasons::renewal_fate::Fate;
 use crate::seasons::renewal_terms::{Exceptions, Substitute};
 use crate::seasons::stock::{Plans, seats_with_shared};
 use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace, Subscriber, rename_warnings};
-use crate::seasons::{Season, SeasonStatus, deadline, holds, renewal_reference, setup};
+use crate::seasons::{
+    Season, SeasonStatus, concessions, deadline, holds, renewal_reference, setup,
+};
 
 const BATCH_MAX: usize = 500;
 /// An offer is about ten calls in turn, and only one of those steps holds many dates. So more offers than
@@ -601,7 +603,7 @@ impl Renewal {
 pub async fn offer(
     call: &Call,
     season: &Season,
-    new: NewRenewals,
+    mut new: NewRenewals,
     is_dry_run: bool,
 ) -> Result<RenewalResults, Problem> {
     let until_ms = parse_time("renewUntil", &new.renew_until)?;
@@ -622,6 +624,12 @@ pub async fn offer(
     }
     check_deadline(season, until_ms)?;
     let email_settings = reminders::settings(new.message.as_deref(), new.remind_days_before)?;
+
+    let full_type = Box::pin(concessions::full_price_type(&call.app, season.next().id)).await?;
+    for subscriber in &mut new.subscribers {
+        let names = subscriber.places.iter_mut().map(|place| &mut place.ticket_type);
+        concessions::clear_type(&full_type, names);
+    }
 
     let warnings = Box::pin(rename_warnings(&call.app, season, &new.subscribers)).await?;
     let plans = Plans::read(&call.app, season).await?;

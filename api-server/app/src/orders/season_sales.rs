@@ -41,6 +41,11 @@ pub(super) fn record_of(season: &Season, cart: &Cart) -> Result<SeasonDate, Prob
 /// Returns the cart's concessions in the order of its record, which sorts the standing places by area.
 pub(super) fn types_of(season: &Season, cart: &Cart) -> Result<Vec<String>, Problem> {
     concessions::check(season, &cart.types)?;
+    Ok(unchecked_types_of(cart))
+}
+
+/// Like [`types_of`], but returns any names that the cart has.
+pub(super) fn unchecked_types_of(cart: &Cart) -> Vec<String> {
     let mut names = cart.types.iter().cloned().chain(std::iter::repeat(String::new()));
     let mut types = Vec::from_iter(names.by_ref().take(cart.seats.len()));
 
@@ -49,7 +54,7 @@ pub(super) fn types_of(season: &Season, cart: &Cart) -> Result<Vec<String>, Prob
     let mut standing = Vec::from_iter(areas.zip(names));
     standing.sort_by_key(|(area, _)| *area);
     types.extend(standing.into_iter().map(|(_, name)| name));
-    Ok(types)
+    types
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -79,14 +79,28 @@ pub(crate) fn check_sold(
     Err(Problem::new(ErrorCode::TicketTypeUnknown, detail))
 }
 
+/// Returns the name of a date's first ticket type, by which requests ask for the full price. It is empty if there is none.
+pub(crate) async fn full_price_type(app: &App, date: EventId) -> Result<String, Error> {
+    let offered = app.inventory.terms(date, 0, 0).await?.value.ticket_types;
+    Ok(offered.first().map(|(it, _)| it.name.clone()).unwrap_or_default())
+}
+
 /// Empties the names of a date's first ticket type, by which requests ask for the full price.
 pub async fn clear_full_price(app: &App, date: EventId, types: &mut [String]) -> Result<(), Error> {
-    let offered = app.inventory.terms(date, 0, 0).await?.value.ticket_types;
-    let full = offered.first().map(|(it, _)| &it.name);
-    for name in types.iter_mut().filter(|name| Some(&**name) == full) {
+    clear_type(&full_price_type(app, date).await?, types);
+    Ok(())
+}
+
+/// Empties the `names` that equal `ticket_type`.
+pub(crate) fn clear_type<'a>(ticket_type: &str, names: impl IntoIterator<Item = &'a mut String>) {
+    for name in names.into_iter().filter(|name| name.as_str() == ticket_type) {
         name.clear();
     }
-    Ok(())
+}
+
+/// True if the season sells this concession, or has removed it.
+fn is_known(season: &Season, name: &str) -> bool {
+    season.concession(name).is_some() || season.removed_concessions.iter().any(|it| it == name)
 }
 
 /// Returns the name if it is that of a concession, or else the empty one.
@@ -99,6 +113,15 @@ pub(crate) fn of_order(season: &Season, order: &StoredOrder) -> Vec<String> {
     let count = order.ledger.season.as_ref().map_or(0, |record| record.place_count());
     let type_of = |number: usize| order.extras.types.get(number).map(String::as_str);
     (0..count).map(|number| name_of(season, type_of(number))).collect()
+}
+
+/// Like [`of_order`], but also names the concessions that the season has removed.
+pub(crate) fn as_offered(season: &Season, order: &StoredOrder) -> Vec<String> {
+    let count = order.ledger.season.as_ref().map_or(0, |record| record.place_count());
+    let concession_of = |number: usize| {
+        order.extras.types.get(number).filter(|name| is_known(season, name)).cloned()
+    };
+    (0..count).map(|number| concession_of(number).unwrap_or_default()).collect()
 }
 
 /// Returns the concession of each of these places, if the season still sells it.
@@ -146,9 +169,7 @@ fn look_up(season: &Season, mut known: Vec<TypedPlace<'_>>, places: &[PlaceKind]
         known.retain(|(_, (other, _))| *other != number);
         Some(ticket_type)
     };
-    let is_concession = |name: &&str| {
-        season.concession(name).is_some() || season.removed_concessions.iter().any(|it| it == *name)
-    };
+    let is_concession = |name: &&str| is_known(season, name);
     let concession_of =
         |place: &PlaceKind| type_of(place).filter(is_concession).unwrap_or_default().to_owned();
     places.iter().map(concession_of).collect()
@@ -156,29 +177,38 @@ fn look_up(season: &Season, mut known: Vec<TypedPlace<'_>>, places: &[PlaceKind]
 
 /// Gives the concessions of the `old` places that are given up to new `places` without a type. If fewer are added than
 /// given up, those with the full price are the first to be replaced.
-pub(crate) fn hand_on(
+pub(crate) fn hand_on(old: Vec<(PlaceKind, String)>, places: &[PlaceKind], types: &mut [String]) {
+    let are_chosen = Vec::from_iter(types.iter().map(|name| !name.is_empty()));
+    hand_on_unless_chosen(old, places, types, &are_chosen);
+}
+
+/// Like [`hand_on`], but a place whose type was chosen keeps it, even if that is the full price.
+pub(crate) fn hand_on_unless_chosen(
     mut old: Vec<(PlaceKind, String)>,
     places: &[PlaceKind],
     types: &mut [String],
+    are_chosen: &[bool],
 ) {
-    let mut added = Vec::new();
-    for (place, name) in places.iter().zip(types) {
+    let (mut chosen, mut untyped) = (Vec::new(), Vec::new());
+    for ((place, name), &is_chosen) in places.iter().zip(types).zip(are_chosen) {
         if let Some(index) = old.iter().position(|(kind, _)| kind == place) {
             old.remove(index);
+        } else if is_chosen {
+            chosen.push(name);
         } else {
-            added.push(name);
+            untyped.push(name);
         }
     }
 
     let mut freed = Vec::from_iter(old.into_iter().map(|(_, name)| name));
     freed.sort_unstable();
-    for name in added.iter().map(|name| name.as_str()).filter(|name| !name.is_empty()) {
+    for name in chosen.iter().map(|name| name.as_str()) {
         if let Some(index) = freed.iter().position(|other| other == name) {
             freed.remove(index);
         }
     }
 
-    for (name, handed) in added.into_iter().filter(|name| name.is_empty()).zip(freed) {
+    for (name, handed) in untyped.into_iter().zip(freed) {
         *name = handed;
     }
 }

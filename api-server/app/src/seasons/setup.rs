@@ -521,7 +521,9 @@ async fn check_repricing(
         app.require_version(ClusterVersion::V4, "changing a renewal").await?;
     }
     let changed = Vec::from_iter(old.concessions.iter().filter(|it| !new.concessions.contains(it)));
-    if old.prices == new.prices && changed.is_empty() {
+    let added =
+        Vec::from_iter(new.concessions.iter().filter(|it| old.concession(&it.name).is_none()));
+    if old.prices == new.prices && changed.is_empty() && added.is_empty() {
         return Ok(());
     }
 
@@ -530,6 +532,14 @@ async fn check_repricing(
                    send repriceRenewals to change those too";
     if open.exist() && old.prices != new.prices && !reprices {
         return Err(Problem::field("prices", unasked));
+    }
+    // A place with the full price has the type that was its date's first, and would turn into this concession.
+    if let Some(concession) = added.into_iter().find(|it| open.may_have_type(&it.name)) {
+        let fault = format!(
+            "can't add {:.64} while an open renewal may have that type at the full price",
+            concession.name
+        );
+        return Err(Problem::field("concessions", fault));
     }
     for concession in changed.into_iter().filter(|it| open.may_have_type(&it.name)) {
         if new.concession(&concession.name).is_none() {

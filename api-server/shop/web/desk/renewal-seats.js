@@ -45,9 +45,18 @@ export async function changeRenewal(bookingId, change) {
  * @param {Subscription} renewal
  * @param {Season} season
  */
-export async function changeSeats({ bookingId, places }, season) {
+export async function changeSeats({ bookingId }, season) {
   const { free, hall, types } = await seasonHall(season.id);
-  const own = places.map((place) => ({ place, box: el("input", { type: "checkbox", checked: true }) }));
+  /** @type {{ places: (Place & { ticketType?: string })[] }} */
+  const { places } = await api.get(`/bookings/${bookingId}/renewal`);
+  const typeChoices = types.map((/** @type {{ name: string }} */ { name }) => [name, name]);
+  const own = places.map((place) => {
+    const label = t("Ticket type of {0}", placeName(place));
+    const type = types.length > 1 ? select({ "aria-label": label }, typeChoices, place.ticketType) : undefined;
+    const box = el("input", { type: "checkbox", checked: true });
+    if (type) box.addEventListener("change", () => (type.disabled = !box.checked));
+    return { place, box, type };
+  });
   const added = el("div.stack.tight", { "aria-live": "polite" });
   const { signal } = new AbortController();
   const map = chooser({ event: free, hall, signal, types, isLive: false, changed: showAdded, pickSold: undefined });
@@ -66,20 +75,24 @@ export async function changeSeats({ bookingId, places }, season) {
     );
   }
 
-  /** @param {string | undefined} name */
-  const concession = (name) => (name && name !== types[0]?.name ? { ticketType: name } : {});
+  /**
+   * Names the full price too, since a place without a type would keep or inherit a concession.
+   * @param {string | undefined} name
+   */
+  const typed = (name) => (types.length > 0 ? { ticketType: name || types[0].name } : {});
 
   function chosenPlaces() {
     const lines = map.lines();
-    const seats = map.seats().map((seat, index) => ({ ...labelOf(seat), ...concession(lines[index].type) }));
+    const seats = map.seats().map((seat, index) => ({ ...labelOf(seat), ...typed(lines[index].type) }));
 
     /** @type {{ areaId: string, quantity: number, ticketTypes?: string[] }[]} */
     const areas = map.cart().areas ?? [];
     const standing = areas.flatMap(({ areaId, quantity, ticketTypes }) => {
       const section = hall.areas.find((/** @type {{ id: string }} */ area) => area.id === areaId).name;
-      return Array.from({ length: quantity }, (_, index) => ({ section, ...concession(ticketTypes?.[index]) }));
+      return Array.from({ length: quantity }, (_, index) => ({ section, ...typed(ticketTypes?.[index]) }));
     });
-    return [...own.filter(({ box }) => box.checked).map(({ place }) => labelOf(place)), ...seats, ...standing];
+    const kept = own.filter(({ box }) => box.checked);
+    return [...kept.map(({ place, type }) => ({ ...labelOf(place), ...typed(type?.value) })), ...seats, ...standing];
   }
 
   showAdded();
@@ -96,7 +109,7 @@ export async function changeSeats({ bookingId, places }, season) {
       el(
         "fieldset.stack.tight",
         el("legend", t("Seats to keep")),
-        own.map(({ place, box }) => el("label.check", box, placeName(place))),
+        own.map(({ place, box, type }) => el("div.line", el("label.check", box, placeName(place)), type)),
       ),
       el("h3", t("Seats to add")),
       added,

@@ -71,7 +71,7 @@ async fn changed_renewal_keeps_the_concession_of_a_kept_place() {
     let path = format!("/bookings/{}", api_app::auth::orders::booking_of_token(&token).unwrap());
     http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat("2", "")]} => 200, .totalMinor == 6_000);
     http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat("3", "")]} => 200, .totalMinor == 6_000);
-    http!(server, "organiser" PATCH "{path}/renewal" {"places": [seat("1", "")]} => 200, .totalMinor == 10_000);
+    http!(server, "organiser" PATCH "{path}/renewal" {"places": [seat("1", "Adult")]} => 200, .totalMinor == 10_000);
     http!(server, bearer(token) PATCH "{path}/renewal" {"places": [seat("3", "Reduced")]} => 200, .totalMinor == 6_000);
 
     http!(server, "organiser" PATCH "{path}/renewal" {"prices": {"Balcony": 50, "Floor": 300}} => 200, .totalMinor == 5_000);

@@ -36,7 +36,7 @@ use crate::fields::parse_time;
 use crate::notify::renewals::{self, News};
 use crate::orders::season_sales;
 use crate::seasons::holds::{self, SeasonTicket};
-use crate::seasons::renewal_terms::{Exceptions, RenewalTerms};
+use crate::seasons::renewal_terms::{Exceptions, OwnPrices, RenewalTerms};
 use crate::seasons::stock::{Plans, seats_by_date};
 use crate::seasons::subscribers::{PAGE_BOOKINGS, SubscribedPlace};
 use crate::seasons::{Season, SeasonStatus, concessions, deadline, setup};
@@ -44,15 +44,16 @@ use crate::seasons::{Season, SeasonStatus, concessions, deadline, setup};
 #[derive(Debug, Deserialize, ToSchema)]
 #[serde(rename_all = "camelCase", deny_unknown_fields)]
 pub struct RenewalChange {
-    /// All places that the renewal is to have. Only staff may give it more than it has. A place that it has already
-    /// keeps its concession, unless `ticketType` names another. In a subscriber's own change, a new place gets the
-    /// concession of one that is given up.
+    /// All places that the renewal is to have. Only staff may give it more than it has. Without `ticketType`, a place
+    /// that it has already keeps its concession, and a new place gets that of one that is given up. The name of the next
+    /// date's first ticket type stands for the full price.
     #[schema(min_items = 1, max_items = 100)]
     places: Option<Vec<SubscribedPlace>>,
     /// All substitutes that it is to have. For staff only.
     #[schema(max_items = 500)]
     substitutes: Option<Vec<SubstituteSeat>>,
-    /// Its own price for all dates, for each category that has places. For those who manage the season.
+    /// Its own price for all dates, for each category that has places. It also keeps the prices that the season's
+    /// concessions have at that time. An empty object returns it to the season's prices. For those who manage the season.
     #[schema(value_type = Option<BTreeMap<String, f64>>)]
     prices: Option<BTreeMap<String, Decimal>>,
     /// A later deadline. For staff only.
@@ -116,23 +117,36 @@ impl RenewalChange {
         self.substitutes.is_some() || self.prices.is_some() || self.renew_until.is_some()
     }
 
-    /// Returns the terms that result from the change.
+    /// Returns the terms that result from the change. `full_type` is the ticket type that has the full price.
     fn applied_to(
         &self,
         (lead, old): (&StoredOrder, &RenewalTerms),
         season: &Season,
         plans: &Plans,
+        full_type: &str,
     ) -> Result<RenewalTerms, Problem> {
         let mut new = old.clone();
         if let Some(places) = &self.places {
             let cart = cart_of(&plans.next, places)?;
             let record = season_sales::record_of(season, &cart)?;
 
+            let mut named = season_sales::unchecked_types_of(&cart);
+            let are_chosen = Vec::from_iter(named.iter().map(|name| !name.is_empty()));
+            concessions::clear_type(full_type, &mut named);
+            concessions::check(season, &named)?;
+
             let kinds = Vec::from_iter(holds::places(&record));
             let kept = concessions::of_places(season, lead, &kinds);
-            let types = season_sales::types_of(season, &cart)?.into_iter().zip(kept);
-            new.types =
-                types.map(|(named, kept)| if named.is_empty() { kept } else { named }).collect();
+            let types = named.into_iter().zip(kept).zip(&are_chosen);
+            new.types = types
+                .map(|((named, kept), &is_chosen)| if is_chosen { named } else { kept })
+                .collect();
+            concessions::hand_on_unless_chosen(
+                old.typed_places(),
+                &kinds,
+                &mut new.types,
+                &are_chosen,
+            );
 
             new.exceptions.substitutes.retain(|it| {
                 record.seats.contains(&it.own_seat) && !record.seats.contains(&it.seat)
@@ -152,9 +166,13 @@ impl RenewalChange {
         }
 
         if let Some(given) = &self.prices {
-            let prices =
-                setup::stored_prices("prices", given, &plans.next, &season.next().spec.currency)?;
-            new.exceptions.prices = (prices != season.prices).then_some(prices);
+            new.exceptions.prices = if given.is_empty() {
+                None
+            } else {
+                let currency = &season.next().spec.currency;
+                let full = setup::stored_prices("prices", given, &plans.next, currency)?;
+                Some(OwnPrices::new(full, season, old.exceptions.prices.as_ref()))
+            };
         }
 
         if let Some(text) = &self.renew_until {
@@ -266,12 +284,11 @@ pub async fn change(
     };
     let plans = Plans::read(app, &season).await?;
     let old = Box::pin(RenewalTerms::read(app, &season, lead)).await?.ok_or_else(not_open)?;
-    let mut new = change.applied_to((lead, &old), &season, &plans)?;
+    let full_type = Box::pin(concessions::full_price_type(app, season.next().id)).await?;
+    let new = change.applied_to((lead, &old), &season, &plans, &full_type)?;
     if !is_staff {
         check_own_change(&season, &old, &new)?;
         Box::pin(check_sellers(call, &season, &old, &new)).await?;
-        let places = Vec::from_iter(new.typed_places().into_iter().map(|(place, _)| place));
-        concessions::hand_on(old.typed_places(), &places, &mut new.types);
         Box::pin(new.check_type_limits(app, &old)).await?;
     }
     check_free(app, (&season, &plans), &old, &new).await?;

@@ -12,10 +12,10 @@ use rowlock_proto::ErrorCode;
 use super::SubstituteSeat;
 use crate::app::App;
 use crate::layout::Layout;
-use crate::seasons::Season;
 use crate::seasons::holds::SeasonTicket;
 use crate::seasons::renewal_terms::RenewalTerms;
 use crate::seasons::subscribers::SubscribedPlace;
+use crate::seasons::{Season, concessions};
 
 #[derive(Debug)]
 pub struct RenewalDetails {
@@ -67,7 +67,9 @@ pub async fn read(app: &App, booking: &Booking) -> Result<RenewalDetails, Proble
         }
     }
 
-    let typed = terms.typed_places().into_iter();
+    // A removed concession is named too, so that a second offer of these places is refused instead of costing more.
+    let kinds = terms.typed_places().into_iter().map(|(place, _)| place);
+    let typed = kinds.zip(concessions::as_offered(&season, ticket.lead()));
     let places = typed.map(|(place, name)| SubscribedPlace::of(&layout, place, name)).collect();
     Ok(RenewalDetails {
         lead: ticket.lead().id,
