@@ -214,3 +214,19 @@ async fn new_prices_are_announced_only_to_those_who_pay_them() {
         assert_eq!(texts_after_upkeep(&season, "Your renewal has changed").await.len(), owed);
     }
 }
+
+#[tokio::test]
+async fn staff_correct_the_address_through_any_date_of_a_renewal() {
+    for version in [ClusterVersion::V3, ClusterVersion::V4] {
+        let server = &Server::of_cluster(&Cluster::at_version(version), |_| {});
+        let season = Season::open(server).await;
+        let (token, path) = offer_to_ann(&season).await;
+        let ticket = http!(server, "organiser" GET "{path}/season" => 200);
+        let last = ticket.text_at("/dates/2/bookingId");
+
+        http!(server, "organiser" PUT "/bookings/{last}/buyer" {"email": "anna@example.org"}
+            => 200, .buyer.email == "anna@example.org");
+        http!(server, "organiser" GET "{path}" => .buyer.email == "anna@example.org");
+        http!(server, bearer(token) GET "{path}/season" => 401);
+    }
+}

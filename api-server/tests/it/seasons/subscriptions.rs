@@ -2,8 +2,9 @@
 
 use serde_json::{Value, json};
 
+use super::concessions::season_with_concession;
 use crate::events::plan_changes::plan;
-use crate::harness::{Reply, Server};
+use crate::harness::{Reply, Server, cash};
 use crate::support::seasons::{DAY_MS, Season, Subscriber, dates, in_days, subscriber};
 
 async fn next_year(season: &Season<'_>) -> Reply {
@@ -221,5 +222,99 @@ async fn cached_table_neither_shows_nor_finds_an_erased_holder() {
         if query.starts_with("&q=") {
             check!(after => .total == 0);
         }
+    }
+}
+
+/// Sells Ann a seat at the full price and a reduced one. Returns the id of her booking.
+async fn sell_with_concession(season: &Season<'_>) -> String {
+    let server = season.server;
+    let seats = server.seats(&season.events[0]).await;
+    let held = http!(server, "organiser" POST ("/seasons/{}/desk-bookings", season.id)
+        {"seatIds": [seats[0], seats[1]], "ticketTypes": ["Adult", "Reduced"]} => 201);
+    http!(server, "organiser" PUT "/bookings/{held}/buyer" {"name": "ann", "email": "ann@example.org"} => success);
+    http!(server, "organiser" POST "/bookings/{held}/confirm-direct" with cash(160) => 200);
+    held.id()
+}
+
+async fn download(season: &Season<'_>) -> String {
+    let file = http!(season.server, "organiser" GET ("/seasons/{}/subscriptions?format=csv", season.id) => 200);
+    file.text.clone()
+}
+
+async fn read_table(season: &Season<'_>, table: &str) -> Reply {
+    http!(season.server, "organiser" POST ("/seasons/{}/read-subscribers", season.id) {"table": table} => 200)
+}
+
+#[tokio::test]
+async fn subscription_names_the_concession_of_each_place() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let booking = sell_with_concession(&season).await;
+
+    http!(server, "organiser" GET "/bookings/{booking}/subscription"
+        => .places[1].seatNumber == "2", .places[1].ticketType == "Reduced", lacks "Adult");
+    http!(server, "organiser" GET ("/seasons/{}/subscriptions", season.id)
+        => .subscriptions[0].places[1].ticketType == "Reduced", lacks "Adult");
+}
+
+#[tokio::test]
+async fn downloaded_concession_is_refused_by_a_season_that_lacks_it() {
+    let server = &Server::new();
+    let last = season_with_concession(server).await;
+    sell_with_concession(&last).await;
+
+    let next = Season::open(server).await;
+    let read = read_table(&next, &download(&last).await).await;
+    check!(next.offer(read.at("/subscribers")).await => .kept == 0, .refused[0].code == "ticket-type-unknown");
+}
+
+#[tokio::test]
+async fn spreadsheet_warns_of_each_type_that_gets_the_full_price() {
+    let server = &Server::new();
+    let table = "name,section,row,seat,ticketType\nann,BALCONY,A,1,Adult\nbo,BALCONY,A,2,Child\ncy,BALCONY,A,3,Senior";
+    for season in [season_with_concession(server).await, Season::open(server).await] {
+        let read = read_table(&season, table).await;
+        let warnings = read.texts("/warnings/*").join(" ");
+        assert!(warnings.contains("'Child' in line 3"), "{warnings}");
+        assert!(warnings.contains("'Senior' in line 4"), "{warnings}");
+        check!(season.offer(read.at("/subscribers")).await => .kept == 3);
+    }
+}
+
+#[tokio::test]
+async fn downloaded_table_in_any_order_is_the_same_offer_as_next_years_list() {
+    let server = &Server::new();
+    let last = season_with_concession(server).await;
+    sell_with_concession(&last).await;
+    let next = season_with_concession(server).await;
+    check!(next.offer(next_year(&last).await.at("/subscribers")).await => .kept == 1);
+
+    let table = download(&last).await;
+    let mut lines = Vec::from_iter(table.lines());
+    lines[1..].reverse();
+    let lists = [read_table(&next, &table).await, read_table(&next, &lines.join("\n")).await];
+    for list in &lists {
+        check!(next.offer(list.at("/subscribers")).await => .kept == 0, .repeated == 1);
+    }
+
+    let offered = http!(server, "organiser" GET ("/seasons/{}/subscriptions", next.id) => 200);
+    http!(server, "organiser" DELETE ("/bookings/{}/season", offered.text_at("/subscriptions/0/bookingId")) => 204);
+    for list in &lists {
+        check!(next.offer(list.at("/subscribers")).await => .kept == 0, .refused[0].code == "booking-expired");
+    }
+}
+
+#[tokio::test]
+async fn spreadsheet_that_only_resembles_a_download_was_offered_before() {
+    let server = &Server::new();
+    let season = Season::open(server).await;
+    // Release 0.2.0 read no reference from a table.
+    check!(season.offer(&json!([subscriber("ann", &[1])])).await => .kept == 1);
+
+    for (header, cell) in [("subscriberId", "17"), ("Customer number", "BKG-0123456789AB")] {
+        let table =
+            format!("{header},name,email,section,row,seat\n{cell},ann,ann@example.org,BALCONY,A,1");
+        let read = read_table(&season, &table).await;
+        check!(season.offer(read.at("/subscribers")).await => .repeated == 1, .refused len 0);
     }
 }
