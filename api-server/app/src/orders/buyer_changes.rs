@@ -34,6 +34,19 @@ use crate::purchase;
 use crate::seasons::renewal_reference;
 use crate::tickets::friends;
 
+/// Returns the lead in place of a further date of an unpaid renewal, which leaves its buyer to the lead.
+async fn booking_with_buyer(call: &Call, access: OrderAccess) -> Result<OrderAccess, Problem> {
+    let named = &access.order.value;
+    let renewal = named.ledger.season.as_deref().filter(|date| date.renewal);
+    let lacks_buyer = named.extras.buyer.is_none() && !named.state.was_sold();
+    match renewal.and_then(|date| date.lead).filter(|_| lacks_buyer) {
+        Some(lead) => {
+            OrderAccess::find(&call.app, &lead.to_string(), &call.caller, Permission::Sell).await
+        }
+        None => Ok(access),
+    }
+}
+
 /// Sets the buyer of a purchase. A guest also gets a new token, since it depends on the email address.
 pub async fn set(
     call: &Call,
@@ -42,6 +55,7 @@ pub async fn set(
     choice: Choice,
 ) -> Result<(Answered<Booking>, Option<String>), Problem> {
     let Call { app, caller, .. } = call;
+    let access = Box::pin(booking_with_buyer(call, access)).await?;
     let (found, is_staff) = access.resolve(false)?;
     let before = &found.value;
     let correction = Box::pin(choice.resolve(call, before)).await?;
@@ -61,17 +75,7 @@ pub async fn set(
 
 /// Erases the buyer of a purchase that the caller owns or sells. An open renewal stays open, for the desk to sell.
 pub async fn delete(call: &Call, access: OrderAccess) -> Result<Position, Problem> {
-    // The further dates of an unpaid renewal leave their buyer to the lead.
-    let named = &access.order.value;
-    let renewal = named.ledger.season.as_deref().filter(|date| date.renewal);
-    let lacks_buyer = named.extras.buyer.is_none() && !named.state.was_sold();
-    let access = match renewal.and_then(|date| date.lead).filter(|_| lacks_buyer) {
-        Some(lead) => {
-            OrderAccess::find(&call.app, &lead.to_string(), &call.caller, Permission::Sell).await?
-        }
-        None => access,
-    };
-
+    let access = Box::pin(booking_with_buyer(call, access)).await?;
     let (found, is_staff) = access.resolve(false)?;
     if found.value.extras.buyer.is_none() {
         // A server of release 0.2.0 erases only the buyer.

@@ -9,7 +9,7 @@ use futures_util::{StreamExt as _, TryStreamExt as _, stream};
 use rowlock_client::Error;
 use rowlock_client::plan::orders::{Order, subscribers};
 use rowlock_client::plan::table::{Mapping, likely_headers};
-use rowlock_client::types::{BookingId, BookingState, Buyer};
+use rowlock_client::types::{BookingId, BookingReference, BookingState, Buyer};
 use rowlock_facts::hall_renames::Label;
 use serde::{Deserialize, Serialize};
 use utoipa::ToSchema;
@@ -26,7 +26,11 @@ use crate::app::App;
 use crate::layout::{Layout, SeatLabel};
 
 pub(crate) const PAGE_BOOKINGS: u32 = 500;
+/// The column of a downloaded table that has the reference of each season ticket.
+pub const REFERENCE_HEADER: &str = "subscriberId";
 const CONCURRENT_READS_MAX: usize = 16;
+/// Limit of the unknown ticket types that a warning names.
+const NAMED_TYPES_MAX: usize = 10;
 /// Signs that begin a formula in spreadsheets, and their full-width forms.
 const FORMULA_SIGNS: [char; 8] =
     ['=', '+', '-', '@', '\u{ff1d}', '\u{ff0b}', '\u{ff0d}', '\u{ff20}'];
@@ -34,8 +38,8 @@ const FORMULA_SIGNS: [char; 8] =
 #[derive(Clone, Debug, Default, Deserialize, Serialize, ToSchema)]
 #[serde(rename_all = "camelCase", default, deny_unknown_fields)]
 pub struct Subscriber {
-    /// Tells apart the season tickets of one person. In a season's list, it is a booking's reference. From a table, it
-    /// is the customer number if nothing else tells two subscribers apart.
+    /// Tells apart the season tickets of one person. In a season's list and its downloaded table, it is a booking's
+    /// reference. From another table, it is the customer number if nothing else tells two subscribers apart.
     pub reference: String,
     pub name: String,
     /// Without one, a renewal can only be paid at the desk.
@@ -319,11 +323,21 @@ pub struct SubscriberTable {
     columns: Option<String>,
 }
 
+/// True if the reference stems from a season's downloaded table. Such a subscriber is read as next year's list has them,
+/// so that both lead to the same offer.
+///
+/// Only the text decides, since a table must give the same references whenever it is read. Neither the header nor the
+/// form is enough: release 0.2.0, which had no download, may have offered another table with one of them.
+fn is_downloaded(reference_header: &str, reference: &str) -> bool {
+    reference_header.eq_ignore_ascii_case(REFERENCE_HEADER)
+        && reference.parse::<BookingReference>().is_ok()
+}
+
 /// Clears the customer numbers that an offer does not need to tell subscribers apart.
 ///
 /// The reference is part of an offer's identity, and release 0.2.0 read none from a table. A table that was offered
 /// then must still count as offered before.
-fn clear_needless_references(subscribers: &mut [Subscriber]) {
+fn clear_needless_references(subscribers: &mut [Subscriber], reference_header: &str) {
     let person = |it: &Subscriber| {
         if it.email.is_empty() { it.name.clone() } else { it.email.to_lowercase() }
     };
@@ -337,30 +351,56 @@ fn clear_needless_references(subscribers: &mut [Subscriber]) {
         let person = person(subscriber);
         let is_shared = standing.get(&person).is_some_and(|&count| count > 1);
         let is_needed = person.is_empty() || (is_shared && only_stands(subscriber));
-        if !is_needed {
+        if !is_needed && !is_downloaded(reference_header, &subscriber.reference) {
             subscriber.reference.clear();
         }
     }
 }
 
-/// Returns the concession that a cell names, or the empty name of the full price.
-fn concession_named(concessions: &[String], cell: &str) -> String {
-    let found = concessions.iter().find(|name| name.to_lowercase() == cell.to_lowercase());
-    found.cloned().unwrap_or_default()
+/// The ticket types that a table can name in a season.
+struct TicketTypes {
+    /// The first ticket type of the next date.
+    full_price: Option<String>,
+    concessions: Vec<String>,
 }
 
-/// Warns of ticket types that would silently get the full price, if the season has concessions.
-fn unknown_types_warning(concessions: &[String], orders: &[Order]) -> Option<String> {
-    let mut tickets = orders.iter().flat_map(|order| &order.tickets);
-    let first = tickets.find(|ticket| {
-        !concessions.is_empty()
-            && !ticket.ticket_type.is_empty()
-            && concession_named(concessions, &ticket.ticket_type).is_empty()
-    })?;
-    Some(format!(
-        "Ticket types that are no concession of the season get the full price, such as '{}' in line {}.",
-        first.ticket_type, first.line
-    ))
+impl TicketTypes {
+    async fn read(app: &App, season: &Season) -> Result<Self, Error> {
+        let offered = app.inventory.terms(season.next().id, 0, 0).await?.value.ticket_types;
+        Ok(Self {
+            full_price: offered.first().map(|(it, _)| it.name.clone()),
+            concessions: season.concessions.iter().map(|it| it.name.clone()).collect(),
+        })
+    }
+
+    /// Returns the concession that a cell names, or the empty name if it names the full price.
+    fn find(&self, cell: &str) -> Option<&str> {
+        let cell = cell.to_lowercase();
+        if let Some(name) = self.concessions.iter().find(|name| name.to_lowercase() == cell) {
+            return Some(name.as_str());
+        }
+
+        let is_full_price = self.full_price.as_ref().is_some_and(|it| it.to_lowercase() == cell);
+        (cell.is_empty() || is_full_price).then_some("")
+    }
+
+    /// Warns of the ticket types that get the full price because the season lacks them.
+    fn warning<'a>(&self, orders: impl Iterator<Item = &'a Order>) -> Option<String> {
+        let mut seen = BTreeSet::new();
+        let unknown = orders
+            .flat_map(|order| &order.tickets)
+            .filter(|ticket| self.find(&ticket.ticket_type).is_none())
+            .filter(|ticket| seen.insert(ticket.ticket_type.to_lowercase()))
+            .take(NAMED_TYPES_MAX)
+            .map(|ticket| format!("'{}' in line {}", ticket.ticket_type, ticket.line));
+        let unknown = Vec::from_iter(unknown).join(", ");
+
+        (!unknown.is_empty()).then(|| {
+            format!(
+                "Ticket types that are no concession of the season get the full price, such as {unknown}."
+            )
+        })
+    }
 }
 
 /// Removes the apostrophes that a download has put before cells which a spreadsheet would take for formulas.
@@ -387,7 +427,7 @@ pub async fn read_table(
         .map_err(|reason| Problem::field("columns", format!("is invalid: {reason}")))?
         .unwrap_or_default();
     let layout = app.layout_of(season.next()).await?;
-    let concessions = Vec::from_iter(season.concessions.iter().map(|it| it.name.clone()));
+    let types = Box::pin(TicketTypes::read(app, season)).await?;
     app.parse_import(move || {
         let read = subscribers::read(&without_formula_escapes(&given.table), &mapping, &layout.map);
         let list = read.map_err(|errors| {
@@ -395,22 +435,26 @@ pub async fn read_table(
             let problem = Problem::invalid(errors.to_string()).with("field", "table".into());
             problem.with("headers", headers.iter().collect())
         })?;
-        let subscriber = |Order {
-                              buyer: [name, email, phone, address],
-                              reference,
-                              tickets,
-                              ..
-                          }| {
-            let places = tickets.iter().map(|it| {
-                let kind = if it.place.standing {
-                    PlaceKind::Area(it.place.index)
-                } else {
-                    PlaceKind::Seat(it.place.index)
-                };
-                SubscribedPlace::of(&layout, kind, concession_named(&concessions, &it.ticket_type))
-            });
-            Subscriber { reference, name, email, phone, address, places: places.collect() }
-        };
+        let reference_column = list.columns.iter().find(|it| it.field == "reference");
+        let reference_header = reference_column.map_or("", |it| it.header.as_str());
+
+        let subscriber =
+            |Order { buyer: [name, email, phone, address], reference, tickets, .. }| {
+                // A download names only concessions, so the offer must refuse one that the season lacks. The types of another
+                // table may mean anything.
+                let keeps_unknown = is_downloaded(reference_header, &reference);
+                let places = tickets.iter().map(|it| {
+                    let kind = if it.place.standing {
+                        PlaceKind::Area(it.place.index)
+                    } else {
+                        PlaceKind::Seat(it.place.index)
+                    };
+                    let unknown = if keeps_unknown { it.ticket_type.as_str() } else { "" };
+                    let ticket_type = types.find(&it.ticket_type).unwrap_or(unknown);
+                    SubscribedPlace::of(&layout, kind, ticket_type.to_owned())
+                });
+                Subscriber { reference, name, email, phone, address, places: places.collect() }
+            };
         let mut notes = list.notes;
         notes.extend(
             (list.cancelled > 0)
@@ -421,11 +465,13 @@ pub async fn read_table(
                 .then(|| format!("Columns that are not read: {}.", list.unused.join(", "))),
         );
         let mut warnings = list.warnings;
-        warnings.extend(unknown_types_warning(&concessions, &list.orders));
+        let others =
+            list.orders.iter().filter(|it| !is_downloaded(reference_header, &it.reference));
+        warnings.extend(types.warning(others));
 
         let valid = list.orders.into_iter().filter(|it| !it.has_problem && !it.tickets.is_empty());
         let mut subscribers = Vec::from_iter(valid.map(subscriber));
-        clear_needless_references(&mut subscribers);
+        clear_needless_references(&mut subscribers, reference_header);
         Ok(SubscriberList {
             subscribers,
             problems: list.problems.iter().map(ToString::to_string).collect(),

@@ -78,7 +78,8 @@ impl NewBuyer {
 /// the event's sellers and the buyer, are not part of the audit trail, and can be deleted. If an email address is added
 /// after the sale, the tickets are sent to it. If it replaces another, the unused tickets get new codes, and the link in
 /// earlier emails stops working. An address that is replaced or left out is told so. The other bookings of
-/// the purchase change too, if they have the same buyer.
+/// the purchase change too, if they have the same buyer. If a further date of an unpaid renewal has no buyer, the booking
+/// of its first date is changed and returned.
 ///
 /// Guests can correct their own details before they pay. The response then has a new `orderToken`. While transfers
 /// are off, only staff can set another name or email address after the payment.

@@ -3,7 +3,7 @@
 use api_app::app::Call;
 use api_app::layout::SeatLabel;
 use api_app::money::csv::Csv;
-use api_app::seasons::subscribers::SubscribedPlace;
+use api_app::seasons::subscribers::{REFERENCE_HEADER, SubscribedPlace};
 use api_app::seasons::table::{
     self, Filter, Freshness, Page, Subscription, SubscriptionDoubt, SubscriptionStatus,
 };
@@ -41,10 +41,21 @@ const COLUMNS: [&str; 11] = [
     "row",
     "seat",
     "status",
-    "subscriberId",
+    REFERENCE_HEADER,
     "doubts",
     "ticketType",
 ];
+
+#[derive(Serialize, ToSchema)]
+#[serde(rename_all = "camelCase")]
+#[schema(as = SubscriptionPlace)]
+struct PlaceView {
+    #[serde(flatten)]
+    label: SeatLabel,
+    /// Its concession; omitted for the full price.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    ticket_type: Option<String>,
+}
 
 #[derive(Serialize, ToSchema)]
 #[serde(rename_all = "camelCase")]
@@ -60,7 +71,7 @@ struct SubscriptionView {
     phone: String,
     address: String,
     /// The places that next year's list has, or that a renewal offers.
-    places: Vec<SeatLabel>,
+    places: Vec<PlaceView>,
     /// Only a season's table reports `DOUBLE_CLAIM`.
     doubts: Vec<SubscriptionDoubt>,
     /// The deadline of a renewal that is not paid.
@@ -72,6 +83,11 @@ impl SubscriptionView {
     fn of(row: &Subscription) -> Self {
         let Buyer { name, email, phone, address } = row.holder.clone();
         let was_paid = matches!(row.status, SubscriptionStatus::Paid | SubscriptionStatus::Ended);
+        let places = row.places.iter().enumerate().map(|(index, label)| PlaceView {
+            label: label.clone(),
+            ticket_type: row.ticket_types.get(index).filter(|name| !name.is_empty()).cloned(),
+        });
+
         Self {
             booking_id: row.root.to_string(),
             booking_reference: row.root.reference().to_string(),
@@ -80,7 +96,7 @@ impl SubscriptionView {
             email,
             phone,
             address,
-            places: row.places.clone(),
+            places: places.collect(),
             doubts: row.doubts.clone(),
             renew_until: (!was_paid).then(|| time::rfc3339(row.expires_ms)),
         }
