@@ -151,11 +151,20 @@ pub(in crate::notify) fn renewal_email(
         }
     };
 
-    let mut blocks = vec![Block::Heading(heading), Block::Collage(posters), greeting(order)];
+    let mut blocks = vec![Block::Heading(heading), greeting(order)];
     // A reminder repeats the message, so its deadline and button come first.
     let is_reminder = matches!(news, Some(News::Reminder { .. }));
     let (before, after) = if is_reminder { (None, intro) } else { (intro, None) };
     blocks.extend(before.map(Block::Text));
+
+    blocks.push(Block::Event(season.name.clone(), vec![printer.location()]));
+    blocks.extend(offered_places(terms, printer));
+    blocks.push(Block::Price(if has_added_tax {
+        t!("{0} for {1} dates, plus tax", price, dates)
+    } else {
+        t!("{0} for {1} dates", price, dates)
+    }));
+
     blocks.extend([
         Block::Strong(t!(
             "We are keeping your seats until {0}. After that, they go on sale.",
@@ -170,13 +179,6 @@ pub(in crate::notify) fn renewal_email(
         ),
     ]);
     blocks.extend(after.map(Block::Text));
-    blocks.push(Block::Event(season.name.clone(), vec![printer.location()]));
-    blocks.extend(offered_places(terms, printer));
-    blocks.push(Block::Price(if has_added_tax {
-        t!("{0} for {1} dates, plus tax", price, dates)
-    } else {
-        t!("{0} for {1} dates", price, dates)
-    }));
 
     // The single tickets' price has the added taxes, so it can't be compared with a price that lacks them.
     if let Some(singles) = singles.filter(|singles| *singles > total && !has_added_tax) {
@@ -185,6 +187,7 @@ pub(in crate::notify) fn renewal_email(
     }
     blocks.extend([
         Block::Subheading(t!("Dates of this season")),
+        Block::Collage(posters),
         Block::Dates(season.remaining().map(|it| name_and_time(it)).collect()),
     ]);
 
@@ -289,8 +292,7 @@ pub(in crate::notify) fn season_email(
     };
     let mut email =
         Email { to, subject: format!("{heading}: {}", ticket.name()), ..Email::default() };
-    let mut blocks =
-        vec![Block::Heading(heading.to_owned()), Block::Collage(posters), greeting(order)];
+    let mut blocks = vec![Block::Heading(heading.to_owned()), greeting(order)];
     blocks.extend(intro.map(Block::Text));
     if season.all().iter().any(Card::is_replacement) {
         let note = t!("Your season card was replaced. Earlier cards no longer work.");
@@ -298,7 +300,6 @@ pub(in crate::notify) fn season_email(
     }
     let details = [printer.location()].into_iter().chain(next_date(season));
     blocks.push(Block::Event(ticket.name().to_owned(), details.collect()));
-    blocks.push(Block::Button(t!("View your order"), notification.link()));
 
     if !cards.is_empty() {
         blocks.push(Block::Cards {
@@ -317,6 +318,11 @@ pub(in crate::notify) fn season_email(
             Err(error) => tracing::error!(%error, "failed to render season cards"),
         }
     }
+    blocks.extend([
+        Block::Button(t!("View your order"), notification.link()),
+        Block::Collage(posters),
+    ]);
+
     // The further dates are confirmed a moment after the lead, whose sale causes this email.
     for (booking, date) in ticket.dates.iter().filter(|it| it.0.state.owns_seats()) {
         let substitutes = holds::substitutes_of(booking).into_iter();
