@@ -3,8 +3,6 @@
 //! They follow from stored facts alone: the lead has the places, concessions and deadline, the season has the prices, and
 //! the renewal's attributes have its substitutes and its own prices. So any server can finish an interrupted change.
 
-use std::collections::BTreeMap;
-
 use api_base::problem::Problem;
 use api_domain::owner::StoredOrder;
 use api_domain::places::{PlaceKind, places};
@@ -16,9 +14,9 @@ use rowlock_client::{CLUSTER, Error};
 use rowlock_facts::attributes::Patch;
 use rowlock_facts::attributes::keys::renewal as key;
 use rowlock_facts::attributes::names::RenewalRecord;
+use rowlock_facts::attributes::values::Concession;
 use rowlock_proto::ErrorCode;
 use rowlock_proto::seat_map::flag;
-use rowlock_proto::shard::hash64;
 use serde_json::json;
 
 use super::stock::Plans;
@@ -33,55 +31,29 @@ pub(crate) struct Substitute {
     pub(crate) seat: u32,
 }
 
-/// Precedes each concession in the stored list of a renewal's own prices. No price is that high.
-const CONCESSION_MARK: u64 = u64::MAX;
-
-/// Returns the number that stands for a concession among a renewal's own prices. It is stored, so it must not change.
-fn concession_id(name: &str) -> u64 {
-    // The shift keeps it apart from the mark.
-    hash64(name.as_bytes()) >> 1
-}
-
 /// The prices of all dates, by category, that a renewal keeps when those of its season change.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub(crate) struct OwnPrices {
     full: Vec<u64>,
-    /// The season's concessions at the time when the renewal got its own price, by [`concession_id`].
-    concessions: BTreeMap<u64, Vec<u64>>,
+    /// The season's concessions at the time when the renewal got its own price.
+    concessions: Vec<Concession>,
 }
 
 impl OwnPrices {
     /// A correction of `earlier` own prices leaves their concessions as they are.
     pub(crate) fn new(full: Vec<u64>, season: &Season, earlier: Option<&Self>) -> Self {
-        let mut concessions = BTreeMap::new();
-        for concession in &season.concessions {
-            let id = concession_id(&concession.name);
-            let kept = earlier.and_then(|it| it.concessions.get(&id));
-            concessions.insert(id, kept.unwrap_or(&concession.prices).clone());
+        let mut concessions = season.concessions.clone();
+        for concession in &mut concessions {
+            if let Some(kept) = earlier.and_then(|it| it.of_concession(&concession.name)) {
+                concession.prices = kept.to_vec();
+            }
         }
         Self { full, concessions }
     }
 
     /// Returns `None` for a concession that the season has added since.
     pub(crate) fn of_concession(&self, name: &str) -> Option<&[u64]> {
-        self.concessions.get(&concession_id(name)).map(Vec::as_slice)
-    }
-
-    /// Lists the full prices, and then for each concession the mark, its id and its prices.
-    fn to_stored(&self) -> Vec<u64> {
-        let mut numbers = self.full.clone();
-        for (&id, prices) in &self.concessions {
-            numbers.extend([CONCESSION_MARK, id]);
-            numbers.extend_from_slice(prices);
-        }
-        numbers
-    }
-
-    fn from_stored(numbers: &[u64]) -> Self {
-        let mut lists = numbers.split(|&number| number == CONCESSION_MARK);
-        let full = lists.next().unwrap_or_default().to_vec();
-        let concessions = lists.filter_map(<[u64]>::split_first);
-        Self { full, concessions: concessions.map(|(&id, prices)| (id, prices.to_vec())).collect() }
+        self.concessions.iter().find(|it| it.name == name).map(|it| it.prices.as_slice())
     }
 }
 
@@ -100,7 +72,9 @@ impl Exceptions {
             let &[position, own_seat, seat] = numbers else { return None };
             Some(Substitute { date: season.dates.get(position as usize)?.id, own_seat, seat })
         });
-        let prices = stored.get(key::PRICES)?.as_deref().map(OwnPrices::from_stored);
+
+        let concessions = stored.get(key::CONCESSIONS)?.unwrap_or_default();
+        let prices = stored.get(key::PRICES)?.map(|full| OwnPrices { full, concessions });
         Ok(Self { prices, substitutes: substitutes.collect() })
     }
 
@@ -117,8 +91,11 @@ impl Exceptions {
             }
         }
 
+        let own = self.prices.as_ref();
+        let concessions = own.map(|it| it.concessions.clone()).filter(|it| !it.is_empty());
         let patch = Patch::default()
-            .set_or_remove(key::PRICES, self.prices.as_ref().map(OwnPrices::to_stored))
+            .set_or_remove(key::PRICES, own.map(|it| it.full.clone()))
+            .set_or_remove(key::CONCESSIONS, concessions)
             .set_or_remove(key::SUBSTITUTES, (!numbers.is_empty()).then_some(numbers));
         app.set_attributes(RenewalRecord::of(guest), patch, CLUSTER, request.step_key()).await
     }

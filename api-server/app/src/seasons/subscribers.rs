@@ -283,7 +283,7 @@ async fn renewing_subscriber(
     let holder = Box::pin(holder_of(app, lead.as_ref().unwrap_or(&order))).await?;
 
     let offered = Vec::from_iter(record.into_iter().flat_map(places));
-    let types = concessions::of_places(season, &order, &offered);
+    let types = concessions::as_bought(season, &order, &offered);
     let offered: Vec<_> =
         offered.into_iter().map(|place| labels.of_offer(order.event, place)).collect();
     Ok(subscriber(

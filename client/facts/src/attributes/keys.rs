@@ -244,9 +244,12 @@ table! {
         /// The time for which the latest automatic email was due: the reminder, or the news of the lapse.
         NOTIFIED: Key<u64> = ("notified", plain()), Kept, NotCopied, Unchanged,
             1_500 => "notified=1500";
-        /// The price of all dates in minor units, by category, if it is not the season's.
+        /// The price of all dates in minor units, by category, if staff have given the renewal its own.
         PRICES: Key<Vec<u64>> = ("prices", list()), Kept, NotCopied, Unchanged,
             vec![18_000, 0, 9_000] => "prices=18000 0 9000";
+        /// The season's concessions at the time when the renewal got its own price.
+        CONCESSIONS: Key<Vec<Concession>> = ("concessions", CONCESSIONS_JSON), Kept, NotCopied, Unchanged,
+            vec![Concession { name: "Child".into(), prices: vec![900] }] => r#"concessions=[{"name":"Child","prices":[900]}]"#;
         /// Three numbers for each substitute: the date's position in the season, the subscriber's seat, and the substitute.
         SUBSTITUTES: Key<Vec<u32>> = ("substitutes", list()), Kept, NotCopied, Unchanged,
             vec![2, 0, 14] => "substitutes=2 0 14";
