@@ -6,7 +6,14 @@ import { number, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { badge } from "../shared/ui.js";
 import { drawingOfEvent } from "./plan-edits.js";
-import { changeCounts, effectsOnDates, effectsOnSales, notKeptNotices, refusalNotice, renamedSections } from "./plan-preview.js";
+import {
+  changeCounts,
+  effectsOnDates,
+  effectsOnSales,
+  notKeptNotices,
+  refusalNotice,
+  renamedSections,
+} from "./plan-preview.js";
 import { planReview } from "./plan-review.js";
 
 /** @typedef {import("./plan-preview.js").Preview} Preview */

@@ -67,8 +67,16 @@ export function notKeptNotices(changes) {
   return [...seasons].map((name) =>
     el(
       "div.notice.warn",
-      el("p", t("The seats that you add are not kept for the season “{0}”. They go on sale as single tickets at once.", name)),
-      el("p", t("To save them for subscribers, pause the sale before you save the plan. Then hold them back on each date, and resume the sale. Release them when a subscriber wants them.")),
+      el(
+        "p",
+        t("The seats that you add are not kept for the season “{0}”. They go on sale as single tickets at once.", name),
+      ),
+      el(
+        "p",
+        t(
+          "To save them for subscribers, pause the sale before you save the plan. Then hold them back on each date, and resume the sale. Release them when a subscriber wants them.",
+        ),
+      ),
     ),
   );
 }
