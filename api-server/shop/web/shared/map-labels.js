@@ -210,6 +210,26 @@ export function overviewOf({ box, size, places, platform }, head) {
   return { left: size.width - width - GAP_PX, top: head + GAP_PX, width, height, scale, caption };
 }
 
+/** Returns the stage's name, with an arrow that points to it from the middle of the view. */
+function wayToStage(map) {
+  const { platform, size } = map;
+  const [x, y] = map.onScreen(platform.x, platform.y);
+  const arrow = ARROWS.at(Math.round(Math.atan2(y - size.height / 2, x - size.width / 2) / (Math.PI / 4)));
+  return `${map.stage} ${arrow}\ufe0e`;
+}
+
+/** Writes the way to the stage and the section in the middle, on a map that has no room for the overview. */
+export function drawBearings(map, context) {
+  const { places, colours, platform, size } = map;
+  const seat = places.nearest(...map.at(size.width / 2, size.height / 2), places.pitch * 6, () => true);
+  const namesSection = seat >= 0 && places.sections.length > 1 && !map.section;
+  const words = [platform && wayToStage(map), namesSection && places.sectionOf(seat).name].filter(Boolean).join(" · ");
+  if (!words) return;
+
+  const x = size.width - GAP_PX * 2 - widthOf(context, words, 12) / 2;
+  pill(context, words, x, map.headPx + GAP_PX * 2, 12, colours.ink, colours.card);
+}
+
 /** Draws the whole hall in a corner with a frame through the `corners` of the view, and names the section in the middle. */
 export function drawOverview(map, context, corners) {
   const { box, places, colours, platform, size } = map;
@@ -221,11 +241,7 @@ export function drawOverview(map, context, corners) {
   context.fill();
   context.stroke();
   context.clip();
-  if (platform) {
-    const [x, y] = map.onScreen(platform.x, platform.y);
-    const arrow = ARROWS.at(Math.round(Math.atan2(y - size.height / 2, x - size.width / 2) / (Math.PI / 4)));
-    write(context, `${map.stage} ${arrow}\ufe0e`, left + width / 2, top + height - caption * 0.7, 11, colours.ink);
-  }
+  if (platform) write(context, wayToStage(map), left + width / 2, top + height - caption * 0.7, 11, colours.ink);
   context.translate(left + width / 2, top + (height - caption) / 2);
   context.scale(scale, scale);
   context.translate(-(box.left + box.right) / 2, -(box.top + box.bottom) / 2);

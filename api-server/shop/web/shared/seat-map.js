@@ -8,7 +8,7 @@
 //
 // A view turns the hall by the angle `turn`, enlarges it by `scale`, and then moves it by `x` and `y`.
 
-import { drawOverview, labelShapes, nameRows, nameSections, overviewOf, room, write } from "./map-labels.js";
+import { drawBearings, drawOverview, labelShapes, nameRows, nameSections, overviewOf, room, write } from "./map-labels.js";
 import { deepRing, outlineOf } from "./outlines.js";
 import { COMPANION, RESTRICTED_VIEW, WHEELCHAIR } from "./places.js";
 
@@ -244,8 +244,12 @@ export class SeatMap {
   /** The owner of the map may replace this, to hide the overview for a time. */
   hidesOverview = () => false;
 
+  get #needsOverview() {
+    return this.hasOverview && this.places.count > 0 && this.view.scale > this.fit.scale * 1.25;
+  }
+
   get #showsOverview() {
-    return this.hasOverview && !this.hidesOverview() && this.places.count > 0 && this.view.scale > this.fit.scale * 1.25;
+    return this.#needsOverview && !this.hidesOverview();
   }
 
   /** Returns the view in which a box fills the canvas, less `head` pixels at the top and `side` at the right. The box is turned already. */
@@ -527,6 +531,7 @@ export class SeatMap {
     const namesSections = !shapes && !this.resting && this.places.sections.length > 1 && (!isClose || this.isWhole || this.section);
     if (namesSections) nameSections(this, context, { mayCover: Boolean(this.section) || (!hasRows && !this.hasOverview), claim });
     if (this.#showsOverview) drawOverview(this, context, this.#corners());
+    else if (this.#needsOverview) drawBearings(this, context);
     if (!this.frame) return;
     context.strokeStyle = this.colours.accent;
     context.lineWidth = 2;

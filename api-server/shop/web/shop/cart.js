@@ -7,9 +7,9 @@ import { t } from "../shared/texts.js";
 /**
  * `prices` are those of single tickets, in minor units. Unless an order's price `addsUp` from them, the total comes from
  * the address `quote`, and `quoted()` is called when it is there. A `season` has its number of `dates`, and
- * `renewed` are the seats that a subscriber has so far.
+ * `renewed` are the seats that a subscriber has so far, of `most` places in all.
  */
-export function cart(form, { hall, prices, amount, addsUp, quote, quoted, remove, season = null, renewed = [] }) {
+export function cart(form, { hall, prices, amount, addsUp, quote, quoted, remove, season = null, renewed = [], most }) {
   const bar = form.querySelector(".bar");
   const output = bar.querySelector("output");
   const field = el("input", { type: "hidden", name: "seats" });
@@ -84,7 +84,10 @@ export function cart(form, { hall, prices, amount, addsUp, quote, quoted, remove
       const givenUp = renewed.filter((seat) => !seats.includes(seat));
       if (renewed.length > 0) {
         const isChanged = givenUp.length > 0 || seats.length > renewed.length || standing.length > 0;
-        bar.querySelector("[type=submit]").classList.toggle("main", isChanged);
+        const submit = bar.querySelector("[type=submit]");
+        submit.classList.toggle("main", isChanged);
+        // The same seats are a change, too, if the renewal's standing places are given up.
+        submit.disabled = !isChanged && seats.length === most;
       }
       fill(
         output,

@@ -157,8 +157,17 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
 
   function toggle(seat) {
     basket.say();
-    if (!chosen.delete(seat) && !isFull()) chosen.add(seat);
+    if (!chosen.delete(seat)) {
+      if (season?.isRenewal && people() >= most) chosen.delete(replacedBy(seat));
+      if (!isFull()) chosen.add(seat);
+    }
     tell();
+  }
+
+  /** Returns the seat that a subscriber swaps for this one: the oldest choice. Going back to an own seat keeps their other own ones. */
+  function replacedBy(seat) {
+    const seats = [...chosen];
+    return (renewed.includes(seat) ? seats.find((it) => !renewed.includes(it)) : undefined) ?? seats[0];
   }
 
   /** Adds seats to the choice, and brings them into view. */
@@ -197,9 +206,10 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
 
   /** Lets the first Tab after "Best seats" pass over the map and the offers, which the visitor no longer needs. */
   function skipToCheckout(event) {
-    if (event.key !== "Tab" || event.shiftKey || people() === 0) return;
+    const submit = picker.querySelector(".bar > [type=submit]");
+    if (event.key !== "Tab" || event.shiftKey || people() === 0 || submit.disabled) return;
     event.preventDefault();
-    picker.querySelector(".bar > [type=submit]").focus();
+    submit.focus();
   }
 
   /** Removes chosen seats that somebody else took, and offers the nearest ones instead. Also names lost standing places. */
@@ -278,7 +288,7 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
 
   // The parts around the map.
 
-  const basket = canChoose ? cart(picker, { hall, prices, amount, addsUp: "addsUp" in place.dataset, quote: address(place.dataset.quote), quoted: onlySelects ? tell : null, remove: toggle, season, renewed }) : null;
+  const basket = canChoose ? cart(picker, { hall, prices, amount, addsUp: "addsUp" in place.dataset, quote: address(place.dataset.quote), quoted: onlySelects ? tell : null, remove: toggle, season, renewed, most }) : null;
   const areas = standing(picker, { hall, isFull, excess: () => people() - most, changed: tell });
   const goods = offers(picker, {
     hall,
@@ -315,7 +325,7 @@ export async function choosing(picker, { signal, isEmbedded = false, limit = Inf
     },
   });
   const screen = fullScreen(picker, place, map);
-  // Within a phone's page the overview would cover the stage, so a button below the map takes its place.
+  // Within a phone's page the overview would cover the stage, so a label and a button below the map take its place.
   map.hidesOverview = () => SMALL_SCREEN.matches && !screen.isOpen();
   map.ringed = renewed;
   if (renewed.length > 0) key.element.append(el("span", el("span.swatch.renewed"), t("Your seats so far")));
