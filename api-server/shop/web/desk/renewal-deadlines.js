@@ -10,10 +10,28 @@ import { deadlineField } from "./renewal-actions.js";
 const LISTED_MAX = 50;
 
 /**
+ * Returns the link to the list of open renewals. Their number follows with `count`, since a large season takes seconds.
+ * @param {string} seasonId
+ */
+export function openRenewalsLink(seasonId) {
+  const element = el("a", { href: `#/seasons/${seasonId}/subscribers?status=OPEN` }, t("Show list"));
+
+  /** @param {{ cached: boolean }} options */
+  async function count({ cached }) {
+    // The link works without its number.
+    const page = await api.get(`/seasons/${seasonId}/subscriptions`, { limit: 1, cached }).catch(() => undefined);
+    element.textContent = page ? t("Show list ({0})", number(page.counts.open)) : t("Show list");
+  }
+
+  return { element, count };
+}
+
+/**
  * @param {import("./seasons.js").Season} season
+ * @param {Node} listLink
  * @param {AbortSignal} signal
  */
-export function deadlinesCard(season, signal) {
+export function deadlinesCard(season, listLink, signal) {
   const zone = season.timeZone || undefined;
   const result = el("div.stack.tight", { "aria-live": "polite" });
 
@@ -67,7 +85,7 @@ export function deadlinesCard(season, signal) {
 
   return el(
     "section.card.stack",
-    el("h2", t("Open renewals")),
+    el("div.line.apart", el("h2", t("Open renewals")), listLink),
     form(
       { draft: undefined, cancel: undefined, main: false, action: t("Extend all deadlines"), send },
       deadlineField(season.renewUntil, season),

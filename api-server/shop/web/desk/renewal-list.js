@@ -120,7 +120,7 @@ function spreadsheet(seasonId) {
   });
   const input = /** @type {HTMLInputElement} */ (file.querySelector("input"));
   const encoding = Object.assign(encodingField(), { hidden: true });
-  const [question, result] = [el("div.column-question"), el("div.stack", { "aria-live": "polite" })];
+  const [question, result] = [el("div.column-question"), el("div.stack.list-result", { "aria-live": "polite" })];
   let turn = 0;
 
   /** @param {string} meaning */
@@ -216,9 +216,16 @@ function spreadsheet(seasonId) {
     return list;
   }
 
+  /** @param {Event} change */
+  async function readAndShow({ target }) {
+    await read();
+    // On a phone, "Next" is in view while the warnings about a new file would be below the screen.
+    if (target === input) (question.hasChildNodes() ? question : result).scrollIntoView({ block: "nearest" });
+  }
+
   input.addEventListener("change", mapper.reset);
   return {
-    element: el("div.stack", { onchange: read }, file, encoding, question, result, mapper.element),
+    element: el("div.stack", { onchange: readAndShow }, file, encoding, question, result, mapper.element),
     read,
     question,
   };

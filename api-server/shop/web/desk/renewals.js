@@ -6,7 +6,7 @@ import { local, moment, number, when } from "../shared/format.js";
 import { t } from "../shared/texts.js";
 import { doing, field, figures, form, guardUnsaved } from "../shared/ui.js";
 import { reload } from "./parts.js";
-import { deadlinesCard } from "./renewal-deadlines.js";
+import { deadlinesCard, openRenewalsLink } from "./renewal-deadlines.js";
 import { listStep, shortList } from "./renewal-list.js";
 import { chooseSubstitute, isSamePlace, withSubstitute } from "./renewal-seats.js";
 import { seasonHead, seasonsOf } from "./seasons.js";
@@ -54,6 +54,12 @@ export default async function renewals({ season: id, me, query, signal }) {
     message: message.value.trim() || undefined,
     remindDaysBefore: remindDays.value ? Number(remindDays.value) : undefined,
   });
+
+  /** @param {string} hint */
+  const withEarlier = (hint) => (season.renewUntil ? `${hint} ${t("Leave it empty to keep that of the earlier offer.")}` : hint);
+
+  const openLink = openRenewalsLink(id);
+  if (season.renewUntil) openLink.count({ cached: true });
 
   const title = el("h2", { tabindex: "-1" }, t("New renewals"));
   const stages = el("ol.plain.stages", { "aria-label": t("Steps") }, STEPS.map((words) => el("li", words)));
@@ -169,6 +175,7 @@ export default async function renewals({ season: id, me, query, signal }) {
    */
   function showOffered({ renewUntil }, outcome) {
     stages.hidden = true;
+    if (season.renewUntil) openLink.count({ cached: false });
     fill(
       result,
       el(
@@ -188,9 +195,9 @@ export default async function renewals({ season: id, me, query, signal }) {
     el(
       "div.columns",
       field(t("Deadline"), { name: "renewUntil", type: "datetime-local", required: true, value: season.renewUntil && local(season.renewUntil, zone), hint: t("Within 90 days. Seats that are not renewed then go on sale.") }),
-      field(t("Reminder, days before"), { as: remindDays, optional: true, hint: t("Those who have an email address and have not answered by then get a reminder.") }),
+      field(t("Reminder, days before"), { as: remindDays, optional: true, hint: withEarlier(t("Those who have an email address and have not answered by then get a reminder.")) }),
     ),
-    field(t("Your message"), { as: message, optional: true, hint: t("It follows the greeting in the offer, and is repeated in reminders.") }),
+    field(t("Your message"), { as: message, optional: true, hint: withEarlier(t("It follows the greeting in the offer, and is repeated in reminders.")) }),
     el(
       "details",
       el("summary", t("Second and late offers")),
@@ -209,5 +216,5 @@ export default async function renewals({ season: id, me, query, signal }) {
   markStep(0);
 
   const card = el("section.card.stack.flat-bar.renewal-steps", title, stages, steps);
-  return el("div.stack.wide", seasonHead(season, me, "/renewals"), el("div.sides", card, season.renewUntil ? deadlinesCard(season, signal) : helpCard()));
+  return el("div.stack.wide", seasonHead(season, me, "/renewals"), el("div.sides", card, season.renewUntil ? deadlinesCard(season, openLink.element, signal) : helpCard()));
 }
