@@ -42,11 +42,12 @@ export default async function order({ order: id, me }) {
     unfinishedMove(booking),
     purchaseWarning(purchase),
     await moveLinks(booking),
-    booking.seasonId ? await seasonOfOrder(opened, me.manages(event)) : booking.combined && (await paidTogether(booking)),
+    !booking.seasonId && booking.combined && (await paidTogether(booking)),
     el(
-      "div.sides",
+      booking.seasonId ? "div.sides.season-order" : "div.sides",
       el(
         "div.stack",
+        booking.seasonId && (await seasonOfOrder(opened, me.manages(event))),
         el(
           "section.card.stack",
           el("h2", event.name),
@@ -114,8 +115,9 @@ function actions(opened, me, buyer) {
   const isOwn = isServedByDesk || booking.userId === me.id;
   const hasAddress = (!isServedByDesk && !booking.customer) || Boolean(buyer?.email);
   return el(
-    "section.card.stack",
+    "section.card.stack.ticket-actions",
     el("h2", t("Tickets")),
+    booking.seasonId && el("p.small.soft", `${when(event.date, event.timeZone)} · ${event.name}`),
     !isSold && el("p.soft", t("This date has no tickets left. You can change the remaining dates.")),
     refusedNotice(booking),
     isDisputed(booking) && el("p.small.soft", t("While a chargeback stands, you can't change seats, move tickets or refund an amount.")),

@@ -2,7 +2,7 @@
 
 import * as api from "../shared/api.js";
 import { el } from "../shared/dom.js";
-import { count, money, when } from "../shared/format.js";
+import { money, when } from "../shared/format.js";
 import { seatName } from "../shared/hall.js";
 import { t } from "../shared/texts.js";
 import { ask, doing } from "../shared/ui.js";
@@ -17,7 +17,11 @@ import { personName } from "./who.js";
 
 /** @typedef {{ bookingId: string, name: string, date: string, status: string }} SeasonBooking */
 
-const OPEN_DATES_MAX = 4;
+const OPEN_DATES_MAX = 6;
+/** The payment's page has less room, since it is meant to fit a laptop's screen. */
+const OPEN_DATES_AT_PAYMENT_MAX = 4;
+
+const hasTwoColumns = () => matchMedia("(min-width: 62rem)").matches;
 
 /** @param {string} bookingId */
 async function subscriptionOf(bookingId) {
@@ -27,7 +31,12 @@ async function subscriptionOf(bookingId) {
 
   const words = subscription.status === "PAID" ? placeLines(subscription.places).join("; ") : t("The subscription has ended.");
   return [
-    el("div.line.apart", el("p", el("strong", `${t("Next season")}: `), words), el("div.line", subscriberActions(subscription, reload))),
+    el(
+      "details",
+      { open: subscription.doubts.length > 0 },
+      el("summary", `${t("Next season")}: `, el("span.soft", words)),
+      el("div.line", subscriberActions(subscription, reload)),
+    ),
     subscription.doubts.length > 0 && el("p.notice.warn", doubtWords(subscription)),
   ];
 }
@@ -89,9 +98,14 @@ function cancelButton(bookingId) {
 /**
  * @param {Ticket} ticket
  * @param {Event} event
+ * @param {string} openedId The booking whose page this is.
  */
-const dateList = ({ dates }, { timeZone }) =>
-  el("ul.plain.stack.tight", dates.map((it) => el("li.line", el("a", { href: `#/orders/${it.bookingId}` }, `${when(it.date, timeZone)} · ${it.name}`), bookingBadge(it.status))));
+function dateList({ dates }, { timeZone }, openedId) {
+  /** @param {SeasonBooking} date */
+  const line = ({ bookingId, name, date, status }) =>
+    el("li", el("a", { href: `#/orders/${bookingId}`, "aria-current": bookingId === openedId && "page" }, `${when(date, timeZone)} · ${name}`), bookingBadge(status));
+  return el("ul.plain.stack.tight", dates.map(line));
+}
 
 /**
  * Returns the page of a season ticket that is reserved and not paid. It has one total, and no date's share.
@@ -112,7 +126,7 @@ export async function seasonPayment({ booking, event, ticket }, manages, buyerCa
   const summary = el(
     "section.card.stack",
     el("ul.plain.strong", places.map((words) => el("li", words))),
-    el("details.small", { open: dates.length <= OPEN_DATES_MAX && matchMedia("(min-width: 62rem)").matches }, el("summary", period(ticket.dates, event.timeZone)), el("ul.plain.stack.tight", dates)),
+    el("details.small", { open: dates.length <= OPEN_DATES_AT_PAYMENT_MAX && hasTwoColumns() }, el("summary", period(ticket.dates, event.timeZone)), el("ul.plain.stack.tight", dates)),
     el("div.total", el("span", t("To pay")), el("span.number", money(ticket.totalAmount, ticket.currency))),
     el("div.line.apart.small", el("span.soft", t("Reserved until {0}.", when(ticket.expiresAt, event.timeZone))), !ticket.renewal && cancelButton(bookingId)),
     ticket.renewal && ticket.cards.length === 0 && el("details.small", el("summary", t("Change renewal")), renewalButtons(ticket, true, manages)),
@@ -136,9 +150,9 @@ export async function seasonOfOrder({ booking: { bookingId, status }, event, tic
   if (ticket.problem) return el("p.notice.danger", ticket.problem.message, status === "PENDING" && cancelButton(bookingId));
 
   return el(
-    "section.card.stack",
+    "section.card.stack.season-ticket",
     el("div.line.apart", el("h2", `${t("Season ticket")}: `, el("a", { href: `#/seasons/${ticket.seasonId}` }, ticket.name)), el("strong.number", money(ticket.totalAmount, ticket.currency))),
-    el("details", el("summary", count(ticket.dates.length, "date")), dateList(ticket, event)),
+    el("details", { open: ticket.dates.length <= OPEN_DATES_MAX && hasTwoColumns() }, el("summary", period(ticket.dates, event.timeZone)), dateList(ticket, event, bookingId)),
     ticket.renewal && ["EXPIRED", "CANCELLED"].includes(status) && ticket.cards.length === 0 && renewalButtons(ticket, false, manages),
     ["CONFIRMED", "REFUNDED"].includes(status) && (await subscriptionOf(bookingId)),
     ticket.cards.length > 0 && el("div", doing(t("Print season cards"), () => openPdf(`/bookings/${bookingId}/season-cards.pdf`), "main")),
