@@ -320,7 +320,7 @@ async fn first_ticket_type_gives_a_renewal_the_full_price() {
 
 #[tokio::test]
 async fn new_seat_without_a_type_gets_the_concession_that_staff_give_up() {
-    for (third, fourth, total) in [
+    for (kept, new, total) in [
         ("", "", 16_000),
         ("Adult", "", 16_000),
         ("Reduced", "", 16_000),
@@ -330,7 +330,7 @@ async fn new_seat_without_a_type_gets_the_concession_that_staff_give_up() {
         let season = season_with_concession(server).await;
         let (_, path) = offer_adult_and_reduced(&season).await;
 
-        http!(server, "organiser" PATCH "{path}/renewal" {"places": [place(3, third), place(4, fourth)]}
+        http!(server, "organiser" PATCH "{path}/renewal" {"places": [place(1, kept), place(3, new)]}
             => 200, .totalMinor == total);
     }
 }
