@@ -238,7 +238,7 @@ async fn sell_with_concession(season: &Season<'_>) -> String {
 
 async fn download(season: &Season<'_>) -> String {
     let file = http!(season.server, "organiser" GET ("/seasons/{}/subscriptions?format=csv", season.id) => 200);
-    file.text.clone()
+    file.text
 }
 
 async fn read_table(season: &Season<'_>, table: &str) -> Reply {
