@@ -192,7 +192,11 @@ pub(crate) fn hand_on_unless_chosen(
     let (mut chosen, mut untyped) = (Vec::new(), Vec::new());
     for ((place, name), &is_chosen) in places.iter().zip(types).zip(are_chosen) {
         if let Some(index) = old.iter().position(|(kind, _)| kind == place) {
-            old.remove(index);
+            // A place that stays may have taken over the concession of one that is given up.
+            let (_, old_name) = old.remove(index);
+            if !name.is_empty() && *name != old_name {
+                chosen.push(name);
+            }
         } else if is_chosen {
             chosen.push(name);
         } else {
