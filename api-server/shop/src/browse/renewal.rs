@@ -65,7 +65,7 @@ pub(crate) async fn show(app: App, own: OwnOrder, query: Query) -> Result<Respon
         header.renewal-head data-season-dates=(ticket.dates.len()) data-renewal {
             p.small { a href=(checkout) { (t!("← Back to your renewal")) } span.soft { " · " (season.name) } }
             h1 { (title) }
-            p.small { (t!("Deselect a seat, then choose a free one.")) }
+            p.small { (t!("Choose a free seat to swap it for one of yours.")) }
             @if has_mixed_types { p.small.soft { (t!("The map shows full prices. You keep your concessions.")) } }
         }
         (sale.obstacles(&visitor))
