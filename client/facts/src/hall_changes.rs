@@ -87,8 +87,8 @@ impl History {
 
     /// Prepares a date for the change that is under way. Returns true if it is to be recorded as having followed it.
     ///
-    /// That record stands for all earlier changes too. So a date that lacks earlier renames keeps the record that it has,
-    /// as it does in a change of its own.
+    /// Recording a change also marks all earlier changes as followed. So if the date lacks earlier renames, this stores
+    /// its present record and returns false.
     pub async fn prepare_date(
         &self,
         client: &Client,

@@ -1,6 +1,6 @@
-//! How far the offers of renewals have read a season's bookings, so that each batch of a long list goes on from there.
+//! Caches the scan of a season's bookings, so that each batch of a long renewal list continues the previous batch's scan.
 //!
-//! It only says where to look. An offer reads each booking again before it relies on it.
+//! The cache has only booking ids and cursors. An offer reads each booking again before it relies on it.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::{Arc, Mutex, PoisonError};
