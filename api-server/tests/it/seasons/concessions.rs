@@ -6,6 +6,7 @@ use rowlock_client::types::RequestKey;
 use serde_json::json;
 
 use crate::harness::{Reply, Server, cash, visa};
+use crate::shop::pages::{Browser, location};
 use crate::support::seasons::{Season, body, dates, renewal_tokens};
 
 /// Three dates. A balcony seat costs 100.00, or 60.00 as a concession.
@@ -120,6 +121,25 @@ async fn interrupted_change_of_types_is_undone_before_the_payment() {
 
     http!(server, "alice" POST "/bookings/{held}/payment" with visa(100) => 200);
     http!(server, "alice" GET "/bookings/{part}" => .totalMinor == 3_333, .seats[0].ticketType == "Adult");
+}
+
+#[tokio::test]
+async fn buyer_can_choose_the_full_price_instead_of_a_concession_that_was_removed() {
+    let server = &Server::new();
+    let season = season_with_concession(server).await;
+    let (path, seats) = (format!("/seasons/{}", season.id), server.seats(&season.events[0]).await);
+
+    let mut browser = Browser::new(server);
+    let page = http!(browser, GET "{path}");
+    let booking = location(&http!(browser, POST "{path}/hold" from page with ("seat={}", seats[0])));
+    let types = format!("{booking}/ticket-types");
+    let checkout = http!(browser, GET booking => has "Pay $100.00");
+    http!(browser, POST types from checkout with "type=Reduced" => redirects booking);
+
+    http!(server, "organiser" PATCH "{path}" {"concessions": {}} => 200);
+    let checkout = http!(browser, GET booking => has "Pay $60.00");
+    http!(browser, POST types from checkout with "type=Adult" => redirects booking);
+    http!(browser, GET booking => has "Pay $100.00");
 }
 
 #[tokio::test]
