@@ -262,7 +262,7 @@ pub(super) async fn set_on_date(
     types: &[String],
     key: RequestKey,
 ) -> Result<(), Problem> {
-    if of_order(season, order) == types {
+    if as_offered(season, order) == types {
         return Ok(());
     }
 

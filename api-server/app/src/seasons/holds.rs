@@ -173,6 +173,16 @@ impl SeasonTicket {
             return Ok(Some(ticket));
         }
 
+        // A hold keeps a concession that the season has removed since, as long as all its dates have it.
+        let held_with = concessions::as_offered(&season, ticket.lead());
+        if ticket
+            .dates
+            .iter()
+            .all(|(order, _)| concessions::as_offered(&season, order) == held_with)
+        {
+            return Ok(Some(ticket));
+        }
+
         let request = Request::of_season(&season.id, ticket.lead().id.to_string());
         Box::pin(ticket.give_types(app, &season, &types, &request)).await?;
         Ok(Some(ticket))

@@ -131,7 +131,8 @@ async fn buyer_can_choose_the_full_price_instead_of_a_concession_that_was_remove
 
     let mut browser = Browser::new(server);
     let page = http!(browser, GET "{path}");
-    let booking = location(&http!(browser, POST "{path}/hold" from page with ("seat={}", seats[0])));
+    let booking =
+        location(&http!(browser, POST "{path}/hold" from page with ("seat={}", seats[0])));
     let types = format!("{booking}/ticket-types");
     let checkout = http!(browser, GET booking => has "Pay $100.00");
     http!(browser, POST types from checkout with "type=Reduced" => redirects booking);
